@@ -431,6 +431,7 @@ ethtool ethtool ethtool ethtool ethtool ethtool
 ping iputils-ping iputils iputils iputils iputils
 modprobe kmod kmod kmod kmod kmod
 nsenter util-linux util-linux util-linux util-linux util-linux
+wg wireguard-tools wireguard-tools wireguard-tools wireguard-tools wireguard-tools
 rsync rsync rsync rsync rsync rsync
 restic restic restic restic restic restic
 git git git git git git'

@@ -304,6 +304,23 @@ const NETWORK: Entries = {
   ls: { summary: "List networks", aliases: ["list"], load: () => import("./network/ls.ts") },
   inspect: { summary: "Show networks in detail", load: () => import("./network/inspect.ts") },
   rm: { summary: "Remove networks", aliases: ["remove"], load: () => import("./network/rm.ts") },
+  wireguard: {
+    summary: "Connect the nodes by WireGuard, also behind NAT",
+    verbs: {
+      on: {
+        summary: "Carry traffic between nodes over WireGuard",
+        load: () => import("./network/wireguard/on.ts"),
+      },
+      status: {
+        summary: "Show the path between each pair of nodes",
+        load: () => import("./network/wireguard/status.ts"),
+      },
+      off: {
+        summary: "Go back to the machines' own network",
+        load: () => import("./network/wireguard/off.ts"),
+      },
+    },
+  },
   "rotate-keys": {
     summary: "Rotate the keys of encrypted networks now",
     load: () => import("./network/rotate_keys.ts"),

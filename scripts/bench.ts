@@ -37,6 +37,7 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
     return { run: () => run("stacks") };
   },
   network: () => import("../tests/bench/network.ts"),
+  wireguard: () => import("../tests/bench/wireguard.ts"),
   resolvable: () => import("../tests/bench/resolvable.ts"),
   proxy: () => import("../tests/bench/proxy.ts"),
   mesh: () => import("../tests/bench/mesh.ts"),

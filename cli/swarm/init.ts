@@ -8,6 +8,7 @@ import type { Verb } from "../verb.ts";
 import { joinInstructions, managerAddress, unlockInstructions } from "./join_command.ts";
 import { addExternalCaFlag, addSettingsFlags, changedSettings, withCaFiles } from "./settings.ts";
 import type { SettingsFlags } from "./settings.ts";
+import { turnWireguardOn } from "../network/wireguard/turn_on.ts";
 
 interface Flags extends SettingsFlags {
   readonly advertiseAddr?: string;
@@ -15,6 +16,7 @@ interface Flags extends SettingsFlags {
   readonly dataPathAddr?: string;
   readonly dataPathPort?: number;
   readonly forceNewCluster?: boolean;
+  readonly wireguard?: boolean;
   readonly yes?: boolean;
   readonly availability?: string;
   readonly defaultAddrPool?: readonly string[];
@@ -28,6 +30,7 @@ export const verb: Verb<Flags> = {
       .value("--listen-addr <address>", "Address to listen on (default the agent's)")
       .value("--data-path-addr <address>", "Address for traffic between containers")
       .value("--data-path-port <uint>", "UDP port for that traffic (default 4789)", parseUint)
+      .flag("--wireguard", "Connect the nodes by WireGuard, also those behind NAT")
       .flag(
         "--force-new-cluster",
         "Start a new cluster from this node's state alone",
@@ -89,9 +92,11 @@ export const verb: Verb<Flags> = {
     context.print("");
     // Standard output stays as Docker's, for scripts.
     context.warn("To manage this cluster in a browser, run 'fleet ui enable'.");
-    if (!autolock) return;
-    const { UnlockKey } = await client.get<{ UnlockKey: string }>("/swarm/unlockkey");
-    env.stdout.write(unlockInstructions(UnlockKey));
+    if (autolock) {
+      const { UnlockKey } = await client.get<{ UnlockKey: string }>("/swarm/unlockkey");
+      env.stdout.write(unlockInstructions(UnlockKey));
+    }
+    if (flags.wireguard) await turnWireguardOn(context);
   },
 };
 

@@ -48,7 +48,7 @@ export const verb: Verb<Flags> = {
       );
     }
     await ensureAgent(context);
-    await client.post("/swarm/join", {
+    const joined = await client.post<{ Warnings?: string[] } | undefined>("/swarm/join", {
       body: {
         ListenAddr: flags.listenAddr ?? "",
         AdvertiseAddr: flags.advertiseAddr ?? "",
@@ -61,5 +61,6 @@ export const verb: Verb<Flags> = {
     const info = await client.get<ApiInfo>("/info");
     const role = info.Swarm?.ControlAvailable ? "manager" : "worker";
     context.print(`This node joined a swarm as a ${role}.`);
+    for (const warning of joined?.Warnings ?? []) context.warn(`Warning: ${warning}`);
   },
 };

@@ -107,7 +107,7 @@ export interface Backend {
    */
   managersHeard(signal: AbortSignal): Promise<ManagerState>;
   init(request: InitRequest): Promise<string>;
-  join(request: JoinRequest): Promise<void>;
+  join(request: JoinRequest): Promise<readonly string[]>;
   leave(force: boolean): Promise<void>;
   /** @throws FleetError conflict (not locked), unauthorized (wrong key), invalid (malformed) */
   unlock(key: string): Promise<void>;

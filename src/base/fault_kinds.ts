@@ -178,6 +178,11 @@ export const FAULT_KINDS = {
     sentence: "as the leader, it found a network nearly out of addresses",
     wayOut: "create that network again with a larger --subnet",
   },
+  "wireguard-down": {
+    ...LASTING,
+    sentence: "its WireGuard tunnel does not work",
+    wayOut: "mend that cause; its agent tries again by itself",
+  },
   "ports-full": {
     ...EVENT,
     sentence: "it refused connections to published ports at the limit of its relay",

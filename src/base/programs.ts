@@ -117,6 +117,21 @@ export const PROGRAMS: readonly Program[] = [
     optional: true,
   },
   {
+    name: "wg",
+    packages: packaged("wireguard-tools"),
+    users: ["agent"],
+    without: "nodes cannot be connected by WireGuard",
+    optional: true,
+  },
+  {
+    // Linux has had WireGuard since 5.6, so a node asks for this only when its kernel refuses.
+    name: "wireguard-go",
+    packages: packaged("wireguard-go"),
+    users: ["tests"],
+    without: "a node whose kernel lacks WireGuard cannot use it",
+    optional: true,
+  },
+  {
     name: "rsync",
     packages: packaged("rsync"),
     users: ["agent"],

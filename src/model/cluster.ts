@@ -5,6 +5,7 @@ import { RegistryLogin } from "./registry_login.ts";
 import { BackupRepository } from "./volume_backup.ts";
 import { SignOn } from "./sign_on.ts";
 import { WebSettings } from "./web_settings.ts";
+import { TunnelSettings } from "./tunnel.ts";
 
 export const ExternalCA = obj({
   Protocol: opt(str),
@@ -153,6 +154,8 @@ export const Cluster = obj({
   DefaultAddrPool: opt(list(str)),
   SubnetSize: opt(uint),
   DataPathPort: opt(uint),
+  /** Internal: set while the nodes are connected by WireGuard. */
+  Tunnel: opt(TunnelSettings),
   UnlockKey: opt(str),
   /** Removed nodes by id, with the time (RFC 3339) by which all their certificates have expired. */
   BlockedNodes: opt(map(str)),

@@ -4,6 +4,7 @@ import { NodeLease } from "./lease.ts";
 import { annotationFields, metaFields } from "./meta.ts";
 import { Platform, Resources } from "./service_spec.ts";
 import { Equipment } from "./equipment.ts";
+import { TunnelSeat } from "./tunnel.ts";
 
 export const ROLES = ["worker", "manager"] as const;
 export const Role = oneOf(ROLES);
@@ -118,6 +119,8 @@ export const Node = obj({
   Status: NodeStatus,
   /** Internal: the node's current role. Differs from `Spec.Role` during a promotion or demotion. */
   Role,
+  /** Internal: the node's key and address, while the cluster uses WireGuard. */
+  Tunnel: opt(TunnelSeat),
   /** Internal: address of a manager's raft listener (`host:port`). */
   ManagerAddr: opt(str),
   /**

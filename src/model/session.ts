@@ -2,6 +2,7 @@ import type { Domain } from "./domain.ts";
 import type { ExchangeMessage } from "./exchange.ts";
 import type { NodeDescription } from "./node.ts";
 import type { Task, TaskStatus } from "./task.ts";
+import type { TunnelPlan } from "./tunnel.ts";
 
 /**
  * Messages from an agent to the leader's dispatcher. A session is one stream, on which each message
@@ -53,6 +54,8 @@ export type FromDispatcher =
     readonly hostname?: string;
     /** The root CAs to trust from now on, as PEM. */
     readonly trustRoot?: string;
+    /** Absent unless the cluster uses WireGuard. */
+    readonly tunnel?: TunnelPlan;
   }
   /** Acknowledges the first `count` status messages of this session. */
   | { readonly type: "ack"; readonly count: number }

@@ -118,6 +118,7 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
     localState: () => node.localState(),
     changeAddress: (change) => node.changeAddress(change),
     overlaySupport: () => local.support,
+    tunnel: () => node.tunnelState(),
     imageSupport: features.ports.imageSupport,
     networks: () => local.networks?.state(),
     uiLinks: () => clusterUi.links ?? ui?.links,

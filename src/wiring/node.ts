@@ -26,6 +26,7 @@ import { startAgent } from "./node_agent.ts";
 import { FEATURES } from "./features.ts";
 import { datagrams } from "../adapters/host/datagrams.ts";
 import { realInterfaces } from "../adapters/host/real_interfaces.ts";
+import { wireguard } from "../adapters/wireguard/device.ts";
 
 /** Time limit for the managers to confirm their leader. The asking node's session then ends. */
 const CONFIRM_LEAD_MS = 10_000;
@@ -59,6 +60,7 @@ export function createNode(parts: NodeParts, onFatal: (error: unknown) => void):
       open: async (...args) =>
         (await import("../adapters/crypto/backup_file.ts")).openBackup(...args),
     },
+    wireguard,
     network: nodeNetwork(logger),
     interfaces: realInterfaces,
     datagrams,

@@ -129,6 +129,10 @@ export async function startAgent(
   };
   return {
     registered: registered.promise,
+    followDataPath: () => {
+      networks.sync.lookAgain();
+      agent.describeAgain();
+    },
     stop,
     attached: () => attached.running(AbortSignal.timeout(ENGINE_TIMEOUT_MS)).catch(() => []),
     announceAbsence: async () => {

@@ -29,6 +29,7 @@ import { jsonCall } from "../roles/exchange/node_calls.ts";
 import type { NodeCalls } from "../roles/exchange/node_calls.ts";
 import type { UiLinks } from "../api/routes/parts.ts";
 import type { AddressChange } from "../roles/node/address_change.ts";
+import type { TunnelState } from "../model/tunnel.ts";
 
 type OverlayCheck = (signal: AbortSignal) => Promise<OverlaySupport>;
 
@@ -45,6 +46,7 @@ interface Parts {
    */
   readonly overlaySupport: () => OverlayCheck | undefined;
   readonly networks: () => NetworkState | undefined;
+  readonly tunnel: () => TunnelState | undefined;
   readonly day: DayRecorder;
   readonly imageSupport: (() => ImageSupport) | undefined;
   /**
@@ -85,6 +87,7 @@ export function kernelCalls(parts: Parts): NodeCalls {
         Kernel: kernelFeatures(),
         KernelVersion: kernelVersion(),
         Networks: networksOf(networks()),
+        Tunnel: parts.tunnel(),
         Disks: [disk(options.dataDir)],
         Mtu: address() === "" ? 0 : mtuOf(address()),
         LostAddress: isUnspecified(address()) || hasAddress(address()) ? "" : address(),
@@ -101,6 +104,7 @@ export function kernelCalls(parts: Parts): NodeCalls {
         dataPathAddr: query.get("dataPathAddr") ?? "",
       }),
     })),
+    wireguard: jsonCall(() => parts.tunnel() ?? {}),
     day: jsonCall((query) => day.of(query.get("service") ?? undefined)),
     dashboard: jsonCall((query) => ({ URL: dashboardLink(parts.uiLinks(), query) })),
     reach: jsonCall(async (query) => {

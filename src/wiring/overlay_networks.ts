@@ -59,7 +59,9 @@ export function overlayNetworks(
   const peers = new PeerWatch({ probes: new KernelProbes(), clock: realClock, logger });
   const sync = new NetworkSync({
     nodeId: host.nodeId,
-    dataPathAddr: host.dataPathAddr,
+    get dataPathAddr() {
+      return host.dataPathAddr;
+    },
     apiPort: host.apiPort,
     host: machine,
     names,

@@ -45,6 +45,7 @@ export async function levelsNeeded(node: FleetNode, local: Local): Promise<Needs
   if (manager) {
     return { levels: (await node.read(levelsInUse)).value, by: "data" };
   }
+  if (node.tunnelState()) return { levels: { kernel: 2 }, by: "network" };
   const wanted = (local.tasks?.worker.tasks() ?? []).map(({ task }) => task)
     .filter(({ DesiredState }) => !isTerminal(DesiredState));
   return { levels: taskLevels(wanted), by: "tasks" };

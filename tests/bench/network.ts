@@ -10,7 +10,7 @@ const ROUNDS = 28;
 /** The size of each round's TCP stream, in the notation of iperf3. */
 const STREAM_SIZE = "512M";
 const REQUESTS = 100;
-const IPERF_PORT = 5_300;
+export const IPERF_PORT = 5_300;
 const HTTP_PORT = 5_301;
 
 /** One way from a client on h2 to a server on h1. */
@@ -59,7 +59,7 @@ export async function run(): Promise<void> {
   report(found, found.get(peer)!);
 }
 
-async function deployOnFleet(lab: FleetLab): Promise<void> {
+export async function deployOnFleet(lab: FleetLab): Promise<void> {
   await loadNetworkImage(lab.lab.hosts, ["iperf3"]);
   await lab.form();
   await create(lab.lab, true);
@@ -100,7 +100,7 @@ async function create(lab: Lab, fleet: boolean): Promise<void> {
 }
 
 /** Runs both servers on h1 itself, until `stack` is disposed of. */
-async function serveOnHost(lab: Lab, stack: AsyncDisposableStack): Promise<void> {
+export async function serveOnHost(lab: Lab, stack: AsyncDisposableStack): Promise<void> {
   const folder = await Deno.makeTempDir();
   stack.defer(() => Deno.remove(folder, { recursive: true }));
   await Deno.writeTextFile(`${folder}/index.html`, "hello\n");
@@ -120,7 +120,7 @@ async function serveOnHost(lab: Lab, stack: AsyncDisposableStack): Promise<void>
 }
 
 /** Returns a function that runs a shell script in the client's container. */
-async function clientOf(lab: Lab): Promise<Path["exec"]> {
+export async function clientOf(lab: Lab): Promise<Path["exec"]> {
   const h2 = lab.hosts[1]!;
   const ps = ["ps", "-q", "--filter", "label=com.docker.swarm.service.name=client"];
   const id = (await h2.docker(ps)).stdout.trim();
@@ -149,7 +149,7 @@ async function measure(paths: readonly Path[]): Promise<Map<Path, Figures>> {
   return found;
 }
 
-async function outputOf({ exec }: Path, script: string): Promise<string> {
+export async function outputOf({ exec }: Path, script: string): Promise<string> {
   const { code, stdout, stderr } = await exec(script);
   if (code !== 0) throw new Error(`${script}: ${stdout}${stderr}`);
   return stdout;
@@ -199,7 +199,7 @@ function times(output: string): number[] {
   return found;
 }
 
-function gbits(json: string): number {
+export function gbits(json: string): number {
   const { end, error } = JSON.parse(json) as {
     error?: string;
     end: { sum_received?: { bits_per_second: number } };

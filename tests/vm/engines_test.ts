@@ -5,10 +5,12 @@
 import { encryptedSteps } from "./support/encrypted_steps.ts";
 import { ipvsSteps } from "./support/ipvs_steps.ts";
 import { dependentSteps, withVmCluster } from "./support/vm_cluster.ts";
+import { wireguardStep } from "./support/wireguard_step.ts";
 
 Deno.test("published ports by IPVS and encrypted networks work between agents on real kernels", async (t) => {
   const step = dependentSteps(t);
   await withVmCluster(async (lab) => {
+    await wireguardStep(step, lab);
     await ipvsSteps(step, lab);
     await encryptedSteps(step, lab);
   });

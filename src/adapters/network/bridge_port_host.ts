@@ -7,6 +7,7 @@ import { followEvents } from "../docker/event_stream.ts";
 import { cablesOf } from "./cables.ts";
 import type { ContainerCable } from "./cables.ts";
 import { runTool } from "./run_tool.ts";
+import { ensureContainerMtus } from "./container_mtus.ts";
 
 /** A container's device is on its bridge at `connect`, but its process is only known at `start`. */
 const PLUGGED = { type: ["network", "container"], event: ["connect", "start"] };
@@ -47,6 +48,13 @@ export class BridgePortHost {
     const { success, stderr } = await runTool(["bridge", "-force", "-batch", "-"], signal, script);
     if (success || !(await lacking(signal)).some((port) => ports.includes(port))) return;
     throw new FleetError("internal", `bridge link set hairpin on: ${stderr.trim()}`);
+  }
+
+  ensureMtus(
+    networks: Parameters<typeof ensureContainerMtus>[1],
+    signal: AbortSignal,
+  ): Promise<void> {
+    return ensureContainerMtus(this.#engine, networks, signal);
   }
 
   /** Reads the ports, and keeps the mesh's bridge from learning senders that no rule has seen. */

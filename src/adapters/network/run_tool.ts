@@ -51,3 +51,14 @@ export async function runTool(
     : "";
   return { success, stdout: decoder.decode(stdout), stderr: decoder.decode(stderr) + reason };
 }
+
+/** Runs a program that must succeed, and returns its output. @throws FleetError */
+export async function mustRun(
+  argv: readonly string[],
+  signal: AbortSignal,
+  stdin?: string,
+): Promise<string> {
+  const { success, stdout, stderr } = await runTool(argv, signal, stdin);
+  if (success) return stdout;
+  throw new FleetError("internal", `${argv.join(" ")}: ${stderr.trim()}`);
+}

@@ -6,11 +6,12 @@ import { outputOf } from "./swap.ts";
 /** The levels that a manager's data or a worker's tasks need. */
 export interface Needs {
   readonly levels: Levels;
-  readonly by: "data" | "tasks";
+  readonly by: "data" | "tasks" | "network";
 }
 
 const WAYS_OUT = {
   data: "demote the node first, or restore a backup of that version on a new installation",
+  network: "run fleet network wireguard off first",
   tasks: "drain the node first",
 } as const;
 

@@ -10,6 +10,7 @@ import { uiRoutes } from "./cluster/ui.ts";
 import { auditRoutes } from "./cluster/audit.ts";
 import { backupRoutes } from "./cluster/backup.ts";
 import { doctorRoutes } from "./cluster/doctor.ts";
+import { wireguardRoutes } from "./networks/wireguard.ts";
 
 /** The declared routes of the kernel and of `features`. */
 export const fleetRoutes = (
@@ -20,6 +21,7 @@ export const fleetRoutes = (
   ...nodeRequestRoutes("nodes/:id"),
   ...infoRoutes,
   ...networkKeyRoutes,
+  ...wireguardRoutes,
   ...fileDataRoutes("secret"),
   ...fileDataRoutes("config"),
   ...stackRoutes,

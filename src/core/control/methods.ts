@@ -5,6 +5,7 @@ import type { NodeSpec } from "../../model/node.ts";
 import type { SecretSpec } from "../../model/secret.ts";
 import type { UpdateOrder } from "../../model/service.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
+import type { TunnelSettings } from "../../model/tunnel.ts";
 
 /**
  * The kernel's control methods. Arguments and results are plain JSON, because a follower forwards
@@ -79,6 +80,8 @@ export interface KernelMethods {
   "config.update": { args: { id: string; version: number; spec: ConfigSpec }; result: null };
   "config.remove": { args: { id: string }; result: null };
   /** Changes fleet's own settings; omitted settings are unchanged. */
+  "cluster.wireguard-on": { args: Partial<TunnelSettings>; result: null };
+  "cluster.wireguard-off": { args: Record<string, never>; result: null };
   "policy.update": { args: { policy: Policy }; result: null };
   /**
    * Rebalances the running tasks of one service, or of all services: spreads them evenly over all

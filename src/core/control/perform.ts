@@ -20,6 +20,7 @@ import { createToken, revokeToken } from "./tokens.ts";
 import type { Handlers } from "./feature.ts";
 import { controlFeatures } from "./feature.ts";
 import type { View } from "../../model/view.ts";
+import { disableTunnel, enableTunnel } from "./tunnel.ts";
 
 const HANDLERS: Handlers<keyof KernelMethods> = {
   "service.create": createService,
@@ -38,6 +39,8 @@ const HANDLERS: Handlers<keyof KernelMethods> = {
   "config.remove": (context, args) => removeFileObject(context, "config", args.id),
   "token.create": createToken,
   "token.revoke": revokeToken,
+  "cluster.wireguard-on": enableTunnel,
+  "cluster.wireguard-off": disableTunnel,
   "policy.update": updatePolicy,
   "rebalance.start": requestRebalance,
   "terminal.open": openTerminal,

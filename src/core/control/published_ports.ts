@@ -91,6 +91,12 @@ function refuseDataPath(view: View, spec: ServiceSpec): void {
   const dataPath = clusterOf(view)?.DataPathPort || CLUSTER_DEFAULTS.dataPathPort;
   for (const { PublishedPort, Protocol } of spec.EndpointSpec?.Ports ?? []) {
     if (Protocol !== "udp") continue;
+    if (PublishedPort && PublishedPort === clusterOf(view)?.Tunnel?.Port) {
+      throw new FleetError(
+        "invalid",
+        `port '${PublishedPort}/udp' is WireGuard's between the nodes; publish another one`,
+      );
+    }
     if (PublishedPort !== dataPath && PublishedPort !== encryptedPort(dataPath)) continue;
     const whose = PublishedPort === dataPath ? "the networks'" : "the encrypted networks'";
     throw new FleetError(

@@ -8,6 +8,7 @@ import { copiedSets } from "./copied_sets.ts";
 import type { CopiedSet } from "./copied_sets.ts";
 import { MAX_WITNESSES, MIN_TAKE_OVER_MS, MIN_WITNESSES } from "./lease.ts";
 import { hasDataLevel } from "./looks.ts";
+import { tunnelAddressOf } from "../../model/tunnel_plan.ts";
 
 /** A witness is replaced once it has been down for this long. */
 const WITNESS_DOWN_MS = 60_000;
@@ -94,7 +95,7 @@ export function chooseWitnesses(
   return [...kept, ...others]
     .sort((a, b) => Number(a.Role === "manager") - Number(b.Role === "manager"))
     .slice(0, MAX_WITNESSES).sort((a, b) => a.ID < b.ID ? -1 : 1)
-    .map((other) => ({ NodeID: other.ID, Addr: addressOf(other) }));
+    .map((other) => ({ NodeID: other.ID, Addr: tunnelAddressOf(other) ?? addressOf(other) }));
 }
 
 /** A manager can reach itself at a loopback address, which is of no use to other nodes. */

@@ -9,6 +9,7 @@ import type { Task } from "../../model/task.ts";
 import { assertTransition, isOnNode } from "../../model/task_transitions.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { Change, View } from "../../model/view.ts";
+import { outerAddress } from "../../model/tunnel_plan.ts";
 
 /** A session ends after this many heartbeat periods without a message. */
 const MISSED_HEARTBEATS = 3;
@@ -192,7 +193,7 @@ export class Sessions {
       ...rest,
       Description: { ...(hostname === undefined ? {} : { Hostname: hostname }), ...others },
       ...(reported === undefined ? {} : { ReportedHostname: reported }),
-      Status: { State: "ready", ...(addr ? { Addr: addr } : {}) },
+      Status: { State: "ready", ...(addr ? { Addr: outerAddress(view, node, addr) } : {}) },
     };
     return JSON.stringify(next) === JSON.stringify(node)
       ? []

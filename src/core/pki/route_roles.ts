@@ -15,7 +15,7 @@ const MANAGERS: readonly Caller[] = ["manager"];
  *
  * A route that acts on behalf of a node takes the node id from the peer's certificate, not from the
  * request. There are two exceptions: a caller of `ca.renew` proves that it holds the node's key,
- * and a manager forwards a node's request through `ca.issueFor`.
+ * and a manager forwards a node's request through `ca.issueFor` or `tunnel.meetFor`.
  */
 export const ROUTE_ROLES = {
   "accounts.find": NODES,
@@ -37,6 +37,8 @@ export const ROUTE_ROLES = {
   "tasks.ask": MANAGERS,
   "tasks.answer": NODES,
   "raft.address": MANAGERS,
+  "tunnel.meet": NODES,
+  "tunnel.meetFor": MANAGERS,
   "raft.join": MANAGERS,
   "raft.leave": MANAGERS,
   "raft.members": MANAGERS,

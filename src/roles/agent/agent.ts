@@ -139,6 +139,7 @@ export class Agent {
   readonly #draining: Draining | undefined;
   readonly #leases: NodeLeases | undefined;
   #session: OpenSession | undefined;
+  #news: DescriptionNews | undefined;
   #group: Group | undefined;
 
   constructor(options: AgentOptions) {
@@ -193,6 +194,11 @@ export class Agent {
       this.#options.logger.faults?.note("agent-part-ended", error);
       this.#options.logger.log("error", "the agent's loops ended", { error: messageOf(error) });
     });
+  }
+
+  /** Sends the node's description now if it has changed. */
+  describeAgain(): void {
+    this.#news?.refresh();
   }
 
   /** Tells the managers, if possible, that the agent is about to restart. */
@@ -258,7 +264,7 @@ export class Agent {
     const { transport, executor, clock } = this.#options;
     // Query the engine before opening the session. If the engine is down, no task can run here, so
     // the attempt must fail before the managers see this node connect.
-    const news = new DescriptionNews(this.#options);
+    const news = this.#news = new DescriptionNews(this.#options);
     const description = await news.current(signal);
     const session = await transport.open(signal);
     const group = new Group(signal);

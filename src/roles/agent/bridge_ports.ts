@@ -6,11 +6,13 @@ import type { DesiredNetwork } from "../../core/network/desired_network.ts";
 import type { MeshPorts } from "../../core/network/nftables/senders.ts";
 
 type Mesh = Pick<DesiredNetwork, "name" | "bridge">;
+type Sized = Pick<DesiredNetwork, "name" | "bridge" | "mtu">;
 
 export interface BridgePortsOptions {
   readonly host: {
     /** Turns hairpin mode on for all containers on fleet's bridges. */
     ensure(signal: AbortSignal): Promise<void>;
+    ensureMtus?(networks: readonly Sized[], signal: AbortSignal): Promise<void>;
     meshPorts(mesh: Mesh, signal: AbortSignal): Promise<MeshPorts>;
     /** Calls `plugged` when a bridge may have a new port. Runs until the signal aborts. */
     watch(plugged: () => void, signal: AbortSignal): Promise<void>;
@@ -22,6 +24,7 @@ export interface BridgePortsOptions {
 /** Pause between two checks, so that one check handles a burst of new containers. */
 const REST_MS = 250;
 const NO_HAIRPINS = "tasks may not reach themselves by their service's name";
+const NO_MTUS = "containers may send packets that are too large for the path to other nodes";
 const NO_PORTS = "new tasks can forge each other's addresses on the ingress network";
 
 /**
@@ -36,9 +39,10 @@ export class BridgePorts {
   readonly #options: BridgePortsOptions;
   #hasNetworks = false;
   #due = Promise.withResolvers<void>();
+  #networks: readonly Sized[] = [];
   #mesh: Mesh | undefined;
   #onMesh: MeshPorts | undefined;
-  /** The last error of each of the two jobs, by its warning. */
+  /** The last error of each job, by its warning. */
   readonly #errors = new Map<string, string>();
 
   constructor(options: BridgePortsOptions) {
@@ -51,7 +55,8 @@ export class BridgePorts {
   }
 
   /** Starts a check at the node's first network, at a new `mesh`, and at each `audit`. */
-  update(hasNetworks: boolean, audit: boolean, mesh?: Mesh): void {
+  update(hasNetworks: boolean, audit: boolean, mesh?: Mesh, networks: readonly Sized[] = []): void {
+    this.#networks = networks;
     const isNew = mesh?.bridge !== this.#mesh?.bridge;
     if (isNew) this.#onMesh = undefined;
     if (hasNetworks && (audit || isNew || !this.#hasNetworks)) this.#due.resolve();
@@ -71,6 +76,8 @@ export class BridgePorts {
       if (signal.aborted || !this.#hasNetworks) continue;
       await this.#warnIfFails(host.ensure(signal), NO_HAIRPINS, signal);
       await this.#warnIfFails(this.#readMesh(changed, signal), NO_PORTS, signal);
+      const sized = host.ensureMtus?.(this.#networks, signal);
+      if (sized) await this.#warnIfFails(sized, NO_MTUS, signal);
       await sleep(clock, REST_MS, signal).catch(() => {});
     }
     await watching;

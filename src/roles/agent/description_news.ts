@@ -24,9 +24,17 @@ interface DescriptionOptions {
 /** Describes this node to the leader. */
 export class DescriptionNews {
   readonly #options: DescriptionOptions;
+  #isOutdated = false;
+  #wake: () => void = () => {};
 
   constructor(options: DescriptionOptions) {
     this.#options = options;
+  }
+
+  /** Polls the description without waiting for its turn. */
+  refresh(): void {
+    this.#isOutdated = true;
+    this.#wake();
   }
 
   /** @throws if the engine does not answer */
@@ -67,7 +75,9 @@ export class DescriptionNews {
         // The certificate may have changed meanwhile.
         continue;
       }
-      if (await this.#untilTlsChange(untilBeat(clock, DESCRIBE_EVERY_MS), signal)) continue;
+      const restMs = this.#isOutdated ? 0 : untilBeat(clock, DESCRIBE_EVERY_MS);
+      if (await this.#untilTlsChange(restMs, signal)) continue;
+      this.#isOutdated = false;
       known = await this.#options.executor.describe(signal).catch(() => known);
     }
   }
@@ -88,10 +98,11 @@ export class DescriptionNews {
         end();
         reject(signal.reason);
       };
-      const cancel = this.#options.clock.after(ms, () => {
+      this.#wake = () => {
         end();
         resolve(false);
-      });
+      };
+      const cancel = this.#options.clock.after(ms, this.#wake);
       const unsubscribe = this.#options.tls?.onChange(() => {
         end();
         resolve(true);

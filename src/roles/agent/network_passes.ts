@@ -298,6 +298,7 @@ export class NetworkPasses {
       usable.length > 0,
       audit,
       made.networks.find(({ ingress }) => ingress),
+      usable,
     );
     this.#options.hardware?.update(usable, audit);
     return failures.length === 0 && problems.size === 0;

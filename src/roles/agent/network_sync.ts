@@ -82,6 +82,7 @@ export class NetworkSync {
   #changed = false;
   /** Requests fail until the next pass, so an audit that is due must wait. */
   #isUrgent = false;
+  #isOutdated = false;
   /** The networks and services that the kernel was last set up for. */
   #inForce: Picture | undefined;
   /** Callback to run when the kernel is set up for the newest state; cleared once it has run. */
@@ -152,6 +153,12 @@ export class NetworkSync {
     this.#options.peers?.watch(watchedPeers(this.#assigned, (id) => ready.has(id)));
   }
 
+  /** Starts an audit at once, because the data path's address or MTU has changed. */
+  lookAgain(): void {
+    this.#changed = this.#isOutdated = true;
+    this.#wake();
+  }
+
   state(): NetworkState {
     const nameOf = (id: string) => this.#picture.networks.get(id)?.name ?? id;
     const { mesh, portProblems, ...figures } = this.#passes.report();
@@ -220,6 +227,8 @@ export class NetworkSync {
     let failures = 0;
     for (;;) {
       if (signal.aborted) return;
+      if (this.#isOutdated) this.#passes.forgetObserved();
+      this.#isOutdated = false;
       const audit = this.#passes.observed === undefined ||
         (!this.#isUrgent && clock.monotonic() >= nextAudit);
       this.#isUrgent = false;

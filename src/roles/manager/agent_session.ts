@@ -19,6 +19,7 @@ import type { RpcStream } from "../../model/rpc.ts";
 import type { Assignments, FromDispatcher } from "../../model/session.ts";
 import { clusterOf } from "../../model/view.ts";
 import { traceAssignments } from "./traced_changes.ts";
+import { tunnelPlan } from "../../model/tunnel_plan.ts";
 
 export interface SessionOptions {
   readonly store: MemoryStore;
@@ -38,10 +39,12 @@ const MAX_REFUSALS_LOGGED = 10;
 /** The part of a session's settings that is the same for every node. */
 export function commonSettings({ store, managers }: SessionOptions) {
   const cluster = clusterOf(store);
+  const tunnel = tunnelPlan(store);
   return {
     heartbeatPeriodMs: Sessions.periodMs(store),
     managers: managers(),
     ...(cluster ? { trustRoot: trustBundle(cluster.RootCA) } : {}),
+    ...(tunnel ? { tunnel } : {}),
   };
 }
 
@@ -98,7 +101,7 @@ export class AgentSession {
   nodeChanged(): void {
     const node = this.#options.store.get("node", this.nodeId);
     if (!node) return this.end(SESSION_OF_REMOVED);
-    const { heartbeatPeriodMs, managers, ...trust } = commonSettings(this.#options);
+    const { heartbeatPeriodMs, managers, ...rest } = commonSettings(this.#options);
     const message: FromDispatcher = {
       type: "session",
       sessionId: this.id,
@@ -107,7 +110,7 @@ export class AgentSession {
       role: node.Role,
       renewCertificate: node.RenewCertificate ?? false,
       ...(node.Description?.Hostname ? { hostname: node.Description.Hostname } : {}),
-      ...trust,
+      ...rest,
     };
     const text = JSON.stringify(message);
     if (text === this.#told) return;

@@ -18,6 +18,7 @@ import type { ExternalCa } from "./external_ca.ts";
 import { checkJoiningManager } from "../../core/control/manager_versions.ts";
 import type { Levels } from "../../model/levels.ts";
 import { decode, int, map } from "../../model/json.ts";
+import { checkJoiningTunnel } from "../../core/control/tunnel.ts";
 
 /**
  * A node's request for a certificate. A joining node adds its join token; a renewing node is
@@ -37,6 +38,10 @@ export interface IssueReply {
   readonly certPem: string;
   /** All root certificates that the node must trust from now on. */
   readonly caPem: string;
+  /** Set if the cluster uses WireGuard. */
+  readonly hasTunnel?: true;
+  /** The address from which the manager got the request to join. */
+  readonly seenAddr?: string;
 }
 
 /** Longest accepted CSR, in characters; one with a P-256 key has about 500. */
@@ -216,6 +221,7 @@ function admit(
 ): IssueReply {
   const { role, labels } = redeemToken(context, request.token ?? "", trust.equal);
   if (role === "manager") checkJoiningManager(context.tx, request.levels);
+  checkJoiningTunnel(context.tx, request.levels);
   const signed = sign(context, { nodeId, role });
   admitNode(context, {
     id: nodeId,
@@ -246,7 +252,13 @@ function member(context: ControlContext, nodeId: string) {
 
 function reply(context: ControlContext, subject: Subject, { certPem }: Signed): IssueReply {
   const cluster = findCluster(context.tx);
-  return { ...subject, clusterId: cluster.ID, certPem, caPem: trustBundle(cluster.RootCA) };
+  return {
+    ...subject,
+    clusterId: cluster.ID,
+    certPem,
+    caPem: trustBundle(cluster.RootCA),
+    ...(cluster.Tunnel ? { hasTunnel: true } : {}),
+  };
 }
 
 /**

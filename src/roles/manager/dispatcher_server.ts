@@ -34,6 +34,7 @@ import { inParts } from "./in_parts.ts";
 import { WriteTurns } from "./write_turns.ts";
 import type { Writer } from "./writer.ts";
 import { assignedTables } from "../../core/dispatcher/assignments.ts";
+import { tunnelAddressOf } from "../../model/tunnel_plan.ts";
 
 /** Maximum number of changes in one transaction; the same as in SwarmKit. */
 const MAX_CHANGES = 200;
@@ -171,7 +172,8 @@ export class DispatcherServer implements LeaderWork {
       if (this.#connected.get(nodeId) === session) this.#connected.delete(nodeId);
       if (this.#sessions.closed(nodeId, session.id, this.#now())) {
         this.#lookAtDeadlines();
-        this.#group?.go("lost agent", (signal) => this.#lost.ask(nodeId, addr, signal));
+        const inTunnel = tunnelAddressOf(this.#options.store.get("node", nodeId));
+        this.#group?.go("lost agent", (signal) => this.#lost.ask(nodeId, inTunnel ?? addr, signal));
       }
     }
   }

@@ -3,6 +3,7 @@ import type { Clock } from "../../base/clock.ts";
 import { ASK_AFTER_LEADER_CHANGE_MS } from "../../core/dispatcher/sessions.ts";
 import type { Now, Sessions } from "../../core/dispatcher/sessions.ts";
 import type { View } from "../../model/view.ts";
+import { tunnelAddressOf } from "../../model/tunnel_plan.ts";
 
 /** Probes the machine at an address. True if the machine responds, even if its agent is down. */
 export type MachineAnswers = (address: string, signal: AbortSignal) => Promise<boolean>;
@@ -54,7 +55,8 @@ export class LostAgents {
     if (!machineAnswers) return;
     await sleep(clock, ASK_AFTER_LEADER_CHANGE_MS, signal);
     await Promise.all(sessions.silent.map((nodeId) => {
-      const addr = view.get("node", nodeId)?.Status.Addr;
+      const node = view.get("node", nodeId);
+      const addr = tunnelAddressOf(node) ?? node?.Status.Addr;
       return addr ? this.ask(nodeId, addr, signal) : undefined;
     }));
   }

@@ -33,10 +33,13 @@ export function agentHost(options: FleetNodeOptions, running: Running): AgentHos
   };
   return {
     nodeId: running.identity.nodeId,
-    dataPathAddr: running.identity.dataPathAddr,
-    publicDataAddr: running.identity.nat === "all"
-      ? hostOf(running.identity.advertiseAddr)
-      : undefined,
+    get dataPathAddr() {
+      return running.tunnel.dataPathAddr ?? running.identity.dataPathAddr;
+    },
+    get publicDataAddr() {
+      const { identity: { nat, advertiseAddr }, tunnel } = running;
+      return nat === "all" && !tunnel.dataPathAddr ? hostOf(advertiseAddr) : undefined;
+    },
     apiPort: parseHostPort(running.identity.advertiseAddr, 0).port,
     dialer: running.dialer,
     bulk: running.bulk,
@@ -48,7 +51,8 @@ export function agentHost(options: FleetNodeOptions, running: Running): AgentHos
       running.renewal.checkClock();
       running.search.begin();
     },
-    onSession: ({ managers, role, renewCertificate, trustRoot }) => {
+    onSession: ({ managers, role, renewCertificate, trustRoot, tunnel }) => {
+      running.tunnel.tell(tunnel);
       running.search.end();
       if (rememberManagers(running, managers)) isSaved = false;
       keep(() => {

@@ -30,6 +30,7 @@ import type { Running } from "./running.ts";
 import type { FoundPerson, Proof } from "../../model/person.ts";
 import { changeAddress } from "./address_change.ts";
 import type { AddressChange } from "./address_change.ts";
+import type { TunnelState } from "../../model/tunnel.ts";
 
 /** The API's backend: represents this machine, whether or not it has joined a cluster. */
 export class FleetNode implements Backend {
@@ -81,6 +82,11 @@ export class FleetNode implements Backend {
     return outsideState(state, this.#life.error);
   }
 
+  /** Undefined unless the cluster uses WireGuard. */
+  tunnelState(): TunnelState | undefined {
+    return this.#life.running?.tunnel.state();
+  }
+
   managerState(): ManagerState {
     return managersState(this.#manager());
   }
@@ -93,7 +99,7 @@ export class FleetNode implements Backend {
     return membership.init(this.#options, this.#life, request);
   }
 
-  join(request: JoinRequest): Promise<void> {
+  join(request: JoinRequest): Promise<readonly string[]> {
     return membership.join(this.#options, this.#life, request);
   }
 

@@ -21,6 +21,7 @@ import { JoinDoor } from "./join_door.ts";
 import { registerRetirement } from "./key_retirement.ts";
 import type { Trust } from "./ports.ts";
 import { registerAddressRoute } from "./manager_address.ts";
+import { callersAddress, registerTunnelRoutes } from "./tunnel/meeting.ts";
 
 export interface ManagerRoutesOptions {
   /** The running manager. While it is undefined, calls are refused with an explanation. */
@@ -58,7 +59,9 @@ export function registerManagerRoutes(table: RouteTable, options: ManagerRoutesO
     }
     const here = () => issueCertificate(manager(), trust, request, nodeId);
     const ask = () => manager().onLeader("ca.issueFor", { request, nodeId }, here, context.signal);
-    return nodeId === undefined ? await door.pass(context.remoteAddress, ask) : await ask();
+    if (nodeId !== undefined) return await ask();
+    const reply = await door.pass(context.remoteAddress, ask) as object;
+    return { ...reply, seenAddr: callersAddress(context) };
   });
 
   table.route("ca.renew", rolesOf("ca.renew"), async (body, context) => {
@@ -109,6 +112,7 @@ export function registerManagerRoutes(table: RouteTable, options: ManagerRoutesO
   );
 
   registerRetirement(table, { manager, trust, nowMs: () => clock.now() });
+  registerTunnelRoutes(table, manager);
   registerExchangeRoutes(table, manager);
   registerAttachmentRoutes(table, manager);
   options.registerFeatures?.(table, manager);

@@ -24,6 +24,7 @@ import { halt, managerAddresses } from "./running.ts";
 import type { Running } from "./running.ts";
 import { followAddresses } from "./address_choice.ts";
 import { followMachine, watchAddresses } from "./address_watch.ts";
+import { forgetTunnel } from "./tunnel/stored.ts";
 
 /** How long to wait before the node tries again to start as a member. */
 const START_RETRY_MS = 3_000;
@@ -176,13 +177,14 @@ export class MemberLife {
       new HeldCredentials(credentials),
     );
     try {
+      await running.tunnel.start();
       await begin(running);
       saveCredentials(files, credentials);
       saveIdentity(files, running.identity);
       await this.#startAgent(running);
     } catch (error) {
       await halt(running, this.#options.logger);
-      this.forget();
+      await this.forget();
       throw error;
     }
     this.#running = running;
@@ -213,6 +215,7 @@ export class MemberLife {
     let running: Running | undefined;
     try {
       running = this.#prepare(followMachine(this.#options, identity), credentials);
+      await running.tunnel.start();
       if (identity.role === "manager") {
         running.listener = await listenForNodes(this.#options, running);
         const log = this.#options.openLog(false);
@@ -303,12 +306,13 @@ export class MemberLife {
    * Removes everything that makes this node a member. If this fails, the node is treated as a
    * member that cannot start, so that the user can run `leave --force` again.
    */
-  forget(): void {
+  async forget(): Promise<void> {
     this.#cancelStart();
     try {
       forgetIdentity(this.#options.files);
       forgetOpenKeys(this.#options.files);
       this.#options.wipeLog();
+      if (forgetTunnel(this.#options.files)) await this.#options.wireguard.remove();
       this.#error = "";
     } catch (error) {
       this.#error = messageOf(error);

@@ -37,6 +37,7 @@ import { halt } from "./running.ts";
 import { LOCKED } from "./sentences.ts";
 import { storedMembership } from "./stored_membership.ts";
 import { levelsOf } from "../../model/levels.ts";
+import { natWarnings } from "./tunnel/nat_warning.ts";
 
 /**
  * How long `init` and `join` wait for this node's agent to open its first session with a manager.
@@ -222,7 +223,7 @@ export async function join(
   options: FleetNodeOptions,
   life: MemberLife,
   request: JoinRequest,
-): Promise<void> {
+): Promise<string[]> {
   life.assertOutside();
   const { interfaces, network, trust, clock } = options;
   const listenAddr = resolveListenAddress(
@@ -235,7 +236,7 @@ export async function join(
     ownAddresses({ listenAddr, advertiseAddr }, request.DataPathAddr, interfaces);
   addressesFor(request.AdvertiseAddr ? resolveAdvertiseAddress(advertised) : listenAddr);
   await options.checkEngine();
-  await life.fromOutside(async () => {
+  const warnings = await life.fromOutside(async () => {
     const joined = await joinCluster({
       remoteAddrs: request.RemoteAddrs ?? [],
       token: request.JoinToken ?? "",
@@ -257,16 +258,20 @@ export async function join(
       };
       options.wipeLog();
       await life.enter(identity, credentials, async (running) => {
+        if (reply.hasTunnel) await running.tunnel.enter();
         if (reply.role === "manager") {
           await becomeManager(options, running, life.startManager);
         }
       });
+      return natWarnings(reply, request, interfaces);
     } catch (error) {
       await takeBackJoin(joined, network);
       throw error;
     }
   });
+  for (const warning of warnings) options.logger.log("warn", warning);
   await registered(options, life);
+  return warnings;
 }
 
 export async function leave(
@@ -278,7 +283,7 @@ export async function leave(
   if (!running) {
     const { locked } = options.lock;
     if (force && (life.error || locked)) {
-      return await life.exclusively(() => Promise.resolve(life.forget()));
+      return await life.exclusively(() => life.forget());
     }
     refuseLeaveOutside({ locked, error: life.error });
   }
@@ -300,6 +305,6 @@ export async function leave(
         error: messageOf(error),
       });
     });
-    life.forget();
+    await life.forget();
   });
 }

@@ -27,10 +27,12 @@ import type {
 } from "./ports.ts";
 import type { RunningAgent } from "./running.ts";
 import type { View } from "../../model/view.ts";
+import type { TunnelPlan } from "../../model/tunnel.ts";
+import type { TunnelDevice } from "../../model/tunnel_device.ts";
 
 export interface AgentHost {
   readonly nodeId: string;
-  /** This machine's address for traffic between containers. */
+  /** This machine's address for traffic between containers. It changes with WireGuard. */
   readonly dataPathAddr: string;
   /** The address that 1:1 NAT translates to `dataPathAddr`. */
   readonly publicDataAddr: string | undefined;
@@ -48,6 +50,7 @@ export interface AgentHost {
     role: Role;
     renewCertificate: boolean;
     trustRoot?: string;
+    tunnel?: TunnelPlan;
   }): void;
   /**
    * Returns the trusted root certificate and the issuer of this node's certificate, as reported to
@@ -75,6 +78,7 @@ export interface FleetNodeOptions extends Pick<Backend, "findPerson" | "registry
   readonly archive: Archive;
   /** Answers requests about this node itself. */
   readonly answers: OwnAnswers;
+  readonly wireguard: TunnelDevice;
   readonly network: NodeNetwork;
   readonly interfaces: Interfaces;
   readonly datagrams: Datagrams;

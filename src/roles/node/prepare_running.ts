@@ -10,6 +10,8 @@ import { Renewal } from "./renewal.ts";
 import type { Running } from "./running.ts";
 import { followTrustRoot } from "./trust_root.ts";
 import { ManagerSearch } from "./manager_search.ts";
+import { NodeTunnel } from "./tunnel/node_tunnel.ts";
+import { dialerWithTunnel } from "./tunnel/dialer.ts";
 
 /** Builds the `Running` state of a cluster member, without starting anything. */
 export function prepareRunning(
@@ -23,15 +25,27 @@ export function prepareRunning(
   },
 ): Running {
   const { network, trust, clock, random, logger, files } = options;
-  const dialer = network.dialer(
+  const plain = network.dialer(
     credentials,
     identity.clusterId,
     (peer, certPem) => refuseOf(running, trust)(peer, certPem),
   );
+  const dialer = dialerWithTunnel(plain, clock, () => running.tunnel);
   const running: Running = {
     identity,
     credentials,
     dialer,
+    tunnel: new NodeTunnel({
+      nodeId: identity.nodeId,
+      identity: () => running.identity,
+      managers: () => hooks.managers(running),
+      onChange: () => running.agent?.followDataPath?.(),
+      device: options.wireguard,
+      dialer,
+      files,
+      clock,
+      logger,
+    }),
     bulk: new BulkStreams({ dialer, clock }),
     manager: undefined,
     log: undefined,

@@ -9,6 +9,7 @@ import { DEFAULT_PORT } from "./addresses.ts";
 import type { HeldCredentials, Identity } from "./identity.ts";
 import type { Renewal } from "./renewal.ts";
 import { storedAddresses } from "./identity.ts";
+import type { NodeTunnel } from "./tunnel/node_tunnel.ts";
 
 const LOOPBACK: Readonly<Record<string, string>> = { "0.0.0.0": "127.0.0.1", "::": "::1" };
 
@@ -24,6 +25,8 @@ export interface RunningAgent {
    * wait for the node.
    */
   announceAbsence?(): Promise<void>;
+  /** Moves the networks to the node's present data path, and tells the managers. */
+  followDataPath?(): void;
   stop(): Promise<void>;
   /** Returns the network attachments of this node's standalone (non-service) containers. */
   attached(): Promise<readonly Task[]>;
@@ -36,6 +39,7 @@ export interface Running {
   identity: Identity;
   readonly credentials: HeldCredentials;
   readonly dialer: RpcDialer;
+  readonly tunnel: NodeTunnel;
   readonly bulk: BulkStreams;
   manager: Manager | undefined;
   log: { close(): void } | undefined;
@@ -91,6 +95,7 @@ export async function halt(running: Running, logger: Logger): Promise<void> {
   running.search.end();
   await toldUnless(logger, () => running.agent?.stop());
   await haltManager(running, logger);
+  await running.tunnel.stop();
   running.bulk.close();
 }
 

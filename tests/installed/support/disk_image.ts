@@ -10,7 +10,7 @@ import { must } from "../../../src/adapters/lab_hosts/process.ts";
 const PACKAGES = [
   ...["systemd", "systemd-sysv", "dbus", "ufw", "procps", "docker.io", "iproute2", "nftables"],
   ...["iptables", "ipvsadm", "conntrack", "ethtool", "iputils-ping", "kmod", "rsync", "restic"],
-  ...["git", "firewalld", "ca-certificates", "curl", "mount"],
+  ...["git", "firewalld", "ca-certificates", "curl", "mount", "wireguard-tools"],
 ];
 /** Units that need the internet, or that would change the kernel, which the machines share. */
 const MASKED = [

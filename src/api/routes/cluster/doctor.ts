@@ -12,6 +12,7 @@ import { route } from "../route.ts";
 import type { Route } from "../route.ts";
 import type { ProbePort } from "../parts.ts";
 import { portAddresses } from "../../../model/port_addresses.ts";
+import { tunnelAddressOf } from "../../../model/tunnel_plan.ts";
 
 /** Maximum number of concurrent connection attempts. */
 const PARALLEL = 32;
@@ -178,7 +179,11 @@ async function look(
     if (told && (told !== ofPort || !isIpv6Only(told))) return verdict("failed", told);
     return verdict("untried", told ?? `${protocol}: no problem is known; not tried`);
   }
-  const result = await probe(address, published, signal);
+  const result = await probe(
+    !port.addresses && tunnelAddressOf(node) || address,
+    published,
+    signal,
+  );
   if (result === "open") {
     // This test uses IPv4, so a problem that only affects IPv6 does not make it fail.
     return ofPort === undefined || isIpv6Only(ofPort)

@@ -44,8 +44,8 @@ export function swarmRoutes(app: Hono, backend: Backend): void {
     async (c) => c.json(await backend.init(await bodyOf(c, InitBody, "init request"))),
   );
   app.post("/swarm/join", async (c) => {
-    await backend.join(await bodyOf(c, JoinBody, "join request"));
-    return c.body(null, 200);
+    const Warnings = await backend.join(await bodyOf(c, JoinBody, "join request"));
+    return Warnings.length > 0 ? c.json({ Warnings }) : c.body(null, 200);
   });
   app.post("/swarm/leave", async (c) => {
     await backend.leave(looseBoolean(c, "force"));

@@ -24,6 +24,10 @@ export const nodeRequestRoutes = (who: "self" | "nodes/:id"): readonly Route[] =
     ...(who === "self" ? {} : { right: "see", dashboard: "read-only" } as const),
     serve: ask("health"),
   }),
+  route(`GET /fleet/${who}/wireguard`, "Show a node's paths through WireGuard", {
+    ...(who === "self" ? {} : { right: "see" } as const),
+    serve: ask("wireguard"),
+  }),
   route(`GET /fleet/${who}/reach`, "Test a TCP connection from a node", {
     query: { address: plainText },
     serve: ask("reach"),

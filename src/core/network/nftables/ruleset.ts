@@ -4,6 +4,7 @@ import { OWN_MARKS, portMark, vipMarks } from "../balancing/ipvs.ts";
 import { declaredChain } from "./separation.ts";
 import { isLoopback } from "../../../model/port_addresses.ts";
 import { isIPv4 } from "../../../base/addresses.ts";
+import { TUNNEL_DEVICE } from "../../../model/tunnel.ts";
 
 type Protocol = PublishedServer["protocol"];
 
@@ -359,7 +360,17 @@ function filterChains({ networks, balancers, peers: all, facts }: DesiredState):
     "  }",
     "  chain forward {",
     "    type filter hook forward priority -10; policy accept;",
-    ...(peers.length > 0 ? [`    udp dport ${ports} ip daddr { ${peers.join(", ")} } drop`] : []),
+    // A node can be the hub of a VPN, so frames between other nodes pass. A container that forges a
+    // node's address fails the test of the way back.
+    ...(peers.length > 0
+      ? [
+        `iifname != "${TUNNEL_DEVICE}" ip saddr != { ${peers.join(", ")} }`,
+        "fib saddr . iif oif missing",
+      ]
+        .map((stranger) =>
+          `    udp dport ${ports} ip daddr { ${peers.join(", ")} } ${stranger} drop`
+        )
+      : []),
     // The engine's own rules might allow all traffic into the mesh's network. Admit only
     // connections to published ports, which can be recognized by their translated destination
     // (DNAT).

@@ -8,6 +8,7 @@ import type { Node } from "../../../model/node.ts";
 import type { MachineAnswers } from "../../../roles/manager/lost_agents.ts";
 import { askSoon } from "./leases.ts";
 import type { VolumeWork } from "./work.ts";
+import { tunnelAddressOf } from "../../../model/tunnel_plan.ts";
 
 /** Finds out for how long the leases of the nodes that are down have not been renewed. */
 export class Lapses {
@@ -46,9 +47,17 @@ export class Lapses {
     return lapses;
   }
 
+  /** Either address counts, because a tunnel can fail on a machine that still writes. */
+  async #answers(node: Node, signal: AbortSignal): Promise<boolean> {
+    for (const address of [addressOf(node), tunnelAddressOf(node)]) {
+      if (address !== undefined && await this.#machineAnswers?.(address, signal)) return true;
+    }
+    return false;
+  }
+
   async #lapseOf(node: Node, waitMs: number, signal: AbortSignal): Promise<Lapse | undefined> {
     const { clock } = this.#work.options;
-    if (!hasSignedOff(node) && await this.#machineAnswers?.(addressOf(node), signal)) {
+    if (!hasSignedOff(node) && await this.#answers(node, signal)) {
       this.#silentSince.set(keyOf(node), clock.monotonic());
       return void await this.#note(node, "agent");
     }

@@ -10,6 +10,7 @@ import { decodeFromNode } from "../../../model/from_agent.ts";
 import { bool, int, labels, list, obj, str } from "../../../model/json.ts";
 import { timeMs } from "../../../model/meta.ts";
 import type { MemoryStore } from "../../../core/store/memory_store.ts";
+import { tunnelAddressOf } from "../../../model/tunnel_plan.ts";
 
 /**
  * How long a node may stay silent while it handles a volume request. `FETCH_SILENCE_MS` applies
@@ -138,7 +139,7 @@ export class VolumeWork {
 
   #addressOf(nodeId: string): string {
     const node = this.options.store.get("node", nodeId);
-    return node?.Status.Addr || node?.Description?.Overlay?.Addr || "";
+    return tunnelAddressOf(node) || node?.Status.Addr || node?.Description?.Overlay?.Addr || "";
   }
 
   /** What the copy that the target may already hold has to do with the data on `from`. */

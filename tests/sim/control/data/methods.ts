@@ -33,6 +33,10 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
     "user.end-sessions",
     "sign-on.set",
   ],
+  "changes only the path between nodes; partitions are simulated": [
+    "cluster.wireguard-on",
+    "cluster.wireguard-off",
+  ],
   "writes only to the audit log": ["terminal.open", "access.refuse"],
   "changes only where images come from; failing pulls are simulated": [
     "image.put",

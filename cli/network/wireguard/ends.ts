@@ -1,0 +1,36 @@
+import { messageOf } from "../../../src/base/errors.ts";
+import type { TunnelSettings, TunnelState } from "../../../src/model/tunnel.ts";
+import type { ApiNode } from "../../api_types.ts";
+import type { ApiClient } from "../../client.ts";
+import { naturalCompare } from "../../render/natural_sort.ts";
+import { hostname } from "../../upgrade/nodes.ts";
+
+const AT_ONCE = 8;
+
+/** One node's end of the tunnel. */
+export interface End extends Partial<TunnelState> {
+  readonly id: string;
+  readonly name: string;
+  /** Why the node could not be asked. */
+  readonly silence?: string;
+}
+
+export async function tunnelSettings(client: ApiClient): Promise<TunnelSettings | null> {
+  return (await client.get<{ Settings: TunnelSettings | null }>("/fleet/wireguard")).Settings;
+}
+
+/** Asks every node. The result is sorted by name. */
+export async function tunnelEnds(client: ApiClient): Promise<End[]> {
+  const waiting = (await client.get<ApiNode[]>("/nodes")).values();
+  const ends: End[] = [];
+  await Promise.all(Array.from({ length: AT_ONCE }, async () => {
+    for (const node of waiting) {
+      const state = node.Status.State === "ready"
+        ? await client.get<Partial<TunnelState>>(`/fleet/nodes/${node.ID}/wireguard`)
+          .catch((error: unknown) => ({ silence: messageOf(error) }))
+        : { silence: `the node is ${node.Status.State}` };
+      ends.push({ ...state, id: node.ID, name: hostname(node) });
+    }
+  }));
+  return ends.sort((a, b) => naturalCompare(a.name, b.name));
+}

@@ -1,0 +1,22 @@
+import { TUNNEL_DEFAULTS } from "../../../src/model/tunnel.ts";
+import { parseUint } from "../../spec/values.ts";
+import type { Verb } from "../../verb.ts";
+import { turnWireguardOn } from "./turn_on.ts";
+
+export const verb: Verb<{ readonly port?: number; readonly subnet?: string }> = {
+  define(command) {
+    command
+      .value("--port <uint>", `UDP port on every node (default ${TUNNEL_DEFAULTS.Port})`, parseUint)
+      .value(
+        "--subnet <cidr>",
+        `A /23 for the nodes' addresses (default ${TUNNEL_DEFAULTS.Subnet})`,
+      )
+      .addHelpText(
+        "after",
+        "\nTraffic moves only once every node reaches every other. No task restarts.",
+      )
+      .examples("fleet network wireguard on", "fleet network wireguard on --port 51820");
+  },
+  run: (context, _args, { port, subnet }) =>
+    turnWireguardOn(context, { Port: port, Subnet: subnet }),
+};

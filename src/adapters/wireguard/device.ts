@@ -1,0 +1,104 @@
+import { FleetError } from "../../base/errors.ts";
+import { requireProgram } from "../../base/installed.ts";
+import type { DeviceSpec, TunnelDevice } from "../../model/tunnel_device.ts";
+import { linkAddress, parsePeers } from "../../core/network/tunnel/peers.ts";
+import { TUNNEL_OPENINGS, TUNNEL_TABLE, tunnelRules } from "../../core/network/tunnel/rules.ts";
+import { TUNNEL_DEVICE as DEVICE } from "../../model/tunnel.ts";
+import { exists, textOrEmpty } from "../host/maybe_file.ts";
+import { mustRun, runTool } from "../network/run_tool.ts";
+import { knock, listen, machine } from "./sockets.ts";
+
+const FOLDER = `/sys/class/net/${DEVICE}`;
+const IPTABLES = ["iptables", "-w", "5"];
+const REMOVE_MS = 30_000;
+
+/** WireGuard on this machine: the kernel's, or else `wireguard-go`. `wg` configures both. */
+export const wireguard: TunnelDevice = {
+  async createKeys(signal) {
+    const privateKey = (await mustRun(["wg", "genkey"], signal)).trim();
+    return { privateKey, publicKey: (await mustRun(["wg", "pubkey"], signal, privateKey)).trim() };
+  },
+  async ensure(spec, signal) {
+    await ensureRules(spec.subnet, signal);
+    if (!await exists(FOLDER)) await create(signal);
+    await ensureSettings(spec, signal);
+    return await exists(`${FOLDER}/tun_flags`) ? "wireguard-go" : "kernel";
+  },
+  async remove() {
+    const signal = AbortSignal.timeout(REMOVE_MS);
+    // wireguard-go ends with its device.
+    await runTool(["ip", "link", "del", DEVICE], signal);
+    await runTool(["nft", "delete", "table", "ip", TUNNEL_TABLE], signal);
+    for (const rule of TUNNEL_OPENINGS) {
+      await runTool([...IPTABLES, "-D", ...rule.split(" ")], signal);
+    }
+  },
+  peers: async (signal) => parsePeers(await mustRun(["wg", "show", DEVICE, "dump"], signal)),
+  setPeers: async (args, signal) => void await mustRun(["wg", "set", DEVICE, ...args], signal),
+  async resolve(host) {
+    const { lookup } = await import("node:dns/promises");
+    return await lookup(host).then(({ address }) => address, () => undefined);
+  },
+  listen,
+  knock,
+  machine,
+};
+
+async function create(signal: AbortSignal): Promise<void> {
+  if ((await runTool(["ip", "link", "add", DEVICE, "type", "wireguard"], signal)).success) return;
+  requireProgram("wireguard-go");
+  // In the agent's own unit, each restart of the agent would end the tunnel.
+  const apart = await exists("/run/systemd/system")
+    ? ["systemd-run", "--scope", "--quiet", "--collect"]
+    : [];
+  // With a log level, the daemon would keep this process's pipes open.
+  await mustRun(
+    [...apart, "env", "-u", "LOG_LEVEL", "setsid", "-w", "wireguard-go", DEVICE],
+    signal,
+  );
+}
+
+async function ensureSettings(spec: DeviceSpec, signal: AbortSignal): Promise<void> {
+  const isUp = (Number(textOrEmpty(`${FOLDER}/flags`)) & 1) === 1;
+  if (!isUp || Number(textOrEmpty(`${FOLDER}/mtu`)) !== spec.mtu) {
+    await mustRun(["ip", "link", "set", DEVICE, "mtu", `${spec.mtu}`, "up"], signal);
+  }
+  const [, key, port] = (await mustRun(["wg", "show", DEVICE, "dump"], signal)).split("\t");
+  if (key !== spec.publicKey) {
+    await mustRun(["wg", "set", DEVICE, "private-key", "/dev/stdin"], signal, spec.privateKey);
+  }
+  if (Number(port) !== spec.port) {
+    const { success, stderr } = await runTool(
+      ["wg", "set", DEVICE, "listen-port", `${spec.port}`],
+      signal,
+    );
+    if (!success) {
+      throw new FleetError(
+        "conflict",
+        `WireGuard cannot listen at UDP port ${spec.port} (${stderr.trim()}): stop the program that has it`,
+      );
+    }
+  }
+  const wanted = [spec.addr, linkAddress(spec.addr)];
+  const had = Deno.networkInterfaces().filter(({ name, family }) =>
+    name === DEVICE && family === "IPv4"
+  );
+  if (had.map(({ address }) => address).join() === wanted.join()) return;
+  await mustRun(["ip", "-4", "addr", "flush", "dev", DEVICE], signal);
+  for (const address of wanted) {
+    await mustRun(["ip", "addr", "add", `${address}/24`, "dev", DEVICE], signal);
+  }
+}
+
+async function ensureRules(subnet: string, signal: AbortSignal): Promise<void> {
+  const listed = await runTool(["nft", "list", "table", "ip", TUNNEL_TABLE], signal);
+  if (!listed.stdout.includes(subnet)) {
+    await mustRun(["nft", "-f", "-"], signal, tunnelRules(subnet));
+  }
+  const rules = (await mustRun([...IPTABLES, "-S"], signal)).split("\n");
+  for (const rule of TUNNEL_OPENINGS) {
+    if (!rules.includes(`-A ${rule}`)) {
+      await mustRun([...IPTABLES, "-I", ...rule.split(" ")], signal);
+    }
+  }
+}

@@ -1,0 +1,160 @@
+import { isIP } from "../../base/addresses.ts";
+import {
+  addressesIn,
+  cidrText,
+  inCidr,
+  intToIPv4,
+  isMachineIPv4,
+  overlap,
+  parseCidr,
+} from "../../base/cidr.ts";
+import { FleetError } from "../../base/errors.ts";
+import { CLUSTER_DEFAULTS } from "../../model/cluster.ts";
+import type { Cluster } from "../../model/cluster.ts";
+import { nodeLevel } from "../../model/levels.ts";
+import type { Levels } from "../../model/levels.ts";
+import { encryptedPort, subnetOf } from "../../model/network.ts";
+import { nodeName } from "../../model/node.ts";
+import {
+  MAX_CARD_ADDRESSES,
+  MAX_TUNNEL_NODES,
+  TUNNEL_DEFAULTS,
+  TUNNEL_DEVICE,
+  TUNNEL_PREFIX_LENGTH,
+} from "../../model/tunnel.ts";
+import type { TunnelCard, TunnelSettings } from "../../model/tunnel.ts";
+import { clusterOf } from "../../model/view.ts";
+import type { View } from "../../model/view.ts";
+import type { ControlContext } from "./context.ts";
+import { findCluster } from "./lookup.ts";
+
+type Context = Pick<ControlContext, "tx">;
+
+const LEVEL = 2;
+/** 32 bytes in base64, in the only spelling that `wg` accepts. */
+const KEY = /^(?!A{43})[A-Za-z0-9+/]{42}[AEIMQUYcgkosw048]=$/;
+const TOO_MANY =
+  `WireGuard connects at most ${MAX_TUNNEL_NODES} nodes: remove others first (fleet node rm)`;
+
+/**
+ * Gives the cluster a tunnel, or changes whether it carries the containers' traffic.
+ * @throws FleetError invalid, conflict, unavailable
+ */
+export function enableTunnel({ tx }: Context, wanted: Partial<TunnelSettings>): null {
+  const cluster = findCluster(tx);
+  const before = cluster.Tunnel;
+  const Tunnel = { ...TUNNEL_DEFAULTS, Carries: false, ...before, ...wanted };
+  if (!before) {
+    checkNodes(tx);
+    checkSubnet(tx, Tunnel.Subnet);
+    checkPort(tx, cluster, Tunnel.Port);
+  } else if (before.Subnet !== Tunnel.Subnet || before.Port !== Tunnel.Port) {
+    throw new FleetError(
+      "conflict",
+      `WireGuard uses ${before.Subnet} and UDP port ${before.Port}: to change them, first run fleet network wireguard off`,
+    );
+  }
+  tx.update("cluster", { ...cluster, Tunnel });
+  return null;
+}
+
+export function disableTunnel({ tx }: Context): null {
+  const { Tunnel, ...cluster } = findCluster(tx);
+  if (Tunnel) tx.update("cluster", cluster);
+  for (const { Tunnel: seat, ...node } of [...tx.all("node")]) if (seat) tx.update("node", node);
+  return null;
+}
+
+function checkNodes(view: View): void {
+  if (view.count("node") > MAX_TUNNEL_NODES) throw new FleetError("invalid", TOO_MANY);
+  for (const node of view.all("node")) {
+    const why = node.Status.State !== "ready"
+      ? "is not ready, so it cannot try WireGuard: start it, or remove it (fleet node rm)"
+      : nodeLevel(node, "kernel") < LEVEL
+      ? "has a version of fleet that does not know WireGuard: upgrade it first (fleet upgrade --all)"
+      : undefined;
+    if (why) throw new FleetError("unavailable", `node ${nodeName(node)} ${why}`);
+  }
+}
+
+function checkSubnet(view: View, subnet: string): void {
+  const range = parseCidr(subnet);
+  if (
+    range?.length !== TUNNEL_PREFIX_LENGTH || cidrText(range) !== subnet ||
+    !isMachineIPv4(intToIPv4(range.first))
+  ) {
+    throw new FleetError(
+      "invalid",
+      `"${subnet}" cannot be WireGuard's subnet: name one like ${TUNNEL_DEFAULTS.Subnet}, with that length`,
+    );
+  }
+  const refuse = (owner: string, text: string) => {
+    const other = parseCidr(text);
+    if (!other || !overlap(range, other)) return;
+    throw new FleetError(
+      "conflict",
+      `WireGuard's subnet ${subnet} overlaps ${text} of ${owner}: choose another with fleet network wireguard on --subnet`,
+    );
+  };
+  for (const network of view.all("network")) {
+    refuse(`network ${network.Spec.Name}`, subnetOf(network));
+  }
+  for (const node of view.all("node")) {
+    const { Subnets = [], Interfaces = [] } = node.Description?.Overlay ?? {};
+    // The description can still show a tunnel that was just turned off.
+    if (Interfaces.includes(TUNNEL_DEVICE)) continue;
+    for (const text of Subnets) refuse(`node ${nodeName(node)}`, text);
+  }
+}
+
+function checkPort(view: View, cluster: Cluster, port: number): void {
+  const dataPort = cluster.DataPathPort || CLUSTER_DEFAULTS.dataPathPort;
+  const published = [...view.all("service")].flatMap(({ Endpoint }) => Endpoint?.Ports ?? [])
+    .filter(({ Protocol }) => Protocol === "udp").map(({ PublishedPort }) => PublishedPort);
+  if (
+    port >= 1 && port <= 65_535 && ![dataPort, encryptedPort(dataPort), ...published].includes(port)
+  ) return;
+  throw new FleetError(
+    "invalid",
+    `WireGuard cannot have UDP port ${port}: name a free one from 1 to 65535 with fleet network wireguard on --port`,
+  );
+}
+
+/** @throws FleetError invalid if a joining node could not enter the cluster's tunnel */
+export function checkJoiningTunnel(view: View, levels: Levels = {}): void {
+  if (!clusterOf(view)?.Tunnel) return;
+  if (view.count("node") >= MAX_TUNNEL_NODES) throw new FleetError("invalid", TOO_MANY);
+  if ((levels["kernel"] ?? 0) >= LEVEL) return;
+  throw new FleetError(
+    "invalid",
+    "the cluster uses WireGuard, which this node's fleet does not know: upgrade it first (fleet upgrade)",
+  );
+}
+
+/**
+ * Stores a node's card, and gives the node an address. Other nodes pass the card to `wg`.
+ * @throws FleetError invalid, conflict
+ */
+export function seatNode({ tx }: Context, nodeId: string, card: TunnelCard, seen: string): void {
+  const [subnet, node] = [clusterOf(tx)?.Tunnel?.Subnet, tx.get("node", nodeId)];
+  if (!subnet || !node) return;
+  if (!KEY.test(card.Key)) throw new FleetError("invalid", "Key: expected a WireGuard key");
+  const others = [...tx.all("node")].flatMap(({ ID, Tunnel }) => ID !== nodeId && Tunnel || []);
+  if (others.some(({ Key }) => Key === card.Key)) {
+    throw new FleetError("conflict", "another node has this WireGuard key: leave and join again");
+  }
+  const taken = new Set(others.map(({ Addr }) => Addr));
+  const Addr = node.Tunnel?.Addr ??
+    addressesIn(subnet).slice(1, MAX_TUNNEL_NODES + 1).find((one) => !taken.has(one));
+  if (!Addr) throw new FleetError("conflict", TOO_MANY);
+  const isOuter = (address: string) =>
+    isMachineIPv4(address)
+      ? !inCidr(address, subnet)
+      : isIP(address) && /^(?!f[ef])[\da-f]{4}:[\da-f:]+$/.test(address);
+  const SeenAddr = isOuter(seen) ? seen : node.Tunnel?.SeenAddr;
+  const Addrs = card.Addrs.filter(isOuter).slice(0, MAX_CARD_ADDRESSES);
+  const Tunnel = { ...card, Addrs, Addr, ...(SeenAddr ? { SeenAddr } : {}) };
+  if (JSON.stringify(Tunnel) !== JSON.stringify(node.Tunnel)) {
+    tx.update("node", { ...node, Tunnel });
+  }
+}
