@@ -9,6 +9,7 @@
 import { createHash } from "node:crypto";
 import { brotliCompressSync, gzipSync } from "node:zlib";
 import { minify } from "terser";
+import { cached } from "./build_cache.ts";
 import { fromRoot } from "./run.ts";
 import { denoBundle } from "./split_bundle.ts";
 
@@ -62,7 +63,9 @@ async function writeScripts(from: string, write: Write): Promise<Entry> {
   let entry: Entry | undefined;
   for await (const { name } of Deno.readDir(from)) {
     if (!name.endsWith(".js")) continue;
-    const text = await smaller(await Deno.readTextFile(`${from}/${name}`));
+    const text = new TextDecoder().decode(
+      await cached(smaller, await Deno.readTextFile(`${from}/${name}`)),
+    );
     if (name === "main.js") {
       const needed = [...text.matchAll(/\bfrom"\.\/([^"]+)"/g)].map(([, chunk]) => chunk!);
       entry = { name: await writeNamed(write, "main", "js", text), needed };
@@ -85,9 +88,9 @@ async function writeScripts(from: string, write: Write): Promise<Entry> {
  * Minifies a script again with terser, because the output of `deno bundle` is larger and compresses
  * worse. Property names are not mangled, because some of them must match the agent's responses.
  */
-async function smaller(script: string): Promise<string> {
+async function smaller(script: string): Promise<Uint8Array> {
   const { code } = await minify(script, { module: true, compress: { passes: 2 }, ecma: 2020 });
-  return code!;
+  return new TextEncoder().encode(code!);
 }
 
 /**
@@ -109,7 +112,7 @@ async function writeCoded(folder: string, name: string, text: string): Promise<s
     [`${name}.gz`]: gzipSync(text, { level: 9 }),
     // Brotli files are a seventh smaller than gzip files, but browsers accept them only over HTTPS
     // and from localhost.
-    [`${name}.br`]: brotliCompressSync(text),
+    [`${name}.br`]: await cached((plain) => brotliCompressSync(plain), text),
   };
   for (const [file, bytes] of Object.entries(forms)) {
     const unfinished = `${folder}/.${file}.${Deno.pid}`;
