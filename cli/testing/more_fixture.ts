@@ -206,6 +206,8 @@ const ROUTES: Readonly<Record<string, unknown>> = {
   "POST /fleet/sign-on": {},
   "DELETE /fleet/sign-on": {},
   "POST /fleet/policy": {},
+  "GET /fleet/wireguard": { Settings: { Port: 4788, Carries: true } },
+  "POST /fleet/wireguard": {},
   "POST /fleet/network-keys/rotate": {},
   "POST /fleet/ui": {},
   "DELETE /fleet/ui": {},
@@ -281,6 +283,14 @@ export const answerMore: Answer = (request) => {
 function ofNode(path: string, query: Readonly<Record<string, string>>): unknown {
   const what = path.split("/").at(-1);
   if (what === "health") return HEALTH;
+  if (what === "wireguard") {
+    const route = { Path: "direct", Endpoint: "203.0.113.5:4788", HandshakeAgoMs: 12_000 };
+    return {
+      Driver: "kernel",
+      Mtu: 1420,
+      Routes: NODES.map(({ ID }) => ({ NodeID: ID, ...route })),
+    };
+  }
   if (what === "about") return { Version: "1.2.2", Trial: false, RolledBack: "" };
   if (what === "upgrade") return { From: "1.2.2", To: query["check"] ? "1.2.3" : "1.2.2" };
   return refusal(503, "no session");
