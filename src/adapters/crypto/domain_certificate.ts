@@ -53,7 +53,8 @@ export function createWebRoot(nowMs: number): WebRoot {
     issuer: name,
     publicKeyDer,
     issuerKeyDer: publicKeyDer,
-    notBeforeMs: nowMs - DAY_MS,
+    // The clock may be ahead, and browsers keep this root.
+    notBeforeMs: nowMs - ROOT_LIFE_MS,
     notAfterMs: nowMs + ROOT_LIFE_MS,
     extensions: caExtensions(0),
   }, key);

@@ -7,6 +7,7 @@ import { managerCounts, quorumCheck } from "../../model/tolerance.ts";
 import type { Figure } from "../../model/figure.ts";
 import type { Check, Problem, ProblemList } from "../../model/problem.ts";
 import type { Managers } from "../../model/tolerance.ts";
+import { addressChecks } from "./addresses.ts";
 
 /** What a feature tells about its own state. */
 export interface WatchedFeature extends StoredFeature {
@@ -19,7 +20,7 @@ export function listProblems(view: View, nowMs: number, managers: Managers): Pro
   const features: readonly WatchedFeature[] = view.features;
   const checks = [
     [quorumCheck(managerCounts(managers))],
-    nodeChecks(view, managers),
+    [...nodeChecks(view, managers, nowMs), ...addressChecks(view)],
     ...features.map((feature) => feature.problems?.(view, nowMs) ?? []),
     [...view.all("service")].flatMap((service) => [...serviceChecks(view, service, nowMs)]),
   ].flatMap((some) =>

@@ -11,15 +11,15 @@ import { faultsOf } from "./faults.ts";
 
 const START = "start its agent (systemctl start fleet)";
 
-export function* nodeChecks(view: View, managers: Managers): Iterable<Check> {
-  for (const node of view.all("node")) yield* ofNode(view, node, managers);
+export function* nodeChecks(view: View, managers: Managers, nowMs: number): Iterable<Check> {
+  for (const node of view.all("node")) yield* ofNode(view, node, managers, nowMs);
   for (const { node, text, fix } of hostNameNotes([...view.all("node")])) {
     const said = fine(node, text);
     yield fix ? { ...said, Kind: "node-renamed", Severity: "notice", WayOut: fix } : said;
   }
 }
 
-function* ofNode(view: View, node: Node, known: Managers): Iterable<Check> {
+function* ofNode(view: View, node: Node, known: Managers, nowMs: number): Iterable<Check> {
   const { ID, Status: { State, Message }, Spec: { Availability = "active" } } = node;
   const name = nodeName(node);
   const own = { Subject: name, Page: `#/node/${ID}`, Severity: "error" } as const;
@@ -28,8 +28,10 @@ function* ofNode(view: View, node: Node, known: Managers): Iterable<Check> {
   const log = `look at its agent's log: journalctl -u fleet on ${name}`;
   const lost = { ...own, Title: "Node does not answer" };
   if (State !== "ready") {
-    const said = { ...lost, Sentence: Message ? `${State}: ${Message}` : State };
-    const WayOut = ID === known.selfId ? log : wayBack(view, node, word);
+    const dated = certificateByClock(node, nowMs);
+    const said = { ...lost, Sentence: (Message ? `${State}: ${Message}` : State) + dated };
+    const WayOut = (dated && "check the managers' clocks (timedatectl); if they are right, ") +
+      (ID === known.selfId ? log : wayBack(view, node, word));
     const Actions = [action("Remove node…", `${own.Page}/remove`)];
     // Every node is unknown for a moment after a change of leader.
     return yield State === "unknown"
@@ -65,6 +67,16 @@ function* ofNode(view: View, node: Node, known: Managers): Iterable<Check> {
     const WayOut = "mend this on the node; its agent notices by itself";
     if (Sentence) yield { ...own, Kind: "node-network", Title, Sentence, WayOut };
   }
+}
+
+/** A manager with a wrong clock refuses nodes that are in order. */
+function certificateByClock(
+  { CertificateBegin = "", CertificateExpiry = "" }: Node,
+  nowMs: number,
+): string {
+  const clock = "; by this manager's clock, its certificate";
+  if (nowMs < Date.parse(CertificateBegin)) return `${clock} is not valid yet`;
+  return nowMs > Date.parse(CertificateExpiry) ? `${clock} has expired` : "";
 }
 
 /** Never advises removing a node with data that services need. */

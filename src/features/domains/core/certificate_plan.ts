@@ -36,7 +36,7 @@ export function planCertificates(view: View, nowMs: number): CertificatePlan {
       continue;
     }
     const isHere = isSignedHere(view, host);
-    const dueMs = timeMs(record?.RenewAt);
+    const dueMs = record && isFromFuture(record, nowMs) ? 0 : timeMs(record?.RenewAt);
     if (!record?.Chain || (record.Signer === "cluster" && dueMs <= nowMs)) plan.sign.push(host);
     else if (dueMs > nowMs && (record.Signer === "cluster" || !isHere)) {
       plan.nextMs = Math.min(plan.nextMs, dueMs);
@@ -46,6 +46,20 @@ export function planCertificates(view: View, nowMs: number): CertificatePlan {
     } else if (record?.Signer !== "public" || dueMs <= nowMs) plan.order.push(host);
   }
   return plan;
+}
+
+/** The cluster signs for 90 days, and dates its certificates back by one. */
+const MAX_LEFT_MS = 91 * 86_400_000;
+
+/**
+ * Whether a leader whose clock was ahead stored this record. The cluster's own certificate is then
+ * not valid yet, and a public one would be renewed only after its end.
+ */
+function isFromFuture({ Signer, Until, RenewAt }: Certificate, nowMs: number): boolean {
+  if (Until === undefined) return false;
+  return Signer === "cluster"
+    ? timeMs(Until) > nowMs + MAX_LEFT_MS
+    : timeMs(RenewAt) > Math.max(timeMs(Until), nowMs + LAST_RETRY_MS);
 }
 
 /** When to renew a certificate: after two thirds of its life, as authorities recommend. */
