@@ -15,6 +15,8 @@ export interface LocalState {
   readonly nodeAddr: string;
   /** The machine's own address, if `nodeAddr` is the outer address of 1:1 NAT. */
   readonly innerAddr?: string;
+  /** Where this node also dials a manager, by the manager's advertised address. */
+  readonly managersVia?: ReadonlyMap<string, string | undefined>;
   /** Whether a manager runs here and is ready. */
   readonly manager: boolean;
   readonly error: string;

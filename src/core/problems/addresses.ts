@@ -43,7 +43,7 @@ export function* addressChecks(view: View): Iterable<Check> {
     yield problemOf(
       node,
       `the encrypted network ${broken.Spec.Name} cannot pass the NAT at ${path.outer}`,
-      "WGCMD",
+      "fleet network wireguard on",
     );
   }
 }

@@ -72,3 +72,10 @@ Deno.test("other keys, other roots, other clusters, removed nodes and altered re
   const other = expired(10, { clusterId: "c2" });
   refused(cluster([other.keyId]), other.request, "forbidden", /not a member/);
 });
+
+Deno.test("a certificate that is not valid yet proves its key, too", () => {
+  const { request, keyId } = expired(-190);
+  assert(trust.inspect(request.certPem).notBeforeMs > NOW);
+  assert.equal(nodeOfExpired(cluster([keyId]), trust, request, NOW), "n1");
+  refused(cluster(["other"]), request, "unauthorized", /had last/);
+});

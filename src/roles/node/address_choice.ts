@@ -19,10 +19,13 @@ export function isOwnable({ name, address, isPassing }: MachineAddress): boolean
     !address.startsWith("169.254.");
 }
 
-/** The IPv4 addresses, or else the lasting IPv6 addresses. */
+/** The IPv4 addresses, or else the lasting IPv6 addresses, without floating ones. */
 export function preferred(all: readonly MachineAddress[]): MachineAddress[] {
   const ipv4 = all.filter(({ address }) => isIPv4(address));
-  return ipv4.length > 0 ? ipv4 : all.filter(isOwnable);
+  const found = ipv4.length > 0 ? ipv4 : all.filter(isOwnable);
+  return found.filter((one) =>
+    !isAlone(one) || !found.some((other) => !isAlone(other) && isInSubnetOf(other, one.address))
+  );
 }
 
 /** Floating addresses have no subnet. */

@@ -52,6 +52,8 @@ export async function watchAddresses(
       await sleeper.sleep(
         untilBeat(clock, clock.monotonic() < eagerUntilMs ? EAGER_EVERY_MS : LOOK_EVERY_MS),
       );
+      // NTP corrects a clock as suddenly as DHCP changes an address, and one timer serves both.
+      running.renewal.checkClock();
       const { identity, manager } = running;
       if (!haveSameAddresses(identity, followAddresses(identity, interfaces.list()))) onChange();
       else if (manager) {

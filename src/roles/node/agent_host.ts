@@ -47,10 +47,7 @@ export function agentHost(options: FleetNodeOptions, running: Running): AgentHos
     attachments: new Attachments(() => running),
     tlsInfo: () => tlsInfo(running.credentials.current(), clock.now()),
     onTlsChange: (listener) => running.credentials.onChange(listener),
-    onUnreached: () => {
-      running.renewal.checkClock();
-      running.search.begin();
-    },
+    onUnreached: () => running.search.begin(),
     onSession: ({ managers, role, renewCertificate, trustRoot, tunnel }) => {
       running.tunnel.tell(tunnel);
       running.search.end();

@@ -20,6 +20,7 @@ export function memberState(running: Running, error: string, trust: Trust): Loca
     manager: running.manager !== undefined,
     error,
     certificateNotAfterMs: trust.inspect(running.credentials.current().certPem).notAfterMs,
+    managersVia: new Map(running.identity.managers.map(({ addr, via }) => [addr, via])),
     remoteManagers: managers.map(({ nodeId, addr }) => ({ NodeID: nodeId, Addr: addr })),
   };
 }

@@ -23,7 +23,7 @@ import { skewSentence } from "../../core/pki/clock_skew.ts";
  * How often the renewal date is compared with the wall clock. A single long timer would not account
  * for clock corrections or for time that the machine spent asleep.
  */
-const LOOK_EVERY_MS = 600_000;
+const LOOK_EVERY_MS = 3_600_000;
 
 /**
  * When all nodes must renew, their requests are spread over this interval, so that the leader does

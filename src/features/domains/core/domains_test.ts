@@ -182,13 +182,14 @@ Deno.test("a host gets the cluster's certificate until it has a public one, and 
   const put = (name: string, signer: "cluster" | "public", renewAt: number) =>
     cluster.perform("certificate.put", {
       ...{ name, signer, chain: "C", key: "K" },
-      until: new Date(now + 9e9).toISOString(),
+      until: new Date(now + 7e9).toISOString(),
       renewAt: new Date(renewAt).toISOString(),
     });
   const problems = () => listDomains(cluster.store, now).map(({ Problem = "" }) => Problem);
   assert.deepEqual(plan(), { sign: ["a.lan", "b.example.com"], order: ["b.example.com"] });
   for (const name of ["a.lan", "b.example.com"]) put(name, "cluster", now + 1e9);
   assert.deepEqual(plan(), { sign: [], order: ["b.example.com"] });
+  assert.equal(planCertificates(cluster.store, now - 9e9).sign.length, 2, "the clock was ahead");
   const retryAt = new Date(now).toISOString();
   const failure = { name: "b.example.com", problem: "nobody\nanswers", retryAt, counts: true };
   cluster.perform("certificate.failed", failure);
