@@ -45,6 +45,8 @@ export interface Health {
   readonly NamesBlocked?: boolean;
   /** Whether the agent may not set setuid and setgid bits; absent from older agents. */
   readonly SetIdForbidden?: boolean;
+  /** Tasks that have not resumed while no manager answers; absent from older agents. */
+  readonly Waiting?: readonly { readonly Name: string; readonly Reason: string }[];
   readonly Kernel: Readonly<Record<string, boolean>>;
   /** Overlay networks and published ports; absent outside a cluster. */
   readonly Networks?: {
@@ -97,6 +99,7 @@ export function examine(name: string, health: Health, askedMs: number): Finding[
     ...names(name, health),
     ...hidden(name, health),
     ...service(name, health),
+    ...waiting(name, health),
     ...images(name, health),
     ...disks(name, health),
     ...address(name, health),
@@ -235,6 +238,12 @@ function address(name: string, { LostAddress: lost }: Health): Finding[] {
       `fleet address NEW-ADDRESS on ${name}, or restore the machine's old address`,
     ),
   ];
+}
+
+function waiting(name: string, { Waiting = [] }: Health): Finding[] {
+  return Waiting.map(({ Name, Reason }) =>
+    trouble(name, `${Name} waits: ${Reason}`, `start a manager, or let ${name} reach one`)
+  );
 }
 
 function images(name: string, { Images = "" }: Health): Finding[] {

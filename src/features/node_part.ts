@@ -7,7 +7,7 @@ import type { Duplex } from "../base/duplex.ts";
 import type { Logger } from "../base/log.ts";
 import type { SilentPeers } from "../core/network/peers/detector.ts";
 import type { RouteTable } from "../model/rpc.ts";
-import type { Agent, AgentProxy } from "../roles/agent/agent.ts";
+import type { Agent, AgentFloating, AgentProxy } from "../roles/agent/agent.ts";
 import type { WitnessDoor } from "../roles/agent/lease_ports.ts";
 import type { ListVolumes } from "../roles/agent/volume_news.ts";
 import type { NodeCalls } from "../roles/exchange/node_calls.ts";
@@ -17,7 +17,9 @@ import type { FleetNode } from "../roles/node/fleet_node.ts";
 import type { OpenLogins } from "../api/ui/logins.ts";
 import type { FeatureParts } from "../api/routes/parts.ts";
 
-export type RunningTasks = Pick<Agent, "worker"> & Pick<DockerExecutor, "fetchImage">;
+export type RunningTasks =
+  & Pick<Agent, "worker" | "waitingTasks" | "contact">
+  & Pick<DockerExecutor, "fetchImage">;
 
 /** What the agent's process gives to a feature. */
 export interface Host {
@@ -40,6 +42,7 @@ export interface Ports
   readonly logins?: OpenLogins;
   readonly routeParts?: FeatureParts;
   readonly dialRegistry?: () => Promise<Duplex>;
+  readonly floating?: AgentFloating;
   readonly listVolumes?: ListVolumes;
   readonly witnessDoor?: () => WitnessDoor;
   readonly beginProxy?: (taskFolder: string) => {

@@ -89,6 +89,22 @@ export type Assignment =
   | { readonly kind: "network"; readonly id: string; readonly network: NetworkAssignment }
   | { readonly kind: "endpoint"; readonly id: string; readonly endpoint: EndpointAssignment }
   | { readonly kind: "service"; readonly id: string; readonly service: ServiceAssignment }
+  /**
+   * The task with this id may write to its data after a reboot, without a manager. `births` has the
+   * birth time of its folders, by path.
+   */
+  | {
+    readonly kind: "anchor";
+    readonly id: string;
+    readonly births: Readonly<Record<string, string>>;
+  }
+  /** A floating address that the node may hold. `proxy` is the id of the proxy's service. */
+  | {
+    readonly kind: "floating";
+    readonly id: string;
+    readonly isDrained: boolean;
+    readonly proxy?: string;
+  }
   | { readonly kind: "web"; readonly id: string; readonly web: WebAssignment }
   | { readonly kind: "certificate"; readonly id: string; readonly pem: string };
 

@@ -115,6 +115,7 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
   const ownCalls = kernelCalls({
     ...parts,
     day,
+    waitingTasks: () => [...local.tasks?.waitingTasks().values() ?? []],
     localState: () => node.localState(),
     changeAddress: (change) => node.changeAddress(change),
     overlaySupport: () => local.support,

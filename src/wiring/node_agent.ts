@@ -9,6 +9,7 @@ import { SeenContainers } from "../adapters/docker/seen_containers.ts";
 import { TaskFiles } from "../adapters/docker/task_files.ts";
 import { inboundConnections } from "../adapters/host/connections.ts";
 import type { DataKeys } from "../adapters/host/data_keys.ts";
+import { AssignmentFiles } from "../adapters/host/assignment_files.ts";
 import { LeaseFiles } from "../adapters/host/lease_files.ts";
 import { realClock, realRandom } from "../adapters/host/real_clock.ts";
 import { WorkerTaskStore } from "../adapters/sqlite/worker_task_store.ts";
@@ -31,7 +32,7 @@ export async function startAgent(
   databases: DataKeys,
 ): Promise<RunningAgent> {
   const path = workerPath(options.dataDir);
-  const store = databases.opened(path, WorkerTaskStore.open(path, databases.keys()));
+  const store = WorkerTaskStore.open(path, databases.keys());
   const folder = `${dirname(options.socket)}/fleet-tasks-${host.nodeId}`;
   const { ports } = features();
   const { proxy, folders } = ports.beginProxy?.(folder) ?? {};
@@ -52,6 +53,19 @@ export async function startAgent(
     folders,
     [new ProjectMounts(options.dataDir, logger), sockets],
   );
+  const storage = new AssignmentFiles({
+    nodeId: host.nodeId,
+    keys: databases.keys(),
+    dataDir: options.dataDir,
+    memoryFolder: folder,
+    ensureInMemory: () => files.ensureInMemory(),
+  });
+  databases.opened(path, {
+    get closed() {
+      return store.closed;
+    },
+    reseal: () => storage.reseal().then(() => store.reseal()),
+  });
   const networks = overlayNetworks(host, options, engine, logger, () => proxy?.problems);
   networks.peers.onChange((silent) => proxy?.avoid(silent));
   local.networks = networks.sync;
@@ -90,6 +104,8 @@ export async function startAgent(
     }),
     executor,
     store,
+    storage,
+    floating: ports.floating,
     clock: realClock,
     random: realRandom,
     logger: logger.with({ node: host.nodeId }),
@@ -114,7 +130,12 @@ export async function startAgent(
     },
     tls: { info: () => host.tlsInfo(), onChange: (listener) => host.onTlsChange(listener) },
   });
-  local.tasks = { worker: agent.worker, fetchImage: (...args) => executor.fetchImage(...args) };
+  local.tasks = {
+    worker: agent.worker,
+    waitingTasks: () => agent.waitingTasks(),
+    contact: () => agent.contact(),
+    fetchImage: (...args) => executor.fetchImage(...args),
+  };
   await agent.start();
   local.announceRestart = () => agent.announceRestart();
   let open = true;
@@ -152,6 +173,7 @@ export async function startAgent(
         }
       } finally {
         // A node that has left the cluster must not keep secrets.
+        storage.remove();
         await files.dispose();
         WorkerTaskStore.remove(path);
         leaseFiles.removeAll();

@@ -23,6 +23,7 @@ import type { LocalState } from "../api/backend.ts";
 import { hiddenFrom } from "../core/network/hidden.ts";
 import { renewalTime } from "../core/pki/renewal_schedule.ts";
 import type { ImageSupport, OverlaySupport } from "../model/node.ts";
+import type { WaitingTask } from "../roles/agent/resumption.ts";
 import type { NetworkState } from "../roles/agent/network_sync.ts";
 
 import { jsonCall } from "../roles/exchange/node_calls.ts";
@@ -47,6 +48,7 @@ interface Parts {
   readonly overlaySupport: () => OverlayCheck | undefined;
   readonly networks: () => NetworkState | undefined;
   readonly tunnel: () => TunnelState | undefined;
+  readonly waitingTasks: () => readonly WaitingTask[];
   readonly day: DayRecorder;
   readonly imageSupport: (() => ImageSupport) | undefined;
   /**
@@ -83,6 +85,7 @@ export function kernelCalls(parts: Parts): NodeCalls {
         Images: parts.imageSupport?.().Problem ?? "",
         Programs: lackingPrograms(localState()),
         NamesBlocked: await areNamesBlocked(engine, signal),
+        Waiting: parts.waitingTasks(),
         SetIdForbidden: isSetIdForbidden(),
         Kernel: kernelFeatures(),
         KernelVersion: kernelVersion(),

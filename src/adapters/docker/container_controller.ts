@@ -26,7 +26,7 @@ import { LABEL } from "./labels.ts";
 import type { Limited } from "./limiter.ts";
 import type { TemplateNode } from "../../model/task_template.ts";
 import { checkComposeWriters } from "./compose_check.ts";
-import { checkVolumes } from "./volume_check.ts";
+import { checkBirths, checkVolumes } from "./volume_check.ts";
 import type { WantedMount } from "./volume_check.ts";
 import { keepsUnhealthy } from "../../model/task_health.ts";
 import type { NodeNetworks } from "./node_networks.ts";
@@ -62,6 +62,8 @@ export interface ContainerParts {
   readonly prepareFiles: (task: Task, node: TemplateNode) => Promise<MountedFile[]>;
   /** Writes the files of a prepared task again if they are gone. */
   readonly restoreFiles: (task: Task, node: TemplateNode) => Promise<void>;
+  /** Writes the files again that a task has in memory. */
+  readonly resumeFiles: (task: Task, node: TemplateNode) => Promise<unknown>;
   readonly removeFiles: (taskId: string) => Promise<void>;
   /**
    * Waits until the task's networks are ready on this node.
@@ -220,6 +222,23 @@ export class ContainerController implements Controller {
       isKnown = true;
       return false;
     }, () => this.#stopQuietly());
+  }
+
+  async resume(signal: AbortSignal, births: Readonly<Record<string, string>>): Promise<void> {
+    const { engine, events, starting, networks, resumeFiles, node } = this.#parts;
+    const { Id } = await this.#mustInspect(signal);
+    await checkBirths(births);
+    await checkComposeWriters(engine, this.#task, node().hostname, signal);
+    await networks(this.#task, signal);
+    await resumeFiles(this.#task, node());
+    await starting(async () => {
+      signal.throwIfAborted();
+      this.#look = undefined;
+      events.expectStart(Id);
+      await engineCall(engine, "POST", `/containers/${Id}/start`);
+    });
+    this.#hooksDone.clear();
+    await this.start(signal);
   }
 
   /**

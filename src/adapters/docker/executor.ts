@@ -8,6 +8,7 @@ import type {
   OverlaySupport,
   VolumeSupport,
 } from "../../model/node.ts";
+import type { TemplateNode } from "../../model/task_template.ts";
 import type { Task } from "../../model/task.ts";
 import { AttachmentController } from "./attachment_controller.ts";
 import { containerNetworks } from "./container_networks.ts";
@@ -80,14 +81,14 @@ export class DockerExecutor implements Executor {
     this.#options = options;
     const { engine, logger, files, nodeId } = options;
     this.#events = new ContainerEvents(engine, logger, { label: `${LABEL.owner}=${nodeId}` });
-    const prepareFiles: ContainerParts["prepareFiles"] = async (task, node) => {
+    const prepareFiles = async (task: Task, node: TemplateNode, hasRun = false) => {
       if (!files.hasAny(task)) return [];
       // Ask the engine each time: it may have restarted with other settings.
       const info = await engineInfo(engine, AbortSignal.timeout(INFO_TIMEOUT_MS))
         .catch((error: unknown) => {
           throw new TemporaryError(messageOf(error));
         });
-      const mounted = await files.prepare(task, node, containerRoot(info));
+      const mounted = await files.prepare(task, node, containerRoot(info), hasRun);
       return labelsFiles(info)
         ? mounted.map((file) => ({ ...file, relabel: !file.isSocket }))
         : mounted;
@@ -112,6 +113,7 @@ export class DockerExecutor implements Executor {
       restoreFiles: async (task, node) => {
         if (!await files.isPrepared(task.ID)) await prepareFiles(task, node);
       },
+      resumeFiles: (task, node) => prepareFiles(task, node, true),
       removeFiles: (taskId) => files.remove(taskId),
       networks: (task, signal) => containerNetworks(task, options.overlays, signal),
       nodeNetworks: new NodeNetworks(engine),

@@ -16,6 +16,7 @@ import type { MountContext, TaskMounts } from "./task_files.ts";
  * into a read-only copy. Copies are on the disk, because a script cannot run from `/run`.
  */
 export class ProjectMounts implements TaskMounts {
+  readonly isOnDisk = true;
   readonly #copies: string;
   readonly #records: string;
   readonly #logger: Logger;

@@ -33,6 +33,8 @@ export interface TaskFolders {
 
 /** Provides mounts that are outside the task's folder in memory. */
 export interface TaskMounts {
+  /** Whether the mounts outlast a reboot. */
+  readonly isOnDisk?: boolean;
   isFor(task: Task): boolean;
   prepare(task: Task, context: MountContext): Promise<MountedFile[]>;
   taskIds(): Promise<string[]>;
@@ -101,10 +103,15 @@ export class TaskFiles {
    * @throws FleetError not-found when a secret or config has not arrived, unavailable without a
    * tmpfs, invalid for an owner that is not a number or a template that cannot be expanded
    */
-  async prepare(task: Task, node: TemplateNode, root: HostUser = ROOT): Promise<MountedFile[]> {
+  async prepare(
+    task: Task,
+    node: TemplateNode,
+    root: HostUser = ROOT,
+    hasRun = false,
+  ): Promise<MountedFile[]> {
     const wanted = wantedFiles(task);
     if (!this.hasAny(task)) return [];
-    await this.#ensureInMemory();
+    await this.ensureInMemory();
     const folder = `${this.#folder}/${task.ID}`;
     await Deno.mkdir(folder, { recursive: true, mode: 0o700 });
     if (root.uid !== 0) {
@@ -125,6 +132,7 @@ export class TaskFiles {
     if (this.#folders?.isFor(task)) mounted.push(await this.#folders.prepare(task, folder));
     const secret = (id: string) => this.#find({ kind: "secret", id }).data;
     for (const mounts of this.#mounts) {
+      if (hasRun && mounts.isOnDisk) continue;
       if (mounts.isFor(task)) mounted.push(...await mounts.prepare(task, { secret, root }));
     }
     return mounted;
@@ -168,7 +176,7 @@ export class TaskFiles {
   /** Ids of the tasks that have files here. */
   async taskIds(): Promise<string[]> {
     const lists = [namesIn(this.#folder), ...this.#mounts.map((mounts) => mounts.taskIds())];
-    return [...new Set((await Promise.all(lists)).flat())];
+    return [...new Set((await Promise.all(lists)).flat())].filter((name) => !name.startsWith("."));
   }
 
   /** Whether the task was prepared since the machine started. */
@@ -189,7 +197,7 @@ export class TaskFiles {
     await removeTree(this.#folder);
   }
 
-  #ensureInMemory(): Promise<void> {
+  ensureInMemory(): Promise<void> {
     const attempt = this.#ready ??= ensureMemoryFolder(this.#folder);
     attempt.catch(() => this.#ready = undefined);
     return attempt;

@@ -61,6 +61,15 @@ export async function checkVolumes(
   }
 }
 
+/** @throws Error if a folder is not the one that was born at its time in `births` */
+export async function checkBirths(births: Readonly<Record<string, string>>): Promise<void> {
+  for (const [path, birth] of Object.entries(births)) {
+    const found = await Deno.stat(path).catch(() => undefined);
+    if (found?.birthtime?.toISOString() === birth) continue;
+    throw new Error(`folder ${path} is missing or was made anew: mount its disk`);
+  }
+}
+
 const isPlain = (driver: string | undefined, options: Volume["Options"]): boolean =>
   (driver || LOCAL) === LOCAL && Object.keys(options ?? {}).length === 0;
 

@@ -1,10 +1,11 @@
 import type { Assignment, Assignments } from "../../model/session.ts";
 import { compareStates, isTerminal } from "../../model/task_state.ts";
 import type { Task } from "../../model/task.ts";
+import { writtenSources } from "../../model/task_data.ts";
 import { networksOfTask } from "../../model/relations.ts";
 import { isOnNode } from "../../model/task_transitions.ts";
 import { clusterOf } from "../../model/view.ts";
-import type { View } from "../../model/view.ts";
+import type { Applied, View } from "../../model/view.ts";
 import { addNetworks, networkOf, serviceOf, taskEndpoint } from "./network_assignments.ts";
 import { withLabelsForNode } from "./task_labels.ts";
 import type { StoredFeature, TableName } from "../../model/objects.ts";
@@ -19,11 +20,13 @@ export interface Part {
 }
 
 export interface DispatcherFeature extends StoredFeature {
-  /** Adds what the proxy's tasks need on a node. Runs again when the feature's tables change. */
-  assign?(set: Map<string, Assignment>, view: View, tasks: readonly Task[]): void;
+  /** Adds what the feature needs on a node that has these tasks. */
+  assign?(set: Map<string, Assignment>, view: View, tasks: readonly Task[], nodeId: string): void;
+  /** The nodes for which `assign` must run again after a change. */
+  reach?(view: View, change: Applied): Iterable<string>;
 }
 
-const assigning = (features: readonly DispatcherFeature[]): DispatcherFeature[] =>
+export const assigning = (features: readonly DispatcherFeature[]): DispatcherFeature[] =>
   features.filter(({ assign }) => assign);
 
 /** The tables from which features compute assignments. */
@@ -44,7 +47,7 @@ export function assignmentsOf(view: View, nodeId: string): Map<string, Assignmen
     for (const { ConfigID } of container?.Configs ?? []) addFile(set, view, "config", ConfigID);
   }
   addNetworks(set, view, nodeId, tasks);
-  for (const feature of assigning(view.features)) feature.assign!(set, view, tasks);
+  for (const feature of assigning(view.features)) feature.assign!(set, view, tasks, nodeId);
   return set;
 }
 
@@ -52,10 +55,11 @@ function isAssigned({ Status }: Task): boolean {
   return compareStates(Status.State, "assigned") >= 0;
 }
 
-/** Whether the node needs nothing else for this task: no file, network or proxy configuration. */
+/** Whether the node needs nothing else for this task: no file, network, anchor or domain. */
 export function standsAlone(view: View, { Spec, NetworksAttachments, ServiceID }: Task): boolean {
   return NetworksAttachments === undefined && !Spec.ContainerSpec?.Secrets?.length &&
-    !Spec.ContainerSpec?.Configs?.length && ServiceID !== clusterOf(view)?.Web?.ServiceID;
+    writtenSources(Spec).length === 0 && !Spec.ContainerSpec?.Configs?.length &&
+    ServiceID !== clusterOf(view)?.Web?.ServiceID;
 }
 
 /** Whether an update leaves what the node needs for this task as it is. */

@@ -14,7 +14,7 @@ import { isOnNode } from "../../model/task_transitions.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { Applied, View } from "../../model/view.ts";
 import {
-  assignedTables,
+  assigning,
   changesAssignments,
   hasSameNeeds,
   sameValue,
@@ -34,6 +34,9 @@ export function findReach(view: View, changes: readonly Applied[], reached: Reac
   const reach = new Reach(view, reached);
   for (const change of changes) reach.add(change);
   reach.finish();
+  for (const feature of assigning(view.features)) {
+    for (const change of changes) for (const id of feature.reach?.(view, change) ?? []) reached(id);
+  }
 }
 
 class Reach {
@@ -61,8 +64,6 @@ class Reach {
         return this.#addNode(change);
       case "cluster":
         return this.#addCluster(change);
-      default:
-        if (assignedTables(this.#view).includes(change.table)) this.#addProxy();
     }
   }
 

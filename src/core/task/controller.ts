@@ -59,6 +59,11 @@ export interface Controller {
    * not running. `maxGraceMs` shortens the grace period, also that of a stop in progress.
    */
   shutdown(signal: AbortSignal, maxGraceMs?: number): Promise<void>;
+  /**
+   * Starts an ended program again, and waits like `start`. Fails unless each folder in `births`
+   * still has that birth time.
+   */
+  resume?(signal: AbortSignal, births: Readonly<Record<string, string>>): Promise<void>;
   /** Removes everything that the task left on the node, if anything. */
   remove(signal: AbortSignal): Promise<void>;
   facts(): Promise<TaskFacts>;

@@ -2,7 +2,7 @@ import type { Feature } from "../feature.ts";
 import { Certificate } from "./model/certificate.ts";
 import { methods } from "./core/methods.ts";
 import { makeRoom, settleDomains } from "./core/domains.ts";
-import { addWeb } from "./core/web_assignments.ts";
+import { addWeb, certificateReach } from "./core/web_assignments.ts";
 import { OwnProxy } from "./wiring/proxy.ts";
 import { domainTools } from "./wiring/tools.ts";
 import { startDomains } from "./leader/leader_domains.ts";
@@ -23,6 +23,7 @@ export const domains: Feature<OwnProxy> = {
   makeRoom,
   settle: settleDomains,
   assign: addWeb,
+  reach: certificateReach,
   open: (host) => new OwnProxy(host),
   ports: (own) => ({ beginProxy: (taskFolder) => own.begin(taskFolder) }),
   nodeCalls: (own) => own.calls(),

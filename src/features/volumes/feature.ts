@@ -1,5 +1,6 @@
 import type { Feature } from "../feature.ts";
 import { Volume } from "../../model/volume.ts";
+import { addAnchors, anchorReach } from "./core/anchors.ts";
 import { methods } from "./core/methods.ts";
 import { doubtVolumes } from "./core/control/volume_backups.ts";
 import { OwnVolumes } from "./wiring/volumes.ts";
@@ -21,6 +22,8 @@ export const volumes: Feature<OwnVolumes> = {
   methods,
   routes: [...volumeRoutes, ...leftoverRoutes, ...volumeBackupRoutes, ...restoreRoutes],
   audited: { volume: "name" },
+  assign: addAnchors,
+  reach: anchorReach,
   afterRestore: doubtVolumes,
   events: { volume: (change) => backupEvent(change) ?? dataEvent(change) },
   open: (host) => new OwnVolumes(host),

@@ -18,6 +18,11 @@ import type { ConnectionCounter } from "./draining.ts";
 import { keepEnded } from "./ended_tasks.ts";
 import { EngineWatch } from "./engine_watch.ts";
 import type { LeasePorts } from "./lease_ports.ts";
+import { LastAssignments } from "./last_assignments.ts";
+import type { AssignmentStorage } from "./last_assignments.ts";
+import { Resumption } from "./resumption.ts";
+import type { WaitingTask } from "./resumption.ts";
+import { wrappedExecutor } from "./wrapped_executor.ts";
 import { NodeLeases } from "./node_leases.ts";
 import { StatusReporter } from "./status_reporter.ts";
 import type { TaskStore } from "./task_store.ts";
@@ -78,10 +83,16 @@ export interface AgentProxy {
   run(signal: AbortSignal): Promise<void>;
 }
 
+/** The floating addresses on this node. */
+export type AgentFloating = Pick<AgentProxy, "apply" | "run">;
+
 export interface AgentOptions {
   readonly transport: SessionOpener;
   readonly executor: AgentExecutor;
   readonly store: TaskStore;
+  /** If absent, a restarted agent has only its tasks until a manager answers. */
+  readonly storage?: AssignmentStorage;
+  readonly floating?: AgentFloating | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -138,6 +149,8 @@ export class Agent {
   readonly #exchanges: NodeExchanges | undefined;
   readonly #draining: Draining | undefined;
   readonly #leases: NodeLeases | undefined;
+  readonly #last: LastAssignments | undefined;
+  #resumption: Resumption | undefined;
   #session: OpenSession | undefined;
   #news: DescriptionNews | undefined;
   #group: Group | undefined;
@@ -164,12 +177,21 @@ export class Agent {
         logger,
       });
     }
+    const { storage } = options;
+    this.#last = storage && new LastAssignments({ storage, clock, logger });
+    const resuming = wrappedExecutor(
+      executor,
+      (task, controller) => this.#resumption?.guard(task, controller) ?? controller,
+    );
     this.worker = new Worker({
-      executor: leases?.guard(executor) ?? executor,
+      executor: leases?.guard(resuming) ?? resuming,
       store,
       clock,
       logger,
-      onStatus: (taskId, status) => this.#reporter.put(taskId, status),
+      onStatus: (taskId, status) => {
+        this.#reporter.put(taskId, status);
+        this.#resumption?.refresh();
+      },
       ...(draining ? { drain: (task, status, signal) => draining.wait(task, status, signal) } : {}),
     });
   }
@@ -177,6 +199,7 @@ export class Agent {
   /** Resumes the stored tasks and starts to look for the managers. */
   async start(): Promise<void> {
     this.#leases?.start();
+    this.#resume();
     await this.worker.start();
     const group = new Group();
     this.#group = group;
@@ -189,6 +212,8 @@ export class Agent {
     );
     if (networks) group.go("overlay networks", (signal) => networks.run(signal));
     if (proxy) group.go("web proxy", (signal) => proxy.run(signal));
+    const { floating } = this.#options;
+    if (floating) group.go("floating addresses", (signal) => floating.run(signal));
     if (attached) group.go("attached containers", (signal) => attached(signal));
     group.wait().catch((error: unknown) => {
       this.#options.logger.faults?.note("agent-part-ended", error);
@@ -199,6 +224,36 @@ export class Agent {
   /** Sends the node's description now if it has changed. */
   describeAgain(): void {
     this.#news?.refresh();
+  }
+
+  #resume(): void {
+    const last = this.#last?.load();
+    this.#resumption = last && new Resumption(last, {
+      ...this.#options,
+      tasks: () => this.worker.tasks(),
+      veto: (task) => this.#leases?.veto(task),
+      replay: (assignments) => {
+        this.worker.restoreConfigs(assignments);
+        this.#handOut(assignments, () => {});
+      },
+    });
+  }
+
+  /** Passes assignments to all parts but the worker. `done` runs when the kernel has them. */
+  #handOut(assignments: Assignments, done: () => void): void {
+    this.#options.floating?.apply(assignments);
+    this.#options.proxy?.apply(assignments);
+    this.#options.networks?.apply(assignments, done);
+  }
+
+  /** The tasks that have not resumed while no manager answers, by id. */
+  waitingTasks(): ReadonlyMap<string, WaitingTask> {
+    return this.#resumption?.waiting ?? new Map();
+  }
+
+  /** How this node stands with the managers. */
+  contact(): "session" | "none" | "removed" {
+    return this.#leases?.isRemoved ? "removed" : this.#session ? "session" : "none";
   }
 
   /** Tells the managers, if possible, that the agent is about to restart. */
@@ -217,6 +272,8 @@ export class Agent {
     await this.#group?.stop();
     this.#exchanges?.close();
     await this.worker.close();
+    this.#resumption?.end();
+    await this.#last?.close();
   }
 
   /**
@@ -355,8 +412,10 @@ export class Agent {
           if (!this.worker.apply(message.assignments)) {
             throw new FleetError("invalid", "an assignment does not follow the last one");
           }
-          this.#options.proxy?.apply(message.assignments);
-          this.#options.networks?.apply(message.assignments, () => {
+          this.#resumption?.end();
+          this.#resumption = undefined;
+          this.#last?.apply(message.assignments);
+          this.#handOut(message.assignments, () => {
             const tell = () =>
               session.send({ type: "applied", sequence: message.assignments.resultsIn });
             // Ignore a send failure after the session has ended: the next session starts with a

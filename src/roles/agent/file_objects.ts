@@ -11,7 +11,7 @@ export interface FileObject {
 
 type Kind = "secret" | "config";
 
-/** Secrets and configs of the node's tasks. They are kept in memory only. */
+/** Secrets and configs of the node's tasks. Secrets are kept in memory only. */
 export class FileObjects {
   readonly #held: Readonly<Record<Kind, Map<string, FileObject>>> = {
     secret: new Map(),
@@ -22,7 +22,7 @@ export class FileObjects {
   /**
    * Returns undefined when the managers did not send the object.
    * @throws TemporaryError if the managers have sent nothing yet: a restarted agent loads its tasks
-   * from disk, but secrets and configs are not stored there
+   * from disk, but secrets are not stored there
    */
   get(kind: Kind, id: string): FileObject | undefined {
     const found = this.#held[kind].get(id);

@@ -6,6 +6,7 @@ import { InterruptedError, TemporaryError } from "../../core/task/controller.ts"
 import type { Controller, Executor, Exit, TaskFacts } from "../../core/task/controller.ts";
 import type { Task } from "../../model/task.ts";
 import { dataNames } from "../../model/task_data.ts";
+import { wrappedExecutor } from "./wrapped_executor.ts";
 
 const RETRY_MS = 500;
 
@@ -39,21 +40,12 @@ export class LeasedTasks {
   }
 
   guard(executor: Executor): Executor {
-    return {
-      describe: (signal) => executor.describe(signal),
-      taskIds: (signal) => executor.taskIds(signal),
-      removeUnknown: (id, signal) => executor.removeUnknown(id, signal),
-      ...(executor.runningTaskIds
-        ? { runningTaskIds: (signal: AbortSignal) => executor.runningTaskIds!(signal) }
-        : {}),
-      controller: (task) => {
-        const controller = executor.controller(task);
-        if (dataNames(task).length === 0) return controller;
-        const guard: Guard = new Guard(task, controller, this.#parts, this.#guards);
-        this.#guards.add(guard);
-        return guard;
-      },
-    };
+    return wrappedExecutor(executor, (task, controller) => {
+      if (dataNames(task).length === 0) return controller;
+      const guard: Guard = new Guard(task, controller, this.#parts, this.#guards);
+      this.#guards.add(guard);
+      return guard;
+    });
   }
 
   /** Begins to stop each task whose data has just been banned. */

@@ -11,6 +11,8 @@ import { decode } from "../../model/json.ts";
 import { LeaseTerms } from "../../model/lease.ts";
 import type { LeaseState } from "../../model/lease.ts";
 import { saysRemoved } from "../../model/node_removal.ts";
+import type { Task } from "../../model/task.ts";
+import { dataNames, dataTitle, overlaps } from "../../model/task_data.ts";
 import { HeldLease } from "./held_lease.ts";
 import type { LeasePorts } from "./lease_ports.ts";
 import { LeasedTasks } from "./leased_tasks.ts";
@@ -80,6 +82,18 @@ export class NodeLeases {
   get maxBackoffMs(): number {
     const { terms } = this.#held;
     return terms ? renewEveryMs(terms.data) : Infinity;
+  }
+
+  get isRemoved(): boolean {
+    return this.#isRemoved;
+  }
+
+  /** Why only a manager may start this task again after a reboot. */
+  veto(task: Task): string | undefined {
+    if (this.#isRemoved) return REMOVED.reason;
+    const leased = dataNames(task)
+      .find((name) => this.#held.terms?.data.some(({ Name }) => overlaps(name, Name)));
+    return leased && `a copy of ${dataTitle(leased)} may have taken over`;
   }
 
   sessionOpened(): void {

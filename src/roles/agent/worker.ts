@@ -81,6 +81,11 @@ export class Worker {
     }
   }
 
+  /** Takes the configs from stored assignments. Missing ones can still come from the managers. */
+  restoreConfigs(stored: Assignments): void {
+    this.#fileObjects.apply({ ...stored, kind: "incremental" });
+  }
+
   tasks(): { task: Task; status: TaskStatus }[] {
     return [...this.#managers.values()].map(({ task, status }) => ({ task, status }));
   }

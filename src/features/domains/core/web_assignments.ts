@@ -2,7 +2,7 @@ import type { Assignment, WebAssignment, WebSite } from "../../../model/session.
 import { compareStates, isTerminal } from "../../../model/task_state.ts";
 import type { Task } from "../../../model/task.ts";
 import { clusterOf } from "../../../model/view.ts";
-import type { View } from "../../../model/view.ts";
+import type { Applied, View } from "../../../model/view.ts";
 import { wildcardFor } from "../model/listed_domain.ts";
 import { authorityOf } from "../model/certificate.ts";
 import type { Domain } from "../../../model/domain.ts";
@@ -47,6 +47,12 @@ export function addWeb(
   for (const item of assignments) {
     set.set(`${item.kind}/${item.id}`, level < DATA_LEVEL ? forOlderNode(item) : item);
   }
+}
+
+/** The nodes with the proxy, if a certificate has changed. */
+export function certificateReach(view: View, { table }: Applied): string[] {
+  const proxy = table === "certificate" && clusterOf(view)?.Web?.ServiceID;
+  return proxy ? [...view.tasksOfService(proxy)].flatMap(({ NodeID }) => NodeID ?? []) : [];
 }
 
 function webAssignments(view: View, proxy: string, hasDashboard: boolean): Assignment[] {

@@ -1,0 +1,97 @@
+/** Which tasks a node starts by itself while it has heard from no manager. */
+import { NS_PER_MS } from "../../base/duration.ts";
+import { restartPolicyOf } from "../../model/defaults.ts";
+import { hasFixedAddress } from "../../model/endpoint_options.ts";
+import { readsProxyFolder } from "../../model/proxy_folder.ts";
+import { partOf } from "../../model/packed_files.ts";
+import type { ServiceSpec } from "../../model/service_spec.ts";
+import type { Assignment } from "../../model/session.ts";
+import type { Task } from "../../model/task.ts";
+import { dataTitle, writtenSources } from "../../model/task_data.ts";
+import { runsAtMostOnce } from "../../model/task_endings.ts";
+import type { Exit } from "./controller.ts";
+
+/** Assignments by `kind/id`. */
+export type AssignmentSet = ReadonlyMap<string, Assignment>;
+
+/** Each new kind must be listed here: `memory` outlasts the agent, and `disk` also a reboot. */
+const KEPT: Record<Assignment["kind"], "never" | "memory" | "disk"> = {
+  task: "never",
+  secret: "never",
+  certificate: "memory",
+  config: "disk",
+  network: "disk",
+  endpoint: "disk",
+  service: "disk",
+  web: "disk",
+  anchor: "disk",
+  floating: "disk",
+};
+
+export const isKept = ({ kind }: Pick<Assignment, "kind">): boolean =>
+  (KEPT[kind] ?? "never") !== "never";
+
+/** What may be on a disk. The data key is on the same disk, so sealing protects no other key. */
+export function withoutKeys(items: readonly Assignment[]): Assignment[] {
+  const hasCertificates = items.some(({ kind }) => kind === "certificate");
+  return items.flatMap((item): Assignment[] => {
+    if (KEPT[item.kind] !== "disk" || (item.kind === "web" && hasCertificates)) return [];
+    if (item.kind !== "network" || !item.network.encryption) return [item];
+    // The network stays for its containers. Without peers, nothing leaves the node.
+    const encryption = { keys: [], primary: 0 };
+    return [{ ...item, network: { ...item.network, encryption, peers: [] } }];
+  });
+}
+
+const specOf = ({ Spec, ServiceAnnotations }: Task): ServiceSpec => ({
+  Labels: ServiceAnnotations?.Labels ?? {},
+  TaskTemplate: Spec,
+});
+
+/** Why a task must not start at all: the managers may be alive, and may have replaced it. */
+export function reasonNotToStart(task: Task, last: AssignmentSet): string | undefined {
+  const [written] = writtenSources(task.Spec);
+  if (written !== undefined && !last.has(`anchor/${task.ID}`)) {
+    return `another node may have taken over its data, such as ${dataTitle(written)}`;
+  }
+  if (hasFixedAddress(task.Spec)) return "another node may have taken over its fixed address";
+  for (const { NetworkID } of task.NetworksAttachments ?? []) {
+    const item = last.get(`network/${NetworkID}`);
+    if (item?.kind === "network" && item.network.encryption?.keys.length === 0) {
+      return `the keys of network ${item.network.name} are not kept on disk`;
+    }
+  }
+  return undefined;
+}
+
+/** Why a task that a reboot has ended must not start again. */
+export function reasonNotToResume(task: Task, last: AssignmentSet): string | undefined {
+  const container = task.Spec.ContainerSpec;
+  if (task.DesiredState !== "running") return "only a manager repeats a job";
+  if (runsAtMostOnce(specOf(task))) return "its restart condition is none";
+  // A project's files travel as secrets, but are unpacked on the disk.
+  const secret = container?.Secrets?.find(({ File }) => !partOf(File?.Name));
+  if (secret) return `its secret ${secret.SecretName} is not kept on disk`;
+  if (readsProxyFolder(container) && !last.has(`web/${task.ServiceID}`)) {
+    return "the keys of the domains' certificates are not kept on disk";
+  }
+  return reasonNotToStart(task, last);
+}
+
+/** Whether the restart policy starts a resumed task again. A task that a person stopped stays so. */
+export function restartsAlone(task: Task, exit: Exit, restarts: number): boolean {
+  const { Condition, MaxAttempts } = restartPolicyOf(specOf(task));
+  if (exit.interrupted || Condition === "none") return false;
+  if (Condition === "on-failure" && exit.code === 0 && exit.reason === undefined) return false;
+  return MaxAttempts === 0 || (task.Attempts ?? 0) + restarts < MaxAttempts;
+}
+
+const MIN_PAUSE_MS = 1_000;
+const MAX_PAUSE_MS = 60_000;
+
+/** The pause before a further start: the policy's delay, or a backoff if that is longer. */
+export const resumePauseMs = (task: Task, restarts: number): number =>
+  Math.max(
+    restartPolicyOf(specOf(task)).Delay / NS_PER_MS,
+    Math.min(MIN_PAUSE_MS * 2 ** restarts, MAX_PAUSE_MS),
+  );

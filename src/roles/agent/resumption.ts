@@ -1,0 +1,173 @@
+import { sleep } from "../../base/clock.ts";
+import type { Clock } from "../../base/clock.ts";
+import { messageOf } from "../../base/errors.ts";
+import type { Logger } from "../../base/log.ts";
+import { exitSentence, TemporaryError } from "../../core/task/controller.ts";
+import type { Controller, Exit, TaskFacts } from "../../core/task/controller.ts";
+import {
+  reasonNotToResume,
+  reasonNotToStart,
+  restartsAlone,
+  resumePauseMs,
+} from "../../core/task/resume.ts";
+import type { AssignmentSet } from "../../core/task/resume.ts";
+import type { Assignment, Assignments } from "../../model/session.ts";
+import { slotName } from "../../model/task.ts";
+import type { Task, TaskStatus } from "../../model/task.ts";
+
+/** A manager that answers within this time spares the node its stored networks and names. */
+const REPLAY_AFTER_MS = 1_000;
+/** A manager that answers within this time decides about the tasks that a reboot has ended. */
+const RESUME_AFTER_MS = 10_000;
+const GATHER_MS = 100;
+const LOOKING = "the node looks for a manager first";
+
+interface Parts {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly tasks: () => readonly { task: Task; status: TaskStatus }[];
+  /** Hands a complete set to everything but the worker's tasks. */
+  readonly replay: (assignments: Assignments) => void;
+  /** Why a lease, or the node's removal, keeps a task from resuming. */
+  readonly veto: (task: Task) => string | undefined;
+}
+
+export interface WaitingTask {
+  readonly Name: string;
+  readonly Reason: string;
+}
+
+/** Runs the node by its stored assignments, from the agent's start until a manager answers. */
+export class Resumption {
+  readonly #parts: Parts;
+  readonly #ended = new AbortController();
+  /** The tasks whose programs do not run, by id. */
+  readonly #waiting = new Map<string, WaitingTask>();
+  readonly #resumeAtMs: number;
+  #last: AssignmentSet;
+  #cancel: (() => void) | undefined;
+
+  constructor(last: AssignmentSet, parts: Parts) {
+    this.#parts = parts;
+    this.#last = last;
+    this.#resumeAtMs = parts.clock.monotonic() + RESUME_AFTER_MS;
+    this.refresh(REPLAY_AFTER_MS);
+  }
+
+  get waiting(): ReadonlyMap<string, WaitingTask> {
+    return this.#waiting;
+  }
+
+  /** Lets the waiting tasks report their end, so that the managers replace them. */
+  end(): void {
+    this.#cancel?.();
+    this.#last = new Map();
+    this.#ended.abort();
+  }
+
+  /** Call this when a task has started or ended. */
+  refresh(afterMs = GATHER_MS): void {
+    if (this.#ended.signal.aborted) return;
+    this.#cancel ??= this.#parts.clock.after(afterMs, () => {
+      this.#cancel = undefined;
+      const update = this.#assignments();
+      this.#parts.replay({ kind: "complete", appliesTo: 0, resultsIn: 0, update, remove: [] });
+    });
+  }
+
+  /** The stored set, in which the node's own tasks get traffic only while they run. */
+  #assignments(): Assignment[] {
+    const set = new Map(this.#last);
+    for (const { task, status } of this.#parts.tasks()) {
+      const id = task.ID;
+      set.set(`task/${id}`, { kind: "task", id, task });
+      const item = set.get(`endpoint/${id}`);
+      if (item?.kind !== "endpoint" || item.endpoint.draining) continue;
+      const serving = status.State === "running" && !this.#waiting.has(id);
+      set.set(`endpoint/${id}`, { ...item, endpoint: { ...item.endpoint, serving } });
+    }
+    return [...set.values()];
+  }
+
+  /** Wraps the controller of a stored task. */
+  guard(task: Task, inner: Controller): Controller {
+    if (!inner.resume) return inner;
+    return {
+      prepare: (signal, report) => inner.prepare(signal, report),
+      start: async (signal, runs) => {
+        const reason = this.#ended.signal.aborted ? undefined : reasonNotToStart(task, this.#last);
+        this.#note(task, reason);
+        if (reason !== undefined) throw new TemporaryError(reason);
+        await inner.start(signal, runs);
+      },
+      wait: (signal, runs) => this.#wait(task, inner, signal, runs),
+      shutdown: (signal, maxGraceMs) => inner.shutdown(signal, maxGraceMs),
+      remove: (signal) => inner.remove(signal),
+      facts: () => inner.facts(),
+    };
+  }
+
+  /** Withholds the end of an interrupted task, because an ended task can never run again. */
+  async #wait(
+    task: Task,
+    inner: Controller,
+    signal: AbortSignal,
+    runs?: (facts: TaskFacts) => void,
+  ): Promise<Exit> {
+    let hasRun = false;
+    let exit = await inner.wait(signal, (facts) => {
+      hasRun = true;
+      this.#note(task, undefined);
+      runs?.(facts);
+    });
+    if (hasRun || !exit.interrupted) return exit;
+    this.#note(task, LOOKING);
+    let pauseMs = this.#resumeAtMs - this.#parts.clock.monotonic();
+    for (let restarts = 0; await this.#isAloneAfter(pauseMs, signal); restarts++) {
+      pauseMs = resumePauseMs(task, restarts);
+      const reason = await this.#resume(task, inner, signal);
+      this.#note(task, reason);
+      if (reason !== undefined) continue;
+      exit = await inner.wait(signal, runs);
+      if (!restartsAlone(task, exit, restarts)) break;
+      this.#note(task, `it starts again after its end (${exitSentence(exit)})`);
+    }
+    return exit;
+  }
+
+  /** Returns the reason if the task does not run afterwards. */
+  async #resume(task: Task, inner: Controller, signal: AbortSignal): Promise<string | undefined> {
+    const { veto, logger } = this.#parts;
+    const reason = veto(task) ?? reasonNotToResume(task, this.#last);
+    if (reason !== undefined) return reason;
+    const anchor = this.#last.get(`anchor/${task.ID}`);
+    this.#waiting.set(task.ID, { Name: slotName(task), Reason: "it is starting" });
+    let failure: string | undefined;
+    try {
+      await inner.resume!(signal, anchor?.kind === "anchor" ? anchor.births : {});
+      failure = veto(task);
+    } catch (error) {
+      signal.throwIfAborted();
+      failure = messageOf(error);
+    }
+    if (failure !== undefined) await inner.shutdown(signal);
+    else logger.log("info", "a task has resumed without a manager", { task: slotName(task) });
+    return failure;
+  }
+
+  async #isAloneAfter(ms: number, signal: AbortSignal): Promise<boolean> {
+    const either = AbortSignal.any([signal, this.#ended.signal]);
+    await sleep(this.#parts.clock, Math.max(0, ms), either).catch(() => {});
+    signal.throwIfAborted();
+    return !this.#ended.signal.aborted;
+  }
+
+  #note(task: Task, reason: string | undefined): void {
+    if (this.#ended.signal.aborted || this.#waiting.get(task.ID)?.Reason === reason) return;
+    this.refresh();
+    if (reason === undefined) return void this.#waiting.delete(task.ID);
+    const Name = slotName(task);
+    this.#waiting.set(task.ID, { Name, Reason: reason });
+    if (reason !== LOOKING) this.#parts.logger.log("warn", `${Name} waits: ${reason}`);
+  }
+}
