@@ -133,6 +133,23 @@ const DOMAIN: Entries = {
   },
 };
 
+const FLOATING: Entries = {
+  add: {
+    summary: "Give the cluster an address that a healthy node holds",
+    load: () => import("./floating/add.ts"),
+  },
+  ls: {
+    summary: "List floating addresses and their nodes",
+    aliases: ["list"],
+    load: () => import("./floating/ls.ts"),
+  },
+  rm: {
+    summary: "Remove floating addresses",
+    aliases: ["remove"],
+    load: () => import("./floating/rm.ts"),
+  },
+};
+
 const IMAGE: Entries = {
   push: {
     summary: "Store an image of a Docker Engine in the cluster",
@@ -490,6 +507,7 @@ export const COMMANDS: Entries = {
   notify: { summary: "Get a message when something breaks", verbs: NOTIFY },
   repo: { summary: "Deploy stacks from Git", verbs: REPO },
   domain: { summary: "Reach services by name, over HTTPS", verbs: DOMAIN },
+  floating: { summary: "Reach the cluster at one address on its LAN", verbs: FLOATING },
   image: { summary: "Manage images without a registry", verbs: IMAGE },
   volume: { summary: "Manage the data of services", verbs: VOLUME },
   registry: { summary: "Manage logins for registries", verbs: REGISTRY },

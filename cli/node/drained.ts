@@ -5,6 +5,7 @@ import { ApiError, ConnectError } from "../client.ts";
 import type { ApiClient } from "../client.ts";
 import { NotConvergedError } from "../exit_codes.ts";
 import type { FleetCommand } from "../fleet_command.ts";
+import { heldBy } from "../floating/listed.ts";
 import { filtersText, segment } from "../query.ts";
 import { fetchNames } from "../tasks.ts";
 import type { VerbContext } from "../verb.ts";
@@ -18,6 +19,7 @@ export interface WaitFlags {
 }
 
 const POLL_MS = 500;
+const MAX_ADDRESS_POLLS = 20;
 /**
  * The wait gives up after this many consecutive failed polls. Polls can fail during a leader change
  * or an agent restart.
@@ -69,6 +71,7 @@ export async function waitUntilDrained(
   const stopListening = env.onInterrupt(() => controller.abort());
   const deadline = flags.timeout ? env.now() + flags.timeout / NS_PER_MS : Infinity;
   let told = "";
+  let held: string[];
   let stuckSince: number | undefined;
   try {
     for (;;) {
@@ -87,6 +90,7 @@ export async function waitUntilDrained(
       if (env.now() >= deadline) throw new NotConvergedError(`not drained in time: ${sentence}`);
       await env.sleep(POLL_MS, controller.signal);
     }
+    held = await addressesLeft(context, nodeId, controller.signal);
   } catch (error) {
     if (!controller.signal.aborted) throw error;
     print("Draining continues in the background.");
@@ -94,7 +98,21 @@ export async function waitUntilDrained(
   } finally {
     stopListening();
   }
-  print(await lastWord(client, nodeId));
+  print(await lastWord(client, nodeId, held));
+}
+
+/** Waits for the node's floating addresses to move, and returns those that stay. */
+async function addressesLeft(
+  context: VerbContext,
+  nodeId: string,
+  signal: AbortSignal,
+): Promise<string[]> {
+  for (let polls = 0;; polls++) {
+    const held = await patiently(context, () => heldBy(context.client, nodeId), signal);
+    const mayMove = held.some(({ Holders, Standby }) => Holders.length + Standby.length > 1);
+    if (!mayMove || polls >= MAX_ADDRESS_POLLS) return held.map(({ Address }) => Address);
+    await context.env.sleep(POLL_MS, signal);
+  }
 }
 
 /** A task that is still on the node, and the reason. */
@@ -166,11 +184,20 @@ function describe(left: readonly Left[]): string {
  * Says whether the node is safe to stop. A manager is safe to stop only if the other managers still
  * form a quorum.
  */
-async function lastWord(client: ApiClient, nodeId: string): Promise<string> {
+async function lastWord(
+  client: ApiClient,
+  nodeId: string,
+  held: readonly string[],
+): Promise<string> {
   const nodes = await client.get<ApiNode[]>("/nodes");
   const node = nodes.find(({ ID }) => ID === nodeId);
   const name = node?.Description?.Hostname ?? nodeId;
   if (node?.Status.State === "down") return `${name} is down: nothing to wait for`;
+  if (held.length > 0) {
+    return `${name} is drained, but do not stop it: no other node has taken over ${
+      held.join(", ")
+    }`;
+  }
   if (!node?.ManagerStatus) return `${name} is drained: safe to stop`;
   const managers = nodes.filter(({ ManagerStatus }) => ManagerStatus);
   const others = managers.filter(({ ID, ManagerStatus }) =>

@@ -1,6 +1,7 @@
 import type { Feature } from "../features/feature.ts";
 import { accounts } from "../features/accounts/feature.ts";
 import { domains } from "../features/domains/feature.ts";
+import { floating } from "../features/floating/feature.ts";
 import { images } from "../features/images/feature.ts";
 import { notifications } from "../features/notifications/feature.ts";
 import { repos } from "../features/repos/feature.ts";
@@ -14,6 +15,7 @@ export const FEATURES: readonly Feature[] = [
   repos,
   domains,
   accounts,
+  floating,
   schedules,
   notifications,
 ];

@@ -14,6 +14,8 @@ const READ_BYTES = 64 * 1024;
 /** More notifications than this between two looks count as a change. */
 const MAX_READS = 1_000;
 
+const RTM_NEWADDR = 20;
+const IFA_F_DEPRECATED = 0x20;
 const RTM_NEWNEIGH = 28;
 const RTM_DELNEIGH = 29;
 /** Ends every transaction of nftables. */
@@ -35,8 +37,8 @@ const SUBSCRIPTIONS: readonly Subscription[] = [
     groups: 0x1 | 0x4 | 0x10 | 0x100,
     // Neighbours come and go all the time, but fleet's own entries are all on its VXLAN devices.
     isHarmless: (type, body, deviceName) =>
-      (type === RTM_NEWNEIGH || type === RTM_DELNEIGH) &&
-      !deviceName(body.getInt32(4, true)).startsWith("flx-"),
+      type === RTM_NEWADDR ? isFloating(body) : (type === RTM_NEWNEIGH || type === RTM_DELNEIGH) &&
+        !deviceName(body.getInt32(4, true)).startsWith("flx-"),
   },
   {
     // NETLINK_NETFILTER: nftables, which also holds the rules of a modern iptables.
@@ -47,6 +49,10 @@ const SUBSCRIPTIONS: readonly Subscription[] = [
   // NETLINK_XFRM: the associations and policies of encrypted networks.
   { protocol: 6, groups: 0x4 | 0x8, optional: true, isHarmless: () => false },
 ];
+
+/** A floating address is renewed every two seconds. It is a /32 that is never preferred. */
+const isFloating = (ifaddrmsg: DataView): boolean =>
+  ifaddrmsg.getUint8(1) === 32 && (ifaddrmsg.getUint8(2) & IFA_F_DEPRECATED) !== 0;
 
 const aligned = (size: number): number => (size + 3) & ~3;
 

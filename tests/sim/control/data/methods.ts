@@ -45,6 +45,7 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
     "registry.login",
     "registry.logout",
   ],
+  "changes only floating addresses": ["floating.add", "floating.remove", "floating.seen"],
   "changes only the proxy's settings and certificates": [
     "web.update",
     "dashboard.enable",

@@ -1,0 +1,21 @@
+import type { ListedFloating, ListedNode } from "../../src/features/floating/model/floating.ts";
+import { ApiError } from "../client.ts";
+import type { ApiClient } from "../client.ts";
+
+export const listFloating = (client: ApiClient): Promise<ListedFloating[]> =>
+  client.get<ListedFloating[]>("/fleet/floating");
+
+export const namesOf = (nodes: readonly ListedNode[]): string =>
+  nodes.map(({ Name }) => Name).join(", ");
+
+/** The floating addresses that a node holds. An older manager knows none. */
+export async function heldBy(client: ApiClient, nodeId: string): Promise<ListedFloating[]> {
+  try {
+    return (await listFloating(client)).filter(({ Holders }) =>
+      Holders.some(({ ID }) => ID === nodeId)
+    );
+  } catch (error) {
+    if (error instanceof ApiError && error.status === 404) return [];
+    throw error;
+  }
+}

@@ -1,0 +1,24 @@
+import { addFormatFlags } from "../list_flags.ts";
+import type { ListFlags } from "../list_flags.ts";
+import { renderList } from "../render/list.ts";
+import type { ListShape } from "../render/list.ts";
+import type { Verb } from "../verb.ts";
+import { listFloating, namesOf } from "./listed.ts";
+
+const SHAPE: ListShape = {
+  headers: { Address: "ADDRESS", Holder: "HELD BY", Standby: "STANDBY", Problem: "PROBLEM" },
+  columns: ["Address", "Holder", "Standby", "Problem"],
+  id: "Address",
+};
+
+export const verb: Verb<ListFlags> = {
+  define(command) {
+    addFormatFlags(command).examples("fleet floating ls");
+  },
+  async run({ client, env }, _args, flags) {
+    const rows = (await listFloating(client)).map((
+      { Address, Holders, Standby, Problem = "" },
+    ) => ({ Address, Holder: namesOf(Holders), Standby: namesOf(Standby), Problem }));
+    env.stdout.write(renderList(SHAPE, rows, flags));
+  },
+};

@@ -1,0 +1,17 @@
+import { segment } from "../query.ts";
+import { forEachReference } from "../several.ts";
+import type { Verb } from "../verb.ts";
+
+export const verb: Verb = {
+  define(command) {
+    command.argument("<address...>", "Floating addresses").examples(
+      "fleet floating rm 192.168.1.250",
+    );
+  },
+  run: (context, addresses) =>
+    forEachReference(
+      context,
+      addresses,
+      (address) => context.client.delete(`/fleet/floating/${segment(address)}`),
+    ),
+};

@@ -1,0 +1,94 @@
+/** Decides on one node whether it holds an address. Counts ticks, so a stalled agent misses nothing. */
+import type { Heard } from "./arp.ts";
+
+export const TICK_MS = 500;
+
+/** How well a node can serve. The numbers travel in claims, and never change. */
+export const FITNESS = { leaving: 0, broken: 1, drained: 2, alone: 3, fit: 4 } as const;
+
+/** The unanswered ticks after which a node takes the address. An unfit node waits one more. */
+const SILENT_TICKS = 4;
+/** How long a fitter node waits, by the holder's fitness. Proxies restart, and sessions return. */
+const PATIENCE_TICKS: Readonly<Record<number, number>> = {
+  [FITNESS.broken]: 6,
+  [FITNESS.alone]: 60,
+};
+/** The holder repeats its claim this often, and in each of this many ticks after any news. */
+const CLAIM_TICKS = 4;
+/** Longer than the kernel keeps the address for a dead agent, which also answers without claims. */
+const STRANGER_TICKS = 30;
+const PROBES_IN_DOUBT = 3;
+
+export interface Orders {
+  readonly claims: boolean;
+  readonly probes: number;
+  /** The MAC address for the probes; undefined for a broadcast. */
+  readonly probeTo?: string | undefined;
+}
+
+export class Election {
+  readonly #mac: string;
+  #holds: boolean;
+  #tick = 0;
+  #fitness: number | undefined;
+  #newsAt = 0;
+  #silent = 0;
+  #fitterFor = 0;
+  #claim: Required<Heard> | undefined;
+  /** A device that has answered since the last claim of another node. */
+  #other: { readonly mac: string; readonly since: number; readonly last: number } | undefined;
+
+  constructor(mac: string, holds: boolean) {
+    this.#mac = mac;
+    this.#holds = holds;
+  }
+
+  get holds(): boolean {
+    return this.#holds;
+  }
+
+  get stranger(): string | undefined {
+    const other = this.#other;
+    return other && other.last - other.since >= STRANGER_TICKS ? other.mac : undefined;
+  }
+
+  /** `heard` is what other devices have sent since the last tick. */
+  tick(fitness: number, heard: readonly Heard[]): Orders {
+    const now = ++this.#tick;
+    const claims = heard.filter((one): one is Required<Heard> => one.fitness !== undefined);
+    const best = claims.reduce((a, b) => a && a.mac !== b.mac && beats(a, b) ? a : b, claims[0]);
+    this.#watchOthers(heard[0], best !== undefined);
+    this.#claim = best ?? this.#claim;
+    this.#silent = heard.length > 0 ? 0 : this.#silent + 1;
+    if (!this.#holds || best || fitness !== this.#fitness) this.#newsAt = now;
+    this.#fitness = fitness;
+    this.#holds = this.#holds
+      ? !(best && beats(best, { mac: this.#mac, fitness }))
+      : this.#takes(fitness);
+    if (!this.#holds) {
+      return this.#silent > 0
+        ? { claims: false, probes: PROBES_IN_DOUBT }
+        : { claims: false, probes: 1, probeTo: (best ?? heard[0])?.mac };
+    }
+    this.#fitterFor = 0;
+    const isDue = now % CLAIM_TICKS === 0;
+    return { claims: isDue || now - this.#newsAt < CLAIM_TICKS, probes: Number(isDue) };
+  }
+
+  #takes(fitness: number): boolean {
+    if (fitness === FITNESS.leaving) return false;
+    if (this.#silent > SILENT_TICKS + Number(fitness < FITNESS.alone)) return true;
+    const holder = this.#claim?.fitness ?? Infinity;
+    this.#fitterFor = fitness > holder ? this.#fitterFor + 1 : 0;
+    return this.#fitterFor > (PATIENCE_TICKS[holder] ?? 0);
+  }
+
+  #watchOthers(heard: Heard | undefined, hasClaim: boolean): void {
+    const now = this.#tick;
+    if (hasClaim || now - (this.#other?.last ?? now) > 3 * CLAIM_TICKS) this.#other = undefined;
+    else if (heard) this.#other = { mac: heard.mac, since: this.#other?.since ?? now, last: now };
+  }
+}
+
+const beats = (a: Required<Heard>, b: Required<Heard>): boolean =>
+  a.fitness === b.fitness ? a.mac < b.mac : a.fitness > b.fitness;

@@ -1,0 +1,65 @@
+/** Which nodes watch an address, and what they are told. */
+import { ipv4ToInt, parseCidr } from "../../../base/cidr.ts";
+import { compareText } from "../../../base/compare_text.ts";
+import type { Node } from "../../../model/node.ts";
+import type { Assignment } from "../../../model/session.ts";
+import { clusterOf } from "../../../model/view.ts";
+import type { Applied, View } from "../../../model/view.ts";
+import { MAX_MEMBERS } from "../model/floating.ts";
+import type { Floating } from "../model/floating.ts";
+
+/** Whether a machine in the subnet can have the address. */
+export function isHostIn(address: string, subnet: string): boolean {
+  const [value = 0, range] = [ipv4ToInt(address), parseCidr(subnet)];
+  return range !== undefined && value > range.first && value < range.last;
+}
+
+export const isOnLan = ({ Description }: Node, address: string): boolean =>
+  Description?.Overlay?.Subnets?.some((subnet) => isHostIn(address, subnet)) ?? false;
+
+export const isDrained = (node: Node | undefined): boolean => node?.Spec.Availability === "drain";
+
+/** The nodes that should watch an address. Members stay while they are down, unless others wait. */
+export function chooseMembers(
+  view: View,
+  { ID, Nodes, Members }: Pick<Floating, "ID" | "Nodes" | "Members">,
+): Node[] {
+  const memberOf = (node: Node) => Members.find(({ NodeID }) => NodeID === node.ID);
+  const rank = (node: Node) => {
+    const member = memberOf(node);
+    if (member?.Holds) return 0;
+    const isOut = node.Status.State === "down" || isDrained(node);
+    return (isOut ? 3 : 1) + Number(!member);
+  };
+  return [...view.all("node")].filter((node) =>
+    (Nodes?.includes(node.ID) ?? true) && node.Description?.Levels?.["floating"] &&
+    // A node whose overlay networks fail reports no subnets.
+    (node.Description.Overlay?.Subnets ? isOnLan(node, ID) : memberOf(node))
+  ).sort((a, b) => rank(a) - rank(b) || compareText(a.ID, b.ID)).slice(0, MAX_MEMBERS)
+    .sort((a, b) => compareText(a.ID, b.ID));
+}
+
+const idsOf = (floating: Floating | undefined) =>
+  floating?.Members.map(({ NodeID }) => NodeID) ?? [];
+
+export function addFloating(set: Map<string, Assignment>, view: View, nodeId: string): void {
+  for (const floating of view.all("floating")) {
+    if (!idsOf(floating).includes(nodeId)) continue;
+    const proxy = clusterOf(view)?.Web?.ServiceID;
+    set.set(`floating/${floating.ID}`, {
+      kind: "floating",
+      id: floating.ID,
+      isDrained: isDrained(view.get("node", nodeId)),
+      ...(proxy !== undefined && view.get("service", proxy) ? { proxy } : {}),
+    });
+  }
+}
+
+/** The nodes whose floating addresses a change can affect. */
+export function floatingReach(view: View, { table, object, previous }: Applied): string[] {
+  if (table === "floating") return [...idsOf(object), ...idsOf(previous)];
+  if (view.count("floating") === 0) return [];
+  if (table === "node") return isDrained(object) === isDrained(previous) ? [] : [object.ID];
+  const isProxy = table === "service" && object.ID === clusterOf(view)?.Web?.ServiceID;
+  return table === "cluster" || isProxy ? [...view.all("floating")].flatMap(idsOf) : [];
+}

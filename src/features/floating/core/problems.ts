@@ -1,0 +1,118 @@
+import { compareText } from "../../../base/compare_text.ts";
+import { timeMs } from "../../../model/meta.ts";
+import { nodeName } from "../../../model/node.ts";
+import { fine } from "../../../model/problem.ts";
+import type { Check, Problem } from "../../../model/problem.ts";
+import type { View } from "../../../model/view.ts";
+import type { Floating, ListedFloating, ListedNode } from "../model/floating.ts";
+import { isDrained } from "./members.ts";
+
+/** For this long after a change, no holder or two are part of a move. */
+const MOVE_MS = 10_000;
+
+const names = (nodes: readonly ListedNode[]) => nodes.map(({ Name }) => Name).join(", ");
+
+function stateOf(view: View, { Members }: Floating) {
+  const live = Members.flatMap((member) => {
+    const node = view.get("node", member.NodeID);
+    if (!node || node.Status.State === "down") return [];
+    return [{ ...member, node, ID: node.ID, Name: nodeName(node) }];
+  }).sort((a, b) => compareText(a.Name, b.Name));
+  const listed = ({ ID, Name }: ListedNode) => ({ ID, Name });
+  return {
+    live,
+    Holders: live.filter(({ Holds }) => Holds).map(listed),
+    Standby: live.filter((one) => one.Holds === false && !one.Problem && !isDrained(one.node)).map(
+      listed,
+    ),
+  };
+}
+
+function* troubles(view: View, floating: Floating, nowMs: number): Iterable<Problem> {
+  const { ID } = floating;
+  const { live, Holders, Standby } = stateOf(view, floating);
+  const problem = (
+    Kind: string,
+    Severity: Problem["Severity"],
+    Sentence: string,
+    WayOut: string,
+  ): Problem => ({
+    Kind,
+    Severity,
+    Title: "A floating address needs attention",
+    Subject: `address ${ID}`,
+    Sentence,
+    WayOut,
+  });
+  const limit = `fleet floating add --node NODE --node NODE ${ID}`;
+  const severity = nowMs - timeMs(floating.UpdatedAt) < MOVE_MS ? "notice" : "error";
+  const stranger = live.find(({ Stranger }) => Stranger)?.Stranger;
+  if (stranger) {
+    yield problem(
+      "floating-taken",
+      "error",
+      `the device ${stranger} answers for it, and is not a node`,
+      "give that device another address, and keep this one out of the router's DHCP range",
+    );
+  } else if (Holders.length > 1) {
+    yield problem(
+      "floating-split",
+      severity,
+      `${names(Holders)} all hold it, because they do not hear each other's ARP packets`,
+      `in a cloud, use the provider's floating address; otherwise name nodes of one LAN: ${limit}`,
+    );
+  } else if (Holders.length === 0) {
+    yield problem(
+      "floating-unheld",
+      severity,
+      "no node that the managers reach holds it",
+      `start a node on its LAN, or give it up: fleet floating rm ${ID}`,
+    );
+  } else if (Standby.length === 0) {
+    yield problem(
+      "floating-alone",
+      "notice",
+      `${names(Holders)} holds it, and no other node is ready to take it over`,
+      "start, activate or join a second node on its LAN",
+    );
+  }
+  const unable = live.filter(({ Problem }) => Problem).map(({ Name, Problem }) =>
+    `${Name} cannot hold it: ${Problem}`
+  );
+  if (unable.length > 0) {
+    yield problem(
+      "floating-unable",
+      "warning",
+      unable.join("; "),
+      `mend that, or name the other nodes: ${limit}`,
+    );
+  }
+}
+
+export function* problems(view: View, nowMs: number): Iterable<Check> {
+  for (const floating of view.all("floating")) {
+    const found = [...troubles(view, floating, nowMs)];
+    yield* found;
+    if (found.length > 0) continue;
+    const { Holders, Standby } = stateOf(view, floating);
+    yield fine(
+      `address ${floating.ID}`,
+      `${names(Holders)} holds it, and ${names(Standby)} can take it over`,
+    );
+  }
+}
+
+export function listFloating(view: View, nowMs: number): ListedFloating[] {
+  return [...view.all("floating")].sort((a, b) => compareText(a.ID, b.ID)).map((floating) => {
+    const { Holders, Standby } = stateOf(view, floating);
+    const worst = [...troubles(view, floating, nowMs)].find(({ Severity }) =>
+      Severity !== "notice"
+    );
+    return {
+      Address: floating.ID,
+      Holders,
+      Standby,
+      ...(worst ? { Problem: `${worst.Sentence}; ${worst.WayOut}` } : {}),
+    };
+  });
+}

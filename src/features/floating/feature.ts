@@ -1,0 +1,25 @@
+import type { Feature } from "../feature.ts";
+import { addFloating, floatingReach } from "./core/members.ts";
+import { methods } from "./core/methods.ts";
+import { problems } from "./core/problems.ts";
+import { watchHolders } from "./leader/holder_watch.ts";
+import { Floating } from "./model/floating.ts";
+import type { NodeAddresses } from "./node/node_addresses.ts";
+import { floatingRoutes } from "./routes/floating.ts";
+import { addressCalls, openAddresses } from "./wiring/addresses.ts";
+
+export const floating: Feature<NodeAddresses> = {
+  name: "floating",
+  level: 2,
+  tables: { floating: Floating },
+  methods,
+  problems,
+  routes: floatingRoutes,
+  audited: { floating: "name" },
+  assign: (set, view, _tasks, nodeId) => addFloating(set, view, nodeId),
+  reach: floatingReach,
+  open: openAddresses,
+  ports: (own) => ({ floating: own }),
+  nodeCalls: addressCalls,
+  lead: (leader) => leader.group.go("floating addresses", (signal) => watchHolders(leader, signal)),
+};

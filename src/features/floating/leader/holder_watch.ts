@@ -1,0 +1,68 @@
+import { sleep } from "../../../base/clock.ts";
+import { messageOf } from "../../../base/errors.ts";
+import { textOf } from "../../../base/http/answer.ts";
+import { isSameJson } from "../../../base/same_json.ts";
+import type { Leader } from "../../../roles/manager/cluster_work.ts";
+import { chooseMembers } from "../core/members.ts";
+import { decodeSight, MAX_SIGHT_BYTES } from "../core/sight.ts";
+import type { Floating, Member } from "../model/floating.ts";
+
+/** After a change of an address or a node, this many rounds follow each other quickly. */
+const QUICK_ROUNDS = 6;
+const QUICK_MS = 1_000;
+const SLOW_MS = 4_000;
+const TIMEOUT_MS = 2_000;
+
+type Options = Pick<Leader, "store" | "clock" | "logger" | "ask" | "perform">;
+
+/** Chooses the members of each address, and records what they see. No move depends on this loop. */
+export async function watchHolders(options: Options, signal: AbortSignal): Promise<void> {
+  const { store, clock } = options;
+  let quick = 0;
+  let wake = () => {};
+  const unsubscribe = store.onApply(() => {
+    quick = QUICK_ROUNDS;
+    wake();
+  }, ["floating", "node"]);
+  signal.addEventListener("abort", () => wake(), { once: true });
+  try {
+    while (!signal.aborted) {
+      const isUsed = store.count("floating") > 0;
+      if (isUsed) {
+        await Promise.all([...store.all("floating")].map((one) => look(options, one)));
+        await sleep(clock, QUICK_MS, signal);
+        if (quick-- > 0) continue;
+      }
+      const cancel = isUsed ? clock.after(SLOW_MS, () => wake()) : undefined;
+      await new Promise<void>((resolve) => wake = resolve);
+      cancel?.();
+    }
+  } finally {
+    unsubscribe();
+  }
+}
+
+async function look({ store, ask, perform, logger }: Options, floating: Floating): Promise<void> {
+  const name = floating.ID;
+  const members = await Promise.all(
+    chooseMembers(store, floating).map(async ({ ID: NodeID, Status }): Promise<Member> => {
+      if (Status.State === "down") return { NodeID };
+      try {
+        const answer = await ask(
+          NodeID,
+          `floating?address=${name}`,
+          AbortSignal.timeout(TIMEOUT_MS),
+        );
+        const { Cloud: _, ...sight } = decodeSight(await textOf(answer, MAX_SIGHT_BYTES));
+        return { NodeID, ...sight };
+      } catch {
+        // A silent node counts neither as the holder nor as ready to take over.
+        return { NodeID };
+      }
+    }),
+  );
+  if (isSameJson(members, floating.Members)) return;
+  await perform("floating.seen", { name, members }).catch((error: unknown) =>
+    logger.log("debug", "the holder of an address was not recorded", { error: messageOf(error) })
+  );
+}

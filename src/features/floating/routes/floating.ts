@@ -1,0 +1,63 @@
+import type { Backend } from "../../../api/backend.ts";
+import { answerOfNode } from "../../../api/node_answer.ts";
+import { lookUp } from "../../../api/routes/lookup.ts";
+import { read } from "../../../api/routes/read.ts";
+import { route } from "../../../api/routes/route.ts";
+import type { Route } from "../../../api/routes/route.ts";
+import { messageOf } from "../../../base/errors.ts";
+import { textOf } from "../../../base/http/answer.ts";
+import { bool, list, obj, opt, str } from "../../../model/json.ts";
+import { nodeName } from "../../../model/node.ts";
+import type { Node } from "../../../model/node.ts";
+import { checkSights, checkWanted } from "../core/methods.ts";
+import { listFloating } from "../core/problems.ts";
+import { decodeSight, MAX_SIGHT_BYTES } from "../core/sight.ts";
+
+const CHECK_TIMEOUT_MS = 10_000;
+const AddBody = obj({ Address: str, Nodes: opt(list(str)), Force: opt(bool) });
+
+export const floatingRoutes: readonly Route[] = [
+  route("GET /fleet/floating", "List floating addresses", {
+    right: "see",
+    serve: (c, { backend }) => read(c, backend, (view) => listFloating(view, Date.now())),
+  }),
+  route("POST /fleet/floating", "Add a floating address, or change its nodes", {
+    body: [AddBody, "floating address"],
+    async serve(c, { backend, body }) {
+      const { Address: name, Nodes = [], Force = false } = body;
+      const { value: { nodes, members, isNew } } = await backend.read((view) => {
+        const nodes = Nodes.map((reference) => lookUp(view, "node", reference).ID);
+        return {
+          nodes,
+          members: checkWanted(view, { name, nodes }),
+          isNew: !view.get("floating", name),
+        };
+      });
+      if (isNew) {
+        checkSights(
+          name,
+          await Promise.all(members.map((node) => check(backend, node, name))),
+          Force,
+        );
+      }
+      await backend.call("floating.add", { name, nodes }, c.req.raw.signal);
+      return c.body(null, 200);
+    },
+  }),
+  route("DELETE /fleet/floating/:address", "Remove a floating address", {
+    async serve(c, { backend }) {
+      await backend.call("floating.remove", { name: c.req.param("address") }, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+];
+
+async function check(backend: Backend, node: Node, address: string) {
+  const request = { taskId: "", nodeId: node.ID, path: `floating-check?address=${address}` };
+  try {
+    const answer = await answerOfNode(backend, request, AbortSignal.timeout(CHECK_TIMEOUT_MS));
+    return { node: nodeName(node), ...decodeSight(await textOf(answer, MAX_SIGHT_BYTES)) };
+  } catch (error) {
+    return { node: nodeName(node), Problem: messageOf(error) };
+  }
+}

@@ -1,0 +1,53 @@
+import { engineCall } from "../../../adapters/docker/engine.ts";
+import { realClock } from "../../../adapters/host/real_clock.ts";
+import { sleep } from "../../../base/clock.ts";
+import { messageOf } from "../../../base/errors.ts";
+import { jsonCall } from "../../../roles/exchange/node_calls.ts";
+import type { NodeCalls } from "../../../roles/exchange/node_calls.ts";
+import type { Host } from "../../node_part.ts";
+import { LanCard } from "../adapters/lan_card.ts";
+import type { Sight } from "../model/floating.ts";
+import { NodeAddresses } from "../node/node_addresses.ts";
+
+const ENGINE_TIMEOUT_MS = 5_000;
+const CHECK_PROBES = 4;
+const CHECK_PAUSE_MS = 250;
+
+export function openAddresses({ engine, logger, tasks }: Host): NodeAddresses {
+  return new NodeAddresses({
+    clock: realClock,
+    logger,
+    open: (address) => new LanCard(address),
+    contact: () => tasks()?.contact() ?? "none",
+    runs: (id) =>
+      tasks()?.worker.tasks().some(({ task, status }) =>
+        task.ServiceID === id && status.State === "running" && !tasks()?.waitingTasks().has(task.ID)
+      ) ?? false,
+    engineAnswers: () =>
+      engineCall(engine, "GET", "/_ping", { signal: AbortSignal.timeout(ENGINE_TIMEOUT_MS) })
+        .then(() => true, () => false),
+  });
+}
+
+export const addressCalls = (own: NodeAddresses): NodeCalls => ({
+  "floating": jsonCall((query) => own.sight(query.get("address") ?? "")),
+  "floating-check": jsonCall((query, signal) => check(query.get("address") ?? "", signal)),
+});
+
+/** Whether this node could hold a new address, and whether a device has it already. */
+async function check(address: string, signal: AbortSignal): Promise<Sight> {
+  let card: LanCard | undefined;
+  try {
+    card = new LanCard(address);
+    for (let i = 0; i < CHECK_PROBES; i++) {
+      card.probe();
+      await sleep(realClock, CHECK_PAUSE_MS, signal);
+    }
+    const [Cloud, Stranger] = [card.cloud(), card.receive()[0]?.mac];
+    return { ...(Cloud ? { Cloud } : {}), ...(Stranger ? { Stranger } : {}) };
+  } catch (error) {
+    return { Problem: messageOf(error) };
+  } finally {
+    card?.close();
+  }
+}
