@@ -12,6 +12,6 @@ export const verb: Verb = {
     forEachReference(
       context,
       addresses,
-      (address) => context.client.delete(`/fleet/floating/${segment(address)}`),
+      (address) => context.client.remove(`/fleet/floating/${segment(address)}`),
     ),
 };

@@ -140,6 +140,11 @@ class FakeController implements Controller {
     await this.node.afterStart(this.task, signal);
   }
 
+  async resume(signal: AbortSignal): Promise<void> {
+    if (this.#program) this.#program.state = "created";
+    await this.start(signal);
+  }
+
   async wait(signal: AbortSignal): Promise<Exit> {
     this.node.mustBeUp();
     const program = this.#program;

@@ -1,0 +1,73 @@
+import assert from "node:assert/strict";
+import { CONTROL_NOW, controlContext } from "../../../../tests/support/control_context.ts";
+import { MAX_MEMBERS } from "../model/floating.ts";
+import type { Member } from "../model/floating.ts";
+import { cloudIn } from "./lan.ts";
+import { checkSights, methods } from "./methods.ts";
+import { problems } from "./problems.ts";
+
+const name = "192.168.1.250";
+
+function cluster(count: number, Levels: Record<string, number> = { floating: 2 }) {
+  const context = controlContext();
+  for (let i = 1; i <= count; i++) {
+    const Description = {
+      Levels,
+      Overlay: { Addr: `192.168.1.${i}`, Subnets: ["192.168.1.0/24"] },
+    };
+    context.tx.create("node", {
+      ID: `n${i}`,
+      Spec: {},
+      Role: "worker",
+      Status: { State: "ready" },
+      Description,
+    });
+  }
+  const add = (name: string, ...nodes: string[]) => {
+    methods["floating.add"](context, { name, nodes });
+    return context.tx.get("floating", name)!.Members.map(({ NodeID }) => NodeID);
+  };
+  return { context, add };
+}
+
+Deno.test("an address that cannot float is refused with the reason", () => {
+  const { add } = cluster(2);
+  for (const text of ["", "fd00::1", "127.0.0.2", `${name}/24`]) {
+    assert.throws(() => add(text), /give a free IPv4 address/);
+  }
+  for (const text of ["192.168.1.255", "10.0.0.5"]) {
+    assert.throws(() => add(text), /no node is on a LAN/);
+  }
+  assert.throws(() => add("192.168.1.2"), /address of node n2/);
+  assert.throws(() => cluster(2, {}).add(name), /upgrade them first/);
+  const inCloud = [{ node: "n1", Cloud: cloudIn("Amazon EC2\n,t3.micro\n")! }];
+  assert.throws(() => checkSights(name, inCloud, false), /n1 runs at Amazon EC2/);
+  checkSights(name, inCloud, true);
+  assert.equal(cloudIn("Microsoft Corporation,Virtual Machine"), undefined);
+  assert.throws(() => checkSights(name, [{ node: "n1", Problem: "no ARP" }], true), /n1: no ARP/);
+});
+
+Deno.test("few nodes watch an address, and a person can choose them", () => {
+  const { add } = cluster(30);
+  assert.deepEqual(add(name, "n9"), ["n9"]);
+  assert.equal(add(name).length, MAX_MEMBERS);
+  assert(add(name).includes("n9"));
+});
+
+Deno.test("the nodes' reports become problems", () => {
+  const { context, add } = cluster(2);
+  add(name);
+  const kinds = (...reports: Omit<Member, "NodeID">[]) => {
+    const members = reports.map((report, i) => ({ NodeID: `n${i + 1}`, ...report }));
+    methods["floating.seen"](context, { name, members });
+    return [...problems(context.tx, CONTROL_NOW + 60_000)].map((one) =>
+      "Kind" in one ? one.Kind : one.Sentence
+    ).join();
+  };
+  const holds = { Holds: true };
+  assert.equal(kinds(holds, { Holds: false }), "n1 holds it, and n2 can take it over");
+  assert.equal(kinds(holds, holds), "floating-split");
+  assert.equal(kinds(), "floating-unheld");
+  assert.equal(kinds({ Stranger: "02:00:00:00:00:09" }), "floating-taken");
+  assert.equal(kinds(holds, { Problem: "no link" }), "floating-alone,floating-unable");
+});

@@ -1,0 +1,143 @@
+import assert from "node:assert/strict";
+import { ManualClock } from "../../../../tests/support/manual_clock.ts";
+import { silentLogger } from "../../../base/log.ts";
+import { SeededRandom } from "../../../base/random.ts";
+import { claimPacket, heardIn } from "../core/arp.ts";
+import type { Heard } from "../core/arp.ts";
+import { NodeAddresses } from "./node_addresses.ts";
+
+const ADDRESS = "192.168.1.250";
+
+/** Three machines whose ticks coincide, which is the hardest case. The last holds the address. */
+class Switch {
+  readonly clock = new ManualClock();
+  readonly random = new SeededRandom(1);
+  readonly machines = [1, 2, 3].map((n) => new Machine(n, this));
+  loss = 0;
+  takes = 0;
+
+  static async settled(): Promise<{ lan: Switch; holder: Machine }> {
+    const lan = new Switch();
+    for (const machine of lan.machines.toReversed()) {
+      machine.tell();
+      assert.equal(await lan.holdersAfter(4_000), "3");
+    }
+    return { lan, holder: lan.machines[2]! };
+  }
+
+  passes = (a: Machine, b: Machine) =>
+    a !== b && !a.isCut && !b.isCut && this.random.float() >= this.loss;
+
+  async holdersAfter(ms: number): Promise<string> {
+    await this.clock.advance(ms);
+    return this.machines.filter(({ has }) => has).map(({ n }) => n).join();
+  }
+}
+
+class Machine {
+  has = false;
+  isCut = false;
+  hasLink = true;
+  hasProxy = true;
+  hasEngine = true;
+  contact: "session" | "none" | "removed" = "session";
+  readonly inbox: Heard[] = [];
+  readonly mac: string;
+  readonly addresses: NodeAddresses;
+
+  constructor(readonly n: number, lan: Switch) {
+    const mac = this.mac = `02:00:00:00:00:0${n}`;
+    const reached = () => lan.machines.filter((other) => lan.passes(this, other));
+    this.addresses = new NodeAddresses({
+      clock: lan.clock,
+      logger: silentLogger,
+      contact: () => this.contact,
+      runs: () => this.hasProxy,
+      engineAnswers: async () => this.hasEngine,
+      open: () => ({
+        mac,
+        wasHeld: this.has,
+        receive: () => this.hasLink ? this.inbox.splice(0) : assert.fail("no link"),
+        probe: (to) => {
+          for (const other of reached()) {
+            const answers = other.has && (to ?? other.mac) === other.mac && lan.passes(other, this);
+            if (answers) this.inbox.push({ mac: other.mac });
+          }
+        },
+        claim: (fitness) => {
+          const heard = heardIn(claimPacket(mac, ADDRESS, fitness), ADDRESS)!;
+          for (const other of reached()) lan.clock.after(1, () => other.inbox.push(heard));
+        },
+        hold: () => {
+          lan.takes += Number(!this.has);
+          this.has = true;
+        },
+        release: () => this.has = false,
+        verify() {},
+        close() {},
+      }),
+    });
+  }
+
+  tell(isDrained = false): void {
+    const update = [{ kind: "floating", id: ADDRESS, isDrained, proxy: "proxy" } as const];
+    this.addresses.apply({ kind: "complete", appliesTo: 0, resultsIn: 1, update, remove: [] });
+  }
+}
+
+Deno.test("a silent holder is replaced without a manager, and one holds after the split", async () => {
+  const { lan, holder } = await Switch.settled();
+  for (const machine of lan.machines) machine.contact = "none";
+  holder.isCut = true;
+  assert.equal(await lan.holdersAfter(3_600), "1,3");
+  holder.isCut = false;
+  assert.equal(await lan.holdersAfter(2_600), "1");
+});
+
+Deno.test("lost packets and a short loss of the session move nothing", async () => {
+  const { lan, holder } = await Switch.settled();
+  lan.loss = 0.1;
+  holder.contact = "none";
+  await lan.clock.advance(20_000);
+  holder.contact = "session";
+  assert.equal(await lan.holdersAfter(120_000), "3");
+  assert.equal(lan.takes, 1);
+});
+
+const CAUSES: Record<string, [ms: number, cause: (holder: Machine) => unknown]> = {
+  "is drained": [1_600, (holder) => holder.tell(true)],
+  "stops its agent": [1_100, (holder) => holder.addresses.close()],
+  "loses its proxy": [5_000, (holder) => holder.hasProxy = false],
+  "loses its engine": [10_000, (holder) => holder.hasEngine = false],
+  "loses its link": [4_600, (holder) => holder.hasLink = false],
+  "alone has no manager": [35_000, (holder) => holder.contact = "none"],
+  "was removed": [4_600, (holder) => holder.contact = "removed"],
+};
+for (const [name, [ms, cause]] of Object.entries(CAUSES)) {
+  Deno.test(`the address leaves a holder that ${name}`, async () => {
+    const { lan, holder } = await Switch.settled();
+    cause(holder);
+    assert.equal(await lan.holdersAfter(ms), "1");
+  });
+}
+
+Deno.test("the address stays if no node is fitter", async () => {
+  const { lan } = await Switch.settled();
+  for (const machine of lan.machines) machine.hasProxy = false;
+  assert.equal(await lan.holdersAfter(10_000), "3");
+});
+
+Deno.test("an address that another device has is reported, and not taken", async () => {
+  const lan = new Switch();
+  const [node, printer] = lan.machines as [Machine, Machine];
+  printer.has = true;
+  node.tell();
+  assert.equal(await lan.holdersAfter(20_000), "2");
+  assert.deepEqual(node.addresses.sight(ADDRESS), { Holds: false, Stranger: printer.mac });
+  printer.has = false;
+  await lan.clock.advance(10_000);
+  assert.deepEqual(node.addresses.sight(ADDRESS), { Holds: true });
+  node.addresses.apply({ kind: "complete", appliesTo: 0, resultsIn: 2, update: [], remove: [] });
+  assert.equal(await lan.holdersAfter(1_000), "");
+  assert.equal(lan.clock.timers, 0);
+});

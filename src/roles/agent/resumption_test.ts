@@ -1,0 +1,111 @@
+import assert from "node:assert/strict";
+import { FakeExecutor } from "../../../tests/support/fake_executor.ts";
+import { FakeDispatcher } from "../../../tests/support/fake_session.ts";
+import { makeTask } from "../../../tests/support/make_task.ts";
+import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { silentLogger } from "../../base/log.ts";
+import { SeededRandom } from "../../base/random.ts";
+import { withoutKeys } from "../../core/task/resume.ts";
+import type { Assignment } from "../../model/session.ts";
+import type { Task } from "../../model/task.ts";
+import { Agent } from "./agent.ts";
+import { MemoryTaskStore } from "./task_store.ts";
+
+const withData = (id: string) =>
+  makeTask(id, { container: { Mounts: [{ Type: "volume", Source: id, Target: "/d" }] } });
+const anchor = (id: string): Assignment => ({ kind: "anchor", id, births: {} });
+const LEASE = { id: "l", witnesses: [], data: [{ Name: "leased", TakeOverMs: 3_600_000 }] };
+
+/** A node that has run the tasks, and boots again while no manager answers. */
+async function rebooted(tasks: Task[], more: Assignment[] = []) {
+  const [clock, executor, managers] = [new ManualClock(), new FakeExecutor(), new FakeDispatcher()];
+  const store = new MemoryTaskStore();
+  let disk: Assignment[] | undefined;
+  let applied: readonly Assignment[] = [];
+  const boot = async (terms?: string) => {
+    const agent = new Agent({
+      ...{ clock, executor, store, transport: managers, logger: silentLogger },
+      random: new SeededRandom(1),
+      storage: { read: () => disk, write: async (items) => void (disk = withoutKeys(items)) },
+      networks: { apply: ({ update }) => applied = update, run: (signal) => executor.run(signal) },
+      leases: {
+        nodeId: "node1",
+        storage: { read: (record) => record === "terms" ? terms : undefined, write() {} },
+        door: { open: () => 0, close() {}, ask: async () => false },
+        uptimeMs: () => clock.monotonic(),
+      },
+      onSession() {},
+    });
+    await agent.start();
+    await clock.settle();
+    return agent;
+  };
+  const first = await boot();
+  const endpoint = { nodeId: "node1", names: [], addresses: [], serving: true };
+  managers.current.assign(tasks, [
+    ...more,
+    ...tasks.map(({ ID: id }) => ({ kind: "endpoint", id, endpoint } as const)),
+  ]);
+  await clock.advance(100);
+  await first.stop();
+  for (const { ID } of tasks) executor.end(ID, { code: 255, interrupted: true });
+  managers.refusal = "no manager answers";
+  const agent = await boot(JSON.stringify(LEASE));
+  const serving = () =>
+    applied.filter((item) => item.kind === "endpoint" && item.endpoint.serving).map(({ id }) => id)
+      .sort();
+  const managerReturns = async () => {
+    managers.refusal = undefined;
+    await clock.advance(8_000);
+    managers.current.assign(tasks, more);
+    await clock.advance(20_000);
+    return tasks.map(({ ID }) => managers.statuses.get(ID)?.State);
+  };
+  return { clock, executor, agent, serving, managerReturns };
+}
+
+Deno.test("after a reboot tasks resume within the rules, and the others say why not", async () => {
+  const tasks = [
+    makeTask("web"),
+    ...["db", "roaming", "leased"].map(withData),
+    makeTask("vault", { container: { Secrets: [{ SecretID: "s", SecretName: "key" }] } }),
+    makeTask("job", { DesiredState: "complete" }),
+    makeTask("once", { Spec: { RestartPolicy: { Condition: "none" } } }),
+  ];
+  const node = await rebooted(tasks, [anchor("db"), anchor("leased")]);
+  await node.clock.advance(11_000);
+  assert.deepEqual(node.executor.running(), ["db", "web"]);
+  assert.deepEqual(node.serving(), ["db", "web"]);
+  assert.deepEqual([...node.agent.waitingTasks().values()].map(({ Reason }) => Reason).sort(), [
+    "a copy of volume leased may have taken over",
+    "another node may have taken over its data, such as volume roaming",
+    "its restart condition is none",
+    "its secret key is not kept on disk",
+    "only a manager repeats a job",
+  ]);
+  assert.deepEqual(await node.managerReturns(), ["running", "running", ...Array(5).fill("failed")]);
+  assert.equal(node.agent.waitingTasks().size, 0);
+  await node.agent.stop();
+});
+
+Deno.test("a manager that answers in time decides about the tasks", async () => {
+  const node = await rebooted([makeTask("web")]);
+  assert.deepEqual(await node.managerReturns(), ["failed"]);
+  assert.deepEqual(node.executor.running(), []);
+  await node.agent.stop();
+});
+
+Deno.test("a resumed task starts again after a crash, but not after a person's stop", async () => {
+  const { clock, executor, agent, serving } = await rebooted([makeTask("web")]);
+  await clock.advance(11_000);
+  executor.end("web", { code: 1 });
+  await clock.advance(500);
+  assert.deepEqual(serving(), []);
+  await clock.advance(6_000);
+  assert.deepEqual(serving(), ["web"]);
+  executor.end("web", { code: 143, interrupted: true });
+  await clock.advance(60_000);
+  assert.deepEqual([executor.running(), serving()], [[], []]);
+  await agent.stop();
+  assert.equal(clock.timers, 0);
+});
