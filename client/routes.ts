@@ -6,7 +6,7 @@ export interface FleetRoutes {
   /** Show a node's version. */
   "GET /fleet/self/about": { input: object; answer: { Commit: string; RolledBack: string; TimeMs: number; Trial: boolean; Version: string } };
   /** Check a node's machine. */
-  "GET /fleet/self/health": { input: object; answer: { CertificateDueMs?: number; CertificateUntilMs: number; Disks: ReadonlyArray<{ free: number; path: string; total: number }>; Engine: { Cgroups?: string; Disk?: { free: number; path: string; total: number }; OperatingSystem?: string; Problem: string; StorageDriver?: string; Version: string }; Hidden: ReadonlyArray<{ network: string; subnet: string; what: string }>; Images: string; Kernel: Record<string, boolean>; KernelVersion: string; LostAddress: string; Mtu: number; NamesBlocked: boolean; Networks?: { Audits: number; Count: number; Drift: number; Mesh: string; Problems: Record<string, string> }; Overlay: string; Programs: { Optional?: { Install: string; Names: ReadonlyArray<string>; Without: ReadonlyArray<string> }; Required?: { Install: string; Names: ReadonlyArray<string>; Without: ReadonlyArray<string> } }; RolledBack: string; SetIdForbidden: boolean; TimeMs: number; Trial: boolean; Version: string } };
+  "GET /fleet/self/health": { input: object; answer: { CertificateDueMs?: number; CertificateFromMs?: number; CertificateUntilMs: number; Disks: ReadonlyArray<{ free: number; path: string; total: number }>; Engine: { Cgroups?: string; Disk?: { free: number; path: string; total: number }; OperatingSystem?: string; Problem: string; StorageDriver?: string; Version: string }; Hidden: ReadonlyArray<{ network: string; subnet: string; what: string }>; Images: string; Kernel: Record<string, boolean>; KernelVersion: string; LostAddress: string; Mtu: number; NamesBlocked: boolean; Networks?: { Audits: number; Count: number; Drift: number; Mesh: string; Problems: Record<string, string> }; Overlay: string; Programs: { Optional?: { Install: string; Names: ReadonlyArray<string>; Without: ReadonlyArray<string> }; Required?: { Install: string; Names: ReadonlyArray<string>; Without: ReadonlyArray<string> } }; RolledBack: string; SetIdForbidden: boolean; TimeMs: number; Trial: boolean; Version: string; Waiting: ReadonlyArray<{ Name: string; Reason: string }> } };
   /** Test a TCP connection from a node. */
   "GET /fleet/self/reach": { input: { query?: { address?: string } }; answer: { ms: number; ok: boolean; why: string } };
   /** Let a node answer UDP probes. */
@@ -15,10 +15,12 @@ export interface FleetRoutes {
   "GET /fleet/self/probe": { input: { query?: { address?: string; mtu?: string } }; answer: ReadonlyArray<{ bytes: number; ok: boolean; why: string }> };
   /** Upgrade a node. */
   "POST /fleet/self/upgrade": { input: { query?: { source?: string; version?: string; channel?: string; force?: string; unsigned?: string; allowDowngrade?: string; rehearse?: string; check?: string } }; answer: { From: string; To: string; Warning?: string } };
+  /** Tell this node its new address, or a manager's. */
+  "POST /fleet/self/address": { input: { query?: { address?: string; manager?: string; listenAddr?: string; dataPathAddr?: string } }; answer: { Address: string } };
   /** Show a node's version. */
   "GET /fleet/nodes/{id}/about": { input: { params: { id: string } }; answer: { Commit: string; RolledBack: string; TimeMs: number; Trial: boolean; Version: string } };
   /** Check a node's machine. */
-  "GET /fleet/nodes/{id}/health": { input: { params: { id: string } }; answer: { CertificateDueMs?: number; CertificateUntilMs: number; Disks: ReadonlyArray<{ free: number; path: string; total: number }>; Engine: { Cgroups?: string; Disk?: { free: number; path: string; total: number }; OperatingSystem?: string; Problem: string; StorageDriver?: string; Version: string }; Hidden: ReadonlyArray<{ network: string; subnet: string; what: string }>; Images: string; Kernel: Record<string, boolean>; KernelVersion: string; LostAddress: string; Mtu: number; NamesBlocked: boolean; Networks?: { Audits: number; Count: number; Drift: number; Mesh: string; Problems: Record<string, string> }; Overlay: string; Programs: { Optional?: { Install: string; Names: ReadonlyArray<string>; Without: ReadonlyArray<string> }; Required?: { Install: string; Names: ReadonlyArray<string>; Without: ReadonlyArray<string> } }; RolledBack: string; SetIdForbidden: boolean; TimeMs: number; Trial: boolean; Version: string } };
+  "GET /fleet/nodes/{id}/health": { input: { params: { id: string } }; answer: { CertificateDueMs?: number; CertificateFromMs?: number; CertificateUntilMs: number; Disks: ReadonlyArray<{ free: number; path: string; total: number }>; Engine: { Cgroups?: string; Disk?: { free: number; path: string; total: number }; OperatingSystem?: string; Problem: string; StorageDriver?: string; Version: string }; Hidden: ReadonlyArray<{ network: string; subnet: string; what: string }>; Images: string; Kernel: Record<string, boolean>; KernelVersion: string; LostAddress: string; Mtu: number; NamesBlocked: boolean; Networks?: { Audits: number; Count: number; Drift: number; Mesh: string; Problems: Record<string, string> }; Overlay: string; Programs: { Optional?: { Install: string; Names: ReadonlyArray<string>; Without: ReadonlyArray<string> }; Required?: { Install: string; Names: ReadonlyArray<string>; Without: ReadonlyArray<string> } }; RolledBack: string; SetIdForbidden: boolean; TimeMs: number; Trial: boolean; Version: string; Waiting: ReadonlyArray<{ Name: string; Reason: string }> } };
   /** Test a TCP connection from a node. */
   "GET /fleet/nodes/{id}/reach": { input: { params: { id: string }; query?: { address?: string } }; answer: { ms: number; ok: boolean; why: string } };
   /** Let a node answer UDP probes. */
@@ -76,7 +78,7 @@ export interface FleetRoutes {
   /** Revoke a join token. */
   "DELETE /fleet/tokens/{id}": { input: { params: { id: string } }; answer: undefined };
   /** Create a link to the dashboard. */
-  "POST /fleet/ui/links": { input: { body: { Role?: string } }; answer: { Role: string; SecondsLeft: number; URL: string } };
+  "POST /fleet/ui/links": { input: { body: { Role?: string } }; answer: { DirectURL?: string; Role: string; SecondsLeft: number; URL: string } };
   /** List audit entries, newest first. */
   "GET /fleet/audit": { input: { query?: { limit?: number; since?: number; until?: number; filters?: string } }; answer: ReadonlyArray<{ Action: string; Actor: string; From?: number; ID: string; Object: { ID: string; Name: string; Type: string }; Result: string; Time: string; To?: number; Via: string }> };
   /** Back up the cluster's state. */
@@ -169,6 +171,12 @@ export interface FleetRoutes {
   "DELETE /fleet/domains/{host}/certificate": { input: { params: { host: string } }; answer: undefined };
   /** Request a certificate again. */
   "POST /fleet/domains/{host}/retry": { input: { params: { host: string } }; answer: undefined };
+  /** Show where the managers serve the dashboard. */
+  "GET /fleet/ui": { input: object; answer: { Domain?: string; DomainProblem?: string; Enabled: boolean; Managers: ReadonlyArray<{ Fingerprint?: string; Name: string; OwnURL?: string; Problem?: string; URL?: string }> } };
+  /** Serve the dashboard on all managers. */
+  "POST /fleet/ui": { input: { body: { Domain?: string; Port?: number } }; answer: undefined };
+  /** Stop serving the dashboard. */
+  "DELETE /fleet/ui": { input: object; answer: undefined };
   /** List accounts. */
   "GET /fleet/users": { input: object; answer: ReadonlyArray<{ CreatedAt: string; Disabled: boolean; HasPassword: boolean; ID: string; Name: string; Role: "administrator" | "deployer" | "maintainer" | "viewer"; Sessions: ReadonlyArray<{ CreatedAt: string; Current?: true; ExpiresAt: string; From?: string; ID: string }>; SignOn?: string; Stacks?: ReadonlyArray<string>; Tokens: ReadonlyArray<{ CreatedAt: string; ExpiresAt: string; ID: string; Name: string; UsedOn?: string }> }> };
   /** Create an account. */
@@ -203,4 +211,18 @@ export interface FleetRoutes {
   "POST /fleet/sign-on": { input: { body: { Claim?: string; ClientID: string; ClientSecret?: string; Issuer: string; Name: string; Rules?: ReadonlyArray<{ Role: "administrator" | "deployer" | "maintainer" | "viewer"; Stacks?: ReadonlyArray<string>; Value: string }>; Scopes?: ReadonlyArray<string> } }; answer: undefined };
   /** Turn single sign-on off. */
   "DELETE /fleet/sign-on": { input: object; answer: undefined };
+  /** List floating addresses. */
+  "GET /fleet/floating": { input: object; answer: ReadonlyArray<{ Address: string; Holders: ReadonlyArray<{ ID: string; Name: string }>; Problem?: string; Standby: ReadonlyArray<{ ID: string; Name: string }> }> };
+  /** Add a floating address, or change its nodes. */
+  "POST /fleet/floating": { input: { body: { Address: string; Force?: boolean; Nodes?: ReadonlyArray<string> } }; answer: undefined };
+  /** Remove a floating address. */
+  "DELETE /fleet/floating/{address}": { input: { params: { address: string } }; answer: undefined };
+  /** List the channels of notifications. */
+  "GET /fleet/channels": { input: object; answer: ReadonlyArray<{ ID: string; Kind: "discord" | "email" | "gotify" | "ntfy" | "ping" | "slack" | "telegram" | "webhook"; Name: string; Problem?: string; SentAt?: string; State: "fails" | "testing" | "works"; Waiting: number }> };
+  /** Add a channel, and send it a test message. */
+  "POST /fleet/channels": { input: { body: { From?: string; Kind: "discord" | "email" | "gotify" | "ntfy" | "ping" | "slack" | "telegram" | "webhook"; Name: string; To?: string; Token?: string; URL?: string; User?: string } }; answer: { ID: string; Secret?: string } };
+  /** Send a test message; the list shows the result. */
+  "POST /fleet/channels/{name}/test": { input: { params: { name: string } }; answer: { ID: string } };
+  /** Remove a channel. */
+  "DELETE /fleet/channels/{name}": { input: { params: { name: string } }; answer: undefined };
 }

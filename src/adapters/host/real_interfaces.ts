@@ -1,5 +1,6 @@
 import { ipv6Text } from "../../base/address_range.ts";
 import { parseHostPort } from "../../base/addresses.ts";
+import { FLOATING_LABEL } from "../../base/floating_label.ts";
 import type { MachineAddress } from "../../model/machine_address.ts";
 import { textOrEmpty } from "./maybe_file.ts";
 
@@ -10,7 +11,8 @@ const TOWARDS_TIMEOUT_MS = 5_000;
 export const realInterfaces = {
   list(): MachineAddress[] {
     let passing: Set<string> | undefined;
-    return Deno.networkInterfaces().map(({ name, address, cidr, mac }) => ({
+    const own = Deno.networkInterfaces().filter(({ name }) => name !== FLOATING_LABEL);
+    return own.map(({ name, address, cidr, mac }) => ({
       name,
       address,
       mac,
