@@ -171,6 +171,13 @@ const ROUTES: Readonly<Record<string, unknown>> = {
       ...{ To: "photos.example.com", Signer: "public", Until: "2027-02-01T00:00:00Z" },
     },
   ],
+  "GET /fleet/floating": [{
+    Address: "192.168.1.250",
+    Holders: [{ ID: "a", Name: "h1" }],
+    Standby: [{ ID: "b", Name: "h2" }],
+  }],
+  "POST /fleet/floating": {},
+  "DELETE /fleet/floating/192.168.1.250": {},
   "GET /fleet/domains/root": "the certificate",
   "GET /fleet/domains/settings": {
     ...{ Email: "ann@example.com", Authority: "cluster", DnsHook: "", Config: "" },

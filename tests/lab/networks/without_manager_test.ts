@@ -49,6 +49,9 @@ Deno.test("a cluster of two serves without its manager", async (t) => {
       "--mount",
       "source=rows,target=/data",
     ]);
+    const folder = `${h2.layout.folder}/photos`;
+    await Deno.mkdir(folder);
+    await create("photos", "--mount", `type=bind,source=${folder},target=/data`);
     await create("vault", "--secret", "password");
     await create(
       "roamer",
@@ -73,6 +76,10 @@ Deno.test("a cluster of two serves without its manager", async (t) => {
       );
       await lab.fleet("h1", "node", "drain", "--wait", "h1");
       assert.equal(await heldBy(), "h2");
+      assert.match(
+        (await h2.exec(["ip", "-4", "addr"])).stdout,
+        /fl-floating\s+valid_lft \d\d?sec/,
+      );
       await lab.fleet("h1", "node", "update", "--availability", "active", "h1");
     });
 
@@ -116,6 +123,8 @@ Deno.test("a cluster of two serves without its manager", async (t) => {
 
     await t.step("tasks resume after a reboot, or say why they wait", async () => {
       await h2.crash();
+      await Deno.rename(folder, `${folder}.unmounted`);
+      await Deno.mkdir(folder);
       await powerOn(h2);
       await until("the port answers", async () => await byPort() === "start\nstart\n");
       assert(await resolves());
@@ -128,6 +137,9 @@ Deno.test("a cluster of two serves without its manager", async (t) => {
       assert.match(stdout, /roamer\.1 waits: another node may have taken over its data/);
       assert.match(stdout, /waits: the keys of the domains' certificates/);
       assert.equal(await onWorker("vault") + await onWorker("roamer"), "");
+      assert.match(stdout, /photos\.1 waits: folder .* was made anew/);
+      await Deno.rename(`${folder}.unmounted`, folder);
+      await until("the task resumes with its folder", async () => await onWorker("photos") !== "");
     });
 
     await t.step("the manager returns, keeps what runs and starts the rest", async () => {
