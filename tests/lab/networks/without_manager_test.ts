@@ -71,7 +71,7 @@ Deno.test("a cluster of two serves without its manager", async (t) => {
       await lab.fleet("h1", "floating", "add", "-d", "--node", "h1", address);
       await until("the domain answers", async () => await byDomain() === "start\n");
       assert.equal(
-        await lab.fleet("h1", "floating", "add", address),
+        (await h1.exec(["sh", "-c", `fleet floating add ${address}`])).stdout,
         `h1 holds ${address}, and h2 can take it over\n`,
       );
       await lab.fleet("h1", "node", "drain", "--wait", "h1");
