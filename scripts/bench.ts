@@ -26,9 +26,10 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   restart: () => import("../tests/bench/restart.ts"),
   failover: () => import("../tests/bench/failover.ts"),
   "lost-nodes": () => import("../tests/bench/lost_nodes.ts"),
-  "power-cut": async () => {
+  "power-cut": () => import("../tests/bench/power_cut.ts"),
+  "vm-power-cut": async () => {
     await setup("machines");
-    return await import("../tests/bench/power_cut.ts");
+    return await import("../tests/bench/vm_power_cut.ts");
   },
   schedule: () => import("../tests/bench/schedule.ts"),
   converge: () => import("../tests/bench/converge.ts"),

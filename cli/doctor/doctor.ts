@@ -13,6 +13,7 @@ import { doctorIngress } from "./ingress.ts";
 import { examine } from "./health.ts";
 import type { Health } from "./health.ts";
 import { paths } from "./paths.ts";
+import { managerContact } from "./worker.ts";
 import { quorumCheck } from "../../src/model/tolerance.ts";
 import type { ManagerCounts } from "../../src/model/tolerance.ts";
 import { hostname } from "../upgrade/nodes.ts";
@@ -36,8 +37,8 @@ export const verb: Verb<Flags> = {
       .addHelpText(
         "after",
         "\nChecks engines, kernels, disks, clocks, certificates, the managers' quorum, versions, services and\n" +
-          "pending tasks, and the network between all nodes: TCP to the managers, full-size UDP packets between\n" +
-          "every pair of nodes. Changes nothing. The exit code is 1 if there is an error.",
+          "pending tasks, and the network between all nodes: TCP to the managers, and names and full-size packets\n" +
+          "through the overlay networks. Changes nothing. The exit code is 1 if there is an error.",
       )
       .examples(
         "fleet doctor",
@@ -76,7 +77,12 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
   }
   if (state === "locked") found.push(trouble(here, "this manager is locked", "fleet unlock"));
   if (local || !Swarm?.ControlAvailable) {
-    found.push(...await ask(env, here, () => client.get<Health>("/fleet/self/health")).findings);
+    const { findings, health } = ask(env, here, () => client.get<Health>("/fleet/self/health"));
+    found.push(...await findings);
+    if (["active", "pending"].includes(state) && !Swarm?.ControlAvailable) {
+      const managers = (Swarm?.RemoteManagers ?? []).map(({ Addr }) => Addr);
+      found.push(await managerContact(client, here, managers, await health));
+    }
     if (Swarm?.LocalNodeState === "inactive") found.push(ok(here, "it is not in a cluster"));
     else if (!local && state === "active") {
       found.push(ok(here, "it is a worker: run this on a manager to see all nodes"));
@@ -109,16 +115,16 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
     }];
   });
   const seen = new Map<string, string>();
-  const mtus = new Map<string, number>();
+  const reports = new Map<string, Health>();
   for (const { node, findings, health } of asked) {
     found.push(...await findings);
     const said = await health;
     if (said?.Version) seen.set(hostname(node), said.Version);
-    if (said?.Mtu) mtus.set(node.ID, said.Mtu);
+    if (said) reports.set(node.ID, said);
   }
   found.push(...versions(seen));
   const dataPort = Swarm.Cluster?.DataPathPort || DATA_PORT;
-  found.push(...await paths(client, nodes, { dataPort, mtus }));
+  found.push(...await paths(client, nodes, { dataPort, reports }));
   return found;
 }
 

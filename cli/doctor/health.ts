@@ -3,6 +3,7 @@ import { gigabytes } from "../../src/base/quantities.ts";
 import { isInstallCommand, notInstalled } from "../../src/base/programs.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
 import { FULL_DISK, LOW_DISK } from "../../src/model/disk_limits.ts";
+import type { TunnelState } from "../../src/model/tunnel.ts";
 import type { Finding } from "./findings.ts";
 import { ok, trouble, warning } from "./findings.ts";
 
@@ -61,6 +62,19 @@ export interface Health {
   };
   readonly Disks: readonly Disk[];
   readonly Mtu: number;
+  /** The node's end of container traffic; absent from older agents and outside a cluster. */
+  readonly DataPath?: {
+    readonly Addr: string;
+    /** The address that 1:1 NAT translates to `Addr`. */
+    readonly Outer?: string;
+    /** Whether `Addr` differs from the node's address, as with `--data-path-addr`. */
+    readonly IsChosen: boolean;
+    /** The machine's addresses. */
+    readonly Own: readonly string[];
+  };
+  readonly Tunnel?: Pick<TunnelState, "Port" | "Routes" | "Addr">;
+  /** Why the agent has no session with the leader; empty if it has one. */
+  readonly SessionProblem?: string;
   /**
    * The node's advertised address, if it is no longer assigned to the machine; otherwise empty.
    * Older agents omit this field.

@@ -1,9 +1,15 @@
 import type { ApiNode } from "../api_types.ts";
+import { ApiError } from "../client.ts";
 import type { ApiClient } from "../client.ts";
 import { formatHostPort } from "../../src/base/addresses.ts";
 import { messageOf } from "../../src/base/errors.ts";
 import type { Finding } from "./findings.ts";
 import { ok, trouble, warning } from "./findings.ts";
+import { compareText } from "../../src/base/compare_text.ts";
+import type { OverlayPath } from "../../src/model/overlay_path.ts";
+import type { Health } from "./health.ts";
+import { datagramVerdict, overlayVerdict } from "./path_causes.ts";
+import type { End, Pair, Probed } from "./path_causes.ts";
 import { hostname } from "../upgrade/nodes.ts";
 
 /**
@@ -20,20 +26,18 @@ interface Reached {
   readonly ms: number;
   readonly why: string;
 }
-interface Probed {
-  readonly bytes: number;
-  readonly ok: boolean;
-  readonly why: string;
+
+interface Facts {
+  readonly dataPort: number;
+  /** The nodes' reports on themselves, by id. */
+  readonly reports: ReadonlyMap<string, Partial<Health>>;
 }
 
-/**
- * Tests TCP from every node to every manager, and UDP between the nodes in both directions, with
- * packets up to the size of the MTU.
- */
+/** Tests TCP from every node to every manager, and the path of container traffic between nodes. */
 export async function paths(
   client: ApiClient,
   nodes: readonly ApiNode[],
-  facts: { readonly dataPort: number; readonly mtus: ReadonlyMap<string, number> },
+  facts: Facts,
 ): Promise<Finding[]> {
   const ready = nodes.filter(({ Status }) => Status.State === "ready");
   const managers = ready.filter(({ ManagerStatus }) => ManagerStatus?.Addr);
@@ -57,71 +61,67 @@ export async function paths(
 async function dataPaths(
   client: ApiClient,
   ready: readonly ApiNode[],
-  { dataPort, mtus }: { readonly dataPort: number; readonly mtus: ReadonlyMap<string, number> },
+  { dataPort, reports }: Facts,
 ): Promise<Finding[]> {
-  if (ready.length < 2) return [];
-  const openEcho = ({ ID }: ApiNode) =>
-    client.get<{ Port: number }>(`/fleet/nodes/${ID}/echo`, { query: { port: dataPort } })
-      .then(({ Port }) => Port, () => 0);
-  const answering = new Set<ApiNode>();
-  await inTurn(ready, async (node) => {
-    if (await openEcho(node) > 0) answering.add(node);
+  // A node that gave no report already has a finding, and would delay each of its tests.
+  const nodes = ready.filter(({ ID }) => reports.has(ID));
+  if (nodes.length < 2) return [];
+  const names = new Map(ready.map((node) => [node.ID, hostname(node)]));
+  const end = (node: ApiNode): End => ({
+    ...reports.get(node.ID),
+    id: node.ID,
+    name: hostname(node),
+    seenAt: node.Status.Addr ?? "",
   });
-  const count = ready.length > ALL_PAIRS ? NEIGHBOURS : ready.length;
-  const tried = await eachPair(ready, ready, async (from, to) => {
-    // An idle echo server closes within seconds, and a silent node delays the tests for longer.
-    const port = answering.has(to) ? await openEcho(to) : 0;
-    if (port === 0) return undefined;
-    const mtu = Math.min(mtus.get(from.ID) || 1500, mtus.get(to.ID) || 1500);
-    const results = await client.get<Probed[]>(`/fleet/nodes/${from.ID}/probe`, {
-      query: { address: formatHostPort({ host: to.Status.Addr ?? "", port }), mtu },
-    });
-    const sure = port === dataPort;
-    return verdict(hostname(from), hostname(to), { dataPort, sure, mtu }, results);
-  }, count);
-  return summed(tried, "datagrams of full size pass unchanged between all nodes");
+  const tried = await eachPair(nodes, nodes, (a, b) => {
+    const [from, to] = [end(a), end(b)];
+    const via = from.Tunnel?.Routes.find(({ NodeID }) => NodeID === to.id)?.Via;
+    return testPair(client, { from, to, dataPort, relay: via && (names.get(via) ?? via) });
+  }, nodes.length > ALL_PAIRS ? NEIGHBOURS : nodes.length);
+  const found = tried.filter((finding) => finding !== undefined)
+    .sort((a, b) => compareText(a.subject, b.subject));
+  if (found.some(({ level }) => level !== "ok")) return found;
+  const fine = `datagrams of full size pass unchanged between all nodes (${found.length} tried)`;
+  return [...found, ok("network", fine)];
 }
 
-/**
- * Evaluates a UDP test between two nodes. `sure` is true if the test used `dataPort`, the real port
- * of the data path. Otherwise a missing answer is only a warning, because a firewall may block the
- * tested port and still allow `dataPort`.
- */
-export function verdict(
-  from: string,
-  to: string,
-  { dataPort, sure, mtu }: {
-    readonly dataPort: number;
-    readonly sure: boolean;
-    readonly mtu: number;
-  },
-  [small, large]: readonly Probed[],
-): Finding | undefined {
-  if (small?.ok && large?.ok) return undefined;
-  const pair = `${from} -> ${to}`;
-  const changed = [small, large].find((result) => result && /changed/.test(result.why));
-  if (changed) {
-    return trouble(
-      pair,
-      changed.why,
-      "turn checksum offload off: ethtool -K DEVICE tx-checksum-ip-generic off",
-    );
+async function testPair(client: ApiClient, pair: Pair): Promise<Finding> {
+  const { from, to } = pair;
+  // An older agent cannot run the test, but its kernel answers the other node's packets.
+  const [asker, peer] = from.DataPath ? [from, to] : [to, from];
+  const path = asker.DataPath &&
+    await client.get<OverlayPath>(`/fleet/nodes/${asker.id}/overlay`, { query: { peer: peer.id } })
+      .catch((error: unknown) => {
+        // An older manager lacks the route.
+        if (!(error instanceof ApiError) || error.status !== 404) throw error;
+      });
+  if (!path || path.Networks.length === 0) return await testDatagrams(client, pair);
+  return overlayVerdict(pair, asker === from ? path : { Networks: path.Networks });
+}
+
+async function testDatagrams(client: ApiClient, pair: Pair): Promise<Finding> {
+  const { from, to, dataPort } = pair;
+  const mtu = Math.min(from.Mtu || 1500, to.Mtu || 1500);
+  const at = ({ DataPath }: End) => DataPath ? { local: DataPath.Addr } : {};
+  const tryAt = async (host: string) => {
+    // An idle echo server closes within seconds, so each test asks for one.
+    const { Port: port } = await client.get<{ Port: number }>(`/fleet/nodes/${to.id}/echo`, {
+      query: { port: dataPort, ...at(to) },
+    });
+    const results = await client.get<Probed[]>(`/fleet/nodes/${from.id}/probe`, {
+      query: { address: formatHostPort({ host, port }), mtu, ...at(from) },
+    });
+    return datagramVerdict(pair, { port, mtu }, results);
+  };
+  const { Addr = to.seenAt, Outer } = to.DataPath ?? {};
+  const first = await tryAt(Outer ?? Addr);
+  if (!Outer || first.level === "ok") return first;
+  // The public address may have changed, or both nodes may be on the same side of the NAT.
+  for (const host of new Set([to.seenAt, Addr]).difference(new Set([Outer]))) {
+    const other = await tryAt(host);
+    if (other.level === "ok") return other;
   }
-  if (small?.ok) {
-    return trouble(
-      pair,
-      `packets of ${mtu} bytes do not arrive, short ones do`,
-      "the path has a smaller MTU than the interfaces: lower their MTU, or that of the networks (--opt com.docker.network.driver.mtu)",
-    );
-  }
-  const text = `no datagram comes back: ${small?.why ?? "no answer"}`;
-  return sure
-    ? trouble(pair, text, `allow UDP port ${dataPort} between the nodes, in both directions`)
-    : warning(
-      pair,
-      `${text} (tested on another port than the data path's)`,
-      `check that the firewall allows UDP port ${dataPort} between the nodes`,
-    );
+  return first;
 }
 
 function summed(found: readonly (Finding | undefined)[], fine: string): Finding[] {

@@ -1,15 +1,7 @@
 import assert from "node:assert/strict";
 import type { ApiNode } from "../api_types.ts";
 import type { ApiClient, RequestOptions } from "../client.ts";
-import { paths, verdict } from "./paths.ts";
-
-Deno.test("the fix names the cluster's own data path port", () => {
-  const lost = [{ bytes: 64, ok: false, why: "no answer" }];
-  for (const sure of [true, false]) {
-    const found = verdict("h1", "h2", { dataPort: 5789, sure, mtu: 1500 }, lost);
-    assert.match(JSON.stringify(found), /UDP port 5789 between/);
-  }
-});
+import { paths } from "./paths.ts";
 
 /**
  * Runs the doctor's network path checks on a fake cluster with `count` nodes. The first three nodes
@@ -31,7 +23,7 @@ async function tried(count: number, addressOf: (i: number) => string): Promise<s
   };
   const findings = await paths({ get } as unknown as ApiClient, nodes, {
     dataPort: 4789,
-    mtus: new Map(),
+    reports: new Map(nodes.map(({ ID }) => [ID, {}])),
   });
   assert(findings.every(({ level }) => level === "ok"));
   return asked;
@@ -70,7 +62,7 @@ Deno.test("a silent node does not make the paths between other nodes look blocke
     const result = { ok: echoes.has(String(query!["address"])), why: "" };
     return Promise.resolve([result, result]);
   };
-  const facts = { dataPort: 4789, mtus: new Map() };
+  const facts = { dataPort: 4789, reports: new Map([["a", {}], ["b", {}]]) };
   const findings = await paths({ get } as unknown as ApiClient, nodes, facts);
-  assert.doesNotMatch(JSON.stringify(findings), /UDP port/);
+  assert.doesNotMatch(JSON.stringify(findings), /broken|no datagram/);
 });

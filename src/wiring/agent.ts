@@ -120,6 +120,8 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
     changeAddress: (change) => node.changeAddress(change),
     overlaySupport: () => local.support,
     tunnel: () => node.tunnelState(),
+    sharedWith: (nodeId) => local.networks?.sharedWith(nodeId) ?? [],
+    sessionProblem: () => local.sessionProblem?.() ?? "",
     imageSupport: features.ports.imageSupport,
     networks: () => local.networks?.state(),
     uiLinks: () => clusterUi.links ?? ui?.links,

@@ -13,10 +13,13 @@ import {
   kernelFeatures,
   kernelVersion,
   mtuOf,
+  ownAddresses,
 } from "../adapters/health/machine.ts";
 import type { DayRecorder } from "../adapters/health/day_recorder.ts";
 import { areNamesBlocked } from "../adapters/health/names.ts";
 import { isSetIdForbidden } from "../adapters/host/set_id_bits.ts";
+import { testOverlayPath } from "../adapters/health/overlay_path.ts";
+import type { SharedNetwork } from "../core/network/peers/shared_networks.ts";
 import { echo, probe, reach } from "../adapters/health/paths.ts";
 import type { Upgrader } from "../adapters/upgrade/upgrader.ts";
 import type { LocalState } from "../api/backend.ts";
@@ -49,6 +52,8 @@ interface Parts {
   readonly networks: () => NetworkState | undefined;
   readonly tunnel: () => TunnelState | undefined;
   readonly waitingTasks: () => readonly WaitingTask[];
+  readonly sharedWith: (nodeId: string) => readonly SharedNetwork[];
+  readonly sessionProblem: () => string;
   readonly day: DayRecorder;
   readonly imageSupport: (() => ImageSupport) | undefined;
   /**
@@ -65,6 +70,11 @@ interface Parts {
 export function kernelCalls(parts: Parts): NodeCalls {
   const { options, build, engine, upgrader, localState, overlaySupport, networks, day } = parts;
   const address = () => localState().innerAddr ?? localState().nodeAddr;
+  const local = (query: URLSearchParams) => {
+    const wanted = query.get("local");
+    if (!wanted || hasAddress(wanted)) return wanted || address();
+    throw new FleetError("invalid", `${wanted} is not an address of this machine`);
+  };
   return {
     about: jsonCall(() => ({
       Version: build.version,
@@ -76,6 +86,7 @@ export function kernelCalls(parts: Parts): NodeCalls {
     health: jsonCall(async (_, signal) => {
       const support = await overlaySupport()?.(signal)
         .catch((error): OverlaySupport => ({ Problem: messageOf(error) }));
+      const dataAddr = support?.Addr ?? address();
       return {
         Version: build.version,
         TimeMs: Date.now(),
@@ -92,7 +103,14 @@ export function kernelCalls(parts: Parts): NodeCalls {
         Networks: networksOf(networks()),
         Tunnel: parts.tunnel(),
         Disks: [disk(options.dataDir)],
-        Mtu: address() === "" ? 0 : mtuOf(address()),
+        Mtu: address() === "" ? 0 : mtuOf(dataAddr),
+        DataPath: address() === "" ? undefined : {
+          Addr: dataAddr,
+          Outer: support?.PublicAddr,
+          IsChosen: dataAddr !== address(),
+          Own: ownAddresses(),
+        },
+        SessionProblem: parts.sessionProblem(),
         LostAddress: isUnspecified(address()) || hasAddress(address()) ? "" : address(),
         ...certificateLife(`${options.dataDir}/node.crt`),
         Trial: upgrader.state().trial,
@@ -114,12 +132,15 @@ export function kernelCalls(parts: Parts): NodeCalls {
       const { host, port } = parseHostPort(query.get("address") ?? "", 2377);
       return await reach(host, port);
     }),
-    echo: jsonCall((query) => ({ Port: echo(address(), Number(query.get("port") ?? 0)).port })),
+    echo: jsonCall((query) => ({ Port: echo(local(query), Number(query.get("port") ?? 0)).port })),
     probe: jsonCall(async (query) => {
       const { host, port } = parseHostPort(query.get("address") ?? "", 4789);
-      const mtu = Math.min(mtuOf(address()), Number(query.get("mtu")) || 1500);
-      return await probe(address(), host, port, mtu);
+      const mtu = Math.min(mtuOf(local(query)), Number(query.get("mtu")) || 1500);
+      return await probe(local(query), host, port, mtu);
     }),
+    overlay: jsonCall((query, signal) =>
+      testOverlayPath(parts.sharedWith(query.get("peer") ?? ""), signal)
+    ),
     upgrade: jsonCall(async (query) => {
       const request = {
         source: query.get("source") ?? "",

@@ -24,6 +24,7 @@ export interface Local {
   readonly figures: Figures;
   networks?: NetworkSync;
   support?: (signal: AbortSignal) => Promise<OverlaySupport>;
+  sessionProblem?: () => string;
   announceRestart?: () => Promise<void>;
 }
 

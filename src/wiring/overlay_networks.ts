@@ -81,7 +81,7 @@ export function overlayNetworks(
   });
   const withProblems = (support: OverlaySupport): OverlaySupport => {
     const { mesh, problems } = sync.state();
-    const Problems = distinctProblems(Object.values(problems))
+    const Problems = distinctProblems(Object.values(problems).concat(sync.lostPeerProblem() ?? []))
       .filter((problem) => problem !== support.Problem);
     return {
       ...support,

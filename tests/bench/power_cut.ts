@@ -1,56 +1,57 @@
-import { outages } from "../lab/support/outage.ts";
-import type { VirtualMachine } from "../vm/support/virtual_machine.ts";
-import { CLIENT, formCluster, IMAGE, PATIENCE_MS, withEngines } from "../vm/support/vm_cluster.ts";
-import type { VmLab } from "../vm/support/vm_lab.ts";
+import { withFleetLab } from "../lab/support/fleet_lab.ts";
+import type { FleetLab } from "../lab/support/fleet_lab.ts";
+import { inContainer, outages, outageText } from "../lab/support/outage.ts";
+import { until } from "../support/until.ts";
 import { printTable } from "./figures.ts";
+import { formSwarm } from "./swarm_peer.ts";
 
-const WATCH_MS = 40_000;
-const patient = { timeoutMs: PATIENCE_MS };
-const SERVE = "/busybox sh -c '/busybox hostname >/index.html; exec /busybox httpd -f -p 80 -h /'";
+const WATCH_MS = 30_000;
+const SERVE = ["busybox:latest", "sh", "-c", "hostname >/index.html; exec httpd -f -p 80 -h /"];
 
 /**
- * Measures for how long requests to a published port fail after the other of two machines has lost
- * power. The machines are emulated, because Docker Swarm's mesh needs a kernel with IPVS.
+ * Measures for how long a container's requests fail after the other of two hosts has lost power.
+ * Docker Swarm is measured by names only, because its other ways need IPVS: see `vm_power_cut.ts`.
  */
 export async function run(): Promise<void> {
-  const rows = [["requests fail after the loss of", "the worker", "the only manager"]];
-  await withEngines(async (lab, vm1, vm2) => {
-    await formCluster(vm1, vm2);
-    rows.push(["fleet", ...await measure(lab, CLIENT)]);
-  });
-  await withEngines(async (lab, vm1, vm2) => {
-    await vm1.must(`docker swarm init --advertise-addr ${vm1.address}`, patient);
-    const token = (await vm1.must("docker swarm join-token -q worker", patient)).trim();
-    await vm2.must(`docker swarm join --token ${token} ${vm1.address}:2377`, patient);
-    rows.push(["Docker Swarm", ...await measure(lab, "docker")]);
-  });
+  const rows = [["lost", "", "names of tasks", "virtual address", "published port"]];
+  for (const [lost, role] of [["h2", "the worker"], ["h1", "the only manager"]] as const) {
+    for (const isFleet of [true, false]) {
+      await withFleetLab("bench", 2, async (lab) => {
+        rows.push([role, isFleet ? "fleet" : "Docker Swarm", ...await measure(lab, isFleet, lost)]);
+        console.log(rows.at(-1)!.join(", "));
+      });
+    }
+  }
   printTable(rows);
 }
 
-async function measure({ machines, network }: VmLab, client: string): Promise<string[]> {
-  const [manager, worker] = machines as [VirtualMachine, VirtualMachine];
-  const lose = async (cable: string, survivor: VirtualMachine, port: number) => {
-    await manager.must(
-      `${client} service create --detach --no-resolve-image --name web${port} --mode global \
-       --publish ${port}:80 --stop-grace-period 0s ${IMAGE} ${SERVE}`,
-      patient,
-    );
-    const target = `${survivor.address}:${port}`;
-    const tasks = `for i in 1 2 3 4; do curl -sf -m 2 http://${target}/; done | sort -u | wc -l`;
-    await network.must(`until [ "$(${tasks})" = 2 ]; do sleep 1; done`, patient);
-    const [ms = 0] = await outages({
-      enter: (argv) => network.enter(argv),
-      targets: [target],
-      // The survivor cannot tell a pulled cable from a power cut.
-      strike: () => network.must(`ip link set ${cable} nomaster`),
-      watchMs: WATCH_MS,
-    });
-    await network.must(`ip link set ${cable} master cable`);
-    const text = ms > WATCH_MS - 1_000
-      ? `over ${WATCH_MS / 1000} s`
-      : `${(ms / 1000).toFixed(1)} s`;
-    console.log(`    requests to ${survivor.name} failed for ${text}`);
-    return text;
-  };
-  return [await lose("tap2", manager, 8080), await lose("tap1", worker, 8081)];
+async function measure(lab: FleetLab, isFleet: boolean, lost: string): Promise<string[]> {
+  if (isFleet) await lab.form();
+  else {
+    for (const host of lab.lab.hosts) await host.stop("agent");
+    await formSwarm(lab.lab, 1);
+  }
+  const docker = (...args: string[]) =>
+    isFleet ? lab.tryDocker("h1", args) : lab.host("h1").docker(args);
+  await docker("network", "create", "-d", "overlay", "back");
+  await docker(
+    ...["service", "create", "-d", "--no-resolve-image", "--name", "web", "--mode", "global"],
+    ...["--network", "back", isFleet ? "--publish=8080:80" : "--endpoint-mode=dnsrr", ...SERVE],
+  );
+  await until("both tasks run", async () => /2\/2/.test((await docker("service", "ls")).stdout));
+  const { host, id } = (await lab.containers("web")).find(({ host }) => host !== lost)!;
+  const survivor = lab.host(host);
+  let crash: Promise<void> | undefined;
+  const times = await outages({
+    enter: await inContainer(survivor, id),
+    targets: ["tasks.web:80", ...isFleet ? ["web:80", `${survivor.address}:8080`] : []],
+    // The link goes first: a machine without power closes no connection.
+    strike: async () => {
+      await lab.host(lost).link("down");
+      crash = lab.host(lost).crash();
+    },
+    watchMs: WATCH_MS,
+  });
+  await crash;
+  return times.map((ms) => outageText(ms, WATCH_MS));
 }

@@ -16,6 +16,13 @@ export function hasAddress(address: string): boolean {
     .some((addresses) => addresses?.some((found) => found.address === address));
 }
 
+/** The machine's addresses, without those on overlay networks and on containers' cables. */
+export function ownAddresses(): string[] {
+  return Object.entries(networkInterfaces()).filter(([name]) => !/^fl-\d/.test(name))
+    .flatMap(([, addresses = []]) => addresses.map(({ address }) => address))
+    .filter((address) => !address.startsWith("fe80:"));
+}
+
 /** The MTU of the interface with `address`; 1500 when it is unknown. */
 export function mtuOf(address: string): number {
   for (const [name, addresses] of Object.entries(networkInterfaces())) {

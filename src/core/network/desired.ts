@@ -117,9 +117,16 @@ function withUsablePeers(networks: Picture["networks"], facts: NodeFacts): Pictu
   }));
 }
 
+/** Bytes that a container's packet grows by on its way from the address `local`. */
+export function overheadOf(
+  { encryption }: Pick<NetworkAssignment, "encryption">,
+  local: string,
+): number {
+  return (isIPv4(local) ? VXLAN_OVERHEAD : VXLAN6_OVERHEAD) + (encryption ? ESP_OVERHEAD : 0);
+}
+
 function mtuOf(network: NetworkAssignment, facts: NodeFacts): number {
-  const overhead = isIPv4(facts.dataPathAddr) ? VXLAN_OVERHEAD : VXLAN6_OVERHEAD;
-  const most = facts.dataPathMtu - overhead - (network.encryption ? ESP_OVERHEAD : 0);
+  const most = facts.dataPathMtu - overheadOf(network, facts.dataPathAddr);
   return Math.min(network.mtu ?? most, most);
 }
 

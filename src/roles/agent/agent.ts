@@ -154,6 +154,7 @@ export class Agent {
   #session: OpenSession | undefined;
   #news: DescriptionNews | undefined;
   #group: Group | undefined;
+  #sessionProblem = "";
 
   constructor(options: AgentOptions) {
     this.#options = options;
@@ -256,6 +257,11 @@ export class Agent {
     return this.#leases?.isRemoved ? "removed" : this.#session ? "session" : "none";
   }
 
+  /** Why the last session ended or did not open; empty during a session. */
+  get sessionProblem(): string {
+    return this.#sessionProblem;
+  }
+
   /** Tells the managers, if possible, that the agent is about to restart. */
   async announceRestart(): Promise<void> {
     await this.#session?.send({ type: "restarting" }).catch(() => {});
@@ -305,6 +311,7 @@ export class Agent {
         await this.#oneSession(signal, () => failures = 0);
       } catch (error) {
         if (signal.aborted) return;
+        this.#sessionProblem = messageOf(error);
         this.#leases?.sessionFailed(error);
         const level = failures >= QUIET_FAILURES ? "warn" : "info";
         logger.log(level, "no session with the managers; trying again", {
@@ -335,6 +342,7 @@ export class Agent {
       const opened = Promise.withResolvers<number>();
       group.go("messages", (inner) =>
         this.#receive(session, group, inner, (periodMs) => {
+          this.#sessionProblem = "";
           onOpen();
           opened.resolve(periodMs);
         }));

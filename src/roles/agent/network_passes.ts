@@ -91,6 +91,7 @@ export class NetworkPasses {
    */
   #observed: ObservedState | undefined;
   #ready = new Map<string, { readonly gateway: string }>();
+  #usable: DesiredState["networks"] = [];
   #problems = new Map<string, string>();
   /** Networks whose problem will last until an administrator solves it. */
   #lasting: ReadonlySet<string> = new Set();
@@ -132,6 +133,11 @@ export class NetworkPasses {
   /** Undefined if the next pass must read the node's state again. */
   get observed(): ObservedState | undefined {
     return this.#observed;
+  }
+
+  /** The networks that the last pass has set up. */
+  get usable(): DesiredState["networks"] {
+    return this.#usable;
   }
 
   forgetObserved(): void {
@@ -290,6 +296,7 @@ export class NetworkPasses {
     this.#queued = new Set([...queued].filter((id) => !problems.has(id)));
     this.#movedMs = this.#options.clock.monotonic();
     const usable = made.networks.filter(({ id }) => !problems.has(id));
+    this.#usable = usable;
     this.#ready = new Map(usable.map(({ id, gateway }) => [id, { gateway }]));
     this.dropUnwanted();
     this.#observed = { ...assume(desired, observed, later), ...inForce };

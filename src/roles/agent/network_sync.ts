@@ -5,6 +5,8 @@ import type { Balancing } from "../../core/network/balancing/balancing.ts";
 import { nameTable } from "../../core/network/names/name_table.ts";
 import { avoiding, watchedPeers } from "../../core/network/peers/avoidance.ts";
 import { NO_SILENT_PEERS } from "../../core/network/peers/detector.ts";
+import { sharedNetworks } from "../../core/network/peers/shared_networks.ts";
+import type { SharedNetwork } from "../../core/network/peers/shared_networks.ts";
 import { applyToPicture, EMPTY_PICTURE } from "../../core/network/picture.ts";
 import type { Picture } from "../../core/network/picture.ts";
 import type { Assignments } from "../../model/session.ts";
@@ -157,6 +159,18 @@ export class NetworkSync {
   lookAgain(): void {
     this.#changed = this.#isOutdated = true;
     this.#wake();
+  }
+
+  sharedWith(nodeId: string): SharedNetwork[] {
+    return sharedNetworks(this.#assigned, this.#passes.usable, nodeId);
+  }
+
+  /** Names the first lost peer. The managers still count on it, or it would not be watched. */
+  lostPeerProblem(): string | undefined {
+    const [nodeId = ""] = [...this.#silent].find(([, silence]) => silence === "lost") ?? [];
+    const [shared] = this.sharedWith(nodeId);
+    return shared &&
+      `network traffic to the node at ${shared.peer.addr} gets no answer: fleet doctor finds the cause`;
   }
 
   state(): NetworkState {

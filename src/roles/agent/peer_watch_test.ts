@@ -52,14 +52,14 @@ function world(count: number) {
   return Object.assign(state, { watch });
 }
 
-Deno.test("a dead peer is silent within 2 s, lost after 15 s, and back after steady answers", () => {
+Deno.test("a dead peer is silent within 2 s, lost after 20 s, and back after steady answers", () => {
   for (let phaseMs = 0; phaseMs < 600; phaseMs += 100) {
     const w = world(3);
     w.pass(phaseMs);
     w.delayOf = (address) => address === "a1" ? undefined : 1;
     w.pass(2_000);
     assert.deepEqual(w.changes, ["n1 silent"]);
-    w.pass(13_500);
+    w.pass(18_500);
     w.delayOf = () => 1;
     w.pass(2_000);
     assert.deepEqual(w.changes, ["n1 silent", "n1 lost"]);

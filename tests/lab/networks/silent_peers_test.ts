@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { until } from "../../support/until.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";
-import { outages, SITE } from "../support/outage.ts";
+import { inContainer, outages, SITE } from "../support/outage.ts";
 import { loadProxyImage } from "../support/proxy_image.ts";
 
 Deno.test("a node serves on while its only manager is off", async (t) => {
@@ -50,12 +50,9 @@ Deno.test("a node serves on while its only manager is off", async (t) => {
       "mesh, proxy, virtual address and names avoid a dead peer within 3 s",
       async () => {
         const { id } = (await lab.containers("web")).find(({ host }) => host === "h2")!;
-        const pid = (await h2.docker(["inspect", "-f", "{{.State.Pid}}", id])).stdout.trim();
         const targets = [`${h2.address}:8080`, `${h2.address}:80`, "web:80", "tasks.web:80"];
         const times = await outages({
-          enter: (
-            argv,
-          ) => ["nsenter", `--net=/proc/${h2.pid("dockerd")}/root/proc/${pid}/ns/net`, ...argv],
+          enter: await inContainer(h2, id),
           targets,
           strike: () => h1.link("down"),
           // The proxy would try a dead task again after 5 s.

@@ -2,6 +2,7 @@
 import { createInterface } from "node:readline";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
 import { isIPv4 } from "../../../src/base/addresses.ts";
 import { until } from "../../support/until.ts";
 
@@ -54,6 +55,17 @@ export async function outages({ enter, targets, strike, watchMs }: Experiment): 
     client.kill("SIGKILL");
     await ended;
   }
+}
+
+export const outageText = (ms: number, watchMs: number): string =>
+  ms > watchMs - TIMEOUT_MS ? `over ${watchMs / 1000} s` : `${(ms / 1000).toFixed(1)} s`;
+
+/** Places the client in the network of a running container. */
+export async function inContainer(host: LabHost, id: string): Promise<Experiment["enter"]> {
+  const pid = (await host.docker(["inspect", "-f", "{{.State.Pid}}", id])).stdout.trim();
+  return (
+    argv,
+  ) => ["nsenter", `--net=/proc/${host.pid("dockerd")}/root/proc/${pid}/ns/net`, ...argv];
 }
 
 async function request(target: string, turn: number): Promise<boolean> {

@@ -33,12 +33,16 @@ export const nodeRequestRoutes = (who: "self" | "nodes/:id"): readonly Route[] =
     serve: ask("reach"),
   }),
   route(`GET /fleet/${who}/echo`, "Let a node answer UDP probes", {
-    query: { port: plainText },
+    query: { port: plainText, local: plainText },
     serve: ask("echo"),
   }),
   route(`GET /fleet/${who}/probe`, "Send UDP probes from a node", {
-    query: { address: plainText, mtu: plainText },
+    query: { address: plainText, mtu: plainText, local: plainText },
     serve: ask("probe"),
+  }),
+  route(`GET /fleet/${who}/overlay`, "Test the overlay networks from a node to another", {
+    query: { peer: plainText },
+    serve: ask("overlay"),
   }),
   route(`POST /fleet/${who}/upgrade`, "Upgrade a node", {
     query: {

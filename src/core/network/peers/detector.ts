@@ -15,8 +15,8 @@ const TICKS_PER_BEAT = 3;
 const MISSES = 5;
 /** Answered probes in a row that end the silence. */
 const ANSWERS = 5;
-/** Unanswered probes in a row that make a peer lost: about 15 s, as for the managers. */
-const MISSES_OF_LOST = 27;
+/** Unanswered probes in a row that make a peer lost: about 20 s, after the managers' verdict. */
+const MISSES_OF_LOST = 35;
 /** More peers than this take turns. */
 const PEERS_PER_BEAT = 64;
 

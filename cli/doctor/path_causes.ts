@@ -1,0 +1,161 @@
+/** Turns the test of the path between two nodes into its state, its cause and the cure. */
+import { isIP, isIPv4 } from "../../src/base/addresses.ts";
+import { shellWord } from "../../src/base/shell_words.ts";
+import type { NetworkPath, OverlayPath } from "../../src/model/overlay_path.ts";
+import { ok, trouble, warning } from "./findings.ts";
+import type { Finding } from "./findings.ts";
+import type { Health } from "./health.ts";
+
+export interface End extends Partial<Pick<Health, "Mtu" | "DataPath" | "Tunnel">> {
+  readonly id: string;
+  readonly name: string;
+  /** The address from which the node reaches the leader. */
+  readonly seenAt: string;
+}
+
+export interface Pair {
+  readonly from: End;
+  readonly to: End;
+  readonly dataPort: number;
+  /** The name of the node that relays between the two. */
+  readonly relay?: string | undefined;
+}
+
+/** The result of one datagram outside the overlay networks. */
+export interface Probed {
+  readonly ok: boolean;
+  readonly why: string;
+}
+
+const WIREGUARD = "fleet network wireguard on";
+const NO_OFFLOAD = "ethtool -K DEVICE tx-checksum-ip-generic off";
+
+const arrow = ({ from, to }: Pair) => `${from.name} -> ${to.name}`;
+const way = ({ relay }: Pair) => relay === undefined ? "direct" : `relayed by ${relay}`;
+const works = (pair: Pair, text: string) => ok(arrow(pair), `${way(pair)}: ${text}`);
+const broken = (pair: Pair, text: string, fix: string) =>
+  trouble(arrow(pair), `broken: ${text}`, fix);
+
+/** Judges a test through the overlay networks that the pair shares. */
+export function overlayVerdict(pair: Pair, { Networks, Route }: OverlayPath): Finding {
+  const { from, to } = pair;
+  // Each node fits its networks to its own interface, and TCP uses the smaller size.
+  const full = ({ Mtu, Overhead }: NetworkPath) =>
+    Math.min(Mtu, ...[from, to].map((end) => (end.Mtu || Infinity) - Overhead));
+  const dead = Networks.filter(({ Answers }) => !Answers);
+  if (dead.length > 0) return silence(pair, dead.every(({ Encrypted }) => Encrypted), Route);
+  const narrow = Networks.find((one) => one.Largest > 0 && one.Largest < full(one));
+  if (narrow) {
+    const mtu = Number(narrow.Largest) + Number(narrow.Overhead);
+    const { To = "ADDRESS", Device = "DEVICE", Gateway } = Route ?? {};
+    const route = [To, ...Gateway ? ["via", Gateway] : [], "dev", Device].map(shellWord).join(" ");
+    return broken(
+      pair,
+      `full-size packets are lost on network ${narrow.Name}: the path has an MTU of only ${mtu}`,
+      `ip route replace ${route} mtu ${mtu} on ${from.name}, and keep it in its network settings`,
+    );
+  }
+  const nameless = Networks.find(({ Names }) => !Names);
+  if (nameless) {
+    return broken(
+      pair,
+      `packets pass on network ${nameless.Name}, but ${to.name} answers no name query`,
+      `let the firewall of ${to.name} accept port 53 from the interfaces fl-*; if it does, a network card damages packets: ${NO_OFFLOAD}`,
+    );
+  }
+  if (Networks.some(({ Largest }) => Largest === 0)) {
+    return warning(
+      arrow(pair),
+      `${way(pair)}: names pass, but full-size packets are not tested, because pings are dropped`,
+      `iptables -I INPUT -i fl-+ -p icmp -j ACCEPT on ${to.name}`,
+    );
+  }
+  const sizes = Networks.map((one) => `${full(one)} bytes on ${one.Name}`).join(", ");
+  return works(pair, `names and full-size packets pass (${sizes})`);
+}
+
+/**
+ * Judges a test with plain datagrams, for a pair that cannot test through an overlay network. At
+ * another port than the data path's, neither an answer nor its absence proves much.
+ */
+export function datagramVerdict(
+  pair: Pair,
+  { port, mtu }: { readonly port: number; readonly mtu: number },
+  [small, large]: readonly Probed[],
+): Finding {
+  const isSure = port === pair.dataPort;
+  if (small?.ok && large?.ok) {
+    const where = isSure ? `UDP port ${port}` : `another UDP port than ${pair.dataPort}`;
+    return works(pair, `full-size datagrams pass at ${where}; no overlay network was tested`);
+  }
+  const changed = [small, large].find((result) => result && /changed/.test(result.why));
+  if (changed) return broken(pair, changed.why, `turn checksum offload off: ${NO_OFFLOAD}`);
+  if (small?.ok) {
+    return broken(
+      pair,
+      `packets of ${mtu} bytes do not arrive, short ones do`,
+      "the path has a smaller MTU than the interfaces: lower their MTU, or that of the networks (--opt com.docker.network.driver.mtu)",
+    );
+  }
+  return isSure ? silence(pair, false) : addressFault(pair) ?? warning(
+    arrow(pair),
+    `no datagram comes back: ${
+      small?.why ?? "no answer"
+    } (tested on another port than the data path's)`,
+    `check that the firewall allows UDP port ${pair.dataPort} between the nodes`,
+  );
+}
+
+/** Finds the cause of a path on which nothing comes back. */
+function silence(pair: Pair, isEncrypted: boolean, route?: OverlayPath["Route"]): Finding {
+  const { from, to, dataPort } = pair;
+  const fault = addressFault(pair);
+  if (fault) return fault;
+  if (route && !route.Device) {
+    const text = `${from.name} has no route to ${route.To}`;
+    return broken(pair, text, `restore that route, or run ${WIREGUARD}`);
+  }
+  const told = from.DataPath?.Outer ?? from.DataPath?.Addr ?? from.seenAt;
+  const source = isIP(told) ? shellWord(told) : "ADDRESS";
+  const [what, match] = isEncrypted
+    ? ["IP protocol 50 (ESP)", "esp"]
+    : [`UDP port ${dataPort}`, `udp --dport ${dataPort}`];
+  const program = told.includes(":") ? "ip6tables" : "iptables";
+  return broken(
+    pair,
+    `no packet comes back: ${what} is blocked in one direction or both`,
+    `${program} -I INPUT -s ${source} -p ${match} -j ACCEPT on ${to.name}, and allow ${what} between the nodes in every firewall's settings, also your provider's`,
+  );
+}
+
+/** A cause that the nodes' own reports show. */
+function addressFault(pair: Pair): Finding | undefined {
+  const { from, to } = pair;
+  if (from.Tunnel) {
+    if (from.Tunnel.Routes.some(({ NodeID, Path }) => NodeID === to.id && Path !== "none")) return;
+    return broken(
+      pair,
+      "WireGuard finds neither a direct path nor a relay",
+      `iptables -I INPUT -p udp --dport ${
+        Number(from.Tunnel.Port)
+      } -j ACCEPT on ${to.name}, and open that port in the router or provider's firewall of one node`,
+    );
+  }
+  if (from.DataPath && to.DataPath && isIPv4(from.DataPath.Addr) !== isIPv4(to.DataPath.Addr)) {
+    return broken(pair, "one node uses IPv4 for container traffic, the other IPv6", WIREGUARD);
+  }
+  for (const { name, seenAt, DataPath } of [from, to]) {
+    if (!DataPath) continue;
+    const { Addr, Outer, Own, IsChosen } = DataPath;
+    if (!Own.includes(Addr)) {
+      return broken(
+        pair,
+        `${name} no longer has ${Addr}, its address for container traffic`,
+        `restore that address, or run fleet address --data-path-addr NEW-ADDRESS NODE-ADDRESS on ${name}`,
+      );
+    }
+    if (!IsChosen && !Outer && !Own.includes(seenAt) && from.seenAt !== to.seenAt) {
+      return broken(pair, `${name} is behind NAT: it has ${Addr}, others see ${seenAt}`, WIREGUARD);
+    }
+  }
+}

@@ -1,0 +1,51 @@
+import assert from "node:assert/strict";
+import type { NetworkPath } from "../../src/model/overlay_path.ts";
+import { datagramVerdict, overlayVerdict } from "./path_causes.ts";
+import type { End, Pair } from "./path_causes.ts";
+
+const end = (name: string, Addr: string): End => (
+  { id: name, name, seenAt: Addr, Mtu: 1500, DataPath: { Addr, Own: [Addr], IsChosen: false } }
+);
+const PAIR: Pair = { from: end("a", "192.0.2.1"), to: end("b", "192.0.2.2"), dataPort: 5789 };
+const DEAD = { Answers: false, Largest: 0, Names: false };
+
+function said(result: Partial<NetworkPath>, pair: Partial<Pair> = {}, Device = "eth0"): string {
+  const network = { Name: "back", Encrypted: false, Mtu: 1450, Overhead: 50 };
+  const { level, text, fix } = overlayVerdict({ ...PAIR, ...pair }, {
+    Networks: [{ ...network, Answers: true, Largest: 1450, Names: true, ...result }],
+    Route: { To: "192.0.2.2", Device },
+  });
+  return `${level} ${text} -> ${fix}`;
+}
+
+Deno.test("a working path is direct or relayed, also to a node with a smaller MTU", () => {
+  assert.match(said({}), /^ok direct: .*1450 bytes on back/);
+  assert.match(said({}, { relay: "c" }), /^ok relayed by c: /);
+  assert.match(said({ Largest: 1350 }, { to: { ...PAIR.to, Mtu: 1400 } }), /^ok .*1350 bytes/);
+});
+
+Deno.test("each cause of a broken path has its own advice", () => {
+  assert.match(said(DEAD), /^error broken: .* -s 192.0.2.1 -p udp --dport 5789 -j ACCEPT on b/);
+  assert.match(said({ ...DEAD, Encrypted: true }), /-p esp/);
+  assert.match(said(DEAD, {}, ""), /a has no route to 192.0.2.2/);
+  assert.match(said(DEAD, { to: { ...PAIR.to, seenAt: "198.51.100.1" } }), /b is behind NAT/);
+  assert.match(said(DEAD, { to: end("b", "fd00::2") }), /the other IPv6/);
+  const from = { ...PAIR.from, Tunnel: { Addr: "192.0.2.1", Port: 4788, Routes: [] } };
+  assert.match(said(DEAD, { from }), /WireGuard finds neither .* --dport 4788/);
+  assert.match(said({ Largest: 1350 }), /dev eth0 mtu 1400 on a/);
+  assert.match(said({ Names: false }), /^error .* port 53/);
+  assert.match(said({ Largest: 0 }), /^warning .* not tested/);
+});
+
+Deno.test("a node's report puts no command of its own into the advice", () => {
+  assert.match(said({ Largest: 1350 }, {}, "x; reboot"), /dev 'x; reboot' mtu/);
+  assert.doesNotMatch(said(DEAD, { from: end("a", "; reboot"), to: end("b", "::2") }), /reboot/);
+});
+
+Deno.test("lost datagrams are an error only at the data path's own port", () => {
+  for (const [port, level] of [[5789, "error"], [40000, "warning"]] as const) {
+    const found = datagramVerdict(PAIR, { port, mtu: 1500 }, [{ ok: false, why: "no answer" }]);
+    assert.equal(found.level, level);
+    assert.match(found.fix!, /UDP port 5789 between/);
+  }
+});

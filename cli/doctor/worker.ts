@@ -1,0 +1,39 @@
+import { messageOf } from "../../src/base/errors.ts";
+import type { ApiClient } from "../client.ts";
+import { ok, trouble, warning } from "./findings.ts";
+import type { Finding } from "./findings.ts";
+import type { Health } from "./health.ts";
+
+/** Checks from a worker's side that it reaches the managers at `addresses`, and has a session. */
+export async function managerContact(
+  client: ApiClient,
+  name: string,
+  addresses: readonly string[],
+  health: Health | undefined,
+): Promise<Finding> {
+  const failureAt = async (address: string) => {
+    const reached = await client.get<{ ok: boolean; why: string }>("/fleet/self/reach", {
+      query: { address },
+    });
+    return reached.ok ? [] : [`${address}: ${reached.why}`];
+  };
+  let failures: string[];
+  try {
+    failures = (await Promise.all(addresses.map(failureAt))).flat();
+  } catch (error) {
+    const text = `its managers are not checked: ${messageOf(error)}`;
+    return warning(name, text, "run fleet doctor again, as an administrator");
+  }
+  const fix = "start the manager (systemctl start fleet), and allow TCP to it; " +
+    `if it has moved, run fleet address --manager NEW-ADDRESS on ${name}`;
+  if (failures.length === addresses.length) {
+    return trouble(name, `it reaches no manager (${failures.join("; ") || "none is known"})`, fix);
+  }
+  if (health?.SessionProblem) {
+    const text = `it has no session with the managers: ${health.SessionProblem}`;
+    return trouble(name, text, "run fleet doctor on a manager, and compare the machines' clocks");
+  }
+  return failures.length > 0
+    ? warning(name, `it does not reach every manager (${failures.join("; ")})`, fix)
+    : ok(name, "it reaches every manager");
+}

@@ -1,0 +1,23 @@
+/** What a node finds out about its path to a peer by sending packets through overlay networks. */
+
+/** The result on one network. Sizes are those of containers' IP packets, in bytes. */
+export interface NetworkPath {
+  readonly Name: string;
+  readonly Encrypted: boolean;
+  readonly Mtu: number;
+  /** Bytes that each packet grows by between the nodes. */
+  readonly Overhead: number;
+  /** Whether the peer answered anything. */
+  readonly Answers: boolean;
+  /** The largest ping that came back; 0 if none did. */
+  readonly Largest: number;
+  /** Whether the peer's name server answered. */
+  readonly Names: boolean;
+}
+
+export interface OverlayPath {
+  /** One plain and one encrypted network, as far as the nodes share them. */
+  readonly Networks: readonly NetworkPath[];
+  /** The machine's route for frames to the peer; `Device` is absent if there is none. */
+  readonly Route?: { readonly To: string; readonly Device?: string; readonly Gateway?: string };
+}

@@ -1,0 +1,54 @@
+import { outages, outageText } from "../lab/support/outage.ts";
+import type { VirtualMachine } from "../vm/support/virtual_machine.ts";
+import { CLIENT, formCluster, IMAGE, PATIENCE_MS, withEngines } from "../vm/support/vm_cluster.ts";
+import type { VmLab } from "../vm/support/vm_lab.ts";
+import { printTable } from "./figures.ts";
+
+const WATCH_MS = 40_000;
+const patient = { timeoutMs: PATIENCE_MS };
+const SERVE = "/busybox sh -c '/busybox hostname >/index.html; exec /busybox httpd -f -p 80 -h /'";
+
+/**
+ * Measures for how long requests to a published port fail after the other of two machines has lost
+ * power. The machines are emulated, because Docker Swarm's mesh needs a kernel with IPVS.
+ */
+export async function run(): Promise<void> {
+  const rows = [["requests fail after the loss of", "the worker", "the only manager"]];
+  await withEngines(async (lab, vm1, vm2) => {
+    await formCluster(vm1, vm2);
+    rows.push(["fleet", ...await measure(lab, CLIENT)]);
+  });
+  await withEngines(async (lab, vm1, vm2) => {
+    await vm1.must(`docker swarm init --advertise-addr ${vm1.address}`, patient);
+    const token = (await vm1.must("docker swarm join-token -q worker", patient)).trim();
+    await vm2.must(`docker swarm join --token ${token} ${vm1.address}:2377`, patient);
+    rows.push(["Docker Swarm", ...await measure(lab, "docker")]);
+  });
+  printTable(rows);
+}
+
+async function measure({ machines, network }: VmLab, client: string): Promise<string[]> {
+  const [manager, worker] = machines as [VirtualMachine, VirtualMachine];
+  const lose = async (cable: string, survivor: VirtualMachine, port: number) => {
+    await manager.must(
+      `${client} service create --detach --no-resolve-image --name web${port} --mode global \
+       --publish ${port}:80 --stop-grace-period 0s ${IMAGE} ${SERVE}`,
+      patient,
+    );
+    const target = `${survivor.address}:${port}`;
+    const tasks = `for i in 1 2 3 4; do curl -sf -m 2 http://${target}/; done | sort -u | wc -l`;
+    await network.must(`until [ "$(${tasks})" = 2 ]; do sleep 1; done`, patient);
+    const [ms = 0] = await outages({
+      enter: (argv) => network.enter(argv),
+      targets: [target],
+      // The survivor cannot tell a pulled cable from a power cut.
+      strike: () => network.must(`ip link set ${cable} nomaster`),
+      watchMs: WATCH_MS,
+    });
+    await network.must(`ip link set ${cable} master cable`);
+    const text = outageText(ms, WATCH_MS);
+    console.log(`    requests to ${survivor.name} failed for ${text}`);
+    return text;
+  };
+  return [await lose("tap2", manager, 8080), await lose("tap1", worker, 8081)];
+}

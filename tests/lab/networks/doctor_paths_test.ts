@@ -1,0 +1,60 @@
+import assert from "node:assert/strict";
+import { doctorSays, followAdvice } from "../support/doctor_advice.ts";
+import { withFleetLab } from "../support/fleet_lab.ts";
+
+Deno.test("the doctor names the cause of a broken path, and its advice cures it", async (t) => {
+  await withFleetLab("doctor", 2, async (lab) => {
+    const on = async (host: string, script: string) => {
+      const { code, stderr } = await lab.host(host).exec(["sh", "-ec", script]);
+      assert.equal(code, 0, stderr);
+    };
+    // Container traffic has addresses of its own, and UDP passes only between those.
+    for (const [i, { name, address }] of lab.lab.hosts.entries()) {
+      await on(name, `ip addr add 10.66.0.${i + 1}/24 dev eth0`);
+      await on(name, `iptables -A INPUT -p udp -d ${address} -j DROP`);
+    }
+    const { address } = lab.host("h1");
+    await lab.fleet("h1", "init", "--advertise-addr", address, "--data-path-addr", "10.66.0.1");
+    const token = (await lab.fleet("h1", "join-token", "-q", "worker")).trim();
+    await lab.fleet("h2", "join", "--token", token, "--data-path-addr", "10.66.0.2", address);
+    await lab.fleet(
+      ...["h1", "service", "create", "-d", "--no-resolve-image", "--name", "web"] as const,
+      ...["--constraint", "node.hostname==h2", "--publish", "8080:80", "busybox:latest"],
+      ...["sh", "-c", "seq 50000 >/index.html; exec httpd -f -p 80 -h /"],
+    );
+    await lab.converged("web", 1);
+    const works = async () => {
+      await doctorSays(lab, "h1", 0, /h1 -> h2: direct: names and full-size packets pass/);
+      await on("h1", `curl -fsS -m 20 ${address}:8080 | grep -x 50000`);
+    };
+
+    await t.step("a separate data path is fine", works);
+
+    await t.step("a firewall drops the data path's port", async () => {
+      await on("h2", "iptables -A INPUT -p udp --dport 4789 -j DROP");
+      await followAdvice(lab, await doctorSays(lab, "h1", 1, /broken: .*UDP port 4789 is blocked/));
+      await works();
+    });
+
+    await t.step("the path loses large packets", async () => {
+      for (const host of ["h1", "h2"]) {
+        await on(
+          host,
+          `ethtool -K eth0 tx off; nft 'add table netdev narrow
+          add chain netdev narrow in { type filter hook ingress device eth0 priority 0; }
+          add rule netdev narrow in ip daddr 10.66.0.0/24 ip length > 1400 drop'`,
+        );
+      }
+      await followAdvice(lab, await doctorSays(lab, "h1", 1, /broken: .* MTU of only 1400/));
+      await works();
+    });
+
+    await t.step("a worker reaches no manager", async () => {
+      await lab.host("h1").stop("agent");
+      const [found] = await doctorSays(lab, "h2", 1, /h2: it reaches no manager .*refused/);
+      assert.match(found!.fix!, /^start the manager/);
+      await lab.host("h1").startAgent();
+      await doctorSays(lab, "h2", 0, /h2: it reaches every manager/);
+    });
+  });
+});
