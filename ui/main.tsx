@@ -5,6 +5,7 @@ import "./styles/parts.css";
 import "./styles/tables.css";
 import "./styles/cluster.css";
 import "./styles/streams.css";
+import "./styles/editor.css";
 import { CircleUser, LogOut, Menu as Bars } from "lucide";
 import { Component, render } from "preact";
 import type { ComponentChildren, ComponentType } from "preact";

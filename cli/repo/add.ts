@@ -1,6 +1,7 @@
 import { parseDuration } from "../../src/base/duration.ts";
 import { FleetError, kindOf } from "../../src/base/errors.ts";
 import { checkRepoUrl, FORGES } from "../../src/features/repos/model/repo.ts";
+import { repoNameIn } from "../../src/features/repos/model/repo_state.ts";
 import type { ListedRepo } from "../../src/features/repos/model/repo_state.ts";
 import { segment } from "../query.ts";
 import { choice } from "../spec/values.ts";
@@ -62,7 +63,7 @@ export const verb: Verb<Flags> = {
   async run(context, [url = ""], flags) {
     const { client, print } = context;
     checkRepoUrl(url);
-    const name = flags.name ?? nameIn(url);
+    const name = flags.name ?? repoNameIn(url);
     if (flags.tokenFile !== undefined && url.startsWith("http:")) {
       context.warn("Others in the network can read the token: use an address with https://");
     }
@@ -120,11 +121,6 @@ async function showOnly(context: VerbContext, name: string): Promise<number> {
     stopListening();
     await client.remove(path);
   }
-}
-
-function nameIn(url: string): string {
-  const last = url.replace(/(\.git)?\/*$/, "").split(/[/:]/).at(-1) ?? "";
-  return last.replace(/[^A-Za-z0-9_-]+/g, "-").replace(/^[-_]+|[-_]+$/g, "");
 }
 
 /** A manager of 0.1.0 ignores fields that it does not know. It also has no list of problems. */

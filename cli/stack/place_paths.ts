@@ -11,8 +11,10 @@ import type { Node } from "../../src/model/node.ts";
 import type { ApiInfo, ApiNode, ApiService } from "../api_types.ts";
 import { ApiError, parseHost } from "../client.ts";
 import type { VerbContext } from "../verb.ts";
-import { requireManager } from "./observe.ts";
-import { packedSecrets } from "./packed_secrets.ts";
+import { requireManager, stackFilter } from "./observe.ts";
+import { packedSecrets } from "../../src/core/stack/packed_secrets.ts";
+import type { StackSecrets } from "../../src/core/stack/packed_secrets.ts";
+import { filtersText, segment } from "../query.ts";
 import type { StackInput } from "./stack_input.ts";
 
 export interface PlacedInput extends StackInput {
@@ -45,12 +47,21 @@ export async function placePaths(
   }
   const binds = planPaths(input.file, paths, around);
   for (const { note } of binds) if (note && !quiet) context.warn(note);
-  const travelling = new Set(binds.filter(({ travels }) => travels).map(({ path }) => path));
-  const { parts, packed } = await packedSecrets(context.client, [...travelling], around);
+  const { parts, packed } = await packedSecrets(binds, around, secretsOf(context.client, stack));
   const file = placedFile(input.file, binds, parts);
   const desired = desiredStack(stack, file);
   if (JSON.stringify(desired) === JSON.stringify(input.desired)) return input;
   return { ...input, file, desired, packed, kept: () => keptText(stack, [], file) };
+}
+
+function secretsOf(client: ApiClient, stack: string): StackSecrets {
+  return {
+    list: () => client.get("/secrets", { query: { filters: filtersText([], stackFilter(stack)) } }),
+    async holds(id, Data) {
+      const path = `/fleet/secrets/${segment(id)}/compare`;
+      return (await client.post<{ Same: boolean }>(path, { body: { Data } })).Same;
+    },
+  };
 }
 
 async function createFolders({ env, warn }: VerbContext, folders: string[]): Promise<void> {

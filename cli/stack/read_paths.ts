@@ -1,4 +1,5 @@
 import type { Remarks } from "../../src/core/stack/cursor.ts";
+import { isSpecialPath } from "../../src/core/stack/project_paths.ts";
 import type { ProjectPath } from "../../src/core/stack/project_paths.ts";
 import { rulesOf } from "../../src/core/stack/rules.ts";
 import type { StackFile } from "../../src/core/stack/stack_file.ts";
@@ -25,7 +26,7 @@ export async function readPaths(
     const { isRelative = false, isShort = false } = remarks.binds?.get(source) ?? {};
     const isOwn = isRelative || (isCheckout && `${source}/`.startsWith(`${checkout}/`));
     if (!(isOwn && isCheckout) && source.includes("{{")) continue;
-    if (!isOwn && (!isCompose || /^\/dev\/|\.sock(et)?$/.test(source))) continue;
+    if (!isOwn && (!isCompose || isSpecialPath(source))) continue;
     const found = isCheckout && !isOwn
       ? { state: "missing" } as const
       : await examinePath(source, isOwn && (isCompose || isCheckout));

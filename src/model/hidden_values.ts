@@ -21,3 +21,10 @@ export function withoutLogins(labels: Labels): Labels {
 
 /** Hides the value in `NAME=value`. */
 export const withoutValue = (variable: string): string => variable.replace(/=[^]*/, `=${HIDDEN}`);
+
+/** Container label with the names of the environment variables that only administrators see. */
+export const SECRET_ENV_LABEL = "io.fleet.secret-env";
+
+/** Whether a container with these labels has a secret value in `NAME=value`. */
+export const isSecretVariable = (labels: Labels | undefined, variable: string): boolean =>
+  `,${labels?.[SECRET_ENV_LABEL] ?? ""},`.includes(`,${variable.split("=", 1)[0]},`);

@@ -46,6 +46,8 @@ export const KNOWN_LABELS: readonly KnownLabel[] = [
   ...written(["service"], "io.fleet.folders"),
   ...written(["container"], "io.fleet.relabel", "io.fleet.container-name"),
   ...written(["secret"], "io.fleet.file"),
+  ...written(["secret", "config"], "io.fleet.stack-project"),
+  ...written(["container"], "io.fleet.secret-env"),
   ...written(["service"], "fleet.stopped.replicas", "io.fleet.depends-on", "io.fleet.repo"),
   ...written(["service"], "io.fleet.plain-volumes", "io.fleet.restarts-with"),
   ...written(["service"], "io.fleet.rules", "io.fleet.stack-size"),

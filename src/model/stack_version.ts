@@ -7,6 +7,10 @@ import type { Config } from "./config.ts";
 export const VERSION_LABEL = "io.fleet.stack-version";
 export const AUTHOR_LABEL = "io.fleet.stack-author";
 
+/** On a version and on the secret with its variables and files: the name of this secret. */
+export const PROJECT_LABEL = "io.fleet.stack-project";
+export const MAX_PROJECT_KIB = 256;
+
 /** Maximum number of stored compose files per stack; the oldest are removed first. */
 export const MAX_STACK_VERSIONS = 20;
 

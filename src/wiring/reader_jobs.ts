@@ -1,6 +1,7 @@
 import { serveJobs } from "../adapters/reader/protocol.ts";
 import { readPasted, withoutSecretValues } from "../core/stack/pasted.ts";
 import type { Jobs } from "../adapters/reader/protocol.ts";
+import { readProject } from "../core/stack/pasted_project.ts";
 
 async function featureJobs(): Promise<Jobs> {
   const { FEATURES } = await import("./features.ts");
@@ -9,6 +10,6 @@ async function featureJobs(): Promise<Jobs> {
 
 /** Implements the hidden command `fleet __read-files`. Returns the exit code. */
 export async function readFiles(): Promise<number> {
-  await serveJobs({ readPasted, withoutSecretValues }, featureJobs);
+  await serveJobs({ readPasted, readProject, withoutSecretValues }, featureJobs);
   return 0;
 }

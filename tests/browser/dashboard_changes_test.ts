@@ -48,11 +48,11 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
       await openPage(page, world, "#/stacks");
       await page.click("text=Deploy a stack…");
       await page.fill("input[placeholder=shop]", "shop");
-      await page.fill("textarea", "services:\n  web:\n    imag: nginx\n");
+      await page.fill(".cm-content", "services:\n  web:\n    imag: nginx\n");
       await page.waitForSelector(".failure:has-text('imag')");
       await page.click("text=Go to line 3");
       assert.equal(await page.evaluate(() => getSelection()?.toString().trim()), "imag: nginx");
-      await page.fill("textarea", SHOP);
+      await page.fill(".cm-content", SHOP);
       await page.waitForSelector("[data-plan]:has-text('service shop_web: is created')");
       await page.screenshot({ path: `${SHOTS}/stack-new.png` });
       await page.click("button:text-is('Deploy')");
@@ -63,8 +63,8 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
 
     await t.step("the kept file is edited, and rolled back by its history", async () => {
       await page.click("text=Edit…");
-      await page.waitForFunction(() => document.querySelector("textarea")?.value.includes("redis"));
-      await page.fill("textarea", SHOP.replace("1.27", "1.28").replace(/ {2}cache[^]*/, ""));
+      await page.waitForSelector(".cm-line:has-text('redis')");
+      await page.fill(".cm-content", SHOP.replace("1.27", "1.28").replace(/ {2}cache[^]*/, ""));
       await page.waitForSelector("[data-plan]:has-text('shop_cache: is not in the file')");
       await page.check("text=Remove services that are no longer in the file");
       await page.waitForSelector("[data-plan]:has-text('shop_cache: is removed')");

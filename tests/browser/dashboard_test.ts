@@ -326,9 +326,9 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
         await page.waitForSelector("tr:has-text('shop_db'):has-text('1 of 1')");
         await page.waitForSelector("tr:has-text('1 (now)'):has-text('root (uid 0)')");
         await open(page, "#/stack/shop/edit");
-        await page.waitForFunction(() => document.querySelector("textarea")?.value.includes("db:"));
+        await page.waitForSelector(".cm-line:has-text('db:')");
         await page.fill(
-          "textarea",
+          ".cm-content",
           STACK.replace("replicas: 1", "replicas: 3, labels: [a=$UNSET]"),
         );
         await page.waitForSelector("[data-plan]:has-text('Replicas')");

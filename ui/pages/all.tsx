@@ -11,6 +11,7 @@ import { Networks } from "./networks.tsx";
 import { Node } from "./node.tsx";
 import { Nodes } from "./nodes.tsx";
 import { People } from "./people.tsx";
+import { Schedules } from "./schedules.tsx";
 import { Service } from "./service.tsx";
 import { Services } from "./services.tsx";
 import { Stack, Stacks } from "./stacks.tsx";
@@ -51,6 +52,8 @@ export default function Page({ route }: PageProps) {
       return <Lazy key={a} load={loadTerminal} route={route} />;
     case "domains":
       return <Domains asked={a} id={b} />;
+    case "schedules":
+      return <Schedules asked={a} id={b} />;
     case "images":
       return <Images asked={a} id={b} />;
     case "notifications":

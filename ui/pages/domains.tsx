@@ -1,7 +1,8 @@
 import type { ListedDomain } from "../../src/features/domains/model/listed_domain.ts";
-import { getJson, isOperator, send } from "../api.ts";
+import { getJson, isOperator, mayDeploy, send } from "../api.ts";
 import { backTo, showPage, useLoaded } from "../hooks.ts";
 import { Dialog, Empty, Name, Table, WhenLoaded } from "../parts/basics.tsx";
+import { AddDomain } from "./add_domain.tsx";
 
 const PAGE = "#/domains";
 const LOOK_EVERY_MS = 5_000;
@@ -11,11 +12,11 @@ const hostOf = ({ Name: name }: ListedDomain) => name.split("/", 1)[0]!;
 
 /**
  * The page that lists the services' domains. If `asked` is `retry`, the page shows the dialog that
- * orders a new certificate for the host `id`.
+ * orders a new certificate for the host `id`; `add` shows the one for a new domain.
  */
 export function Domains({ id, asked }: { readonly id: string; readonly asked: string }) {
   const loaded = useLoaded(
-    "domains",
+    asked,
     (signal) => getJson<readonly ListedDomain[]>("/api/fleet/domains", signal),
     LOOK_EVERY_MS,
   );
@@ -23,18 +24,33 @@ export function Domains({ id, asked }: { readonly id: string; readonly asked: st
     <>
       <div class="page-head">
         <h1>Domains</h1>
+        {mayDeploy() && (
+          <button
+            type="button"
+            class="primary"
+            onClick={() => showPage(`${PAGE}/add`)}
+          >
+            Add a domain…
+          </button>
+        )}
       </div>
       <WhenLoaded of={loaded}>
         {(domains) =>
           domains.length === 0
             ? (
               <Empty title="No domains yet">
-                Give a service the label fleet.domain, such as photos.example.com:8000, and browsers
-                reach it by this name.
+                Add a name such as photos.example.com to a service, and browsers reach it over
+                HTTPS.
               </Empty>
             )
             : <List domains={domains} />}
       </WhenLoaded>
+      {asked === "add" && mayDeploy() && loaded.kind === "there" && (
+        <AddDomain
+          domains={loaded.value}
+          onClose={() => backTo(PAGE)}
+        />
+      )}
       {asked === "retry" && isOperator() && (
         <Dialog
           title={`Certificate of ${id}`}

@@ -1,10 +1,10 @@
 import { useState } from "preact/hooks";
 import type { FileRow, ServiceRow } from "../../src/api/ui/rows.ts";
 import { SUPERSEDED_LABEL } from "../../src/model/file_versions.ts";
-import { stackVersionOf } from "../../src/model/stack_version.ts";
-import { isOperator, send } from "../api.ts";
+import { PROJECT_LABEL, stackVersionOf } from "../../src/model/stack_version.ts";
+import { getJson, isOperator, mayDeploy, send } from "../api.ts";
 import { ago } from "../format.ts";
-import { backTo, showPage, useStore } from "../hooks.ts";
+import { backTo, showPage, useLoaded, useStore } from "../hooks.ts";
 import {
   Dialog,
   Empty,
@@ -15,9 +15,11 @@ import {
   unreadable,
   VERBATIM,
   Warnings,
+  WhenLoaded,
 } from "../parts/basics.tsx";
 import { ServiceLinks } from "../parts/service_links.tsx";
 import type { Store } from "../store.ts";
+import { PACKED_LABEL } from "../../src/model/packed_files.ts";
 
 const PAGE = "#/files";
 type Kind = "secret" | "config";
@@ -27,9 +29,9 @@ function usersOf(store: Store, kind: Kind, id: string): readonly ServiceRow[] {
 }
 
 /**
- * The page that lists secrets and configs, and the services that use them. Values are not shown.
- * `asked` names the open dialog: `create`, `rotate` or `remove`. `subject` is the kind to create,
- * or the id of the secret or config.
+ * The page that lists secrets and configs, and the services that use them.
+ * `asked` names the open dialog: `create`, `read`, `rotate` or `remove`. `subject` is the kind to
+ * create, or the id of the secret or config.
  */
 export function Files({ asked, subject }: { asked: string; subject: string }) {
   const store = useStore();
@@ -41,9 +43,12 @@ export function Files({ asked, subject }: { asked: string; subject: string }) {
         <h1>Secrets and configs</h1>
       </div>
       <FileTable kind="secret" store={store}>
-        Passwords and keys that services get as files; nobody can read them here.
+        Create a secret for a password or key that services read as a file. Nobody can read it here.
       </FileTable>
-      <FileTable kind="config" store={store}>Settings that services get as files.</FileTable>
+      <FileTable kind="config" store={store}>
+        Create a config for settings that services read as a file.
+      </FileTable>
+      {mayDeploy() && asked === "read" && kind === "config" && file && <Read file={file} />}
       {isOperator() && asked === "create" && <Create key={kind} kind={kind} />}
       {isOperator() && asked === "rotate" && file && (
         <Rotate kind={kind} file={file} users={usersOf(store, kind, file.id)} />
@@ -57,9 +62,10 @@ export function Files({ asked, subject }: { asked: string; subject: string }) {
 
 function FileTable({ kind, store, children }: { kind: Kind; store: Store; children: string }) {
   const title = kind === "secret" ? "Secrets" : "Configs";
-  // Leave out the compose files of stacks, which are also stored as configs. The page of each stack
-  // lists them.
-  const files = store.list(kind).filter(({ labels }) => stackVersionOf(labels) === undefined);
+  // The compose files, variables and project files of a stack belong to its versions.
+  const files = store.list(kind).filter(({ labels }) =>
+    stackVersionOf(labels) === undefined && !(PROJECT_LABEL in labels || PACKED_LABEL in labels)
+  );
   const head = ["Name", "Used by", "Labels", "Created", "Changed", ...(isOperator() ? [""] : [])];
   return (
     <section class="card">
@@ -78,7 +84,13 @@ function FileTable({ kind, store, children }: { kind: Kind; store: Store; childr
             {files.map((file) => (
               <tr key={file.id}>
                 <td class={isOld(file) ? "wide" : ""}>
-                  <Name of={file.name} />{" "}
+                  {kind === "config" && mayDeploy()
+                    ? (
+                      <a href={`${PAGE}/read/${file.id}`}>
+                        <Name of={file.name} />
+                      </a>
+                    )
+                    : <Name of={file.name} />}{" "}
                   {isOld(file) && <span class="soft">old value, until no task uses it</span>}
                 </td>
                 <td>
@@ -203,6 +215,23 @@ interface FileProps {
   readonly kind: Kind;
   readonly file: FileRow;
   readonly users: readonly ServiceRow[];
+}
+
+function Read({ file: { id, name } }: { file: FileRow }) {
+  const loaded = useLoaded(id, async (signal) => {
+    const { Spec } = await getJson<{ Spec: { Data?: string } }>(`/api/configs/${id}`, signal);
+    return new TextDecoder().decode(Uint8Array.from(atob(Spec.Data ?? ""), (c) => c.charCodeAt(0)));
+  });
+  return (
+    <Dialog title={name} confirm="Close" wide isResult onClose={close} onConfirm={async () => {}}>
+      <WhenLoaded of={loaded}>
+        {(text) =>
+          text.includes("\0")
+            ? <p>This config is not text.</p>
+            : <pre class="plan" tabIndex={0}>{text}</pre>}
+      </WhenLoaded>
+    </Dialog>
+  );
 }
 
 function Rotate({ kind, file, users }: FileProps) {

@@ -4,6 +4,7 @@ import { getJson, isOperator, send } from "../api.ts";
 import { ago, bytes } from "../format.ts";
 import { backTo, showPage, useLoaded } from "../hooks.ts";
 import { Dialog, Empty, Name, Table, WhenLoaded } from "../parts/basics.tsx";
+import { Registries } from "./registries.tsx";
 
 const PAGE = "#/images";
 
@@ -37,8 +38,8 @@ export function Images({ asked, id }: { asked: string; id: string }) {
               {images.length === 0
                 ? (
                   <Empty title="No images yet">
-                    <code>fleet stack deploy</code> stores what it builds here, and{" "}
-                    <code>fleet image push</code> any other image.
+                    Images that fleet builds for a <a href="#/stacks">stack</a>{" "}
+                    appear here. Add others with <code>fleet image push</code>.
                   </Empty>
                 )
                 : <List images={images} />}
@@ -50,6 +51,7 @@ export function Images({ asked, id }: { asked: string; id: string }) {
           );
         }}
       </WhenLoaded>
+      {isOperator() && loaded.kind !== "loading" && <Registries asked={asked} server={id} />}
     </>
   );
 }

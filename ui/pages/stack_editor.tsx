@@ -1,28 +1,28 @@
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { hasComposeRules, withComposeRules } from "../../src/model/rules_line.ts";
 import { getJson, send } from "../api.ts";
-import { dropDraft, keepDraft, readDraft } from "../draft.ts";
+import { draftKeyOf, dropDraft, keepDraft, readDraft } from "../draft.ts";
 import { useStore } from "../hooks.ts";
 import { Failure, forgetFile, Skeleton, unreadable, VERBATIM } from "../parts/basics.tsx";
 import { currentFile, stackRows } from "../stack_rows.ts";
+import type { StackProject } from "../../src/model/stack_project.ts";
+import type { Mirror } from "../editor/code_mirror.ts";
+import { mapProject } from "../editor/entries.ts";
+import { lineFault } from "../editor/line_fault.ts";
+import { Project } from "../editor/project.tsx";
+import { Source } from "../editor/source.tsx";
 
 /** The changes that a deployment of the compose file would make. */
 interface Plan {
-  readonly lines: readonly string[];
-  readonly notes: readonly string[];
-  readonly missing: readonly string[];
+  readonly Lines: readonly string[];
+  readonly Notes: readonly string[];
+  readonly Missing: readonly string[];
 }
 
 /** Debounce delay before the typed text is compared with the cluster. */
 const PAUSE_MS = 400;
 const NAME = /^[a-zA-Z0-9][\w-]{0,62}$/;
-const EXAMPLE = `services:
-  web:
-    image: nginx:1.27
-    ports: ["8080:80"]
-    deploy:
-      replicas: 2
-`;
+const NO_PROJECT: StackProject = { Variables: [], Files: [] };
 
 /**
  * Edits a compose file, shows what it would change, and deploys it. If `stack` is not given, the
@@ -32,7 +32,7 @@ const EXAMPLE = `services:
 export function StackEditor({ stack, version = "" }: { stack?: string; version?: string }) {
   const [name, setName] = useState(stack ?? "");
   // Store the typed text in the browser, so that it is still there if the user has to log in again.
-  const draftKey = `fleet draft ${stack ?? ""} ${version}`;
+  const draftKey = draftKeyOf(stack ?? "", version);
   const newest = currentFile(stackRows(useStore()).find((each) => each.name === stack));
   const [draft] = useState(() => readDraft(sessionStorage, draftKey, newest?.version ?? 0));
   /** The newest version of the stack that the user has seen; 0 if there was none. */
@@ -40,6 +40,11 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
   const [text, setText] = useState<string | undefined>(
     draft?.text ?? (stack === undefined ? "" : undefined),
   );
+  const [project, setProject] = useState(draft?.project ?? (stack ? undefined : NO_PROJECT));
+  const changeProject = (project: StackProject) => {
+    keepDraft(sessionStorage, draftKey, { text: text ?? "", project, after: openedAt.current });
+    setProject(project);
+  };
   const type = (typed: string) => {
     keepDraft(sessionStorage, draftKey, { text: typed, after: openedAt.current });
     setText(typed);
@@ -48,23 +53,37 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
   const [plan, setPlan] = useState<Plan>();
   const [error, setError] = useState("");
   const [busy, setBusy] = useState(false);
-  const area = useRef<HTMLTextAreaElement>(null);
+  const [mirror, setMirror] = useState<Mirror>();
+  const [loadError, setLoadError] = useState("");
   useEffect(() => {
-    if (stack === undefined || draft !== undefined) return;
-    getJson<{ File: string }>(`/api/fleet/stacks/${stack}/versions/${version || "latest"}`).then(
-      ({ File }) => setText(File),
-      (failure) => setError(String(failure.message)),
-    );
+    const path = `/api/fleet/stacks/${stack}/versions/${version || "latest"}`;
+    if (text === undefined) {
+      getJson<{ File: string }>(path).then(
+        ({ File }) => setText(File),
+        ({ message }) => setLoadError(message),
+      );
+    }
+    if (project) return;
+    getJson<StackProject>(`${path}/project`).then(setProject, ({ message, status }) => {
+      setLoadError(message);
+      // After any other failure, an empty list would remove variables that still exist.
+      if (status === 404) setProject(NO_PROJECT);
+    });
   }, []);
+  const body = {
+    File: text,
+    Prune: prune,
+    Project: project && mapProject(project, (all) => all.filter((one) => one.Name || one.Value)),
+    ...(version ? { From: Number(version) } : {}),
+  };
   const isNamed = NAME.test(name);
-  useEffect(() => {
+  useLayoutEffect(() => {
     setPlan(undefined);
     setError("");
-    if (!isNamed || !text?.trim()) return;
+    if (!isNamed || !text?.trim() || !project) return;
     let over = false;
     const timer = setTimeout(() => {
-      const query = [prune && "prune=1", version && `from=${version}`].filter(Boolean).join("&");
-      send<Plan>("POST", `/live/stacks/${name}/plan${query && `?${query}`}`, text).then(
+      send<Plan>("POST", `/api/fleet/stacks/${name}/plan`, body).then(
         (found) => over || setPlan(found),
         (failure) => over || setError(String(failure.message)),
       );
@@ -73,7 +92,7 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
       over = true;
       clearTimeout(timer);
     };
-  }, [name, text, prune, newest?.version]);
+  }, [name, text, project, prune, newest?.version]);
   const deploy = async () => {
     setBusy(true);
     setError("");
@@ -84,9 +103,7 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
       // safe because by then the page shows the user the changes relative to that version.
       openedAt.current = newest?.version ?? 0;
       await send("POST", `/api/fleet/stacks/${name}/deploy`, {
-        File: text,
-        Prune: prune,
-        ...(version ? { From: Number(version) } : {}),
+        ...body,
         ...(stack === undefined ? {} : { After }),
       });
       dropDraft(sessionStorage, draftKey);
@@ -110,7 +127,7 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
     : version
     ? `Roll ${stack} back to version ${version}`
     : `Edit ${stack}`;
-  const ready = plan !== undefined && plan.missing.length === 0 && !busy;
+  const ready = plan !== undefined && plan.Missing.length === 0 && !busy;
   return (
     <>
       <div class="page-head">
@@ -152,19 +169,12 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
               </label>
             </div>
           )}
-          {text === undefined && !error ? <Skeleton rows={8} /> : (
-            <label class="field">
-              Compose file
-              <textarea
-                ref={area}
-                class="source"
-                rows={24}
-                value={text ?? ""}
-                placeholder={EXAMPLE}
-                {...VERBATIM}
-                onInput={(event) => type(event.currentTarget.value)}
-              />
-            </label>
+          {loadError && <Failure message={loadError} />}
+          {text === undefined || !project ? !loadError && <Skeleton rows={8} /> : (
+            <>
+              <Source text={text} error={error} onChange={type} onOpen={setMirror} />
+              <Project project={project} onChange={changeProject} />
+            </>
           )}
         </section>
         <section aria-live="polite">
@@ -175,7 +185,7 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
             />
           )}
           {error
-            ? <Fault message={error} area={area.current} />
+            ? <Fault message={error} mirror={mirror} />
             : plan
             ? <Changes plan={plan} />
             : (
@@ -210,7 +220,7 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
   );
 }
 
-function Changes({ plan: { lines, notes, missing } }: { plan: Plan }) {
+function Changes({ plan: { Lines: lines, Notes: notes, Missing: missing } }: { plan: Plan }) {
   return (
     <>
       {missing.map((sentence) => <Failure key={sentence} message={sentence} />)}
@@ -223,19 +233,14 @@ function Changes({ plan: { lines, notes, missing } }: { plan: Plan }) {
 }
 
 /** An error message. If it names a line of the file, a button selects this line. */
-function Fault({ message, area }: { message: string; area: HTMLTextAreaElement | null }) {
-  const line = Number(/^compose\.yaml:(\d+)/.exec(message)?.[1] ?? 0);
-  const go = () => {
-    if (!area) return;
-    const lines = area.value.split("\n");
-    const start = lines.slice(0, line - 1).join("\n").length + (line > 1 ? 1 : 0);
-    area.focus();
-    area.setSelectionRange(start, start + (lines[line - 1]?.length ?? 0));
-  };
+function Fault({ message, mirror }: { message: string; mirror: Mirror | undefined }) {
+  const line = lineFault(message)?.line;
   return (
     <>
       <Failure message={message} />
-      {line > 0 && <button type="button" onClick={go}>Go to line {line}</button>}
+      {line && mirror && (
+        <button type="button" onClick={() => mirror.selectLine(line)}>Go to line {line}</button>
+      )}
     </>
   );
 }

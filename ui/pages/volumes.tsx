@@ -4,6 +4,11 @@ import { getJson, isOperator, send } from "../api.ts";
 import { ago, bytes } from "../format.ts";
 import { backTo, showPage, useLoaded, useNow, useParameter, useStore } from "../hooks.ts";
 import { Bar, Dialog, Empty, Name, Table, WhenLoaded } from "../parts/basics.tsx";
+import { nameOfAside } from "../../src/features/volumes/model/volume_list.ts";
+import { AllBackups, Backups } from "../backups/backups.tsx";
+import { Restore } from "../backups/dialogs.tsx";
+import { backupsPage, volumePath } from "../backups/paths.ts";
+import { BackupPlace } from "../backups/repository.tsx";
 
 const PAGE = "#/volumes";
 const LOOK_EVERY_MS = 5_000;
@@ -17,13 +22,21 @@ interface Answer {
 const close = () => backTo(PAGE);
 const keyOf = ({ NodeID, Name: name }: ListedVolume) => `${NodeID}/${encodeURIComponent(name)}`;
 
-/**
- * The page that lists the volumes of services on all nodes. `asked` says which dialog is open:
- * `move`, `copies` or `remove`. `name` and `node` identify the volume that the dialog acts on.
- */
-export function Volumes(
-  { asked, node, name }: { asked: string; node: string; name: string },
-) {
+interface Props {
+  /** A page (`backups`, `saved`) or a dialog (`move`, `copies`, `remove`, `back`). */
+  readonly asked: string;
+  readonly node: string;
+  readonly name: string;
+}
+
+/** The volumes of services on all nodes, and their backups. */
+export function Volumes(props: Props) {
+  const { asked, name } = props;
+  if (asked === "backups" && isOperator()) return <Backups key={name} name={name} />;
+  return asked === "saved" && isOperator() ? <AllBackups /> : <Overview {...props} />;
+}
+
+function Overview({ asked, node, name }: Props) {
   const now = useNow(LOOK_EVERY_MS);
   const loaded = useLoaded(
     "volumes",
@@ -44,7 +57,7 @@ export function Volumes(
               {volumes.length === 0 && Aside.length === 0
                 ? (
                   <Empty title="No data yet">
-                    A service with a volume keeps its data here, and returns to it.
+                    Deploy a <a href="#/stacks">stack</a> with a volume, and its data appears here.
                   </Empty>
                 )
                 : <List volumes={volumes} aside={Aside} now={now} />}
@@ -55,6 +68,15 @@ export function Volumes(
           );
         }}
       </WhenLoaded>
+      {isOperator() && loaded.kind !== "loading" && <BackupPlace />}
+      {isOperator() && asked === "back" && (
+        <Restore
+          name={name}
+          on={node}
+          onClose={() => location.hash.startsWith(`${PAGE}/back/`) && close()}
+          onStart={() => showPage(backupsPage(nameOfAside(name)))}
+        />
+      )}
     </>
   );
 }
@@ -69,7 +91,7 @@ function List(
   return (
     <Table
       caption="Volumes"
-      head={["Volume", "Node", "Size", "Used by", "Copies", "Last backup", "", ""]}
+      head={["Volume", "Node", "Size", "Used by", "Copies", "Last backup", "State", ""]}
     >
       {volumes.map((volume) => (
         <tr key={keyOf(volume)}>
@@ -86,11 +108,20 @@ function List(
           <td>
             {volume.Copies.map(({ Node, At }) => `${Node}, ${ago(Date.parse(At), now)}`).join("; ")}
           </td>
-          <td>{volume.BackupAt === undefined ? "" : ago(Date.parse(volume.BackupAt), now)}</td>
+          <td>
+            {volume.BackupAt === undefined
+              ? "never"
+              : `${ago(Date.parse(volume.BackupAt), now)} ago`}
+          </td>
           <td>
             <State volume={volume} />
           </td>
           <td class="actions">
+            {isOperator() && (
+              <a class="button" href={backupsPage(volume.Name)}>
+                Backups <span class="hidden-text">of {volume.Name}</span>
+              </a>
+            )}
             {isOperator() &&
               (["move", "copies", "remove"] as const).filter((action) =>
                 action !== "move" || volume.Available
@@ -114,7 +145,21 @@ function List(
           </td>
           <td>{Node}</td>
           <td>{bytes(Bytes)}</td>
-          <td colSpan={5}>set aside when other data took its place</td>
+          <td colSpan={4}>
+            {ID.endsWith("@unfinished")
+              ? "left by an interrupted transfer"
+              : "set aside when other data took its place"}
+          </td>
+          <td class="actions">
+            {isOperator() && !ID.endsWith("@unfinished") && (
+              <button
+                type="button"
+                onClick={() => showPage(`${PAGE}/back/${Node}/${encodeURIComponent(ID)}`)}
+              >
+                Bring back… <span class="hidden-text">{ID}</span>
+              </button>
+            )}
+          </td>
         </tr>
       ))}
     </Table>
@@ -125,7 +170,7 @@ function State({ volume }: { volume: ListedVolume }) {
   const { Available, Move: move, Note, CopyProblem, BackupProblem } = volume;
   if (move) {
     const { Bytes = 0, Total = 0, ToName } = move;
-    return <Bar value={Bytes} of={Total} label={`is being moved to ${ToName}`} />;
+    return <Bar value={Bytes} of={Total} tone="busy" label={`is being moved to ${ToName}`} />;
   }
   const lost = volume.Removed
     ? "the node was removed"
@@ -136,7 +181,7 @@ function State({ volume }: { volume: ListedVolume }) {
   return wrong === undefined ? null : <span class="wrong">{wrong}</span>;
 }
 
-const path = ({ Name: name }: ListedVolume) => `/api/fleet/volumes/${encodeURIComponent(name)}`;
+const path = ({ Name: name }: ListedVolume) => volumePath(name);
 
 function Move({ volume, all }: { volume: ListedVolume; all: readonly ListedVolume[] }) {
   const [wanted] = useParameter("to");

@@ -1,5 +1,11 @@
 /** Removes the values from the API's answers that a person may not see. */
-import { HIDDEN, holdsLogins, withoutLogins, withoutValue } from "../../model/hidden_values.ts";
+import {
+  HIDDEN,
+  holdsLogins,
+  isSecretVariable,
+  withoutLogins,
+  withoutValue,
+} from "../../model/hidden_values.ts";
 import type { Role } from "../../model/roles.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { Backend } from "../backend.ts";
@@ -16,7 +22,8 @@ const PLAN_FIELDS = ["Waiting", "Changed"];
 
 /**
  * Hides the hashes of logins from viewers and maintainers, and the values of environment variables
- * from viewers if the policy says so. Deployers can read both in compose files anyway.
+ * from viewers if the policy says so. Deployers can read both in compose files anyway. Only
+ * administrators see secret variables.
  */
 export async function withinSight(
   response: Response,
@@ -26,14 +33,17 @@ export async function withinSight(
     readonly path: string;
   },
 ): Promise<Response> {
-  if ((role !== "viewer" && role !== "maintainer") || response.status !== 200) return response;
+  if (role === "administrator" || response.status !== 200) return response;
   const headers = new Headers([...response.headers]);
   headers.delete("content-length");
-  if (path === "/events") return new Response(response.body?.pipeThrough(events()), { headers });
+  const logins = role !== "deployer";
+  if (logins && path === "/events") {
+    return new Response(response.body?.pipeThrough(events()), { headers });
+  }
   if (!WITH_SPECS.test(path)) return response;
-  const hidesEnv = role === "viewer" &&
+  const env = role === "viewer" &&
     (await backend.read((view) => clusterOf(view)?.Policy?.ViewerEnv)).value === "names";
-  return new Response(hidden(await response.text(), hidesEnv), { headers });
+  return new Response(hidden(await response.text(), { logins, env }), { headers });
 }
 
 type App = (request: Request) => Promise<Response>;
@@ -48,23 +58,31 @@ export function asViewer(app: App, backend: Backend, path: string): App {
 function events(): TransformStream<Uint8Array, Uint8Array> {
   const [decoder, encoder] = [new TextDecoder(), new TextEncoder()];
   return new TransformStream({
-    transform: (line, out) => out.enqueue(encoder.encode(hidden(decoder.decode(line), false))),
+    transform: (line, out) =>
+      out.enqueue(encoder.encode(hidden(decoder.decode(line), { logins: true, env: false }))),
   });
 }
 
 const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown };
 
-function hidden(json: string, hidesEnv: boolean): string {
+function hidden(json: string, hides: { logins: boolean; env: boolean }): string {
   if (json.trim() === "") return json;
   const shown = JSON.parse(json, (field, value, read?: { source: string }) => {
     // Times in nanoseconds have more digits than a number keeps.
     if (typeof value === "number" && !Number.isSafeInteger(value)) return rawJSON(read!.source);
     if (typeof value !== "object" || value === null) return value;
+    if (field === "ContainerSpec" && Array.isArray(value.Env)) {
+      const Env = value.Env.map((variable: string) =>
+        isSecretVariable(value.Labels, variable) ? withoutValue(variable) : variable
+      );
+      return { ...value, Env };
+    }
+    if (!hides.logins) return value;
     if (LABEL_FIELDS.includes(field)) return withoutLogins(value);
     if (PLAN_FIELDS.includes(field) && Array.isArray(value)) {
-      return value.map((line) => planLine(line, hidesEnv));
+      return value.map((line) => planLine(line, hides.env));
     }
-    return hidesEnv && field === "Env" && Array.isArray(value) ? value.map(withoutValue) : value;
+    return hides.env && field === "Env" && Array.isArray(value) ? value.map(withoutValue) : value;
   });
   return `${JSON.stringify(shown)}\n`;
 }

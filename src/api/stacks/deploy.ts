@@ -4,11 +4,12 @@ import { pruneProblem } from "../../core/stack/plan.ts";
 import type { ServicePlan } from "../../core/stack/plan.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import type { Backend } from "../backend.ts";
-import type { ComposeReader } from "./compose_reader.ts";
+import { keepProject } from "./kept_project.ts";
+import type { PlanOptions } from "./plan.ts";
 import { prepareStack } from "./plan.ts";
 import { idsIn } from "./refusals.ts";
 import { keepFile, versionsOf } from "./versions.ts";
-import type { Person } from "../../model/person.ts";
+import { hasEntries } from "../../model/stack_project.ts";
 
 /**
  * Calls the API on behalf of the user who sent the current request.
@@ -16,22 +17,17 @@ import type { Person } from "../../model/person.ts";
  */
 export type Ask = <T>(method: string, path: string, body?: unknown) => Promise<T>;
 
-export interface StackDeployment {
+export interface StackDeployment extends PlanOptions {
   readonly stack: string;
   readonly text: string;
   /** Whether services that are no longer in the file are removed. */
   readonly prune: boolean;
   readonly author: string;
-  /** The author's account, if they have one. */
-  readonly person?: Person | undefined;
   /**
    * The stack's newest stored version when the user opened the file; 0 if there was none. If the
    * stack has a newer version now, the deployment is refused.
    */
   readonly after?: number | undefined;
-  /** For a rollback, the version that gives the data of configs and the digests of images. */
-  readonly from?: number | undefined;
-  readonly reader?: ComposeReader | undefined;
 }
 
 export interface DeployedStack {
@@ -56,16 +52,14 @@ export interface DeployedService {
 export async function deployStack(
   backend: Backend,
   ask: Ask,
-  { stack, text, prune, author, person, after, reader, from }: StackDeployment,
+  { stack, text, prune, author, after, ...options }: StackDeployment,
   signal: AbortSignal,
 ): Promise<DeployedStack> {
-  const { plan, files, missing, refused, notes } = await prepareStack(
+  const { plan, files, missing, refused, notes, project } = await prepareStack(
     backend,
     stack,
     text,
-    person,
-    reader,
-    from,
+    options,
   );
   if (refused.length > 0) throw new FleetError("forbidden", refused.join("; "));
   if (missing.length > 0) throw new FleetError("invalid", missing.join("; "));
@@ -73,7 +67,14 @@ export async function deployStack(
   if (problem !== undefined) throw new FleetError("invalid", problem);
   if (after !== undefined) await checkNewest(backend, stack, after);
   const Warnings: string[] = [];
-  const kept = { stack, text, author, reader };
+  const kept = {
+    stack,
+    text,
+    author,
+    reader: options.reader,
+    project: project && await keepProject(backend, { stack, project }, signal),
+    isClean: project !== undefined && hasEntries(project),
+  };
   const Services = await applyPlan<DeployedService>({ stack, plan, files, prune }, {
     send: async ({ method, path, body }) =>
       (await ask<{ ID?: string } | undefined>(method, path, body))?.ID,

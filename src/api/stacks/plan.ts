@@ -14,8 +14,9 @@ import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import type { Backend } from "../backend.ts";
 import { serviceSpecJson } from "../projection/service.ts";
-import { IN_PROCESS } from "./compose_reader.ts";
-import type { ComposeReader } from "./compose_reader.ts";
+import { readStack } from "./read_stack.ts";
+import type { ReadOptions } from "./read_stack.ts";
+import type { StackProject } from "../../model/stack_project.ts";
 import { plannedFile, withLabelStep } from "./planned_file.ts";
 import { refusalsOf } from "./refusals.ts";
 import { stackWarnings } from "../../core/stack/warnings.ts";
@@ -28,13 +29,21 @@ import { standInName } from "../../core/stack/engine_networks.ts";
 import { notRestored, withKeptData, withKeptImages } from "./restore.ts";
 import { keptVersion } from "./versions.ts";
 import { reportedNetworks } from "../../core/control/node_networks.ts";
+import { asWritten } from "../../core/stack/pasted.ts";
 
 /** The maximum length of a compose file, in characters. Compose files are handwritten and small. */
 const MAX_FILE_CHARS = 1024 * 1024;
 
 const ENGINE_NETWORKS = ["bridge", "host", "none"];
 
+export interface PlanOptions extends ReadOptions {
+  /** The user's account, if they have one. */
+  readonly person?: Person | undefined;
+}
+
 export interface PreparedStack {
+  /** The variables and files to keep with the version. */
+  readonly project: StackProject | undefined;
   readonly plan: StackPlan;
   readonly files: readonly PlannedFile[];
   readonly notes: readonly string[];
@@ -59,21 +68,9 @@ export async function stackPlan(
   backend: Backend,
   stack: string,
   text: string,
-  { prune = false, person, reader, from }: {
-    readonly from?: number | undefined;
-    readonly reader?: ComposeReader | undefined;
-    readonly prune?: boolean;
-    readonly person?: Person | undefined;
-  } = {},
+  { prune = false, ...options }: PlanOptions & { readonly prune?: boolean } = {},
 ): Promise<ShownPlan> {
-  const { plan, notes, missing, refused } = await prepareStack(
-    backend,
-    stack,
-    text,
-    person,
-    reader,
-    from,
-  );
+  const { plan, notes, missing, refused } = await prepareStack(backend, stack, text, options);
   const problem = prune ? pruneProblem(stack, plan) ?? [] : [];
   return {
     lines: planLines(plan, prune),
@@ -83,35 +80,38 @@ export async function stackPlan(
 }
 
 /**
- * Compares a compose file with the cluster. The server cannot read files or environment variables
- * on the user's machine, so a secret or config that takes its data from there must already exist in
- * the cluster. For a rollback, the version `from` gives configs their data and images their digest.
+ * Compares a compose file with the cluster. A secret or config whose file or variable is not in the
+ * stack's project must already exist in the cluster.
  * @throws FleetError invalid, usually with line and column
  */
 export async function prepareStack(
   backend: Backend,
   stack: string,
   text: string,
-  person?: Person,
-  reader = IN_PROCESS,
-  from?: number,
+  { person, ...options }: PlanOptions = {},
 ): Promise<PreparedStack> {
   if (text.length > MAX_FILE_CHARS) {
     throw new FleetError("invalid", `a compose file of more than ${MAX_FILE_CHARS} characters`);
   }
   checkStackName(stack);
-  const { desired, notes } = await reader.readPasted(stack, text);
+  const { from } = options;
+  const { notes, project, packed = [], ...read } = await readStack(backend, {
+    ...options,
+    stack,
+    text,
+  });
+  const desired = { ...read.desired, files: [...read.desired.files, ...packed] };
   const { value } = await backend.read((view) => {
     const version = from === undefined ? undefined : keptVersion(view, stack, from);
-    const written = desired.files.map((file) =>
+    const written = read.desired.files.map((file) =>
       withLabelStep(view, stack, plannedFile(view, file, person))
     );
-    const files = version ? withKeptData(view, written, version) : written;
+    const files = [...version ? withKeptData(view, written, version) : written, ...packed];
     const observed = observe(view, stack, files);
     const draft = planStack(desired, observed, "changed");
     const plan = withRestarts(version ? withKeptImages(draft, observed, version) : draft);
     const missing = [
-      ...files.flatMap((file) => missingData(file)),
+      ...files.flatMap((file) => missingData(file, options.project !== undefined)),
       ...missingObjects(view, desired),
       ...missingImages(view, plan),
     ].concat(policyRefusal(applicantsOf(plan), clusterOf(view)?.Policy) ?? []);
@@ -121,11 +121,16 @@ export async function prepareStack(
     return { plan, files, missing, refused, warnings };
   });
   const { warnings, ...prepared } = value;
-  return { ...prepared, notes: [...notes, ...warnings] };
+  return { ...prepared, project, notes: [...notes, ...warnings] };
 }
 
-function missingData({ kind, name, entry, step, data }: PlannedFile): string[] {
+function missingData(
+  { kind, name, entry, step, data }: PlannedFile,
+  hasProject: boolean,
+): string[] {
   if (step !== "create" || data !== undefined || entry.driver !== undefined) return [];
+  const source = entry.file ? `file ${asWritten(entry.file)}` : `variable ${entry.environment}`;
+  if (hasProject) return [`the ${kind} ${name} does not exist: add the ${source} to the stack`];
   return [`the ${kind} ${name} does not exist, and its data is not in the file: create it first`];
 }
 

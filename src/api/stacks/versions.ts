@@ -14,6 +14,7 @@ import {
   deploymentResult,
   MAX_ABORTED_VERSIONS,
   MAX_STACK_VERSIONS,
+  PROJECT_LABEL,
   REASON_LABEL,
   RESULT_LABEL,
   stackVersionOf,
@@ -63,6 +64,7 @@ export function versionsOf(view: View, stack: string, all = false): readonly Sta
 function runsTheSame(earlier: Config, later: Config): boolean {
   const { Labels } = earlier.Spec;
   return (Labels?.[PARTS_LABEL] === undefined || haveSameParts(Labels, later.Spec.Labels)) &&
+    Labels?.[PROJECT_LABEL] === later.Spec.Labels?.[PROJECT_LABEL] &&
     readKept(earlier).text === readKept(later).text;
 }
 
@@ -132,6 +134,10 @@ interface NewVersion {
   readonly text: string;
   readonly author: string;
   readonly reader?: ComposeReader | undefined;
+  /** The name of the secret with the file's variables and files. */
+  readonly project?: string | undefined;
+  /** Set if the text is known to have no value of a secret. */
+  readonly isClean?: boolean;
   /** With a `Reason`, the deployment was aborted. */
   readonly log?: Partial<DeploymentLog>;
   /** The services of the file; by default, all of the stack. */
@@ -148,8 +154,8 @@ export async function keepFile(
   given: NewVersion,
   signal: AbortSignal,
 ): Promise<number> {
-  const { stack, author, services, reader = IN_PROCESS } = given;
-  const text = await reader.withoutSecretValues(stack, given.text);
+  const { stack, author, services, project, reader = IN_PROCESS } = given;
+  const text = given.isClean ? given.text : await reader.withoutSecretValues(stack, given.text);
   const log = boundedLog(given.log ?? {});
   const aborted = log.Reason !== undefined;
   for (let attempt = 1;; attempt++) {
@@ -164,9 +170,11 @@ export async function keepFile(
       [AUTHOR_LABEL]: author,
       [RESULT_LABEL]: aborted ? "aborted" : "deploying",
       [WARNINGS_LABEL]: String(log.Warnings.length),
+      ...(project === undefined ? {} : { [PROJECT_LABEL]: project }),
       ...(aborted ? {} : { [PARTS_LABEL]: parts }),
     };
-    const isIdle = !aborted && !services?.some(({ Changed }) => Changed);
+    const isIdle = !aborted && !services?.some(({ Changed }) => Changed) &&
+      newest?.Spec.Labels?.[PROJECT_LABEL] === project;
     if (isIdle && newest && wasApplied(newest) && haveSameParts(newest.Spec.Labels, Labels)) {
       const last = readKept(newest);
       const isKnown = log.Warnings.every((warning) => last.log.Warnings.includes(warning));
@@ -192,17 +200,19 @@ export async function keepFile(
 }
 
 /**
- * Removes the packed project files to which nothing can roll back. A secret that is newer than the
+ * Removes the packed files and projects to which nothing can roll back. A secret that is newer than the
  * oldest version stays, because a deployment may just have created it.
  */
 async function removeOldPacked(backend: Backend, stack: string, signal: AbortSignal) {
   const { value: old } = await backend.read((view) => {
     const versions = versionsOfStack(view, stack).filter(wasApplied);
     const texts = versions.map((version) => readKept(version).text);
+    const projects = versionsOfStack(view, stack).map(({ Spec }) => Spec.Labels?.[PROJECT_LABEL]);
     const used = [...view.all("service")].flatMap(({ Spec, PreviousSpec }) => [Spec, PreviousSpec])
       .flatMap((spec) => fileIds(spec?.TaskTemplate?.ContainerSpec, "secret"));
     return [...view.all("secret")].filter(({ ID, CreatedAt, Spec: { Name = "", Labels } }) =>
-      Labels?.[STACK_LABEL] === stack && PACKED_LABEL in Labels && !used.includes(ID) &&
+      Labels?.[STACK_LABEL] === stack && (PACKED_LABEL in Labels || PROJECT_LABEL in Labels) &&
+      !projects.includes(Name) && !used.includes(ID) &&
       CreatedAt <= (versions.at(-1)?.CreatedAt ?? "") && !texts.some((text) => text.includes(Name))
     );
   });

@@ -121,6 +121,7 @@ const READ = [
   /^\/events$/,
 ];
 const CHANGE: Readonly<Record<string, readonly RegExp[]>> = {
+  GET: [/^\/configs\/[^/]+$/],
   POST: [
     /^\/(services|nodes)\/[^/]+\/update$/,
     /^\/(secrets|configs|networks)\/create$/,

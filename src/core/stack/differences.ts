@@ -2,6 +2,7 @@ import { shownSpec } from "../../model/defaults.ts";
 import { modeOf, replicasOf } from "../../model/service.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import { endpointText, significant, trimmed } from "../../model/significant_spec.ts";
+import { isSecretVariable, withoutValue } from "../../model/hidden_values.ts";
 
 /**
  * One field that a deployment would change. `before` and `after` are abbreviated values, or "" if
@@ -28,7 +29,7 @@ export function specDifferences(before: ServiceSpec, after: ServiceSpec): FieldC
   // Normalize both specs: the API fills in default values that compose files omit.
   const [now, next] = [shownSpec(before), shownSpec(after)];
   const out: FieldChange[] = [];
-  const [a, b] = [now.TaskTemplate ?? {}, next.TaskTemplate ?? {}];
+  const [a, b] = withoutSecrets(now.TaskTemplate ?? {}, next.TaskTemplate ?? {});
   compare("", significant(a, true), significant(b, true), true, out);
   if (endpointText(now.EndpointSpec) !== endpointText(next.EndpointSpec)) {
     compare("EndpointSpec", trimmed(now.EndpointSpec), trimmed(next.EndpointSpec), true, out);
@@ -44,7 +45,26 @@ export function specDifferences(before: ServiceSpec, after: ServiceSpec): FieldC
   return out;
 }
 
-function list({ Placement }: NonNullable<ServiceSpec["TaskTemplate"]>): readonly string[] {
+type Template = NonNullable<ServiceSpec["TaskTemplate"]>;
+
+/** Hides the values that are secret on either side. A changed value still differs. */
+function withoutSecrets(before: Template, after: Template): [Template, Template] {
+  const old = new Set(before.ContainerSpec?.Env);
+  const shown = (variable: string) =>
+    [before, after].some(({ ContainerSpec }) => isSecretVariable(ContainerSpec?.Labels, variable))
+      ? withoutValue(variable) + (old.has(variable) ? "" : " (new)")
+      : variable;
+  const hide = (task: Template): Template =>
+    task.ContainerSpec?.Env
+      ? {
+        ...task,
+        ContainerSpec: { ...task.ContainerSpec, Env: task.ContainerSpec.Env.map(shown) },
+      }
+      : task;
+  return [hide(before), hide(after)];
+}
+
+function list({ Placement }: Template): readonly string[] {
   return Placement?.Constraints ?? [];
 }
 

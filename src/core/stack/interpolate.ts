@@ -31,13 +31,16 @@ export function interpolateFile(
   source: Source,
   lookup: Lookup,
   onUnset: (name: string) => void = () => {},
+  onText?: (source: Source, path: Path, template: string) => void,
 ): Values {
   const known = counted(lookup, source.expansion);
   const walk = (value: Value, path: Path): Value => {
     if (typeof value === "string") {
-      return value.includes("$")
+      const text = value.includes("$")
         ? located(source, path, () => substitute(value, known, onUnset))
         : value;
+      onText?.(source, path, value);
+      return text;
     }
     if (Array.isArray(value)) return value.map((item, i) => walk(item, [...path, i]));
     if (value === null || typeof value !== "object") return value;

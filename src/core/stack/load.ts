@@ -50,6 +50,8 @@ export interface LoadOptions {
    * @throws FleetError not-found if there is no such file
    */
   readText(path: string): Promise<string>;
+  /** Called with each text that can have variables, as it is written. */
+  readonly onText?: (source: Source, path: Path, template: string) => void;
   /** `false` keeps `${…}` unchanged. */
   readonly interpolate?: boolean;
   /**
@@ -353,7 +355,7 @@ class Loader {
     if (this.#options.interpolate === false) return source;
     const root = interpolateFile(source, this.#options.lookup, (variable) => {
       this.unset.add(variable);
-    });
+    }, this.#options.onText);
     return { ...source, root };
   }
 

@@ -4,7 +4,7 @@ import { configText } from "./config_text.ts";
 import { desiredStack } from "./desired.ts";
 import type { DesiredStack } from "./desired.ts";
 import { loadStack } from "./load.ts";
-import type { ComposeText, LoadedStack } from "./load.ts";
+import type { ComposeText, LoadedStack, LoadOptions } from "./load.ts";
 import { builtImage, nameOf, runsBuiltImage } from "./naming.ts";
 import { rulesEntry, rulesOf } from "./rules.ts";
 import type { ServiceEntry, StackFile } from "./stack_file.ts";
@@ -28,7 +28,7 @@ const HOME = `${FOLDER}/the-home-folder`;
 const RELATIVE = new RegExp(`${HOME}|${NOWHERE}((?:${ABOVE}){0,${MAX_UP}})`, "g");
 
 /** Turns the placeholder paths in `text` back into the relative paths that the user wrote. */
-function asWritten(text: string): string {
+export function asWritten(text: string): string {
   return text.replaceAll(RELATIVE, (_, levels?: string) => {
     if (levels === undefined) return "~";
     const up = MAX_UP - levels.length / ABOVE.length;
@@ -48,7 +48,7 @@ export interface PastedStack {
  * @throws FleetError invalid, with line and column
  */
 export async function readPasted(stack: string, text: string): Promise<PastedStack> {
-  const { file, remarks } = await load(stack, text);
+  const { file, remarks } = await loadPasted(stack, text);
   for (const [name, { volumes = [] }] of Object.entries(file.services)) {
     const relative = volumes.find(({ source }) => source?.startsWith(NOWHERE));
     if (!relative) continue;
@@ -58,32 +58,31 @@ export async function readPasted(stack: string, text: string): Promise<PastedSta
       `service ${name}: a pasted file has no folder that ${path} could be in: write the whole path`,
     );
   }
-  const unsupported = [...remarks.unsupported.keys()].sort();
-  return {
-    desired: desiredStack(stack, file),
-    notes: [
-      ...(unsupported.length > 0 ? [`without effect: ${unsupported.join(", ")}`] : []),
-      ...remarks.notes,
-    ],
-  };
+  return { desired: desiredStack(stack, file), notes: notesOf(remarks) };
 }
 
-async function load(
+export function notesOf({ unsupported, notes }: LoadedStack["remarks"]): string[] {
+  const keys = [...unsupported.keys()].sort();
+  return [...(keys.length > 0 ? [`without effect: ${keys.join(", ")}`] : []), ...notes];
+}
+
+/** Without `options`, the text has no variables and no other files. */
+export async function loadPasted(
   stack: string,
   text: string,
-  profiles: readonly string[] = [],
+  options: Partial<LoadOptions> = {},
 ): Promise<LoadedStack> {
   try {
     return await loadStack([{ name: "compose.yaml", text }], {
       stack,
       places: { folder: FOLDER, home: HOME },
       lookup: () => undefined,
-      profiles,
       readText: (path) => {
         const shown = asWritten(path).replace(/^\.\//, "");
         const sentence = `a pasted file cannot read ${shown}: use fleet stack deploy where it is`;
         return Promise.reject(new FleetError("invalid", sentence));
       },
+      ...options,
     });
   } catch (error) {
     throw error instanceof FleetError
@@ -101,7 +100,9 @@ export async function withoutSecretValues(stack: string, text: string): Promise<
   // Load with all profiles enabled, so that the returned text keeps every service. If that fails,
   // load with none enabled, as the deployment does. An error in a service that will not be deployed
   // must not reject the file.
-  const { file } = await load(stack, text, ["*"]).catch(() => load(stack, text));
+  const { file } = await loadPasted(stack, text, { profiles: ["*"] }).catch(() =>
+    loadPasted(stack, text)
+  );
   const entries = Object.entries(file.secrets);
   if (!entries.some(([, { content }]) => content !== undefined)) return text;
   const secrets = Object.fromEntries(entries.map(([key, entry]) => [

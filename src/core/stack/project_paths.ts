@@ -67,6 +67,9 @@ export interface PlannedBind extends Bind {
   readonly note?: string | undefined;
 }
 
+/** Whether the path is a device or a socket, which needs no plan. */
+export const isSpecialPath = (source: string): boolean => /^\/dev\/|\.sock(et)?$/.test(source);
+
 /** @throws FleetError invalid if a path must travel and cannot */
 export function planPaths(
   file: StackFile,

@@ -9,10 +9,12 @@ import { read } from "../read.ts";
 import { route } from "../route.ts";
 import type { Route } from "../route.ts";
 import { looseBoolean } from "../query.ts";
+import { StackProject } from "../../../model/stack_project.ts";
+import { checkStack } from "../../access/changes.ts";
 
 const FileBody = obj({ File: str, Prune: opt(bool), After: opt(int) });
 /** `From` is the version whose configs and image digests a rollback restores. */
-const DeployBody = obj({ ...FileBody.entries, From: opt(int) });
+const DeployBody = obj({ ...FileBody.entries, From: opt(int), Project: opt(StackProject) });
 const LOG = { Warnings: opt(list(str)), Output: opt(str) };
 const VersionBody = obj({
   ...FileBody.entries,
@@ -66,6 +68,7 @@ const ask =
 export const stackRoutes: readonly Route[] = [
   route("POST /fleet/stacks/:stack/plan", "Plan a deployment", {
     right: "deploy",
+    dashboard: "operator",
     body: [DeployBody, "compose file"],
     async serve(c, { backend, person, reader, body }) {
       const { File, Prune = false } = body;
@@ -73,6 +76,7 @@ export const stackRoutes: readonly Route[] = [
       const { lines, notes, missing } = await stackPlan(backend, stackIn(c), File, {
         prune: Prune,
         from: body.From,
+        project: body.Project,
         person,
         reader,
       });
@@ -84,9 +88,19 @@ export const stackRoutes: readonly Route[] = [
     dashboard: "operator",
     body: [DeployBody, "compose file"],
     async serve(c, { app, backend, actor: author, person, reader, body }) {
-      const { File: text, Prune: prune = false, After: after, From: from } = body;
+      const { File: text, Prune: prune = false, After: after, From: from, Project: project } = body;
       const { signal } = c.req.raw;
-      const deployment = { stack: stackIn(c), text, prune, author, person, after, reader, from };
+      const deployment = {
+        stack: stackIn(c),
+        text,
+        prune,
+        author,
+        person,
+        after,
+        reader,
+        from,
+        project,
+      };
       const { deployStack } = await import("../../stacks/deploy.ts");
       return c.json(await deployStack(backend, ask(app, signal), deployment, signal));
     },
@@ -151,6 +165,16 @@ export const stackRoutes: readonly Route[] = [
       const { recordOf } = await import("../../stacks/versions.ts");
       const version = c.req.param("version") === "latest" ? undefined : versionIn(c);
       return await read(c, backend, (view) => recordOf(view, stackIn(c), version));
+    },
+  }),
+  route("GET /fleet/stacks/:stack/versions/:version/project", "Read variables and files", {
+    right: "deploy",
+    dashboard: "operator",
+    async serve(c, { backend, person }) {
+      if (person) checkStack(person, stackIn(c));
+      const { shownProject } = await import("../../stacks/kept_project.ts");
+      const version = c.req.param("version") === "latest" ? undefined : versionIn(c);
+      return await read(c, backend, (view) => shownProject(view, stackIn(c), version));
     },
   }),
   route(

@@ -6,6 +6,11 @@ import { checkHelper } from "./credential_helper.ts";
 import { askWithLogins, lookupLogins } from "../../../api/routes/services/lookup_logins.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
+import type { EngineFetch } from "../../../api/engine_fetch.ts";
+import { looseBoolean } from "../../../api/routes/query.ts";
+import { FleetError } from "../../../base/errors.ts";
+import type { Infer } from "../../../model/json.ts";
+import { loginKey, registryNamed } from "../../../model/registry_login.ts";
 
 const LoginBody = obj({ Server: str, Username: opt(str), Password: opt(str), Helper: opt(str) });
 
@@ -16,6 +21,7 @@ const LoginBody = obj({ Server: str, Username: opt(str), Password: opt(str), Hel
  */
 export const registryRoutes: readonly Route[] = [
   route("GET /fleet/registries", "List registry logins", {
+    dashboard: "operator",
     serve: (c, { backend }) =>
       read(
         c,
@@ -24,15 +30,19 @@ export const registryRoutes: readonly Route[] = [
       ),
   }),
   route("POST /fleet/registries", "Store a registry login", {
+    dashboard: "operator",
     body: [LoginBody, "login"],
-    async serve(c, { backend, body }) {
+    query: { check: looseBoolean },
+    async serve(c, { backend, engine, body, query }) {
       const login = body;
       if (login.Helper !== undefined) await checkHelper(backend, login.Helper, c.req.raw.signal);
+      else if (query.check) await checkLogin(engine, login, c.req.raw.signal);
       await backend.call("registry.login", { login }, c.req.raw.signal);
       return c.body(null, 200);
     },
   }),
   route("DELETE /fleet/registries/:server", "Remove a registry login", {
+    dashboard: "operator",
     async serve(c, { backend }) {
       await backend.call("registry.logout", { server: c.req.param("server") }, c.req.raw.signal);
       return c.body(null, 204);
@@ -54,3 +64,25 @@ export const registryRoutes: readonly Route[] = [
     },
   }),
 ];
+
+/** Lets the engine try the login. @throws FleetError invalid */
+async function checkLogin(
+  engine: EngineFetch,
+  { Server, Username: username, Password: password }: Infer<typeof LoginBody>,
+  signal: AbortSignal,
+): Promise<void> {
+  const server = registryNamed(Server);
+  const response = await engine("/auth", {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify({ username, password, serveraddress: loginKey(server) }),
+    negotiated: true,
+    signal,
+  });
+  const { message = `status ${response.status}` } = await response.json().catch(() => ({}));
+  if (response.ok) return;
+  throw new FleetError(
+    "invalid",
+    `the login ${username} for ${server} failed, and was not stored: ${message}`,
+  );
+}

@@ -31,3 +31,9 @@ export function stackState(repo: ListedRepo, name: string): string {
   const but = stopped?.length ? `, but stopped: ${stopped.sort().join(", ")}` : "";
   return `in step with ${shortCommit(Commit)}${but}`;
 }
+
+/** The default name of a repository: the last part of its address. */
+export function repoNameIn(url: string): string {
+  const last = url.replace(/(\.git)?\/*$/, "").split(/[/:]/).at(-1) ?? "";
+  return last.replace(/[^A-Za-z0-9_-]+/g, "-").replace(/^[-_]+|[-_]+$/g, "");
+}

@@ -59,6 +59,7 @@ export const repoRoutes: readonly Route[] = [
       read(c, backend, (view) => shown(view, lookUp(view, "repo", c.req.param("name")))),
   }),
   route("POST /fleet/repos", "Add a Git repository", {
+    dashboard: "operator",
     body: [RepoBody, "repo"],
     async serve(c, { backend, body }) {
       const { Token, Key, AgeKey, Hook, EveryMs = DEFAULT_EVERY_MS, ...spec } = body;
@@ -72,6 +73,7 @@ export const repoRoutes: readonly Route[] = [
     },
   }),
   route("POST /fleet/repos/:name/update", "Change, pause or resume a Git repository", {
+    dashboard: "operator",
     body: [UpdateBody, "repo"],
     async serve(c, { backend, body }) {
       const { Token, Key, AgeKey, ...change } = body;
@@ -98,6 +100,7 @@ export const repoRoutes: readonly Route[] = [
     },
   }),
   route("DELETE /fleet/repos/:name", "Remove a Git repository", {
+    dashboard: "operator",
     async serve(c, { backend }) {
       const id = await idOf(backend, c.req.param("name"));
       await backend.call("repo.remove", { id }, c.req.raw.signal);

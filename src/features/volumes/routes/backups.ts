@@ -38,12 +38,14 @@ const ask = (
 /** Routes for the backup repository, and for backups of volumes. */
 export const volumeBackupRoutes: readonly Route[] = [
   route("GET /fleet/repository", "Show the backup repository", {
+    dashboard: "operator",
     async serve(c, { backend }) {
       const { value } = await backend.read((view) => repositoryJson(view, Date.now()));
       return c.json(value);
     },
   }),
   route("POST /fleet/repository", "Set the backup repository", {
+    dashboard: "operator",
     body: [RepositoryBody, "repository"],
     async serve(c, { backend, body }) {
       const { URL: url, Password, Env: env = {} } = body;
@@ -90,6 +92,7 @@ export const volumeBackupRoutes: readonly Route[] = [
     },
   }),
   route("GET /fleet/repository/snapshots", "List snapshots", {
+    dashboard: "operator",
     query: { volume: plainText },
     async serve(c, { backend, query }) {
       const name = query.volume || undefined;
@@ -98,6 +101,7 @@ export const volumeBackupRoutes: readonly Route[] = [
     },
   }),
   route("POST /fleet/volumes/:name/backup", "Back up a volume", {
+    dashboard: "operator",
     body: [JobBody, "backup"],
     async serve(c, { backend, body }) {
       const name = c.req.param("name");
@@ -133,12 +137,14 @@ export const volumeBackupRoutes: readonly Route[] = [
     },
   }),
   route("POST /fleet/volumes/:name/cancel-job", "Cancel a backup, check or restore", {
+    dashboard: "operator",
     async serve(c, { backend }) {
       await backend.call("volume.cancel-job", { name: c.req.param("name") }, c.req.raw.signal);
       return c.body(null, 204);
     },
   }),
   route("POST /fleet/volumes/:name/plan-backups", "Schedule a volume's backups", {
+    dashboard: "operator",
     body: [PlanBody, "plan"],
     async serve(c, { backend, body }) {
       const plan = body;

@@ -44,6 +44,7 @@ export async function nodeIdOf(
 /** Routes that plan and start restores. */
 export const restoreRoutes: readonly Route[] = [
   route("GET /fleet/repository/restore-plan", "Plan restores", {
+    dashboard: "operator",
     query: { volumes: plainText, node: plainText, snapshot: plainText },
     async serve(c, { backend, query }) {
       const names = namesIn(query.volumes || "[]");
@@ -54,6 +55,7 @@ export const restoreRoutes: readonly Route[] = [
     },
   }),
   route("POST /fleet/volumes/:name/restore", "Restore a volume", {
+    dashboard: "operator",
     body: [RestoreBody, "restore"],
     async serve(c, { backend, body }) {
       const { signal } = c.req.raw;

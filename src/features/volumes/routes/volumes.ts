@@ -119,6 +119,7 @@ export const volumeRoutes: readonly Route[] = [
    */
   route("GET /fleet/volumes/:name", "Show a volume", {
     right: "see",
+    dashboard: "operator",
     async serve(c, { backend, own }) {
       const name = c.req.param("name");
       await learnOf(own, name, c.req.raw.signal);

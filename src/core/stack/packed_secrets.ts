@@ -3,34 +3,40 @@
  * new number, so each kept compose file still names the files of its time. A digest in the name
  * would let viewers test guesses at a password.
  */
-import type { PlannedFile } from "../../src/core/stack/apply_plan.ts";
-import type { ProjectPath, Surroundings } from "../../src/core/stack/project_paths.ts";
-import { fileIds } from "../../src/model/file_versions.ts";
-import { PACKED_LABEL } from "../../src/model/packed_files.ts";
-import type { ApiSecret } from "../api_types.ts";
-import type { ApiClient } from "../client.ts";
-import { filtersText, segment } from "../query.ts";
-import { stackFilter } from "./observe.ts";
+import { fileIds } from "../../model/file_versions.ts";
+import { PACKED_LABEL } from "../../model/packed_files.ts";
+import type { Secret } from "../../model/secret.ts";
+import type { PlannedFile } from "./apply_plan.ts";
+import type { PlannedBind, Surroundings } from "./project_paths.ts";
+
+type Stored = Pick<Secret, "ID" | "Spec">;
+
+/** The secrets of one stack in the cluster. */
+export interface StackSecrets {
+  list(): Promise<readonly Stored[]>;
+  /** Whether the secret has this data, given in base64. */
+  holds(id: string, data: string): Promise<boolean>;
+}
 
 /** 480 KiB in base64. A secret has less than 500 KiB. */
 const PART_CHARS = 640 * 1024;
 /** The characters that a secret's name has for the names of the stack and the file. */
 const NAME_CHARS = 49;
 
-const nameOf = ({ Spec }: ApiSecret): string => Spec.Name ?? "";
-const numberOf = (secret: ApiSecret): number => Number(nameOf(secret).split(".")[1]) || 0;
-const partNumberOf = (secret: ApiSecret): number => Number(nameOf(secret).split(".").at(-1));
+const nameOf = ({ Spec }: Stored): string => Spec.Name ?? "";
+const numberOf = (secret: Stored): number => Number(nameOf(secret).split(".")[1]) || 0;
+const partNumberOf = (secret: Stored): number => Number(nameOf(secret).split(".").at(-1));
 
 /** Returns the secrets' names for each path, and the secrets that the cluster lacks. */
 export async function packedSecrets(
-  client: ApiClient,
-  paths: readonly ProjectPath[],
+  binds: readonly PlannedBind[],
   { stack, running }: Surroundings,
+  cluster: StackSecrets,
 ): Promise<{ parts: Map<string, string[]>; packed: PlannedFile[] }> {
   const [parts, packed] = [new Map<string, string[]>(), [] as PlannedFile[]];
-  if (paths.length === 0) return { parts, packed };
-  const filters = filtersText([], stackFilter(stack));
-  const stored = (await client.get<ApiSecret[]>("/secrets", { query: { filters } }))
+  const paths = new Set(binds.filter(({ travels }) => travels).map(({ path }) => path));
+  if (paths.size === 0) return { parts, packed };
+  const stored = (await cluster.list())
     .filter(({ Spec }) => Spec.Labels?.[PACKED_LABEL] !== undefined)
     .sort((a, b) => numberOf(b) - numberOf(a) || partNumberOf(a) - partNumberOf(b));
   const used = running.flatMap((spec) => fileIds(spec.TaskTemplate?.ContainerSpec, "secret"));
@@ -43,7 +49,7 @@ export async function packedSecrets(
     const own = stored.filter(({ Spec }) => Spec.Labels![PACKED_LABEL] === relative);
     const versions = [...Map.groupBy(own, numberOf).values()];
     const inUse = versions.filter(([first]) => used.includes(first!.ID));
-    const same = await findSame(client, new Set([...inUse, ...versions.slice(0, 1)]), pieces);
+    const same = await findSame(cluster, new Set([...inUse, ...versions.slice(0, 1)]), pieces);
     if (!same) number++;
     const word = relative.replaceAll(/^\W+/g, "").replaceAll(/\W+/g, "-")
       .slice(0, Math.max(0, NAME_CHARS - stack.length));
@@ -58,17 +64,14 @@ export async function packedSecrets(
 }
 
 async function findSame(
-  client: ApiClient,
-  versions: Iterable<ApiSecret[]>,
+  cluster: StackSecrets,
+  versions: Iterable<Stored[]>,
   pieces: readonly string[],
-): Promise<ApiSecret[] | undefined> {
-  const compare = ({ ID }: ApiSecret, i: number) =>
-    client.post<{ Same: boolean }>(`/fleet/secrets/${segment(ID)}/compare`, {
-      body: { Data: pieces[i] },
-    });
+): Promise<Stored[] | undefined> {
+  const compare = ({ ID }: Stored, i: number) => cluster.holds(ID, pieces[i]!);
   for (const secrets of versions) {
     if (secrets.length !== pieces.length) continue;
-    if ((await Promise.all(secrets.map(compare))).every(({ Same }) => Same)) return secrets;
+    if ((await Promise.all(secrets.map(compare))).every(Boolean)) return secrets;
   }
   return undefined;
 }

@@ -1,0 +1,161 @@
+/** Reads a compose file that was sent as text, together with its variables and files. */
+import { FleetError } from "../../base/errors.ts";
+import { HIDDEN, SECRET_ENV_LABEL } from "../../model/hidden_values.ts";
+import { hasEntries } from "../../model/stack_project.ts";
+import type { ProjectEntry, StackProject } from "../../model/stack_project.ts";
+import { desiredStack } from "./desired.ts";
+import { substitute } from "./interpolate.ts";
+import type { LoadedStack } from "./load.ts";
+import { asWritten, loadPasted, notesOf } from "./pasted.ts";
+import type { PastedStack } from "./pasted.ts";
+import { fileAt, pastedPaths } from "./pasted_files.ts";
+import type { ProjectPath } from "./project_paths.ts";
+import type { FileEntry, StackFile } from "./stack_file.ts";
+import { withoutValues } from "./without_values.ts";
+import type { Path } from "./yaml_source.ts";
+
+export interface PastedProject extends PastedStack {
+  /** Present if bind mounts still need their places in the cluster. */
+  readonly mounted?: { readonly file: StackFile; readonly paths: readonly ProjectPath[] };
+}
+
+/** @throws FleetError invalid, usually with line and column, and never with a secret value */
+export async function readProject(
+  stack: string,
+  text: string,
+  project: StackProject,
+): Promise<PastedProject> {
+  // The first reading has no secret values, so its messages cannot quote any. Whatever differs in
+  // the second reading comes from a secret value.
+  const open = await load(stack, text, {
+    Variables: project.Variables.map((one) => one.Secret ? { ...one, Value: HIDDEN } : one),
+    Files: project.Files.map((one) => one.Secret ? { ...one, Value: "" } : one),
+  });
+  const hasSecrets = [...project.Variables, ...project.Files].some(({ Secret }) => Secret);
+  const whole = !hasSecrets ? open : await load(stack, text, project).catch((error) => {
+    throw error instanceof FleetError ? invalid(withoutValues(error.message)) : error;
+  });
+  const file = {
+    ...whole.file,
+    services: withSecretMarks(whole.file, open.file),
+    secrets: withContents("secret", whole.file, project),
+    configs: withContents("config", whole.file, project),
+  };
+  const paths = pastedPaths(file, whole.remarks, project);
+  const known = new Set(notesOf(open.remarks));
+  return {
+    desired: desiredStack(stack, file),
+    notes: notesOf(whole.remarks).map((note) => known.has(note) ? note : withoutValues(note))
+      .map(asWritten),
+    ...(paths.length > 0 ? { mounted: { file, paths } } : {}),
+  };
+}
+
+const invalid = (message: string) => new FleetError("invalid", message);
+
+async function load(stack: string, text: string, project: StackProject): Promise<LoadedStack> {
+  const variables = new Map(project.Variables.map((one) => [one.Name, one]));
+  const faults: { readonly path: Path; readonly message: string }[] = [];
+  const loaded = await loadPasted(stack, text, {
+    lookup: (name) =>
+      variables.get(name)?.Value ?? (name === "COMPOSE_PROJECT_NAME" ? stack : undefined),
+    profiles: variables.get("COMPOSE_PROFILES")?.Value?.split(/\s*,\s*/) ?? [],
+    async readText(path) {
+      // A bare name takes the variable's value, whichever rules read the file.
+      if (asWritten(path) === "./.env") return [...variables.keys()].join("\n");
+      const found = fileAt(project, path);
+      if (found) return found.Value!;
+      throw new FleetError("not-found", "add it to the stack's files");
+    },
+    onText(source, path, template) {
+      const fault = faultIn(path, template, { variables, isKeptAsWritten: hasEntries(project) });
+      if (!fault) return;
+      faults.push({ path, message: asWritten(`${source.at(path)}: ${path.join(".")}: ${fault}`) });
+    },
+  }).catch((error) => {
+    // A wrong variable is the likely cause of any later error.
+    throw faults[0] ? invalid(faults[0].message) : error;
+  });
+  const fault = faults.find(({ path: [section, name] }) =>
+    section !== "services" || !loaded.inactive?.includes(String(name))
+  );
+  if (fault) throw invalid(fault.message);
+  return loaded;
+}
+
+/** Why a text of the compose file cannot be deployed with these variables. */
+function faultIn(
+  [section, , key, option]: Path,
+  template: string,
+  { variables, isKeptAsWritten }: {
+    readonly variables: ReadonlyMap<string, ProjectEntry>;
+    readonly isKeptAsWritten: boolean;
+  },
+): string | undefined {
+  const [used, empty] = [[] as string[], [] as string[]];
+  const lookup = (name: string) => {
+    used.push(name);
+    const value = name === "COMPOSE_PROJECT_NAME" ? name : variables.get(name)?.Value;
+    // `${NAME?}` and `${NAME-default}` accept an empty value.
+    return value === "" && !new RegExp(`\\{${name}[-?+]`).test(template) ? undefined : value;
+  };
+  substitute(template, lookup, (name) => empty.push(name));
+  if (section === "secrets" && key === "content") {
+    return used.length === 0 && isKeptAsWritten
+      ? "the kept file would show this value: put it in a secret variable, and write ${NAME} here"
+      : undefined;
+  }
+  const secret = used.find((name) => variables.get(name)?.Secret);
+  if (secret && !(section === "services" && key === "environment")) {
+    return `other people could read the secret variable ${secret} here: use it only in environment and secrets, or do not mark it as secret`;
+  }
+  const isMount = section === "services"
+    ? key === "volumes"
+    : section === "volumes" && (key === "name" || option === "device");
+  const [name] = empty;
+  return isMount && name
+    ? `the variable ${name} is empty, so the data would be in the wrong place: give it a value, or write \${${name}:-} if this is meant`
+    : undefined;
+}
+
+/** Labels each service with the names of its variables that hold secret values. */
+function withSecretMarks(whole: StackFile, open: StackFile): StackFile["services"] {
+  return Object.fromEntries(
+    Object.entries(whole.services).map(([name, entry]) => {
+      const { environment: all = {}, ...rest } = entry;
+      const { environment: shown = {}, ...shownRest } = open.services[name] ?? {};
+      if (JSON.stringify(rest) !== JSON.stringify(shownRest)) {
+        throw invalid(
+          `service ${name} would show a secret file to other people: use such a file only in env_file, volumes and secrets`,
+        );
+      }
+      const names = Object.keys(all).filter((key) => all[key] !== shown[key]).sort();
+      const labels = { ...entry.labels, [SECRET_ENV_LABEL]: names.join(",") };
+      return [name, names.length > 0 ? { ...entry, labels } : entry];
+    }),
+  );
+}
+
+/** Gives secrets or configs the data of their file or variable. Others keep the cluster's data. */
+function withContents(
+  kind: "secret" | "config",
+  file: StackFile,
+  project: StackProject,
+): Record<string, FileEntry> {
+  return Object.fromEntries(
+    Object.entries(file[`${kind}s`]).map(([key, entry]) => {
+      const { file: path, environment, ...rest } = entry;
+      const source = path === undefined
+        ? project.Variables.find(({ Name }) => Name === environment)
+        : fileAt(project, path);
+      if (!source || entry.external) return [key, entry];
+      if (!source.Value) throw invalid(`${kind} ${key}: ${source.Name} is empty: give it a value`);
+      if (kind === "config" && source.Secret) {
+        throw invalid(
+          `config ${key}: ${source.Name} is secret, and all deployers can read configs: list it under secrets`,
+        );
+      }
+      return [key, { ...rest, content: source.Value }];
+    }),
+  );
+}

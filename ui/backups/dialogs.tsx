@@ -1,0 +1,169 @@
+import { useState } from "preact/hooks";
+import type { ListedVolume } from "../../src/features/volumes/model/volume_list.ts";
+import type { BackupPlan, PlannedRestore } from "../../src/model/volume_backup.ts";
+import { getJson, send } from "../api.ts";
+import { dateTime } from "../format.ts";
+import { useLoaded, useStore } from "../hooks.ts";
+import { Dialog, Warnings, WhenLoaded } from "../parts/basics.tsx";
+import { Field, useForm } from "../parts/field.tsx";
+import { volumePath } from "./paths.ts";
+
+interface Props {
+  readonly name: string;
+  readonly onClose: () => void;
+}
+
+export function BackUp({ name, data, onClose }: Props & { data: readonly ListedVolume[] }) {
+  const places = data.filter(({ Available }) => Available).sort((a, b) =>
+    b.Tasks.length - a.Tasks.length
+  );
+  const [node, setNode] = useState(places[0]?.NodeID ?? "");
+  return (
+    <Dialog
+      title={`Back up ${name}`}
+      confirm="Back up"
+      missing={node ? "" : "No node that answers has the data."}
+      onClose={onClose}
+      onConfirm={() => send("POST", `${volumePath(name)}/backup`, { Node: node })}
+    >
+      <label class="field">
+        The data on
+        <select value={node} onChange={(event) => setNode(event.currentTarget.value)}>
+          {places.map(({ NodeID, Node, Tasks }) => (
+            <option key={NodeID} value={NodeID}>{Node} ({Tasks.join(", ") || "not in use"})</option>
+          ))}
+        </select>
+      </label>
+      <p class="plan">Tasks that use the data may pause while it is read.</p>
+    </Dialog>
+  );
+}
+
+const RULES = ["Last", "Hourly", "Daily", "Weekly", "Monthly", "Yearly"] as const;
+
+/** Proposes no rules for keeping, because they would delete backups that exist. */
+export function PlanBackups({ name, plan, onClose }: Props & { plan: BackupPlan | undefined }) {
+  const [times, field] = useForm({
+    Schedule: plan?.Schedule ?? "0 3 * * *",
+    Zone: plan?.Zone ?? (plan?.Schedule ? "UTC" : Intl.DateTimeFormat().resolvedOptions().timeZone),
+  });
+  const [counts, count] = useForm(
+    Object.fromEntries(RULES.map((rule) => [rule, String(plan?.Keep?.[rule] ?? "")])) as Record<
+      typeof RULES[number],
+      string
+    >,
+  );
+  const Keep = Object.fromEntries(RULES.map((rule) => [rule, Number(counts[rule])]));
+  return (
+    <Dialog
+      title={`Schedule backups of ${name}`}
+      confirm="Save"
+      wide
+      missing={RULES.every((rule) => /^\d*$/.test(counts[rule])) ? "" : "Enter whole numbers."}
+      onClose={onClose}
+      onConfirm={() => send("POST", `${volumePath(name)}/plan-backups`, { ...times, Keep })}
+    >
+      <div class="form">
+        <Field label="Schedule (empty for none)" {...field("Schedule")} />
+        <Field label="Time zone" {...field("Zone")} />
+      </div>
+      <p class="soft">
+        <code>0 3 * * *</code> is each night at 3:00. <code>@every 6h</code> works too.
+      </p>
+      <h3>Number of backups to keep</h3>
+      <div class="form">
+        {RULES.map((rule) => <Field key={rule} label={rule} {...count(rule)} />)}
+      </div>
+      <p class="plan">
+        {Object.values(Keep).some(Boolean)
+          ? "Backups that no rule keeps are deleted, also those that exist now."
+          : "All backups are kept. To save space, keep for example 7 daily and 12 monthly ones."}
+      </p>
+    </Dialog>
+  );
+}
+
+interface Plan {
+  readonly Restores: readonly PlannedRestore[];
+  readonly Problems: readonly string[];
+}
+
+/** Without a snapshot, `name` is the id of data that was set aside. */
+export function Restore(
+  { name, snapshot = "", on = "", onClose, onStart }: Props & {
+    snapshot?: string;
+    on?: string;
+    onStart?: () => void;
+  },
+) {
+  const [node, setNode] = useState(on);
+  const nodes = useStore().list("node").filter(({ state }) => state === "ready");
+  const query = String(new URLSearchParams({ volumes: JSON.stringify([name]), snapshot, node }));
+  const loaded = useLoaded(query, async (signal) => ({
+    query,
+    ...await getJson<Plan>(`/api/fleet/repository/restore-plan?${query}`, signal),
+  }));
+  // The last plan stays on the screen while the next one loads, and must not be started.
+  const restores = loaded.kind === "there" && loaded.value.query === query
+    ? loaded.value.Restores
+    : [];
+  const start = async () => {
+    for (const { NodeID: Node, Parts } of restores) {
+      await send("POST", `${volumePath(Parts[0]!.Name)}/restore`, { Node, Parts });
+    }
+    onStart?.();
+  };
+  return (
+    <Dialog
+      title={`Restore ${name}`}
+      confirm="Replace the data"
+      danger
+      missing={restores.length > 0 ? "" : "There is no plan for this restore yet."}
+      onClose={onClose}
+      onConfirm={start}
+    >
+      {on === "" && nodes.length > 1 && (
+        <label class="field">
+          On the node
+          <select value={node} onChange={(event) => setNode(event.currentTarget.value)}>
+            <option value="">where the data is, or a free node if it is lost</option>
+            {nodes.map(({ id, name }) => <option key={id} value={id}>{name}</option>)}
+          </select>
+        </label>
+      )}
+      <WhenLoaded of={loaded} rows={2}>
+        {({ Restores, Problems }) => (
+          <>
+            {Restores.flatMap(({ Node, Parts }) =>
+              Parts.map(({ Name, Time, Slots }) => (
+                <p class="plan" key={Node + Name}>
+                  {Name}
+                  {Slots.length > 0 && ` of ${Slots.join(", ")}`} on {Node} returns to{" "}
+                  {dateTime(Date.parse(Time))}.
+                </p>
+              ))
+            )}
+            <Warnings of={[...Restores.flatMap((one) => one.Warnings), ...Problems]} />
+          </>
+        )}
+      </WhenLoaded>
+      <p>
+        Its tasks stop, and start again with the restored data. The present data is set aside, and
+        the list of volumes can bring it back.
+      </p>
+    </Dialog>
+  );
+}
+
+export function CancelJob({ name, kind, onClose }: Props & { kind: string }) {
+  return (
+    <Dialog
+      title={`Stop the ${kind} of ${name}`}
+      confirm="Stop"
+      onClose={onClose}
+      onConfirm={() => send("POST", `${volumePath(name)}/cancel-job`)}
+    >
+      <p class="plan">The data and the earlier backups stay as they are.</p>
+    </Dialog>
+  );
+}

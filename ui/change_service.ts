@@ -1,0 +1,13 @@
+import type { Service } from "../src/model/service.ts";
+import type { ServiceSpec } from "../src/model/service_spec.ts";
+import { getJson, send } from "./api.ts";
+
+/** Changes the newest spec of a service, and returns the API's warnings. */
+export async function changeService(
+  id: string,
+  change: (spec: ServiceSpec) => ServiceSpec,
+): Promise<string[]> {
+  const { Spec, Version } = await getJson<Service>(`/api/services/${id}`);
+  const path = `/api/services/${id}/update?version=${Version.Index}`;
+  return (await send<{ Warnings: string[] | null }>("POST", path, change(Spec))).Warnings ?? [];
+}

@@ -1,0 +1,21 @@
+import assert from "node:assert/strict";
+import { withDomain } from "./with_domain.ts";
+
+const WEB =
+  `services:\n  web: # mine\n    user: 0440\n    networks:\n      back:\n    ports: ["1:2"]\n`;
+const added = (text: string) => withDomain(text, "web", "b.lan:81");
+
+Deno.test("a domain joins the labels in each form, and the rest of the file stays", () => {
+  assert.equal(added(WEB), `${WEB}    deploy:\n      labels:\n        fleet.domain: b.lan:81\n`);
+  for (const labels of ["[fleet.domain=a.lan]", "{io.fleet.domain: a.lan}"]) {
+    const text = `${WEB}    deploy: {labels: ${labels}}\n`;
+    assert.equal(added(text), text.replace("a.lan", "a.lan b.lan:81"));
+  }
+});
+
+Deno.test("shared and inherited settings are left to the person", () => {
+  for (const line of ["<<: *all", "deploy: *deploy", "deploy: &own {}", "extends: db"]) {
+    const text = `x-all: &all {deploy: &deploy {replicas: 2}}\n${WEB}    ${line}\n`;
+    assert.throws(() => added(text), /edit the stack/, line);
+  }
+});

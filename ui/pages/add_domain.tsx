@@ -1,0 +1,86 @@
+import type { ServiceRow } from "../../src/api/ui/rows.ts";
+import type { ListedDomain } from "../../src/features/domains/model/listed_domain.ts";
+import { ownLabel, withOwnLabel } from "../../src/model/own_labels.ts";
+import { PROXY_NAME } from "../../src/model/proxy_folder.ts";
+import { REPO_LABEL } from "../../src/model/repo_names.ts";
+import { getJson, mayDeploy } from "../api.ts";
+import { changeService } from "../change_service.ts";
+import { draftKeyOf, keepDraft, readDraft } from "../draft.ts";
+import { useStore } from "../hooks.ts";
+import { Dialog } from "../parts/basics.tsx";
+import { Field, useForm } from "../parts/field.tsx";
+import { currentFile, stackRows } from "../stack_rows.ts";
+
+const LABEL = "fleet.domain";
+
+/** A stack gets the domain in its compose file, because a deployment would remove a bare label. */
+export function AddDomain(
+  { domains, onClose }: { domains: readonly ListedDomain[]; onClose: () => void },
+) {
+  const store = useStore();
+  const services = store.list("service").filter(({ name, stack }) =>
+    name !== PROXY_NAME && mayDeploy(stack)
+  );
+  const [form, field] = useForm({ id: services[0]?.id ?? "", name: "", port: "" });
+  const service = services.find(({ id }) => id === form.id);
+  const name = form.name.trim().replace(/^https?:\/\/|\/$/g, "");
+  const domain = [name, form.port.trim()].filter(Boolean).join(":");
+  const kept = currentFile(stackRows(store).find((one) => one.name === service?.stack));
+  return (
+    <Dialog
+      title="Add a domain"
+      confirm={kept ? "Review the change" : "Add"}
+      missing={!service
+        ? "Deploy a service first."
+        : !name
+        ? "Enter a name."
+        : obstacle(service, domain, domains)}
+      onClose={onClose}
+      onConfirm={() =>
+        kept ? addToFile(service!, domain, kept.version) : changeService(form.id, (spec) => {
+          const all = `${ownLabel(spec.Labels, LABEL) ?? ""} ${domain}`.trim();
+          return { ...spec, Labels: withOwnLabel(spec.Labels, LABEL, all) };
+        })}
+    >
+      <Field label="Name" example="photos.example.com" {...field("name")} />
+      <label class="field">
+        Service
+        <select
+          value={form.id}
+          onChange={(event) => field("id").onChange(event.currentTarget.value)}
+        >
+          {services.map(({ id, name }) => <option key={id} value={id}>{name}</option>)}
+        </select>
+      </label>
+      <Field
+        label="Port in the container"
+        example="80, or the image's only port"
+        {...field("port")}
+      />
+      <p class="plan">
+        Let the name point to a node, with ports 80 and 443 open. fleet gets the certificate.
+        {service?.stack &&
+          ` If you also deploy ${service.stack} from a file elsewhere, add the label ${LABEL} there too.`}
+      </p>
+    </Dialog>
+  );
+}
+
+function obstacle({ id, name, labels }: ServiceRow, domain: string, all: readonly ListedDomain[]) {
+  if (labels[REPO_LABEL]) {
+    return `${name} comes from Git: commit "${LABEL}: ${domain}" under its deploy.labels.`;
+  }
+  return ownLabel(labels, LABEL) === undefined && all.some(({ ServiceID }) => ServiceID === id)
+    ? `${name} has its domains from labels for Traefik: add the name to their rule.`
+    : "";
+}
+
+async function addToFile({ name, stack }: ServiceRow, domain: string, after: number) {
+  const { withDomain } = await import("../editor/with_domain.ts");
+  const key = draftKeyOf(stack, "");
+  const { File } = await getJson<{ File: string }>(`/api/fleet/stacks/${stack}/versions/${after}`);
+  const draft = readDraft(sessionStorage, key, after) ?? { text: File, after };
+  const text = withDomain(draft.text, name.slice(stack.length + 1), domain);
+  keepDraft(sessionStorage, key, { ...draft, text });
+  location.hash = `#/stack/${stack}/edit`;
+}
