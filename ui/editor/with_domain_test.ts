@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { withDomain } from "./with_domain.ts";
 
 const WEB =
-  `services:\n  web: # mine\n    user: 0440\n    networks:\n      back:\n    ports: ["1:2"]\n`;
+  `services:\n  web:\n    user: 0440 # mine\n    networks:\n      back:\n    ports: ["1:2"]\n`;
 const added = (text: string) => withDomain(text, "web", "b.lan:81");
 
 Deno.test("a domain joins the labels in each form, and the rest of the file stays", () => {
