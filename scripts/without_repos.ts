@@ -17,6 +17,7 @@ const REGISTRATIONS: Readonly<Record<string, RegExp>> = {
   "ui/pages/stacks.tsx": /\bRepos\b/,
   "tests/architecture/reference_test.ts": /REPO_LIMITS/,
   "tests/browser/dashboard_changes_test.ts": /approveFromGit/,
+  "tests/browser/journey_test.ts": /followGit/,
   "tests/installed/walk_test.ts": /deployFromGit/,
   "tests/lab/packages/releases_test.ts": /oldRepo/,
 };

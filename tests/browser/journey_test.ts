@@ -167,7 +167,10 @@ async function addLogin(page: Page, host: LabHost): Promise<void> {
   const { address } = await LabRegistry.start(host);
   await go(page, "images");
   await page.click("text=Add a login…");
-  await assert.rejects(submit(page, { Registry: address, User: USER, Password: "wrong" }), /was not stored/);
+  await assert.rejects(
+    submit(page, { Registry: address, User: USER, Password: "wrong" }),
+    /was not stored/,
+  );
   await submit(page, { Password: PASSWORD });
   await page.click(`text=Remove… ${address}`);
   await submit(page);
@@ -175,7 +178,9 @@ async function addLogin(page: Page, host: LabHost): Promise<void> {
 
 const go = (page: Page, name: string) => page.click(`nav a[href='#/${name}']`);
 
-const site = ({ address }: LabHost) => ["-k", "--resolve", `notes.lan:443:${address}`, "https://notes.lan/cgi-bin/notes"];
+const site = (
+  { address }: LabHost,
+) => ["-k", "--resolve", `notes.lan:443:${address}`, "https://notes.lan/cgi-bin/notes"];
 
 /** Waits until curl on the host gets the expected answer. */
 async function answers(host: LabHost, args: readonly string[], expected: RegExp): Promise<void> {

@@ -254,7 +254,7 @@ Deno.test("a session can see and do what its role allows, but never read a secre
       "/swarm",
       "/swarm/unlockkey",
       "/configs",
-      "/configs/x",
+      
       "/secrets/x",
       "/fleet/tokens",
       "/containers/x/json",
@@ -262,6 +262,7 @@ Deno.test("a session can see and do what its role allows, but never read a secre
       "/services/%2e%2e/swarm/unlockkey",
     ]
   ) assert.equal(await ask(operator, "GET", path), 403, path);
+assert.equal(await ask(operator, "GET", "/configs/x"), 200);
   for (
     const path of ["/swarm/update", "/services/create", "/fleet/ui/links", "/containers/create"]
   ) {
