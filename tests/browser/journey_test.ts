@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import type { Page } from "playwright-core";
 import { fromRoot } from "../../scripts/run.ts";
 import type { LabHost } from "../../src/adapters/lab_hosts/host.ts";
+import { STACKS_FOLDER } from "../../src/model/bind_settings.ts";
 import { withFleetLab } from "../lab/support/fleet_lab.ts";
 import { loadProxyImage } from "../lab/support/proxy_image.ts";
 import { LabRegistry, PASSWORD, REGISTRY_SETTINGS, USER } from "../lab/support/registry.ts";
@@ -53,6 +54,8 @@ const INBOX = "http://127.0.0.1:8081/cgi-bin/notes";
 Deno.test("the dashboard leads from a fresh node to a restored app and a notification", async (t) => {
   await withFleetLab("journey", 1, async (lab) => {
     const host = lab.host("h1");
+    // Lab hosts share the machine's /var/lib.
+    await host.exec(["sh", "-c", 'mkdir -p "$0" && mount -t tmpfs own "$0"', STACKS_FOLDER]);
     await Promise.all([lab.form(), loadProxyImage([host])]);
     const link = (await lab.fleet("h1", "ui", "enable", "-q")).trim();
     const browser = await launchBrowser(host.layout.namespace);
@@ -187,7 +190,7 @@ async function answers(host: LabHost, args: readonly string[], expected: RegExp)
   await until(`an answer like ${expected}`, async () => {
     const { stdout } = await host.exec(["curl", "-s", "--noproxy", "*", "-m", "20", ...args]);
     return expected.test(stdout.trim());
-  }, { timeoutMs: TIMEOUT_MS });
+  }, TIMEOUT_MS);
 }
 
 /** Checks the page's accessibility, and leaves a picture of it. */

@@ -1,6 +1,7 @@
 import {
   Activity,
   Boxes,
+  CalendarClock,
   ClipboardList,
   Database,
   Globe,
@@ -29,6 +30,7 @@ const GROUPS: Readonly<Record<string, readonly Entry[]>> = {
     ["stacks", "Stacks", Layers],
     ["services", "Services", Boxes],
     ["domains", "Domains", Globe],
+    ["schedules", "Schedules", CalendarClock],
   ],
   Data: [
     ["volumes", "Volumes", Database],

@@ -234,6 +234,11 @@ Deno.test("a session can see and do what its role allows, but never read a secre
   assert.equal(await ask(watcher, "GET", "/v1.41/services/x/logs"), 200);
   assert.equal(await ask(watcher, "POST", "/services/x/update"), 403);
   const changes = [
+    ["GET", "/configs/x"],
+    ["GET", "/fleet/stacks/x/versions/latest/project"],
+    ["GET", "/fleet/repository"],
+    ["POST", "/fleet/volumes/x/restore"],
+    ["POST", "/fleet/registries"],
     ["POST", "/nodes/x/update"],
     ["POST", "/secrets/create"],
     ["POST", "/fleet/configs/x/rotate"],
@@ -254,7 +259,7 @@ Deno.test("a session can see and do what its role allows, but never read a secre
       "/swarm",
       "/swarm/unlockkey",
       "/configs",
-      
+
       "/secrets/x",
       "/fleet/tokens",
       "/containers/x/json",
@@ -262,7 +267,6 @@ Deno.test("a session can see and do what its role allows, but never read a secre
       "/services/%2e%2e/swarm/unlockkey",
     ]
   ) assert.equal(await ask(operator, "GET", path), 403, path);
-assert.equal(await ask(operator, "GET", "/configs/x"), 200);
   for (
     const path of ["/swarm/update", "/services/create", "/fleet/ui/links", "/containers/create"]
   ) {

@@ -7,7 +7,7 @@ import { submit } from "../support/forms.ts";
 export async function followGit(page: Page, host: LabHost): Promise<void> {
   const git = await GitServer.start(host.address, (command) => host.exec(command));
   try {
-    await git.commit({
+    await git.push({
       "blog/compose.yaml": "services: {web: {build: ., command: sleep 1000, stop_signal: KILL}}",
       "blog/Dockerfile": "FROM busybox\nENV BUILT=here\n",
     });
@@ -25,6 +25,6 @@ export async function followGit(page: Page, host: LabHost): Promise<void> {
     await page.click("text=Build output");
     await page.waitForSelector("[data-record] pre:has-text('busybox')");
   } finally {
-    await git.stop();
+    await git.close();
   }
 }
