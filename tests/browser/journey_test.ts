@@ -14,9 +14,11 @@ import { launchBrowser, newPage } from "./support/browser.ts";
 import { submit } from "./support/forms.ts";
 
 const TIMEOUT_MS = 90_000;
+/** The host has this image, and its name keeps the lookups in the lab. */
+const IMAGE = "127.0.0.1:5000/busybox";
 const NOTES = `services:
   web:
-    image: busybox
+    image: ${IMAGE}
     command: httpd -f -p 8000 -h /www
     stop_signal: KILL
     env_file: [.env, web.env]
@@ -25,13 +27,13 @@ const NOTES = `services:
       - \${ROOT}/data:/data
       - ./www:/www:ro
   inbox:
-    image: busybox
+    image: ${IMAGE}
     command: httpd -f -p 8000 -h /www
     stop_signal: KILL
     ports: ["8081:8000"]
     volumes: [./www:/www:ro]
   report:
-    image: busybox
+    image: ${IMAGE}
     command: "false"
     deploy:
       mode: replicated-job
@@ -56,7 +58,12 @@ Deno.test("the dashboard leads from a fresh node to a restored app and a notific
     const host = lab.host("h1");
     // Lab hosts share the machine's /var/lib.
     await host.exec(["sh", "-c", 'mkdir -p "$0" && mount -t tmpfs own "$0"', STACKS_FOLDER]);
-    await Promise.all([lab.form(), loadProxyImage([host])]);
+    await Promise.all([
+      lab.form(),
+      loadProxyImage([host]),
+      LabRegistry.start(host),
+      host.docker(["tag", "busybox", IMAGE]),
+    ]);
     const link = (await lab.fleet("h1", "ui", "enable", "-q")).trim();
     const browser = await launchBrowser(host.layout.namespace);
     try {
@@ -66,7 +73,8 @@ Deno.test("the dashboard leads from a fresh node to a restored app and a notific
       await page.goto(link);
       for (const [name, step] of Object.entries(STEPS)) {
         if (await t.step(name, () => step(page, host))) continue;
-        return console.log(await page.innerText("main"), complaints);
+        console.log(await page.innerText("main"), complaints);
+        await page.keyboard.press("Escape");
       }
       assert.deepEqual(complaints, []);
     } finally {
@@ -167,7 +175,7 @@ async function addLogin(page: Page, host: LabHost): Promise<void> {
   await page.click("a:has-text('notes_motd')");
   await page.waitForSelector("dialog pre:text('Grüße')");
   await submit(page);
-  const { address } = await LabRegistry.start(host);
+  const address = `${host.address}:5000`;
   await go(page, "images");
   await page.click("text=Add a login…");
   await assert.rejects(

@@ -1,5 +1,6 @@
 import {
   Activity,
+  Bell,
   Boxes,
   CalendarClock,
   ClipboardList,
@@ -48,6 +49,7 @@ const GROUPS: Readonly<Record<string, readonly Entry[]>> = {
     ["audit", "Audit", ClipboardList],
   ],
   Settings: [
+    ["notifications", "Notifications", Bell],
     ["people", "People", Users],
   ],
 };

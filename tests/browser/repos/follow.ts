@@ -9,7 +9,7 @@ export async function followGit(page: Page, host: LabHost): Promise<void> {
   try {
     await git.push({
       "blog/compose.yaml": "services: {web: {build: ., command: sleep 1000, stop_signal: KILL}}",
-      "blog/Dockerfile": "FROM busybox\nENV BUILT=here\n",
+      "blog/Dockerfile": "FROM 127.0.0.1:5000/busybox\nENV BUILT=here\n",
     });
     await page.evaluate(() => location.hash = "#/stacks");
     await page.click("text=Add a repository…");
