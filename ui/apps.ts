@@ -28,12 +28,15 @@ export function listApps(
   const single = store.list("service").filter(({ stack, name }) => !stack && name !== PROXY_NAME)
     .map((one) => ({ name: one.name, services: [one], files: [], path: `service/${one.id}` }));
   const serious = allProblems.filter(({ Severity }) => Severity !== "notice");
+  const uses = Map.groupBy(
+    allVolumes.flatMap((volume) =>
+      [...volume.Slots ?? [], ...volume.Tasks].map((slot) => ({ slot, volume }))
+    ),
+    ({ slot }) => slot.slice(0, slot.lastIndexOf(".")),
+  );
   return [...stacks, ...single].map((app) => {
-    const volumes = allVolumes.filter(({ Slots = [], Tasks }) =>
-      [...Slots, ...Tasks].some((slot) =>
-        app.services.some(({ name }) => name === slot.slice(0, slot.lastIndexOf(".")))
-      )
-    );
+    const used = app.services.flatMap(({ name }) => uses.get(name) ?? []);
+    const volumes = [...new Set(used.map(({ volume }) => volume))];
     const subjects = new Set([
       ...volumes.flatMap(({ Name }) => [`volume ${Name}`, `folder ${Name}`]),
       ...app.services.flatMap(({ urls }) => urls.map((url) => `domain ${withoutScheme(url)}`)),
@@ -58,7 +61,7 @@ export function appState(
   const first = (wanted: State["tone"]) => services.find(({ tone }) => tone === wanted);
   const worst = first("bad") ?? first("busy");
   if (worst) {
-    return worst.label === "Not running" && first("ok") ? state("busy", "Degraded") : worst;
+    return worst.label === "Down" && first("ok") ? state("bad", "Partly down") : worst;
   }
   if (problems.length > 0) return state("busy", "Warning");
   const stopped = services.find(({ label }) => label === "Stopped");

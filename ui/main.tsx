@@ -113,7 +113,7 @@ function Shell() {
   }, [page]);
   if (isOver) return <LoggedOut message="Your session has ended." />;
   return (
-    <div class="shell">
+    <div class={link.kind === "lost" || link.kind === "refused" ? "shell stale" : "shell"}>
       <a class="skip" href="#main" onClick={focusMain}>To the content</a>
       <header class="top">
         <button

@@ -40,16 +40,21 @@ export const isAbout = ({ Page, Severity }: Problem, service: Pick<ServiceRow, "
 
 export function serviceState(
   service: Pick<ServiceRow, "id" | "mode" | "stopped" | "scheduled" | "update">,
-  { running, wanted, finished }: ReplicaCount,
+  { running, wanted, finished, isStarting }: ReplicaCount,
   problems: readonly Problem[],
 ): State {
   if (service.stopped) return running > 0 ? state("busy", "Stopping") : state("idle", "Stopped");
   const own = problems.filter((problem) => isAbout(problem, service));
   if (own.some(({ Kind }) => Kind === "tasks-fail")) return state("bad", "Failing");
+  const isShort = ({ Kind, Severity }: Problem) => Kind.endsWith("-wait") && Severity !== "error";
+  if (own.length > 0 && own.every(isShort)) return state("busy", "Waiting");
   if (own.length > 0) return running > 0 ? state("busy", "Degraded") : state("bad", "Failing");
   if (service.scheduled && running === 0) return state("idle", "Scheduled");
   if (["updating", "rollback_started"].includes(service.update)) return state("busy", "Updating");
-  if (running + finished < wanted) return state("busy", running > 0 ? "Degraded" : "Not running");
+  if (running + finished < wanted) {
+    if (isStarting) return state("busy", "Starting");
+    return running > 0 ? state("busy", "Degraded") : state("bad", "Down");
+  }
   if (running > 0) return state("ok", "Running");
   return state("idle", finished > 0 || service.mode.endsWith("job") ? "Finished" : "No replicas");
 }

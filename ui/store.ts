@@ -92,7 +92,7 @@ export class Store {
 
   /** A service's replicas, as the agent counts them for the command line too. */
   count(serviceId: string): ReplicaCount {
-    return this.#counts[serviceId] ?? { running: 0, wanted: 0, finished: 0 };
+    return this.#counts[serviceId] ?? { running: 0, wanted: 0, finished: 0, isStarting: true };
   }
 
   subscribe(listener: () => void): () => void {

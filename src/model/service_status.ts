@@ -16,6 +16,8 @@ export interface ReplicaCount {
   readonly wanted: number;
   /** How many of the wanted tasks have done their work, and need not run. */
   readonly finished: number;
+  /** Whether a task is on its way, or the service has got no task yet. */
+  readonly isStarting: boolean;
 }
 
 /** Running, desired and completed tasks, counted as Docker does for `service ls`. */
@@ -64,10 +66,17 @@ export function replicaCount(view: CountedView, service: Service): ReplicaCount 
     running: RunningTasks,
     wanted: Math.max(nodes, Math.min(DesiredTasks, left)),
     finished: finishedTasks(service.Spec, tasks).length,
+    isStarting: tasks.length === 0 ||
+      tasks.some((task) =>
+        isWanted(task) && compareStates(task.Status.State, "running") < 0 && onLiveNode(view, task)
+      ),
   };
 }
 
-/** A task on a node that is down does not count, because its last reported status is stale. */
-export function isRunning(view: CountedView, { Status, NodeID = "" }: Task): boolean {
-  return Status.State === "running" && view.get("node", NodeID)?.Status.State !== "down";
+export const isRunning = (view: CountedView, task: Task): boolean =>
+  task.Status.State === "running" && onLiveNode(view, task);
+
+/** Returns false if the task's node is down. The last reported status of such a task is stale. */
+function onLiveNode(view: CountedView, task: Task): boolean {
+  return view.get("node", task.NodeID ?? "")?.Status.State !== "down";
 }

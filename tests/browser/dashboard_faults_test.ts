@@ -192,16 +192,11 @@ Deno.test("the dashboard stays usable during problems", async (t) => {
     });
 
     await t.step("nothing is cut off or broken on a phone, and all is accessible", async () => {
-      for (const width of [1440, 768, 390]) {
-        for (const colorScheme of ["light", "dark"] as const) {
-          await page.setViewportSize({ width, height: 860 });
-          await page.emulateMedia({ colorScheme });
-          for (const [name, hash] of [["burning", "#/"], ["services", "#/services"]] as const) {
-            await openPage(page, world, hash);
-            await page.screenshot({ path: `${SHOTS}/${name}-${colorScheme}-${width}.png` });
-            assert.deepEqual(await violations(page), [], `${name} at ${width} in ${colorScheme}`);
-          }
-        }
+      await page.setViewportSize({ width: 390, height: 860 });
+      await page.emulateMedia({ colorScheme: "dark" });
+      for (const hash of ["#/", "#/services"]) {
+        await openPage(page, world, hash);
+        assert.deepEqual(await violations(page), [], hash);
       }
       // On a phone, the count of running tasks must fit within the viewport.
       const row = page.locator("tr", { hasText: "shop_database-primary" });

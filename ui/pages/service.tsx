@@ -78,7 +78,7 @@ export function Service({ id, asked }: { id: string; asked: string }) {
       </div>
       <Problems of={problems} />
       <div class="cards">
-        <section class="card">
+        <section class="card replicas">
           <h2>Replicas</h2>
           <Running running={running} wanted={wanted} tone={state.tone} more=" running" />
           <Chart
@@ -111,10 +111,10 @@ export function Service({ id, asked }: { id: string; asked: string }) {
         </section>
       </div>
       <section class="card">
-        <h2>Tasks</h2>
-        <p>
-          <a href={`#/logs/service/${id}`}>Logs of all of them</a>
-        </p>
+        <div class="page-head">
+          <h2>Tasks</h2>
+          <a class="button" href={`#/logs/service/${id}`}>Logs of all of them</a>
+        </div>
         <TaskTable tasks={tasks} caption={`Tasks of ${service.name}, newest first in each slot`} />
       </section>
       <div class="cards">
@@ -226,7 +226,10 @@ function UpdateProgress({ service }: { service: ServiceRow }) {
   if (service.update === "") return null;
   const tasks = store.tasksByService.get(service.id) ?? [];
   const current = tasks.filter((task) => task.desired === "running" || task.desired === "ready");
-  const updated = current.filter((task) => task.spec === service.spec && task.state === "running");
+  const updated = current.filter((task) =>
+    task.spec === service.spec && task.state === "running" &&
+    store.tables.node.get(task.node)?.state !== "down"
+  );
   const { wanted } = store.count(service.id);
   return (
     <div class="update">

@@ -7,6 +7,8 @@ import { useProblems } from "../problems.ts";
 import { serviceState } from "../states.ts";
 import { store } from "../store.ts";
 
+const MAX_PORTS = 4;
+
 /**
  * Whether a port is published in host mode: only on the nodes that run the service's tasks, rather
  * than through the routing mesh.
@@ -57,7 +59,11 @@ export function Services() {
                     </>
                   )}
                 </td>
-                <td>{service.ports.join(", ")}</td>
+                <td>
+                  {service.ports.slice(0, MAX_PORTS).map((port) => <div key={port}>{port}</div>)}
+                  {service.ports.length > MAX_PORTS &&
+                    `and ${service.ports.length - MAX_PORTS} more`}
+                </td>
                 <td>{service.stack && <a href={`#/stack/${service.stack}`}>{service.stack}</a>}</td>
                 <td>{service.mode}</td>
                 <td class="number">{ago(service.updated)} ago</td>

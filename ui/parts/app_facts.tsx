@@ -1,4 +1,4 @@
-import { ExternalLink, Play, RotateCw, ScrollText, Square } from "lucide";
+import { CircleStop, ExternalLink, Play, RotateCw, ScrollText } from "lucide";
 import type { ServiceRow } from "../../src/api/ui/rows.ts";
 import type { ListedVolume } from "../../src/features/volumes/model/volume_list.ts";
 import { getJson, mayMaintain } from "../api.ts";
@@ -14,7 +14,7 @@ import { Dot } from "./basics.tsx";
 import { Icon } from "./icon.tsx";
 
 const VOLUMES_EVERY_MS = 5_000;
-const ICONS = { start: Play, restart: RotateCw, stop: Square };
+const ICONS = { start: Play, restart: RotateCw, stop: CircleStop };
 
 /** All apps. Their lists of volumes are empty until `knowsData`. */
 export function useApps(): { apps: readonly App[]; knowsData: boolean } {

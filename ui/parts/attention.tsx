@@ -90,8 +90,14 @@ function Item({ problem: { problems, tasks, actions }, log }: { problem: Cause; 
       <p class="reason">{inLocalTime(Cause)}</p>
       {log && <LastLines task={LogOf} />}
       <p class="problem-way">
-        {ways.map((way) => <span class="soft" key={way}>{inLocalTime(way)}</span>)}
-        {usable.map(({ Label, Page }) => <a class="button" key={Page} href={Page}>{Label}</a>)}
+        {ways.map((way) => (
+          <span class="soft" key={way}>
+            {way.startsWith("fleet ") ? <code>{way}</code> : inLocalTime(way)}
+          </span>
+        ))}
+        <span class="buttons">
+          {usable.map(({ Label, Page }) => <a class="button" key={Page} href={Page}>{Label}</a>)}
+        </span>
       </p>
     </li>
   );

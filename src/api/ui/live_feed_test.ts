@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { FakeCluster } from "../../../tests/support/fake_cluster.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { serviceStatus } from "../../model/service_status.ts";
 import { LiveFeed } from "./live_feed.ts";
 import type { Batch, ClusterRow } from "./rows.ts";
 
@@ -42,7 +43,10 @@ Deno.test("the history of replicas counts tasks from before the agent's start, a
   const cluster = new FakeCluster();
   cluster.fill({ nodes: 2, services: 2, tasks: 6 });
   const [web, job] = [...cluster.store.all("service")];
-  const JobSpec = { ...job!.Spec, Mode: { ReplicatedJob: { TotalCompletions: 3 } } };
+  const JobSpec = {
+    ...job!.Spec,
+    Mode: { ReplicatedJob: { TotalCompletions: 3, MaxConcurrent: 3 } },
+  };
   cluster.apply({ op: "update", table: "service", object: { ...job!, Spec: JobSpec } });
   for (const task of [...cluster.store.tasksOfService(job!.ID)]) {
     cluster.apply({ op: "update", table: "task", object: { ...task, DesiredState: "complete" } });
@@ -55,5 +59,22 @@ Deno.test("the history of replicas counts tasks from before the agent's start, a
   await clock.advance(100);
   const last = (id: string) => feed.history(id).at(-1)?.slice(1);
   assert.deepEqual([last(web!.ID), last(job!.ID)], [[2, 3], [2, 3]]);
+  feed.close();
+});
+
+Deno.test("with a dead node, the page and its chart get the count of the command line", async () => {
+  const clock = new ManualClock();
+  const cluster = new FakeCluster();
+  cluster.fill({ nodes: 3, services: 1, tasks: 3 });
+  const [[web], [node]] = [cluster.store.all("service"), cluster.store.all("node")];
+  const feed = new LiveFeed(cluster.backend(), clock, "e", []);
+  const { at, counts } = await feed.snapshot();
+  feed.join({ send: (_, text) => Object.assign(counts, JSON.parse(text).counts) }, at);
+  for (const State of ["down", "ready"] as const) {
+    cluster.apply({ op: "update", table: "node", object: { ...node!, Status: { State } } });
+    await clock.advance(100);
+    assert.equal(counts[web!.ID]?.running, serviceStatus(cluster.store, web!).RunningTasks);
+  }
+  assert.deepEqual(feed.history(web!.ID).map(([, running]) => running), [3, 2, 3]);
   feed.close();
 });

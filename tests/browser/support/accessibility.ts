@@ -1,7 +1,7 @@
 import axe from "axe-core";
 import type { Page } from "playwright-core";
 
-/** Finds the serious and critical accessibility problems of a page with axe-core. */
+/** Finds the accessibility problems of a page with axe-core, however minor. */
 export async function violations(page: Page): Promise<readonly string[]> {
   // Inject axe-core through the browser's debugger, because the page's Content Security Policy
   // blocks third-party scripts.
@@ -12,7 +12,6 @@ export async function violations(page: Page): Promise<readonly string[]> {
         run(context: unknown): Promise<{
           violations: {
             id: string;
-            impact: string;
             help: string;
             nodes: { target: string[]; failureSummary: string }[];
           }[];
@@ -21,11 +20,8 @@ export async function violations(page: Page): Promise<readonly string[]> {
     };
     // Leave out the terminal: the program in it chooses the colours.
     const found = await axe.run({ exclude: [[".xterm"]] });
-    return found.violations.filter(({ impact }) => impact === "serious" || impact === "critical")
-      .map(({ id, help, nodes }) =>
-        `${id}: ${help}: ${
-          nodes.slice(0, 3).map((node) => `${node.target} ${node.failureSummary}`)
-        }`
-      );
+    return found.violations.map(({ id, help, nodes }) =>
+      `${id}: ${help}: ${nodes.slice(0, 3).map((node) => `${node.target} ${node.failureSummary}`)}`
+    );
   });
 }

@@ -1,0 +1,21 @@
+import assert from "node:assert/strict";
+import { appState, backupState } from "./apps.ts";
+import { state } from "./states.ts";
+
+const volume = { Name: "v", Node: "h1", NodeID: "n", Available: true, Tasks: [], Copies: [] };
+
+Deno.test("an app has the state of its worst service, and is never well without its data", () => {
+  const running = state("ok", "Running");
+  assert.deepEqual(appState([state("idle", "Finished"), running], [], [volume]), running);
+  assert.equal(appState([running, state("bad", "Down")], [], []).label, "Partly down");
+  assert.equal(appState([running, state("idle", "Stopped")], [], []).label, "Partly stopped");
+  assert.equal(appState([running], [], [{ ...volume, Missing: true }]).tone, "bad");
+});
+
+Deno.test("a new backup of one volume hides no old, missing or failed backup of another", () => {
+  const at = (hour: number) => ({ ...volume, BackupAt: `2026-01-01T0${hour}:00:00Z` });
+  const now = Date.parse(at(9).BackupAt);
+  assert.deepEqual(backupState([at(7), at(1)], now), state("ok", "8 h ago"));
+  assert.deepEqual(backupState([at(7), volume], now), state("busy", "2 h ago, 1 of 2 volumes"));
+  assert.equal(backupState([at(7), { ...at(7), BackupProblem: "full" }], now).tone, "bad");
+});

@@ -1,0 +1,21 @@
+import assert from "node:assert/strict";
+import { whySpared } from "./stack_upkeep.ts";
+
+Deno.test("actions on a stack repeat no job, and restart no stopped service", () => {
+  const actions = (more: object) =>
+    (["start", "restart", "stop"] as const).filter((action) =>
+      !whySpared(action, { mode: "replicated", stopped: false, scheduled: false, ...more }, {
+        running: 0,
+        wanted: 1,
+        finished: 0,
+        isStarting: false,
+        ...more,
+      })
+    );
+  assert.deepEqual(actions({}), ["restart", "stop"]);
+  assert.deepEqual(actions({ stopped: true }), ["start"]);
+  assert.deepEqual(actions({ mode: "global" }), ["restart"]);
+  assert.deepEqual(actions({ scheduled: true, finished: 1 }), ["stop"]);
+  assert.deepEqual(actions({ mode: "replicated-job" }), []);
+  assert.deepEqual(actions({ finished: 1 }), []);
+});
