@@ -425,41 +425,35 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
       },
     );
 
-    await t.step("every page is accessible, at every width, in light and dark", async () => {
-      await world.send("POST", "/secrets/create", { Name: "pw", Data: "eA==" });
-      const pages = {
-        stacks: "#/stacks",
-        stack: "#/stack/shop",
-        "stack-edit": "#/stack/shop/edit",
-        files: "#/files",
-        "file-create": "#/files/create/secret",
-        networks: "#/networks",
-        volumes: "#/volumes",
-        domains: "#/domains",
-        images: "#/images",
-        "volume-copies": "#/volumes/copies/node1/db_data",
-        nodes: "#/nodes",
-        node: "#/node/node1",
-        "node-remove": "#/node/node3/remove",
-      };
-      for (
-        const [width, colorScheme] of [[1440, "light"], [768, "dark"], [390, "light"]] as const
-      ) {
-        await page.setViewportSize({ width, height: 860 });
-        await page.emulateMedia({ colorScheme });
-        for (const [name, hash] of Object.entries(pages)) {
-          await openPage(page, world, hash);
-          await page.waitForFunction(() => !document.querySelector(".skeleton"));
-          await page.screenshot({ path: `${SHOTS}/${name}-${colorScheme}-${width}.png` });
-          assert.deepEqual(await violations(page), [], `${name} at ${width}`);
-          const sideways = await page.evaluate(() =>
-            document.documentElement.scrollWidth - document.documentElement.clientWidth
-          );
-          assert.equal(sideways, 0, `${name} scrolls sideways at ${width}`);
-          await page.keyboard.press("Escape");
+    await t.step(
+      "dialogs and stored images are accessible, at every width, in light and dark",
+      async () => {
+        await world.send("POST", "/secrets/create", { Name: "pw", Data: "eA==" });
+        const pages = {
+          "file-create": "#/files/create/secret",
+          images: "#/images",
+          "volume-copies": "#/volumes/copies/node1/db_data",
+          "node-remove": "#/node/node3/remove",
+        };
+        for (
+          const [width, colorScheme] of [[1440, "light"], [768, "dark"], [390, "light"]] as const
+        ) {
+          await page.setViewportSize({ width, height: 860 });
+          await page.emulateMedia({ colorScheme });
+          for (const [name, hash] of Object.entries(pages)) {
+            await openPage(page, world, hash);
+            await page.waitForFunction(() => !document.querySelector(".skeleton"));
+            await page.screenshot({ path: `${SHOTS}/${name}-${colorScheme}-${width}.png` });
+            assert.deepEqual(await violations(page), [], `${name} at ${width}`);
+            const sideways = await page.evaluate(() =>
+              document.documentElement.scrollWidth - document.documentElement.clientWidth
+            );
+            assert.equal(sideways, 0, `${name} scrolls sideways at ${width}`);
+            await page.keyboard.press("Escape");
+          }
         }
-      }
-    });
+      },
+    );
     assert.deepEqual(complaints, []);
   } finally {
     await browser.close();

@@ -126,7 +126,14 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
         globalThis.shifts = [];
         new PerformanceObserver((list) => {
           for (const entry of list.getEntries()) {
-            const { startTime, value } = entry as PerformanceEntry & { readonly value: number };
+            const { startTime, value, sources } = entry as PerformanceEntry & {
+              readonly value: number;
+              readonly sources: readonly { readonly node: Node | null }[];
+            };
+            // The lines of a followed log are meant to move.
+            if (
+              sources.every(({ node }) => !node?.isConnected || node.parentElement?.closest(".log"))
+            ) continue;
             shifts.push({ startTime, value });
           }
         }).observe({ type: "layout-shift" });

@@ -1,4 +1,4 @@
-import { Boxes, Database, GitBranch, Layers, Plus, Server } from "lucide";
+import { Bell, Boxes, Database, GitBranch, Layers, Plus, Server } from "lucide";
 import type { IconNode } from "lucide";
 import { isOperator, mayDeploy } from "../api.ts";
 import type { App } from "../apps.ts";
@@ -185,15 +185,15 @@ const STEPS = [
     GitBranch,
     "Deploy from Git",
     "Each push to your repository updates its stacks.",
-    "#/stacks",
-    "Open the stacks",
+    "#/stacks/add-repo",
+    "Add a repository…",
   ],
   [
     Database,
     "Keep your data safe",
     "Back up volumes to another machine or to S3.",
-    "#/volumes",
-    "Open the volumes",
+    "#/volumes?do=set-up",
+    "Set up backups…",
   ],
   [
     Server,
@@ -201,6 +201,13 @@ const STEPS = [
     "One machine is a whole cluster. More can join at any time.",
     "#/nodes/add",
     "Add a node…",
+  ],
+  [
+    Bell,
+    "Hear when it breaks",
+    "Get a message when a node, an app or a backup fails.",
+    "#/notifications/add",
+    "Add a channel…",
   ],
 ] as const;
 

@@ -236,12 +236,14 @@ function UpdateProgress({ service }: { service: ServiceRow }) {
       <h3>
         Update <UpdateWord state={service.update} />
       </h3>
-      <Bar
-        value={updated.length}
-        of={wanted}
-        label={`${updated.length} of ${wanted} tasks have the newest spec`}
-        tone={service.update.endsWith("paused") ? "bad" : "ok"}
-      />
+      {!service.update.endsWith("completed") && (
+        <Bar
+          value={updated.length}
+          of={wanted}
+          label={`${updated.length} of ${wanted} tasks have the newest spec`}
+          tone={service.update.endsWith("paused") ? "bad" : "busy"}
+        />
+      )}
       {service.updateMessage && <p class="soft">{service.updateMessage}</p>}
     </div>
   );
