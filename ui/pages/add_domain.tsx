@@ -11,7 +11,7 @@ import { Dialog } from "../parts/basics.tsx";
 import { Field, useForm } from "../parts/field.tsx";
 import { currentFile, stackRows } from "../stack_rows.ts";
 
-const LABEL = "fleet.domain";
+const DOMAIN_LABEL = "fleet.domain";
 
 /** A stack gets the domain in its compose file, because a deployment would remove a bare label. */
 export function AddDomain(
@@ -38,8 +38,8 @@ export function AddDomain(
       onClose={onClose}
       onConfirm={() =>
         kept ? addToFile(service!, domain, kept.version) : changeService(form.id, (spec) => {
-          const all = `${ownLabel(spec.Labels, LABEL) ?? ""} ${domain}`.trim();
-          return { ...spec, Labels: withOwnLabel(spec.Labels, LABEL, all) };
+          const all = `${ownLabel(spec.Labels, DOMAIN_LABEL) ?? ""} ${domain}`.trim();
+          return { ...spec, Labels: withOwnLabel(spec.Labels, DOMAIN_LABEL, all) };
         })}
     >
       <Field label="Name" example="photos.example.com" {...field("name")} />
@@ -60,7 +60,7 @@ export function AddDomain(
       <p class="plan">
         Let the name point to a node, with ports 80 and 443 open. fleet gets the certificate.
         {service?.stack &&
-          ` If you also deploy ${service.stack} from a file elsewhere, add the label ${LABEL} there too.`}
+          ` If you also deploy ${service.stack} from a file elsewhere, add the label ${DOMAIN_LABEL} there too.`}
       </p>
     </Dialog>
   );
@@ -68,9 +68,10 @@ export function AddDomain(
 
 function obstacle({ id, name, labels }: ServiceRow, domain: string, all: readonly ListedDomain[]) {
   if (labels[REPO_LABEL]) {
-    return `${name} comes from Git: commit "${LABEL}: ${domain}" under its deploy.labels.`;
+    return `${name} comes from Git: commit "${DOMAIN_LABEL}: ${domain}" under its deploy.labels.`;
   }
-  return ownLabel(labels, LABEL) === undefined && all.some(({ ServiceID }) => ServiceID === id)
+  return ownLabel(labels, DOMAIN_LABEL) === undefined &&
+      all.some(({ ServiceID }) => ServiceID === id)
     ? `${name} has its domains from labels for Traefik: add the name to their rule.`
     : "";
 }
