@@ -68,12 +68,14 @@ export const verb: Verb<Flags> = {
   },
 };
 
-/** Waits until every manager serves the dashboard, or for {@link WAIT_MS}. */
+/** Waits until every manager and the domain serve the dashboard, or for {@link WAIT_MS}. */
 async function settled({ client, env }: VerbContext): Promise<DashboardStatus> {
   const untilMs = env.now() + WAIT_MS;
   while (true) {
     const status = await client.get<DashboardStatus>("/fleet/ui");
-    if (status.Managers.every(({ Fingerprint }) => Fingerprint) || env.now() >= untilMs) {
+    const isReady = !status.DomainProblem &&
+      status.Managers.every(({ Fingerprint }) => Fingerprint);
+    if (isReady || env.now() >= untilMs) {
       return status;
     }
     await env.sleep(LOOK_MS);
