@@ -11,7 +11,8 @@ const ACTING = new Set(
   `add address agent approve backup certificate create cut demo demote deploy disable down drain
   edit enable end exec heal init join kill leave login logout move net open password pause promote
   prune push rebalance recover rename reset restart restore resume retry revoke rm rollback
-  rotate-keys run scale set ssh start stop swarm sync test unlock up update upgrade use use-copy`
+  rotate-keys run scale set ssh start stop swarm sync test unlock up update upgrade use use-copy
+  off on reset-factor`
     .split(/\s+/),
 );
 /** These print files for other programs. */
