@@ -270,6 +270,10 @@ const USER: Entries = {
   set: { summary: "Change a person's role or stacks", load: () => import("./user/set.ts") },
   rm: { summary: "Remove people", aliases: ["remove"], load: () => import("./user/rm.ts") },
   password: { summary: "Set a person's password", load: () => import("./user/password.ts") },
+  "reset-factor": {
+    summary: "Remove a person's second factor",
+    load: () => import("./user/reset_factor.ts"),
+  },
   token: {
     summary: "Manage tokens for programs",
     verbs: {

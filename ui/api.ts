@@ -139,7 +139,7 @@ export const openLink = (link: string): Promise<Session> => logIn({ link });
 
 /** Begins a session. @throws ApiFailure */
 export async function logIn(
-  proof: { link: string } | { answer: string } | { name: string; password: string },
+  proof: { link: string } | { answer: string } | { name: string; password: string; code: string },
 ): Promise<Session> {
   session = await send<Session>("POST", "/session", proof);
   localStorage.setItem(SECRET, session.csrf);

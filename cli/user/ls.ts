@@ -39,8 +39,11 @@ export const verb: Verb<ListFlags> = {
   },
 };
 
-function loginOf({ Disabled, HasPassword, SignOn }: ShownUser): string {
+function loginOf({ Disabled, HasPassword, Factor, SignOn }: ShownUser): string {
   if (Disabled) return "disabled";
-  const ways = [...HasPassword ? ["password"] : [], ...SignOn ? [SignOn] : []];
+  const ways = [
+    ...HasPassword ? [Factor ? "password and code" : "password"] : [],
+    ...SignOn ? [SignOn] : [],
+  ];
   return ways.join(", ") || "certificate, tokens";
 }

@@ -8,6 +8,7 @@ import { launchBrowser, newPage } from "./support/browser.ts";
 import { openPage, pageWorld } from "./support/page_world.ts";
 import type { PageWorld } from "./support/page_world.ts";
 import { OPEN_ID_CLIENT, openIdServer } from "../support/open_id_server.ts";
+import { codeAt } from "../../src/features/accounts/routes/codes.ts";
 
 const SHOTS = fromRoot("dist/screenshots");
 const WIDTHS = [1440, 768, 390] as const;
@@ -76,10 +77,44 @@ Deno.test("people get accounts, log in, and change what their role allows", asyn
         }
       });
     }
+    await t.step("a second factor", async () => {
+      const world = await pageWorld();
+      await secondFactor(browser, world).finally(() => world.close());
+    });
   } finally {
     await browser.close();
   }
 });
+
+async function secondFactor(browser: Browser, world: PageWorld) {
+  const Password = "four random words";
+  await world.send("POST", "/fleet/users", { Name: "ann", Role: "administrator", Password });
+  const first = await visitor(browser, 390, "dark");
+  await logIn(first.page, world, "ann", Password);
+  await first.page.waitForSelector("[data-link=live]", { state: "attached" });
+  await openPage(first.page, world, "#/account");
+  await first.page.click("text=Set up…");
+  await first.page.getByLabel("QR code").waitFor();
+  await check(first.page, "second-factor", 390);
+  const secret = await first.page.textContent("dialog .command code");
+  await first.page.getByLabel("Code from your app").fill(await codeAt(secret!, Date.now()));
+  await first.page.fill("dialog input[type=password]", Password);
+  await first.page.click("button:text-is('Turn on')");
+  const codes = await first.page.textContent("dialog:has-text('Recovery codes') code");
+  await check(first.page, "recovery-codes", 390);
+  await first.context.close();
+
+  const { page, context } = await visitor(browser, 1440);
+  await logIn(page, world, "ann", Password);
+  await page.fill("input[name=code]:focus", codes!.split("\n")[0]!);
+  await page.keyboard.press("Enter");
+  await page.waitForSelector("[data-link=live]", { state: "attached" });
+  await openPage(page, world, "#/people");
+  await page.click("text=Reset second factor…");
+  await confirm(page);
+  assert.equal(world.store.byName("user", "ann")!.Factor, undefined);
+  await context.close();
+}
 
 async function everyAction(browser: Browser, world: PageWorld, width: number) {
   const shop = (await service(world, "shop_web", "shop")).ID;

@@ -15,13 +15,13 @@ import { api } from "./cluster_api.ts";
 import { FEATURES } from "../../src/wiring/features.ts";
 import { fleetRoutes } from "../../src/api/routes/fleet_routes.ts";
 import { logins } from "../../src/features/accounts/routes/log_in.ts";
+import { codeAt } from "../../src/features/accounts/routes/codes.ts";
 
 const HOST = "fleet.test:2380";
 const SAME = { origin: `http://${HOST}`, host: HOST, "sec-fetch-site": "same-origin" };
 const PASSWORD = "four random words";
 
-async function world() {
-  const clock = new ManualClock();
+async function world(clock = new ManualClock()) {
   const sockets: FakeSocket[] = [];
   // Simulates a terminal session, which runs until its connection is closed.
   const exchange = (_: unknown, signal: AbortSignal) =>
@@ -369,4 +369,79 @@ Deno.test("a long answer ends when its certificate loses its rights", async () =
   assert.equal(clock.timers, 0);
   one.close();
   two.close();
+});
+
+/** A cluster in which ann has just added a second factor. */
+async function withFactor() {
+  const made = await world(new ManualClock(Date.now()));
+  const { one, clock } = made;
+  const Secret = "GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ";
+  const code = () => codeAt(Secret, clock.now());
+  const logIn = (code?: string, { open } = one) => open({ name: "ann", password: PASSWORD, code });
+  const [here, other] = [await logIn(), await logIn()];
+  const headers = { ...SAME, ...here.headers, "content-type": "application/json" };
+  const post = (path: string, body: object) =>
+    one.ask(`/api/fleet/account/${path}`, { method: "POST", headers, body: JSON.stringify(body) });
+  const factor = { Password: PASSWORD, Secret, Code: await code() };
+  for (const wrong of [{ Password: "wrong" }, { Code: "1" }, { Secret: "A" }]) {
+    assert.equal((await post("factor", { ...factor, ...wrong })).status, 400);
+  }
+  const recovery: string[] = JSON.parse((await post("factor", factor)).text).RecoveryCodes;
+  assert.equal((await post("factor", factor)).status, 409);
+  assert.equal((await one.ask("/session", { headers: other.headers })).status, 401);
+  assert.deepEqual((await made.root("GET", "/fleet/users"))[0].Factor, { RecoveryCodes: 10 });
+  return { ...made, code, logIn, post, recovery };
+}
+
+Deno.test("a password with a second factor needs a code, which works once in the cluster", async () => {
+  const { one, two, clock, code, logIn, recovery } = await withFactor();
+  assert.match((await logIn()).text, /has a second factor/);
+  assert.match((await logIn(await code())).text, /used before/);
+  clock.work(30_000);
+  for (const right of [await code(), recovery[0]!.toUpperCase()]) {
+    assert.match(
+      (await one.open({ name: "ann", password: "x", code: right })).text,
+      /password is wrong/,
+    );
+    const both = await Promise.all([logIn(right, one), logIn(right, two)]);
+    assert.deepEqual(both.map(({ status }) => status).sort(), [200, 401]);
+  }
+});
+
+Deno.test("after five wrong codes every manager waits, but takes a recovery code", async () => {
+  const { manager, clock, code, logIn, recovery } = await withFactor();
+  clock.work(30_000);
+  const answers = await Promise.all(Array.from({ length: 8 }, () => logIn("1", manager())));
+  assert.equal(answers.filter(({ status }) => status === 401).length, 5);
+  assert.match((await logIn(await code())).text, /too many wrong codes for ann: .* 30 seconds/);
+  clock.work(30_000);
+  assert.equal((await logIn("1")).status, 401);
+  clock.work(59_000);
+  assert.match((await logIn(await code())).text, /too many/);
+  assert.equal((await logIn(recovery[0])).status, 200);
+  assert.equal((await logIn(await code())).status, 200);
+});
+
+Deno.test("changing the password or removing the factor needs a code", async () => {
+  const { logIn, post, recovery } = await withFactor();
+  const change = { Old: PASSWORD, New: PASSWORD };
+  assert.equal((await post("password", change)).status, 400);
+  assert.equal((await post("password", { ...change, Code: recovery[0] })).status, 204);
+  assert.equal(
+    (await post("factor/remove", { Password: PASSWORD, Code: recovery[0] })).status,
+    400,
+  );
+  assert.equal(
+    (await post("factor/remove", { Password: PASSWORD, Code: recovery[1] })).status,
+    204,
+  );
+  assert.equal((await logIn()).status, 200);
+});
+
+Deno.test("a new password keeps the second factor, and an administrator's reset removes it", async () => {
+  const { logIn, root } = await withFactor();
+  await root("POST", "/fleet/users/ann/password", { Password: PASSWORD });
+  assert.equal((await logIn()).status, 401);
+  await root("DELETE", "/fleet/users/ann/factor");
+  assert.equal((await logIn()).status, 200);
 });

@@ -5,11 +5,12 @@ import { ago, dateTime } from "../format.ts";
 import { backTo, showPage, useLoaded } from "../hooks.ts";
 import { Dialog, Facts, Table, WhenLoaded } from "../parts/basics.tsx";
 import { NewToken } from "../parts/new_token.tsx";
+import { CodeField, SecondFactor } from "./second_factor.tsx";
 
 const PAGE = "#/account";
 const PATH = "/api/fleet/account";
 
-/** The logged-in person's account page. `asked` names the open dialog: `password` or `token`. */
+/** The logged-in person's account page. `asked` names the open dialog. */
 export function Account({ asked }: { asked: string }) {
   const [changes, setChanges] = useState(0);
   const again = () => setChanges((before) => before + 1);
@@ -39,9 +40,10 @@ export function Account({ asked }: { asked: string }) {
               }}
             />
           </section>
+          {user.HasPassword && <SecondFactor user={user} asked={asked} onClose={close} />}
           <Tokens user={user} onChange={again} />
           <Sessions user={user} onChange={again} />
-          {asked === "password" && <Password name={user.Name} onClose={close} />}
+          {asked === "password" && <Password user={user} onClose={close} />}
           {asked === "token" && <NewToken path={PATH} onClose={close} />}
         </>
       )}
@@ -135,10 +137,11 @@ function Act(
   );
 }
 
-function Password({ name, onClose }: { name: string; onClose: () => void }) {
+function Password({ user, onClose }: { user: ShownUser; onClose: () => void }) {
   const [old, setOld] = useState("");
   const [next, setNext] = useState("");
   const [again, setAgain] = useState("");
+  const [code, setCode] = useState("");
   const fields = [
     ["Old password", old, setOld, "current-password"],
     ["New password", next, setNext, "new-password"],
@@ -154,11 +157,11 @@ function Password({ name, onClose }: { name: string; onClose: () => void }) {
         ? ""
         : "The new passwords differ."}
       onClose={onClose}
-      onConfirm={() => send("POST", `${PATH}/password`, { Old: old, New: next })}
+      onConfirm={() => send("POST", `${PATH}/password`, { Old: old, New: next, Code: code })}
     >
       <input
         class="hidden-text"
-        value={name}
+        value={user.Name}
         autocomplete="username"
         readOnly
         tabIndex={-1}
@@ -175,6 +178,7 @@ function Password({ name, onClose }: { name: string; onClose: () => void }) {
           />
         </label>
       ))}
+      {user.Factor && <CodeField onInput={setCode} />}
       <p class="plan">You are logged out everywhere else.</p>
     </Dialog>
   );

@@ -1,4 +1,5 @@
 import { useState } from "preact/hooks";
+import { CODE_NEEDED } from "../../src/features/accounts/model/totp.ts";
 import { getJson, logIn, toProvider } from "../api.ts";
 import { useLoaded } from "../hooks.ts";
 import { Failure, VERBATIM } from "../parts/basics.tsx";
@@ -10,6 +11,8 @@ interface Ways {
   readonly signOn: string | null;
 }
 
+const focus = (input: HTMLInputElement | null) => input?.focus();
+
 /**
  * Logs in with a name and a password, or at the single sign-on provider. Shows nothing if the
  * manager offers neither.
@@ -18,6 +21,7 @@ export default function LogInForm({ onDone }: { onDone: () => void }) {
   const ways = useLoaded("ways", (signal) => getJson<Ways>("/log-in", signal));
   const [busy, setBusy] = useState(false);
   const [error, setError] = useState("");
+  const [needsCode, setNeedsCode] = useState(false);
   if (ways.kind !== "there") return null;
   const { passwords, signOn } = ways.value;
   const run = async (work: () => Promise<unknown>) => {
@@ -26,7 +30,9 @@ export default function LogInForm({ onDone }: { onDone: () => void }) {
     try {
       await work();
     } catch (failure) {
-      setError(failure instanceof Error ? failure.message : String(failure));
+      const message = failure instanceof Error ? failure.message : String(failure);
+      if (message === CODE_NEEDED) setNeedsCode(true);
+      else setError(message);
       setBusy(false);
     }
   };
@@ -35,7 +41,7 @@ export default function LogInForm({ onDone }: { onDone: () => void }) {
     const form = new FormData(event.currentTarget as HTMLFormElement);
     const text = (name: string) => String(form.get(name) ?? "");
     void run(async () => {
-      await logIn({ name: text("name"), password: text("password") });
+      await logIn({ name: text("name"), password: text("password"), code: text("code") });
       onDone();
     });
   };
@@ -51,6 +57,12 @@ export default function LogInForm({ onDone }: { onDone: () => void }) {
             Password
             <input name="password" type="password" autocomplete="current-password" required />
           </label>
+          {needsCode && (
+            <label class="field">
+              Code from your app, or a recovery code
+              <input name="code" autocomplete="one-time-code" {...VERBATIM} ref={focus} required />
+            </label>
+          )}
           <p class="buttons">
             <button type="submit" class="primary" disabled={busy}>
               {busy ? "Working…" : "Log in"}

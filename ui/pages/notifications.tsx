@@ -5,17 +5,9 @@ import type { ChannelKind, Setting } from "../../src/features/notifications/mode
 import { getJson, isOperator, send } from "../api.ts";
 import { ago } from "../format.ts";
 import { backTo, showPage, useLoaded, useNow, useStore } from "../hooks.ts";
-import {
-  Command,
-  Dialog,
-  Dot,
-  Empty,
-  Failure,
-  Table,
-  VERBATIM,
-  WhenLoaded,
-} from "../parts/basics.tsx";
+import { Dialog, Dot, Empty, Failure, Table, VERBATIM, WhenLoaded } from "../parts/basics.tsx";
 import type { PageProps } from "../parts/lazy.tsx";
+import { OnlyOnce } from "../parts/new_token.tsx";
 
 const PAGE = "#/notifications";
 const PATH = "/api/fleet/channels";
@@ -118,17 +110,9 @@ function Add() {
   const empty = fields.find(({ key, optional }) => !optional && !values[key]);
   if (secret) {
     return (
-      <Dialog
-        key="secret"
-        title="Signing secret"
-        confirm="Done"
-        isResult
-        onClose={close}
-        onConfirm={async () => {}}
-      >
-        <p>The receiver checks signatures with this secret. It is shown only now.</p>
-        <Command text={secret} />
-      </Dialog>
+      <OnlyOnce title="Signing secret" secret={secret} onClose={close}>
+        The receiver checks signatures with it.
+      </OnlyOnce>
     );
   }
   const add = async () => {

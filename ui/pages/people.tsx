@@ -13,6 +13,7 @@ const PATH = "/api/fleet/users";
 const ACTIONS = [
   ["change", "Change…"],
   ["password", "New password…"],
+  ["factor", "Reset second factor…"],
   ["end", "Log out…"],
   ["remove", "Remove…"],
 ] as const;
@@ -59,6 +60,7 @@ export function People({ asked, id }: { asked: string; id: string }) {
                 <Edit key={rightsOf(user)} user={user} onClose={onClose} />
               )}
               {asked === "password" && user && <Password user={user} onClose={onClose} />}
+              {asked === "factor" && user && <ResetFactor user={user} onClose={onClose} />}
               {asked === "end" && user && <End user={user} onClose={onClose} />}
               {asked === "remove" && user && <Remove user={user} onClose={onClose} />}
             </>
@@ -89,7 +91,9 @@ function All({ users }: { users: readonly ShownUser[] }) {
           <td class="number">{user.Sessions.length}</td>
           <td class="number">{user.Tokens.length}</td>
           <td class="actions">
-            {ACTIONS.map(([action, label]) => (
+            {ACTIONS.filter(([action]) => action !== "factor" || user.Factor).map((
+              [action, label],
+            ) => (
               <button
                 type="button"
                 key={action}
@@ -225,6 +229,20 @@ function Password({ user, onClose }: UserProps) {
       }}
     >
       <p class="plan">The old password ends, and {user.Name} is logged out.</p>
+    </Dialog>
+  );
+}
+
+function ResetFactor({ user, onClose }: UserProps) {
+  return (
+    <Dialog
+      title={`Reset the second factor of ${user.Name}`}
+      confirm="Reset"
+      danger
+      onClose={onClose}
+      onConfirm={() => send("DELETE", `${PATH}/${user.ID}/factor`)}
+    >
+      <p class="plan">{user.Name} is logged out, and the password alone logs in again.</p>
     </Dialog>
   );
 }

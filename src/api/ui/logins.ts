@@ -13,7 +13,7 @@ export interface Logins {
   /** What the login page offers besides links. */
   ways(): Promise<{ passwords: boolean; signOn: string | null }>;
   byLink(secret: string, origin: Origin): Promise<UiSession>;
-  byPassword(name: string, password: string, origin: Origin): Promise<UiSession>;
+  byPassword(name: string, password: string, origin: Origin, code?: string): Promise<UiSession>;
   beginSignOn(redirectUri: string): Promise<{ url: string; state: string }>;
   bySignOn(answer: string, origin: Origin): Promise<UiSession>;
   confirm(session: UiSession): Promise<void>;

@@ -61,11 +61,13 @@ export function sessionRoutes(app: Hono<Variables>, options: SessionOptions, log
 
   const open = async (c: Context<Variables>): Promise<UiSession> => {
     const origin: Origin = { address: c.env?.address ?? "", signal: c.req.raw.signal };
-    const { link, name, password, answer } = textsIn(await bodyText(c.req.raw, MAX_LOG_IN_BYTES));
+    const { link, name, password, code, answer } = textsIn(
+      await bodyText(c.req.raw, MAX_LOG_IN_BYTES),
+    );
     if (link !== undefined) return await logIn.byLink(await fetchLink(link, origin.signal), origin);
     if (answer !== undefined) return await logIn.bySignOn(answer, origin);
     if (name !== undefined && password !== undefined) {
-      return await logIn.byPassword(name, password, origin);
+      return await logIn.byPassword(name, password, origin, code);
     }
     throw new FleetError("invalid", "a link is needed, or a name with a password");
   };
@@ -142,7 +144,7 @@ export function crossSite(): FleetError {
   return new FleetError("forbidden", "this request does not come from the dashboard's own page");
 }
 
-type Texts = { readonly [K in "link" | "name" | "password" | "answer"]?: string };
+type Texts = { readonly [K in "link" | "name" | "password" | "code" | "answer"]?: string };
 
 /** The text fields of a login request. @throws FleetError invalid */
 function textsIn(body: string): Texts {

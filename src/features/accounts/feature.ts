@@ -24,7 +24,15 @@ export const accounts: Feature<Accounts> = {
   },
   ports,
   managerCalls: (table, manager) => registerAccountRoute(table, manager, realClock),
-  ownMethods: ["user.set-password", "user.create-token", "user.remove-token", "user.end-sessions"],
+  ownMethods: [
+    "user.set-password",
+    "user.add-factor",
+    "user.remove-factor",
+    "user.check-code",
+    "user.create-token",
+    "user.remove-token",
+    "user.end-sessions",
+  ],
   hasTokens: (view) => [...view.all("user")].some(({ Tokens }) => Tokens.length > 0),
   recordTokenUse: (backend, use) => backend.call("user.token-used", use),
 };

@@ -1,6 +1,7 @@
 import type { Handlers } from "../../../core/control/feature.ts";
-import type { UserChange, UserSpec } from "../model/user.ts";
+import type { Factor, UserChange, UserSpec } from "../model/user.ts";
 import type { SignOn } from "../../../model/sign_on.ts";
+import { addFactor, removeFactor, spendCode } from "./second_factor.ts";
 import { setSignOn } from "./sign_on.ts";
 import {
   createUser,
@@ -36,6 +37,17 @@ interface Methods {
     args: { id: string; password: string; keep?: string; replaces?: string };
     result: null;
   };
+  /** Ends all sessions except `keep`. `password` is the hash that the person has just matched. */
+  "user.add-factor": {
+    args: { id: string; factor: Factor; password: string; keep?: string };
+    result: null;
+  };
+  "user.remove-factor": { args: { id: string; keep?: string }; result: null };
+  /** `hash` is the typed code's digest, and `step` its time step if it is a right TOTP code. */
+  "user.check-code": {
+    args: { id: string; hash: string; step?: number };
+    result: { accepted: boolean };
+  };
   "user.create-token": {
     args: { id: string; name: string; hash: string; ttlMs: number };
     result: { id: string };
@@ -64,6 +76,9 @@ export const methods: Handlers<keyof Methods> = {
   "user.update": updateUser,
   "user.remove": removeUser,
   "user.set-password": setPassword,
+  "user.add-factor": addFactor,
+  "user.remove-factor": removeFactor,
+  "user.check-code": spendCode,
   "user.create-token": createUserToken,
   "user.remove-token": removeUserToken,
   "user.token-used": recordTokenUse,

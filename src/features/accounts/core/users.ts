@@ -158,7 +158,8 @@ export function setPassword(
   { tx }: ControlContext,
   { id, password, keep, replaces }: ControlArgs<"user.set-password">,
 ): null {
-  const user = find(tx, "user", id);
+  // Wrong codes came from a holder of the old password, so their count starts anew.
+  const { WrongCodes: _, ...user } = find(tx, "user", id);
   if (replaces !== undefined && user.Password !== replaces) {
     throw new FleetError(
       "conflict",

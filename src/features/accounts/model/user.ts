@@ -1,4 +1,4 @@
-import { bool, list, obj, oneOf, opt, str } from "../../../model/json.ts";
+import { bool, int, list, obj, oneOf, opt, str } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
 import { metaFields, timeMs } from "../../../model/meta.ts";
 import { ROLES } from "../../../model/roles.ts";
@@ -70,11 +70,25 @@ const UserSession = obj({
 });
 type UserSession = Infer<typeof UserSession>;
 
+/** Internal: the second factor of a password. */
+const Factor = obj({
+  /** The TOTP key, in Base32. */
+  Secret: str,
+  /** The time step of the last accepted code. Only later codes are accepted. */
+  Step: int,
+  /** The digests of the unused recovery codes. */
+  Recovery: list(str),
+});
+export type Factor = Infer<typeof Factor>;
+
 export const User = obj({
   ...metaFields,
   Spec: UserSpec,
   /** Internal: the password's hash, with the parameters of the hash function. */
   Password: opt(str),
+  Factor: opt(Factor),
+  /** The number of wrong codes in a row, and the time of the last. */
+  WrongCodes: opt(obj({ Count: int, At: str })),
   /**
    * Whether a single sign-on rule created the account. If so, the rules also determine its role.
    */
@@ -105,6 +119,8 @@ export interface ShownUser {
   readonly SignOn?: string;
   readonly Disabled: boolean;
   readonly HasPassword: boolean;
+  /** Present if the password has a second factor; has the number of unused recovery codes. */
+  readonly Factor?: { readonly RecoveryCodes: number };
   readonly CreatedAt: string;
   readonly Tokens: readonly Omit<UserToken, "Hash">[];
   readonly Sessions: readonly (UserSession & { readonly Current?: true })[];

@@ -1,13 +1,18 @@
 import { FleetError } from "../../../base/errors.ts";
-import { obj, str } from "../../../model/json.ts";
+import { obj, opt, str } from "../../../model/json.ts";
 import { read } from "../../../api/routes/read.ts";
 import { createToken, findUser, shownUser, TokenBody } from "./users.ts";
 import type { Person } from "../../../model/person.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
 import { ownLogin } from "../../../model/person.ts";
+import type { RouteParts } from "../../../api/routes/parts.ts";
+import { checkManagersAskCodes } from "../core/second_factor.ts";
+import { BASE32, SECRET_DIGITS } from "../model/totp.ts";
+import { checkCode, newRecoveryCodes, recoveryHash, stepOf } from "./codes.ts";
 
-const PasswordBody = obj({ Old: str, New: str });
+const PasswordBody = obj({ Old: str, New: str, Code: opt(str) });
+const SECRET = new RegExp(`^[${BASE32}]{${SECRET_DIGITS}}$`);
 
 const own = (person: Person | undefined) => {
   if (person) return person;
@@ -16,6 +21,21 @@ const own = (person: Person | undefined) => {
     "you have no account here: access by the socket, a link or a certificate needs none",
   );
 };
+
+/** Checks the person's password. `ids` name the account, and the session that a change keeps. */
+async function withPassword(
+  { backend, person, passwords }: RouteParts,
+  typed: string,
+  action: string,
+  field = "password",
+) {
+  const { id, name, session } = ownLogin(own(person), action);
+  const { value: user } = await backend.read((view) => findUser(view, id));
+  const hash = user.Password;
+  const isRight = await passwords.check(typed, { name, address: `account ${id}`, hash });
+  if (!isRight || hash === undefined) throw new FleetError("invalid", `the ${field} is wrong`);
+  return { user, hash, ids: { id, ...(session === undefined ? {} : { keep: session }) } };
+}
 
 /** Routes under /fleet/account, for the person's own account. */
 export const accountRoutes: readonly Route[] = [
@@ -29,22 +49,58 @@ export const accountRoutes: readonly Route[] = [
     right: "account",
     dashboard: "account",
     body: [PasswordBody, "password"],
-    async serve(c, { backend, person, passwords, body }) {
-      const { Old, New } = body;
-      const { id, name, session } = ownLogin(own(person), "change the password");
-      const { value: hash } = await backend.read((view) => findUser(view, id).Password);
-      const isRight = await passwords.check(Old, { name, address: `account ${id}`, hash });
-      if (!isRight || hash === undefined) {
-        throw new FleetError("invalid", "the old password is wrong");
-      }
+    async serve(c, parts) {
+      const { backend, passwords, body: { Old, New, Code } } = parts;
+      const { user, hash, ids } = await withPassword(
+        parts,
+        Old,
+        "change the password",
+        "old password",
+      );
       const password = await passwords.hash(New);
-      const args = {
-        id,
-        password,
-        replaces: hash,
-        ...(session === undefined ? {} : { keep: session }),
-      };
-      await backend.call("user.set-password", args, c.req.raw.signal);
+      await checkCode(backend, user, { code: Code, nowMs: Date.now(), kind: "invalid" });
+      await backend.call(
+        "user.set-password",
+        { ...ids, password, replaces: hash },
+        c.req.raw.signal,
+      );
+      return c.body(null, 204);
+    },
+  }),
+  route("POST /fleet/account/factor", "Add a second factor to your password", {
+    right: "account",
+    dashboard: "account",
+    body: [obj({ Password: str, Secret: str, Code: str }), "second factor"],
+    async serve(c, parts) {
+      const { backend, body: { Password, Secret, Code } } = parts;
+      const { hash, ids } = await withPassword(parts, Password, "add a second factor");
+      await backend.read(checkManagersAskCodes);
+      if (!SECRET.test(Secret)) {
+        throw new FleetError("invalid", `the secret must be ${SECRET_DIGITS} digits of Base32`);
+      }
+      const Step = await stepOf(Secret, Code, Date.now());
+      if (Step === undefined) {
+        throw new FleetError(
+          "invalid",
+          "the code is wrong: check the key in your app, and the clocks of phone and manager",
+        );
+      }
+      const RecoveryCodes = newRecoveryCodes();
+      const factor = { Secret, Step, Recovery: await Promise.all(RecoveryCodes.map(recoveryHash)) };
+      await backend.call("user.add-factor", { ...ids, factor, password: hash }, c.req.raw.signal);
+      return c.json({ RecoveryCodes }, 201);
+    },
+  }),
+  route("POST /fleet/account/factor/remove", "Remove your second factor", {
+    right: "account",
+    dashboard: "account",
+    body: [obj({ Password: str, Code: str }), "second factor"],
+    async serve(c, parts) {
+      const { backend, body: { Password, Code } } = parts;
+      const { user, ids } = await withPassword(parts, Password, "remove a second factor");
+      if (!user.Factor) throw new FleetError("not-found", "you have no second factor");
+      await checkCode(backend, user, { code: Code, nowMs: Date.now(), kind: "invalid" });
+      await backend.call("user.remove-factor", ids, c.req.raw.signal);
       return c.body(null, 204);
     },
   }),

@@ -6,6 +6,7 @@ import type { Passwords } from "./passwords.ts";
 import { SESSION_LIFE_MS } from "../../../api/ui/sessions.ts";
 import type { Link, UiRole, UiSession } from "../../../api/ui/sessions.ts";
 import type { LoginParts, Logins, OpenLogins, Origin } from "../../../api/ui/logins.ts";
+import { checkCode } from "./codes.ts";
 import { SignOns } from "./sign_on_page.ts";
 import type { SignOnProvider } from "./sign_on_page.ts";
 
@@ -60,14 +61,19 @@ class LogIn implements Logins {
   }
 
   /**
-   * Logs in with an account name and a password.
+   * Logs in with an account name, a password and, if the account has a second factor, a code.
    * @throws FleetError unauthorized if the name or password is wrong, or the account has just
    * changed
    * @throws FleetError forbidden if the account is disabled
    * @throws FleetError unavailable after too many wrong passwords
    */
-  async byPassword(typed: string, password: string, origin: Origin): Promise<UiSession> {
-    const { backend, passwords } = this.#options;
+  async byPassword(
+    typed: string,
+    password: string,
+    origin: Origin,
+    code?: string,
+  ): Promise<UiSession> {
+    const { backend, passwords, clock } = this.#options;
     // Phone keyboards add a space after a word. Trimming is safe: no name ends with a space.
     const name = typed.trim();
     const { value: user } = await backend.read((view) => view.byName("user", name));
@@ -76,6 +82,7 @@ class LogIn implements Logins {
       backend.log("warn", `a wrong name or password for the dashboard, from ${address}`);
       throw new FleetError("unauthorized", "the name or the password is wrong");
     }
+    await checkCode(backend, user, { code, nowMs: clock.now(), kind: "unauthorized" });
     return await this.of(user, origin);
   }
 
@@ -91,7 +98,8 @@ class LogIn implements Logins {
     const { session } = await backend.call("user.log-in", args, signal, actor);
     // The account's rights and password may have changed since `user` was read.
     const { value: now } = await backend.read((view) => view.get("user", user.ID));
-    if (!now || now.Password !== user.Password || !hasSession(now, session, clock.now())) {
+    const isSame = now?.Password === user.Password && now?.Factor?.Secret === user.Factor?.Secret;
+    if (!now || !isSame || !hasSession(now, session, clock.now())) {
       throw ended();
     }
     return this.#open(now, session);

@@ -98,6 +98,14 @@ export const userRoutes: readonly Route[] = [
       return c.json(Password === undefined ? { Password: made } : {});
     },
   }),
+  route("DELETE /fleet/users/:name/factor", "Remove an account's second factor", {
+    dashboard: "operator",
+    async serve(c, { backend }) {
+      const { ID } = await userOf(backend, c);
+      await backend.call("user.remove-factor", { id: ID }, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
   route("POST /fleet/users/:name/tokens", "Create an API token", {
     dashboard: "operator",
     body: [TokenBody, "token"],
@@ -155,6 +163,7 @@ export function shownUser(user: User, session?: string): ShownUser {
     ...spec,
     Disabled,
     HasPassword: Password !== undefined,
+    ...(user.Factor ? { Factor: { RecoveryCodes: user.Factor.Recovery.length } } : {}),
     CreatedAt,
     Tokens: user.Tokens.map(({ Hash: _, ...token }) => token),
     Sessions: user.Sessions.filter((one) => isCurrent(one, now))

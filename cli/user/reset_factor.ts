@@ -1,0 +1,14 @@
+import type { Verb } from "../verb.ts";
+import { userPath } from "./shared.ts";
+
+export const verb: Verb = {
+  define(command) {
+    command.argument("<person>", "Name")
+      .addHelpText("after", "\nThe person's sessions end, and the password alone logs in again.")
+      .examples("fleet user reset-factor ann");
+  },
+  async run({ client, print }, [name = ""]) {
+    await client.remove(`${userPath(name)}/factor`);
+    print(name);
+  },
+};
