@@ -75,7 +75,7 @@ export const FAULT_KINDS = {
   "disk-low": {
     ...LASTING,
     sentence: "a disk is filling up",
-    wayOut: "remove unused images there (docker image prune --all), or enlarge the disk",
+    wayOut: "free space there (docker system df shows what uses it), or enlarge the disk",
   },
   "disk-full": {
     ...LASTING,

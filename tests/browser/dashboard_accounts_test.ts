@@ -77,14 +77,36 @@ Deno.test("people get accounts, log in, and change what their role allows", asyn
         }
       });
     }
-    await t.step("a second factor", async () => {
-      const world = await pageWorld();
-      await secondFactor(browser, world).finally(() => world.close());
-    });
   } finally {
     await browser.close();
   }
 });
+
+Deno.test("an administrator sets up a second factor and a signed webhook", async () => {
+  await bundleUi(fromRoot("dist/ui"));
+  const [browser, world] = [await launchBrowser(), await pageWorld()];
+  try {
+    await secondFactor(browser, world);
+    await webhook(browser, world);
+  } finally {
+    await browser.close();
+    await world.close();
+  }
+});
+
+async function webhook(browser: Browser, world: PageWorld) {
+  const { page } = await visitor(browser, 390);
+  await page.goto(`${world.link()}/notifications/add`);
+  await page.selectOption("dialog select", "webhook");
+  await page.getByLabel("Address").fill("http://127.0.0.1/hook");
+  await check(page, "notifications-add", 390);
+  assert.match(await shownOnce(page), /^whsec_/);
+  await page.waitForSelector("tr:has-text('testing')");
+  await check(page, "notifications", 390);
+  await page.click("text=Remove…");
+  await confirm(page);
+  await page.waitForSelector("text=Nobody is told");
+}
 
 async function secondFactor(browser: Browser, world: PageWorld) {
   const Password = "four random words";

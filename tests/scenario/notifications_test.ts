@@ -2,8 +2,9 @@
 import assert from "node:assert/strict";
 import { Group } from "../../src/base/group.ts";
 import { Transaction } from "../../src/core/store/transaction.ts";
-import type { Message, Refusal, Send } from "../../src/features/notifications/core/message.ts";
+import type { Message, Refusal } from "../../src/features/notifications/core/message.ts";
 import { Notifier } from "../../src/features/notifications/leader/notifier.ts";
+import type { Send } from "../../src/features/notifications/leader/notifier.ts";
 import { LeaderWatch } from "../../src/features/notifications/node/leader_watch.ts";
 import type { TableName } from "../../src/model/objects.ts";
 import { ManualClock } from "../support/manual_clock.ts";

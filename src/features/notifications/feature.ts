@@ -1,7 +1,7 @@
 import { realClock } from "../../adapters/host/real_clock.ts";
 import type { Feature } from "../feature.ts";
 import type { Host } from "../node_part.ts";
-import type { Send } from "./core/message.ts";
+import type { Send } from "./leader/notifier.ts";
 import { methods } from "./core/methods.ts";
 import { problems } from "./core/problems.ts";
 import { Notifier } from "./leader/notifier.ts";

@@ -20,6 +20,7 @@ import type { Task, TaskStatus } from "../../../src/model/task.ts";
 import { loadUiAssets } from "../../../src/wiring/ui_assets.ts";
 import { api } from "../../scenario/cluster_api.ts";
 import { cuttablePort } from "./cuttable_port.ts";
+import { levelsOf } from "../../../src/model/levels.ts";
 import { FEATURES } from "../../../src/wiring/features.ts";
 import { logins } from "../../../src/features/accounts/routes/log_in.ts";
 
@@ -273,6 +274,7 @@ function machine(name: string, n: number): Pick<Node, "Description" | "Status"> 
       Resources: { NanoCPUs: 4e9, MemoryBytes: 8 * 2 ** 30 },
       Engine: { EngineVersion: "26.1" },
       Volumes: {},
+      Levels: { ...levelsOf(FEATURES), volumes: 1 },
     },
     Status: { State: "ready", Addr: `10.0.0.${n}` },
   };

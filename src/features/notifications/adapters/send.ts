@@ -1,7 +1,8 @@
 /** Reasons are fleet's own words, because errors and answers can quote an address or a token. */
 import { messageOf } from "../../../base/errors.ts";
 import { readText } from "../../../base/read_text.ts";
-import type { Refusal, Send } from "../core/message.ts";
+import type { Message, Refusal } from "../core/message.ts";
+import type { ChannelSpec } from "../model/channel.ts";
 import { REQUESTS } from "./requests.ts";
 
 const TIMEOUT_MS = 20_000;
@@ -14,7 +15,11 @@ const NETWORK_REASONS: readonly (readonly [RegExp, string])[] = [
   [/tls|ssl|corrupt message/i, "the server does not speak TLS on this port"],
 ];
 
-export const send: Send = async (spec, message, outer) => {
+export async function send(
+  spec: ChannelSpec,
+  message: Message,
+  outer: AbortSignal,
+): Promise<Refusal | undefined> {
   const timeout = AbortSignal.timeout(TIMEOUT_MS);
   const signal = AbortSignal.any([outer, timeout]);
   try {
@@ -29,19 +34,19 @@ export const send: Send = async (spec, message, outer) => {
     };
     // A redirect would carry the token to another server.
     const response = await fetch(url, { ...(body ? post : {}), redirect: "manual", signal });
-    if (!response.ok) return await refusalIn(response);
-    await response.body?.cancel();
-    return undefined;
+    return await refusalIn(response);
   } catch (error) {
     if (timeout.aborted) return { reason: `the server gives no answer in ${TIMEOUT_MS / 1000} s` };
     const known = NETWORK_REASONS.find(([pattern]) => pattern.test(messageOf(error)));
     return { reason: known?.[1] ?? "the connection to the server fails" };
   }
-};
+}
 
-async function refusalIn({ status, headers, body }: Response): Promise<Refusal> {
+async function refusalIn({ ok, status, headers, body }: Response): Promise<Refusal | undefined> {
   const limit = { maxBytes: MAX_ANSWER_BYTES, tooLong: () => new Error("too long") };
   const text = await readText(body ?? [], limit).catch(() => "");
+  // Healthchecks answers a ping for an unknown check with status 200.
+  if (ok) return text === "OK (not found)" ? { reason: `the server ${meaningOf(404)}` } : undefined;
   // Discord and Telegram give the seconds in the body. The header has seconds or a date.
   const asked = /"retry_after":\s*([\d.]+)/.exec(text)?.[1] ?? headers.get("retry-after") ?? "";
   const waitMs = Math.ceil(isNaN(+asked) ? Date.parse(asked) - Date.now() : +asked * 1000);

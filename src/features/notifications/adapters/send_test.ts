@@ -100,6 +100,7 @@ Deno.test("a webhook's signature covers its id, time and body", async () => {
 Deno.test("a ping only fetches its address", async () => {
   const { line, text } = await sent({ Kind: "ping", URL: "HOST/push/k?status=up" });
   assert.deepEqual([line, text], ["GET /push/k?status=up", ""]);
+  assert((await sent({ Kind: "ping" }, undefined, () => new Response("OK (not found)"))).refusal);
 });
 
 Deno.test("the pause is read in the forms of Slack, Discord and Telegram", async () => {

@@ -1,6 +1,6 @@
 import { nodeName } from "../../../model/node.ts";
 import type { View } from "../../../model/view.ts";
-import type { ChannelSpec, News } from "../model/channel.ts";
+import type { News } from "../model/channel.ts";
 
 /** With its title and last lines, a message stays below Discord's 2,000 characters. */
 const MAX_BODY_CHARS = 1_550;
@@ -22,13 +22,6 @@ export interface Refusal {
   /** Some recipients have the message, so it is not sent again. */
   readonly isPartial?: true;
 }
-
-/** Resolves to undefined once the server has accepted the message. Never rejects. */
-export type Send = (
-  spec: ChannelSpec,
-  message: Message,
-  signal: AbortSignal,
-) => Promise<Refusal | undefined>;
 
 export const shortened = (text: string, most: number): string =>
   text.length > most ? `${text.slice(0, most - 1).toWellFormed()}…` : text;

@@ -5,15 +5,22 @@ import type { Managers } from "../../../model/tolerance.ts";
 import type { Leader } from "../../../roles/manager/cluster_work.ts";
 import { findCauses } from "../core/causes.ts";
 import { messageFor, senderName } from "../core/message.ts";
-import type { Send } from "../core/message.ts";
+import type { Message, Refusal } from "../core/message.ts";
 import { afterAttempt, dueNews, isPaused, testNews, withNews } from "../core/outbox.ts";
 import { Sightings } from "../core/sightings.ts";
-import type { Channel, News } from "../model/channel.ts";
+import type { Channel, ChannelSpec, News } from "../model/channel.ts";
 
 const LOOK_MS = 5_000;
 /** The pause after each message. Telegram allows a group 20 messages a minute. */
 const GAP_MS = 3_000;
 const PING_MS = 60_000;
+
+/** Resolves to undefined once the server has accepted the message. Never rejects. */
+export type Send = (
+  spec: ChannelSpec,
+  message: Message,
+  signal: AbortSignal,
+) => Promise<Refusal | undefined>;
 
 interface Options
   extends Pick<Leader, "group" | "store" | "writer" | "clock" | "logger" | "nodeId"> {

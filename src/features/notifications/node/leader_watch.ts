@@ -5,7 +5,7 @@ import { timeText } from "../../../model/meta.ts";
 import type { View } from "../../../model/view.ts";
 import type { Described } from "../core/causes.ts";
 import { messageFor, senderName } from "../core/message.ts";
-import type { Send } from "../core/message.ts";
+import type { Send } from "../leader/notifier.ts";
 import { afterAttempt, beginningOf, endOf, isPaused } from "../core/outbox.ts";
 import type { Channel } from "../model/channel.ts";
 
