@@ -43,9 +43,12 @@ export async function paths(
   const managers = ready.filter(({ ManagerStatus }) => ManagerStatus?.Addr);
   const reached = await eachPair(ready, managers, async (from, to) => {
     const address = to.ManagerStatus!.Addr!;
-    const { ok: fine, why } = await client.get<Reached>(`/fleet/nodes/${from.ID}/reach`, {
-      query: { address },
-    });
+    const reach = (address: string) =>
+      client.get<Reached>(`/fleet/nodes/${from.ID}/reach`, { query: { address } });
+    // A manager behind NAT answers only through WireGuard.
+    const inner = facts.reports.get(to.ID)?.Tunnel?.Addr;
+    if (inner && (await reach(`${inner}:${address.split(":").at(-1)}`)).ok) return undefined;
+    const { ok: fine, why } = await reach(address);
     return fine ? undefined : trouble(
       hostname(from),
       `cannot reach manager ${hostname(to)} at ${address}: ${why}`,

@@ -144,6 +144,7 @@ Deno.test("workers behind separate NATs serve a stack, move a volume and change 
       await lab.converged("shop_web", 1);
       assert.equal((await lab.containers("shop_web"))[0]?.host, "h3");
       await servesAt("h1", "h2");
+      assert.match(await lab.fleet("h1", "doctor"), /ok +h2 -> h3: .*relayed by h1/);
     });
 
     await step("node rm ends the key, and leave removes the tunnel", async () => {
@@ -155,6 +156,16 @@ Deno.test("workers behind separate NATs serve a stack, move a volume and change 
       await lab.fleet("h2", "leave", "--force");
       const left = `ip link; nft list tables; iptables -S; ls ${h2.layout.dataDir}`;
       assert.doesNotMatch((await h2.exec(["sh", "-c", left])).stdout, /fl-wg|tunnel|wireguard/);
+    });
+
+    await step("doctor names a closed port, and its advice opens it", async () => {
+      await h1.exec(["iptables", "-I", "INPUT", "-p", "udp", "--dport", "4788", "-j", "DROP"]);
+      await pathsAre(lab, "h3", "none");
+      const { stdout } = await lab.try("h1", "doctor");
+      const [, advice] = /WireGuard finds neither.*\n.*-> (iptables .*) on h1/.exec(stdout) ?? [];
+      assert.ok(advice, stdout);
+      await h1.exec(["sh", "-c", advice]);
+      await servesAt("h1");
     });
   }, { routers: [{ kind: "nat", hosts: ["h2"] }, { kind: "nat", hosts: ["h3"] }] });
 });
@@ -177,6 +188,7 @@ Deno.test("managers behind NAT keep the cluster through WireGuard", async (t) =>
       await lab.form({ managers: 3, initArgs: ["--wireguard"] });
       await nodesAre("h1", /^(Ready (Leader|Reachable)\n){3}$/);
       await pathsAre(lab, "h3", "direct,lan");
+      assert.match(await lab.fleet("h1", "doctor"), /every node reaches every manager/);
       const { stderr } = await lab.try("h1", "network", "wireguard", "off", "--yes");
       assert.match(stderr, /h1 reaches manager h[23] only through WireGuard/);
     });
