@@ -52,7 +52,8 @@ export async function paths(
     return fine ? undefined : trouble(
       hostname(from),
       `cannot reach manager ${hostname(to)} at ${address}: ${why}`,
-      `allow TCP port ${address.split(":").at(-1)} from ${hostname(from)} to ${hostname(to)}`,
+      `allow TCP port ${address.split(":").at(-1)} from ${hostname(from)} to ${hostname(to)}` +
+        `; if that address has changed, run fleet address NEW-ADDRESS on ${hostname(to)}`,
     );
   });
   return [

@@ -4,7 +4,7 @@ import { ApiError } from "../client.ts";
 import { confirm } from "../confirm.ts";
 import { ensureAgent } from "../ensure_agent.ts";
 import { choice, parseUint } from "../spec/values.ts";
-import type { Verb } from "../verb.ts";
+import type { Verb, VerbContext } from "../verb.ts";
 import { joinInstructions, managerAddress, unlockInstructions } from "./join_command.ts";
 import { addExternalCaFlag, addSettingsFlags, changedSettings, withCaFiles } from "./settings.ts";
 import type { SettingsFlags } from "./settings.ts";
@@ -90,6 +90,7 @@ export const verb: Verb<Flags> = {
       "To add a manager to this swarm, run 'fleet join-token manager' and follow the instructions.",
     );
     context.print("");
+    if (flags.advertiseAddr) await noteNat(context, address);
     // Standard output stays as Docker's, for scripts.
     context.warn("To manage this cluster in a browser, run 'fleet ui enable'.");
     if (autolock) {
@@ -111,4 +112,15 @@ async function initialise(answer: Promise<string>): Promise<string> {
     if (!noAddress || error.message.includes("--advertise-addr")) throw error;
     throw new ApiError(error.status, `${error.message} - specify one with --advertise-addr`);
   }
+}
+
+/** The agent cannot tell the outer address of NAT from a mistyped address. */
+async function noteNat({ client, warn }: VerbContext, address: string): Promise<void> {
+  const about = await client.get<{ InnerAddr?: string }>("/fleet/self/about").catch(() =>
+    undefined
+  );
+  if (!about?.InnerAddr) return;
+  warn(
+    `${address} is not on this machine, so NAT must forward it here; if it is wrong, run 'fleet address ADDRESS'.`,
+  );
 }

@@ -79,6 +79,7 @@ export function kernelCalls(parts: Parts): NodeCalls {
     about: jsonCall(() => ({
       Version: build.version,
       Commit: build.commit,
+      InnerAddr: localState().innerAddr,
       TimeMs: Date.now(),
       Trial: upgrader.state().trial,
       RolledBack: upgrader.state().rolledBack,
@@ -129,8 +130,14 @@ export function kernelCalls(parts: Parts): NodeCalls {
     day: jsonCall((query) => day.of(query.get("service") ?? undefined)),
     dashboard: jsonCall((query) => ({ URL: dashboardLink(parts.uiLinks(), query) })),
     reach: jsonCall(async (query) => {
-      const { host, port } = parseHostPort(query.get("address") ?? "", 2377);
-      return await reach(host, port);
+      const tryAt = (text: string) => {
+        const { host, port } = parseHostPort(text, 2377);
+        return reach(host, port);
+      };
+      const asked = query.get("address") ?? "";
+      const via = localState().managersVia?.get(asked);
+      const first = via === undefined ? undefined : await tryAt(via);
+      return first?.ok ? first : await tryAt(asked);
     }),
     echo: jsonCall((query) => ({ Port: echo(local(query), Number(query.get("port") ?? 0)).port })),
     probe: jsonCall(async (query) => {

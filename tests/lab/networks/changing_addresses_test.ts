@@ -80,9 +80,9 @@ Deno.test("nodes with only IPv6 have overlay networks, and find their only manag
 Deno.test("a manager behind 1:1 NAT", (t) =>
   withFleetLab("outer", 2, async (lab) => {
     const outer = lab.lab.publicAddress("h1");
-    const [, token] = /--token (\S+)/.exec(
-      await lab.fleet("h1", "init", "--advertise-addr", outer),
-    )!;
+    const { stdout, stderr } = await lab.try("h1", "init", "--advertise-addr", outer);
+    assert.match(stderr, /NAT must forward it/);
+    const [, token] = /--token (\S+)/.exec(stdout)!;
     await lab.fleet("h2", "join", "--token", token!, outer);
     const connected = await deploy(lab);
     await connected();
