@@ -6,13 +6,17 @@ export interface FleetRoutes {
   /** Show a node's version. */
   "GET /fleet/self/about": { input: object; answer: { Commit: string; RolledBack: string; TimeMs: number; Trial: boolean; Version: string } };
   /** Check a node's machine. */
-  "GET /fleet/self/health": { input: object; answer: { CertificateDueMs?: number; CertificateFromMs?: number; CertificateUntilMs: number; Disks: ReadonlyArray<{ free: number; path: string; total: number }>; Engine: { Cgroups?: string; Disk?: { free: number; path: string; total: number }; OperatingSystem?: string; Problem: string; StorageDriver?: string; Version: string }; Hidden: ReadonlyArray<{ network: string; subnet: string; what: string }>; Images: string; Kernel: Record<string, boolean>; KernelVersion: string; LostAddress: string; Mtu: number; NamesBlocked: boolean; Networks?: { Audits: number; Count: number; Drift: number; Mesh: string; Problems: Record<string, string> }; Overlay: string; Programs: { Optional?: { Install: string; Names: ReadonlyArray<string>; Without: ReadonlyArray<string> }; Required?: { Install: string; Names: ReadonlyArray<string>; Without: ReadonlyArray<string> } }; RolledBack: string; SetIdForbidden: boolean; TimeMs: number; Trial: boolean; Version: string; Waiting: ReadonlyArray<{ Name: string; Reason: string }> } };
+  "GET /fleet/self/health": { input: object; answer: { CertificateDueMs?: number; CertificateFromMs?: number; CertificateUntilMs: number; DataPath?: { Addr: string; IsChosen: boolean; Outer?: string; Own: ReadonlyArray<string> }; Disks: ReadonlyArray<{ free: number; path: string; total: number }>; Engine: { Cgroups?: string; Disk?: { free: number; path: string; total: number }; OperatingSystem?: string; Problem: string; StorageDriver?: string; Version: string }; Hidden: ReadonlyArray<{ network: string; subnet: string; what: string }>; Images: string; Kernel: Record<string, boolean>; KernelVersion: string; LostAddress: string; Mtu: number; NamesBlocked: boolean; Networks?: { Audits: number; Count: number; Drift: number; Mesh: string; Problems: Record<string, string> }; Overlay: string; Programs: { Optional?: { Install: string; Names: ReadonlyArray<string>; Without: ReadonlyArray<string> }; Required?: { Install: string; Names: ReadonlyArray<string>; Without: ReadonlyArray<string> } }; RolledBack: string; SessionProblem: string; SetIdForbidden: boolean; TimeMs: number; Trial: boolean; Tunnel?: { Addr: string; Driver?: "kernel" | "wireguard-go"; Mtu: number; Port: number; Problem?: string; Routes: ReadonlyArray<{ Endpoint?: string; HandshakeAgoMs?: number; NodeID: string; Path: "direct" | "lan" | "none" | "relayed"; Via?: string }> }; Version: string; Waiting: ReadonlyArray<{ Name: string; Reason: string }> } };
+  /** Show a node's paths through WireGuard. */
+  "GET /fleet/self/wireguard": { input: object; answer: Record<string, never> };
   /** Test a TCP connection from a node. */
   "GET /fleet/self/reach": { input: { query?: { address?: string } }; answer: { ms: number; ok: boolean; why: string } };
   /** Let a node answer UDP probes. */
-  "GET /fleet/self/echo": { input: { query?: { port?: string } }; answer: { Port: number } };
+  "GET /fleet/self/echo": { input: { query?: { port?: string; local?: string } }; answer: { Port: number } };
   /** Send UDP probes from a node. */
-  "GET /fleet/self/probe": { input: { query?: { address?: string; mtu?: string } }; answer: ReadonlyArray<{ bytes: number; ok: boolean; why: string }> };
+  "GET /fleet/self/probe": { input: { query?: { address?: string; mtu?: string; local?: string } }; answer: ReadonlyArray<{ bytes: number; ok: boolean; why: string }> };
+  /** Test the overlay networks from a node to another. */
+  "GET /fleet/self/overlay": { input: { query?: { peer?: string } }; answer: { Networks: ReadonlyArray<{ Answers: boolean; Encrypted: boolean; Largest: number; Mtu: number; Name: string; Names: boolean; Overhead: number }>; Route?: { Device?: string; Gateway?: string; To: string } } };
   /** Upgrade a node. */
   "POST /fleet/self/upgrade": { input: { query?: { source?: string; version?: string; channel?: string; force?: string; unsigned?: string; allowDowngrade?: string; rehearse?: string; check?: string } }; answer: { From: string; To: string; Warning?: string } };
   /** Tell this node its new address, or a manager's. */
@@ -20,13 +24,17 @@ export interface FleetRoutes {
   /** Show a node's version. */
   "GET /fleet/nodes/{id}/about": { input: { params: { id: string } }; answer: { Commit: string; RolledBack: string; TimeMs: number; Trial: boolean; Version: string } };
   /** Check a node's machine. */
-  "GET /fleet/nodes/{id}/health": { input: { params: { id: string } }; answer: { CertificateDueMs?: number; CertificateFromMs?: number; CertificateUntilMs: number; Disks: ReadonlyArray<{ free: number; path: string; total: number }>; Engine: { Cgroups?: string; Disk?: { free: number; path: string; total: number }; OperatingSystem?: string; Problem: string; StorageDriver?: string; Version: string }; Hidden: ReadonlyArray<{ network: string; subnet: string; what: string }>; Images: string; Kernel: Record<string, boolean>; KernelVersion: string; LostAddress: string; Mtu: number; NamesBlocked: boolean; Networks?: { Audits: number; Count: number; Drift: number; Mesh: string; Problems: Record<string, string> }; Overlay: string; Programs: { Optional?: { Install: string; Names: ReadonlyArray<string>; Without: ReadonlyArray<string> }; Required?: { Install: string; Names: ReadonlyArray<string>; Without: ReadonlyArray<string> } }; RolledBack: string; SetIdForbidden: boolean; TimeMs: number; Trial: boolean; Version: string; Waiting: ReadonlyArray<{ Name: string; Reason: string }> } };
+  "GET /fleet/nodes/{id}/health": { input: { params: { id: string } }; answer: { CertificateDueMs?: number; CertificateFromMs?: number; CertificateUntilMs: number; DataPath?: { Addr: string; IsChosen: boolean; Outer?: string; Own: ReadonlyArray<string> }; Disks: ReadonlyArray<{ free: number; path: string; total: number }>; Engine: { Cgroups?: string; Disk?: { free: number; path: string; total: number }; OperatingSystem?: string; Problem: string; StorageDriver?: string; Version: string }; Hidden: ReadonlyArray<{ network: string; subnet: string; what: string }>; Images: string; Kernel: Record<string, boolean>; KernelVersion: string; LostAddress: string; Mtu: number; NamesBlocked: boolean; Networks?: { Audits: number; Count: number; Drift: number; Mesh: string; Problems: Record<string, string> }; Overlay: string; Programs: { Optional?: { Install: string; Names: ReadonlyArray<string>; Without: ReadonlyArray<string> }; Required?: { Install: string; Names: ReadonlyArray<string>; Without: ReadonlyArray<string> } }; RolledBack: string; SessionProblem: string; SetIdForbidden: boolean; TimeMs: number; Trial: boolean; Tunnel?: { Addr: string; Driver?: "kernel" | "wireguard-go"; Mtu: number; Port: number; Problem?: string; Routes: ReadonlyArray<{ Endpoint?: string; HandshakeAgoMs?: number; NodeID: string; Path: "direct" | "lan" | "none" | "relayed"; Via?: string }> }; Version: string; Waiting: ReadonlyArray<{ Name: string; Reason: string }> } };
+  /** Show a node's paths through WireGuard. */
+  "GET /fleet/nodes/{id}/wireguard": { input: { params: { id: string } }; answer: Record<string, never> };
   /** Test a TCP connection from a node. */
   "GET /fleet/nodes/{id}/reach": { input: { params: { id: string }; query?: { address?: string } }; answer: { ms: number; ok: boolean; why: string } };
   /** Let a node answer UDP probes. */
-  "GET /fleet/nodes/{id}/echo": { input: { params: { id: string }; query?: { port?: string } }; answer: { Port: number } };
+  "GET /fleet/nodes/{id}/echo": { input: { params: { id: string }; query?: { port?: string; local?: string } }; answer: { Port: number } };
   /** Send UDP probes from a node. */
-  "GET /fleet/nodes/{id}/probe": { input: { params: { id: string }; query?: { address?: string; mtu?: string } }; answer: ReadonlyArray<{ bytes: number; ok: boolean; why: string }> };
+  "GET /fleet/nodes/{id}/probe": { input: { params: { id: string }; query?: { address?: string; mtu?: string; local?: string } }; answer: ReadonlyArray<{ bytes: number; ok: boolean; why: string }> };
+  /** Test the overlay networks from a node to another. */
+  "GET /fleet/nodes/{id}/overlay": { input: { params: { id: string }; query?: { peer?: string } }; answer: { Networks: ReadonlyArray<{ Answers: boolean; Encrypted: boolean; Largest: number; Mtu: number; Name: string; Names: boolean; Overhead: number }>; Route?: { Device?: string; Gateway?: string; To: string } } };
   /** Upgrade a node. */
   "POST /fleet/nodes/{id}/upgrade": { input: { params: { id: string }; query?: { source?: string; version?: string; channel?: string; force?: string; unsigned?: string; allowDowngrade?: string; rehearse?: string; check?: string } }; answer: { From: string; To: string; Warning?: string } };
   /** Check that the agent answers. */
@@ -35,6 +43,12 @@ export interface FleetRoutes {
   "GET /fleet/info": { input: object; answer: { BuildKind: string; CertificateDaysLeft?: number; CertificateExpiry?: string; Commit: string; ControlAvailable: boolean; DenoVersion: string; LeaderID?: string; LocalNodeState: "active" | "error" | "inactive" | "locked" | "pending"; Managers?: number; ManagersReachable?: number; Networks?: { Audits: number; Drift: number; Mesh: string; Networks: number; Problems: Record<string, string> }; NodeAddr: string; NodeID: string; Nodes?: number; Tolerance?: string; Version: string; Voters?: number } };
   /** Change the keys of encrypted networks. */
   "POST /fleet/network-keys/rotate": { input: object; answer: undefined };
+  /** Show the settings of WireGuard between nodes. */
+  "GET /fleet/wireguard": { input: object; answer: { Settings: null | { Carries: boolean; Port: number; Subnet: string } } };
+  /** Connect the nodes by WireGuard. */
+  "POST /fleet/wireguard": { input: { body: { Carries?: boolean; Port?: number; Subnet?: string } }; answer: undefined };
+  /** Stop using WireGuard between nodes. */
+  "DELETE /fleet/wireguard": { input: object; answer: undefined };
   /** Replace the data, and update the services. */
   "POST /fleet/secrets/{id}/rotate": { input: { params: { id: string }; query: { version: number }; body: { Data: string; Except?: ReadonlyArray<string>; Labels?: Record<string, string> } }; answer: { ID: string; Services: ReadonlyArray<string> } };
   /** Compare data with the stored data. */
@@ -44,9 +58,9 @@ export interface FleetRoutes {
   /** Compare data with the stored data. */
   "POST /fleet/configs/{id}/compare": { input: { params: { id: string }; body: { Data: string } }; answer: { Same: boolean } };
   /** Plan a deployment. */
-  "POST /fleet/stacks/{stack}/plan": { input: { params: { stack: string }; body: { After?: number; File: string; From?: number; Prune?: boolean } }; answer: { Lines: ReadonlyArray<string>; Missing: ReadonlyArray<string>; Notes: ReadonlyArray<string> } };
+  "POST /fleet/stacks/{stack}/plan": { input: { params: { stack: string }; body: { After?: number; File: string; From?: number; Project?: { Files: ReadonlyArray<{ Name: string; Secret?: boolean; Value?: string }>; Variables: ReadonlyArray<{ Name: string; Secret?: boolean; Value?: string }> }; Prune?: boolean } }; answer: { Lines: ReadonlyArray<string>; Missing: ReadonlyArray<string>; Notes: ReadonlyArray<string> } };
   /** Deploy a compose file. */
-  "POST /fleet/stacks/{stack}/deploy": { input: { params: { stack: string }; body: { After?: number; File: string; From?: number; Prune?: boolean } }; answer: { Services: ReadonlyArray<{ Changed: boolean; ID: string; Name: string }>; Version: number; Warnings: ReadonlyArray<string> } };
+  "POST /fleet/stacks/{stack}/deploy": { input: { params: { stack: string }; body: { After?: number; File: string; From?: number; Project?: { Files: ReadonlyArray<{ Name: string; Secret?: boolean; Value?: string }>; Variables: ReadonlyArray<{ Name: string; Secret?: boolean; Value?: string }> }; Prune?: boolean } }; answer: { Services: ReadonlyArray<{ Changed: boolean; ID: string; Name: string }>; Version: number; Warnings: ReadonlyArray<string> } };
   /** Remove a stack. */
   "DELETE /fleet/stacks/{stack}": { input: { params: { stack: string } }; answer: undefined };
   /** List a stack's compose files. */
@@ -59,6 +73,8 @@ export interface FleetRoutes {
   "POST /fleet/stacks/{stack}/versions/{version}/result": { input: { params: { stack: string; version: string }; body: { Reason?: string; Result: "converged" | "failed" } }; answer: undefined };
   /** Read a deployment's record. */
   "GET /fleet/stacks/{stack}/versions/{version}/record": { input: { params: { stack: string; version: string } }; answer: { Author: string; Output: string; Previous?: boolean; Reason?: string; Result?: "aborted" | "converged" | "deploying" | "failed" | "replaced"; Time: string; Version: number; WarningCount?: number; Warnings: ReadonlyArray<string> } };
+  /** Read variables and files. */
+  "GET /fleet/stacks/{stack}/versions/{version}/project": { input: { params: { stack: string; version: string } }; answer: { Files: ReadonlyArray<{ Name: string; Secret?: boolean; Value?: string }>; Variables: ReadonlyArray<{ Name: string; Secret?: boolean; Value?: string }> } };
   /** Read a compose file. */
   "GET /fleet/stacks/{stack}/versions/{version}": { input: { params: { stack: string; version: string } }; answer: { File: string } };
   /** Show the policy. */
@@ -102,7 +118,7 @@ export interface FleetRoutes {
   /** List registry logins. */
   "GET /fleet/registries": { input: object; answer: ReadonlyArray<{ CreatedAt: string; Helper?: string; Server: string; Username?: string }> };
   /** Store a registry login. */
-  "POST /fleet/registries": { input: { body: { Helper?: string; Password?: string; Server: string; Username?: string } }; answer: undefined };
+  "POST /fleet/registries": { input: { query?: { check?: boolean }; body: { Helper?: string; Password?: string; Server: string; Username?: string } }; answer: undefined };
   /** Remove a registry login. */
   "DELETE /fleet/registries/{server}": { input: { params: { server: string } }; answer: undefined };
   /** List the volumes of all nodes. */
@@ -178,7 +194,7 @@ export interface FleetRoutes {
   /** Stop serving the dashboard. */
   "DELETE /fleet/ui": { input: object; answer: undefined };
   /** List accounts. */
-  "GET /fleet/users": { input: object; answer: ReadonlyArray<{ CreatedAt: string; Disabled: boolean; HasPassword: boolean; ID: string; Name: string; Role: "administrator" | "deployer" | "maintainer" | "viewer"; Sessions: ReadonlyArray<{ CreatedAt: string; Current?: true; ExpiresAt: string; From?: string; ID: string }>; SignOn?: string; Stacks?: ReadonlyArray<string>; Tokens: ReadonlyArray<{ CreatedAt: string; ExpiresAt: string; ID: string; Name: string; UsedOn?: string }> }> };
+  "GET /fleet/users": { input: object; answer: ReadonlyArray<{ CreatedAt: string; Disabled: boolean; Factor?: { RecoveryCodes: number }; HasPassword: boolean; ID: string; Name: string; Role: "administrator" | "deployer" | "maintainer" | "viewer"; Sessions: ReadonlyArray<{ CreatedAt: string; Current?: true; ExpiresAt: string; From?: string; ID: string }>; SignOn?: string; Stacks?: ReadonlyArray<string>; Tokens: ReadonlyArray<{ CreatedAt: string; ExpiresAt: string; ID: string; Name: string; UsedOn?: string }> }> };
   /** Create an account. */
   "POST /fleet/users": { input: { body: { Name: string; Password?: string; Role?: "administrator" | "deployer" | "maintainer" | "viewer"; SignOn?: string; Stacks?: ReadonlyArray<string> } }; answer: { ID: string; Password?: string } };
   /** Change an account. */
@@ -187,6 +203,8 @@ export interface FleetRoutes {
   "DELETE /fleet/users/{name}": { input: { params: { name: string } }; answer: undefined };
   /** Set an account's password. */
   "POST /fleet/users/{name}/password": { input: { params: { name: string }; body: { Password?: string } }; answer: { Password?: string } };
+  /** Remove an account's second factor. */
+  "DELETE /fleet/users/{name}/factor": { input: { params: { name: string } }; answer: undefined };
   /** Create an API token. */
   "POST /fleet/users/{name}/tokens": { input: { params: { name: string }; body: { Name: string; TTL: number } }; answer: { ID: string; Token: string } };
   /** Revoke an API token. */
@@ -194,9 +212,13 @@ export interface FleetRoutes {
   /** End an account's sessions. */
   "DELETE /fleet/users/{name}/sessions": { input: { params: { name: string } }; answer: undefined };
   /** Show your account. */
-  "GET /fleet/account": { input: object; answer: { CreatedAt: string; Disabled: boolean; HasPassword: boolean; ID: string; Name: string; Role: "administrator" | "deployer" | "maintainer" | "viewer"; Sessions: ReadonlyArray<{ CreatedAt: string; Current?: true; ExpiresAt: string; From?: string; ID: string }>; SignOn?: string; Stacks?: ReadonlyArray<string>; Tokens: ReadonlyArray<{ CreatedAt: string; ExpiresAt: string; ID: string; Name: string; UsedOn?: string }> } };
+  "GET /fleet/account": { input: object; answer: { CreatedAt: string; Disabled: boolean; Factor?: { RecoveryCodes: number }; HasPassword: boolean; ID: string; Name: string; Role: "administrator" | "deployer" | "maintainer" | "viewer"; Sessions: ReadonlyArray<{ CreatedAt: string; Current?: true; ExpiresAt: string; From?: string; ID: string }>; SignOn?: string; Stacks?: ReadonlyArray<string>; Tokens: ReadonlyArray<{ CreatedAt: string; ExpiresAt: string; ID: string; Name: string; UsedOn?: string }> } };
   /** Change your password. */
-  "POST /fleet/account/password": { input: { body: { New: string; Old: string } }; answer: undefined };
+  "POST /fleet/account/password": { input: { body: { Code?: string; New: string; Old: string } }; answer: undefined };
+  /** Add a second factor to your password. */
+  "POST /fleet/account/factor": { input: { body: { Code: string; Password: string; Secret: string } }; answer: { RecoveryCodes: ReadonlyArray<string> } };
+  /** Remove your second factor. */
+  "POST /fleet/account/factor/remove": { input: { body: { Code: string; Password: string } }; answer: undefined };
   /** Create an API token for yourself. */
   "POST /fleet/account/tokens": { input: { body: { Name: string; TTL: number } }; answer: { ID: string; Token: string } };
   /** Revoke one of your API tokens. */

@@ -5,7 +5,7 @@ import { median, percentile, printTable } from "./figures.ts";
 import { clientOf, deployOnFleet, gbits, IPERF_PORT, outputOf, serveOnHost } from "./network.ts";
 
 const ROUNDS = 16;
-const STREAM_SIZE = "64M";
+const STREAM_S = 1;
 const BY_HAND = "172.29.0";
 
 /**
@@ -37,7 +37,7 @@ export async function run(): Promise<void> {
   ].map((path) => ({ ...path, rates: [] as number[] }));
   for (let round = 0; round < ROUNDS; round++) {
     for (const path of round % 2 === 0 ? paths : paths.toReversed()) {
-      const stream = `iperf3 -c ${path.server} -p ${IPERF_PORT} -n ${STREAM_SIZE} -J`;
+      const stream = `iperf3 -c ${path.server} -p ${IPERF_PORT} -t ${STREAM_S} -J`;
       path.rates.push(gbits(await outputOf(path, stream)));
     }
   }
@@ -60,7 +60,7 @@ async function connectByHand(hosts: readonly LabHost[]): Promise<void> {
   const keys = await Promise.all(hosts.map(() => must(["wg", "genkey"])));
   for (const [i, host] of hosts.entries()) {
     const peer = (await must(["wg", "pubkey"], { stdin: keys[1 - i]! })).trim();
-    const script = `ip link add wg0 type wireguard || wireguard-go wg0
+    const script = `ip link add wg0 type wireguard || setsid -w wireguard-go wg0
       wg set wg0 private-key /dev/stdin listen-port 51820 \\
         peer ${peer} endpoint ${hosts[1 - i]!.address}:51820 allowed-ips ${BY_HAND}.0/24
       ip addr add ${BY_HAND}.${i + 1}/24 dev wg0
