@@ -99,7 +99,7 @@ function List(
             <Name of={volume.Name} />
           </td>
           <td>{volume.Node}</td>
-          <td>{volume.Bytes === undefined ? "" : bytes(volume.Bytes)}</td>
+          <td class="number">{volume.Bytes === undefined ? "" : bytes(volume.Bytes)}</td>
           <td>
             {[...new Set([...volume.Tasks, ...volume.Slots ?? []])].map((slot) =>
               volume.Tasks.includes(slot) ? slot : `${slot} (not running)`
@@ -144,7 +144,7 @@ function List(
             <Name of={ID} />
           </td>
           <td>{Node}</td>
-          <td>{bytes(Bytes)}</td>
+          <td class="number">{bytes(Bytes)}</td>
           <td colSpan={4}>
             {ID.endsWith("@unfinished")
               ? "left by an interrupted transfer"
@@ -178,7 +178,8 @@ function State({ volume }: { volume: ListedVolume }) {
     ? "the data is missing on the node"
     : "the node does not answer";
   const wrong = Available ? Note ?? CopyProblem ?? BackupProblem : lost;
-  return wrong === undefined ? null : <span class="wrong">{wrong}</span>;
+  if (wrong !== undefined) return <span class="wrong">{wrong}</span>;
+  return <span class="soft">{volume.Tasks.length > 0 ? "in use" : "not in use"}</span>;
 }
 
 const path = ({ Name: name }: ListedVolume) => volumePath(name);
