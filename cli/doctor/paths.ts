@@ -71,12 +71,17 @@ async function dataPaths(
   const nodes = ready.filter(({ ID }) => reports.has(ID));
   if (nodes.length < 2) return [];
   const names = new Map(ready.map((node) => [node.ID, hostname(node)]));
-  const end = (node: ApiNode): End => ({
-    ...reports.get(node.ID),
-    id: node.ID,
-    name: hostname(node),
-    seenAt: node.Status.Addr ?? "",
-  });
+  const end = (node: ApiNode): End => {
+    const { Tunnel, ...report } = reports.get(node.ID)!;
+    return {
+      ...report,
+      // A tunnel on trial carries no container traffic.
+      ...(Tunnel && Tunnel.Addr === report.DataPath?.Addr ? { Tunnel } : {}),
+      id: node.ID,
+      name: hostname(node),
+      seenAt: node.Status.Addr ?? "",
+    };
+  };
   const tried = await eachPair(nodes, nodes, (a, b) => {
     const [from, to] = [end(a), end(b)];
     const via = from.Tunnel?.Routes.find(({ NodeID }) => NodeID === to.id)?.Via;

@@ -49,6 +49,16 @@ Deno.test("the doctor names the cause of a broken path, and its advice cures it"
       await works();
     });
 
+    await t.step("a firewall drops WireGuard's port", async () => {
+      for (const host of ["h1", "h2"]) {
+        await on(host, "nft delete table netdev narrow; iptables -F INPUT");
+      }
+      await lab.fleet("h1", "network", "wireguard", "on");
+      await on("h2", "iptables -I INPUT -p udp --dport 4788 -j DROP");
+      await followAdvice(lab, await doctorSays(lab, "h1", 1, /h1 -> h2: broken: WireGuard finds/));
+      await works();
+    });
+
     await t.step("a worker reaches no manager", async () => {
       await lab.host("h1").stop("agent");
       const [found] = await doctorSays(lab, "h2", 1, /h2: it reaches no manager .*refused/);

@@ -4,6 +4,7 @@ import type { TunnelState } from "../../../src/model/tunnel.ts";
 import { until } from "../../support/until.ts";
 import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
+import { doctorSays, followAdvice } from "../support/doctor_advice.ts";
 import { loadProxyImage } from "../support/proxy_image.ts";
 
 const BYTES = 300_000;
@@ -84,7 +85,9 @@ Deno.test("workers behind separate NATs serve a stack, move a volume and change 
         return (file = await fetchAt("h2")).length === BYTES;
       });
       const [task] = await lab.containers("shop_web");
-      await lab.fleet("h1", ...advice.split(" "));
+      const found = await doctorSays(lab, "h1", 1, /broken: h2 is behind NAT/);
+      assert.equal(found[0]!.fix, `fleet ${advice}`);
+      await followAdvice(lab, found);
       await servesAt("h1");
       const mtus = ["exec", task!.id, "sh", "-c", "sort -u /sys/class/net/eth*/mtu"];
       await until(
@@ -137,6 +140,7 @@ Deno.test("workers behind separate NATs serve a stack, move a volume and change 
         await lab.fleet("h1", "network", "wireguard", "status"),
         /h2 +h3 +relayed by h1/,
       );
+      await doctorSays(lab, "h1", 0, /h2 -> h3: relayed by h1: names and full-size packets pass/);
     });
 
     await step("a volume and an image move through the relay", async () => {
