@@ -20,6 +20,7 @@ import { takeoverOf } from "./takeover_plan.ts";
 import { NO_TAKEOVER, readTakeover } from "./takeover_record.ts";
 import type { Takeover } from "./takeover_record.ts";
 import { settingsOf } from "../../src/model/container_settings.ts";
+import { lastPush } from "../../src/core/stack/pushed_images.ts";
 
 interface Options {
   readonly stack: string;
@@ -114,6 +115,8 @@ async function withLocalImage(
   // A takeover keeps the version that ran, whatever the policy is.
   const { pull_policy: policy } = settingsOf(service.spec.TaskTemplate?.ContainerSpec);
   if (policy === "always" && !ran) return service;
+  // The engine's digest of a pushed image may be an old one, or one that no registry serves.
+  if (!ran && lastPush(image, observed.pushed)) return service;
   const digest = digestOf(image, await engineImage(context, ran?.image.id ?? image));
   if (digest === undefined) return service;
   return {

@@ -17,6 +17,8 @@ import { changedNetworks } from "./changed_networks.ts";
 import type { FileContext } from "./file_context.ts";
 import { failedForGood } from "../../src/model/task_endings.ts";
 import { standInName } from "../../src/core/stack/engine_networks.ts";
+import type { ListedImage } from "../../src/features/images/model/image.ts";
+import { clusterImage } from "../../src/model/cluster_image.ts";
 
 export function stackFilter(stack: string): Record<string, readonly string[]> {
   return { label: [`${STACK_LABEL}=${stack}`] };
@@ -44,10 +46,15 @@ export async function observeStack(
   files: readonly PlannedFile[],
 ): Promise<ObservedStack> {
   const filters = filtersText([], stackFilter(desired.name));
-  const [services, tasks, networks] = await Promise.all([
+  const [services, tasks, networks, images] = await Promise.all([
     client.get<ApiService[]>("/services", { query: { filters } }),
     client.get<ApiTask[]>("/tasks", { query: { filters } }),
     client.get<ApiNetwork[]>("/networks"),
+    client.get<ListedImage[]>("/fleet/images").catch((error) => {
+      // An older manager stores no images.
+      if (error instanceof ApiError && error.status < 500) return [];
+      throw error;
+    }),
   ]);
   checkExternalNetworks(desired, networks);
   const unlisted = await unlistedNetworks(client, services, networks);
@@ -64,6 +71,9 @@ export async function observeStack(
       hasFailed: failedForGood(service.Spec, byService.get(service.ID) ?? []) !== undefined,
     })),
     networks: new Set(clusterWide.map(({ Name }) => Name)),
+    pushed: (name, tag) =>
+      images.find(({ Name, Tags }) => clusterImage(Name)?.name === name && Tags.includes(tag))
+        ?.Digest,
     engineNetworks: new Set(
       networks.filter(({ Scope }) => Scope !== "swarm").map(({ Name }) => Name),
     ),

@@ -44,7 +44,7 @@ export const KNOWN_LABELS: readonly KnownLabel[] = [
   ...set(["node"], "fleet.ssh"),
   ...set(["container"], "fleet.socket"),
   ...written(["service"], "io.fleet.folders"),
-  ...written(["container"], "io.fleet.relabel", "io.fleet.container-name"),
+  ...written(["container"], "io.fleet.relabel", "io.fleet.container-name", "io.fleet.pushed"),
   ...written(["secret"], "io.fleet.file"),
   ...written(["secret", "config"], "io.fleet.stack-project"),
   ...written(["container"], "io.fleet.secret-env"),

@@ -1,6 +1,9 @@
 import { taggedImage } from "./tagged_image.ts";
 import type { Platform, ServiceSpec } from "./service_spec.ts";
 
+/** Container label: the digest of the last push under the name of an image that is not pinned. */
+export const PUSHED_LABEL = "io.fleet.pushed";
+
 /** A registry's data about an image: Docker's `GET /distribution/{name}/json`. */
 export interface Distribution {
   readonly Descriptor?: { readonly digest?: string };
@@ -16,11 +19,16 @@ export function pinnedSpec(spec: ServiceSpec, image: string, found: Distribution
     ...(platform.os ? { OS: platform.os } : {}),
   }));
   const task = spec.TaskTemplate ?? {};
+  const { [PUSHED_LABEL]: pushed, ...Labels } = task.ContainerSpec?.Labels ?? {};
   return {
     ...spec,
     TaskTemplate: {
       ...task,
-      ContainerSpec: { ...task.ContainerSpec, Image: `${taggedImage(image)}@${digest}` },
+      ContainerSpec: {
+        ...task.ContainerSpec,
+        ...(pushed ? { Labels } : {}),
+        Image: `${taggedImage(image)}@${digest}`,
+      },
       Placement: { ...task.Placement, ...(platforms.length > 0 ? { Platforms: platforms } : {}) },
     },
   };

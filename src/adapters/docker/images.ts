@@ -193,7 +193,11 @@ export class Images {
       finishedAt: Infinity,
     };
     attempt.done.then(
-      () => attempt.finishedAt = this.#now(),
+      (name) => {
+        // A pushed image is not remembered, because the next push can follow at once.
+        const isPushed = name !== image && !image.includes("@");
+        attempt.finishedAt = isPushed ? -Infinity : this.#now();
+      },
       // Do not cache a failure: it affects only the tasks already waiting, and the next task
       // retries.
       (error: unknown) => {

@@ -15,7 +15,7 @@ export interface AccessFeature extends StoredFeature {
   readonly specChecks?: readonly SpecCheck[];
   /** Methods that everybody may call with the `id` of their own account. */
   readonly ownMethods?: readonly ControlMethod[];
-  hasImage?(view: View, name: string, reference: string): boolean;
+  imageDigest?(view: View, name: string, reference: string): string | undefined;
   hasTokens?(view: View): boolean;
   recordTokenUse?(backend: Backend, use: { id: string; token: string }): Promise<unknown>;
 }

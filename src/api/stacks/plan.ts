@@ -164,7 +164,7 @@ function missingImages(view: View, { services }: StackPlan): string[] {
   return services.flatMap(({ name, spec, current }) => {
     const image = clusterImage(imageOf(spec));
     if (!image || imageOf(spec) === imageOf(current?.Spec)) return [];
-    if (accessFeatures(view).some((one) => one.hasImage?.(view, image.name, image.reference))) {
+    if (accessFeatures(view).some((one) => one.imageDigest?.(view, image.name, image.reference))) {
       return [];
     }
     if (isDigest(image.reference)) {
@@ -195,6 +195,8 @@ function observe(view: View, stack: string, files: readonly PlannedFile[]): Obse
         hasFailed: failedForGood(service.Spec, view.tasksOfService(service.ID)) !== undefined,
       })),
     networks: new Set(networks.map(({ Spec }) => Spec.Name ?? "")),
+    pushed: (name, tag) =>
+      accessFeatures(view).map((one) => one.imageDigest?.(view, name, tag)).find(Boolean),
     engineNetworks: reportedNetworks(view),
     networkNames: new Map(networks.map(({ ID, Spec }) => [ID, Spec.Name ?? ID])),
     files: new Map(files.map(({ kind, name, step }) => [`${kind} ${name}`, step])),

@@ -32,6 +32,7 @@ import { exportOptions, exportPorts } from "./export_networks.ts";
 import { PORTS_LABEL } from "../../model/port_addresses.ts";
 import { driverOptionsOf } from "../../model/endpoint_options.ts";
 import { resumedSpec } from "../../model/stopped.ts";
+import { PUSHED_LABEL } from "../../model/pinned_image.ts";
 
 /** The objects of a running stack. Networks are referred to by name, not by id. */
 export interface RunningStack {
@@ -150,7 +151,7 @@ function serviceEntry(stack: string, spec: ServiceSpec, keys: Keys): ServiceEntr
     command: copy(container.Args),
     entrypoint: copy(container.Command),
     environment: environment(container.Env),
-    labels: texts(without(container.Labels, [PORTS_LABEL, STACK_LABEL])),
+    labels: texts(without(container.Labels, [PORTS_LABEL, PUSHED_LABEL, STACK_LABEL])),
     hostname: container.Hostname,
     user: container.User,
     group_add: copy(container.Groups),

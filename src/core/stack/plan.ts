@@ -13,6 +13,9 @@ import { IMAGE_LABEL, runsLabelledImage } from "./naming.ts";
 import { withStandIns } from "./engine_networks.ts";
 import { keepStopped } from "../../model/stopped.ts";
 import { settingsOf } from "../../model/container_settings.ts";
+import { clusterImage } from "../../model/cluster_image.ts";
+import { withLastPush } from "./pushed_images.ts";
+import type { PushedDigest } from "./pushed_images.ts";
 
 /** When to ask the registry for the digest of an image. */
 export type ResolveImage = "always" | "changed" | "never" | "as-compose";
@@ -43,6 +46,7 @@ export interface ObservedStack {
    * `config NAME`. After a rollback, a service may still use an older version.
    */
   readonly fileIds: ReadonlyMap<string, string>;
+  readonly pushed?: PushedDigest;
 }
 
 /** What a deployment does with one secret or config. */
@@ -125,12 +129,14 @@ export function pruneProblem(stack: string, { services, gone }: StackPlan): stri
 
 /**
  * A digest would make nodes pull although they have the image, so only `pull_policy: always` allows
- * a lookup. `as-compose` is `changed`, except for services with that policy.
+ * a lookup. `as-compose` is `changed`, except for services with that policy, and for the cluster's
+ * own images: a push is to the cluster what a build is to Compose's engine.
  */
 function byPullPolicy({ TaskTemplate }: ServiceSpec, asked: ResolveImage): ResolveImage {
   const { pull_policy: policy } = settingsOf(TaskTemplate?.ContainerSpec);
   if (policy === "missing" || policy === "never") return "never";
-  return asked === "as-compose" ? policy ?? "changed" : asked;
+  if (asked !== "as-compose") return asked;
+  return clusterImage(TaskTemplate?.ContainerSpec?.Image ?? "") ? "always" : policy ?? "changed";
 }
 
 function planService(
@@ -144,7 +150,7 @@ function planService(
     return {
       name,
       step: "create",
-      spec: wanted,
+      spec: withLastPush(wanted, undefined, observed.pushed),
       changes: [],
       replaces: 0,
       resolveImage: resolveImage !== "never",
@@ -192,8 +198,9 @@ export function withSpec(
 }
 
 function compared(plan: ServicePlan, observed: ObservedStack): ServicePlan {
-  const { current, spec } = plan;
+  const { current } = plan;
   if (!current) return plan;
+  const spec = withLastPush(plan.spec, current.Spec, observed.pushed);
   const changes = [
     ...specDifferences(byName(betweenRuns(current.Spec, spec), observed), byName(spec, observed)),
     ...rotated(spec, observed),
@@ -202,6 +209,7 @@ function compared(plan: ServicePlan, observed: ObservedStack): ServicePlan {
   const replaced = changes.some((change) => change.replaces);
   return {
     ...plan,
+    spec,
     step: changes.length > 0 ? "update" : "none",
     changes,
     replaces: replaced ? current.tasks : 0,

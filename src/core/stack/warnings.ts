@@ -5,6 +5,7 @@ import { serviceWarnings } from "../../model/service_warnings.ts";
 import type { DesiredStack } from "./desired.ts";
 import type { StackPlan } from "./plan.ts";
 import { stopWarnings } from "../../model/stopped.ts";
+import { pushWarnings } from "./pushed_images.ts";
 
 /**
  * The warnings of a stack's labels and data. Start-first is named for unchanged services too,
@@ -25,6 +26,7 @@ export function stackWarnings(
     ...services.flatMap(({ spec, current }) => [
       ...serviceWarnings(spec, { before: current?.Spec, policy }),
       ...stopWarnings(spec),
+      ...pushWarnings(spec, current?.Spec),
       ...startFirstWarnings(spec, ["update", "rollback"]),
     ]),
   ];

@@ -26,5 +26,5 @@ export const images: Feature<OwnImages> = {
   managerCalls: (table, manager, own) => registerImageRoute(table, () => own.leaderOn(manager())),
   lead: (leader, own) => own.lead(leader),
   useChecks: [checkImages],
-  hasImage: (view, name, reference) => findImage(view, name, reference) !== undefined,
+  imageDigest: (view, name, reference) => findImage(view, name, reference)?.Digest,
 };

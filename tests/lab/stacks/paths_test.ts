@@ -106,6 +106,12 @@ Deno.test("the paths of a project", async (t) => {
       await sh("h1", `cd /srv; echo '${text}' | fleet stack deploy -c - solo`);
       assert.equal((await container("solo_app")).host, "h2");
       assert.equal((await container("solo_db")).host, "h1");
+      await sh("h1", "docker commit -c 'ENV PUSH=second' $(docker create solo:1 true) solo:1");
+      await sh(
+        "h1",
+        `fleet image push solo:1; cd /srv; echo '${text}' | fleet stack deploy -c - solo`,
+      );
+      assert.equal(await inside("solo_app", "echo $PUSH"), "second");
     });
 
     await t.step("files come from Git, and a commit leaves the service's data alone", async () => {

@@ -1,0 +1,42 @@
+/** Services that name a pushed image by its own name. Their image has no digest that could change. */
+import { clusterImage, clusterReference } from "../../model/cluster_image.ts";
+import { PUSHED_LABEL } from "../../model/pinned_image.ts";
+import type { ServiceSpec } from "../../model/service_spec.ts";
+
+/** The digest that a tag of the cluster's registry points to. */
+export type PushedDigest = (name: string, tag: string) => string | undefined;
+
+const imageOf = (spec?: ServiceSpec): string => spec?.TaskTemplate?.ContainerSpec?.Image ?? "";
+const markOf = (spec?: ServiceSpec) => spec?.TaskTemplate?.ContainerSpec?.Labels?.[PUSHED_LABEL];
+
+/** The digest of the last push under this name. */
+export function lastPush(image: string, pushed: PushedDigest | undefined): string | undefined {
+  const stored = clusterImage(clusterReference(image));
+  return stored && pushed?.(stored.name, stored.reference);
+}
+
+/** Labels the containers with the last push, so that another push replaces them. */
+export function withLastPush(
+  spec: ServiceSpec,
+  current: ServiceSpec | undefined,
+  pushed: PushedDigest | undefined,
+): ServiceSpec {
+  const image = imageOf(spec);
+  if (image.includes("@") || clusterImage(image)) return spec;
+  // The removal of an image must not replace the tasks that still run it.
+  const digest = lastPush(image, pushed) ??
+    (image === imageOf(current) ? markOf(current) : undefined);
+  if (digest === undefined) return spec;
+  const container = spec.TaskTemplate?.ContainerSpec;
+  const ContainerSpec = { ...container, Labels: { ...container?.Labels, [PUSHED_LABEL]: digest } };
+  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec } };
+}
+
+export function pushWarnings(spec: ServiceSpec, current: ServiceSpec | undefined): string[] {
+  if (markOf(spec) === undefined || markOf(spec) === markOf(current)) return [];
+  const image = imageOf(spec);
+  const stored = clusterReference(image);
+  return [
+    `service ${spec.Name}: a node that has its own ${image} runs that one: write ${stored} to run the pushed image everywhere`,
+  ];
+}
