@@ -183,6 +183,36 @@ export const FAULT_KINDS = {
     sentence: "its WireGuard tunnel does not work",
     wayOut: "mend that cause; its agent tries again by itself",
   },
+  "socket-lost": {
+    ...EVENT,
+    sentence: "a task lost docker.sock when the agent restarted",
+    wayOut: "restart that service: fleet restart",
+  },
+  "hook-failed": {
+    ...EVENT,
+    sentence: "a task was stopped although its pre_stop hook failed",
+    wayOut: "correct the hook; the reason is in its agent's log: journalctl -u fleet",
+  },
+  "backup-unstarted": {
+    ...RETRIED,
+    sentence: "as the leader, it cannot begin a scheduled backup",
+    wayOut: "mend that cause; its agent tries again by itself",
+  },
+  "take-over-stuck": {
+    ...RETRIED,
+    sentence: "as the leader, it cannot let a copy of a volume take over",
+    wayOut: "check the Docker Engine and the disks of the node with the copy",
+  },
+  "domains-stuck": {
+    ...RETRIED,
+    sentence: "as the leader, it cannot issue or renew certificates of domains",
+    wayOut: "mend that cause; its agent tries again by itself",
+  },
+  "address-untold": {
+    ...RETRIED,
+    sentence: "other nodes may not know its address",
+    wayOut: "check that it reaches the other managers: fleet doctor",
+  },
   "ports-full": {
     ...EVENT,
     sentence: "it refused connections to published ports at the limit of its relay",

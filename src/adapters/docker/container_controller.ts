@@ -325,6 +325,7 @@ export class ContainerController implements Controller {
     if (maxGraceMs === Infinity) {
       await this.#runHooks("pre_stop", signal).catch((error: unknown) => {
         signal.throwIfAborted();
+        this.#parts.logger?.faults?.note("hook-failed", taskName(this.#task));
         this.#parts.logger?.log("warn", "stopping a task whose hook failed", {
           task: taskName(this.#task),
           error: messageOf(error),

@@ -8,6 +8,7 @@ import type { MountedFile } from "./container_request.ts";
 import { limiter } from "./limiter.ts";
 import { mountTool, namesIn, removeTree } from "./task_files.ts";
 import type { TaskMounts } from "./task_files.ts";
+import { accepted } from "../host/accepted.ts";
 
 /** The task behind a connection. */
 export interface SocketClient {
@@ -61,13 +62,16 @@ export class TaskSockets implements TaskMounts {
   async resume(): Promise<void> {
     for (const id of await this.taskIds()) {
       const folder = `${this.#options.folder}/${id}`;
+      let service = `task ${id}`;
       try {
         const client = JSON.parse(await Deno.readTextFile(`${folder}/client`)) as SocketClient;
+        service = client.service;
         await mountTool("umount", ["-l", `${folder}/sock`]);
         await removeTree(`${folder}/next`);
         await this.#listen(id, `${folder}/next`, client);
         await mount("--bind", `${folder}/next`, `${folder}/sock`);
       } catch (error) {
+        this.#options.logger.faults?.note("socket-lost", service);
         const fields = { task: id, error: messageOf(error) };
         this.#options.logger.log(
           "warn",
@@ -88,7 +92,7 @@ export class TaskSockets implements TaskMounts {
     await Deno.chown(path, uid, gid);
     await Deno.chmod(path, mode! & 0o777);
     void (async () => {
-      for await (const connection of listener) {
+      for await (const connection of accepted(listener)) {
         serve(connection, client).catch(() => close(connection));
       }
     })().catch(() => {});

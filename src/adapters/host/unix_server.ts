@@ -2,6 +2,7 @@ import { dirname } from "node:path";
 import { FleetError } from "../../base/errors.ts";
 import { makeOpenFolders } from "./open_folders.ts";
 import { PeerUsers } from "./peer_user.ts";
+import { accepted } from "./accepted.ts";
 
 const GROUP = "fleet";
 
@@ -32,7 +33,7 @@ export async function serveUnixSocket(
   const users = new PeerUsers(path);
   const connections = new Set<Deno.UnixConn>();
   void (async () => {
-    for await (const connection of listener) {
+    for await (const connection of accepted(listener)) {
       connections.add(connection);
       const user = users.whoConnected();
       serve(connection, user.name).catch(() => {}).finally(() => {

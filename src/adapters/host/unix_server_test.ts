@@ -42,3 +42,21 @@ Deno.test("an agent whose user is not in the group fleet keeps the socket for th
     await Deno.remove(folder, { recursive: true });
   }
 });
+
+Deno.test("the socket answers again after a moment without file descriptors", async () => {
+  const folder = await Deno.makeTempDir({ prefix: "unix_server_" });
+  const script = `
+    import { serveUnixSocket } from "${import.meta.resolve("./unix_server.ts")}";
+    const path = "${folder}/sock";
+    await serveUnixSocket(path, () => Deno.exit(42));
+    const files = [];
+    try { for (;;) files.push(Deno.openSync("/dev/null")); } catch { files.pop().close(); }
+    await Deno.connect({ transport: "unix", path });
+    setTimeout(() => files.forEach((file) => file.close()), 50);`;
+  try {
+    const args = ["-c", 'ulimit -n 200; exec "$@"', "sh", Deno.execPath(), "eval", script];
+    assert.equal((await new Deno.Command("sh", { args }).output()).code, 42);
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+});

@@ -49,6 +49,7 @@ export async function keepEnded(
             if (!await worker.stopEnded(id, signal)) continue;
           } catch (error) {
             signal.throwIfAborted();
+            logger.faults?.note("container-stuck", error);
             failures.push(error);
             continue;
           }

@@ -5,6 +5,7 @@ import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { silentLogger } from "../../base/log.ts";
 import { keepEnded } from "./ended_tasks.ts";
 import type { Worker } from "./worker.ts";
+import { Faults } from "../../base/faults.ts";
 
 Deno.test("a container that cannot be stopped does not keep those of other ended tasks running", async () => {
   const clock = new ManualClock();
@@ -21,10 +22,13 @@ Deno.test("a container that cannot be stopped does not keep those of other ended
     },
   };
   const stop = new AbortController();
-  const parts = { worker: worker as Worker, executor, clock, logger: silentLogger };
+  const faults = new Faults(clock);
+  const parts = { worker: worker as Worker, executor, clock, logger: { ...silentLogger, faults } };
   const watch = keepEnded(parts, stop.signal);
   await clock.advance(20_000);
   assert.deepEqual([...running], ["t1"]);
+  await clock.advance(120_000);
+  assert.deepEqual(faults.listed(), { "container-stuck": "did not receive an exit event" });
   stop.abort();
   await watch;
 });

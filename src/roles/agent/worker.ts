@@ -245,6 +245,7 @@ export class Worker {
         await executor.removeUnknown(id, signal);
       } catch (error) {
         signal.throwIfAborted();
+        logger.faults?.note("container-stuck", error);
         failures.push(error);
       }
     }

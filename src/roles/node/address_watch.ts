@@ -61,6 +61,7 @@ export async function watchAddresses(
         await ensureAddressRecorded(manager, identity.advertiseAddr, signal);
       }
     } catch (error) {
+      if (!signal.aborted) logger.faults?.note("address-untold", error);
       if (signal.aborted || messageOf(error) === lastFailure) continue;
       lastFailure = messageOf(error);
       logger.log("warn", `other nodes may not know this node's address yet: ${lastFailure}`);

@@ -85,6 +85,7 @@ class LeaderDomains {
         isChanged = false;
         const restMs = await this.#round(signal).catch((error: unknown) => {
           if (!signal.aborted) {
+            logger.faults?.note("domains-stuck", error);
             logger.log("warn", "certificates of domains wait", { error: messageOf(error) });
           }
           return LOOK_EVERY_MS;

@@ -13,9 +13,9 @@ import { startRepos } from "./leader_repos.ts";
 import type { RepoTools } from "./tools.ts";
 import { decodeChanges, encodeChanges } from "../../../../tests/support/codec.ts";
 import { FEATURES } from "../../../wiring/features.ts";
-import { problems } from "../core/problems.ts";
 import { accessTo } from "../core/access.ts";
 import { storeWith } from "../../../../tests/support/problem_state.ts";
+import { problems } from "../core/problems.ts";
 
 const EVERY_MS = 120_000;
 
@@ -170,6 +170,7 @@ Deno.test("a temporary failure is tried again, and a mistake only with the next 
   await clock.advance(EVERY_MS);
   assert.deepEqual(taken(), ["a c1"]);
   assert.deepEqual(state(), ["a c1", "b c1: unknown key"]);
+  assert.match(JSON.stringify(problems(store, clock.now())), /"repo-stack".*unknown key/);
   server.down = true;
   await clock.advance(EVERY_MS);
   assert.equal(store.get("repo", id)!.Problem, "git: no answer");

@@ -119,12 +119,14 @@ export class VolumeBackups {
   }
 
   async #startDue(): Promise<void> {
-    const { store, clock, perform } = this.#work.options;
+    const { store, clock, perform, logger } = this.#work.options;
     for (const name of dueBackups(store, clock.now())) {
       // The backup of a companion may have taken this volume along.
       const volume = store.get("volume", name);
       if (!volume || !isBackupDue(store, volume, clock.now())) continue;
-      await perform("volume.start-job", { name, kind: "backup", scheduled: true });
+      // One refusal must not hold up the other volumes.
+      await perform("volume.start-job", { name, kind: "backup", scheduled: true })
+        .catch((error) => logger.faults?.note("backup-unstarted", `${name}: ${messageOf(error)}`));
     }
   }
 

@@ -396,3 +396,16 @@ Deno.test("a restore replaces nothing until all its data has arrived and is unus
   assert.equal(volume("b").LastRestore?.Problem, "it was cancelled");
   assert.deepEqual(seen.filter((what) => what.startsWith("volume-adopt")), []);
 });
+
+Deno.test("a scheduled backup that is refused does not hold up the next volume", async () => {
+  const { lead, seen, write, clock, refusals } = world();
+  const BackupPlan = { Schedule: "@every 1h", Since: new Date(clock.now()).toISOString() };
+  write((tx) => {
+    for (const name of ["a", "b"]) tx.update("volume", { ...tx.get("volume", name)!, BackupPlan });
+  });
+  refusals.left = 1;
+  const stop = lead();
+  await clock.advance(3_620_000);
+  assert.deepEqual(seen, ["backup-read b"]);
+  stop();
+});

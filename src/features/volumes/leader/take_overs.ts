@@ -109,8 +109,10 @@ export class TakeOvers {
   #once(key: string, act: () => Promise<unknown>): void {
     if (this.#busy.has(key)) return;
     this.#busy.add(key);
-    act().catch((error: unknown) =>
-      this.#work.options.logger.log("warn", "a copy did not take over", { error: messageOf(error) })
-    ).finally(() => this.#busy.delete(key));
+    act().catch((error: unknown) => {
+      const { logger } = this.#work.options;
+      logger.log("warn", "a copy did not take over", { error: messageOf(error) });
+      logger.faults?.note("take-over-stuck", error);
+    }).finally(() => this.#busy.delete(key));
   }
 }
