@@ -120,7 +120,9 @@ export function Node({ id, asked }: { id: string; asked: string }) {
                   label={`${bytes(usage.value.memory)} of ${bytes(node.memory)}`}
                 />
                 {usage.value.asked < usage.value.tasks && (
-                  <p class="soft">of {usage.value.asked} of its {usage.value.tasks} tasks</p>
+                  <p class="soft">
+                    {usage.value.asked} of its {usage.value.tasks} tasks were measured.
+                  </p>
                 )}
               </>
             )
