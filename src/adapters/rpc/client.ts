@@ -187,18 +187,11 @@ const REASONS: Readonly<Record<string, string>> = {
 
 function dialError(address: string, error: Error & { code?: string }): FleetError {
   const code = error.code ?? "";
-  if (code === "CERT_NOT_YET_VALID" || code === "CERT_HAS_EXPIRED") {
-    const state = code === "CERT_HAS_EXPIRED" ? "has expired" : "is not yet valid";
-    return new FleetError(
-      "unauthorized",
-      `manager ${address} cannot be trusted: its certificate ${state} by this machine's clock; compare the clocks of both machines (date -u)`,
-      { cause: error },
-    );
-  }
   if (/^(CERT_|ERR_TLS_|UNABLE_TO_|SELF_SIGNED|DEPTH_ZERO)/.test(code)) {
     return new FleetError(
       "unauthorized",
-      `manager ${address} cannot be trusted: ${error.message}`,
+      // Deno gives a certificate that is not valid yet the code of an unknown issuer.
+      `manager ${address} cannot be trusted: ${error.message}; its clock or this machine's is wrong (compare date -u), or it has another root CA`,
       { cause: error },
     );
   }
