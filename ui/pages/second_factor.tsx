@@ -61,9 +61,11 @@ function Change({ user: { Name, Factor }, onClose }: Props) {
   const [recovery, setRecovery] = useState("");
   if (recovery) {
     return (
-      <OnlyOnce title="Recovery codes" secret={recovery} onClose={onClose}>
-        Each code replaces your app once. Keep this list apart from your phone.
-      </OnlyOnce>
+      <div style={{ whiteSpace: "pre-line" }}>
+        <OnlyOnce title="Recovery codes" secret={recovery} onClose={onClose}>
+          Each code replaces your app once. Keep this list apart from your phone.
+        </OnlyOnce>
+      </div>
     );
   }
   const confirm = async () => {
