@@ -8,6 +8,7 @@ import type { LogFlags, LogSource } from "../service/logs.ts";
 import { errorLine } from "../several.ts";
 import { sinceText } from "../since.ts";
 import type { Verb, VerbContext } from "../verb.ts";
+import { stackService } from "../../src/model/compose_labels.ts";
 
 export const verb: Verb<LogFlags> = {
   define(command) {
@@ -65,7 +66,8 @@ async function sourcesOf(
     throw new FleetError("not-found", `project ${stack} does not run: start it with fleet up`);
   }
   const stack = await nameOfProject(context, {}).catch(() => undefined);
-  const found = (stack && named(`${stack}_${name}`)[0]) || await findSource(context.client, name);
+  const found = (stack && named(stackService(stack, name))[0]) ||
+    await findSource(context.client, name);
   if (found) return [found];
   const hint = orDidYouMean(name, services.map(({ Spec }) => Spec.Name ?? ""), "fleet service ls");
   throw new FleetError("not-found", `no such service, stack or task: ${name}${hint}`);

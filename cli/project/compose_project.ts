@@ -1,5 +1,5 @@
 /** Finds what Docker Compose has created for a project on the connected node's engine. */
-import { composeServiceOf, PROJECT_LABEL } from "../../src/model/compose_labels.ts";
+import { composeServiceOf, PROJECT_LABEL, stackService } from "../../src/model/compose_labels.ts";
 import type { ApiNetwork } from "../api_types.ts";
 import { ApiError } from "../client.ts";
 import type { ApiClient } from "../client.ts";
@@ -88,7 +88,7 @@ export async function oldContainers(client: ApiClient, stack: string): Promise<O
       return {
         id: found.Id,
         name: found.Name.slice(1),
-        service: `${stack}_${composeServiceOf(Labels)}`,
+        service: stackService(stack, composeServiceOf(Labels) ?? ""),
         folder: Labels[`${PROJECT_LABEL}.working_dir`] ?? "",
         image: { name: Image, id: found.Image },
         runs: found.State.Running,

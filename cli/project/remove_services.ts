@@ -7,6 +7,7 @@ import { filtersText } from "../query.ts";
 import { stackFilter } from "../stack/observe.ts";
 import type { VerbContext } from "../verb.ts";
 import { labelled } from "./compose_project.ts";
+import { stackService } from "../../src/model/compose_labels.ts";
 
 const POLL_MS = 100;
 /** Time for the tasks to stop, in addition to their grace period. */
@@ -26,7 +27,7 @@ export async function removeServices(
   const query = { filters: filtersText([], stackFilter(stack)) };
   const all = await client.get<ApiService[]>("/services", { query });
   const services = names.length === 0 ? all : names.map((name) => {
-    const found = all.find(({ Spec }) => Spec.Name === `${stack}_${name}`);
+    const found = all.find(({ Spec }) => Spec.Name === stackService(stack, name));
     if (found) return found;
     throw new FleetError(
       "not-found",

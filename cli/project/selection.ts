@@ -3,6 +3,7 @@ import { FleetError } from "../../src/base/errors.ts";
 import { withSpec } from "../../src/core/stack/plan.ts";
 import type { ObservedStack, StackPlan } from "../../src/core/stack/plan.ts";
 import { awaitedServices } from "../../src/model/dependencies.ts";
+import { stackService } from "../../src/model/compose_labels.ts";
 
 export interface Selection {
   readonly stack: string;
@@ -24,7 +25,7 @@ export function selected(
   const { stack, services, inactive, noDeps, forceRecreate, scale = [] } = selection;
   const specs = new Map(plan.services.map(({ name, spec }) => [name, spec]));
   const fullName = (key: string) => {
-    if (specs.has(`${stack}_${key}`)) return `${stack}_${key}`;
+    if (specs.has(stackService(stack, key))) return stackService(stack, key);
     const keys = [...specs.keys()].map((name) => name.slice(stack.length + 1));
     throw new FleetError(
       "invalid",
@@ -39,7 +40,9 @@ export function selected(
   }
   return {
     ...plan,
-    gone: plan.gone.filter(({ Spec }) => !inactive.some((key) => Spec.Name === `${stack}_${key}`)),
+    gone: plan.gone.filter(({ Spec }) =>
+      !inactive.some((key) => Spec.Name === stackService(stack, key))
+    ),
     services: plan.services.filter(({ name }) => wanted.has(name)).map((service) => {
       const Replicas = replicas.get(service.name);
       const isForced = forceRecreate && service.current && named.includes(service.name);

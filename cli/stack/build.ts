@@ -17,6 +17,7 @@ import { BuildLog } from "../../src/core/stack/build_log.ts";
 import type { ApiService } from "../api_types.ts";
 import { filtersText } from "../query.ts";
 import { stackFilter } from "./observe.ts";
+import { stackService } from "../../src/model/compose_labels.ts";
 
 /**
  * Removes `build:` from services whose image must be pulled instead. With `--build=false`, all
@@ -96,7 +97,7 @@ export async function buildImages(
       log.add(`Building ${name}\n`);
       await hideValues(context, log, { build: entry.build!, file, lookup });
       const built = withBuildTag(image, crypto.randomUUID().slice(0, 8));
-      const now = current.find(({ Spec }) => Spec.Name === `${stack}_${name}`)
+      const now = current.find(({ Spec }) => Spec.Name === stackService(stack, name))
         ?.Spec.TaskTemplate?.ContainerSpec?.Image;
       const running = now?.startsWith(`${image}@`) ? now : undefined;
       const tools = { client: builder.client, hasBuildx };
@@ -112,7 +113,7 @@ export async function buildImages(
       });
       const stored = await storeBuild(builder, built, { running, compares: reuses, say });
       const distribution = await context.client.get<Distribution>(`/distribution/${stored}/json`);
-      found.set(image, distribution).set(`${stack}_${name}`, distribution);
+      found.set(image, distribution).set(stackService(stack, name), distribution);
     }
   } finally {
     builder.close();

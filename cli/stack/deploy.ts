@@ -46,6 +46,7 @@ import { withRestarts } from "../../src/core/stack/plan_restarts.ts";
 import { Recorder, verdictWriter } from "./recorder.ts";
 import { checkKnowsSettings } from "./manager_check.ts";
 import { onceSubnetIsFree } from "./network_checks.ts";
+import { stackService } from "../../src/model/compose_labels.ts";
 
 export interface DeployFlags extends ComposeFlags {
   readonly build?: boolean;
@@ -168,7 +169,9 @@ export async function deployStack(
   if (flags.dryRun) {
     if (show) return show(plan);
     const built = Object.keys(file.services).filter((key) => builds && file.services[key]!.build);
-    for (const key of built) context.print(`service ${stack}_${key}: its image is built`);
+    for (const key of built) {
+      context.print(`service ${stackService(stack, key)}: its image is built`);
+    }
     for (const line of planLines(plan, flags.prune === true)) context.print(line);
     return;
   }

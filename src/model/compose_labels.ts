@@ -37,3 +37,17 @@ export function composeServiceOf(labels: Labels | null | undefined): string | un
     labels["com.docker.swarm.task.id"] === undefined;
   return isComposes ? labels[SERVICE_LABEL] : undefined;
 }
+
+/** The cluster's name for a service of a compose file. Dots separate the parts of a task's name. */
+export const stackService = (stack: string, key: string): string =>
+  `${stack}_${key.replaceAll(".", "-")}`;
+
+/** The name that Compose gives a replica's container, such as `shop-db-1`. */
+export function replicaName(
+  service: string,
+  labels: Labels | undefined,
+  slot: number | undefined,
+): string | undefined {
+  const { [PROJECT_LABEL]: project, [SERVICE_LABEL]: key } = projectLabels(service, labels);
+  return project && slot ? `${project}-${key}-${slot}` : undefined;
+}

@@ -1,4 +1,4 @@
-import { composeServiceOf, PROJECT_LABEL } from "../../model/compose_labels.ts";
+import { composeServiceOf, PROJECT_LABEL, stackService } from "../../model/compose_labels.ts";
 import type { Task } from "../../model/task.ts";
 import { writtenSources } from "../../model/task_data.ts";
 import { engineJson, filtersQuery } from "./engine.ts";
@@ -30,7 +30,7 @@ export async function checkComposeWriters(
   if (written.length === 0) return;
   const path = `/containers/json?${filtersQuery({ label: [`${PROJECT_LABEL}=${stack}`] })}`;
   const shared = (await engineJson<Listed[]>(engine, "GET", path, { signal }))
-    .filter(({ Labels }) => `${stack}_${composeServiceOf(Labels)}` === service?.Name)
+    .filter(({ Labels }) => stackService(stack, composeServiceOf(Labels) ?? "") === service?.Name)
     .flatMap(({ Mounts }) => Mounts ?? []).filter(({ RW }) => RW)
     .map(({ Name, Source }) => Name || Source).find((name) => written.includes(name));
   if (shared === undefined) return;

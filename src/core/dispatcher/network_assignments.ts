@@ -40,6 +40,7 @@ import { portAddresses } from "../../model/port_addresses.ts";
 import { linksOf } from "../../model/links.ts";
 import { subnet6Of } from "../../model/ipv6_addresses.ts";
 import { isExternal } from "../../model/node_networks.ts";
+import { replicaName } from "../../model/compose_labels.ts";
 
 /**
  * The endpoints of each network that a node has needed. Computed once per state of the store and
@@ -273,14 +274,17 @@ function endpointAssignment(view: View, task: Task): Assignment {
 
 /**
  * The DNS names of a task. A service's task has its full name and, while it serves, its hostname
- * and its container's short id, as in Swarm. A standalone container has the name and the aliases
- * that its user gave it.
+ * and its container's short id, as in Swarm, and Compose's name for it. A standalone container has
+ * the name and the aliases that its user gave it.
  */
 function namesOf(view: View, task: Task, phase: Phase): string[] {
   if (task.ServiceID !== undefined) {
     // The hostname resolves to a task only while the task is serving, because its successor can
     // have the same hostname.
-    const more = phase === "serving" ? [hostnameOf(view, task), containerKey(task)] : [];
+    const { Name = "", Labels } = task.ServiceAnnotations ?? {};
+    const more = phase === "serving"
+      ? [hostnameOf(view, task), containerKey(task), replicaName(Name, Labels, task.Slot)]
+      : [];
     return [taskName(task), ...more.filter((name) => name !== undefined)];
   }
   const aliases = (task.NetworksAttachments ?? []).flatMap(({ Aliases = [] }) => Aliases);

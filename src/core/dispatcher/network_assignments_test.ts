@@ -188,6 +188,11 @@ Deno.test("a node's networks: a running task can also be found by its hostname a
   // because the replacement task can have the same hostname.
   deepStrictEqual(namesOf({ Spec, Status, DesiredState: "shutdown" }), ["db.2.t-n2"]);
   deepStrictEqual(namesOf({ Spec, Status: { ...Status, State: "starting" } }), ["db.2.t-n2"]);
+  const Labels = { "com.docker.stack.namespace": "shop", "io.fleet.rules": "compose" };
+  deepStrictEqual(namesOf({ ServiceAnnotations: { Name: "shop_db", Labels } }), [
+    "shop_db.2.t-n2",
+    "shop-db-2",
+  ]);
   const unknown = { ContainerSpec: { Hostname: "{{.Nope}}" } };
   deepStrictEqual(namesOf({ Spec: unknown, Status: { State: "running" } }), ["db.2.t-n2"]);
 });

@@ -7,6 +7,7 @@ import { checkShares } from "./check_sharing.ts";
 import { predecessorsOf } from "./sharing.ts";
 import { nearest } from "./keys.ts";
 import type { ServiceEntry, StackFile } from "./stack_file.ts";
+import { stackService } from "../../model/compose_labels.ts";
 
 /**
  * Throws FleetError invalid with the source location of `path`, or of its nearest ancestor that
@@ -76,8 +77,14 @@ const UNNAMED = "s";
  * `src/model`. Rules that depend on the state of the cluster are left to the managers.
  */
 export function checkSpecs(stack: string | undefined, file: StackFile, fail: Fail): void {
+  const keys = new Map<string, string>();
   for (const [service, entry] of Object.entries(file.services)) {
     const path = ["services", service];
+    const name = stackService(UNNAMED, service);
+    if (keys.has(name)) {
+      fail(path, `gets the same name in the cluster as ${keys.get(name)}: rename one of them`);
+    }
+    keys.set(name, service);
     if (!entry.image && !entry.build) {
       fail([...path, "image"], "a service of a cluster needs an image, or build: with its sources");
     }

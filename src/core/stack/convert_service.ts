@@ -1,4 +1,4 @@
-import { CONTAINER_NAME_LABEL } from "../../model/compose_labels.ts";
+import { CONTAINER_NAME_LABEL, stackService } from "../../model/compose_labels.ts";
 import { createCapabilities } from "../../model/capabilities.ts";
 import { DOMAIN_LABEL } from "../../model/service_domains.ts";
 import { DEVICES_LABEL, PRIVILEGED_LABEL } from "../../model/host_access.ts";
@@ -47,7 +47,7 @@ export function convertService(
   const update = convertRollout(deploy.update_config);
   const rollback = convertRollout(deploy.rollback_config);
   return {
-    Name: `${stack}_${name}`,
+    Name: stackService(stack, name),
     Labels: {
       ...unlessSet(deploy.labels, DOMAIN_LABEL, entry["x-domains"]?.join(" ")),
       ...unlessSet(deploy.labels, RESUME_LABEL, resumeValue(name, entry, file)),
@@ -75,7 +75,7 @@ function dependencyLabel(
 ): Record<string, string> {
   const list = Object.entries(entry.depends_on ?? {})
     .filter(([name]) => Object.hasOwn(file.services, name))
-    .map(([name, dependency]) => ({ name: `${stack}_${name}`, ...dependency }));
+    .map(([name, dependency]) => ({ name: stackService(stack, name), ...dependency }));
   const restarts = list.filter(({ restart }) => restart).map(({ name }) => name).sort().join(",");
   return {
     ...(list.length > 0 ? { [DEPENDS_LABEL]: dependenciesText(list) } : {}),

@@ -506,8 +506,8 @@ Deno.test("specs that the managers would refuse are reported with file, line and
     ],
     [web("    hostname: '{{.Nope}}'"), /^a\.yml:2:3: services\.web: /],
     [
-      "services:\n  web.one:\n    image: x",
-      /^a\.yml:2:3: services\.web\.one: invalid service name/,
+      "services:\n  web one:\n    image: x",
+      /^a\.yml:2:3: services\.web one: invalid service name/,
     ],
   ];
   for (const [text, pattern] of cases) match(await refusal(text), pattern, text);

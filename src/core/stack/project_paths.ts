@@ -12,6 +12,7 @@ import { isDataName, isFolder, overlaps } from "../../model/task_data.ts";
 import { VOLUMES_LABEL } from "../../model/volume.ts";
 import { STACK_LABEL } from "./naming.ts";
 import type { ServiceEntry, StackFile, VolumeUse } from "./stack_file.ts";
+import { stackService } from "../../model/compose_labels.ts";
 
 /** A file or folder on the machine that has the project. */
 export interface FoundPath {
@@ -202,7 +203,7 @@ function foldersBefore(
     const Name = mountBefore(bind, around)?.Source;
     return Name === undefined ? [] : [{ Name, Node: nodeBefore(bind, around) }];
   }
-  const slot = `${around.stack}_${bind.service}.1`;
+  const slot = `${stackService(around.stack, bind.service)}.1`;
   const others = bind.entry.volumes!.filter((use) => use !== bind.use).map(({ source }) => source);
   // Of `/app/data` and `/app/db/data`, the shorter is `./data`.
   return around.used.filter(({ Name, UsedBy }) =>
@@ -254,7 +255,7 @@ const mountsOf = (spec: ServiceSpec | undefined): Mount[] =>
   spec?.TaskTemplate?.ContainerSpec?.Mounts?.filter(({ Type = "bind" }) => Type === "bind") ?? [];
 
 const specBefore = ({ service }: Bind, { stack, running }: Surroundings) =>
-  running.find(({ Name }) => Name === `${stack}_${service}`);
+  running.find(({ Name }) => Name === stackService(stack, service));
 
 const mountBefore = (bind: Bind, around: Surroundings): Mount | undefined =>
   mountsOf(specBefore(bind, around)).find(({ Target }) => Target === bind.use.target);

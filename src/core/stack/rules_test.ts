@@ -84,3 +84,13 @@ Deno.test("a single replica's anonymous volumes get distinct names", async () =>
   assert.deepEqual(unnamedVolumes(await specOf("")), {});
   assert.deepEqual(unnamedVolumes(await specOf(COMPOSE, "    deploy: {replicas: 2}")), {});
 });
+
+Deno.test("a service with a dot in its name keeps that name on the network", async () => {
+  const text =
+    "services:\n  a.test: {image: x}\n  b: {image: x, depends_on: [a.test], pid: 'service:a.test'}\n";
+  const [a, b] = desiredStack("s", (await load(text)).file).services;
+  assert.equal(a!.Name, "s_a-test");
+  assert.deepEqual(a!.TaskTemplate!.Networks![0]!.Aliases, ["a.test"]);
+  assert.doesNotMatch(JSON.stringify(b), /a\.test/);
+  await assert.rejects(load(`${text}  a-test: {image: x}`), /same name in the cluster as a\.test/);
+});

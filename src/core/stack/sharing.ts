@@ -10,6 +10,7 @@ import {
 } from "../../model/sharing.ts";
 import type { Share, SharingKey } from "../../model/sharing.ts";
 import type { ServiceEntry, StackFile, VolumeUse } from "./stack_file.ts";
+import { stackService } from "../../model/compose_labels.ts";
 
 type Services = StackFile["services"];
 
@@ -62,13 +63,16 @@ export function withSharing(
     shares.push({ key: "ipc", kind: "mode", name: "shareable" });
   }
   const text = (share: Share): string =>
-    shareText(share.kind === "service" ? { ...share, name: `${stack}_${share.name}` } : share);
+    shareText(
+      share.kind === "service" ? { ...share, name: stackService(stack, share.name) } : share,
+    );
   const out: ServiceEntry = { ...entry };
   for (const [key, list] of Map.groupBy(shares, ({ key }) => key)) {
     out.labels = { ...out.labels, [SHARING_LABELS[key]]: list.map(text).join(",") };
   }
   if (joined.length > 0) {
-    const members = [...new Set(joined.map(({ member }) => `${stack}_${member}`))].sort().join(",");
+    const members = [...new Set(joined.map(({ member }) => stackService(stack, member)))].sort()
+      .join(",");
     out.deploy = { ...out.deploy, labels: { ...out.deploy?.labels, [JOINED_BY_LABEL]: members } };
   }
   if (entry.volumes_from) out.volumes = allVolumes(entry, services, new Map());
