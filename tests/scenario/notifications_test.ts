@@ -84,6 +84,31 @@ Deno.test("a dead node with 40 tasks is one message, also under a new leader, an
   assert.deepEqual(await c.titles(5 * MINUTE), [BACK]);
 });
 
+Deno.test("a dead node's floating address, copies and skipped runs join its message", async () => {
+  const c = await cluster("webhook");
+  const Schedule = { Runs: [{ State: "skipped", Due: ago(60), Err: "a run has not ended" }] };
+  const Mounts = [{ Type: "volume", Source: "db", Target: "/db" }];
+  storeWith({
+    floating: [{ ID: "10.0.0.9", Members: [{ NodeID: "2" }] }],
+    volume: [{
+      ID: "db",
+      Places: [{ NodeID: "1" }],
+      CopyPlan: { Count: 2, EveryMs: MINUTE },
+      Copies: [{ NodeID: "2", From: "1", At: ago(0), Bytes: 1 }],
+    }],
+    service: [service("web"), service("job", {}, { Schedule })],
+    task: [
+      task("running", {}, { Spec: { ContainerSpec: { Mounts } } }),
+      task("pending", { Err: "waits for volume a on h2, which is down" }, {
+        ServiceID: "job",
+        NodeID: "",
+      }),
+    ],
+  }, c.store);
+  c.setNode("down");
+  assert.deepEqual(await c.titles(10 * MINUTE), [LOST]);
+});
+
 Deno.test("one crash is no news, and a crash loop is one message", async () => {
   const c = await cluster("slack");
   storeWith(

@@ -1,4 +1,5 @@
 import { compareText } from "../../../base/compare_text.ts";
+import { absentNodes } from "../../../core/problems/absent_nodes.ts";
 import { timeMs } from "../../../model/meta.ts";
 import { nodeName } from "../../../model/node.ts";
 import { fine } from "../../../model/problem.ts";
@@ -65,7 +66,7 @@ function* troubles(view: View, floating: Floating, nowMs: number): Iterable<Prob
     yield problem(
       "floating-unheld",
       severity,
-      "no node that the managers reach holds it",
+      `no node that the managers reach holds it${absentNodes(view, floating.Members)}`,
       `start a node on its LAN, or give it up: fleet floating rm ${ID}`,
     );
   } else if (Standby.length === 0) {

@@ -17,7 +17,14 @@ const DEPLOYMENTS = ["deployment-failed", "repo-stack"];
 /** One cause can pass through the kinds of a family. */
 const FAMILIES = [LOST, FAILING, WAITING, RUNS, DEPLOYMENTS];
 /** These follow from a lost node if their sentence names it. */
-const AFTER_LOSS = [...WAITING, ...RUNS, "volume-copy", "volume-backup", "node-network"];
+const AFTER_LOSS = [
+  ...WAITING,
+  ...RUNS,
+  "volume-copy",
+  "volume-backup",
+  "node-network",
+  "floating-unheld",
+];
 
 export type Described = Cause & Pick<News, "Text" | "WayOut">;
 
@@ -38,7 +45,11 @@ export function findCauses(view: View, problems: readonly Problem[]): Findings {
   const failing = serious.filter(({ Kind }) => FAILING.includes(Kind) || WAITING.includes(Kind));
   const effects = Map.groupBy(serious, (problem) => {
     if (AFTER_LOSS.includes(problem.Kind)) {
-      return lost.find((node) => names(problem, node) || ranOn(view, problem, node));
+      // A run is skipped while the run before it waits.
+      const wait = problem.Kind === "run-skipped" &&
+        failing.find(({ Kind, Subject }) => WAITING.includes(Kind) && Subject === problem.Subject);
+      const effect = wait || problem;
+      return lost.find((node) => names(effect, node) || ranOn(view, effect, node));
     }
     const mayFollow = [...DEPLOYMENTS, "domain-unserved"].includes(problem.Kind);
     return mayFollow ? failing.find((service) => names(problem, service)) : undefined;

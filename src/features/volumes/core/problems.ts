@@ -3,6 +3,7 @@ import type { ListedVolume } from "../model/volume_list.ts";
 import { listVolumes } from "./listing.ts";
 import { shellWord } from "../../../base/shell_words.ts";
 import { humanDuration } from "../../../base/duration.ts";
+import { absentNodes } from "../../../core/problems/absent_nodes.ts";
 import { timeMs } from "../../../model/meta.ts";
 import type { View } from "../../../model/view.ts";
 import { clusterOf } from "../../../model/view.ts";
@@ -65,7 +66,9 @@ function* ofPlace(view: View, row: ListedVolume, nowMs: number): Iterable<Proble
   const age = newest
     ? `the last copy is ${humanDuration(nowMs - newest)} old`
     : "there is no copy yet";
-  yield { ...own, Kind: "volume-copy", Sentence: `${Cause}; ${age}`, Cause };
+  const copies = view.get("volume", Name)?.Copies?.filter(({ From }) => From === NodeID) ?? [];
+  const Sentence = `${Cause}; ${age}${absentNodes(view, copies)}`;
+  yield { ...own, Kind: "volume-copy", Sentence, Cause };
 }
 
 function ofBackup(volume: Volume, nowMs: number): Problem | undefined {
