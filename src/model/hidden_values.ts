@@ -28,3 +28,13 @@ export const SECRET_ENV_LABEL = "io.fleet.secret-env";
 /** Whether a container with these labels has a secret value in `NAME=value`. */
 export const isSecretVariable = (labels: Labels | undefined, variable: string): boolean =>
   `,${labels?.[SECRET_ENV_LABEL] ?? ""},`.includes(`,${variable.split("=", 1)[0]},`);
+
+/** A container's spec without the values of its secret variables. */
+export function withoutSecretVariables<T extends { Labels?: Labels; Env?: readonly string[] }>(
+  container: T,
+): T {
+  const Env = container.Env?.map((variable) =>
+    isSecretVariable(container.Labels, variable) ? withoutValue(variable) : variable
+  );
+  return Env ? { ...container, Env } : container;
+}

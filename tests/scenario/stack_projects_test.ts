@@ -4,7 +4,7 @@ import { Transaction } from "../../src/core/store/transaction.ts";
 import { unpack } from "../../src/model/packed_files.ts";
 import type { ProjectEntry } from "../../src/model/stack_project.ts";
 import { MAX_STACK_VERSIONS } from "../../src/model/stack_version.ts";
-import { world } from "./accounts_world.ts";
+import { withContainer, world } from "./accounts_world.ts";
 
 const SHOP = "/fleet/stacks/shop";
 const PROJECT = `${SHOP}/versions/latest/project`;
@@ -146,4 +146,36 @@ Deno.test("variables wait for the upgrade of an older manager", async () => {
   store.apply(store.index + 1, tx.changes());
   await assert.rejects(deploy(withPassword("a")), /upgrade it first/);
   await deploy(request(web("")));
+});
+
+Deno.test("the file of a stack without versions hides secret values, and deploys them again", async () => {
+  const { deploy, root, store, as, container } = await cluster();
+  await deploy(withPassword("tulip1"));
+  const { Env } = container();
+  for (const { ID } of [...store.all("config")]) await root("DELETE", `/configs/${ID}`);
+  const { text } = await as("deployer")("GET", `${SHOP}/versions/latest`);
+  assert.doesNotMatch(text, /tulip/);
+  await deploy({ File: JSON.parse(text).File });
+  assert.deepEqual(container().Env, Env);
+});
+
+Deno.test("a hidden value stays secret when an update drops the labels", async () => {
+  const { deploy, update, as, container } = await cluster();
+  await deploy(withPassword("tulip1"));
+  const Labels = { "com.docker.stack.namespace": "shop" };
+  const answer = await update("deployer", "shop_web", (spec) => withContainer(spec, { Labels }));
+  assert.equal(answer.status, 200, answer.text);
+  assert.ok(container().Env!.includes("PW=tulip1"));
+  assert.doesNotMatch((await as("viewer")("GET", "/services")).text, /tulip/);
+});
+
+Deno.test("a copy of a service never gets the word (hidden) as its password", async () => {
+  const { deploy, as, update } = await cluster();
+  await deploy(withPassword("tulip1"));
+  const { Spec } = JSON.parse((await as("deployer")("GET", "/services/shop_web")).text);
+  const copy = await as("deployer")("POST", "/services/create", { ...Spec, Name: "shop_copy" });
+  await deploy(request(web("")));
+  for (const { text } of [copy, await update("deployer", "shop_web", () => Spec)]) {
+    assert.match(text, /secret variable KEY .*real value/);
+  }
 });

@@ -2,8 +2,8 @@
 import {
   HIDDEN,
   holdsLogins,
-  isSecretVariable,
   withoutLogins,
+  withoutSecretVariables,
   withoutValue,
 } from "../../model/hidden_values.ts";
 import type { Role } from "../../model/roles.ts";
@@ -71,12 +71,7 @@ function hidden(json: string, hides: { logins: boolean; env: boolean }): string 
     // Times in nanoseconds have more digits than a number keeps.
     if (typeof value === "number" && !Number.isSafeInteger(value)) return rawJSON(read!.source);
     if (typeof value !== "object" || value === null) return value;
-    if (field === "ContainerSpec" && Array.isArray(value.Env)) {
-      const Env = value.Env.map((variable: string) =>
-        isSecretVariable(value.Labels, variable) ? withoutValue(variable) : variable
-      );
-      return { ...value, Env };
-    }
+    if (field === "ContainerSpec" && Array.isArray(value.Env)) return withoutSecretVariables(value);
     if (!hides.logins) return value;
     if (LABEL_FIELDS.includes(field)) return withoutLogins(value);
     if (PLAN_FIELDS.includes(field) && Array.isArray(value)) {

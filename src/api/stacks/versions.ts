@@ -6,6 +6,7 @@ import { STACK_LABEL } from "../../core/stack/naming.ts";
 import { runningFile } from "../../core/stack/running.ts";
 import type { ShownNetwork } from "../../core/stack/running.ts";
 import type { Config } from "../../model/config.ts";
+import { withoutSecretVariables } from "../../model/hidden_values.ts";
 import type { Network } from "../../model/network.ts";
 import type { Service } from "../../model/service.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
@@ -116,13 +117,22 @@ function writtenFile(view: View, stack: string): string | undefined {
   const isOwn = ({ Spec }: { readonly Spec: Config["Spec"] | Service["Spec"] }) =>
     Spec.Labels?.[STACK_LABEL] === stack;
   const services = [...view.all("service")].filter(isOwn)
-    .map(({ Spec }) => serviceSpecJson(Spec) as ServiceSpec);
+    .map(({ Spec }) => shownSpec(Spec));
   if (services.length === 0) return undefined;
   return configText(runningFile(stack, {
     services,
     networks: [...view.all("network")].map((network) => shown(network)),
     configs: [...view.all("config")].filter(isOwn).map(({ Spec }) => Spec),
   }));
+}
+
+/** All deployers can read the file, and its next deployment keeps it. */
+function shownSpec(stored: ServiceSpec): ServiceSpec {
+  const spec = serviceSpecJson(stored) as ServiceSpec;
+  const container = spec.TaskTemplate?.ContainerSpec;
+  if (!container) return spec;
+  const ContainerSpec = withoutSecretVariables(container);
+  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec } };
 }
 
 function shown(network: Network): ShownNetwork {

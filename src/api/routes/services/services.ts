@@ -26,7 +26,7 @@ import {
   versionOf,
 } from "../query.ts";
 import { read } from "../read.ts";
-import { withStoredLogins } from "../../sight/restore.ts";
+import { checkNoneHidden, withStoredLogins } from "../../sight/restore.ts";
 import { serviceStatus } from "../../../model/service_status.ts";
 import { keepStopped, STOPPED, stopWarnings } from "../../../model/stopped.ts";
 import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
@@ -68,6 +68,7 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
   app.post("/services/create", async (c) => {
     const auth = c.req.header("x-registry-auth");
     const given = withAuth(await bodyOf(c, ServiceSpec, "service spec"), auth);
+    checkNoneHidden(given);
     const { spec, warnings } = await pinImage(c, engine, given, logins(c, auth));
     await checkVersions(spec);
     const created = await backend.call("service.create", { spec }, c.req.raw.signal);
@@ -127,11 +128,15 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
       spec.Labels?.[STOPPED] === undefined;
     const next = isDeployment ? keepStopped(spec, service.Spec) : spec;
     if (isDeployment) warnings.push(...stopWarnings(next));
-    if (rollback !== "previous") await checkVersions(spec);
+    const whole = withStoredLogins(next, service.Spec);
+    if (rollback !== "previous") {
+      checkNoneHidden(whole);
+      await checkVersions(spec);
+    }
     const updated = await backend.call("service.update", {
       id: service.ID,
       version,
-      spec: withStoredLogins(next, service.Spec),
+      spec: whole,
       registryAuthFrom: from,
       ...(rollback === "previous" ? { rollback } : {}),
       ...(order ? { order } : {}),
