@@ -185,6 +185,14 @@ async function everyAction(browser: Browser, world: PageWorld, width: number) {
   await bob.page.waitForSelector("[data-plan]:has-text('shop2_web')");
   await bob.page.click("button:text-is('Deploy')");
   await bob.page.waitForSelector("h1:has-text('shop2')");
+  await openPage(bob.page, world, "#/domains/add");
+  await bob.page.selectOption("dialog select", { label: "shop2_web" });
+  assert.doesNotMatch(await bob.page.innerText("dialog select"), /blog/);
+  await bob.page.fill("dialog input >> nth=0", "shop.lan");
+  await confirm(bob.page);
+  await bob.page.waitForSelector("[data-plan]:has-text('shop.lan')");
+  await bob.page.click("text=Add a variable");
+  await check(bob.page, "variables", width);
 
   // The deployer creates a token, ends another session, and changes the password.
   await openPage(bob.page, world, "#/account");

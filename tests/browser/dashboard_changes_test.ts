@@ -434,6 +434,8 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
           images: "#/images",
           "volume-copies": "#/volumes/copies/node1/db_data",
           "node-remove": "#/node/node3/remove",
+          "backup-plan": "#/volumes/backups/all/db_data?do=plan",
+          "repo-add": "#/stacks/add-repo",
         };
         for (
           const [width, colorScheme] of [[1440, "light"], [768, "dark"], [390, "light"]] as const
