@@ -65,7 +65,7 @@ async function ensureSettings(spec: DeviceSpec, signal: AbortSignal): Promise<vo
   }
   const [, key, port] = (await mustRun(["wg", "show", DEVICE, "dump"], signal)).split("\t");
   if (key !== spec.publicKey) {
-    await mustRun(["wg", "set", DEVICE, "private-key", "/dev/stdin"], signal, spec.privateKey);
+    await mustRun(["wg", "set", DEVICE, "private-key", "/proc/self/fd/0"], signal, spec.privateKey);
   }
   if (Number(port) !== spec.port) {
     const { success, stderr } = await runTool(
