@@ -67,7 +67,7 @@ export async function startAgent(
     reseal: () => storage.reseal().then(() => store.reseal()),
   });
   const networks = overlayNetworks(host, options, engine, logger, () => proxy?.problems);
-  networks.peers.onChange((silent) => proxy?.avoid(silent));
+  networks.sync.onSilence((silent) => proxy?.avoid(silent));
   local.networks = networks.sync;
   local.figures.agent = networks.facts;
   local.support = networks.support;

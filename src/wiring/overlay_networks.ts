@@ -75,6 +75,13 @@ export function overlayNetworks(
     }),
     others,
     peers,
+    // This node's own rules would answer a knock at a task on the mesh's network.
+    tasks: new PeerWatch({
+      subject: "task",
+      probes: new KernelProbes({ knocks: false }),
+      clock: realClock,
+      logger,
+    }),
     watchChanges: () => KernelChanges.watch(),
     clock: realClock,
     logger,
@@ -92,7 +99,6 @@ export function overlayNetworks(
   };
   return {
     sync,
-    peers,
     facts: () => ({ networks: sync.state(), dns: { ...names.stats } }),
     /**
      * Checks this machine's support for overlay networks without using a cached result. Used when a

@@ -8,11 +8,17 @@ const KNOCK_TIMEOUT_MS = 1_000;
 export class KernelProbes {
   #pings: PingSocket | undefined;
   readonly #knocked = new Set<string>();
+  readonly #knocks: boolean;
+
+  constructor({ knocks } = { knocks: true }) {
+    this.#knocks = knocks;
+  }
 
   /** A firewall can drop pings, so a doubted peer also gets a {@link knock}. */
   send(address: string, isDoubted: boolean): void {
     (this.#pings ??= PingSocket.open())?.send(address);
-    if (isDoubted) void knock(address).then((isThere) => isThere && this.#knocked.add(address));
+    if (!isDoubted || !this.#knocks) return;
+    void knock(address).then((isThere) => isThere && this.#knocked.add(address));
   }
 
   answered(): string[] {

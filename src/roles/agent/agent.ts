@@ -69,6 +69,8 @@ export interface AgentNetworks {
    * then, only the `done` callback of the later call runs.
    */
   apply(assignments: Assignments, done: () => void): void;
+  /** Says whether the node has lost the managers, and so hears of no task's end. */
+  setAlone?(isAlone: boolean): void;
   run(signal: AbortSignal): Promise<void>;
 }
 
@@ -313,6 +315,7 @@ export class Agent {
         if (signal.aborted) return;
         this.#sessionProblem = messageOf(error);
         this.#leases?.sessionFailed(error);
+        this.#options.networks?.setAlone?.(true);
         const level = failures >= QUIET_FAILURES ? "warn" : "info";
         logger.log(level, "no session with the managers; trying again", {
           error: messageOf(error),
@@ -431,6 +434,7 @@ export class Agent {
             (this.#options.proxy?.settled() ?? Promise.resolve()).then(tell).catch(() => {});
           });
           if (message.assignments.kind === "complete") {
+            this.#options.networks?.setAlone?.(false);
             group.go("sweep", (inner) => this.#sweep(inner));
           }
           break;

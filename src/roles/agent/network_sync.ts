@@ -3,8 +3,9 @@ import { messageOf } from "../../base/errors.ts";
 import type { MeshKind } from "../../core/network/balancing/balancer.ts";
 import type { Balancing } from "../../core/network/balancing/balancing.ts";
 import { nameTable } from "../../core/network/names/name_table.ts";
-import { avoiding, watchedPeers } from "../../core/network/peers/avoidance.ts";
+import { avoiding, watchedPeers, watchedTasks } from "../../core/network/peers/avoidance.ts";
 import { NO_SILENT_PEERS } from "../../core/network/peers/detector.ts";
+import type { SilentPeers } from "../../core/network/peers/detector.ts";
 import { sharedNetworks } from "../../core/network/peers/shared_networks.ts";
 import type { SharedNetwork } from "../../core/network/peers/shared_networks.ts";
 import { applyToPicture, EMPTY_PICTURE } from "../../core/network/picture.ts";
@@ -27,6 +28,8 @@ export interface NetworkSyncOptions extends PassOptions {
   readonly watchChanges?: () => ChangeWatch | undefined;
   /** Finds the silent nodes, whose tasks this node avoids. */
   readonly peers?: PeerWatch;
+  /** Finds the silent tasks of other nodes, while no manager says which tasks run. */
+  readonly tasks?: PeerWatch;
 }
 
 /** The current state of a node's overlay networks, as shown to users. */
@@ -71,7 +74,10 @@ export class NetworkSync {
   readonly #need: AuditNeed;
   #skippedAudits = 0;
   #assigned: Picture = EMPTY_PICTURE;
-  #silent = NO_SILENT_PEERS;
+  #silentNodes = NO_SILENT_PEERS;
+  #silentTasks = NO_SILENT_PEERS;
+  #onSilence: (silent: SilentPeers) => void = () => {};
+  #isAlone = false;
   /** The assigned picture, changed to avoid the silent peers. */
   #picture: Picture = EMPTY_PICTURE;
   /**
@@ -113,12 +119,36 @@ export class NetworkSync {
       trouble: this.#trouble,
     }));
     options.peers?.onChange((silent) => {
-      this.#silent = silent;
-      this.#picture = avoiding(this.#assigned, silent);
-      this.#tellNames();
-      this.#changed = this.#isUrgent = true;
-      this.#wake();
+      this.#silentNodes = silent;
+      this.#avoid();
     });
+    options.tasks?.onChange((silent) => {
+      this.#silentTasks = silent;
+      this.#avoid();
+    });
+  }
+
+  get #silent(): SilentPeers {
+    return new Map([...this.#silentNodes, ...this.#silentTasks]);
+  }
+
+  #avoid(): void {
+    this.#picture = avoiding(this.#assigned, this.#silent);
+    this.#tellNames();
+    this.#changed = this.#isUrgent = true;
+    this.#wake();
+    this.#onSilence(this.#silent);
+  }
+
+  /** Sets the listener for the silent nodes and tasks. */
+  onSilence(listener: (silent: SilentPeers) => void): void {
+    this.#onSilence = listener;
+  }
+
+  setAlone(isAlone: boolean): void {
+    if (isAlone === this.#isAlone) return;
+    this.#isAlone = isAlone;
+    this.#watchPeers();
   }
 
   /**
@@ -152,7 +182,10 @@ export class NetworkSync {
 
   #watchPeers(): void {
     const { ready } = this.#passes.results();
-    this.#options.peers?.watch(watchedPeers(this.#assigned, (id) => ready.has(id)));
+    const { peers, tasks, nodeId } = this.#options;
+    const isReady = (id: string) => ready.has(id);
+    peers?.watch(watchedPeers(this.#assigned, isReady));
+    tasks?.watch(this.#isAlone ? watchedTasks(this.#assigned, nodeId, isReady) : new Map());
   }
 
   /** Starts an audit at once, because the data path's address or MTU has changed. */
@@ -167,7 +200,7 @@ export class NetworkSync {
 
   /** Names the first lost peer. The managers still count on it, or it would not be watched. */
   lostPeerProblem(): string | undefined {
-    const [nodeId = ""] = [...this.#silent].find(([, silence]) => silence === "lost") ?? [];
+    const [nodeId = ""] = [...this.#silentNodes].find(([, silence]) => silence === "lost") ?? [];
     const [shared] = this.sharedWith(nodeId);
     return shared &&
       `network traffic to the node at ${shared.peer.addr} gets no answer: fleet doctor finds the cause`;
@@ -206,9 +239,12 @@ export class NetworkSync {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    const { hardware, bridgePorts } = this.#options;
+    const { hardware, bridgePorts, peers, tasks } = this.#options;
     await Promise.all([
-      this.#run(signal).finally(() => this.#options.peers?.stop()),
+      this.#run(signal).finally(() => {
+        peers?.stop();
+        tasks?.stop();
+      }),
       hardware?.run(signal),
       bridgePorts?.run(signal, () => {
         this.#changed = true;

@@ -13,6 +13,8 @@ export interface PeerProbes {
 }
 
 interface PeerWatchOptions {
+  /** What the ids stand for; nodes by default. */
+  readonly subject?: "task";
   readonly probes: PeerProbes;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -67,11 +69,12 @@ export class PeerWatch {
     const before = this.#silent;
     const silent = this.#silent = this.#detector.silent;
     if (silent === before) return;
-    const { logger } = this.#options;
+    const { logger, subject = "node" } = this.#options;
     for (const node of this.#addresses.keys()) {
       if (silent.has(node) === before.has(node)) continue;
-      if (before.has(node)) logger.log("info", "a silent node answers again", { node });
-      else logger.log("warn", "a node is silent; requests go to other nodes' tasks", { node });
+      const fields = { [subject]: node };
+      if (before.has(node)) logger.log("info", `a silent ${subject} answers again`, fields);
+      else logger.log("warn", `a ${subject} is silent; requests go to other tasks`, fields);
     }
     for (const listener of this.#listeners) listener(silent);
   }

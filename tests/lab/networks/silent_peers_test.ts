@@ -67,5 +67,19 @@ Deno.test("a node serves on while its only manager is off", async (t) => {
       await h1.link("up");
       await usesH1();
     });
+
+    await t.step("a task that does not run on a living peer is avoided until it runs", async () => {
+      const containers = await lab.containers("web");
+      const on = (name: string) => containers.find(({ host }) => host === name)!.id;
+      const times = await outages({
+        enter: await inContainer(h2, on("h2")),
+        targets: [`${h2.address}:8080`, `${h2.address}:80`, "web:80", "tasks.web:80"],
+        strike: () => h1.docker(["kill", on("h1")]),
+        watchMs: 6_000,
+      });
+      assert(Math.max(...times) < 4_000, `${times}`);
+      await h1.docker(["start", on("h1")]);
+      await usesH1();
+    });
   });
 });

@@ -31,25 +31,47 @@ export function watchedPeers(
   return found;
 }
 
+/** The address to probe, by task id, for each task of a peer that has a sibling. */
+export function watchedTasks(
+  picture: Picture,
+  ownNodeId: string,
+  isReady: (networkId: string) => boolean,
+): Map<string, string> {
+  const found = new Map<string, string>();
+  for (const tasks of servingTasks(picture)) {
+    if (tasks.length === 1) continue;
+    for (const [id, { nodeId, addresses }] of tasks) {
+      const ready = addresses.filter(({ networkId }) => isReady(networkId));
+      const on = ready.find(({ networkId }) => !picture.networks.get(networkId)?.encryption) ??
+        ready[0];
+      if (on && nodeId !== ownNodeId) found.set(id, on.address);
+    }
+  }
+  return found;
+}
+
 /**
  * The picture in which the tasks of silent peers drain, and those of lost peers do not serve. A
  * service without another task keeps its tasks: its clients can only gain by trying.
+ * @param silent can also name single tasks. They only drain, because they may just drop pings.
  */
 export function avoiding(picture: Picture, silent: SilentPeers): Picture {
   if (silent.size === 0) return picture;
   const endpoints = new Map(picture.endpoints);
   const avoided = new Set<string>();
   for (const tasks of servingTasks(picture)) {
-    const others = tasks.filter(([, { nodeId }]) => !silent.has(nodeId));
-    if (others.length === 0) continue;
+    const reached = tasks.filter(([, { nodeId }]) => !silent.has(nodeId));
+    const answering = reached.filter(([id]) => !silent.has(id));
+    const others = new Map(answering.length > 0 ? answering : reached);
+    if (others.size === 0) continue;
     // Replicas can share a host name.
-    const shared = new Set(others.flatMap(([, { names }]) => names));
-    for (const [id, task] of tasks.filter(([, { nodeId }]) => silent.has(nodeId))) {
+    const shared = new Set([...others].flatMap(([, { names }]) => names));
+    for (const [id, task] of tasks.filter(([id]) => !others.has(id))) {
       endpoints.set(id, {
         ...task,
         names: task.names.filter((name) => !shared.has(name)),
         serving: false,
-        ...(silent.get(task.nodeId) === "silent" ? { draining: true } : {}),
+        ...(silent.get(task.nodeId) === "lost" ? {} : { draining: true }),
       });
       for (const { address } of task.addresses) avoided.add(address);
     }

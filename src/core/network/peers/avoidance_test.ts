@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { ipvsServices } from "../balancing/ipvs.ts";
 import { desiredState } from "../desired.ts";
 import type { Picture } from "../picture.ts";
-import { avoiding, watchedPeers } from "./avoidance.ts";
+import { avoiding, watchedPeers, watchedTasks } from "./avoidance.ts";
 import type { Silence } from "./detector.ts";
 
 const task = (serviceId: string, nodeId: string, address: string) =>
@@ -48,6 +48,14 @@ Deno.test("IPVS keeps the TCP connections to a silent peer, and ends those to a 
   // The TCP port, the UDP port and the virtual address.
   assert.deepEqual(weights("silent"), [[1, 0], [1], [1, 0]]);
   assert.deepEqual(weights("lost"), [[1], [1], [1]]);
+});
+
+Deno.test("a silent task on a living node drains, unless no better task is left", () => {
+  assert.deepEqual([...watchedTasks(PICTURE, "n1", () => true)], [["web.n2", "10.0.0.12"]]);
+  const without = (...ids: string[]) => avoiding(PICTURE, new Map(ids.map((id) => [id, "lost"])));
+  assert.equal(without("web.n2").endpoints.get("web.n2")?.draining, true);
+  assert.deepEqual(without("web.n2").avoided, new Set(["10.0.0.12"]));
+  assert.deepEqual(without("web.n2", "n1").avoided, new Set(["10.0.0.11"]));
 });
 
 Deno.test("the only task of a service is never avoided", () => {

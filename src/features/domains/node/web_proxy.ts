@@ -99,7 +99,7 @@ export class WebProxy {
     if (this.#web) this.#wake();
   }
 
-  /** Sends new requests past the tasks of these nodes. */
+  /** Sends new requests past these nodes and tasks. */
   avoid(silent: SilentPeers): void {
     this.#silent = silent;
     this.#wanted++;
