@@ -1,4 +1,4 @@
-import { isIP } from "../../base/addresses.ts";
+import { canonicalAddress } from "../../base/address_range.ts";
 import {
   addressesIn,
   cidrText,
@@ -150,7 +150,7 @@ export function seatNode({ tx }: Context, nodeId: string, card: TunnelCard, seen
   const isOuter = (address: string) =>
     isMachineIPv4(address)
       ? !inCidr(address, subnet)
-      : isIP(address) && /^(?!f[ef])[\da-f]{4}:[\da-f:]+$/.test(address);
+      : canonicalAddress(address) !== undefined && /^(?!f[ef])[\da-f]{4}:[\da-f:]+$/.test(address);
   const SeenAddr = isOuter(seen) ? seen : node.Tunnel?.SeenAddr;
   const Addrs = card.Addrs.filter(isOuter).slice(0, MAX_CARD_ADDRESSES);
   const Tunnel = { ...card, Addrs, Addr, ...(SeenAddr ? { SeenAddr } : {}) };

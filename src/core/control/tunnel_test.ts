@@ -50,7 +50,8 @@ Deno.test("wireguard: a node keeps its address, and its card cannot harm others"
   enableTunnel(context, {});
   seat("a", "x");
   seat("b", "y");
-  seat("a", "z", 68, ["example.com", "127.0.0.1", "198.19.0.2", "fe80::1", "192.168.1.2"]);
+  const bad = ["example.com", "127.0.0.1", "198.19.0.2", "fe80::1", "2001:::1", "2001:1"];
+  seat("a", "z", 68, [...bad, "192.168.1.2"]);
   assert.throws(() => seat("a", "y"), /another node has this/);
   assert.throws(() => seat("a", " "), /expected a WireGuard key/);
   const { members, mtu } = tunnelPlan(tx)!;

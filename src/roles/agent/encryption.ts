@@ -29,7 +29,9 @@ export class Encryption {
     signal: AbortSignal,
   ): Promise<readonly Operation[]> {
     const sealed = networks.filter(({ encryption }) => encryption);
-    const asked = JSON.stringify(sealed.map(({ encryption, peers }) => [encryption, peers]));
+    const asked = JSON.stringify(
+      sealed.map(({ encryption, local, peers }) => [encryption, local, peers]),
+    );
     if ((sealed.length === 0 || !audit) && asked === this.#asked) return plan.operations;
     try {
       const changes = await this.#options.host.applyEncryption(networks, signal);

@@ -82,5 +82,7 @@ Deno.test("tunnel: a silent peer is made anew, so that a clock that went back do
 Deno.test("tunnel: an answer with anything but numeric endpoints is dropped", () => {
   const parsed = (endpoint: string) => parseProbe(JSON.stringify({ sees: { [C]: endpoint } }));
   for (const good of ["", "203.0.113.3:1", "[2001:db8::1]:4788"]) assert.ok(parsed(good), good);
-  for (const bad of ["example.com:1", "203.0.113.3:70000", "remove"]) assert.ok(!parsed(bad), bad);
+  for (const bad of ["example.com:1", "203.0.113.3:70000", "remove", "[:]:1"]) {
+    assert.ok(!parsed(bad), bad);
+  }
 });

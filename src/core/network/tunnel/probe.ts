@@ -1,4 +1,4 @@
-import { isIP } from "../../../base/addresses.ts";
+import { canonicalAddress } from "../../../base/address_range.ts";
 import { decode, list, map, obj, opt, str } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
 
@@ -28,5 +28,5 @@ export function parseProbe(text: string): Probe | undefined {
 
 function isEndpoint(text: string): boolean {
   const [, four, six, port] = /^(?:([\d.]+)|\[([\da-f:]+)\]):([1-9]\d*)$/.exec(text) ?? [];
-  return isIP(four ?? six ?? "") && Number(port) <= 65_535;
+  return canonicalAddress(four ?? six ?? "") !== undefined && Number(port) <= 65_535;
 }
