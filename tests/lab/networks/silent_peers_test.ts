@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { capture } from "../../../src/adapters/lab_hosts/process.ts";
 import { until } from "../../support/until.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";
 import { inContainer, outages, SITE } from "../support/outage.ts";
@@ -68,17 +69,20 @@ Deno.test("a node serves on while its only manager is off", async (t) => {
       await usesH1();
     });
 
-    await t.step("a task that does not run on a living peer is avoided until it runs", async () => {
+    await t.step("a silent task on a living peer is avoided until it answers", async () => {
       const containers = await lab.containers("web");
       const on = (name: string) => containers.find(({ host }) => host === name)!.id;
+      // Without h1's agent, a restarted container could not use the mesh's network.
+      const inTask = await inContainer(h1, on("h1"));
+      const setPolicy = (policy: string) => capture(inTask(["iptables", "-P", "INPUT", policy]));
       const times = await outages({
         enter: await inContainer(h2, on("h2")),
         targets: [`${h2.address}:8080`, `${h2.address}:80`, "web:80", "tasks.web:80"],
-        strike: () => h1.docker(["kill", on("h1")]),
+        strike: () => setPolicy("DROP"),
         watchMs: 6_000,
       });
-      assert(Math.max(...times) < 4_000, `${times}`);
-      await h1.docker(["start", on("h1")]);
+      assert(Math.max(...times) > 0 && Math.max(...times) < 4_000, `${times}`);
+      await setPolicy("ACCEPT");
       await usesH1();
     });
   });
