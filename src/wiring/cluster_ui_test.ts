@@ -54,11 +54,11 @@ Deno.test("the dashboard waits for its port, and keeps its sessions over a renew
   occupant.close();
   await ui.sync();
   assert.deepEqual(faults.listed(), {});
-  const stream = await fetch(ui.links!.url, { client: first });
+  const stream = await fetch(ui.links!.url, { client: first } as RequestInit);
   const { id } = sessions.open({ role: "operator", user: "root" });
 
   using second = await renew();
-  await (await fetch(ui.links!.url, { client: second })).body!.cancel();
+  await (await fetch(ui.links!.url, { client: second } as RequestInit)).body!.cancel();
   assert.ok(sessions.find(id));
   await stream.body!.cancel().catch(() => {});
 

@@ -47,6 +47,7 @@ Deno.test("without a certificate only the root, a join and a renewal by key can 
       "images.ask",
       "node.leave",
       "tasks.answer",
+      "tunnel.meet",
     ],
   ]);
 });

@@ -130,7 +130,8 @@ interface NetworkIndex {
 }
 
 interface Asker {
-  readonly links: readonly string[];
+  /** The name behind each alias. */
+  readonly links: ReadonlyMap<string, string> | undefined;
   readonly networks: readonly NetworkIndex[];
   readonly confined: boolean;
   readonly nameservers?: readonly string[];
@@ -160,7 +161,7 @@ export class NameIndex {
         for (const address of endpoint.addresses) {
           this.#askers.set(address, {
             networks: joined.get(endpoint.owner) ?? [],
-            links: endpoint.links ?? [],
+            links: endpoint.links && new Map(endpoint.links.map(aliasAndName)),
             confined: endpoint.confined ?? false,
             ...(endpoint.nameservers?.length ? { nameservers: endpoint.nameservers } : {}),
           });
@@ -174,14 +175,13 @@ export class NameIndex {
    * same order as the table.
    */
   answer(asker: string, question: Question): NameAnswer {
-    const networks = this.#askers.get(asker)?.networks ?? [];
-    const name = question.name.toLowerCase().replace(/\.$/, "");
+    const who = this.#askers.get(asker);
+    const networks = who?.networks ?? [];
+    const asked = question.name;
+    const name = (asked.endsWith(".") ? asked.slice(0, -1) : asked).toLowerCase();
     const reverse = addressOfReverseName(name);
     if (reverse !== undefined) return this.#reverse(asker, networks, reverse, question.type);
-    const link = this.#askers.get(asker)?.links.find((one) =>
-      one.toLowerCase().endsWith(`:${name}`)
-    );
-    const found = find(networks, link?.toLowerCase().split(":")[0] ?? name);
+    const found = find(networks, who?.links?.get(name) ?? name);
     if (found) return ofType(found, question.type);
     // Do not forward an unqualified name that exists on another network, because that would leak
     // the name to outside servers.
@@ -241,6 +241,11 @@ function earlyNames({ services, endpoints }: NetworkNames): Map<string, Map<stri
     }
   }
   return found;
+}
+
+function aliasAndName(link: string): [string, string] {
+  const [name = "", alias = name] = link.toLowerCase().split(":");
+  return [alias, name];
 }
 
 function indexNetwork(network: NetworkNames): NetworkIndex {

@@ -1,13 +1,17 @@
 import assert from "node:assert/strict";
-import { checked } from "../../../../tests/support/problem_state.ts";
+import { checked, service } from "../../../../tests/support/problem_state.ts";
 import { TestCluster } from "../../../../tests/support/test_cluster.ts";
 import { problems } from "./problems.ts";
 
 Deno.test("the command for a wildcard domain can be pasted into a shell", () => {
   const certificate = [{ ID: "c", Spec: { Name: "*.example.com" }, Problem: "no certificate" }];
-  assert.deepEqual(checked({ certificate }).ways, [
+  const web = service("web", {}, { Domains: [{ Host: "*.example.com", Port: 80 }] });
+  const { problems } = checked({ certificate, service: [web] });
+  assert.equal(
+    problems.find(({ Kind }) => Kind === "domain-certificate")?.WayOut,
     "after fixing it: fleet domain retry '*.example.com'",
-  ]);
+  );
+  assert.deepEqual(checked({ certificate }).ways, [], "a removed domain has no problem");
 });
 
 Deno.test("an older node whose proxy ignores a setting is named", () => {

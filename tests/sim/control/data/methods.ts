@@ -31,8 +31,12 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
     "user.token-used",
     "user.log-in",
     "user.end-sessions",
+    "user.add-factor",
+    "user.check-code",
+    "user.remove-factor",
     "sign-on.set",
   ],
+  "changes only who gets messages": ["channel.create", "channel.remove", "channel.test"],
   "changes only the path between nodes; partitions are simulated": [
     "cluster.wireguard-on",
     "cluster.wireguard-off",

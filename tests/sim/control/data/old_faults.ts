@@ -86,7 +86,7 @@ export const OLD_FAULTS: Readonly<Record<string, OldFault>> = {
   },
   "a cut-off node does not stop": {
     file: "src/roles/agent/agent.ts",
-    replace: ["leases?.guard(executor) ?? executor", "executor"],
+    replace: ["leases?.guard(resuming) ?? resuming", "resuming"],
     options: {
       ...PLAIN,
       nodes: 5,
