@@ -178,7 +178,7 @@ const ROUTES: Readonly<Record<string, unknown>> = {
   }],
   "GET /fleet/channels": [{ ID: "n", Name: "ntfy", Kind: "ntfy", State: "works", Waiting: 0 }],
   "POST /fleet/channels": { ID: "n", Name: "ntfy" },
-  "POST /fleet/channels/ntfy/test": {},
+  "POST /fleet/channels/ntfy/test": { ID: "n" },
   "DELETE /fleet/channels/ntfy": {},
   "DELETE /fleet/users/ann/factor": {},
   "POST /fleet/floating": {},

@@ -5,6 +5,7 @@
  * form.
  */
 export function addressOfReverseName(name: string): string | undefined {
+  if (!name.endsWith(".arpa")) return undefined;
   const v4 = /^(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.in-addr\.arpa$/.exec(name);
   if (v4) return v4.slice(1).reverse().map(Number).join(".");
   const v6 = /^((?:[0-9a-f]\.){32})ip6\.arpa$/.exec(name);
