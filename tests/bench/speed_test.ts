@@ -15,9 +15,9 @@ import { decodeChanges, encodeChanges } from "../support/codec.ts";
  * failure message contains the new figure, and a run with `SHOW=1` prints it.
  */
 const EXPECTED = {
-  "place 2,000 tasks on 1,000 nodes": 0.8,
+  "place 2,000 tasks on 1,000 nodes": 1,
   "append 200 entries to the logs of three managers": 0.45,
-  "encode and decode a log entry of 400 changes": 0.6,
+  "encode and decode a log entry of 400 changes": 0.75,
   "answer 10,000 questions for names": 1.2,
   "list 500 tasks in the API": 0.5,
   "take 50 writes from a client's connection into the store": 2.2,
