@@ -3,6 +3,7 @@
  *     deno task test AREA…      areas on real components, such as `volumes` or `volumes/leases`
  *     deno task test all        everything
  *     deno task test rest       what CI runs after the first line
+ *     deno task test long       what CI has no time for
  *
  * `--lanes N` runs N jobs at a time. `--record` stores the jobs' durations for later runs.
  */

@@ -3,8 +3,13 @@ import type { Job } from "./job.ts";
 import { okJobs, simulationJobs } from "./plain_jobs.ts";
 import { MAIN_JOB, nameOf, realJob, realJobs, realTests } from "./real_jobs.ts";
 
-/** Takes both cores for over ten minutes. In CI, `installed/walk` tests the service under systemd. */
-const TOO_LONG_FOR_CI = "vm/service";
+/** These jobs do not fit into CI's hour. CONTRIBUTING.md says what covers their subjects there. */
+const TOO_LONG_FOR_CI: readonly string[] = [
+  "vm/service",
+  "vm/engines",
+  "networks/overlay on bookworm",
+  "simulation of the control plane, seeds 21 to 200",
+];
 
 /** @throws Error for an unknown word, with the known ones */
 export function select(words: readonly string[]): Job[] {
@@ -14,7 +19,8 @@ export function select(words: readonly string[]): Job[] {
   const rest = [...simulationJobs("long"), ...real.filter(({ name }) => name !== MAIN_JOB)];
   const groups = new Map<string, readonly Job[]>([
     ["all", [...usual, ...rest]],
-    ["rest", rest.filter(({ name }) => name !== TOO_LONG_FOR_CI)],
+    ["rest", rest.filter(({ name }) => !TOO_LONG_FOR_CI.includes(name))],
+    ["long", rest.filter(({ name }) => TOO_LONG_FOR_CI.includes(name))],
     ["simulations", [...simulationJobs("short"), ...simulationJobs("long")]],
     ...Map.groupBy(real, ({ area }) => area),
   ]);
