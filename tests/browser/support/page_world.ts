@@ -139,7 +139,10 @@ export async function pageWorld(
       for (const task of [...tx.all("task")]) {
         if (wanted.has(task.ID) || task.DesiredState !== "running") continue;
         if (tx.get("service", task.ServiceID!)) {
-          tx.update("task", { ...task, DesiredState: "shutdown" });
+          const stops = task.Status.State === "running" &&
+            tx.get("node", task.NodeID!)?.Status.State === "ready";
+          const Status: TaskStatus = stops ? { ...task.Status, State: "shutdown" } : task.Status;
+          tx.update("task", { ...task, DesiredState: "shutdown", Status });
         } else tx.remove("task", task.ID);
       }
     });
