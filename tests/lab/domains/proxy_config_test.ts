@@ -144,6 +144,18 @@ Deno.test("visitors can tell a closed port from a service without tasks", async 
   assert.equal(await proxy.curl("a.lan"), "Nothing answers on port 81 of service app.");
 });
 
+Deno.test("a request that arrives during a reload reaches its task", async () => {
+  const sites = accepted([{ "fleet.domain": "a.lan:8000,http-only b.lan:8000,http-only" }]);
+  const more = { config, tasks: tasksAt(1) };
+  await using proxy = await realProxy();
+  await proxy.start("t1", sites.slice(0, 1), more);
+  assert.equal(await proxy.status("a.lan"), "200");
+  const finish = await proxy.begin("a.lan");
+  await proxy.apply("t1", sites, more);
+  assert.equal(await proxy.status("b.lan"), "200");
+  assert.match(await finish(), /^HTTP\S+ 200/);
+});
+
 Deno.test("only trusted proxies can name the client and its scheme", async () => {
   const sites = accepted([{ "fleet.domain": "a.lan:8000 b.lan:8000,http-only" }]);
   await using proxy = await realProxy();

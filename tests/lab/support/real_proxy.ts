@@ -10,6 +10,9 @@ const START = `mount -t tmpfs tmpfs /run; mkdir ${PROXY_FOLDER}; mount --bind "$
 ip link set lo up
 exec haproxy -q -W -db -S ${PROXY_FOLDER}/${PROXY_SOCKETS.master} -f ${PROXY_CONFIG}`;
 
+const IN_TWO_HALVES = `exec 3<>/dev/tcp/127.0.0.1/80; printf 'GET / HTTP/1.0\r\n' >&3; exec 2>&-
+cat; printf 'Host: %s\r\n\r\n' "$0" >&3; cat <&3`;
+
 interface More extends Partial<WebAssignment> {
   readonly tasks?: readonly WebServer[];
 }
@@ -50,6 +53,23 @@ export async function realProxy() {
       await until("HAProxy listens", () => Deno.stat(socket).then(() => true, () => false));
     },
     curl,
+    /** Sends half a request. The returned function sends the rest and gives the answer. */
+    async begin(host: string) {
+      const [program, ...args] = inside("bash", "-ec", IN_TWO_HALVES, host);
+      const client = new Deno.Command(program!, {
+        args,
+        stdin: "piped",
+        stdout: "piped",
+        stderr: "piped",
+      }).spawn();
+      await new Response(client.stderr).text();
+      return async () => {
+        await client.stdin.close();
+        const answer = await new Response(client.stdout).text();
+        await client.status;
+        return answer;
+      };
+    },
     status: (host: string) =>
       curl(host, "--retry", "1", "--retry-connrefused", "-o", "/dev/null", "-w", "%{http_code}"),
     async [Symbol.asyncDispose]() {

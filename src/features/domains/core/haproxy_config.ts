@@ -304,18 +304,20 @@ function backendLines(site: WebSite, name: string, logins: string, trusts: boole
       `  http-request auth realm ${quoted(site.Host)} unless { http_auth(${logins}) }`,
     ]),
     ...(Strip ? [`  http-request replace-path ${quoted(`${literal(Path)}/?(.*)`)} '/\\1'`] : []),
-    `  http-request return ${
-      unavailable(`No task of service ${site.service} is ready.`)
-    } if { nbsrv eq 0 }`,
-    `  http-error ${
-      unavailable(`Nothing answers on port ${site.Port} of service ${site.service}.`)
-    }`,
+    unavailable(site),
     "",
   ];
 }
 
-const unavailable = (sentence: string): string =>
-  `status 503 content-type text/plain hdr Retry-After 5 string ${quoted(sentence)}`;
+/**
+ * `nbsrv` only chooses the words. It must refuse no request: after a reload it is 0 in the old
+ * process, which still serves its connections.
+ */
+function unavailable({ service, Port }: WebSite): string {
+  const closed = `Nothing answers on port ${Port} of service ${service}.`;
+  const text = quoted(`%[nbsrv,iif(${closed},No task of service ${service} is ready.)]`);
+  return `  http-error status 503 content-type text/plain hdr Retry-After 5 lf-string ${text}`;
+}
 
 function serversOf(site: WebSite, { servers }: ProxyState): BackendServer[] {
   const options = site.Scheme === "https"

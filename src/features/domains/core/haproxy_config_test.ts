@@ -82,7 +82,7 @@ Deno.test("users' texts cannot become lines of the configuration", () => {
   assert.deepEqual(section(config, "userlist logins-a.lan"), [
     "user 'ann'\\''\\' password '$2y$05$abcdefgh'",
   ]);
-  assert(config.includes("string 'No task of service it'\\''s is ready.'"));
+  assert(config.includes("No task of service it'\\''s is ready."));
 });
 
 Deno.test("a user's additions come first in fleet's own sections, and new sections are appended", () => {
