@@ -12,6 +12,8 @@ export interface Job {
   readonly runsAlone?: boolean;
   /** After a failure, the job runs once more. Never set it for a check of safety. */
   readonly mayRetry?: boolean;
+  /** A run that is short of time omits the job. Each check of safety runs on one engine at least. */
+  readonly mayOmit?: boolean;
 }
 
 /** The counts of a job. A job without tests counts as one test. */
@@ -29,6 +31,7 @@ export interface Result extends Outcome {
   readonly seconds: number;
   /** The failures of the first try, if the job had a second. */
   readonly failedFirst?: readonly string[];
+  readonly isOmitted?: true;
 }
 
 const TEST = ["test", "-A", "--quiet", "--no-check", "--unstable-http", "--unstable-net"];
@@ -41,4 +44,9 @@ export function testJob(name: string, files: readonly string[]): Job {
 export function skip(job: Job, reason: string): Result {
   const skipped = [`${job.name} [${reason}]`];
   return { job, seconds: 0, passed: 0, failed: 0, failures: [], skipped };
+}
+
+/** The result of a job for which no time was left. */
+export function omit(job: Job): Result {
+  return { job, seconds: 0, passed: 0, failed: 0, failures: [], skipped: [], isOmitted: true };
 }

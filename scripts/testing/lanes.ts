@@ -1,4 +1,5 @@
 /** Runs jobs in parallel lanes. Each lane takes the next job when its last one has ended. */
+import { omit } from "./job.ts";
 import type { Job, Result } from "./job.ts";
 import { outcomeOf } from "./outcome.ts";
 import { runProcess } from "./process.ts";
@@ -18,20 +19,25 @@ export interface LaneOptions {
   /** The folder for the output of each job. */
   readonly logs: string;
   readonly signal: AbortSignal;
+  /** Jobs with `mayOmit` come last, and do not start after this time. */
+  readonly omitAfterMs?: number | undefined;
   readonly onResult: (result: Result, output: string) => void;
 }
 
 /** Starts the jobs in the given order. A failure stops no other job; only `signal` does. */
 export async function runInLanes(jobs: readonly Job[], options: LaneOptions): Promise<Result[]> {
-  const { lanes, signal } = options;
+  const { lanes, signal, omitAfterMs = Infinity } = options;
   const results: Result[] = [];
   const work = async (queue: Job[], lane: Lane) => {
     while (queue.length > 0 && !signal.aborted) {
-      results.push(await runJob(queue.shift()!, lane, options));
+      const job = queue.shift()!;
+      const isLate = job.mayOmit && Date.now() > omitAfterMs;
+      results.push(isLate ? omit(job) : await runJob(job, lane, options));
     }
   };
   await work(jobs.filter(({ runsAlone }) => runsAlone), lanes[0]!);
   const queue = jobs.filter(({ runsAlone }) => !runsAlone);
+  if (omitAfterMs < Infinity) queue.sort((a, b) => Number(!!a.mayOmit) - Number(!!b.mayOmit));
   await Promise.all(lanes.map((lane) => work(queue, lane)));
 
   const failed = results.filter(({ failed }) => failed > 0);

@@ -26,6 +26,7 @@ async function run(...described: (Partial<Job> & { sources: string[] })[]) {
     const results = await runInLanes(jobs, {
       lanes: [{ env: { LANE: "1" } }, { env: { LANE: "2" } }],
       logs: folder,
+      omitAfterMs: 1,
       signal: new AbortController().signal,
       onResult: () => {},
     });
@@ -95,4 +96,9 @@ Deno.test("skipped tests and steps are named with the reason, and can count as f
   const strict = summaryOf(results, { skipsFail: true });
   assert.match(strict.text, /\n1 passed, 2 failed$/);
   assert.equal(strict.success, false);
+});
+
+Deno.test("a late run omits only the jobs that allow it, and names them", async () => {
+  const { text } = await run({ sources: [PASSES], mayOmit: true }, { sources: [PASSES] });
+  assert.match(text, /for lack of time:\n +job 0\n1 passed, 0 failed$/);
 });

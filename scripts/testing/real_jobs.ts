@@ -60,11 +60,13 @@ export function realJob(...names: readonly string[]): RealJob {
   });
   const area = areaOf(names[0]!);
   const isListed = MAY_RETRY.includes(area) || names.every((name) => MAY_RETRY.includes(name));
+  const mayRetry = isListed && !attackFiles().some((file) => files.includes(file));
   return {
     ...testJob(names.join(", "), files),
     area,
     runsAlone: area === "vm" || names.includes(TIMED),
-    mayRetry: isListed && !attackFiles().some((file) => files.includes(file)),
+    mayRetry,
+    mayOmit: mayRetry,
     ...usesMachines(area) && { deadlineSeconds: MACHINES_DEADLINE_SECONDS },
   };
 }
@@ -80,6 +82,9 @@ export function realJobs(): RealJob[] {
   return [
     ...single.map((name) => realJob(name)),
     ...SHARING.map((names) => realJob(...names)),
-    ...ENGINE_TESTS.map((name) => onEngines(realJob(name), "bookworm")),
+    ...ENGINE_TESTS.map((name) => ({
+      ...onEngines(realJob(name), "bookworm"),
+      mayOmit: name !== MAIN_JOB,
+    })),
   ];
 }

@@ -29,6 +29,10 @@ export function summaryOf(
   const text = [
     ...section("The slowest:", slowest),
     ...section(skipsFail ? "Skipped, which is a failure here:" : "Skipped:", byReason(skipped)),
+    ...section(
+      "Not run, for lack of time:",
+      results.filter(({ isOmitted }) => isOmitted).map(({ job }) => job.name),
+    ),
     ...section("Failed at the first try:", byJob(({ failedFirst = [] }) => failedFirst)),
     ...section("What failed:", byJob(({ failures }) => failures)),
     `${passed} passed, ${failed} failed` +

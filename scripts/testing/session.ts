@@ -22,6 +22,7 @@ export async function runJobs(jobs: readonly Job[], lanes = LANES): Promise<Resu
   const results = await runInLanes(longestFirst(jobs), {
     lanes: Array.from({ length: lanes }, (_, i) => labLane(i + 1)),
     logs: fromRoot(LOGS),
+    omitAfterMs: Number(Deno.env.get("FLEET_TEST_OMIT_AFTER")) * 1000 || undefined,
     signal: interrupt.signal,
     onResult: (result, output) => console.log(progressOf(result, output)),
   });
