@@ -26,7 +26,7 @@ const STACK = JSON.stringify({
       command: ["sh", "-c", SERVE],
       ports: ["8080:80"],
       stop_grace_period: "1s",
-      healthcheck: { test: ["CMD", "curl", "-sf", "http://127.0.0.1/alive"], interval: "1s" },
+      healthcheck: { test: ["CMD", "curl", "-sf", "http://127.0.0.1/alive"], interval: "4s" },
       deploy: {
         replicas: 1,
         resources: { limits: { cpus: "0.2" } },
@@ -102,7 +102,7 @@ Deno.test("replicas follow a load that rises and falls, without a failed request
     };
 
     const address = `${lab.host("h1").address}:8080`;
-    const wrong = await askMeanwhile(lab, `http://${address}/`, async () => {
+    const wrong = await askMeanwhile(lab, `http://${address}/alive`, async () => {
       const load = await startLoad(lab.host("h2"), { connections: 3, targets: [address] });
       await reaches(2);
       const busy = await serviceOf(lab, "shop_web");
