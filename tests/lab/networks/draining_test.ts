@@ -64,12 +64,16 @@ Deno.test("tasks are drained before they are stopped", async (t) => {
     });
 
     await t.step("a task without connections is stopped without delay", async () => {
-      await lab.docker("h1", "service", "scale", "--detach", "web=2");
-      await lab.converged("web", 2);
-      const began = performance.now();
-      await lab.docker("h1", "service", "scale", "--detach", "web=1");
-      await lab.converged("web", 1);
-      const ms = performance.now() - began;
+      const stopMs = async () => {
+        await lab.docker("h1", "service", "scale", "--detach", "web=2");
+        await lab.converged("web", 2);
+        const began = performance.now();
+        await lab.docker("h1", "service", "scale", "--detach", "web=1");
+        await lab.converged("web", 1);
+        return performance.now() - began;
+      };
+      // A single stop can be slow on a busy machine. A wait for connections would slow down both.
+      const ms = Math.min(await stopMs(), await stopMs());
       // The program ignores SIGTERM, and is killed after its grace period of 1 s. If fleet waited
       // for connections to drain, this would take 10 s longer.
       assert(ms < 9_000, `${ms} ms`);
