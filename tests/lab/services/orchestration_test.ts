@@ -200,7 +200,7 @@ Deno.test("images, placement, moves and jobs work on real engines", async (t) =>
         .flatMap((label) => ["--container-label", label]);
       const { code, stderr } = await lab.tryDocker("h1", [...flags, ...labels, ...SLEEP]);
       assert.equal(code, 1);
-      assert.match(stderr, /privileged containers are not allowed on this cluster/);
+      assert.match(stderr, /not allowed on this cluster.*policy set --privileged --devices/);
       assert.match(
         await lab.fleet("h1", "policy", "set", "--privileged", "--devices"),
         /Privileged containers:\tallowed\nDevices of hosts:\tallowed/,
