@@ -20,7 +20,7 @@ import { testEngines } from "../../../scripts/fetch_engine.ts";
 
 const LAB = "dockercontract";
 /** A folder on tmpfs that the lab's hosts and this process see under the same path. */
-const FILES = "/dev/shm/fleet-docker-contract";
+const FILES = `/dev/shm/fleet-docker-contract-${Deno.pid}`;
 
 /** A worker on a real engine, without managers. */
 class Node {
