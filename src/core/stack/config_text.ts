@@ -1,7 +1,7 @@
 import { Document, visit } from "yaml";
 import { formatDuration } from "../../base/duration.ts";
 import { escaped, printable } from "../../base/printable.ts";
-import type { Deploy, EnvFile, Healthcheck, ServiceEntry, StackFile } from "./stack_file.ts";
+import type { Deploy, EnvFile, Healthcheck, Port, ServiceEntry, StackFile } from "./stack_file.ts";
 import { scalarValue } from "./yaml_scalar.ts";
 
 /**
@@ -88,6 +88,7 @@ function serviceDocument(entry: ServiceEntry): unknown {
     ...entry,
     ...(depends ? { depends_on: dependsDocument(depends) } : {}),
     ...(deploy ? { deploy: deployDocument(deploy) } : {}),
+    ...(entry.ports ? { ports: entry.ports.map(portDocument) } : {}),
     ...(files ? { env_file: files.map(envFileDocument) } : {}),
     ...(healthcheck ? { healthcheck: healthDocument(healthcheck) } : {}),
     ...(entry.stop_grace_period === undefined
@@ -105,6 +106,13 @@ function serviceDocument(entry: ServiceEntry): unknown {
       : {}),
   };
   return Object.fromEntries(Object.keys(document).sort().map((key) => [key, document[key]]));
+}
+
+/** Docker's client accepts an address only in the short form. */
+function portDocument(port: Port): unknown {
+  const { host_ip: host, published, target, protocol, mode, name } = port;
+  if (!host || mode !== "ingress" || name !== undefined) return port;
+  return `${host.includes(":") ? `[${host}]` : host}:${published ?? ""}:${target}/${protocol}`;
 }
 
 function envFileDocument({ path, required, raw }: EnvFile): unknown {
