@@ -73,8 +73,14 @@ export async function withEngines(
     const [vm1, vm2] = lab.machines as [VirtualMachine, VirtualMachine];
     await Promise.all([vm1, vm2].map(async (machine) => {
       await machine.must("cp /mnt/host/fleet /usr/local/bin/fleet");
-      await machine.must("setsid dockerd --log-level warn >/run/dockerd.log 2>&1 &");
-      await machine.until(ENGINE_ANSWERS, PATIENCE_MS);
+      // The engine waits only some seconds for a containerd that it has started itself.
+      await machine.must("setsid containerd >/run/containerd.log 2>&1 &");
+      await machine.until("[ -S /run/containerd/containerd.sock ]", PATIENCE_MS);
+      await machine.must(
+        "setsid sh -c 'dockerd --log-level warn; touch /run/ended' >/run/dockerd.log 2>&1 &",
+      );
+      await machine.until(`${ENGINE_ANSWERS} || [ -e /run/ended ]`, PATIENCE_MS);
+      await machine.must(`${ENGINE_ANSWERS} || { cat /run/dockerd.log; exit 1; }`);
       console.log(
         `    ${machine.name}: a ready engine ${machine.sincePowerOn().toFixed(1)} s after power-on`,
       );
