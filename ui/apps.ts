@@ -85,7 +85,7 @@ export function backupState(volumes: readonly ListedVolume[], now: number): Stat
 
 export const withoutScheme = (url: string): string => url.replace(/^https?:\/\//, "");
 
-/** Whether a host, with or without a port, is the machine of whoever opens it. */
+/** Whether a host, with or without a port, means the visitor's own machine. */
 export const isLocal = (host: string): boolean => /^(127\.|\[::1\]|localhost(:|$))/.test(host);
 
 /**

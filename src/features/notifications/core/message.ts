@@ -55,7 +55,7 @@ function summary(news: readonly News[]): [title: string, body: string] {
   const shown = parts.map((part) => shortened(part, MAX_BODY_CHARS - 2))
     .filter((part) => (chars += part.length + 2) <= MAX_BODY_CHARS);
   const left = parts.length - shown.length;
-  if (left > 0) shown.push(`And ${left} more. fleet doctor lists all that last.`);
+  if (left > 0) shown.push(`And ${left} more. fleet doctor lists the open problems.`);
   const title = `fleet: ${[...count(problem, "new"), ...count(over, "over")].join(", ")}`;
   return [title, shown.join("\n\n")];
 }
