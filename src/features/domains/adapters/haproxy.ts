@@ -79,7 +79,8 @@ export class Haproxy {
     // Update the running HAProxy's backend servers, even if it refused the new configuration.
     const commands = serverCommands(files.backends, await ask(folder, "show servers state"));
     for (let i = 0; i < commands.length; i += MAX_COMMANDS) {
-      await ask(folder, commands.slice(i, i + MAX_COMMANDS).join(";"));
+      const said = await ask(folder, commands.slice(i, i + MAX_COMMANDS).join(";"));
+      refusal ??= serverRefusal(said);
     }
     if (refusal !== undefined) throw refusal;
     const kept = new Set([files.name, ...[...state.certificates.keys()].map(fileOf)]);
@@ -259,6 +260,14 @@ async function replaceCertificate(folder: string, id: string, pem: string): Prom
   const said = await ask(folder, `commit ssl cert ${file}`);
   if (/Success/.test(said)) return;
   throw new FleetError("unavailable", `the proxy did not take a new certificate: ${said}`);
+}
+
+/** After a failed `add server`, the next command finds no server. The line before has the reason. */
+function serverRefusal(said: string): FleetError | undefined {
+  const [, reason] = /^(.+)\n+No such server/m.exec(said) ?? [];
+  return reason
+    ? new FleetError("unavailable", `the proxy did not take a task: ${reason}`)
+    : undefined;
 }
 
 interface Named extends ProxyFiles {

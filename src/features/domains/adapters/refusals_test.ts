@@ -24,13 +24,20 @@ async function world() {
   };
   const serve = async (task: string, listener: Deno.Listener) => {
     for await (using connection of listener) {
-      await connection.read(new Uint8Array(1_000));
+      const asked = new Uint8Array(1_000);
+      await connection.read(asked);
+      if (new TextDecoder().decode(asked).startsWith("add server")) {
+        await connection.write(new TextEncoder().encode("Not now.\n\nNo such server.\n\n"));
+        continue;
+      }
       const name = /description (\w+)/.exec(read(task))![1];
       await connection.write(new TextEncoder().encode(`Description: ${name}\n`));
     }
   };
   const proxy = new Haproxy({ engine, folderOf: (id) => `${root}/${id}`, hasIPv6: () => false });
+  const servers = new Map();
   return {
+    servers,
     read,
     checks: () => checks,
     sites: (task: string) => read(task).match(/(?<=^backend )\S+\.lan\S*/gm) ?? [],
@@ -39,7 +46,7 @@ async function world() {
       const state = {
         web: { proxy: "p", sites, config },
         certificates: new Map(),
-        servers: new Map(),
+        servers,
       };
       return proxy.apply({ taskId, containerId: taskId }, state, new AbortController().signal);
     },
@@ -94,4 +101,19 @@ Deno.test("after a failed start without a good configuration, the next proxy fin
     await assert.rejects(proxy.apply("t2", MIXED, config));
     assert.deepEqual(proxy.sites("t2"), ["a.lan", "c.lan"]);
   }
+});
+
+Deno.test("additions cannot replace the description by which fleet knows a running proxy", async () => {
+  await using proxy = await world();
+  await proxy.apply("t1", ["a.lan"], "global\n  description my proxy\n  maxconn 9");
+  assert.doesNotMatch(proxy.read("t1"), /my proxy/);
+  assert.match(proxy.read("t1"), /maxconn 9/);
+});
+
+Deno.test("a task that the running proxy does not take is a problem", async () => {
+  await using proxy = await world();
+  await proxy.apply("t1", ["a.lan"]);
+  proxy.start("t1");
+  proxy.servers.set("s", [{ name: "a".repeat(25), address: "10.0.0.2", drains: false }]);
+  await assert.rejects(proxy.apply("t1", ["a.lan"]), /did not take a task.*Not now/);
 });

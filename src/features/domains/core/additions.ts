@@ -26,7 +26,9 @@ export function withAdditions(config: string, additions: string, isTrial = false
     const known = own.find(({ head }) => head === section.head);
     if (!known) (isTrial && section.head === "" ? first : more).push(section);
     else {
-      const lines = section.lines.filter((line) => line.trim() !== "");
+      // The global description tells fleet which configuration runs.
+      const skipped = known.head === "global" ? /^\s*(description\b|$)/ : /^\s*$/;
+      const lines = section.lines.filter((line) => !skipped.test(line));
       known.lines.splice(placeIn(known), 0, ...lines);
     }
   }

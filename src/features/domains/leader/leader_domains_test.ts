@@ -11,6 +11,7 @@ import { problems } from "../core/problems.ts";
 import { startDomains } from "./leader_domains.ts";
 import type { DomainTools } from "./tools.ts";
 import { dashboardOf } from "../../../model/dashboard.ts";
+import { Faults } from "../../../base/faults.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -48,12 +49,13 @@ function world(order: DomainTools["order"]) {
     signHost: (_root, _host, nowMs) => ({ chain: "C", key: "K", untilMs: nowMs + 90 * DAY_MS }),
   };
   const group = new Group();
+  const faults = new Faults(clock);
   const lead = (term: Group) =>
     startDomains(term, {
       store: cluster.store,
       clock,
       random: new SeededRandom(1),
-      logger: silentLogger,
+      logger: { ...silentLogger, faults },
       tools,
       perform: (method, args) => Promise.resolve(cluster.perform(method, args)),
     });
@@ -68,7 +70,7 @@ function world(order: DomainTools["order"]) {
     });
   const signer = (name: string) => cluster.store.byName("certificate", name)?.Signer;
   const setEmail = (Email: string) => cluster.perform("web.update", { settings: { Email } });
-  return { cluster, clock, group, serve, signer, authority, setEmail, tools, lead };
+  return { cluster, clock, group, serve, signer, authority, setEmail, tools, lead, faults };
 }
 
 const signAtOnce: DomainTools["order"] = () => {
@@ -217,5 +219,18 @@ Deno.test("a manager's certificate for the dashboard follows its address, and is
   assert.equal(Names[0], "fd00::2");
   await clock.advance(61 * DAY_MS);
   assert.ok(certificate().RenewAt > RenewAt);
+  await group.stop();
+});
+
+Deno.test("a leader that cannot sign certificates has a fault until it can", async () => {
+  const { clock, group, serve, tools, faults } = world(signAtOnce);
+  const { signHost } = tools;
+  Object.assign(tools, { signHost: () => assert.fail("a broken key") });
+  serve("shop.lan");
+  await clock.advance(190_000);
+  assert.deepEqual(faults.listed(), { "domains-stuck": "a broken key" });
+  Object.assign(tools, { signHost });
+  await clock.advance(120_000);
+  assert.deepEqual(faults.listed(), {});
   await group.stop();
 });
