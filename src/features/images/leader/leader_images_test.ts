@@ -11,6 +11,7 @@ import type { Service } from "../../../model/service.ts";
 import type { ImageCall } from "../model/calls.ts";
 import { LeaderImages } from "./leader_images.ts";
 import { FEATURES } from "../../../wiring/features.ts";
+import { Faults } from "../../../base/faults.ts";
 
 const digest = (letter: string) => `sha256:${letter.repeat(64)}`;
 const IMAGE = {
@@ -37,9 +38,10 @@ function world(Nodes: string[], refusal?: FleetError) {
     tx.create("image", { ...IMAGE, Nodes } as Omit<Image, "Version" | "CreatedAt" | "UpdatedAt">);
   });
   const clock = new ManualClock();
+  const faults = new Faults(clock);
   const opened: string[] = [];
   const images = new LeaderImages({
-    ...{ nodeId: "m1", store, clock, logger: silentLogger },
+    ...{ nodeId: "m1", store, clock, logger: { ...silentLogger, faults } },
     // A fake registry that serves a manifest listing layer b, but never delivers any layer.
     openPublic: (image) => {
       opened.push(image);
@@ -77,7 +79,7 @@ function world(Nodes: string[], refusal?: FleetError) {
   });
   const { signal } = new AbortController();
   return {
-    ...{ images, clock, opened, change },
+    ...{ images, clock, opened, change, faults },
     ask: (nodeId: string, call: ImageCall) => images.answer(nodeId, call, signal),
     goesDown: (id: string) =>
       change((tx) => tx.update("node", { ...tx.get("node", id)!, Status: { State: "down" } })),
@@ -196,4 +198,16 @@ Deno.test("a push waits some time for a node that has not reached the new leader
   assert.equal(await endsAfter("unknown", 20_000), false);
   assert.equal(await endsAfter("unknown", 40_000), true);
   assert.equal(await endsAfter("down", 0), true);
+});
+
+Deno.test("a spare copy that fails is a fault, unless its node is down", async () => {
+  const { images, clock, faults, goesDown } = world(["m1"]);
+  const group = new Group();
+  images.start(group);
+  await clock.advance(300_000);
+  assert.match(faults.listed()["image-uncopied"]!, /^m2: /);
+  goesDown("m2");
+  await clock.advance(300_000);
+  assert.deepEqual(faults.listed(), {});
+  await group.stop();
 });

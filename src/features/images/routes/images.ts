@@ -83,7 +83,8 @@ async function sweep(backend: Backend, caller: AbortSignal) {
     try {
       const request = { taskId: "", nodeId: node.ID, path: "image-sweep" };
       const answer = await answerOfNode(backend, request, signal);
-      freed += await resultOf<number | null>(answer) ?? 0;
+      const bytes = await resultOf<number | null>(answer);
+      freed += bytes ?? 0;
     } catch (error) {
       problems.push(`${nodeName(node)}: ${messageOf(error)}`);
     }
