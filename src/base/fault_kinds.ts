@@ -198,6 +198,12 @@ export const FAULT_KINDS = {
     sentence: "as the leader, it cannot begin a scheduled backup",
     wayOut: "mend that cause; its agent tries again by itself",
   },
+  "backup-unread": {
+    ...EVENT,
+    sentence:
+      "it cannot read a snapshot of the backup repository, so a restore may use an older one",
+    wayOut: "examine the repository: restic check",
+  },
   "take-over-stuck": {
     ...RETRIED,
     sentence: "as the leader, it cannot let a copy of a volume take over",

@@ -6,6 +6,7 @@ import type { View } from "../../../model/view.ts";
 import { isStopped } from "../../../model/stopped.ts";
 import { fine } from "../../../model/problem.ts";
 import type { Check } from "../../../model/problem.ts";
+import { workingScaling } from "../../../model/scaling.ts";
 
 /** `running` is not listed: if a run hangs, the next run is skipped. */
 const BAD_RUNS: Readonly<Record<string, string>> = {
@@ -14,8 +15,37 @@ const BAD_RUNS: Readonly<Record<string, string>> = {
   skipped: "was skipped",
 };
 
+/** Figures can be missing for this long after a start of tasks, or before a node counts as down. */
+const BLIND_MS = 2 * 60_000;
+
+export const problems = (
+  view: View,
+  nowMs: number,
+): Check[] => [...ofRuns(view, nowMs), ...ofScaling(view, nowMs)];
+
+function* ofScaling(view: View, nowMs: number): Iterable<Check> {
+  const isOld = (time: string | undefined) => nowMs - timeMs(time) > BLIND_MS;
+  for (const { ID, Spec, Scaling } of view.all("service")) {
+    if (Scaling?.State !== "blind" || !isOld(Scaling.CheckedAt) || !workingScaling(Spec)) continue;
+    const runs = [...view.tasksOfService(ID)].some(({ Status, RunningAt, NodeID = "" }) =>
+      Status.State === "running" && isOld(RunningAt) &&
+      view.get("node", NodeID)?.Status.State === "ready"
+    );
+    if (!runs) continue;
+    yield {
+      Kind: "scaling-blind",
+      Severity: "warning",
+      Subject: Spec.Name ?? ID,
+      Title: "A service does not follow its load",
+      Sentence: `it is not scaled, because ${Scaling.Reason}`,
+      WayOut: "mend that cause, or choose another target for its scaling",
+      Page: `#/service/${ID}`,
+    };
+  }
+}
+
 /** Judges each scheduled service by its last run. */
-export function problems(view: View, nowMs: number): Check[] {
+function ofRuns(view: View, nowMs: number): Check[] {
   return [...view.all("service")].flatMap(({ ID, Spec, Schedule }): Check | [] => {
     if (!Schedule) return [];
     const name = Spec.Name ?? ID;

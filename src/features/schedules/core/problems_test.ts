@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ago, checked, service } from "../../../../tests/support/problem_state.ts";
+import { ago, checked, node, service, task } from "../../../../tests/support/problem_state.ts";
 
 const JOB = { Mode: { ReplicatedJob: {} } };
 const after = (spec: object, ...states: string[]) => {
@@ -23,4 +23,23 @@ Deno.test("a scheduled job without tasks is fine, unless its last run failed or 
 
 Deno.test("a service that is restarted on a schedule must also run between these times", () => {
   assert.match(after({}, "complete").said.join(), /0 of 1 run/);
+});
+
+Deno.test("scaling that has no figures of a running service for minutes is a problem", () => {
+  const said = (blindS: number, runsS: number, state = "ready") => {
+    const Scaling = { State: "blind", Reason: "its tasks give no figures", CheckedAt: ago(blindS) };
+    return checked({
+      node: [node("1", state)],
+      service: [
+        service("web", { Labels: { "fleet.replicas.max": "3", "fleet.target.cpu": "50" } }, {
+          Scaling,
+        }),
+      ],
+      task: [task("running", {}, { RunningAt: ago(runsS) })],
+    }).said.filter((line) => line.includes("scaling"));
+  };
+  assert.deepEqual(said(300, 300), [
+    "warning scaling-blind: it is not scaled, because its tasks give no figures",
+  ]);
+  assert.deepEqual([said(20, 300), said(300, 20), said(300, 300, "down")], [[], [], []]);
 });

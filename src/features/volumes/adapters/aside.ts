@@ -42,6 +42,15 @@ function dataIn(folder: string): string {
   return parked === undefined || exists(`${folder}/data`) ? `${folder}/data` : parked;
 }
 
+/** Data can be parked on another disk, whose failure must not block the work on all other data. */
+function isReachable(tree: string): boolean {
+  try {
+    return exists(tree);
+  } catch {
+    return false;
+  }
+}
+
 /** Lists the data that was set aside, oldest first for each name. */
 export function listAside(own: string): Aside[] {
   return namesIn(`${own}/aside`).sort().flatMap((entry) => {
@@ -50,7 +59,7 @@ export function listAside(own: string): Aside[] {
     const name = nameOfKey(own, key);
     const note = readNote<AsideNote>(`${folder}/note.json`);
     const tree = dataIn(folder);
-    if (!exists(tree)) return [];
+    if (!isReachable(tree)) return [];
     const path = Deno.lstatSync(tree).isDirectory ? contentOf(tree, name) : tree;
     return [{ ...note, id: `${name}@${time}`, name, path, trees: [tree, folder] }];
   });

@@ -4,12 +4,15 @@ import { LineSplitter } from "../../../base/lines.ts";
 /** Maximum length of a line that {@link hasHoles} reads. Each line holds only two numbers. */
 const MAX_LINE_CHARS = 64;
 
+/** @throws if the disk cannot tell, because callers delete or replace data that seems absent */
 export function exists(path: string): boolean {
   try {
     Deno.lstatSync(path);
     return true;
-  } catch {
-    return false;
+  } catch (error) {
+    const { NotFound, NotADirectory } = Deno.errors;
+    if (error instanceof NotFound || error instanceof NotADirectory) return false;
+    throw error;
   }
 }
 
@@ -25,6 +28,15 @@ export function isEmpty(path: string): boolean {
   return true;
 }
 
+/** Data that cannot be examined counts as present. */
+export function mayHaveData(path: string): boolean {
+  try {
+    return !isEmpty(path);
+  } catch {
+    return true;
+  }
+}
+
 export const namesIn = (folder: string): string[] =>
   exists(folder) ? [...Deno.readDirSync(folder)].map(({ name }) => name) : [];
 
@@ -37,8 +49,25 @@ export async function flush(folder: string): Promise<void> {
 
 export const firstFolder = (...paths: readonly string[]): string | undefined => paths.find(exists);
 
+/** @throws FleetError unavailable if anything stays */
 export async function removeTree(path: string): Promise<void> {
-  await new Deno.Command("rm", { args: ["-rf", "--", path] }).output();
+  checkDeleted(path, await new Deno.Command("rm", { args: ["-rf", "--", path] }).output());
+}
+
+/** Removes a tree only to free its space, so a failure does not fail the caller's work. */
+export const discardTree = (path: string): Promise<void> => removeTree(path).catch(() => {});
+
+/** @throws FleetError unavailable if anything stays */
+export async function emptyFolder(path: string): Promise<void> {
+  const args = [path, "-mindepth", "1", "-delete"];
+  if (exists(path)) checkDeleted(path, await new Deno.Command("find", { args }).output());
+}
+
+function checkDeleted(path: string, { success, stderr }: Deno.CommandOutput): void {
+  if (success) return;
+  // Viewers can read this reason, so it leaves out the file's name.
+  const reason = new TextDecoder().decode(stderr).split("\n")[0]!.split(": ").at(-1);
+  throw new FleetError("unavailable", `${path} could not be deleted: ${reason}`);
 }
 
 /** Replaces `to` with a copy of a folder or file. A copy that fails is removed. */
@@ -49,7 +78,7 @@ export async function copyTree(from: string, to: string): Promise<void> {
     env: { LC_ALL: "C" },
   }).output();
   if (success) return;
-  await removeTree(to);
+  await discardTree(to);
   throw new FleetError("unavailable", new TextDecoder().decode(stderr).split("\n")[0]!);
 }
 

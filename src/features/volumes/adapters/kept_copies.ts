@@ -5,7 +5,15 @@
 import { dirname } from "node:path";
 import { syncDirectory } from "../../../adapters/host/replace_file.ts";
 import { newAside } from "./aside.ts";
-import { copyTree, exists, firstFolder, flush, isEmpty, removeTree } from "./folders.ts";
+import {
+  copyTree,
+  discardTree,
+  exists,
+  firstFolder,
+  flush,
+  isEmpty,
+  removeTree,
+} from "./folders.ts";
 import { notesIn, readNote, writeNote } from "./own_folder.ts";
 
 /** Data counts as lost if less than this part of its bytes or files is left. */
@@ -88,7 +96,7 @@ export async function keepCopies(
   });
   writeNote(`${own}/keeping/${crypto.randomUUID()}`, steps);
   finishKeeping(own);
-  for (const { place } of copies) await removeTree(`${place}/trash`);
+  for (const { place } of copies) await discardTree(`${place}/trash`);
 }
 
 /** Gives a tree its own files. Otherwise a take-over would write into the copy that is set aside. */

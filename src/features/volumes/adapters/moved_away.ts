@@ -6,7 +6,7 @@ import { isFolder } from "../../../model/task_data.ts";
 import { MOVED_KEPT_MS } from "../../../model/volume.ts";
 import { replaceData } from "./aside.ts";
 import type { LocalVolume } from "./engine_volumes.ts";
-import { removeTree } from "./folders.ts";
+import { discardTree } from "./folders.ts";
 import { keyOf, readNote, writeNote } from "./own_folder.ts";
 import { copyOwner, stage } from "./swap.ts";
 
@@ -54,7 +54,7 @@ export async function setMovedAside(
   const until = new Date(Date.now() + MOVED_KEPT_MS).toISOString();
   const note = { kind: "moved", until, labels } as const;
   if (isSame) await replaceData(own, { name, at, path, staged, note });
-  else if (staged !== undefined) await removeTree(staged);
-  await removeTree(empty);
+  else if (staged !== undefined) await discardTree(staged);
+  await discardTree(empty);
   return isSame;
 }

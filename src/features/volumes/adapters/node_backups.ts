@@ -13,6 +13,7 @@ import { endOrphans, Restic } from "./restic.ts";
 import { tagsOf } from "./snapshot_tags.ts";
 import { Snapshots } from "./snapshots.ts";
 import type { Tidying } from "./snapshots.ts";
+import type { Faults } from "../../../base/faults.ts";
 
 /**
  * Maximum number of preliminary backup passes, which run while tasks still use the data. No further
@@ -89,6 +90,7 @@ export class NodeBackups {
   readonly #volumes: NodeVolumes;
   readonly #folder: string;
   readonly #cache: string;
+  readonly #faults: Faults | undefined;
   /**
    * The running step of each volume's backup. A new leader's step cancels the old leader's step.
    * Otherwise the old step could start a `before` command that rewrites a dump while the new step
@@ -96,7 +98,8 @@ export class NodeBackups {
    */
   readonly #steps = new NewestWins();
 
-  constructor(engine: EngineApi, volumes: NodeVolumes, dataDir: string) {
+  constructor(engine: EngineApi, volumes: NodeVolumes, dataDir: string, faults?: Faults) {
+    this.#faults = faults;
     this.#folder = `${dataDir}/backups`;
     this.#engine = engine;
     this.#volumes = volumes;
@@ -381,6 +384,6 @@ export class NodeBackups {
   }
 
   #restic(access: RepositoryAccess): Restic {
-    return new Restic(access, this.#cache);
+    return new Restic(access, this.#cache, this.#faults);
   }
 }

@@ -7,6 +7,8 @@ import type { EngineApi, EngineCall } from "../../../adapters/docker/engine.ts";
 import { NodeBackups } from "./node_backups.ts";
 import { NodeVolumes } from "./node_volumes.ts";
 import { needing } from "../../../../tests/support/needs.ts";
+import { Faults } from "../../../base/faults.ts";
+import { ManualClock } from "../../../../tests/support/manual_clock.ts";
 
 const { test } = needing("mount rights", "restic", "python3");
 
@@ -506,4 +508,13 @@ test("a backup has the writes to a memory-mapped file, although they leave its t
     engine.onPause = () => Promise.resolve();
     file.page[0] = 3;
     assert.equal(await savedByte(), 3);
+  }));
+
+test("a damaged snapshot, which restic leaves out of its list, is a fault", () =>
+  withBackups(async ({ engine, volumes, folder, backup: { access } }) => {
+    const faults = new Faults(new ManualClock());
+    await Deno.writeTextFile(`${access.url}/snapshots/${"a".repeat(64)}`, "damaged".repeat(20));
+    const backups = new NodeBackups(engine, volumes, folder, faults);
+    assert.deepEqual(await backups.snapshots(access, undefined, signal), []);
+    assert.deepEqual(faults.listed(), { "backup-unread": "aaaaaaaa" });
   }));

@@ -8,7 +8,7 @@ import { VolumeDoor } from "./door.ts";
 import type { Ticket } from "./door.ts";
 import { EngineVolumes } from "./engine_volumes.ts";
 import type { LocalVolume } from "./engine_volumes.ts";
-import { flush, hasHoles, isEmpty, sizeOf } from "./folders.ts";
+import { emptyFolder, flush, hasHoles, mayHaveData, sizeOf } from "./folders.ts";
 import { FrozenContainers } from "./frozen.ts";
 import { Listings } from "./listings.ts";
 import { LocalData } from "./local_data.ts";
@@ -83,7 +83,7 @@ export class NodeVolumes {
       this.engine.inUse(signal),
     ]);
     return volumes.filter(({ isBound }) => !isBound).filter(({ name, folder }) =>
-      users.has(name) || !isEmpty(folder)
+      users.has(name) || mayHaveData(folder)
     )
       .map(({ name }) => name);
   }
@@ -270,8 +270,7 @@ export class NodeVolumes {
     }
     // The folder behind a volume with `o=bind` belongs to a person.
     if (await this.engine.remove(name, signal) || volume.isBound) return;
-    const args = [volume.folder, "-mindepth", "1", "-delete"];
-    await new Deno.Command("find", { args, stderr: "null" }).output();
+    await emptyFolder(volume.folder);
   }
 }
 

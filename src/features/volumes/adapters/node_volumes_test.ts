@@ -4,6 +4,10 @@ import { EngineError } from "../../../adapters/docker/engine.ts";
 import type { Logger } from "../../../base/log.ts";
 import { NodeVolumes } from "./node_volumes.ts";
 import { needing } from "../../../../tests/support/needs.ts";
+import { must } from "../../../adapters/lab_hosts/process.ts";
+import { readMounts } from "./mounts.ts";
+import { writeNote } from "./own_folder.ts";
+import { beginMove } from "./receiving.ts";
 
 const withMounts = needing("mount rights", "rsync");
 const withRsync = needing("rsync");
@@ -369,3 +373,43 @@ Deno.test("a move that an older agent has finished can be confirmed again", asyn
     assert.ok(!namesIn(`${root}/fleet-volumes/incoming`).includes("data.adopted"));
   });
 });
+
+Deno.test("a volume that cannot be examined does not count as empty", () =>
+  withNode(async (node, root) => {
+    await Deno.symlink("data", `${root}/volumes/data`);
+    assert.deepEqual(await node.withData(never()), ["data"]);
+  }));
+
+withMounts.test("data that cannot be deleted is not reported as deleted", (t) =>
+  withNode(async (node, root) => {
+    const failsOn = (folder: string, act: () => Promise<unknown>) =>
+      t.step(folder, async () => {
+        await fill(`${root}/${folder}`, "stays");
+        await must(["mount", "-o", "bind,ro", `${root}/${folder}`, `${root}/${folder}`]);
+        try {
+          await assert.rejects(act, /not be deleted.*Read-only/);
+        } finally {
+          // The folder may have been renamed.
+          await must(["umount", readMounts().find(({ path }) => path.startsWith(root))!.path]);
+        }
+      });
+    await failsOn("volumes/data/_data", () => node.remove("data", never()));
+    await failsOn("fleet-volumes/incoming/data/next", () => node.received.removeAside(never()));
+    await failsOn("move/next", () => beginMove(`${root}/move`, false));
+  }));
+
+Deno.test("an interrupted swap waits for new data that is unreadable or on an absent disk", () =>
+  withNode(async (node, root) => {
+    const [path, staged] = [`${root}/data`, `${root}/disk/new`];
+    const receipt = { path: `${root}/receipt`, value: "" };
+    writeNote(`${root}/fleet-volumes/swaps/a`, { path, staged, parked: `${root}/old`, receipt });
+    await node.received.recover(never());
+    await fill(path, "old");
+    await Deno.symlink("disk", `${root}/disk`);
+    await node.received.recover(never());
+    assert(!namesIn(root).includes("receipt"));
+    await Deno.remove(`${root}/disk`);
+    await fill(staged, "new");
+    await node.received.recover(never());
+    assert.equal(await Deno.readTextFile(`${path}/file`), "new");
+  }));

@@ -7,7 +7,15 @@ import { expireAside, replaceData } from "./aside.ts";
 import { Channel } from "./channel.ts";
 import { connectWithTicket } from "./door.ts";
 import type { EngineVolumes, LocalVolume } from "./engine_volumes.ts";
-import { copyTree, exists, firstFolder, flush, removeTree, sizeOf } from "./folders.ts";
+import {
+  copyTree,
+  discardTree,
+  exists,
+  firstFolder,
+  flush,
+  removeTree,
+  sizeOf,
+} from "./folders.ts";
 import {
   copyNote,
   currentCopy,
@@ -98,7 +106,7 @@ export class ReceivedData {
       } catch (error) {
         // Free the space, because the disk may be full. The next attempt starts from the beginning
         // anyway.
-        await removeTree(place);
+        await discardTree(place);
         throw error;
       }
     });
@@ -257,7 +265,10 @@ export class ReceivedData {
       const tree = store === "copies" ? currentCopy(place) : firstFolder(`${place}/next`);
       // An earlier call adopted the data, but the leader did not get the answer and asks again.
       const isDone = exists(receipt.path) && (!tree || readNote(receipt.path) !== undefined);
-      if (isDone) return await removeCopy(place);
+      // Once the data is in place, a remainder that cannot be deleted must not fail the work.
+      const tidy = () =>
+        removeCopy(place).catch((error) => this.#faults?.note("old-data-stays", error));
+      if (isDone) return await tidy();
       if (tree === undefined) throw nothingReceived(name);
       if (!await this.#data.locate(name, signal)) {
         await this.#engine.ensure(name, { ...copyNote(place).current?.labels, ...labels }, signal);
@@ -273,13 +284,13 @@ export class ReceivedData {
         await this.#data.checkUnused(data, signal);
         signal.throwIfAborted();
       } catch (error) {
-        if (!staged.startsWith(place)) await removeTree(staged);
+        if (!staged.startsWith(place)) await discardTree(staged);
         throw error;
       }
       const note = { labels: data.labels };
       await forgetSent(own, name);
       await replaceData(own, { name, at, note, path: data.folder, staged, receipt });
-      await removeCopy(place);
+      await tidy();
       await Deno.remove(marker(place, "separate")).catch(() => {});
     });
   }

@@ -5,6 +5,7 @@ import { LOCKED_WORDS, shownUrl } from "../../../model/volume_backup.ts";
 import type { RepositoryAccess } from "../../../model/volume_backup.ts";
 import { exposeToOomKiller } from "../../../adapters/host/oom_score.ts";
 import { ResticErrors } from "./restic_errors.ts";
+import type { Faults } from "../../../base/faults.ts";
 
 /** restic's exit code when some files could not be read. */
 const INCOMPLETE = 3;
@@ -20,6 +21,8 @@ const NO_REPOSITORY = 10;
 const LOCKED = 11;
 const WRONG_PASSWORD = 12;
 const IS_ABSENT = /no such file|does not exist|NoSuchKey|NoSuchBucket|\b404\b|not found/i;
+/** restic leaves such a snapshot out of a list, and still succeeds. */
+const UNREAD_SNAPSHOT = /(?:could not|failed to) load snapshot ([0-9a-f]{8})/;
 
 interface Run {
   readonly cwd?: string;
@@ -39,8 +42,10 @@ class LockedError extends FleetError {}
 export class Restic {
   readonly #access: RepositoryAccess;
   readonly #cache: string;
+  readonly #faults: Faults | undefined;
 
-  constructor(access: RepositoryAccess, cache: string) {
+  constructor(access: RepositoryAccess, cache: string, faults?: Faults) {
+    this.#faults = faults;
     this.#access = access;
     this.#cache = cache;
   }
@@ -92,6 +97,11 @@ export class Restic {
     ended();
     const { text, hopeless } = await wrong;
     signal.throwIfAborted();
+    for (const line of text.split("\n")) {
+      const [, id] = UNREAD_SNAPSHOT.exec(line) ?? [];
+      // Another run may just have removed an old snapshot.
+      if (id && !IS_ABSENT.test(line)) this.#faults?.note("backup-unread", id);
+    }
     if (code === 0) return [];
     if (hopeless !== undefined) {
       throw new FleetError(

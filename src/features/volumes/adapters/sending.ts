@@ -1,3 +1,4 @@
+import { close } from "../../../base/duplex.ts";
 import type { Duplex } from "../../../base/duplex.ts";
 import { messageOf } from "../../../base/errors.ts";
 import { decode } from "../../../model/json.ts";
@@ -67,8 +68,17 @@ async function sendPart(
   // Nothing waits for these writes, so that a target that does not read cannot prolong the freeze.
   void channel.send(part);
   if (doubts?.length) void channel.sendBytes(doubts);
-  while (decode(Want, await channel.receive(signal), "want").want === "rsync") {
-    void channel.send(door.admit((connection) => sendFolder(connection, folder, signal)));
+  let wish = channel.receive(signal);
+  while (decode(Want, await wish, "want").want === "rsync") {
+    const ticket = door.admit((connection) =>
+      sendFolder(connection, folder, signal).catch(async (error: unknown) => {
+        close(connection);
+        // A target that has all data can hang up before this rsync ends. It continues only then.
+        await next.catch(() => Promise.reject(error));
+      })
+    );
+    const next = wish = channel.receive(signal);
+    void channel.send(ticket);
   }
   signal.throwIfAborted();
 }

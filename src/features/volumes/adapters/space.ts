@@ -2,7 +2,7 @@ import { FleetError, messageOf } from "../../../base/errors.ts";
 import { gigabytes } from "../../../base/quantities.ts";
 import { dataTitle } from "../../../model/task_data.ts";
 import { disk } from "../../../adapters/health/machine.ts";
-import { removeTree, sizeOf } from "./folders.ts";
+import { discardTree, sizeOf } from "./folders.ts";
 
 /** Disk space that must remain free after a transfer. */
 const SPARE_BYTES = 256 * 1024 * 1024;
@@ -46,7 +46,7 @@ export async function failTransfer(
 ): Promise<never> {
   if (!messageOf(error).includes(DISK_FULL)) throw error;
   for (const { place } of parts) {
-    for (const tree of ["next", "before"]) await removeTree(`${place}/${tree}`);
+    for (const tree of ["next", "before"]) await discardTree(`${place}/${tree}`);
   }
   const titles = parts.map(({ name }) => dataTitle(name)).join(" with ");
   throw new FleetError("invalid", `the disk is full: ${titles} does not fit on this node`);

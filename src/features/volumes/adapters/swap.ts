@@ -117,6 +117,8 @@ function finish(file: string, journal: Journal): void {
   else if (staged === undefined || exists(staged)) {
     if (exists(path) && !exists(parked)) Deno.renameSync(path, parked);
     if (staged !== undefined) Deno.renameSync(staged, path);
+  } else if (!exists(path)) {
+    throw new FleetError("unavailable", `the new data of ${path} is missing: mount its disk`);
   }
   syncDirectory(journal.isMountPoint ? path : dirname(path));
   if (receipt) writeNote(receipt.path, receipt.value);

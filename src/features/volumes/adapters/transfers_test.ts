@@ -33,12 +33,14 @@ async function withNodes(run: (world: ReturnType<typeof worldIn>) => Promise<voi
 }
 
 function worldIn(root: string) {
+  const logged: unknown[] = [];
+  const logger = { ...silentLogger, log: (...line: unknown[]) => void logged.push(line) };
   const [source, target] = ["a", "b"].map((name) => {
     const request = (_: string, path: string) =>
       Promise.resolve(
         Response.json(path.startsWith("/containers") ? [] : { DockerRootDir: `${root}/${name}` }),
       );
-    return new NodeVolumes({ request } as unknown as EngineApi, `${root}/${name}`, silentLogger);
+    return new NodeVolumes({ request } as unknown as EngineApi, `${root}/${name}`, logger);
   }) as [NodeVolumes, NodeVolumes];
   const own = `${root}/b/fleet-volumes`;
   let moments = 0;
@@ -54,7 +56,7 @@ function worldIn(root: string) {
     await pass(names, "freeze");
   };
   const place = (name: string) => `${own}/copies/${keyOf(own, name)}`;
-  return { root, data: `${root}/data`, own, source, target, pass, copy, place };
+  return { root, data: `${root}/data`, own, source, target, pass, copy, place, logged };
 }
 
 const MAPPER = `
@@ -245,4 +247,14 @@ Deno.test("a node describes folders, and refuses its own and the machine's", () 
       /belongs to the machine/,
     );
     await assert.rejects(source.offerAll([root], "use", signal), /fleet or the engine owns/);
+  }));
+
+withMounts.test("a transfer that succeeds logs no failure, although the target hangs up first", () =>
+  withNodes(async ({ data, source: { door }, pass, logged }) => {
+    await sh(`echo one >${data}/file`);
+    const admit = door.admit.bind(door);
+    const closeWrite = () => Promise.reject(new Error("not connected"));
+    door.admit = (serve) => admit((connection) => serve(Object.assign(connection, { closeWrite })));
+    await pass([data], "unused", "incoming");
+    assert.deepEqual(logged, []);
   }));

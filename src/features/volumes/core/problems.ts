@@ -17,6 +17,8 @@ import type { Check, Problem } from "../../../model/problem.ts";
 const LATE = 2;
 /** Limit for the number of volumes with their own time series. */
 const MAX_SERIES = 2_000;
+/** Begins the one note of a backup that can be intended: the repository may be append-only. */
+export const SNAPSHOTS_STAY = "old snapshots stay";
 
 export function* problems(view: View, nowMs: number): Iterable<Check> {
   const rows = listVolumes(view, nowMs);
@@ -25,7 +27,7 @@ export function* problems(view: View, nowMs: number): Iterable<Check> {
   const where = `${used} ${used === 1 ? "volume is" : "volumes are"} where the tasks are`;
   yield* ofData.length > 0 || used === 0 ? ofData : [fine("cluster", where)];
   const saved = backedUp(view);
-  const ofBackups = saved.flatMap((volume) => ofBackup(volume, nowMs) ?? []);
+  const ofBackups = saved.flatMap((volume) => ofBackup(view, volume, nowMs) ?? []);
   const current = `backups of volumes are up to date (${saved.length})`;
   yield* ofBackups.length > 0 || saved.length === 0 ? ofBackups : [fine("cluster", current)];
   if (clusterOf(view)?.Policy?.Volumes === "stay") return;
@@ -61,7 +63,9 @@ function* ofPlace(view: View, row: ListedVolume, nowMs: number): Iterable<Proble
   }
   if (!CopyPlan || Tasks.length === 0 || !row.Available) return;
   const newest = Math.max(0, ...Copies.map(({ At }) => timeMs(At)));
-  if (CopyProblem === undefined && nowMs - newest <= LATE * CopyPlan.EveryMs) return;
+  if (CopyProblem === undefined && nowMs - newest <= LATE * CopyPlan.EveryMs) {
+    return yield* ofLease(view, row);
+  }
   const Cause = CopyProblem ?? "no new copy was made";
   const age = newest
     ? `the last copy is ${humanDuration(nowMs - newest)} old`
@@ -71,13 +75,46 @@ function* ofPlace(view: View, row: ListedVolume, nowMs: number): Iterable<Proble
   yield { ...own, Kind: "volume-copy", Sentence, Cause };
 }
 
-function ofBackup(volume: Volume, nowMs: number): Problem | undefined {
+/** A witness that is off is a problem of its own. */
+function* ofLease(view: View, { Name, Node, NodeID, CopyPlan }: ListedVolume): Iterable<Problem> {
+  const { Problem: why, Witnesses = [] } = view.get("node", NodeID)?.Lease ?? {};
+  if (!CopyPlan?.TakeOverMs || why === undefined) return;
+  if (Witnesses.some(({ NodeID }) => view.get("node", NodeID)?.Status.State !== "ready")) return;
+  yield {
+    ...about(Name, "inspect"),
+    Kind: "volume-copy",
+    Title: "A copy cannot take over",
+    Sentence: `no copy takes over by itself, because ${Node} got no lease: ${why}`,
+  };
+}
+
+/** Only a good check ends this problem, because newer snapshots can share the damaged data. */
+function ofCheck(view: View, { ID, LastCheck }: Volume): Problem | undefined {
+  const why = LastCheck?.Problem ?? "";
+  if (!/^snapshot \w+ cannot be read/.test(why) || !clusterOf(view)?.BackupRepository) return;
+  return {
+    ...about(ID, "check"),
+    Kind: "volume-backup",
+    Title: "A backup cannot be read",
+    Sentence: `the last check failed: ${why}`,
+  };
+}
+
+function ofBackup(view: View, volume: Volume, nowMs: number): Problem | undefined {
   const trouble = backupTrouble(volume, nowMs);
+  const unread = ofCheck(view, volume);
+  if (unread && !trouble) return unread;
   const Sentence = trouble ?? volume.LastBackup?.Note;
   if (Sentence === undefined) return undefined;
   // A backup by hand would make data that began empty the newest snapshot.
   const own = about(volume.ID, Sentence.includes("fleet volume restore") ? "snapshots" : "backup");
-  return { ...own, Kind: "volume-backup", Severity: trouble ? "warning" : "notice", Sentence };
+  return {
+    ...own,
+    ...(trouble ? {} : { Title: "A step of a backup failed" }),
+    Kind: "volume-backup",
+    Severity: Sentence.startsWith(SNAPSHOTS_STAY) ? "notice" : "warning",
+    Sentence,
+  };
 }
 
 const backedUp = (view: View, most?: number): Volume[] =>

@@ -1,6 +1,13 @@
 import assert from "node:assert/strict";
 import { figures, problems } from "./problems.ts";
-import { checked, node, NOW, storeWith, task } from "../../../../tests/support/problem_state.ts";
+import {
+  ago,
+  checked,
+  node,
+  NOW,
+  storeWith,
+  task,
+} from "../../../../tests/support/problem_state.ts";
 
 Deno.test("problems and metrics tell which volumes lack their backup", () => {
   const good = { ID: "j", NodeID: "n", At: "2026-01-01T03:00:00Z" };
@@ -36,4 +43,47 @@ Deno.test("a service without its data shows where the data is, and links to a mo
   });
   assert.equal(found!.WayOut, "fleet volume move --from h2 db h1");
   assert.equal(found!.Actions![0]!.Page, "#/volumes/move/2/db?to=1");
+});
+
+const SAVED = { ID: "j", NodeID: "1", At: ago(60) };
+const withBackup = (more: object) =>
+  checked({
+    cluster: [{ ID: "c", Spec: {}, BackupRepository: {} }],
+    volume: [{ ID: "db", Places: [], LastBackup: SAVED, ...more }],
+  });
+
+Deno.test("a backup that a check could not read is a problem, even after a newer backup", () => {
+  const after = (Problem?: string) => withBackup({ LastCheck: { At: ago(600), Problem } });
+  assert.deepEqual(after("snapshot 1a cannot be read: damaged").said, [
+    "warning volume-backup: the last check failed: snapshot 1a cannot be read: damaged",
+  ]);
+  assert.deepEqual([after().said, after("it was cancelled").said], [[], []]);
+});
+
+Deno.test("a failed command after a backup is a warning, and snapshots that stay are a notice", () => {
+  const severity = (Note: string) =>
+    withBackup({ LastBackup: { ...SAVED, Note } }).problems[0]!.Severity;
+  assert.equal(severity('the command "occ" in container app ended with code 1'), "warning");
+  assert.equal(severity("old snapshots stay: 403"), "notice");
+});
+
+Deno.test("a copy that cannot take over as planned is a problem, unless a witness is just off", () => {
+  const Spec = { ContainerSpec: { Mounts: [{ Type: "volume", Source: "db", Target: "/d" }] } };
+  const Lease = { Data: [], Witnesses: [{ NodeID: "2" }], Problem: "the port is blocked" };
+  const said = (witness: string, TakeOverMs: number) =>
+    checked({
+      node: [node("1", "ready", { Lease }), node("2", witness)],
+      task: [task("running", {}, { Spec })],
+      volume: [{
+        ID: "db",
+        Places: [{ NodeID: "1" }],
+        CopyPlan: { Count: 2, EveryMs: 60_000, TakeOverMs },
+        Copies: [{ NodeID: "2", From: "1", At: ago(1) }],
+      }],
+    }).said.join();
+  assert.match(
+    said("ready", 60_000),
+    /warning volume-copy: .*h1 got no lease: the port is blocked/,
+  );
+  assert.doesNotMatch(said("down", 60_000) + said("ready", 0), /lease/);
 });

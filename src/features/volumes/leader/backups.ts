@@ -35,6 +35,7 @@ import type { BackupRequest } from "./backup_requests.ts";
 import { restore } from "./restores.ts";
 import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
+import { SNAPSHOTS_STAY } from "../core/problems.ts";
 
 const LOOK_EVERY_MS = 10_000;
 /**
@@ -203,6 +204,15 @@ export class VolumeBackups {
       decodeFromNode(Saved, await ask("backup-save", more), "backup-save");
     const notes = oneByOneNotes(store, name, job);
     let saved: Saved | undefined;
+    // Run the containers' `after` commands, because a `before` command may have paused an
+    // application. If this manager no longer leads, the new leader repeats the backup and runs
+    // these commands.
+    const afterwards = async (): Promise<string[]> => {
+      if (this.#leading.aborted) return [];
+      const after = { ...request, isSaved: saved !== undefined };
+      return await this.#requests.ask(nodeId, "backup-after", after, this.#leading)
+        .then(() => [], (error: unknown) => [messageOf(error)]);
+    };
     try {
       const parent = isStopped ? "" : decodeFromNode(
         str,
@@ -223,16 +233,11 @@ export class VolumeBackups {
         await perform("volume.job-progress", { name, id, job: { Phase: "run" } });
         await this.#whenBack(names, nodeId, tasks, signal);
       } else saved = await save({ quiet: "freeze", parent });
-    } finally {
-      // Run the containers' `after` commands, because a `before` command may have paused an
-      // application. If this manager no longer leads, the new leader repeats the backup and runs
-      // these commands.
-      if (!this.#leading.aborted) {
-        const after = { ...request, isSaved: saved !== undefined };
-        await this.#requests.ask(nodeId, "backup-after", after, this.#leading)
-          .catch((error: unknown) => notes.push(messageOf(error)));
-      }
+    } catch (error) {
+      const reasons = new Set([messageOf(error), ...await afterwards()]);
+      throw new FleetError("unavailable", [...reasons].join("; afterwards, "));
     }
+    notes.push(...await afterwards());
     if (this.#running.size === 1) {
       const tidying = this.#tidying = new AbortController();
       const limit = AbortSignal.any([signal, tidying.signal]);
@@ -240,7 +245,7 @@ export class VolumeBackups {
       const wish = { ...request, keep: keepRulesOf(store, names), ownHistory };
       await this.#tidy(nodeId, wish, repository, limit)
         .catch((error: unknown) => {
-          if (!tidying.signal.aborted) notes.push(`old snapshots stay: ${messageOf(error)}`);
+          if (!tidying.signal.aborted) notes.push(`${SNAPSHOTS_STAY}: ${messageOf(error)}`);
         });
     }
     signal.throwIfAborted();

@@ -18,6 +18,7 @@ import { VolumeWork } from "./work.ts";
 import type { LeaderVolumesOptions } from "./work.ts";
 import { decodeChanges, encodeChanges } from "../../../../tests/support/codec.ts";
 import { FEATURES } from "../../../wiring/features.ts";
+import { Faults } from "../../../base/faults.ts";
 
 const SAVED = { snapshot: "1234567890", bytes: 100, added: 10, pauseMs: 5 };
 
@@ -83,9 +84,10 @@ function world(Volumes: { Level?: number } = {}) {
     })();
     return Promise.resolve({ status: 200, contentType: "", body });
   };
+  const logger = { ...silentLogger, faults: new Faults(clock) };
   const lead = () => {
     const leading = new AbortController();
-    const work = new VolumeWork({ store, clock, logger: silentLogger, ask, perform: call });
+    const work = new VolumeWork({ store, clock, logger, ask, perform: call });
     new VolumeBackups(work).start(leading.signal);
     return () => leading.abort();
   };
@@ -127,6 +129,7 @@ function world(Volumes: { Level?: number } = {}) {
     volume,
     call,
     refusals,
+    faults: logger.faults,
   };
 }
 
@@ -408,4 +411,25 @@ Deno.test("a scheduled backup that is refused does not hold up the next volume",
   await clock.advance(3_620_000);
   assert.deepEqual(seen, ["backup-read b"]);
   stop();
+});
+
+Deno.test("a scheduled backup that cannot begin is a fault until it begins", async () => {
+  const { lead, write, volume, clock, refusals, faults } = world();
+  const BackupPlan = { Schedule: "* * * * *", Since: "2000-01-01T00:00:00Z" };
+  write((tx) => tx.update("volume", { ...volume("a"), BackupPlan }));
+  refusals.left = 15;
+  lead();
+  await clock.advance(150_000);
+  assert.deepEqual(faults.listed(), { "backup-unstarted": "a: no space left for the log" });
+  await clock.advance(150_000);
+  assert.deepEqual(faults.listed(), {});
+});
+
+Deno.test("a failed backup also says that its command for afterwards failed", async () => {
+  const { lead, answer, begin, volume } = world();
+  lead();
+  await begin("a");
+  await answer("backup-read", new FleetError("conflict", "no dump"));
+  await answer("backup-after", new FleetError("conflict", "still locked"));
+  assert.equal(volume("a").LastBackup?.Problem, "no dump; afterwards, still locked");
 });

@@ -13,6 +13,7 @@ import { checkRepository, isSnapshotId, KeepRules } from "../../../model/volume_
 import type { BackupRequest } from "../leader/backup_requests.ts";
 import { longCall } from "../../../roles/exchange/node_calls.ts";
 import type { NodeCall, NodeCalls } from "../../../roles/exchange/node_calls.ts";
+import type { Faults } from "../../../base/faults.ts";
 
 const PROGRESS_MS = 1_000;
 
@@ -29,9 +30,9 @@ export class OwnBackups {
   readonly #backups: NodeBackups;
   readonly #volumes: NodeVolumes;
 
-  constructor(engine: EngineApi, volumes: NodeVolumes, dataDir: string) {
+  constructor(engine: EngineApi, volumes: NodeVolumes, dataDir: string, faults?: Faults) {
     this.#volumes = volumes;
-    this.#backups = new NodeBackups(engine, volumes, dataDir);
+    this.#backups = new NodeBackups(engine, volumes, dataDir, faults);
   }
 
   async start(): Promise<void> {

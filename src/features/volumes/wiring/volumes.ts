@@ -36,7 +36,7 @@ export class OwnVolumes {
     this.#tasks = tasks;
     this.#logger = logger;
     this.#volumes = new NodeVolumes(engine, dataDir, logger);
-    this.#backups = new OwnBackups(engine, this.#volumes, dataDir);
+    this.#backups = new OwnBackups(engine, this.#volumes, dataDir, logger.faults);
   }
 
   /** Questions to and from witnesses share the port of transfers. */

@@ -1,0 +1,24 @@
+import assert from "node:assert/strict";
+import { ManualClock } from "../../../../tests/support/manual_clock.ts";
+import { node, storeWith } from "../../../../tests/support/problem_state.ts";
+import { Faults } from "../../../base/faults.ts";
+import { silentLogger } from "../../../base/log.ts";
+import { SeededRandom } from "../../../base/random.ts";
+import { TakeOvers } from "./take_overs.ts";
+import { VolumeWork } from "./work.ts";
+
+Deno.test("a copy that cannot be put in place is a fault, unless its node is down", async () => {
+  const faultsIf = async (state: string) => {
+    const clock = new ManualClock();
+    const logger = { ...silentLogger, faults: new Faults(clock) };
+    const volume = [{ ID: "db", Places: [{ NodeID: "1", Adopting: true }] }];
+    const store = storeWith({ node: [node("1", state)], volume });
+    const fail = () => Promise.reject(new Error("read-only disk"));
+    const work = new VolumeWork({ store, clock, logger, ask: fail, perform: fail });
+    new TakeOvers(work, { random: new SeededRandom(1) }).start(new AbortController().signal);
+    await clock.advance(150_000);
+    return logger.faults.listed();
+  };
+  assert.deepEqual(await faultsIf("ready"), { "take-over-stuck": "read-only disk" });
+  assert.deepEqual(await faultsIf("down"), {});
+});
