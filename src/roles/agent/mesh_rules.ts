@@ -72,6 +72,11 @@ export class MeshRules {
   #bridgeProblem: string | undefined;
   #memoryScript: string | undefined;
   #canShorten = true;
+  /** What the last call of `apply` was told about the kernel. */
+  #observed: ObservedState | undefined;
+  /** Ends with the last write of the rules. Writes take turns. */
+  #written: Promise<unknown> = Promise.resolve();
+  #isReweighed = false;
   /**
    * Addresses of tasks that get traffic or are draining; undefined right after the agent's start.
    */
@@ -97,6 +102,11 @@ export class MeshRules {
     return this.#bridgeProblem === undefined ? [] : [["bridge rules", this.#bridgeProblem]];
   }
 
+  /** Whether `reweigh` has changed the kernel since `apply` last returned its state. */
+  get isReweighed(): boolean {
+    return this.#isReweighed;
+  }
+
   observe({ ipvs }: ObservedState): void {
     this.#kind = ipvs ? "ipvs" : "nftables";
   }
@@ -113,16 +123,42 @@ export class MeshRules {
     signal: AbortSignal,
   ): Promise<Pick<ObservedState, "ruleset" | "ipvs">> {
     this.observe(observed);
-    // Configure IPVS before applying the nftables rules. The rules mark packets for an IPVS
-    // service, so that service must already exist.
+    this.#observed = observed;
     const ipvs = observed.ipvs && ipvsServices(desired);
-    if (ipvs && planIpvs(ipvs, observed.ipvs ?? []).length > 0) {
-      await this.#host.applyIpvs(ipvs, signal);
-    }
-    const ruleset = await this.#applyRules(desired, observed, how, signal);
+    const ruleset = await this.#inTurn(async () => {
+      const isStale = this.#isReweighed;
+      this.#isReweighed = false;
+      // Configure IPVS before applying the nftables rules. The rules mark packets for an IPVS
+      // service, so that service must already exist.
+      if (ipvs && (isStale || planIpvs(ipvs, observed.ipvs ?? []).length > 0)) {
+        await this.#host.applyIpvs(ipvs, signal);
+      }
+      const listing = await this.#applyRules(desired, observed, how, signal);
+      return isStale ? NOT_LISTED : listing;
+    });
     await this.#host.ensureIpv6Rules?.(nftIpv6Rules(desired), signal);
     await this.#shortenMemory(nftMemoryScript(desired), how.fresh || how.renew, signal);
     return { ruleset, ...(ipvs ? { ipvs } : {}) };
+  }
+
+  /**
+   * Applies a state that differs from the last applied one only in its weights. May be called at
+   * any time. Never throws, because the next pass writes the same and reports a failure.
+   */
+  async reweigh(desired: DesiredState, signal: AbortSignal): Promise<void> {
+    const observed = this.#observed;
+    if (!observed) return;
+    await this.#inTurn(async () => {
+      this.#isReweighed = true;
+      if (observed.ipvs) await this.#host.applyIpvs(ipvsServices(desired), signal);
+      await this.#applyRules(desired, observed, { fresh: false, renew: false }, signal);
+    }).catch(() => {});
+  }
+
+  #inTurn<T>(write: () => Promise<T>): Promise<T> {
+    const result = this.#written.then(write);
+    this.#written = result.catch(() => {});
+    return result;
   }
 
   /**

@@ -8,6 +8,7 @@ import type { MeshKind } from "../../core/network/balancing/balancer.ts";
 import type { DesiredState } from "../../core/network/desired.ts";
 import { countBalancing, NOTHING_BALANCED } from "../../core/network/balancing/balancing.ts";
 import type { Balancing } from "../../core/network/balancing/balancing.ts";
+import { reweighed } from "../../core/network/balancing/reweighed.ts";
 import { repairsOf } from "../../core/network/drift.ts";
 import { isOwnMark } from "../../core/network/balancing/ipvs.ts";
 import type { ObservedState } from "../../core/network/observed.ts";
@@ -90,6 +91,8 @@ export class NetworkPasses {
    * this agent has made since.
    */
   #observed: ObservedState | undefined;
+  /** The state that the last pass gave to the load balancer. */
+  #balanced: DesiredState | undefined;
   #ready = new Map<string, { readonly gateway: string }>();
   #usable: DesiredState["networks"] = [];
   #problems = new Map<string, string>();
@@ -184,6 +187,12 @@ export class NetworkPasses {
     }
   }
 
+  /** Gives the tasks their newest weights now, also while a pass waits for the engine or fails. */
+  reweigh(signal: AbortSignal): void {
+    if (!this.#balanced) return;
+    void this.#rules.reweigh(reweighed(this.#balanced, this.#loop.wanted()), signal);
+  }
+
   /** Resolves when the background work of the passes has ended. */
   async settled(): Promise<void> {
     await this.#looking;
@@ -239,7 +248,7 @@ export class NetworkPasses {
     // A partial update of the nftables rules does not record a listing of the result. The next
     // audit then has nothing to compare the kernel's rules with, so it rewrites all rules.
     const renew = rulesetLost || (audit && known?.ruleset === NOT_LISTED);
-    if (audit && known !== undefined) {
+    if (audit && known !== undefined && !this.#rules.isReweighed) {
       this.#countDrift(repairsOf(plan, rulesetLost, desired, known, observed));
     }
     if (audit) this.#audits++;
@@ -260,7 +269,11 @@ export class NetworkPasses {
       const name = picture.networks.get(operation.network)?.name ?? operation.network;
       problems.set(operation.network, `network ${name}: ${reason}`);
     }
-    const inForce = await this.#rules.apply(desired, observed, { fresh, renew }, signal);
+    this.#balanced = desired;
+    // A peer may have fallen silent since this pass began.
+    const newest = this.#loop.wanted();
+    const weighed = newest.avoided === picture.avoided ? desired : reweighed(desired, newest);
+    const inForce = await this.#rules.apply(weighed, observed, { fresh, renew }, signal);
     this.#relayProblems = relayAll(this.#options.relays, taken);
     await this.#rules.letGo(desired, audit, signal);
     this.#balancing = countBalancing(desired);

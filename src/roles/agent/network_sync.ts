@@ -88,7 +88,7 @@ export class NetworkSync {
   /** Why the last pass failed. */
   #trouble: string | undefined;
   #changed = false;
-  /** Requests fail until the next pass, so an audit that is due must wait. */
+  /** Relays and UDP flows use a silent peer until the next pass, so an audit that is due must wait. */
   #isUrgent = false;
   #isOutdated = false;
   /** The networks and services that the kernel was last set up for. */
@@ -101,6 +101,7 @@ export class NetworkSync {
    */
   #passingLooks = 0;
   #wake: () => void = () => {};
+  #reweigh: () => void = () => {};
 
   constructor(options: NetworkSyncOptions) {
     this.#options = options;
@@ -135,6 +136,7 @@ export class NetworkSync {
   #avoid(): void {
     this.#picture = avoiding(this.#assigned, this.#silent);
     this.#tellNames();
+    this.#reweigh();
     this.#changed = this.#isUrgent = true;
     this.#wake();
     this.#onSilence(this.#silent);
@@ -240,8 +242,10 @@ export class NetworkSync {
 
   async run(signal: AbortSignal): Promise<void> {
     const { hardware, bridgePorts, peers, tasks } = this.#options;
+    this.#reweigh = () => this.#passes.reweigh(signal);
     await Promise.all([
       this.#run(signal).finally(() => {
+        this.#reweigh = () => {};
         peers?.stop();
         tasks?.stop();
       }),

@@ -15,6 +15,7 @@ import type { Assignments } from "../../model/session.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { AUDITS_AFTER_WORK, type ChangeWatch } from "./audit_need.ts";
 import { NetworkSync } from "./network_sync.ts";
+import { PeerWatch } from "./peer_watch.ts";
 import { NOTHING_OBSERVED } from "../../../tests/support/observed_state.ts";
 
 const FACTS = { nodeId: "n1", dataPathAddr: "192.168.1.1", dataPathMtu: 1500, apiPort: 2377 };
@@ -98,7 +99,15 @@ function setUp(options: { failures?: number; foreign?: boolean; watch?: ChangeWa
       return new Map<string, string>();
     },
   });
+  const dead = new Set<string>();
+  const asked: string[] = [];
+  const probes = {
+    send: (address: string) => void asked.push(address),
+    answered: () => asked.splice(0).filter((address) => !dead.has(address)),
+    close() {},
+  };
   const sync = new NetworkSync({
+    peers: new PeerWatch({ probes, clock, logger }),
     nodeId: "n1",
     dataPathAddr: FACTS.dataPathAddr,
     apiPort: 2377,
@@ -116,6 +125,7 @@ function setUp(options: { failures?: number; foreign?: boolean; watch?: ChangeWa
     clock,
     host,
     done,
+    dead,
     forgotten,
     relayed,
     warnings,
@@ -577,3 +587,66 @@ Deno.test("network sync: no audit is skipped after new assignments, or while the
   strictEqual(await troubled.readsIn(60_000) >= 6, true);
   await troubled.end();
 });
+
+/** A service with a virtual address, a task on this node and a task on the node at 10.0.0.3. */
+const ON_TWO_NODES: Assignments = {
+  ...ASSIGNED,
+  update: [
+    ...ASSIGNED.update.filter((item) => item.kind === "network").map((item) => ({
+      ...item,
+      network: {
+        ...item.network,
+        peers: [{ nodeId: "n2", addr: "192.168.1.2", gateway: "10.0.0.3" }],
+      },
+    })),
+    {
+      kind: "service",
+      id: "web",
+      service: { name: "web", networks: [{ networkId: "net", vip: "10.0.0.5", names: ["web"] }] },
+    },
+    ...[1, 2].map((i) => ({
+      kind: "endpoint" as const,
+      id: `t${i}`,
+      endpoint: {
+        ...{ nodeId: `n${i}`, service: "web", serviceId: "web", names: [], serving: true },
+        addresses: [{ networkId: "net", address: `10.0.0.1${i}` }],
+      },
+    })),
+  ],
+};
+
+for (const engine of ["hangs", "is down"]) {
+  Deno.test(`network sync: a silent peer is avoided and used again while the engine ${engine}`, async () => {
+    const { sync, clock, host, dead, end } = setUp();
+    const desired = desiredState(applyToPicture(EMPTY_PICTURE, ON_TWO_NODES), FACTS);
+    host.change({ ...assume(desired, NOTHING_OBSERVED), ipvs: [] });
+    const weights: string[] = [];
+    const { observe, applyIpvs } = host;
+    host.applyIpvs = (services) => {
+      const now = services[0]!.reals.map(({ weight }) => weight).join();
+      if (now !== weights.at(-1)) weights.push(now);
+      return applyIpvs(services);
+    };
+    sync.apply(ON_TWO_NODES);
+    await clock.settle();
+    const { promise: busy, resolve: go } = Promise.withResolvers<void>();
+    host.observe = () => engine === "hangs" ? busy.then(observe) : Promise.reject(new Error("off"));
+    await clock.advance(10_000);
+
+    dead.add("10.0.0.3");
+    await clock.advance(2_000);
+    deepStrictEqual(weights, ["1,1", "1,0"]);
+    dead.clear();
+    await clock.advance(4_000);
+    dead.add("10.0.0.3");
+    await clock.advance(2_000);
+
+    // The audit that began before must not bring the peer back, or count a repair.
+    host.observe = observe;
+    go();
+    await clock.advance(10_000);
+    deepStrictEqual(weights, ["1,1", "1,0", "1,1", "1,0"]);
+    strictEqual(sync.state().drift, 0);
+    await end();
+  });
+}
