@@ -119,17 +119,26 @@ export class OverlayHost {
    * @throws FleetError unavailable if the engine or a required tool is missing
    */
   async observe(signal: AbortSignal, leaving = false): Promise<ObservedState> {
-    const [
-      ...[links, addresses, neighbours, forwarding, ruleset, ipvs, networks, tables]
-    ] = await Promise.all([
-      this.#show(["ip", "-j", "-d", "link", "show"], signal),
-      this.#show(["ip", "-j", "-4", "addr", "show"], signal),
-      this.#show(["ip", "-j", "neigh", "show", "nud", "permanent"], signal),
-      this.#show(["bridge", "-j", "fdb", "show"], signal),
-      this.listRuleset(signal),
-      leaving ? this.#ipvs.observe(signal).catch(() => undefined) : this.#ipvs.observe(signal),
+    const readDevices = async () => ({
+      ...parseLinks(await this.#show(["ip", "-j", "-d", "link", "show"], signal)),
+      addresses: parseAddresses(await this.#show(["ip", "-j", "-4", "addr", "show"], signal)),
+      neighbours: parseNeighbours(
+        await this.#show(["ip", "-j", "neigh", "show", "nud", "permanent"], signal),
+      ),
+      forwarding: parseForwarding(await this.#show(["bridge", "-j", "fdb", "show"], signal)),
+    });
+    const readRules = async () => ({
+      ruleset: await this.listRuleset(signal),
+      ipvs: await this.#ipvs.observe(signal).catch((error: unknown) => {
+        if (!leaving) throw error;
+      }),
+      tables: await runTool(["nft", "list", "tables"], signal),
+    });
+    // Two programs run at a time. On a slow machine, more would delay the probes of other nodes.
+    const [devices, { ruleset, ipvs, tables }, networks] = await Promise.all([
+      readDevices(),
+      readRules(),
       engineJson<EngineNetworkJson[]>(this.#engine, "GET", "/networks", { signal }),
-      runTool(["nft", "list", "tables"], signal),
     ]);
     this.#engineFilters = ENGINE_TABLE.test(tables.stdout);
     if (!tables.stdout.split("\n").includes(`table ip6 ${TABLE}`)) this.#ipv6Rules = NO_IPV6_RULES;
@@ -141,10 +150,7 @@ export class OverlayHost {
       Labels?.[NETWORK_LABEL] !== undefined && !LAN_DRIVERS.includes(Driver)
     );
     return {
-      ...parseLinks(links),
-      addresses: parseAddresses(addresses),
-      neighbours: parseNeighbours(neighbours),
-      forwarding: parseForwarding(forwarding),
+      ...devices,
       ruleset,
       ...(ipvs ? { ipvs } : {}),
       engineNetworks: ours.map(engineNetwork),
