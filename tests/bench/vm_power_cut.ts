@@ -4,7 +4,9 @@ import { CLIENT, formCluster, IMAGE, PATIENCE_MS, withEngines } from "../vm/supp
 import type { VmLab } from "../vm/support/vm_lab.ts";
 import { printTable } from "./figures.ts";
 
-const WATCH_MS = 40_000;
+const ROUNDS = 3;
+const WATCH_MS = 10_000;
+const ANSWER_MS = 3_000;
 const patient = { timeoutMs: PATIENCE_MS };
 const SERVE = "/busybox sh -c '/busybox hostname >/index.html; exec /busybox httpd -f -p 80 -h /'";
 
@@ -29,13 +31,13 @@ export async function run(): Promise<void> {
 
 async function measure({ machines, network }: VmLab, client: string): Promise<string[]> {
   const [manager, worker] = machines as [VirtualMachine, VirtualMachine];
-  const lose = async (cable: string, survivor: VirtualMachine, port: number) => {
-    await manager.must(
-      `${client} service create --detach --no-resolve-image --name web${port} --mode global \
-       --publish ${port}:80 --stop-grace-period 0s ${IMAGE} ${SERVE}`,
-      patient,
-    );
-    const target = `${survivor.address}:${port}`;
+  await manager.must(
+    `${client} service create --detach --no-resolve-image --name web --mode global \
+     --publish 8080:80 --stop-grace-period 0s ${IMAGE} ${SERVE}`,
+    patient,
+  );
+  const lose = async (cable: string, survivor: VirtualMachine) => {
+    const target = `${survivor.address}:8080`;
     const tasks = `for i in 1 2 3 4; do curl -sf -m 2 http://${target}/; done | sort -u | wc -l`;
     await network.must(`until [ "$(${tasks})" = 2 ]; do sleep 1; done`, patient);
     const [ms = 0] = await outages({
@@ -44,11 +46,17 @@ async function measure({ machines, network }: VmLab, client: string): Promise<st
       // The survivor cannot tell a pulled cable from a power cut.
       strike: () => network.must(`ip link set ${cable} nomaster`),
       watchMs: WATCH_MS,
+      answerMs: ANSWER_MS,
     });
     await network.must(`ip link set ${cable} master cable`);
     const text = outageText(ms, WATCH_MS);
     console.log(`    requests to ${survivor.name} failed for ${text}`);
     return text;
   };
-  return [await lose("tap2", manager, 8080), await lose("tap1", worker, 8081)];
+  const times: [string[], string[]] = [[], []];
+  for (let round = 0; round < ROUNDS; round++) {
+    times[0].push(await lose("tap2", manager));
+    times[1].push(await lose("tap1", worker));
+  }
+  return times.map((texts) => texts.join(", "));
 }

@@ -69,8 +69,9 @@ Deno.test("an image from a registry is served under its domains", async (t) => {
       const base = `http://${Name.replace("/", "/v2/")}`;
       const read = async (path: string) => JSON.parse(await curl(`${base}/${path}`));
       const { digest } = (await read(`manifests/${Digest}`)).manifests[1];
-      const { layers, errors } = await read(`manifests/${digest}`);
+      const { config, layers, errors } = await read(`manifests/${digest}`);
       assert.equal(errors, undefined);
+      assert.equal((await read(`blobs/${config.digest}`)).errors, undefined);
       assert.match((await read(`blobs/${layers[0].digest}`)).predicateType, /provenance/);
       for (const path of [`referrers/${digest}`, `manifests/${digest.replace(":", "-")}`]) {
         assert.match(await curl("-w", "%{http_code}", `${base}/${path}`), /404$/);

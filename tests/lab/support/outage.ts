@@ -29,11 +29,22 @@ interface Experiment {
   readonly targets: readonly string[];
   strike(): Promise<unknown>;
   readonly watchMs: number;
+  /** The time for an answer once the connection stands. Only emulated machines need more. */
+  readonly answerMs?: number;
 }
 
 /** For each target, the milliseconds from the fault to the start of the last failed request. */
-export async function outages({ enter, targets, strike, watchMs }: Experiment): Promise<number[]> {
-  const [program, ...args] = enter([Deno.execPath(), "run", "-A", import.meta.url, ...targets]);
+export async function outages(
+  { enter, targets, strike, watchMs, answerMs = TIMEOUT_MS }: Experiment,
+): Promise<number[]> {
+  const [program, ...args] = enter([
+    Deno.execPath(),
+    "run",
+    "-A",
+    import.meta.url,
+    `${answerMs}`,
+    ...targets,
+  ]);
   const client = spawn(program!, args, { stdio: ["ignore", "pipe", "inherit"] });
   const ended = once(client, "close");
   const samples: Sample[] = [];
@@ -46,7 +57,7 @@ export async function outages({ enter, targets, strike, watchMs }: Experiment): 
     }
     await strike();
     const struckMs = Date.now();
-    const isOver = async () => samples.at(-1)!.startMs > struckMs + watchMs + TIMEOUT_MS;
+    const isOver = async () => samples.at(-1)!.startMs > struckMs + watchMs + answerMs;
     await until("the last request", isOver, 2 * watchMs + STEADY_WAIT_MS);
     return targets.map((target) =>
       Math.max(0, ...of(target).map(({ isGood, startMs }) => isGood ? 0 : startMs - struckMs))
@@ -68,7 +79,7 @@ export async function inContainer(host: LabHost, id: string): Promise<Experiment
   ) => ["nsenter", `--net=/proc/${host.pid("dockerd")}/root/proc/${pid}/ns/net`, ...argv];
 }
 
-async function request(target: string, turn: number): Promise<boolean> {
+async function request(target: string, turn: number, answerMs: number): Promise<boolean> {
   const [host = "", port] = target.split(":");
   const addresses = isIPv4(host) ? [host] : await Deno.resolveDns(`${host}.`, "A", ENGINE_RESOLVER);
   // A slow look-up on a busy machine is no failure.
@@ -76,16 +87,19 @@ async function request(target: string, turn: number): Promise<boolean> {
   const hostname = addresses.sort()[turn % addresses.length]!;
   const connection = await Deno.connect({ hostname, port: Number(port), signal });
   await connection.write(new TextEncoder().encode(`GET / HTTP/1.0\r\nHost: ${SITE}\r\n\r\n`));
-  const text = connection.readable.pipeThrough(new TextDecoderStream(), { signal });
+  const text = connection.readable.pipeThrough(new TextDecoderStream(), {
+    signal: AbortSignal.timeout(answerMs),
+  });
   return /^HTTP\S+ 200/.test((await Array.fromAsync(text)).join(""));
 }
 
 if (import.meta.main) {
-  for (const target of Deno.args) {
+  const [answerMs, ...targets] = Deno.args;
+  for (const target of targets) {
     let turn = 0;
     setInterval(async () => {
       const startMs = Date.now();
-      const isGood = await request(target, turn++).catch(() => false);
+      const isGood = await request(target, turn++, Number(answerMs)).catch(() => false);
       console.log(JSON.stringify({ target, startMs, isGood } satisfies Sample));
     }, EVERY_MS);
   }
