@@ -602,7 +602,7 @@ const ON_TWO_NODES: Assignments = {
     {
       kind: "service",
       id: "web",
-      service: { name: "web", networks: [{ networkId: "net", vip: "10.0.0.5", names: ["web"] }] },
+      service: { name: "web", networks: [{ networkId: "net", vip: "10.0.0.5", aliases: [] }] },
     },
     ...[1, 2].map((i) => ({
       kind: "endpoint" as const,
