@@ -19,7 +19,10 @@ export const verb: Verb<{ readonly force?: boolean; readonly yes?: boolean }> = 
     } else if (lines.length > 0) {
       await confirmOnTerminal(env, "Leave without moving the data?", yes);
     }
-    await client.post("/swarm/leave", { query: { force: force ? true : undefined } });
+    const left = await client.post<{ Warnings?: string[] } | undefined>("/swarm/leave", {
+      query: { force: force ? true : undefined },
+    });
     print("Node left the swarm.");
+    for (const warning of left?.Warnings ?? []) warn(`Warning: ${warning}`);
   },
 };

@@ -46,6 +46,11 @@ export const FAULT_KINDS = {
     sentence: "a standalone container on an overlay network cannot be checked",
     wayOut: "check its Docker Engine: journalctl -u docker",
   },
+  "container-network": {
+    ...RETRIED,
+    sentence: "the network devices of its containers are not fully set up",
+    wayOut: "mend that cause; its agent tries again by itself",
+  },
   "file-kept": {
     ...EVENT,
     sentence: "a file of a project was changed on the node, so a deployment did not replace it",
@@ -174,7 +179,8 @@ export const FAULT_KINDS = {
     wayOut: "if that node is no longer yours, remove it: fleet node rm --force",
   },
   "addresses-low": {
-    ...EVENT,
+    afterMs: 0,
+    forMs: 5 * MINUTE_MS,
     sentence: "as the leader, it found a network nearly out of addresses",
     wayOut: "create that network again with a larger --subnet",
   },

@@ -8,6 +8,7 @@ const MAX_REASON = 300;
 interface Fault {
   readonly firstMs: number;
   readonly lastMs: number;
+  readonly untilMs: number;
   readonly reason: string;
 }
 
@@ -23,13 +24,17 @@ export class Faults {
     this.#clock = clock;
   }
 
-  /** Call this at every failed attempt. Viewers see `error`, so omit it if it can quote a spec. */
-  note(kind: FaultKind, error: unknown = ""): void {
+  /**
+   * Call this at every failed attempt. Viewers see `error`, so omit it if it can quote a spec. For
+   * slow work, pass the attempt's duration, so that the fault lasts until the next attempt has failed.
+   */
+  note(kind: FaultKind, error: unknown = "", attemptMs = 0): void {
     const nowMs = this.#clock.monotonic();
     // The first reason stays, because each new description is a write to the cluster's log.
     const fault = this.#current(kind) ??
-      { firstMs: nowMs, reason: messageOf(error).slice(0, MAX_REASON) };
-    this.#known.set(kind, { ...fault, lastMs: nowMs });
+      { firstMs: nowMs, untilMs: nowMs, reason: messageOf(error).slice(0, MAX_REASON) };
+    const untilMs = Math.max(fault.untilMs, nowMs + attemptMs + FAULT_KINDS[kind].forMs);
+    this.#known.set(kind, { ...fault, lastMs: nowMs, untilMs });
   }
 
   end(kind: FaultKind): void {
@@ -49,8 +54,6 @@ export class Faults {
 
   #current(kind: FaultKind): Fault | undefined {
     const fault = this.#known.get(kind);
-    return fault && this.#clock.monotonic() - fault.lastMs < FAULT_KINDS[kind].forMs
-      ? fault
-      : undefined;
+    return fault && this.#clock.monotonic() < fault.untilMs ? fault : undefined;
   }
 }

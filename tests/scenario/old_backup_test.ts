@@ -49,3 +49,19 @@ Deno.test("a backup needs a passphrase of 8 characters", async () => {
   assert.deepEqual(made, ["8 chars."]);
   assert.match(await post("/fleet/backup/inspect", "8 chars."), /^401 .*was tried/);
 });
+
+Deno.test("a backup that no majority confirms is marked as stale", async () => {
+  for (const stale of [false, true]) {
+    const { app } = api({
+      backend: {
+        read: () => Promise.resolve({ value: undefined as never, stale }),
+        backup: () => Promise.resolve(new Uint8Array(1)),
+      },
+    });
+    const headers = { "fleet-passphrase": btoa("8 chars.") };
+    const response = await app(
+      new Request("http://fleet/fleet/backup", { method: "POST", headers }),
+    );
+    assert.deepEqual([response.status, response.headers.has("fleet-stale")], [200, stale]);
+  }
+});

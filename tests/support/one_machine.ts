@@ -17,6 +17,7 @@ import { ManualClock } from "./manual_clock.ts";
 import { FEATURES } from "../../src/wiring/features.ts";
 import { accounts } from "../../src/features/accounts/feature.ts";
 import type { Host } from "../../src/features/node_part.ts";
+import { Faults } from "../../src/base/faults.ts";
 
 const DAY_MS = 86_400_000;
 /** The address of another cluster's manager. This manager lets any node join. */
@@ -34,6 +35,7 @@ export const FULL = new FleetError("unavailable", "no space left for raft.db: fr
  */
 export class OneMachine {
   readonly clock = new ManualClock();
+  readonly faults = new Faults(this.clock);
   readonly folder: string;
   address = "10.0.0.1";
   /** A second address of this node, outside the managers' network. */
@@ -51,6 +53,7 @@ export class OneMachine {
     file: "",
     /** Thrown when the agent starts. */
     agent: undefined as Error | undefined,
+    removeTasks: undefined as Error | undefined,
     stopAgent: undefined as Error | undefined,
   };
   checkEngine: () => Promise<void> = () => Promise.resolve();
@@ -135,6 +138,7 @@ export class OneMachine {
     const logger = {
       log: (level: LogLevel, message: string) => void this.lines.push({ level, message }),
       with: () => logger,
+      faults: this.faults,
     };
     const path = this.path("raft.db");
     const keys = new DataKeys({ files, paths: [path], exists: existsSync, logger });
@@ -197,7 +201,8 @@ export class OneMachine {
           registered: this.registered,
           stop: () => trouble.stopAgent ? Promise.reject(trouble.stopAgent) : Promise.resolve(),
           attached: () => Promise.resolve([]),
-          removeTasks: () => Promise.resolve(),
+          removeTasks: () =>
+            trouble.removeTasks ? Promise.reject(trouble.removeTasks) : Promise.resolve(),
         });
       },
       checkEngine: () => this.checkEngine(),

@@ -10,9 +10,11 @@ import { MAX_STATUS_BATCH } from "../../model/session.ts";
 import { volumesFingerprint } from "../../model/volume.ts";
 import { Agent } from "./agent.ts";
 import { MemoryTaskStore } from "./task_store.ts";
+import { Faults } from "../../base/faults.ts";
 
 class Bench {
   readonly clock = new ManualClock();
+  readonly faults = new Faults(this.clock);
   readonly executor = new FakeExecutor();
   readonly dispatcher = new FakeDispatcher();
   readonly roles: string[] = [];
@@ -27,7 +29,7 @@ class Bench {
     store: new MemoryTaskStore(),
     clock: this.clock,
     random: new SeededRandom(1),
-    logger: { ...silentLogger, log: (level) => this.levels.push(level) },
+    logger: { ...silentLogger, faults: this.faults, log: (level) => this.levels.push(level) },
     onSession: ({ role }) => this.roles.push(role),
     dialEngine: () => Promise.reject(new Error("no engine here")),
   });
@@ -294,5 +296,13 @@ Deno.test("an agent sends the fingerprint of its volumes every minute that it ca
   const told = bench.session.received.flatMap((sent) => "volumes" in sent ? [sent.volumes] : []);
   assert.deepEqual(told, [volumesFingerprint(["a"]), volumesFingerprint(["b", "a"])]);
   assert.equal(bench.dispatcher.sessions.length, 1);
+  await bench.agent.stop();
+});
+
+Deno.test("a loop of the agent that ends with an error is listed", async () => {
+  const bench = new Bench();
+  bench.executor.run = () => Promise.reject(new Error("bug"));
+  await bench.start();
+  assert.deepEqual(bench.faults.listed(), { "agent-part-ended": "bug" });
   await bench.agent.stop();
 });

@@ -66,7 +66,7 @@ export class BridgePorts {
 
   /** Calls `changed` when {@link onMesh} has new ports. */
   async run(signal: AbortSignal, changed: () => void): Promise<void> {
-    const { host, clock } = this.#options;
+    const { host, clock, logger } = this.#options;
     const wake = () => this.#due.resolve();
     signal.addEventListener("abort", wake, { once: true });
     const watching = host.watch(wake, signal);
@@ -78,6 +78,7 @@ export class BridgePorts {
       await this.#warnIfFails(this.#readMesh(changed, signal), NO_PORTS, signal);
       const sized = host.ensureMtus?.(this.#networks, signal);
       if (sized) await this.#warnIfFails(sized, NO_MTUS, signal);
+      if (!this.#errors.values().some(Boolean)) logger.faults?.end("container-network");
       await sleep(clock, REST_MS, signal).catch(() => {});
     }
     await watching;
@@ -94,8 +95,10 @@ export class BridgePorts {
   /** Logs a failure once. The next audit tries again. */
   async #warnIfFails(job: Promise<void>, warning: string, signal: AbortSignal): Promise<void> {
     const error = await job.then(() => "", messageOf);
-    if (error !== "" && error !== this.#errors.get(warning) && !signal.aborted) {
-      this.#options.logger.log("warn", warning, { error });
+    if (error !== "" && !signal.aborted) {
+      const { logger } = this.#options;
+      logger.faults?.note("container-network", `${warning} (${error})`);
+      if (error !== this.#errors.get(warning)) logger.log("warn", warning, { error });
     }
     this.#errors.set(warning, error);
   }

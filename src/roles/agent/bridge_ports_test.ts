@@ -2,9 +2,11 @@ import { deepStrictEqual } from "node:assert/strict";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { silentLogger } from "../../base/log.ts";
 import { BridgePorts } from "./bridge_ports.ts";
+import { Faults } from "../../base/faults.ts";
 
 function setUp() {
   const clock = new ManualClock();
+  const faults = new Faults(clock);
   const node = {
     portsWithout: 1,
     refuses: false,
@@ -15,7 +17,11 @@ function setUp() {
   let plugged = () => {};
   const bridgePorts = new BridgePorts({
     clock,
-    logger: { ...silentLogger, log: (_, __, facts) => void node.logged.push(facts?.["error"]) },
+    logger: {
+      ...silentLogger,
+      faults,
+      log: (_, __, facts) => void node.logged.push(facts?.["error"]),
+    },
     host: {
       ensure: async () => {
         if (node.refuses) throw new Error("refused");
@@ -35,7 +41,7 @@ function setUp() {
     abort.abort();
     return running;
   };
-  return { clock, node, bridgePorts, plug, stop };
+  return { clock, faults, node, bridgePorts, plug, stop };
 }
 
 Deno.test("hairpins: old containers get the mode with the first network, new ones in bursts", async () => {
@@ -75,5 +81,20 @@ Deno.test("only changed ports start a pass, also if hairpin mode fails", async (
     await clock.advance(1_000);
     deepStrictEqual([node.passes, bridgePorts.onMesh?.elsewhere], [passes, [device]]);
   }
+  await stop();
+});
+
+Deno.test("a lasting failure is listed at the pace of an idle node's audits, until a success", async () => {
+  const { clock, faults, node, bridgePorts, stop } = setUp();
+  const listed = [];
+  for (const refuses of [true, true, true, false]) {
+    node.refuses = refuses;
+    bridgePorts.update(true, true);
+    await clock.advance(1_000);
+    listed.push(faults.listed()["container-network"]);
+    await clock.advance(59_000);
+  }
+  const reason = "tasks may not reach themselves by their service's name (refused)";
+  deepStrictEqual(listed, [undefined, undefined, reason, undefined]);
   await stop();
 });

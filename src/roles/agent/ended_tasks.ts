@@ -45,11 +45,12 @@ export async function keepEnded(
       try {
         const failures: unknown[] = [];
         for (const id of await executor.runningTaskIds(signal)) {
+          const beganMs = clock.monotonic();
           try {
             if (!await worker.stopEnded(id, signal)) continue;
           } catch (error) {
             signal.throwIfAborted();
-            logger.faults?.note("container-stuck", error);
+            logger.faults?.note("container-stuck", error, clock.monotonic() - beganMs);
             failures.push(error);
             continue;
           }

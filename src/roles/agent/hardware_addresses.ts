@@ -91,7 +91,9 @@ export class HardwareAddresses {
       this.#say([...this.#problems.values()].join("; "));
     } catch (error) {
       // The next check tries again.
-      if (!signal.aborted) this.#say(messageOf(error));
+      if (signal.aborted) return;
+      this.#options.logger.faults?.note("container-unchecked", error);
+      this.#say(messageOf(error));
     }
   }
 

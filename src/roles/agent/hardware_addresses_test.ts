@@ -3,18 +3,20 @@ import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { silentLogger } from "../../base/log.ts";
 import type { DesiredNetwork } from "../../core/network/desired_network.ts";
 import { HardwareAddresses } from "./hardware_addresses.ts";
+import { Faults } from "../../base/faults.ts";
 
 const networks = (...names: string[]) => names.map((name) => ({ name })) as DesiredNetwork[];
 
 function setUp() {
   const clock = new ManualClock();
+  const faults = new Faults(clock);
   const mended: string[][] = [];
   const said: unknown[] = [];
   const state = { problems: new Map<string, string>(), isAway: false };
   let changed = () => {};
   const hardware = new HardwareAddresses({
     clock,
-    logger: { ...silentLogger, log: (_, __, facts) => void said.push(facts?.["error"]) },
+    logger: { ...silentLogger, faults, log: (_, __, facts) => void said.push(facts?.["error"]) },
     host: {
       mend: async (of) => {
         mended.push(of.map(({ name }) => name));
@@ -26,7 +28,7 @@ function setUp() {
   });
   const abort = new AbortController();
   const running = hardware.run(abort.signal);
-  return { clock, mended, said, state, hardware, abort, running, change: () => changed() };
+  return { clock, faults, mended, said, state, hardware, abort, running, change: () => changed() };
 }
 
 Deno.test("hardware addresses: changes, audits and new networks cause a check, one at a time", async () => {
@@ -69,6 +71,18 @@ Deno.test("hardware addresses: a problem is reported until it is solved, but log
   hardware.update([], false);
   await clock.advance(1_000);
   deepStrictEqual(hardware.problems.size, 0);
+  abort.abort();
+  await running;
+});
+
+Deno.test("hardware addresses: a check that keeps failing is listed", async () => {
+  const { clock, faults, state, hardware, abort, running } = setUp();
+  state.isAway = true;
+  for (let i = 0; i < 3; i++) {
+    hardware.update(networks("back"), true);
+    await clock.advance(60_000);
+  }
+  deepStrictEqual(faults.listed(), { "container-unchecked": "no engine" });
   abort.abort();
   await running;
 });

@@ -44,6 +44,7 @@ export class NodeLeases {
   /** The callers that wait for `#ping`. Each leaves after {@link LEADER_TIMEOUT_MS}. */
   readonly #listeners = new Set<(isHeard: boolean) => void>();
   #isRemoved = false;
+  #isUnread = false;
 
   constructor(parts: Parts) {
     const { signal } = this.#stop;
@@ -67,6 +68,7 @@ export class NodeLeases {
       try {
         part.start();
       } catch (error) {
+        if (part === this.#held) this.#isUnread = true;
         this.#parts.logger.faults?.note("lease-unread", error);
         this.#parts.logger.log("error", "a lease was not resumed", { error: messageOf(error) });
       }
@@ -91,6 +93,9 @@ export class NodeLeases {
   /** Why only a manager may start this task again after a reboot. */
   veto(task: Task): string | undefined {
     if (this.#isRemoved) return REMOVED.reason;
+    if (this.#isUnread && !this.#held.terms && dataNames(task).length > 0) {
+      return "the stored lease cannot be read, so a copy of its data may have taken over";
+    }
     const leased = dataNames(task)
       .find((name) => this.#held.terms?.data.some(({ Name }) => overlaps(name, Name)));
     return leased && `a copy of ${dataTitle(leased)} may have taken over`;

@@ -98,13 +98,14 @@ export class TaskManager {
     await this.close();
     const { controller, clock, logger } = this.#options;
     for (let delayMs = RETRY_MS;; delayMs = Math.min(2 * delayMs, LAST_REMOVAL_RETRY_MS)) {
+      const beganMs = clock.monotonic();
       try {
         await controller.shutdown(signal);
         await controller.remove(signal);
         return;
       } catch (error) {
         if (signal.aborted) throw error;
-        logger.faults?.note("container-stuck", error);
+        logger.faults?.note("container-stuck", error, clock.monotonic() - beganMs);
         logger.log("warn", "cannot remove the task's container yet", { error: messageOf(error) });
         await sleep(clock, delayMs, signal);
       }
@@ -117,6 +118,7 @@ export class TaskManager {
       if (this.#interrupt.signal.aborted) this.#interrupt = new AbortController();
       this.#changed = false;
       const { signal } = this.#interrupt;
+      const beganMs = clock.monotonic();
       try {
         const next = await step(this.#task, this.#status, controller, {
           now: () => clock.now(),
@@ -132,7 +134,11 @@ export class TaskManager {
         if (this.#closed) return;
         if (signal.aborted) continue;
         const level = error instanceof TemporaryError ? "debug" : "warn";
-        if (level === "warn") logger.faults?.note("task-stuck");
+        // A stop fails only after its grace period, which can be minutes.
+        const stopMs = compareStates(this.#task.DesiredState, "complete") > 0
+          ? clock.monotonic() - beganMs
+          : 0;
+        if (level === "warn") logger.faults?.note("task-stuck", "", stopMs);
         logger.log(level, "a step of the task did not succeed; trying again", {
           state: this.#status.State,
           error: messageOf(error),

@@ -9,10 +9,13 @@ import type { TaskState } from "../../model/task_state.ts";
 import type { Task } from "../../model/task.ts";
 import { MemoryTaskStore } from "./task_store.ts";
 import { Worker } from "./worker.ts";
+import { Faults } from "../../base/faults.ts";
+import { sleep } from "../../base/clock.ts";
 
 /** A test setup that holds a worker and can simulate a restart of the agent. */
 class Bench {
   readonly clock = new ManualClock();
+  readonly faults = new Faults(this.clock);
   readonly executor = new FakeExecutor();
   readonly store = new MemoryTaskStore();
   readonly told: string[] = [];
@@ -24,7 +27,7 @@ class Bench {
       executor: this.executor,
       store: this.store,
       clock: this.clock,
-      logger: silentLogger,
+      logger: { ...silentLogger, with: () => ({ ...silentLogger, faults: this.faults }) },
       onStatus: (id, { State, Err }) => this.told.push(`${id} ${State}${Err ? ` (${Err})` : ""}`),
     });
   }
@@ -340,3 +343,23 @@ Deno.test("a start-first successor runs beside the task that it replaces", async
   await bench.assign([writer("old"), writer("new")]);
   assert.deepEqual(bench.executor.running(), ["new", "old"]);
 });
+
+for (const kind of ["task-stuck", "container-stuck"]) {
+  Deno.test(`a stop that fails after each long grace period is listed as ${kind}`, async () => {
+    const bench = new Bench();
+    const controllerOf = bench.executor.controller.bind(bench.executor);
+    const shutdown = async (signal: AbortSignal) => {
+      await sleep(bench.clock, 150_000, signal);
+      throw new Error("timed out");
+    };
+    bench.executor.controller = (task) => Object.assign(controllerOf(task), { shutdown });
+    const task = makeTask("t1");
+    await bench.assign([task]);
+    await bench.assign(kind === "task-stuck" ? [wish(task, "shutdown")] : []);
+    await bench.clock.advance(200_000);
+    assert.deepEqual(bench.faults.listed(), {});
+    await bench.clock.advance(240_000);
+    assert.deepEqual(Object.keys(bench.faults.listed()), [kind]);
+    await bench.worker.close();
+  });
+}

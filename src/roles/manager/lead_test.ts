@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { silentLogger } from "../../base/log.ts";
 import { Lead } from "./lead.ts";
+import { Faults } from "../../base/faults.ts";
 
 Deno.test("leader's work that failed starts again, but not by itself in the manager's next term as leader", async () => {
   const clock = new ManualClock();
@@ -31,4 +32,18 @@ Deno.test("leader's work that failed starts again, but not by itself in the mana
   assert.equal(lead.work, undefined, "the store may still lack the other leader's entries");
   lead.begin();
   assert.ok(lead.work);
+});
+
+Deno.test("leader's work that keeps failing is listed", async () => {
+  const clock = new ManualClock();
+  const faults = new Faults(clock);
+  new Lead({
+    clock,
+    logger: { ...silentLogger, faults },
+    leading: () => true,
+    start: (group) => group.go("loop", () => Promise.reject(new Error("bug"))) as never,
+    handOver: () => {},
+  }).begin();
+  await clock.advance(120_000);
+  assert.deepEqual(faults.listed(), { "leader-fails": "" });
 });

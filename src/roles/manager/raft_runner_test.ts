@@ -7,6 +7,7 @@ import type { Message } from "../../core/raft/message.ts";
 import { RaftNode } from "../../core/raft/node.ts";
 import type { Entry, HardState, Snapshot } from "../../core/raft/types.ts";
 import { RaftRunner } from "./raft_runner.ts";
+import { Faults } from "../../base/faults.ts";
 
 interface Batch {
   readonly entries: readonly Entry[];
@@ -72,6 +73,7 @@ function single(voters = ["a"], run = "first", defer = (fn: () => void) => queue
     append: (batch: Batch) => storage.persist(batch),
     saveSnapshot: () => Promise.resolve(),
   };
+  const faults = new Faults(clock);
   const runner = new RaftRunner({
     id: "a",
     run,
@@ -87,7 +89,7 @@ function single(voters = ["a"], run = "first", defer = (fn: () => void) => queue
     machine: {
       apply: (_, data) => void (data.length > 0 && applied.push(new TextDecoder().decode(data))),
       restore: () => {},
-      snapshot: () => Promise.resolve({ index: 0, data: new Uint8Array() }),
+      snapshot: () => Promise.resolve({ index: storage.lastIndex(), data: new Uint8Array() }),
     },
     events: {
       onLeadership: () => {},
@@ -96,13 +98,13 @@ function single(voters = ["a"], run = "first", defer = (fn: () => void) => queue
       onFailure: (error) => failures.push(error),
     },
     clock,
-    logger: silentLogger,
+    logger: { ...silentLogger, faults },
     defer,
     tickMs: 100,
     snapshotInterval: () => 1_000,
     entriesForSlowFollowers: () => 500,
   });
-  return { runner, storage, sent, applied, failures, advance };
+  return { runner, log, faults, storage, sent, applied, failures, advance };
 }
 
 const settle = async () => {
@@ -328,5 +330,17 @@ Deno.test("a single manager lets the event loop run between two writes", async (
   assert.deepEqual(applied, []);
   deferred.shift()!();
   await proposed;
+  runner.stop();
+});
+
+Deno.test("a failed snapshot is listed", async () => {
+  const { runner, log, faults } = single();
+  log.saveSnapshot = () => Promise.reject(new Error("no space"));
+  runner.start();
+  runner.campaign();
+  await settle();
+  for (let i = 0; i < 1_000; i++) await runner.propose(bytes("one"));
+  await settle();
+  assert.deepEqual(faults.listed(), { "snapshot-failed": "no space" });
   runner.stop();
 });

@@ -155,6 +155,9 @@ const CALM_AT = 0.75;
 export function allocatorReconciler(logger: Logger): Reconciler {
   const allocator = new Allocator();
   const warned = new Set<string>();
+  const calm = (id: string) => {
+    if (warned.delete(id)) logger.faults?.end("addresses-low");
+  };
   let begun = false;
   return {
     name: "allocator",
@@ -175,18 +178,21 @@ export function allocatorReconciler(logger: Logger): Reconciler {
     reconcile: (view, _key, nowMs) => {
       for (const usage of allocator.changedUsages(view)) {
         const { network, used, nodes, capacity } = usage;
-        if (used < CALM_AT * capacity && warned.delete(network.ID) && warned.size === 0) {
-          logger.faults?.end("addresses-low");
-        }
+        if (used < CALM_AT * capacity) calm(network.ID);
         if (!isNearlyFull(usage) || warned.has(network.ID)) continue;
         warned.add(network.ID);
-        logger.faults?.note("addresses-low", network.Spec.Name);
         logger.log("warn", `network ${network.Spec.Name} is running out of addresses`, {
           network: network.ID,
           used,
           nodes,
           capacity,
         });
+      }
+      // A pass runs at least once a minute, so the fault lasts as long as the shortage.
+      for (const id of warned) {
+        const network = view.get("network", id);
+        if (network) logger.faults?.note("addresses-low", network.Spec.Name);
+        else calm(id);
       }
       return { changes: allocator.allocate(view, nowMs) };
     },

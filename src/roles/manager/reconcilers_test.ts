@@ -21,11 +21,16 @@ import {
   supersededReconciler,
 } from "./reconcilers.ts";
 import { FEATURES } from "../../wiring/features.ts";
+import { Faults } from "../../base/faults.ts";
+import { ManualClock } from "../../../tests/support/manual_clock.ts";
 
 Deno.test("one warning is logged when four fifths of a network's addresses are in use", () => {
   const store = new MemoryStore(FEATURES);
   const said: unknown[] = [];
+  const clock = new ManualClock();
+  const faults = new Faults(clock);
   const logger = {
+    faults,
     log: (level: string, message: string, fields: unknown) => said.push([level, message, fields]),
   } as unknown as Logger;
   const reconciler = allocatorReconciler(logger);
@@ -80,6 +85,10 @@ Deno.test("one warning is logged when four fifths of a network's addresses are i
   task("e");
   look();
   deepStrictEqual(said, [warning], "once");
+  clock.work(86_400_000);
+  [...reconciler.allKeys(store)];
+  look();
+  deepStrictEqual(faults.listed(), { "addresses-low": "back" }, "listed while it lasts");
   write((tx) => {
     for (const id of ["a", "b", "c"]) tx.remove("task", id);
   });

@@ -6,6 +6,7 @@ import { TestCluster } from "../../../tests/support/test_cluster.ts";
 import { runRoleManager } from "./role_manager.ts";
 import type { RaftRunner } from "./raft_runner.ts";
 import type { Writer } from "./writer.ts";
+import { Faults } from "../../base/faults.ts";
 
 /**
  * Sets up a cluster of the managers in `voters`, led by `m1`. Membership changes take effect at
@@ -45,6 +46,7 @@ function setUp(voters: string[], options: { learners?: string[]; unreachable?: s
   const writer = {
     write: (run: Parameters<Writer["write"]>[0]) => Promise.resolve(cluster.write(run)),
   } as unknown as Writer;
+  const faults = new Faults(clock);
   const stop = new AbortController();
   const running = runRoleManager({
     nodeId: "m1",
@@ -54,6 +56,7 @@ function setUp(voters: string[], options: { learners?: string[]; unreachable?: s
     clock,
     logger: {
       ...silentLogger,
+      faults,
       log: (_level, message, fields) => void warnings.push(`${message} ${fields?.["error"] ?? ""}`),
     },
     reachable: () =>
@@ -72,6 +75,7 @@ function setUp(voters: string[], options: { learners?: string[]; unreachable?: s
     conf,
     said,
     warnings,
+    faults,
     match,
     want: (id: string, Role: "manager" | "worker") =>
       cluster.updateNode(id, (node) => ({ ...node, Spec: { ...node.Spec, Role } })),
@@ -135,7 +139,7 @@ Deno.test("roles: a leader that is demoted hands over the lead first", async () 
 });
 
 Deno.test("roles: a demotion that would cost the quorum is not carried out, and a warning says why", async () => {
-  const { clock, said, warnings, want, roleOf, end } = setUp(["m1", "m2", "m3"], {
+  const { clock, faults, said, warnings, want, roleOf, end } = setUp(["m1", "m2", "m3"], {
     unreachable: ["m3"],
   });
   want("m2", "worker");
@@ -146,6 +150,8 @@ Deno.test("roles: a demotion that would cost the quorum is not carried out, and 
     warnings[0]!,
     /cannot settle the managers' roles yet demoting node m2 would lose the quorum/,
   );
+  await clock.advance(120_000);
+  match(faults.listed()["roles-unsettled"]!, /would lose the quorum/);
   await end();
 });
 

@@ -10,6 +10,8 @@ import type { Running } from "./running.ts";
 import { cachedTlsInfo } from "./trust_root.ts";
 import { hostOf } from "./addresses.ts";
 
+const RETRY_MS = 30_000;
+
 /**
  * Creates the agent's interface to the node that it runs on. Through this interface, the agent
  * reads information about the node, and passes on the updates that the managers send during a
@@ -19,16 +21,27 @@ export function agentHost(options: FleetNodeOptions, running: Running): AgentHos
   const { trust, clock, files, logger } = options;
   const tlsInfo = cachedTlsInfo(trust);
   let isSaved = true;
+  let cancelRetry = () => {};
+  const saveManagers = () => {
+    if (!isSaved) saveIdentity(files, running.identity);
+    isSaved = true;
+  };
   /**
-   * Saves information received from the managers. A failure is only logged, because throwing would
-   * end the session before the node has received its tasks. Saving is retried when the managers
-   * send their next message.
+   * Saves information received from the managers, and tries again after a failure. Throwing would
+   * end the session before the node has received its tasks.
    */
-  const keep = (store: () => void) => {
-    try {
-      store();
-    } catch (error) {
-      logger.log("warn", `news from the managers could not be stored yet: ${messageOf(error)}`);
+  const keep = () => {
+    cancelRetry();
+    if (running.halted) return;
+    for (const store of [saveManagers, () => followToldRoot(options, running)]) {
+      try {
+        store();
+      } catch (error) {
+        logger.faults?.note("state-unstored", error);
+        logger.log("warn", `news from the managers could not be stored yet: ${messageOf(error)}`);
+        cancelRetry();
+        cancelRetry = clock.after(RETRY_MS, keep);
+      }
     }
   };
   return {
@@ -52,12 +65,8 @@ export function agentHost(options: FleetNodeOptions, running: Running): AgentHos
       running.tunnel.tell(tunnel);
       running.search.end();
       if (rememberManagers(running, managers)) isSaved = false;
-      keep(() => {
-        if (!isSaved) saveIdentity(files, running.identity);
-        isSaved = true;
-      });
       running.toldTrustRoot = trustRoot;
-      keep(() => followToldRoot(options, running));
+      keep();
       if (role !== running.identity.role) running.renewal.renewNow();
       else if (renewCertificate) running.renewal.renewSoon();
     },

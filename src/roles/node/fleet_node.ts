@@ -107,7 +107,7 @@ export class FleetNode implements Backend {
     return changeAddress(this.#options, this.#life, change);
   }
 
-  leave(force: boolean): Promise<void> {
+  leave(force: boolean): Promise<readonly string[]> {
     return membership.leave(this.#options, this.#life, force);
   }
 

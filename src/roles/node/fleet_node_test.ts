@@ -461,3 +461,29 @@ Deno.test("if accounts exist, a person's requests are refused while the manager 
     Deno.chmodSync(machine.path("node.key"), 0o644);
     await assert.rejects((await machine.boot()).findPerson(ann), /manager does not run/);
   }));
+
+Deno.test("managers that cannot be stored are listed, and stored later without further news", () =>
+  withMachine(async (machine) => {
+    const node = await machine.boot();
+    await machine.settled(
+      node.join({ RemoteAddrs: [MANAGER_ELSEWHERE], JoinToken: machine.token }),
+    );
+    machine.trouble.file = "node.json";
+    const managers = [{ nodeId: "m8", addr: "10.0.0.8:2377" }];
+    machine.agentHost!.onSession({ managers, role: "worker", renewCertificate: false });
+    await machine.clock.advance(120_000);
+    assert.deepEqual(machine.faults.listed(), { "state-unstored": FULL.message });
+    machine.trouble.file = "";
+    await machine.clock.advance(120_000);
+    assert.match(Deno.readTextFileSync(machine.path("node.json")), /10\.0\.0\.8/);
+    assert.deepEqual(machine.faults.listed(), {});
+    await node.stop();
+  }));
+
+Deno.test("a node that leaves warns of containers that it could not remove", () =>
+  withMachine(async (machine) => {
+    const { node } = await founded(machine);
+    machine.trouble.removeTasks = new Error("no engine");
+    assert.match(String(await machine.settled(node.leave(true))), /may still run here \(no engine/);
+    assert.equal(node.localState().state, "inactive");
+  }));

@@ -62,8 +62,15 @@ export class KeyRetirement {
    */
   goOn(): void {
     const { credentials, renewal, halted } = this.#running;
-    const open = this.#open();
-    if (halted || open.length === 0) return;
+    if (halted) return;
+    let open: readonly string[];
+    try {
+      open = this.#open();
+    } catch (error) {
+      this.#options.logger.faults?.note("keys-unsealed", error);
+      return void this.#options.clock.after(RETRY_MS, () => this.goOn());
+    }
+    if (open.length === 0) return;
     if (open.includes(credentials.current().certPem)) renewal.renewNow();
     else if (!this.#telling) void this.#tell(open);
   }
@@ -107,8 +114,9 @@ export class KeyRetirement {
 }
 
 function readOpen(files: StateFiles): readonly string[] {
+  const text = files.read(OPEN) ?? "[]";
   try {
-    const open = JSON.parse(files.read(OPEN) ?? "[]") as unknown;
+    const open = JSON.parse(text) as unknown;
     return Array.isArray(open) ? open.filter((item) => typeof item === "string") : [];
   } catch {
     // The file is only a to-do list, so treat a damaged file as empty.

@@ -268,8 +268,9 @@ Deno.test("keys that could not be sealed on a full disk are sealed as soon as th
     machine.trouble.file = "keys.sealed";
     await machine.settled(node.call("cluster.update", { spec, version } as never));
     const isOpen = () => Object.keys(machine.files()).includes("node.key");
-    await machine.clock.advance(90_000);
+    await machine.clock.advance(120_000);
     assert(isOpen());
+    assert("keys-unsealed" in machine.faults.listed());
     const said = machine.lines.filter(({ message }) => /could not be sealed/.test(message));
     assert.equal(said.length, 1);
     machine.trouble.file = "";
@@ -396,4 +397,15 @@ Deno.test("a leader that cannot be trusted for a moment is asked again to refuse
   await clock.advance(60_000);
   assert.deepEqual(state.retired, ["cert 1"]);
   assert.equal(files.size, 0);
+});
+
+Deno.test("a list of exposed keys that cannot be read does not count as empty", async () => {
+  const { clock, files, state, start } = manager();
+  start().begin();
+  state.cert = "cert 2";
+  files.get = () => assert.fail("I/O error");
+  start().goOn();
+  files.get = Map.prototype.get;
+  await clock.advance(60_000);
+  assert.deepEqual(state.retired, ["cert 1"]);
 });

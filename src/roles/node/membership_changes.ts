@@ -274,23 +274,25 @@ export async function join(
   return warnings;
 }
 
+/** Returns warnings, because a node that has left is in no list of problems. */
 export async function leave(
   options: FleetNodeOptions,
   life: MemberLife,
   force: boolean,
-): Promise<void> {
+): Promise<readonly string[]> {
   const running = life.running;
   if (!running) {
     const { locked } = options.lock;
     if (force && (life.error || locked)) {
-      return await life.exclusively(() => life.forget());
+      await life.exclusively(() => life.forget());
+      return [];
     }
     refuseLeaveOutside({ locked, error: life.error });
   }
   const lost = containersThatLose(await running.agent?.attached() ?? []);
   if (!force) await checkLeave(running.manager, lost);
   else if (lost) options.logger.log("warn", `leaving by force: ${lost}`);
-  await life.exclusively(async () => {
+  return await life.exclusively(async () => {
     if (running.manager) {
       await leaveCluster(running.manager, running.dialer, options.logger);
     }
@@ -300,11 +302,18 @@ export async function leave(
     await agent?.announceAbsence?.();
     await halt(running, options.logger);
     await tellLeaving(running.dialer, told, options.logger);
+    const warnings: string[] = [];
     await agent?.removeTasks().catch((error: unknown) => {
+      warnings.push(
+        `containers of the cluster may still run here (${
+          messageOf(error)
+        }): find them with docker ps, and stop them`,
+      );
       options.logger.log("warn", "some containers could not be removed", {
         error: messageOf(error),
       });
     });
     await life.forget();
+    return warnings;
   });
 }

@@ -8,6 +8,7 @@ import type { IssueReply } from "../manager/certificate_authority.ts";
 import { HeldCredentials } from "./identity.ts";
 import type { Trust } from "./ports.ts";
 import { Renewal } from "./renewal.ts";
+import { Faults } from "../../base/faults.ts";
 
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;
@@ -70,7 +71,9 @@ function world(options: { seed?: number; validityMs?: number; signHere?: boolean
     certPem: sign(csrPem).certPem,
     keyPem,
   });
+  const faults = new Faults(clock);
   const logger = {
+    faults,
     log: (level: LogLevel, message: string) => void lines.push({ level, message }),
     with: () => logger,
   };
@@ -89,7 +92,7 @@ function world(options: { seed?: number; validityMs?: number; signHere?: boolean
   const warnings = () =>
     lines.filter(({ level, message }) => level === "warn" && /^the certificate of/.test(message))
       .map(({ message }) => message);
-  return { clock, renewal, calls, credentials, state, warnings };
+  return { clock, faults, renewal, calls, credentials, state, warnings };
 }
 
 Deno.test("a certificate is renewed after 50 to 80 % of its life, at a different time on each node", async () => {
@@ -111,7 +114,7 @@ Deno.test("a certificate is renewed after 50 to 80 % of its life, at a different
 });
 
 Deno.test("an overdue renewal causes one warning at once, at 7 days and at 1 day", async () => {
-  const { clock, renewal, state, warnings, calls } = world();
+  const { clock, faults, renewal, state, warnings, calls } = world();
   state.refusal = "no leader";
   renewal.start();
   await clock.advance(71 * DAY);
@@ -121,8 +124,10 @@ Deno.test("an overdue renewal causes one warning at once, at 7 days and at 1 day
   await clock.advance(16 * DAY + 23 * HOUR);
   assert.equal(warnings().length, 3, warnings().join());
   assert.match(warnings()[2]!, /node n1 expires within a day|expires in 1 day/);
+  assert("certificate-unrenewed" in faults.listed());
   state.refusal = undefined;
   await clock.advance(HOUR);
+  assert.deepEqual(faults.listed(), {});
   assert(!calls.at(-1)!.anonymous);
   await clock.advance(20 * DAY);
   assert.equal(warnings().length, 3);

@@ -16,7 +16,9 @@ export const backupRoutes: readonly Route[] = [
   route("POST /fleet/backup", "Back up the cluster's state", {
     takes: "passphrase",
     async serve(c, { backend }) {
-      const file = await backend.backup(passphraseOf(c));
+      const passphrase = passphraseOf(c);
+      if ((await backend.read(() => undefined)).stale) c.header("Fleet-Stale", "true");
+      const file = await backend.backup(passphrase);
       return c.body(file.slice().buffer, 200, { "content-type": "application/octet-stream" });
     },
   }),

@@ -48,8 +48,8 @@ export function swarmRoutes(app: Hono, backend: Backend): void {
     return Warnings.length > 0 ? c.json({ Warnings }) : c.body(null, 200);
   });
   app.post("/swarm/leave", async (c) => {
-    await backend.leave(looseBoolean(c, "force"));
-    return c.body(null, 200);
+    const Warnings = await backend.leave(looseBoolean(c, "force"));
+    return Warnings.length > 0 ? c.json({ Warnings }) : c.body(null, 200);
   });
   app.post("/swarm/update", async (c) => {
     const version = versionOf(c, "swarm");

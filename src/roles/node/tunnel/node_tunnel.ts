@@ -196,11 +196,13 @@ export class NodeTunnel {
 
   async #remove(): Promise<void> {
     if (!this.#timers) return;
-    await this.#timers.stop();
     this.#links?.close();
-    this.#timers = this.#links = this.#keys = undefined;
+    this.#links = this.#keys = undefined;
     await this.#options.device.remove();
     forgetTunnel(this.#options.files);
+    // The timers stop last, because they repeat a failed removal.
+    await this.#timers.stop();
+    this.#timers = undefined;
   }
 
   #startTimers(): Group {
