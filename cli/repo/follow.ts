@@ -26,8 +26,9 @@ export async function followRepo(
     for (const stack of repo.Stacks) {
       const line = stackState(repo, stack.Name);
       if (line === "is being deployed" || told.get(stack.Name) === line) continue;
+      if (!isOver && stack.Commit !== repo.Commit) continue;
       told.set(stack.Name, line);
-      if (isOver || stack.Commit === repo.Commit) print(`${stack.Name}: ${line}`);
+      print(`${stack.Name}: ${line}`);
     }
     if (isOver) {
       await printWarnings({ client, warn }, repo);

@@ -69,6 +69,8 @@ export interface DeployFlags extends ComposeFlags {
 export interface DeployHooks {
   /** The stack's files, if the caller has read them. */
   readonly input?: StackInput;
+  /** Replaces `input` for a caller that also records refused deployments. */
+  readonly recorder?: Recorder;
   readonly runBuild?: RunBuild;
   /** Narrows or changes the plan before its images are resolved. */
   readonly select?: (plan: StackPlan, observed: ObservedStack) => StackPlan;
@@ -126,11 +128,20 @@ export async function deployStack(
   given: VerbContext,
   name: string | undefined,
   flags: DeployFlags,
-  { check, show, builds = false, mark, changed, input, runBuild, select = (plan) => plan }:
-    DeployHooks = {},
+  {
+    check,
+    show,
+    builds = false,
+    mark,
+    changed,
+    input,
+    recorder,
+    runBuild,
+    select = (plan) => plan,
+  }: DeployHooks = {},
 ): Promise<number | void> {
   const once = warningOnce(given);
-  const record = new Recorder(once, input ?? await readByItsRules(once, name, flags));
+  const record = recorder ?? new Recorder(once, input ?? await readByItsRules(once, name, flags));
   const { context, log } = record;
   const placed = await placePaths(context, record.input, flags);
   record.input = placed;

@@ -19,6 +19,7 @@ export class Recorder {
   /** The files that the version keeps. */
   input: StackInput;
   readonly #warnings: string[];
+  #isStored = false;
 
   constructor(given: VerbContext, input: StackInput) {
     this.input = input;
@@ -37,11 +38,17 @@ export class Recorder {
     try {
       return await step;
     } catch (error) {
-      const Reason = messageOf(error).replace(/, see above$/, "");
-      // The step's error is the one to report, and often has the same cause.
-      await this.#send("aborted", { Reason }).catch(() => {});
+      await this.maybeAbort(error);
       throw error;
     }
+  }
+
+  /** Records the deployment as aborted, unless it has a record. */
+  async maybeAbort(error: unknown): Promise<void> {
+    if (this.#isStored) return;
+    const Reason = messageOf(error).replace(/, see above$/, "");
+    // The caller reports `error`, which often has the same cause.
+    await this.#send("aborted", { Reason }).catch(() => {});
   }
 
   /** Stores the applied plan as a version of the stack, and returns its number. */
@@ -62,8 +69,9 @@ export class Recorder {
     const { desired, kept } = this.input;
     const body = { File: await kept(), Warnings: this.#warnings, Output: this.log.text(), ...rest };
     const path = `/fleet/stacks/${segment(desired.name)}/${route}`;
-    return (await this.context.client.post<{ Version?: number } | undefined>(path, { body }))
-      ?.Version;
+    const answer = await this.context.client.post<{ Version?: number } | undefined>(path, { body });
+    this.#isStored = true;
+    return answer?.Version;
   }
 }
 

@@ -106,7 +106,14 @@ export function keptVersion(view: View, stack: string, wanted?: number): Config 
  * @throws FleetError not-found
  */
 export function fileOf(view: View, stack: string, wanted?: number): string {
-  if (wanted !== undefined) return readKept(keptVersion(view, stack, wanted)).text;
+  if (wanted !== undefined) {
+    const { text } = readKept(keptVersion(view, stack, wanted));
+    if (text !== "") return text;
+    throw new FleetError(
+      "not-found",
+      `the file of version ${wanted} could not be read, and was not kept: see fleet stack history --log ${stack} ${wanted}`,
+    );
+  }
   const newest = versionsOfStack(view, stack).find(wasApplied);
   const text = newest ? readKept(newest).text : writtenFile(view, stack);
   if (text === undefined) throw new FleetError("not-found", `nothing found in stack: ${stack}`);
@@ -165,9 +172,10 @@ export async function keepFile(
   signal: AbortSignal,
 ): Promise<number> {
   const { stack, author, services, project, reader = IN_PROCESS } = given;
-  const text = given.isClean ? given.text : await reader.withoutSecretValues(stack, given.text);
   const log = boundedLog(given.log ?? {});
   const aborted = log.Reason !== undefined;
+  const isClean = given.isClean || (aborted && given.text === "");
+  const text = isClean ? given.text : await reader.withoutSecretValues(stack, given.text);
   for (let attempt = 1;; attempt++) {
     const { value: [versions, parts] } = await backend.read((view) =>
       [versionsOfStack(view, stack), runningParts(view, given)] as const

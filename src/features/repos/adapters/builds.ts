@@ -63,7 +63,13 @@ export class BuildOutput {
       }
     }));
     const { code } = await child.status;
-    limit.throwIfAborted();
+    signal.throwIfAborted();
+    if (limit.aborted) {
+      throw new FleetError(
+        "timeout",
+        "a build took more than an hour: shorten it, or build the image elsewhere",
+      );
+    }
     return code;
   }
 

@@ -22,7 +22,7 @@ export async function withoutSops(
   if (ageKey === undefined) {
     throw new FleetError(
       "invalid",
-      `${name} is encrypted with sops: add the repo with --age-key-file`,
+      `${name} is encrypted with sops: run fleet repo update with --age-key-file`,
     );
   }
   try {

@@ -102,8 +102,15 @@ export function updateRepo(
     } else tx.create("secret", { ID: newId(), Spec: { Name, Labels: {}, Data: data } });
   }
   check(Spec, all);
-  tx.update("repo", { ...repo, Spec, Wish: { ...repo.Wish, ID: newId() } });
+  const Stacks = secrets.AgeKey === undefined ? repo.Stacks : repo.Stacks.map(dueIfFailed);
+  tx.update("repo", { ...repo, Spec, Stacks, Wish: { ...repo.Wish, ID: newId() } });
   return null;
+}
+
+/** The leader deploys a failed stack again if it has no commit. */
+function dueIfFailed(stack: RepoStack): RepoStack {
+  const { Commit: _, ...due } = stack;
+  return stack.Problem !== undefined && stack.Folder !== undefined ? due : stack;
 }
 
 function check(spec: RepoSpec, secrets: ControlArgs<"repo.create">["secrets"]): void {

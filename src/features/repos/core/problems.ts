@@ -1,5 +1,5 @@
 import { repoTroubles } from "../model/repo.ts";
-import type { RepoTrouble } from "../model/repo.ts";
+import type { Repo, RepoTrouble } from "../model/repo.ts";
 import { shellWord } from "../../../base/shell_words.ts";
 import { timeMs } from "../../../model/meta.ts";
 import type { View } from "../../../model/view.ts";
@@ -13,8 +13,19 @@ export function problems(view: View, nowMs: number): Check[] {
     repoTroubles(repo, nowMs).map((trouble) => problemOf(repo.Spec.Name, trouble))
   );
   found.push(...all.filter(({ Spec }) => Spec.Paused).map(({ Spec }) => paused(Spec.Name)));
+  found.push(...all.filter(({ Spec }) => !Spec.Paused).flatMap(changedByHand));
   if (found.length > 0 || all.length === 0) return found;
   return [fine("cluster", `stacks from Git are up to date (${all.length} repositories)`)];
+}
+
+function changedByHand({ Spec, Stacks }: Repo): Problem[] {
+  return Stacks.filter(({ Changed }) => Changed).map(({ Name }) => ({
+    Kind: "repo-changed",
+    Severity: "notice",
+    Subject: `stack ${Name} of repo ${Spec.Name}`,
+    Sentence: "it differs from its files, probably after a change by hand",
+    WayOut: `commit the change, or undo it: fleet repo sync ${shellWord(Spec.Name)}`,
+  }));
 }
 
 function paused(name: string): Problem {

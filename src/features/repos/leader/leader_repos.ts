@@ -1,9 +1,9 @@
-import { messageOf } from "../../../base/errors.ts";
+import { kindOf, messageOf } from "../../../base/errors.ts";
 import type { Group } from "../../../base/group.ts";
 import type { Repo, RepoStack } from "../model/repo.ts";
 import { accessTo } from "../core/access.ts";
 import { RepoRound } from "./round.ts";
-import { isRunning } from "./tools.ts";
+import { isRunning, passes } from "./tools.ts";
 import type { LeaderReposOptions, RepoTools } from "./tools.ts";
 import { CommitPause, triesOf } from "./tries.ts";
 
@@ -99,6 +99,7 @@ class Follower {
             repo: repo.Spec.Name,
             error: messageOf(error),
           });
+          this.isTouched = true;
           return false;
         });
         const { EveryMs } = repo.Spec;
@@ -179,7 +180,11 @@ class Follower {
         round.wish = Wish?.ID ?? round.wish;
         return true;
       }
-      if (!round.hasToRepeat) {
+      const mayWorkNow = Stacks.some(({ Name, Commit, Problem }) =>
+        Problem !== undefined && Commit === undefined &&
+        round.found.some(({ name }) => name === Name)
+      );
+      if (!round.hasToRepeat && !mayWorkNow) {
         await round.maybeReportAgain();
         await this.#compare(repo, round, done, signal);
         return true;
@@ -198,7 +203,6 @@ class Follower {
     };
     const problem = isSame && repo.Problem !== undefined ? { problem: repo.Problem } : {};
     await perform("repo.looked", { id, state, ...problem });
-    this.isTouched = false;
     const access = accessTo(store, { ...repo, ...state });
     const options = { ...this.#options, access, leading: signal, before: round };
     this.#round = new RepoRound({ ...repo, ...state }, options);
@@ -232,8 +236,14 @@ class Follower {
           prune: false,
           all: false,
         }, false)
-          .catch(() => undefined);
-        if (lines === undefined) this.isTouched = true;
+          .catch((error: unknown) => {
+            this.isTouched = true;
+            // The same files were deployed, so a refusal means that the cluster has changed.
+            const isRefused = !passes(error) || kindOf(error) === "conflict";
+            return isRefused
+              ? [`its files no longer fit the cluster: ${messageOf(error)}`]
+              : undefined;
+          });
         if (!lines || lines.join("\n") === (known.Changed ?? []).join("\n")) continue;
         const { Changed: _, ...rest } = known;
         stacks.push(lines.length > 0 ? { ...rest, Changed: lines } : rest);

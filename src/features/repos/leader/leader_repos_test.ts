@@ -77,9 +77,10 @@ async function world(spec: Partial<RepoSpec> = {}) {
       const stacks = names.map((name) => ({ name, folder: name }));
       return Promise.resolve({ stacks, inner: server.inner });
     },
-    plan: async ({ stack }) => {
+    plan: async ({ stack }, isForApproval) => {
       await server.plans.get(stack.name)?.();
-      return [`service ${stack.name}_web: is created`];
+      const isMissing = !store.get("service", `of-${stack.name}`);
+      return isForApproval || isMissing ? [`service ${stack.name}_web: is created`] : [];
     },
     deploy: async ({ stack, commit, repo }, enough, changed) => {
       did.push(`${stack.name} ${commit}`);
@@ -104,11 +105,13 @@ async function world(spec: Partial<RepoSpec> = {}) {
     },
     keepOnly: () => Promise.resolve(),
   };
-  const lead = () => {
+  const lead = (refuses = (_args: object) => false) => {
     const group = new Group();
     const own = <M extends ControlMethod>(method: M, args: ControlArgs<M>) =>
       group.signal.aborted
         ? Promise.reject(new FleetError("unavailable", "another manager leads"))
+        : refuses(args)
+        ? Promise.reject(new FleetError("invalid", "too large"))
         : call(method, args);
     startRepos(group, { store, clock, logger: silentLogger, tools, perform: own });
     return async () => await group.stop();
@@ -123,7 +126,22 @@ async function world(spec: Partial<RepoSpec> = {}) {
       `${Name} ${Commit}${Problem === undefined ? "" : `: ${Problem}`}${Waiting ? " waits" : ""}`
     );
   const taken = () => did.splice(0).sort();
-  return { reports, write, clock, store, server, results, call, lead, id, state, taken, add };
+  const listed = () => problems(store, clock.now()).map(({ Sentence }) => Sentence).join();
+  return {
+    listed,
+    reports,
+    write,
+    clock,
+    store,
+    server,
+    results,
+    call,
+    lead,
+    id,
+    state,
+    taken,
+    add,
+  };
 }
 
 Deno.test("a new leader deploys only what the last one had not finished", async () => {
@@ -461,19 +479,18 @@ Deno.test("a paused repository deploys nothing, also if the pause comes during a
 
 Deno.test("a refused status is a problem until a new token delivers it, also under a new leader", async () => {
   for (const isNewLeader of [false, true]) {
-    const { clock, store, call, id, lead, reports } = await world({ Report: "gitea" });
+    const { clock, listed, call, id, lead, reports } = await world({ Report: "gitea" });
     const use = (token: string) =>
       call("repo.update", { id, change: {}, secrets: { Token: btoa(token) } });
-    const said = () => problems(store, clock.now()).map(({ Sentence }) => Sentence).join();
     await use("read-only");
     let stop = lead();
     await clock.advance(2 * EVERY_MS);
-    assert.equal(said(), "the status of commits is not reported: 403");
+    assert.equal(listed(), "the status of commits is not reported: 403");
     if (isNewLeader) await stop();
     await use("writes");
     if (isNewLeader) stop = lead();
     await clock.advance(2 * EVERY_MS);
-    assert.match(said(), /up to date/);
+    assert.match(listed(), /up to date/);
     assert.deepEqual(reports, ["c1 success: deployed: a, b"]);
     await stop();
   }
@@ -492,4 +509,56 @@ Deno.test("tags replace a branch, and the cluster's root counts only for private
   assert.deepEqual([tag, branch, authorities], ["v*", undefined, []]);
   const Spec = { ...repo.Spec, URL: "https://git.home.arpa/ann/home" };
   assert.deepEqual(accessTo(store, { ...repo, Spec }).authorities, ["root"]);
+});
+
+Deno.test("a new leader notices a stack that was removed by hand", async () => {
+  const { clock, write, lead, listed } = await world();
+  const stop = lead();
+  await clock.settle();
+  await stop();
+  write((tx) => tx.remove("service", "of-a"));
+  const next = lead();
+  await clock.advance(2 * EVERY_MS);
+  assert.match(listed(), /^it differs from its files/);
+  await next();
+});
+
+Deno.test("a stack whose files no longer fit the cluster is not up to date", async () => {
+  const { clock, server, lead, listed } = await world();
+  const stop = lead();
+  for (
+    const [kind, expected] of [["unavailable", /up to date/], ["not-found", /by hand/]] as const
+  ) {
+    server.plans.set("a", () => Promise.reject(new FleetError(kind, "no network")));
+    await clock.advance(2 * EVERY_MS);
+    assert.match(listed(), expected);
+  }
+  server.plans.clear();
+  await clock.advance(EVERY_MS);
+  assert.match(listed(), /up to date/);
+  await stop();
+});
+
+Deno.test("a result that cannot be stored is a problem until it is stored", async () => {
+  const { clock, lead, listed } = await world();
+  let isFull = true;
+  const stop = lead((args) => isFull && "stacks" in args);
+  await clock.advance(2 * EVERY_MS);
+  assert.match(listed(), /not stored: too large/);
+  isFull = false;
+  await clock.advance(EVERY_MS);
+  assert.match(listed(), /up to date/);
+  await stop();
+});
+
+Deno.test("a new age key gives only the failed stacks one more try", async () => {
+  const { clock, results, call, id, lead, taken } = await world();
+  results.set("a", () => Promise.reject(new FleetError("invalid", "it is encrypted")));
+  const stop = lead();
+  await clock.settle();
+  taken();
+  await call("repo.update", { id, change: {}, secrets: { AgeKey: btoa("key") } });
+  await clock.advance(3 * EVERY_MS);
+  assert.deepEqual(taken(), ["a c1"]);
+  await stop();
 });

@@ -59,13 +59,17 @@ export class RepoRound {
     const agreed = repo.Stacks.filter(({ Approved }) => Approved === this.commit);
     this.approved = new Set(agreed.map(({ Name }) => Name));
     if (before?.commit === this.commit) this.#told = before.#told;
-    this.over = this.#run(AbortSignal.any([leading, this.#enough.signal])).catch((error) => {
+    this.over = this.#run(AbortSignal.any([leading, this.#enough.signal])).catch(async (error) => {
       this.hasToRepeat = true;
       this.isStored = false;
-      logger.log("debug", "a deployment from Git was not stored", {
-        repo: repo.Spec.Name,
-        error: messageOf(error),
-      });
+      this.problem = `the result of its deployment was not stored: ${messageOf(error)}`;
+      // If no write succeeds, `repoTroubles` notices the missing checks.
+      await this.#record({}).catch(() =>
+        logger.log("debug", "a deployment from Git was not stored", {
+          repo: repo.Spec.Name,
+          error: messageOf(error),
+        })
+      );
     }).finally(() => this.isOver = true);
   }
 

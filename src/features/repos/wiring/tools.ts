@@ -3,6 +3,7 @@ import type { CliEnvironment } from "../../../../cli/environment.ts";
 import type { ApiClient } from "../../../../cli/client.ts";
 import type { DeployHooks } from "../../../../cli/stack/deploy.ts";
 import type { VerbContext } from "../../../../cli/verb.ts";
+import { warningOnce } from "../../../../cli/warning_once.ts";
 import { isFleetRoute } from "../../../api/front/route_choice.ts";
 import { BuildOutput } from "../adapters/builds.ts";
 import { RepoFiles } from "../adapters/repo_files.ts";
@@ -11,6 +12,7 @@ import type { StackPlan } from "../../../core/stack/plan.ts";
 import { withoutValues } from "../../../core/stack/without_values.ts";
 import type { FoundStacks, Repo, RepoAccess } from "../model/repo.ts";
 import { shortCommit } from "../model/repo_state.ts";
+import { passes } from "../leader/tools.ts";
 import type { RepoJob, RepoTools } from "../leader/tools.ts";
 import { fileReader } from "../../../wiring/file_reader.ts";
 import { REPO_LABEL } from "../../../model/repo_names.ts";
@@ -128,12 +130,18 @@ export class OwnRepos implements RepoTools {
   ) {
     const { access, stack, prune, all } = job;
     const { deployStack } = await import("../../../../cli/stack/deploy.ts");
+    const { Recorder } = await import("../../../../cli/stack/recorder.ts");
     const { runRepoBuild } = await import("./repo_build.ts");
     const root = await Deno.realPath(this.#filesOf(access));
     const caller = { name: access.id, signal: enough };
     const rules = job.rules ?? await this.#rememberedRules(job);
     const place = { root, stack, rules, ageKey: access.secrets.AgeKey };
-    const read = await fileReader.run(caller, "readRepoStack", place);
+    // No person watches this deployment, so a refusal needs a record too.
+    const isRefused = (error: unknown) => !dryRun && !enough.aborted && !passes(error);
+    const read = await fileReader.run(caller, "readRepoStack", place).catch(async (error) => {
+      if (isRefused(error)) await this.#recordUnread(job, error);
+      throw error;
+    });
     const lines: string[] = [];
     const said = [...read.warnings];
     const env = this.#environment(new Map(read.contents), enough);
@@ -153,12 +161,17 @@ export class OwnRepos implements RepoTools {
     const check = (plan: StackPlan) => refuseOwnFiles(plan, root);
     const files = new RepoFiles(root, stack.folder);
     const building = { files, readFile: env.readFile, output: built, signal: enough };
+    const recorder = new Recorder(warningOnce(context), {
+      ...read,
+      lookup: (name) => values.get(name),
+      kept: async () => read.kept,
+    });
     const hooks: DeployHooks = {
       check,
       builds,
       changed,
       mark: { [REPO_LABEL]: job.repo },
-      input: { ...read, lookup: (name) => values.get(name), kept: async () => read.kept },
+      recorder,
       runBuild: (build, variables) => runRepoBuild(build, { ...building, variables }),
     };
     try {
@@ -168,14 +181,24 @@ export class OwnRepos implements RepoTools {
         said,
       };
     } catch (error) {
+      if (isRefused(error)) await recorder.maybeAbort(error);
       // The managers quote the values that they refuse, and every viewer sees this error.
-      const isRefusal = kindOf(error) === "invalid";
+      const isInvalid = kindOf(error) === "invalid";
       throw built.explained(
-        isRefusal ? new FleetError("invalid", withoutValues(messageOf(error))) : error,
+        isInvalid ? new FleetError("invalid", withoutValues(messageOf(error))) : error,
       );
     } finally {
       client.close();
     }
+  }
+
+  /** The record has no file, because secrets cannot be removed from a text that does not parse. */
+  async #recordUnread(job: RepoJob, error: unknown): Promise<void> {
+    const client = await this.#client(job);
+    const path = `/fleet/stacks/${encodeURIComponent(job.stack.name)}/aborted`;
+    // `error` becomes the stack's problem even without a record.
+    await client.post(path, { body: { File: "", Reason: messageOf(error) } }).catch(() => {});
+    client.close();
   }
 
   async #rememberedRules(job: RepoJob) {

@@ -31,7 +31,10 @@ export async function dataKey(sealed: readonly string[], ageKey: string): Promis
     for (const [identity] of ageKey.matchAll(/^AGE-SECRET-KEY-\S*/gm)) age.addIdentity(identity);
   } catch {
     // The library's message quotes the key.
-    throw new FleetError("invalid", "the age key is damaged: add the repo again with a whole one");
+    throw new FleetError(
+      "invalid",
+      "the age key is damaged: replace it with fleet repo update --age-key-file",
+    );
   }
   for (const one of sealed) {
     try {
