@@ -89,9 +89,12 @@ export async function openIdServer(): Promise<OpenIdServer> {
           const challenge = url(new Uint8Array(await crypto.subtle.digest("SHA-256", verifier)));
           // Like Google, this provider does not decode the client id.
           const login = `Basic ${btoa(`${CLIENT.id}:${CLIENT.secret.replace(" ", "+")}`)}`;
+          if (request.headers.get("authorization") !== login) {
+            const headers = { "www-authenticate": 'Basic realm="id"' };
+            return Response.json({ error: "invalid_client" }, { status: 401, headers });
+          }
           const isRight = asked?.get("code_challenge") === challenge &&
-            asked.get("redirect_uri") === form.get("redirect_uri") &&
-            request.headers.get("authorization") === login;
+            asked.get("redirect_uri") === form.get("redirect_uri");
           if (!isRight) return Response.json({ error: "invalid_grant" }, { status: 400 });
           return Response.json({
             access_token: "access",

@@ -172,6 +172,13 @@ function basicAuth(secret: string): oauth.ClientAuth {
 
 /** The provider's error description or error code; for any other error, its message. */
 function reasonOf(error: unknown): string {
+  if (error instanceof oauth.WWWAuthenticateChallengeError) {
+    const [challenge] = error.cause;
+    const { error: code, error_description: description } = challenge?.parameters ?? {};
+    return challenge?.scheme === "basic" || code === "invalid_client"
+      ? "it refuses the client id or secret, which an administrator corrects with fleet user sign-on set"
+      : description ?? code ?? `it answers ${error.status}`;
+  }
   if (
     error instanceof oauth.AuthorizationResponseError || error instanceof oauth.ResponseBodyError
   ) {

@@ -37,7 +37,7 @@ Deno.test("changed claims, foreign keys, old nonces, states and secrets are refu
     await assert.rejects(logIn(server), /Example did not confirm the login/, forge);
   }
   server.forge = "";
-  await assert.rejects(logIn(server, "wrong"), /did not confirm the login/);
+  await assert.rejects(logIn(server, "wrong"), /refuses the client id or secret/);
   const otherState = (query: string) => query.replace(/state=[^&]*/, "state=other");
   await assert.rejects(logIn(server, undefined, otherState), /state/);
   await assert.rejects(

@@ -182,6 +182,7 @@ Deno.test("failed registrations delay no order, and a person can retry at once",
   serve("blog.example.com");
   await clock.advance(HOUR_MS + 5 * 60_000);
   assert(tries <= 8, `${tries} registrations`);
+  assert(!cluster.store.byName("certificate", "blog.example.com")!.Failures, "no order has failed");
   tools.register = register;
   cluster.perform("certificate.retry", { name: "shop.example.com" });
   await clock.advance(2 * 60_000);
