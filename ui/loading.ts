@@ -13,6 +13,8 @@ const RETRY_MS = 3_000;
  * switches networks.
  */
 const PATIENCE_MS = 30_000;
+/** After this many timeouts without an answer, the last value is too old to show. */
+const MAX_TIMEOUTS = 2;
 /** The HTTP status that the agent returns if it cannot reach a node or the managers. */
 const UNAVAILABLE = 503;
 
@@ -30,6 +32,7 @@ export function keepLoading<T>(
   const controller = new AbortController();
   const { signal } = controller;
   let timer: ReturnType<typeof setTimeout> | undefined;
+  let timeouts = 0;
   const again = (ms: number | undefined) => {
     if (ms !== undefined) timer = setTimeout(run, ms);
   };
@@ -39,6 +42,7 @@ export function keepLoading<T>(
     load(limited()).then(
       (value) => {
         if (signal.aborted) return;
+        timeouts = 0;
         set(() => ({ kind: "there", value }));
         again(everyMs);
       },
@@ -48,6 +52,11 @@ export function keepLoading<T>(
         if (error instanceof ApiFailure) {
           set(() => failed);
           return again(error.status === UNAVAILABLE ? RETRY_MS : everyMs);
+        }
+        // One route can hang while the live feed works, and then no banner appears.
+        if (error.name === "TimeoutError" && ++timeouts >= MAX_TIMEOUTS) {
+          set(() => ({ kind: "failed", message: "The manager does not answer in time." }));
+          return again(RETRY_MS);
         }
         // The agent was not reached: keep the last value; a banner shows the problem.
         set((last) => last.kind === "there" ? last : failed);

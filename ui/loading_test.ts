@@ -52,3 +52,16 @@ Deno.test("a value is requested again when its node did not answer, but not when
   assert.equal(timers.length, 1);
   stop();
 });
+
+Deno.test("an old value is not shown as current while its route keeps hanging", async () => {
+  const { asked, timers, page, withTimers, stop } = begin(5_000);
+  const kinds: string[] = [];
+  for (const isLate of [false, true, true, false, true]) {
+    const { resolve, reject } = asked.at(-1)!;
+    await withTimers(() => isLate ? reject(new DOMException("", "TimeoutError")) : resolve("fine"));
+    kinds.push(page.state.kind);
+    timers.at(-1)!.run();
+  }
+  stop();
+  assert.deepEqual(kinds, ["there", "there", "failed", "there", "there"]);
+});

@@ -63,15 +63,17 @@ export const verb: Verb<Flags> = {
 
 async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
   const { client, env } = context;
+  const found: Finding[] = [];
   const answer = await client.get<ApiInfo>("/info").catch((error: unknown) => {
     if (error instanceof ConnectError) return error;
+    const text = `not checked, because this node does not describe itself: ${messageOf(error)}`;
+    if (!local) found.push(trouble("cluster", text, "mend that cause, or ask another manager"));
     return {} as ApiInfo;
   });
   if (answer instanceof ConnectError) return [unreached(client.host, answer)];
   const { Swarm, Name } = answer;
   const state = Swarm?.LocalNodeState ?? "inactive";
   const here = Name ?? "this node";
-  const found: Finding[] = [];
   if (state === "error") {
     found.push(trouble(here, Swarm?.Error ?? "its data cannot be read", "fleet recover"));
   }

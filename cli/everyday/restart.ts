@@ -1,4 +1,4 @@
-import { FleetError } from "../../src/base/errors.ts";
+import { FleetError, kindOf } from "../../src/base/errors.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import { getNode } from "../node/shared.ts";
 import { getService, putService } from "../service/shared.ts";
@@ -7,7 +7,7 @@ import type { Verb, VerbContext } from "../verb.ts";
 import { chosenServices } from "./services.ts";
 import { resumedSpec } from "../../src/model/stopped.ts";
 import { warningOnce } from "../warning_once.ts";
-import { maybeListedVolumes } from "../node/left_data.ts";
+import { listedVolumes } from "../node/left_data.ts";
 import { checkDataIsOn } from "./data_elsewhere.ts";
 import { startFirstWarnings } from "../../src/model/data_warnings.ts";
 import { writtenSources } from "../../src/model/task_data.ts";
@@ -44,7 +44,11 @@ export const verb: Verb<Flags> = {
       Spec.TaskTemplate?.ContainerSpec?.Mounts?.length
     );
     if (nodeId !== undefined && mounting.length > 0) {
-      const rows = await maybeListedVolumes(context.client) ?? [];
+      const rows = await listedVolumes(context.client).catch((error) => {
+        // An older manager has no list, and refuses an unknown route to people with limited rights.
+        if (["not-found", "forbidden"].includes(kindOf(error))) return [];
+        throw error;
+      });
       for (const { Spec } of mounting) checkDataIsOn({ id: nodeId, name: node! }, Spec, rows);
     }
     for (const [i, { ID, Spec }] of services.entries()) {

@@ -22,6 +22,10 @@ export interface Builder {
 
 const LOCAL_ENGINE = "unix:///var/run/docker.sock";
 
+/** Whether the CLI is connected to a node over the network. */
+export const isRemote = ({ client, via }: VerbContext): boolean =>
+  via !== undefined || !client.host.startsWith("unix://");
+
 /**
  * Chooses the Docker Engine for a build. The first rule that applies wins:
  * 1. If `on` names a node, use that node's engine.
@@ -33,7 +37,7 @@ export async function chooseBuilder(
   context: VerbContext,
   on: string | undefined,
 ): Promise<Builder> {
-  const { client, env, via } = context;
+  const { client, env } = context;
   if (on !== undefined && !await isConnectedNode(client, on)) {
     const { destination } = await findMachine(client, on);
     const tunnel = await env.sshTunnel(destination);
@@ -49,8 +53,7 @@ export async function chooseBuilder(
       },
     };
   }
-  const isHere = via === undefined && client.host.startsWith("unix://");
-  if (on === undefined && !isHere) {
+  if (on === undefined && isRemote(context)) {
     const own = await ownEngine(context);
     if (own) return own;
   }

@@ -2,7 +2,7 @@ import { FleetError } from "../../src/base/errors.ts";
 import { isImageReference } from "../../src/model/image_reference.ts";
 import { taggedImage } from "../../src/model/tagged_image.ts";
 import type { Verb } from "../verb.ts";
-import { chooseBuilder } from "./engines.ts";
+import { chooseBuilder, isRemote } from "./engines.ts";
 import { pushImage } from "./send_image.ts";
 import { clusterReference } from "../../src/model/cluster_image.ts";
 
@@ -29,6 +29,12 @@ export const verb: Verb<Flags> = {
     }
     const target = taggedImage(clusterReference(name ?? image));
     const builder = await chooseBuilder(context, from);
+    if (from === undefined && isRemote(context) && builder.client === context.client) {
+      const node = context.via ?? context.client.host;
+      context.warn(
+        `This machine's engine cannot push to the cluster, so ${image} comes from the engine of ${node}, and may be another version.`,
+      );
+    }
     try {
       const cut = target.lastIndexOf(":");
       await builder.client.request("POST", `/images/${image}/tag`, {

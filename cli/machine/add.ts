@@ -1,4 +1,4 @@
-import { FleetError } from "../../src/base/errors.ts";
+import { FleetError, kindOf, messageOf } from "../../src/base/errors.ts";
 import { quoted } from "../../src/base/shell_words.ts";
 import type { ApiNode, ApiSwarm } from "../api_types.ts";
 import { ApiError } from "../client.ts";
@@ -87,7 +87,13 @@ async function install(
   // Send the local release key to the new machine, which uses the key to verify its upgrades.
   const key = await env.readFile(RELEASE_KEY).then(
     (bytes) => new TextDecoder().decode(bytes).trim(),
-    () => "",
+    (error) => {
+      if (unsigned || kindOf(error) === "not-found") return "";
+      throw new FleetError(
+        "invalid",
+        `cannot read ${RELEASE_KEY}: ${messageOf(error)}; make it readable`,
+      );
+    },
   );
   const keyed = key === "" ? "" : `FLEET_RELEASE_KEY=${quoted(key)} `;
   if (releases) {

@@ -1,4 +1,5 @@
 /** Tells people about the data that a node would leave behind. */
+import { kindOf, messageOf } from "../../src/base/errors.ts";
 import { leftBehind, wayOut } from "../../src/features/volumes/model/left_behind.ts";
 import type { Parting } from "../../src/features/volumes/model/left_behind.ts";
 import type { ListedVolume } from "../../src/features/volumes/model/volume_list.ts";
@@ -22,6 +23,12 @@ export async function listedVolumes(
 export const maybeListedVolumes = (client: ApiClient): Promise<ListedVolume[] | undefined> =>
   listedVolumes(client, AbortSignal.timeout(LIST_TIMEOUT_MS)).catch(() => undefined);
 
+/** The warning about a list that failed. An older manager has no list. */
+export const unlistedLines = (error: unknown): string[] =>
+  kindOf(error) === "not-found"
+    ? []
+    : [`The node's data cannot be listed, and stays on it: ${messageOf(error)}`];
+
 /** The lines about a node's data, and the way to keep it. */
 export function leftLines(
   { env }: VerbContext,
@@ -33,14 +40,17 @@ export function leftLines(
   return lines.concat(wayOut(rows, nodeId) ?? []);
 }
 
-/** Warns of the data that the nodes leave behind, as far as it can be listed. */
+/** Warns of the data that the nodes leave behind, or that it cannot be listed. */
 export async function warnOfLeftData(
   context: VerbContext,
   nodeIds: readonly string[],
   parting: Parting,
 ): Promise<boolean> {
-  const rows = await maybeListedVolumes(context.client) ?? [];
-  const lines = nodeIds.flatMap((id) => leftLines(context, rows, id, parting));
+  if (nodeIds.length === 0) return false;
+  const lines = await listedVolumes(context.client, AbortSignal.timeout(LIST_TIMEOUT_MS)).then(
+    (rows) => nodeIds.flatMap((id) => leftLines(context, rows, id, parting)),
+    unlistedLines,
+  );
   for (const line of lines) context.warn(line);
   return lines.length > 0;
 }

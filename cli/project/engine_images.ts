@@ -23,6 +23,17 @@ export function engineImage(
   return client.get<EngineImage>(`/images/${image}/json`).catch(refused);
 }
 
+/** The image of a container. @throws ApiError if the engine fails, because the version is then unknown */
+export function containerImage(
+  { client }: VerbContext,
+  id: string,
+): Promise<EngineImage | undefined> {
+  return client.get<EngineImage>(`/images/${id}/json`).catch((error) => {
+    if (error instanceof ApiError && error.status < 500) return undefined;
+    throw error;
+  });
+}
+
 /** Undefined if the pull fails. The task's node then tries with the cluster's logins, and reports. */
 export async function pullImage(
   context: VerbContext,

@@ -15,7 +15,7 @@ import { taggedImage } from "../../src/model/tagged_image.ts";
 import { withOwnersVolumes } from "../../src/core/stack/owners_volumes.ts";
 import type { VerbContext } from "../verb.ts";
 import { oldContainers, oldNetworks } from "./compose_project.ts";
-import { digestOf, engineImage, pullImage } from "./engine_images.ts";
+import { containerImage, digestOf, engineImage, pullImage } from "./engine_images.ts";
 import { takeoverOf } from "./takeover_plan.ts";
 import { NO_TAKEOVER, readTakeover } from "./takeover_record.ts";
 import type { Takeover } from "./takeover_record.ts";
@@ -117,7 +117,8 @@ async function withLocalImage(
   if (policy === "always" && !ran) return service;
   // The engine's digest of a pushed image may be an old one, or one that no registry serves.
   if (!ran && lastPush(image, observed.pushed)) return service;
-  const digest = digestOf(image, await engineImage(context, ran?.image.id ?? image));
+  const found = ran ? containerImage(context, ran.image.id) : engineImage(context, image);
+  const digest = digestOf(image, await found);
   if (digest === undefined) return service;
   return {
     ...withSpec(service, pinnedSpec(service.spec, image, { Descriptor: { digest } }), observed),

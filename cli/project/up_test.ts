@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { emptyCluster } from "../../tests/support/stack_recorder.ts";
-import { FakeAgent } from "../testing/fake_agent.ts";
+import { FakeAgent, refusal } from "../testing/fake_agent.ts";
 import { runFleet } from "../testing/fake_environment.ts";
 
 const FILE = `services:
@@ -82,6 +82,8 @@ Deno.test("a takeover keeps the container's image, and leaves no running contain
     };
   };
   assert.match((await up("db", {}, project("db"))).writes, /db\/stop.*postgres:latest@sha256:15/);
+  const unread = { ...project("db"), "/images/old/json": refusal(500, "busy") };
+  assert.equal((await up("db", {}, unread)).writes, "[]");
   const { err, writes } = await up("--pull never", {}, project("db", "tool"));
   assert.match(err, /tool-1 runs and is not among the services/);
   assert.equal(writes, "[]");

@@ -1,4 +1,4 @@
-import { FleetError, messageOf } from "../../src/base/errors.ts";
+import { FleetError, kindOf, messageOf } from "../../src/base/errors.ts";
 import { parseDotEnv } from "../../src/core/stack/env_file.ts";
 import type { Lookup } from "../../src/core/stack/interpolate.ts";
 import { loadStack } from "../../src/core/stack/load.ts";
@@ -220,10 +220,15 @@ async function firstThere(
       return name;
     } catch (error) {
       throwRefusal(error);
+      // Skipping this file would choose other settings, or the project of a folder above.
+      if (!isAbsent(error)) return name;
     }
   }
   return undefined;
 }
+
+const isAbsent = (error: unknown): boolean =>
+  kindOf(error) === "not-found" || error instanceof Deno.errors.IsADirectory;
 
 /**
  * Rethrows `error` if it is a FleetError other than `not-found`. Ignores all other errors.
@@ -293,9 +298,12 @@ class Variables {
       bytes = await this.#context.env.readFile(name);
     } catch (error) {
       throwRefusal(error);
-      if (!(error instanceof FleetError)) {
-        this.#context.warn(`${name} cannot be read: ${messageOf(error)}`);
+      const sentence = `${name} cannot be read: ${messageOf(error)}`;
+      // A project's name and the paths of its data can depend on this file.
+      if (this.#isExpected && !isAbsent(error)) {
+        throw new FleetError("invalid", `${sentence}; make it readable, or give --env-file`);
       }
+      if (!(error instanceof FleetError)) this.#context.warn(sentence);
       return;
     }
     const names = this.#take(name, bytes, false);

@@ -3,7 +3,12 @@ import { boundedLines } from "../../src/features/volumes/model/left_behind.ts";
 import { cleanPath, dataTitle, isDataName } from "../../src/model/task_data.ts";
 import { isAnonymous } from "../../src/model/volume.ts";
 import type { ApiClient } from "../client.ts";
-import { leftLines, LIST_TIMEOUT_MS, maybeListedVolumes } from "../node/left_data.ts";
+import {
+  leftLines,
+  LIST_TIMEOUT_MS,
+  maybeListedVolumes,
+  unlistedLines,
+} from "../node/left_data.ts";
 import type { VerbContext } from "../verb.ts";
 import type { FleetInfo } from "../api_types.ts";
 
@@ -31,9 +36,9 @@ export async function ownDataLines(context: VerbContext): Promise<string[]> {
   ]);
   if (!info?.NodeID) return [];
   // The last node ends the cluster: no service is left to wait, and no node to take the data.
-  if (nodes?.length === 1) return await linesOfEngine(client).catch(() => []);
+  if (nodes?.length === 1) return await linesOfEngine(client).catch(unlistedLines);
   if (rows) return leftLines(context, rows, info.NodeID, "leave");
-  const lines = await linesOfEngine(client).catch(() => []);
+  const lines = await linesOfEngine(client).catch(unlistedLines);
   return lines.length === 0 ? [] : [
     ...lines,
     "Services that need this data will wait for it, start empty or start from a copy, as their policy says.",
