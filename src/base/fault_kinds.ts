@@ -77,6 +77,11 @@ export const FAULT_KINDS = {
     sentence: "a snapshot of the cluster failed, so its log grows",
     wayOut: "free space on its disk, or mend the disk",
   },
+  "manager-behind": {
+    ...RETRIED,
+    sentence: "as the leader, it cannot send the cluster's state to a manager that is behind",
+    wayOut: "keep the other managers running, and check the path to that one: fleet doctor",
+  },
   "disk-low": {
     ...LASTING,
     sentence: "a disk is filling up",

@@ -19,11 +19,13 @@ export class ProjectMounts implements TaskMounts {
   readonly isOnDisk = true;
   readonly #copies: string;
   readonly #records: string;
+  readonly #stacks: string;
   readonly #logger: Logger;
   /** Tasks can share a folder. */
   readonly #delivering = limiter(1);
 
-  constructor(dataDir: string, logger: Logger) {
+  constructor(dataDir: string, logger: Logger, stacks: string = STACKS_FOLDER) {
+    this.#stacks = stacks;
     this.#copies = `${dataDir}/task-files`;
     this.#records = `${dataDir}/delivered`;
     this.#logger = logger;
@@ -49,7 +51,7 @@ export class ProjectMounts implements TaskMounts {
       if (!bound) {
         await deliverFiles(source, entries);
         mounted.push({ source, target });
-      } else if (source.startsWith(`${STACKS_FOLDER}/`)) {
+      } else if (source.startsWith(`${this.#stacks}/`)) {
         await this.#delivering(() => this.#deliver(source, entries));
       }
     }
@@ -57,13 +59,13 @@ export class ProjectMounts implements TaskMounts {
   }
 
   async #deliver(source: string, entries: readonly PackedEntry[]): Promise<void> {
-    for (const folder of [this.#records, STACKS_FOLDER]) {
+    for (const folder of [this.#records, this.#stacks]) {
       await Deno.mkdir(folder, { recursive: true });
     }
     const record = `${this.#records}/${digestOf(source)}.json`;
     // Without a record, all existing files count as the service's own.
     const before = await Deno.readTextFile(record).then(JSON.parse).catch(() => []);
-    const real = await Deno.realPath(STACKS_FOLDER) + source.slice(STACKS_FOLDER.length);
+    const real = await Deno.realPath(this.#stacks) + source.slice(this.#stacks.length);
     const { delivered, skipped } = await deliverFiles(real, entries, new Map(before));
     await Deno.writeTextFile(record, JSON.stringify([...delivered]));
     for (const path of skipped) {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { silentLogger } from "../../base/log.ts";
+import { faultLogger } from "../../../tests/support/fault_logger.ts";
 import { dataKeys } from "./data_directory.ts";
 import type { StateFiles } from "./data_directory.ts";
 import { DataKeys } from "./data_keys.ts";
@@ -16,18 +16,19 @@ function world() {
     remove: (name) => void texts.delete(name),
   };
   const present = new Set<string>();
+  const logger = faultLogger();
   const start = () =>
     new DataKeys({
       files,
       paths: ["raft", "worker"],
       exists: (path) => present.has(path),
-      logger: silentLogger,
+      logger,
     });
   const stored = () => {
     const { current, previous } = dataKeys(files, { mayCreate: false });
     return { current: current.toHex(), previous: previous?.toHex() };
   };
-  return { texts, present, start, stored };
+  return { texts, present, start, stored, faults: logger.faults };
 }
 
 function database(answer: () => Promise<boolean> = () => Promise.resolve(true)) {
@@ -56,7 +57,7 @@ Deno.test("both keys are stored while records are encrypted again, then only the
 });
 
 Deno.test("after a crash, the replacement continues when the databases are open again", async () => {
-  const { present, start, stored } = world();
+  const { present, start, stored, faults } = world();
   const first = start();
   first.keys();
   present.add("raft").add("worker");
@@ -65,6 +66,7 @@ Deno.test("after a crash, the replacement continues when the databases are open 
   await first.rotate();
   const { current, previous } = stored();
   assert.notEqual(previous, undefined);
+  assert.deepEqual(faults.listed(), { "data-key-old": "no space left" });
   // A second rotation must wait for the first to finish, or the oldest key would be lost.
   await first.rotate();
   assert.deepEqual(stored(), { current, previous });
@@ -73,6 +75,7 @@ Deno.test("after a crash, the replacement continues when the databases are open 
   second.opened("raft", database());
   second.opened("worker", database());
   await second.rotate();
+  assert.deepEqual(faults.listed(), {});
   assert.equal(stored().previous, undefined);
   assert.notEqual(stored().current, current);
 });

@@ -3,9 +3,11 @@ import assert from "node:assert/strict";
 const SCRIPT = `
 const { guardRejections } = await import(Deno.args[0]);
 const logger = { log: (level, text, more) => console.log(level, text, more?.error ?? "") };
+let fault;
+logger.faults = { note: (kind) => fault = kind };
 if (Deno.args[1] === "guarded") guardRejections(logger);
 for (let i = 0; i < 1000; i++) void Promise.reject(new Error("too many connections"));
-setTimeout(() => console.log("alive"), 20);
+setTimeout(() => console.log("alive", fault), 20);
 `;
 
 async function run(how: string): Promise<{ code: number; lines: string[] }> {
@@ -28,6 +30,6 @@ Deno.test("an unhandled promise rejection is logged and does not end the process
   assert.equal(code, 0);
   assert.equal(lines.length, 11, "ten of a thousand are told");
   assert.match(lines[0] ?? "", /^error an unhandled failure.* too many connections$/);
-  assert.equal(lines.at(-1), "alive");
+  assert.equal(lines.at(-1), "alive agent-bug");
   assert.deepEqual(await run("unguarded"), { code: 1, lines: [] }, "the test can fail");
 });

@@ -1,6 +1,6 @@
 import { FleetError } from "../../base/errors.ts";
 import { macOf, withoutLength } from "../../model/network.ts";
-import { engineJson } from "../docker/engine.ts";
+import { EngineError, engineJson } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { runTool } from "./run_tool.ts";
 
@@ -85,7 +85,11 @@ async function farEnd(
     "GET",
     `/containers/${container}/json`,
     { signal },
-  ).catch((): Partial<ContainerJson> => ({}));
+  ).catch((error: unknown): Partial<ContainerJson> => {
+    // Without an answer, the container may still run, and a restored bridge would lack it for good.
+    if (!(error instanceof EngineError)) throw error;
+    return {};
+  });
   signal.throwIfAborted();
   if (!State?.Running) return undefined;
   const inside = await runTool(

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { EngineError } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { cablesOf } from "./cables.ts";
 
@@ -7,13 +8,16 @@ Deno.test("a container's veth pair is looked up until the container has the MAC 
   const path = Deno.env.get("PATH")!;
   const { signal } = new AbortController();
   const [reported, expected] = ["6a:11:22:33:44:55", "02:42:0a:00:01:05"];
+  let failure: Error | undefined;
   const engine = {
     request: (_method: string, path: string) =>
-      Promise.resolve(Response.json(
-        path.startsWith("/networks/")
-          ? { Containers: { c1: { MacAddress: reported, IPv4Address: "10.0.1.5/24" } } }
-          : { State: { Running: true, Pid: 7 } },
-      )),
+      failure && path.startsWith("/containers/")
+        ? Promise.reject(failure)
+        : Promise.resolve(Response.json(
+          path.startsWith("/networks/")
+            ? { Containers: { c1: { MacAddress: reported, IPv4Address: "10.0.1.5/24" } } }
+            : { State: { Running: true, Pid: 7 } },
+        )),
   } as unknown as EngineApi;
   /** Makes the program `name` print this JSON. */
   const say = (name: string, value: unknown) =>
@@ -34,6 +38,11 @@ Deno.test("a container's veth pair is looked up until the container has the MAC 
     // The veth pair is cached now, so the lookup no longer needs the container's device list.
     await say("nsenter", []);
     assert.deepEqual(await cablesOf(engine, "n1", signal, second), second);
+    // Only the engine's answer proves that a container is gone.
+    failure = new EngineError(404, "no such container");
+    assert.equal((await cablesOf(engine, "n1", signal)).size, 0);
+    failure = new Error("the engine restarts");
+    await assert.rejects(cablesOf(engine, "n1", signal), failure);
   } finally {
     Deno.env.set("PATH", path);
     await Deno.remove(folder, { recursive: true });

@@ -230,11 +230,14 @@ export class RaftPeer {
     const { clock, logger, id, events } = this.#options;
     const { index } = message.snapshot.meta;
     const bytes = message.snapshot.data.length;
+    const startedAt = clock.monotonic();
     sendSnapshot(caller, message, clock).then(() => {
       logger.log("info", "snapshot sent", { node: id, index, bytes });
       return true;
     }, (error: unknown) => {
       logger.log("warn", `snapshot not sent: ${messageOf(error)}`, { node: id, index, bytes });
+      const reason = `${this.addr}: ${messageOf(error)}`;
+      logger.faults?.note("manager-behind", reason, clock.monotonic() - startedAt);
       return false;
     }).then((ok) => {
       this.#snapshot = undefined;

@@ -146,6 +146,10 @@ class Transport implements RaftTransport {
     const { to } = message;
     const peer = this.#peers.get(to) ?? this.#leaving.get(to);
     const incoming = this.#incoming.get(to);
+    if (message.type === "snapshot" && incoming && peer && !peer.connected) {
+      // The member counts as reachable, but a snapshot needs the connection that this node opens.
+      this.#logger.faults?.note("manager-behind", `no connection to ${peer.addr}`);
+    }
     if (peer && (peer.connected || !incoming || message.type === "snapshot")) {
       return peer.send(message);
     }

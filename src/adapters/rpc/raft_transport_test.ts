@@ -5,6 +5,7 @@ import { FleetError } from "../../base/errors.ts";
 import { SeededRandom } from "../../base/random.ts";
 import type { Append, Heartbeat, InstallSnapshot, Message } from "../../core/raft/message.ts";
 import type { RpcContext, RpcListener, RpcStream, TlsCredentials } from "../../model/rpc.ts";
+import { faultLogger } from "../../../tests/support/fault_logger.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { realClock } from "../host/real_clock.ts";
 import { rpcDialer } from "./client.ts";
@@ -37,10 +38,12 @@ class Member implements AsyncDisposable {
   run: Run = { joinedIndex: 0, starts: 1, name: "first" };
   transport!: RaftTransport;
   listener!: RpcListener;
+  readonly faultClock = new ManualClock();
+  readonly logger = faultLogger(this.faultClock);
   readonly endpoint = new RaftEndpoint({
     clock: realClock,
     random: new SeededRandom(1),
-    logger: silentLogger,
+    logger: this.logger,
   });
 
   constructor(readonly id: string, readonly credentials: TlsCredentials) {}
@@ -446,3 +449,30 @@ withOpenssl.test("a removed member still gets the messages that were sent with i
   await eventually("cut off", () => !a.transport.connected("mgrb"), 3_000);
   assert.deepEqual(a.received, []);
 });
+
+for (
+  const [member, kinds] of [["refuses them", ["manager-behind"]], ["only connects outwards", [
+    "manager-behind",
+  ]], ["is off", []]] as const
+) {
+  withOpenssl.test(`faults after minutes of snapshots for a member that ${member}`, async () => {
+    const [a, b] = await members("mgra", "mgrb") as [Member, Member];
+    await using _a = a, _b = b;
+    if (member !== "refuses them") await b.listener.close();
+    if (member !== "is off") {
+      b.knows(a);
+      await eventually("a connection", () => a.transport.connected("mgrb"));
+    }
+    a.knows(b);
+    for (let sent = 1; sent <= 3; sent++) {
+      assert.deepEqual(a.logger.faults.listed(), {});
+      // The receiver refuses a snapshot with the wrong sender.
+      a.transport.send([snapshot("other", "mgrb", 10)]);
+      await eventually("a report", () => a.snapshots.length === sent);
+      await a.faultClock.advance(60_000);
+    }
+    assert.deepEqual(Object.keys(a.logger.faults.listed()), kinds);
+    await a.faultClock.advance(60_000);
+    assert.deepEqual(a.logger.faults.listed(), {});
+  });
+}

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { FleetError } from "../../base/errors.ts";
 import { Routes } from "./routes.ts";
 import { eventually, fixtures, startLab } from "./test_support.ts";
+import { faultLogger } from "../../../tests/support/fault_logger.ts";
 import { needing } from "../../../tests/support/needs.ts";
 
 const { test } = needing("openssl");
@@ -232,4 +233,14 @@ test("when a connection ends, its open streams and calls fail with the reason", 
   assert(client.closed.aborted);
   assert.throws(() => client.open("wait"), failure("unavailable", /is stopping/));
   await assert.rejects(client.call("wait", 1), failure("unavailable", /is stopping/));
+});
+
+test("a certificate that the listener cannot use is listed until a good one comes", async () => {
+  const logger = faultLogger();
+  await using lab = await startLab(new Routes(), { logger });
+  const { manager, worker } = await fixtures();
+  lab.credentials.swap({ ...manager, keyPem: worker.keyPem });
+  assert.deepEqual(Object.keys(logger.faults.listed()), ["certificate-unused"]);
+  lab.credentials.swap(manager);
+  assert.deepEqual(logger.faults.listed(), {});
 });

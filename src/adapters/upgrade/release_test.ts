@@ -156,3 +156,14 @@ Deno.test("versions that only know SHA256SUMS and its signature find both in a n
     assert.equal(new TextDecoder().decode(sums), `${hash}  ${NAME}\n`);
   });
 });
+
+Deno.test("an unreadable release key does not count as no key", async () => {
+  await withReleases(async ({ folder, release, upgrader }) => {
+    await release("1.2.0", {});
+    await Deno.remove(`${folder}/release.pem`);
+    await Deno.mkdir(`${folder}/release.pem`);
+    const source = `${folder}/built`;
+    await assert.rejects(upgrader.check({ source }), /cannot read .*release\.pem/);
+    await upgrader.check({ source, unsigned: true });
+  });
+});

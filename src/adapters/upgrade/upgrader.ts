@@ -1,4 +1,4 @@
-import { FleetError } from "../../base/errors.ts";
+import { FleetError, messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { quoted } from "../../base/shell_words.ts";
 import { compareVersions, isOlder } from "../../base/versions.ts";
@@ -83,7 +83,7 @@ export class Upgrader {
    * @throws FleetError
    */
   async check(request: UpgradeRequest): Promise<Outcome> {
-    const { version } = await findOffer(this.#source(request), this.#machine());
+    const { version } = await findOffer(this.#source(request), this.#machine(request));
     // `version` is empty for an unsigned executable, because the only way to learn its version
     // would be to run it.
     if (version !== "") this.#refuseVersion(version, request);
@@ -107,7 +107,7 @@ export class Upgrader {
     this.#busy = true;
     let staged = "";
     try {
-      const release = await obtain(this.#source(request), this.#machine());
+      const release = await obtain(this.#source(request), this.#machine(request));
       if (release.version !== "") this.#refuseVersion(release.version, request);
       staged = await stage(executable, release.bytes);
       const to = await versionOf(staged);
@@ -138,9 +138,9 @@ export class Upgrader {
     }
   }
 
-  #machine(): ReleaseMachine {
+  #machine({ unsigned }: UpgradeRequest): ReleaseMachine {
     const file = this.#options.variable("FLEET_RELEASE_KEY_FILE") || RELEASE_KEY;
-    return { arch: Deno.build.arch, releaseKey: textOf(file) };
+    return { arch: Deno.build.arch, releaseKey: unsigned ? undefined : releaseKeyIn(file) };
   }
 
   #source(request: UpgradeRequest): ReleaseRequest {
@@ -208,6 +208,19 @@ done`;
       stdout: "null",
       stderr: "null",
     }).spawn().unref();
+  }
+}
+
+/** @throws FleetError if the key is unreadable, because a node without one accepts unsigned files */
+function releaseKeyIn(path: string): string | undefined {
+  try {
+    return Deno.readTextFileSync(path);
+  } catch (error) {
+    if (error instanceof Deno.errors.NotFound) return undefined;
+    throw new FleetError(
+      "unavailable",
+      `cannot read ${path}: ${messageOf(error)}; make it readable`,
+    );
   }
 }
 
