@@ -42,9 +42,11 @@ export const verb: Verb<Flags> = {
     const { node, destination } = await findMachine(client, text);
     if (node?.Spec.Role === "manager") await refuseOwnManager(client, node);
     if (node) await warnOfLeftData(context, [node.ID], "remove");
-    else {warn(
+    else {
+      warn(
         `No manager lists ${text}, so its data is not checked. If it is a manager, demote it first, or its cluster can lose the quorum.`,
-      );}
+      );
+    }
     await confirm(env, `Remove ${text} from its cluster?`, yes);
     if (node?.Spec.Role === "manager") await demote(context, node);
     if (!node) await refuseUnknownManager(context, destination);

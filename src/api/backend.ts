@@ -110,7 +110,8 @@ export interface Backend {
   managersHeard(signal: AbortSignal): Promise<ManagerState>;
   init(request: InitRequest): Promise<string>;
   join(request: JoinRequest): Promise<readonly string[]>;
-  leave(force: boolean): Promise<readonly string[]>;
+  /** May return warnings. */
+  leave(force: boolean): Promise<readonly string[] | void>;
   /** @throws FleetError conflict (not locked), unauthorized (wrong key), invalid (malformed) */
   unlock(key: string): Promise<void>;
   /** Returns an empty string when autolock is off. */

@@ -48,7 +48,7 @@ export function swarmRoutes(app: Hono, backend: Backend): void {
     return Warnings.length > 0 ? c.json({ Warnings }) : c.body(null, 200);
   });
   app.post("/swarm/leave", async (c) => {
-    const Warnings = await backend.leave(looseBoolean(c, "force"));
+    const Warnings = await backend.leave(looseBoolean(c, "force")) ?? [];
     return Warnings.length > 0 ? c.json({ Warnings }) : c.body(null, 200);
   });
   app.post("/swarm/update", async (c) => {
