@@ -10,7 +10,7 @@ export interface FleetRoutes {
   /** Show a node's paths through WireGuard. */
   "GET /fleet/self/wireguard": { input: object; answer: Record<string, never> };
   /** Test a TCP connection from a node. */
-  "GET /fleet/self/reach": { input: { query?: { address?: string } }; answer: { ms: number; ok: boolean; why: string } };
+  "GET /fleet/self/reach": { input: { query?: { address?: string } }; answer: { at?: string; ms: number; ok: boolean; tunnelled?: boolean; why: string } };
   /** Let a node answer UDP probes. */
   "GET /fleet/self/echo": { input: { query?: { port?: string; local?: string } }; answer: { Port: number } };
   /** Send UDP probes from a node. */
@@ -28,7 +28,7 @@ export interface FleetRoutes {
   /** Show a node's paths through WireGuard. */
   "GET /fleet/nodes/{id}/wireguard": { input: { params: { id: string } }; answer: Record<string, never> };
   /** Test a TCP connection from a node. */
-  "GET /fleet/nodes/{id}/reach": { input: { params: { id: string }; query?: { address?: string } }; answer: { ms: number; ok: boolean; why: string } };
+  "GET /fleet/nodes/{id}/reach": { input: { params: { id: string }; query?: { address?: string } }; answer: { at?: string; ms: number; ok: boolean; tunnelled?: boolean; why: string } };
   /** Let a node answer UDP probes. */
   "GET /fleet/nodes/{id}/echo": { input: { params: { id: string }; query?: { port?: string; local?: string } }; answer: { Port: number } };
   /** Send UDP probes from a node. */

@@ -14,7 +14,7 @@ import { examine } from "./health.ts";
 import type { Health } from "./health.ts";
 import { paths } from "./paths.ts";
 import { managerContact } from "./worker.ts";
-import { quorumCheck } from "../../src/model/tolerance.ts";
+import { quorumCheck, WITHOUT_STATE } from "../../src/model/tolerance.ts";
 import type { ManagerCounts } from "../../src/model/tolerance.ts";
 import { hostname } from "../upgrade/nodes.ts";
 import { unreached } from "./unreached.ts";
@@ -91,8 +91,10 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
     }
     return found;
   }
-  const info = await client.get<ManagerCounts>("/fleet/info");
-  const members = findingOf(quorumCheck(info));
+  const info = await client.get<ManagerCounts & { Nodes?: number }>("/fleet/info");
+  const members = info.Nodes === 0
+    ? trouble(here, WITHOUT_STATE.Sentence, WITHOUT_STATE.WayOut)
+    : findingOf(quorumCheck(info));
   if (members.level === "error") {
     // Without a leader, this node cannot check the other nodes, and its list of nodes may be old.
     const others = (await client.get<ApiNode[]>("/nodes")).filter(({ ID }) => ID !== Swarm.NodeID);

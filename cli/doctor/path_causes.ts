@@ -1,5 +1,5 @@
 /** Turns the test of the path between two nodes into its state, its cause and the cure. */
-import { isIP, isIPv4 } from "../../src/base/addresses.ts";
+import { isIP, isIPv4, parseHostPort } from "../../src/base/addresses.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
 import type { NetworkPath, OverlayPath } from "../../src/model/overlay_path.ts";
 import { ok, trouble, warning } from "./findings.ts";
@@ -9,7 +9,7 @@ import type { Health } from "./health.ts";
 export interface End extends Partial<Pick<Health, "Mtu" | "DataPath" | "Tunnel">> {
   readonly id: string;
   readonly name: string;
-  /** The address from which the node reaches the leader. */
+  /** The address that others see: from which it reaches the leader, or at which a worker dials it. */
   readonly seenAt: string;
 }
 
@@ -29,12 +29,67 @@ export interface Probed {
 
 const WIREGUARD = "fleet network wireguard on";
 const NO_OFFLOAD = "ethtool -K DEVICE tx-checksum-ip-generic off";
+const VPN_DEVICE = /^(wg|tun)/;
 
+const iptablesFor = (address: string) => address.includes(":") ? "ip6tables" : "iptables";
 const arrow = ({ from, to }: Pair) => `${from.name} -> ${to.name}`;
 const way = ({ relay }: Pair) => relay === undefined ? "direct" : `relayed by ${relay}`;
 const works = (pair: Pair, text: string) => ok(arrow(pair), `${way(pair)}: ${text}`);
 const broken = (pair: Pair, text: string, fix: string) =>
   trouble(arrow(pair), `broken: ${text}`, fix);
+
+/** Explains why `from` cannot connect to the manager `to`. */
+export function managerVerdict(from: End, to: End, address: string, why: string): Finding {
+  const text = `cannot reach manager ${to.name} at ${address}: ${why}`;
+  const { host, port } = parseHostPort(address, 0);
+  const own = to.DataPath?.Own ?? [];
+  if (!to.Tunnel && own.includes(host) && !own.includes(to.seenAt) && from.seenAt !== to.seenAt) {
+    return trouble(from.name, `${text}; it is behind NAT, others see ${to.seenAt}`, WIREGUARD);
+  }
+  return trouble(
+    from.name,
+    text,
+    `allow TCP port ${port} from ${from.name} to ${to.name}` +
+      `; if that address has changed, run fleet address NEW-ADDRESS on ${to.name}` +
+      (to.Tunnel ? "" : `; if it is behind NAT, run ${WIREGUARD}`),
+  );
+}
+
+/** A pair with its verdict, and its test through overlay networks if it had one. */
+export interface Tested {
+  readonly pair: Pair;
+  readonly finding: Finding;
+  readonly path?: OverlayPath;
+}
+
+/**
+ * Blames a third node for a silent path that leads through it. The engine drops forwarded packets.
+ * A VPN's route names no gateway, so its hub is taken to be the only node that reaches both ends.
+ */
+export function hubVerdict({ pair, path }: Tested, all: readonly Tested[]): Finding | undefined {
+  const { from, to, dataPort } = pair;
+  const passes = (path?: OverlayPath) => path?.Networks.some(({ Answers }) => Answers);
+  if (!path?.Route || passes(path) || from.Tunnel || addressFault(pair)) return;
+  const { Device = "", Gateway = "" } = path.Route;
+  const towards = ({ id }: End) => all.filter((one) => one.pair.to.id === id && passes(one.path));
+  const between = towards(from).flatMap(({ pair: { from: hub }, path }) => {
+    const onward = towards(to).find((one) => one.pair.from.id === hub.id);
+    const [inward, outward] = [path?.Route?.Device, onward?.path?.Route?.Device];
+    return inward && outward ? [{ hub, inward, outward }] : [];
+  });
+  const found = between.find(({ hub }) => hub.DataPath?.Own.includes(Gateway)) ??
+    (between.length === 1 && VPN_DEVICE.test(Device) ? between[0] : undefined);
+  if (!found) return;
+  const { hub: { name }, inward, outward } = found;
+  const rule = `-i ${shellWord(inward)} -o ${shellWord(outward)} -j ACCEPT`;
+  return broken(
+    pair,
+    `both reach ${name}, which seems to be their hub and forwards nothing between them`,
+    `${
+      iptablesFor(path.Route.To)
+    } -I DOCKER-USER ${rule} on ${name}, and keep it in its firewall's settings; if that does not help, allow UDP port ${dataPort} on ${to.name}`,
+  );
+}
 
 /** Judges a test through the overlay networks that the pair shares. */
 export function overlayVerdict(pair: Pair, { Networks, Route }: OverlayPath): Finding {
@@ -120,11 +175,15 @@ function silence(pair: Pair, isEncrypted: boolean, route?: OverlayPath["Route"])
   const [what, match] = isEncrypted
     ? ["IP protocol 50 (ESP)", "esp"]
     : [`UDP port ${dataPort}`, `udp --dport ${dataPort}`];
-  const program = told.includes(":") ? "ip6tables" : "iptables";
+  const program = iptablesFor(told);
+  // Without a route, `hubVerdict` cannot find the hub.
+  const hub = !route && from.DataPath?.IsChosen
+    ? `; if a third node is the hub of their VPN, run ${program} -I DOCKER-USER -i DEVICE -o DEVICE -j ACCEPT there instead`
+    : "";
   return broken(
     pair,
     `no packet comes back: ${what} is blocked in one direction or both`,
-    `${program} -I INPUT -s ${source} -p ${match} -j ACCEPT on ${to.name}, and allow ${what} between the nodes in every firewall's settings, also your provider's`,
+    `${program} -I INPUT -s ${source} -p ${match} -j ACCEPT on ${to.name}, and allow ${what} between the nodes in every firewall's settings, also your provider's${hub}`,
   );
 }
 

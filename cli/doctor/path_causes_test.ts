@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { NetworkPath } from "../../src/model/overlay_path.ts";
-import { datagramVerdict, overlayVerdict } from "./path_causes.ts";
+import { datagramVerdict, hubVerdict, managerVerdict, overlayVerdict } from "./path_causes.ts";
 import type { End, Pair } from "./path_causes.ts";
 
 const end = (name: string, Addr: string): End => (
@@ -48,4 +48,29 @@ Deno.test("lost datagrams are an error only at the data path's own port", () => 
     assert.equal(found.level, level);
     assert.match(found.fix!, /UDP port 5789 between/);
   }
+});
+
+Deno.test("an unreachable manager needs WireGuard if it is behind NAT, and else an open port", () => {
+  const fix = (seenAt: string) =>
+    managerVerdict(PAIR.from, { ...PAIR.to, seenAt }, "192.0.2.2:2377", "no answer").fix!;
+  assert.equal(fix("198.51.100.1"), "fleet network wireguard on");
+  assert.match(fix("192.0.2.2"), /^allow TCP port 2377 from a to b/);
+});
+
+Deno.test("a hub is blamed only for a silent path that leads through it", () => {
+  const hub = end("c", "192.0.2.3");
+  const fix = (route: { Device: string; Gateway?: string }, reachesBoth = true) => {
+    const tested = (from: End, to: End, Answers: boolean) => {
+      const network = { ...DEAD, Name: "back", Encrypted: false, Mtu: 1450, Overhead: 50, Answers };
+      const pair = { ...PAIR, from, to };
+      const path = { Networks: [network], Route: { To: to.seenAt, ...route } };
+      return { pair, path, finding: overlayVerdict(pair, path) };
+    };
+    const others = [tested(hub, PAIR.from, true), tested(hub, PAIR.to, reachesBoth)];
+    return hubVerdict(tested(PAIR.from, PAIR.to, false), others)?.fix ?? "";
+  };
+  assert.match(fix({ Device: "wg0" }), /^iptables -I DOCKER-USER -i wg0 -o wg0 -j ACCEPT on c/);
+  assert.match(fix({ Device: "eth0", Gateway: "192.0.2.3" }), /-i eth0 -o eth0 -j ACCEPT on c/);
+  assert.equal(fix({ Device: "eth0", Gateway: "192.0.2.254" }), "");
+  assert.equal(fix({ Device: "wg0" }, false), "");
 });

@@ -4,12 +4,12 @@ import type { ApiClient } from "../client.ts";
 import { formatHostPort } from "../../src/base/addresses.ts";
 import { messageOf } from "../../src/base/errors.ts";
 import type { Finding } from "./findings.ts";
-import { ok, trouble, warning } from "./findings.ts";
+import { ok, warning } from "./findings.ts";
 import { compareText } from "../../src/base/compare_text.ts";
-import type { OverlayPath } from "../../src/model/overlay_path.ts";
+import type { OverlayPath, Reached } from "../../src/model/overlay_path.ts";
 import type { Health } from "./health.ts";
-import { datagramVerdict, overlayVerdict } from "./path_causes.ts";
-import type { End, Pair, Probed } from "./path_causes.ts";
+import { datagramVerdict, hubVerdict, managerVerdict, overlayVerdict } from "./path_causes.ts";
+import type { End, Pair, Probed, Tested } from "./path_causes.ts";
 import { hostname } from "../upgrade/nodes.ts";
 
 /**
@@ -20,12 +20,6 @@ const ALL_PAIRS = 16;
 const NEIGHBOURS = 4;
 /** Limit for concurrent requests. */
 const AT_ONCE = 8;
-
-interface Reached {
-  readonly ok: boolean;
-  readonly ms: number;
-  readonly why: string;
-}
 
 interface Facts {
   readonly dataPort: number;
@@ -41,6 +35,8 @@ export async function paths(
 ): Promise<Finding[]> {
   const ready = nodes.filter(({ Status }) => Status.State === "ready");
   const managers = ready.filter(({ ManagerStatus }) => ManagerStatus?.Addr);
+  /** The address at which a node has reached a manager, by the ids of both. */
+  const dialled = new Map<string, string>();
   const reached = await eachPair(ready, managers, async (from, to) => {
     const address = to.ManagerStatus!.Addr!;
     const reach = (address: string) =>
@@ -48,53 +44,61 @@ export async function paths(
     // A manager behind NAT answers only through WireGuard.
     const inner = facts.reports.get(to.ID)?.Tunnel?.Addr;
     if (inner && (await reach(`${inner}:${address.split(":").at(-1)}`)).ok) return undefined;
-    const { ok: fine, why } = await reach(address);
-    return fine ? undefined : trouble(
-      hostname(from),
-      `cannot reach manager ${hostname(to)} at ${address}: ${why}`,
-      `allow TCP port ${address.split(":").at(-1)} from ${hostname(from)} to ${hostname(to)}` +
-        `; if that address has changed, run fleet address NEW-ADDRESS on ${hostname(to)}`,
-    );
+    const { ok: fine, why, at } = await reach(address);
+    if (at) dialled.set(`${from.ID} ${to.ID}`, at);
+    return fine ? undefined : managerVerdict(endOf(from, facts), endOf(to, facts), address, why);
   });
   return [
     ...summed(reached, "every node reaches every manager"),
-    ...await dataPaths(client, ready, facts),
+    ...await dataPaths(client, ready, facts, dialled),
   ];
+}
+
+function endOf(node: ApiNode, { reports }: Facts): End {
+  const { Tunnel, ...report } = reports.get(node.ID) ?? {};
+  return {
+    ...report,
+    // A tunnel on trial carries no container traffic.
+    ...(Tunnel && Tunnel.Addr === report.DataPath?.Addr ? { Tunnel } : {}),
+    id: node.ID,
+    name: hostname(node),
+    seenAt: node.Status.Addr ?? "",
+  };
 }
 
 async function dataPaths(
   client: ApiClient,
   ready: readonly ApiNode[],
-  { dataPort, reports }: Facts,
+  facts: Facts,
+  dialled: ReadonlyMap<string, string>,
 ): Promise<Finding[]> {
+  const { dataPort, reports } = facts;
   // A node that gave no report already has a finding, and would delay each of its tests.
   const nodes = ready.filter(({ ID }) => reports.has(ID));
   if (nodes.length < 2) return [];
   const names = new Map(ready.map((node) => [node.ID, hostname(node)]));
-  const end = (node: ApiNode): End => {
-    const { Tunnel, ...report } = reports.get(node.ID)!;
-    return {
-      ...report,
-      // A tunnel on trial carries no container traffic.
-      ...(Tunnel && Tunnel.Addr === report.DataPath?.Addr ? { Tunnel } : {}),
-      id: node.ID,
-      name: hostname(node),
-      seenAt: node.Status.Addr ?? "",
-    };
+  // The leader sees itself at its own address, so only its workers show that it is behind NAT.
+  const end = (node: ApiNode, other: ApiNode): End => {
+    const [found, at] = [endOf(node, facts), dialled.get(`${other.ID} ${node.ID}`)];
+    return at && found.DataPath?.Own.includes(at) === false ? { ...found, seenAt: at } : found;
   };
-  const tried = await eachPair(nodes, nodes, (a, b) => {
-    const [from, to] = [end(a), end(b)];
+  const tested: Tested[] = [];
+  const untested = await eachPair(nodes, nodes, async (a, b) => {
+    const [from, to] = [end(a, b), end(b, a)];
     const via = from.Tunnel?.Routes.find(({ NodeID }) => NodeID === to.id)?.Via;
-    return testPair(client, { from, to, dataPort, relay: via && (names.get(via) ?? via) });
+    const relay = via && (names.get(via) ?? via);
+    tested.push(await testPair(client, { from, to, dataPort, relay }));
+    return undefined;
   }, nodes.length > ALL_PAIRS ? NEIGHBOURS : nodes.length);
-  const found = tried.filter((finding) => finding !== undefined)
+  const found = [...untested, ...tested.map((one) => hubVerdict(one, tested) ?? one.finding)]
+    .filter((finding) => finding !== undefined)
     .sort((a, b) => compareText(a.subject, b.subject));
   if (found.some(({ level }) => level !== "ok")) return found;
   const fine = `datagrams of full size pass unchanged between all nodes (${found.length} tried)`;
   return [...found, ok("network", fine)];
 }
 
-async function testPair(client: ApiClient, pair: Pair): Promise<Finding> {
+async function testPair(client: ApiClient, pair: Pair): Promise<Tested> {
   const { from, to } = pair;
   // An older agent cannot run the test, but its kernel answers the other node's packets.
   const [asker, peer] = from.DataPath ? [from, to] : [to, from];
@@ -104,8 +108,11 @@ async function testPair(client: ApiClient, pair: Pair): Promise<Finding> {
         // An older manager lacks the route.
         if (!(error instanceof ApiError) || error.status !== 404) throw error;
       });
-  if (!path || path.Networks.length === 0) return await testDatagrams(client, pair);
-  return overlayVerdict(pair, asker === from ? path : { Networks: path.Networks });
+  if (!path || path.Networks.length === 0) {
+    return { pair, finding: await testDatagrams(client, pair) };
+  }
+  const own = asker === from ? path : { Networks: path.Networks };
+  return { pair, finding: overlayVerdict(pair, own), path: own };
 }
 
 async function testDatagrams(client: ApiClient, pair: Pair): Promise<Finding> {

@@ -1,4 +1,5 @@
 import { messageOf } from "../../src/base/errors.ts";
+import type { Reached } from "../../src/model/overlay_path.ts";
 import type { ApiClient } from "../client.ts";
 import { ok, trouble, warning } from "./findings.ts";
 import type { Finding } from "./findings.ts";
@@ -12,7 +13,7 @@ export async function managerContact(
   health: Health | undefined,
 ): Promise<Finding> {
   const failureAt = async (address: string) => {
-    const reached = await client.get<{ ok: boolean; why: string }>("/fleet/self/reach", {
+    const reached = await client.get<Reached>("/fleet/self/reach", {
       query: { address },
     });
     return reached.ok ? [] : [`${address}: ${reached.why}`];
@@ -26,14 +27,21 @@ export async function managerContact(
   }
   const fix = "start the manager (systemctl start fleet), and allow TCP to it; " +
     `if it has moved, run fleet address --manager NEW-ADDRESS on ${name}`;
+  const nat = health?.Tunnel ? "" : "; if it is behind NAT, run fleet network wireguard on";
   if (failures.length === addresses.length) {
     return trouble(name, `it reaches no manager (${failures.join("; ") || "none is known"})`, fix);
   }
   if (health?.SessionProblem) {
     const text = `it has no session with the managers: ${health.SessionProblem}`;
-    return trouble(name, text, "run fleet doctor on a manager, and compare the machines' clocks");
+    return trouble(
+      name,
+      text,
+      /clock/.test(health.SessionProblem)
+        ? `timedatectl set-ntp true on ${name} and on the managers; if their clocks are right, run fleet doctor on a manager`
+        : "run fleet doctor on a manager",
+    );
   }
   return failures.length > 0
-    ? warning(name, `it does not reach every manager (${failures.join("; ")})`, fix)
+    ? warning(name, `it does not reach every manager (${failures.join("; ")})`, fix + nat)
     : ok(name, "it reaches every manager");
 }

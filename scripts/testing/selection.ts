@@ -7,6 +7,7 @@ import { MAIN_JOB, nameOf, realJob, realJobs, realTests } from "./real_jobs.ts";
 const TOO_LONG_FOR_CI: readonly string[] = [
   "vm/service",
   "vm/engines",
+  "networks/hidden_nodes",
   "networks/overlay on bookworm",
   "simulation of the control plane, seeds 21 to 200",
 ];

@@ -5,8 +5,8 @@ import { select } from "./selection.ts";
 
 const names = (...words: string[]) => select(words).map(({ name }) => name);
 
-Deno.test("all runs every test file once, and CI lacks only four jobs", () => {
-  assert.equal(names("long").length, 4);
+Deno.test("all runs every test file once, and CI lacks only five jobs", () => {
+  assert.equal(names("long").length, 5);
   assert.deepEqual([...names(), ...names("rest"), ...names("long")].sort(), names("all").sort());
   const files = select(["all"]).filter(({ env }) => !env).flatMap(({ files = [] }) => files);
   const all = ["cli", "client", "contrib", "scripts", "src", "tests", "ui"].flatMap(testFilesBelow);

@@ -17,6 +17,8 @@ export interface LocalState {
   readonly innerAddr?: string;
   /** Where this node also dials a manager, by the manager's advertised address. */
   readonly managersVia?: ReadonlyMap<string, string | undefined>;
+  /** The managers' addresses in WireGuard, by their advertised addresses. */
+  readonly managersInTunnel?: ReadonlyMap<string | undefined, string>;
   /** Whether a manager runs here and is ready. */
   readonly manager: boolean;
   readonly error: string;

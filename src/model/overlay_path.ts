@@ -1,4 +1,4 @@
-/** What a node finds out about its path to a peer by sending packets through overlay networks. */
+/** What a node finds out about its path to a peer by sending packets. */
 
 /** The result on one network. Sizes are those of containers' IP packets, in bytes. */
 export interface NetworkPath {
@@ -20,4 +20,15 @@ export interface OverlayPath {
   readonly Networks: readonly NetworkPath[];
   /** The machine's route for frames to the peer; `Device` is absent if there is none. */
   readonly Route?: { readonly To: string; readonly Device?: string; readonly Gateway?: string };
+}
+
+/** The result of a TCP connection from a node. Older agents omit `at` and `tunnelled`. */
+export interface Reached {
+  readonly ok: boolean;
+  readonly ms: number;
+  readonly why: string;
+  /** The address that answered. For a manager, it can be the one by which the node joined. */
+  readonly at?: string;
+  /** Whether a manager answered only through WireGuard. */
+  readonly tunnelled?: boolean;
 }

@@ -24,6 +24,12 @@ export function toleranceSentence(total: number, reachable: number): string {
   return `${head}: ${survives}${advice}`;
 }
 
+/** A manager with an empty store can judge neither the quorum nor the cluster. */
+export const WITHOUT_STATE = {
+  Sentence: "this new manager has not received the cluster's state yet",
+  WayOut: "if this lasts, run fleet doctor on another manager",
+} as const;
+
 /** What a manager knows beside the store. */
 export interface Managers {
   readonly selfId: string;
@@ -57,8 +63,10 @@ export function managerCounts({ managers, stale }: Omit<Managers, "selfId">): Ma
     Managers: managers.length,
     Voters: voters.length,
     ManagersReachable: reachable,
-    Tolerance: toleranceSentence(voters.length, reachable) +
-      (joining > 0 ? `; ${joining} more still catching up` : ""),
+    Tolerance: managers.length === 0
+      ? WITHOUT_STATE.Sentence
+      : toleranceSentence(voters.length, reachable) +
+        (joining > 0 ? `; ${joining} more still catching up` : ""),
   };
 }
 
@@ -71,8 +79,10 @@ export function quorumCheck(counts: ManagerCounts): Check {
     return { ...lost, Severity: "error", WayOut: "fleet recover --dry-run" };
   }
   if (ManagersReachable >= Math.max(3, Managers)) return said;
-  const WayOut = ManagersReachable < Managers
+  const WayOut = ManagersReachable < Voters
     ? "start the agents of the unreachable managers"
+    : Voters < Managers
+    ? "wait a minute; a new manager catches up only if it and the leader can connect to each other"
     : "fleet join-token manager, or fleet promote NODE";
   return { ...said, Kind: "few-managers", Severity: "notice", WayOut };
 }

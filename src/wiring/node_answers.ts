@@ -33,6 +33,7 @@ import { jsonCall } from "../roles/exchange/node_calls.ts";
 import type { NodeCalls } from "../roles/exchange/node_calls.ts";
 import type { UiLinks } from "../api/routes/parts.ts";
 import type { AddressChange } from "../roles/node/address_change.ts";
+import type { Reached } from "../model/overlay_path.ts";
 import type { TunnelState } from "../model/tunnel.ts";
 
 type OverlayCheck = (signal: AbortSignal) => Promise<OverlaySupport>;
@@ -129,16 +130,7 @@ export function kernelCalls(parts: Parts): NodeCalls {
     wireguard: jsonCall(() => parts.tunnel() ?? {}),
     day: jsonCall((query) => day.of(query.get("service") ?? undefined)),
     dashboard: jsonCall((query) => ({ URL: dashboardLink(parts.uiLinks(), query) })),
-    reach: jsonCall(async (query) => {
-      const tryAt = (text: string) => {
-        const { host, port } = parseHostPort(text, 2377);
-        return reach(host, port);
-      };
-      const asked = query.get("address") ?? "";
-      const via = localState().managersVia?.get(asked);
-      const first = via === undefined ? undefined : await tryAt(via);
-      return first?.ok ? first : await tryAt(asked);
-    }),
+    reach: jsonCall((query) => reachAsDialled(query.get("address") ?? "", localState())),
     echo: jsonCall((query) => ({ Port: echo(local(query), Number(query.get("port") ?? 0)).port })),
     probe: jsonCall(async (query) => {
       const { host, port } = parseHostPort(query.get("address") ?? "", 4789);
@@ -165,6 +157,21 @@ export function kernelCalls(parts: Parts): NodeCalls {
       return { From: from, To: to, Warning: warning };
     }),
   };
+}
+
+/** Tests an address. A manager is tried on every way that this node's agent takes. */
+async function reachAsDialled(address: string, state: LocalState): Promise<Reached> {
+  const tryAt = (text: string, defaultPort = 2377) => {
+    const { host, port } = parseHostPort(text, defaultPort);
+    return reach(host, port);
+  };
+  const [via, inner] = [state.managersVia?.get(address), state.managersInTunnel?.get(address)];
+  const first = via === undefined || via === address ? undefined : await tryAt(via);
+  const plain = first?.ok ? first : await tryAt(address);
+  if (plain.ok) return plain;
+  const last = inner === undefined ? plain : await tryAt(inner, parseHostPort(address, 0).port);
+  if (last.ok) return { ...last, tunnelled: true };
+  return first ? { ...plain, why: `${plain.why}, and at ${via}: ${first.why}` } : plain;
 }
 
 /**

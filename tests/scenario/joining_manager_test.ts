@@ -26,3 +26,12 @@ Deno.test("a manager that has not caught up does not count for the majority", as
   const { out } = await runFleet(["recover", "--dry-run"], { host: agent.host });
   assert.match(out, /A majority answers: there is nothing to recover/);
 });
+
+Deno.test("the doctor does not judge the cluster by a new manager's empty store", async () => {
+  const info = { Nodes: 0, Managers: 2, Voters: 1, ManagersReachable: 1 };
+  await using agent = new FakeAgent((request) =>
+    request.path === "/fleet/info" ? info : request.path === "/nodes" ? [] : answerFixture(request)
+  );
+  const { out } = await runFleet(["doctor"], { host: agent.host });
+  assert.match(out, /error .* this new manager has not received .*\n.* on another manager/);
+});

@@ -1,4 +1,5 @@
 import { FleetError } from "../../../src/base/errors.ts";
+import type { Reached } from "../../../src/model/overlay_path.ts";
 import type { ApiNode } from "../../api_types.ts";
 import type { ApiClient } from "../../client.ts";
 import { confirm } from "../../confirm.ts";
@@ -25,21 +26,24 @@ export const verb: Verb<{ readonly yes?: boolean }> = {
   },
 };
 
-/** Managers that lose each other could not even turn WireGuard on again. */
+/** A node that loses its managers could not even learn that WireGuard is on again. */
 async function checkManagersMeet(client: ApiClient): Promise<void> {
-  const managers = (await client.get<ApiNode[]>("/nodes"))
-    .filter(({ ManagerStatus, Status }) => ManagerStatus?.Addr && Status.State === "ready");
-  for (const to of managers) {
-    for (const from of managers.filter((one) => one !== to)) {
-      const query = { address: to.ManagerStatus!.Addr! };
-      if ((await client.get<{ ok: boolean }>(`/fleet/nodes/${from.ID}/reach`, { query })).ok) {
-        continue;
-      }
+  const ready = (await client.get<ApiNode[]>("/nodes"))
+    .filter(({ Status }) => Status.State === "ready");
+  for (const to of ready.filter(({ ManagerStatus }) => ManagerStatus?.Addr)) {
+    const { Addr: address = "", Leader } = to.ManagerStatus!;
+    for (const from of ready.filter((one) => one !== to && (one.ManagerStatus || Leader))) {
+      const { ok, tunnelled } = await client.get<Reached>(`/fleet/nodes/${from.ID}/reach`, {
+        query: { address },
+      });
+      if (ok && !tunnelled) continue;
+      const [name, manager] = [hostname(from), hostname(to)];
+      const wayOut = from.ManagerStatus
+        ? `run fleet node demote ${manager}`
+        : `forward its port, and run fleet address --manager PUBLIC-ADDRESS on ${name}`;
       throw new FleetError(
         "conflict",
-        `${hostname(from)} reaches manager ${
-          hostname(to)
-        } only through WireGuard: first run fleet node demote ${hostname(to)}`,
+        `${name} reaches manager ${manager} only through WireGuard: first ${wayOut}`,
       );
     }
   }

@@ -1,4 +1,5 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
+import type { Reached } from "../../model/overlay_path.ts";
 
 /** Machines of the same cluster answer much faster than this. */
 const REACH_TIMEOUT_MS = 3_000;
@@ -12,10 +13,7 @@ const HEADER_BYTES = 28;
 const MAX_ECHOES = 4_096;
 
 /** Whether another machine accepts connections on a TCP port. */
-export async function reach(
-  address: string,
-  port: number,
-): Promise<{ readonly ok: boolean; readonly ms: number; readonly why: string }> {
+export async function reach(address: string, port: number): Promise<Reached> {
   const started = performance.now();
   const connecting = Deno.connect({ hostname: address, port });
   const late = Promise.withResolvers<never>();
@@ -24,8 +22,9 @@ export async function reach(
     REACH_TIMEOUT_MS,
   );
   try {
-    (await Promise.race([connecting, late.promise])).close();
-    return { ok: true, ms: Math.round(performance.now() - started), why: "" };
+    using connection = await Promise.race([connecting, late.promise]);
+    const at = connection.remoteAddr.hostname;
+    return { ok: true, ms: Math.round(performance.now() - started), why: "", at };
   } catch (error) {
     connecting.then((connection) => connection.close(), () => {});
     return { ok: false, ms: Math.round(performance.now() - started), why: messageOf(error) };

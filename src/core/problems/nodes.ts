@@ -53,7 +53,13 @@ function* ofNode(view: View, node: Node, known: Managers, nowMs: number): Iterab
     };
   } else if (!reachable) {
     const Sentence = "the other managers cannot reach its port for managers (2377)";
-    yield { ...manager, Severity: "warning", Sentence, WayOut: `${START}, or check the firewall` };
+    const seen = node.Status.Addr;
+    const mayBeBehindNat = seen && !node.Tunnel &&
+      !addr.replace(/[[\]]/g, "").startsWith(`${seen}:`);
+    const WayOut = mayBeBehindNat
+      ? `fleet network wireguard on, if it is behind NAT (it connects from ${seen}); otherwise check the firewall`
+      : `${START}, or check the firewall`;
+    yield { ...manager, Severity: "warning", Sentence, WayOut };
   } else if (Availability === "active") yield fine(name, "ready");
   if (Availability !== "active") {
     const Sentence = `ready, but ${Availability}: it takes no tasks`;

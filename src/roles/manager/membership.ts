@@ -2,6 +2,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { ConfState, RaftId } from "../../core/raft/types.ts";
 import { CLUSTER_DEFAULTS } from "../../model/cluster.ts";
 import { nodeName } from "../../model/node.ts";
+import { WITHOUT_STATE } from "../../model/tolerance.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import type { RaftRunner } from "./raft_runner.ts";
@@ -141,6 +142,7 @@ export class Membership {
   }
 
   noLeaderSentence(): string {
+    if (this.conf.voters.length === 0) return `${WITHOUT_STATE.Sentence}; ${WITHOUT_STATE.WayOut}`;
     const { nodeId: own, view } = this.#options;
     const others = this.members().filter(({ nodeId, voter }) => voter && nodeId !== own);
     const silent = others.filter(({ nodeId }) => !this.#hears(nodeId));

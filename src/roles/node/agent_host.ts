@@ -1,7 +1,7 @@
 import { parseHostPort } from "../../base/addresses.ts";
 import { messageOf } from "../../base/errors.ts";
 import { Attachments } from "./attachments.ts";
-import { saveIdentity } from "./identity.ts";
+import { keepingVia, saveIdentity } from "./identity.ts";
 import type { Identity } from "./identity.ts";
 import type { AgentHost, FleetNodeOptions } from "./node_options.ts";
 import { followToldRoot } from "./prepare_running.ts";
@@ -76,10 +76,7 @@ export function agentHost(options: FleetNodeOptions, running: Running): AgentHos
 /** Updates the list of known managers. Returns whether it has changed. */
 function rememberManagers(running: Running, told: Identity["managers"]): boolean {
   if (told.length === 0) return false;
-  const managers = told.map(({ nodeId, addr }) => {
-    const via = running.identity.managers.find((known) => known.nodeId === nodeId)?.via ?? addr;
-    return { nodeId, addr, ...(via === addr ? {} : { via }) };
-  });
+  const managers = keepingVia(running.identity, told);
   if (JSON.stringify(managers) === JSON.stringify(running.identity.managers)) return false;
   running.identity = { ...running.identity, managers };
   return true;

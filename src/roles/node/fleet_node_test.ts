@@ -345,6 +345,24 @@ Deno.test("a manager with the address 0.0.0.0 gets a real one by a demotion and 
     await node.stop();
   }));
 
+Deno.test("the address by which a node joined outlasts restarts, a promotion and a demotion", () =>
+  withMachine(async (machine) => {
+    const forwarded = "203.0.113.9:2377";
+    let node = await machine.boot();
+    await machine.settled(node.join({ RemoteAddrs: [forwarded], JoinToken: machine.token }));
+    const managers = [{ nodeId: "m9", addr: MANAGER_ELSEWHERE }];
+    for (const role of ["worker", "manager", "worker"] as const) {
+      machine.role = role;
+      machine.agentHost!.onSession({ managers, role, renewCertificate: false });
+      await machine.settled(machine.clock.advance(60_000));
+      await node.stop();
+      node = await machine.boot();
+      assert.equal(node.localState().manager, role === "manager");
+      assert(machine.agentHost!.managers().includes(forwarded), role);
+    }
+    await node.stop();
+  }));
+
 Deno.test("a failed join tells the managers, so that no entry of this node stays", async (t) => {
   const failures = [
     { what: "a manager without a choice of its address", role: "manager", leaves: "raft.leave" },

@@ -28,6 +28,17 @@ export const storedAddresses = (
   { managers }: Pick<Identity, "managers">,
 ): string[] => [...new Set(managers.flatMap(({ addr, via = addr }) => [via, addr]))];
 
+/** A new list of managers, with the other addresses at which this node has reached them. */
+export function keepingVia(
+  { managers }: Pick<Identity, "managers">,
+  told: readonly KnownManager[],
+): KnownManager[] {
+  return told.map(({ nodeId, addr }) => {
+    const via = managers.find((known) => known.nodeId === nodeId)?.via ?? addr;
+    return { nodeId, addr, ...(via === addr ? {} : { via }) };
+  });
+}
+
 /** The facts that a node needs before it can reach a manager. */
 export interface Identity extends OwnAddresses {
   readonly nodeId: string;

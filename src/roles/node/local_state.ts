@@ -20,7 +20,15 @@ export function memberState(running: Running, error: string, trust: Trust): Loca
     manager: running.manager !== undefined,
     error,
     certificateNotAfterMs: trust.inspect(running.credentials.current().certPem).notAfterMs,
-    managersVia: new Map(running.identity.managers.map(({ addr, via }) => [addr, via])),
+    // Managers dial each other only at their advertised addresses.
+    managersVia: new Map(
+      running.manager ? [] : running.identity.managers.map(({ addr, via }) => [addr, via]),
+    ),
+    managersInTunnel: new Map(
+      running.tunnel.members.filter(({ managerAddr }) => managerAddr).map((
+        { managerAddr, addr },
+      ) => [managerAddr, addr]),
+    ),
     remoteManagers: managers.map(({ nodeId, addr }) => ({ NodeID: nodeId, Addr: addr })),
   };
 }

@@ -37,7 +37,7 @@ import { halt } from "./running.ts";
 import { LOCKED } from "./sentences.ts";
 import { storedMembership } from "./stored_membership.ts";
 import { levelsOf } from "../../model/levels.ts";
-import { natWarnings } from "./tunnel/nat_warning.ts";
+import { hiddenManagerWarnings, natWarnings } from "./tunnel/nat_warning.ts";
 
 /**
  * How long `init` and `join` wait for this node's agent to open its first session with a manager.
@@ -269,8 +269,13 @@ export async function join(
       throw error;
     }
   });
-  for (const warning of warnings) options.logger.log("warn", warning);
   await registered(options, life);
+  // Only the first session tells a worker the manager's own address.
+  const { running } = life;
+  if (warnings.length === 0 && !request.DataPathAddr && running && !running.tunnel.state()) {
+    warnings.push(...await hiddenManagerWarnings(running.identity, interfaces));
+  }
+  for (const warning of warnings) options.logger.log("warn", warning);
   return warnings;
 }
 

@@ -4,7 +4,7 @@ import type { Role } from "../../model/node.ts";
 import type { MemoryRecordStorage } from "../manager/member_memory.ts";
 import type { RaftLog } from "../manager/raft_runner.ts";
 import { DEFAULT_PORT } from "./addresses.ts";
-import { saveIdentity } from "./identity.ts";
+import { keepingVia, saveIdentity } from "./identity.ts";
 import { callLeader } from "./leader_dial.ts";
 import { listenForNodes } from "./node_listener.ts";
 import type { FleetNodeOptions } from "./node_options.ts";
@@ -28,7 +28,13 @@ export async function becomeManager(
     joinedIndex: number;
   };
   if (running.halted) throw new FleetError("unavailable", "this node is stopping");
-  running.identity = { ...running.identity, role: "manager", advertiseAddr: addr, ...reply };
+  running.identity = {
+    ...running.identity,
+    role: "manager",
+    advertiseAddr: addr,
+    joinedIndex: reply.joinedIndex,
+    managers: keepingVia(running.identity, reply.managers),
+  };
   // This node may still have a raft log from an earlier membership in the consensus group, for
   // example after a failed promotion. The `raft.join` call above has replaced that membership with
   // a new one, so the old log is obsolete.
@@ -82,11 +88,12 @@ export async function changeRole(
     }
     return;
   }
-  const others = (running.manager?.members() ?? []).filter(({ nodeId }) => nodeId !== before.nodeId)
-    .map(({ nodeId, addr }) => ({ nodeId, addr }));
+  const others = (running.manager?.members() ?? []).filter(({ nodeId }) =>
+    nodeId !== before.nodeId
+  );
   // A manager that never caught up with the raft log does not know the other members. In that case,
   // keep the previous list of managers.
-  const managers = others.length > 0 ? others : before.managers;
+  const managers = others.length > 0 ? keepingVia(before, others) : before.managers;
   running.identity = { ...before, role, managers };
   await haltManager(running, logger);
   if (running.halted) return;

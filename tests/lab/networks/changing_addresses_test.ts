@@ -103,7 +103,7 @@ Deno.test("a manager behind 1:1 NAT", (t) =>
         FAKETIME: "+100d",
         DONT_FAKE_MONOTONIC: "1",
       });
-      await says(lab, "h2", "doctor", /its clock or this machine's is wrong/);
+      await says(lab, "h2", "doctor", /its clock or this machine's is wrong.*\n.*set-ntp true/);
       await whileAgentsStop(lab, () => Promise.resolve());
       await lab.fleet("h1", "service", "logs", "web");
       await connected();
