@@ -36,7 +36,9 @@ const ORDER_TIMEOUT_MS = 15 * 60_000;
 
 /** This manager's in-memory state for a host, in addition to the replicated record. */
 interface Known {
-  readonly sinceMs: number;
+  /** When the wait for the proxies began. It begins again with each new account. */
+  sinceMs: number;
+  thumbprint?: string;
   nextMs: number;
   /** Whether the proxies were reachable at this host name during the last check. */
   answered?: boolean;
@@ -181,6 +183,8 @@ class LeaderDomains {
       const account = await this.#account.ensure(authority, { host, isAsked }, limited);
       known.lacksAccount = !account;
       if (!account) return LOOK_EVERY_MS;
+      if (known.thumbprint !== account.Thumbprint) known.sinceMs = clock.now();
+      known.thumbprint = account.Thumbprint;
       const retryMs = awaitsAccount(record) ? 0 : timeMs(record?.RetryAt);
       if (Web.DnsHook === undefined) {
         look = await tools.look(host, account.Thumbprint, limited);

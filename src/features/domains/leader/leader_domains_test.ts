@@ -235,3 +235,17 @@ Deno.test("a leader that cannot sign certificates has a fault until it can", asy
   assert.deepEqual(faults.listed(), {});
   await group.stop();
 });
+
+Deno.test("after a late registration, the order waits until the proxies know the account", async () => {
+  const { cluster, clock, group, serve, signer, tools } = world(signAtOnce);
+  cluster.write((tx) => tx.update("cluster", { ...tx.get("cluster", "c")!, Web: {} }));
+  const { register } = tools;
+  let [tries, looks] = [0, 0];
+  tools.register = (...args) => ++tries === 1 ? refusal(5 * 60_000) : register(...args);
+  tools.look = () => Promise.resolve({ addresses: ["10.1.0.1"], answers: ++looks > 2 });
+  tools.order = (...args) => looks > 2 ? signAtOnce(...args) : refusal();
+  serve("shop.example.com");
+  await clock.advance(7 * 60_000);
+  assert.equal(signer("shop.example.com"), "public");
+  await group.stop();
+});
