@@ -25,6 +25,7 @@ import { batchFailures, batchLines, explain, isDoneAlready } from "./render.ts";
 import { answers } from "./answers.ts";
 import { ensureNamesPass } from "./name_firewall.ts";
 import { mtuAt } from "./overlay_support.ts";
+import { maybeMergePackets } from "./merged_packets.ts";
 import { runTool } from "./run_tool.ts";
 import { restoreBridge } from "./restore_bridge.ts";
 import { BLOCK_LENGTH, ipv6For } from "../../model/ipv6_addresses.ts";
@@ -397,6 +398,9 @@ export class OverlayHost {
         if (!line || isDoneAlready(line.operation, said)) continue;
         failures.push({ operation: line.operation, reason: explain(line.operation, said) });
       }
+    }
+    for (const one of operations) {
+      if (one.op === "add-vxlan") maybeMergePackets(one.spec.vxlan, one.spec.local);
     }
     return failures;
   }
