@@ -41,6 +41,8 @@ const MAY_RETRY: readonly string[] = [
 const TIMED = "repos/git";
 
 const MACHINES_DEADLINE_SECONDS = 1_800;
+/** Its steps alone take half an hour on a busy machine. */
+const LONGEST = "vm/engines";
 
 /** `tests/lab/services/logs_test.ts` is `services/logs`. */
 export const nameOf = (file: string): string => file.replace(/^tests\/(lab\/)?|_test\.ts$/g, "");
@@ -68,6 +70,7 @@ export function realJob(...names: readonly string[]): RealJob {
     mayRetry,
     mayOmit: mayRetry,
     ...usesMachines(area) && { deadlineSeconds: MACHINES_DEADLINE_SECONDS },
+    ...names.includes(LONGEST) && { deadlineSeconds: 2 * MACHINES_DEADLINE_SECONDS },
   };
 }
 
