@@ -11,6 +11,7 @@ import { inNetworkNamespace } from "../support/in_namespace.ts";
  */
 const PROGRAM = `
 const { restoreBridge } = await import(Deno.args[0]);
+const { EngineError } = await import(new URL("../docker/engine.ts", "file://" + Deno.args[0]).href);
 const run = async (line) => {
   const [command, ...args] = line.split(" ");
   const { success, stdout, stderr } = await new Deno.Command(command, { args }).output();
@@ -40,7 +41,7 @@ try {
         here: { MacAddress: mac }, gone: { MacAddress: "02:42:0a:00:00:0c" },
         changed: { MacAddress: "8a:00:00:00:00:0d", IPv4Address: "10.0.9.5/24" },
       } });
-      if (!["/containers/here/json", "/containers/changed/json"].includes(path)) return Promise.reject(new Error("no such container"));
+      if (!["/containers/here/json", "/containers/changed/json"].includes(path)) return Promise.reject(new EngineError(404, "no such container"));
       return Response.json({ State: { Running: true, Pid: pid } });
     },
   };
