@@ -297,3 +297,48 @@ Deno.test("a failed update is rolled back to exactly the previous spec", async (
     { numRuns: 100 },
   );
 });
+
+for (
+  const [event, Mode] of [
+    ["the only task fails", { Replicated: { Replicas: 1 } }],
+    ["the only task's node goes down", { Replicated: { Replicas: 1 } }],
+    ["all global tasks fail", { Global: {} }],
+  ] as const
+) {
+  Deno.test(`a broken update is rolled back if it arrives just when ${event}`, async () => {
+    const cluster = clusterWith([{
+      Mode,
+      TaskTemplate: { ContainerSpec: { Image: "good:1" } },
+      UpdateConfig: { FailureAction: "rollback" },
+    }]);
+    await cluster.settleWithAgents();
+    for (const { ID, NodeID } of cluster.tasks()) {
+      if (event.endsWith("down")) {
+        cluster.updateNode(
+          NodeID!,
+          (node) => ({ ...node, Status: { ...node.Status, State: "down" } }),
+        );
+      } else cluster.report(ID, { State: "failed" });
+    }
+    cluster.updateService(
+      "s0",
+      (spec) => ({ ...spec, TaskTemplate: { ContainerSpec: { Image: "bad:1" } } }),
+    );
+    await cluster.advance(HEAL_MS, () => cluster.settleWithAgents(workOf));
+    const { Spec, UpdateStatus } = cluster.service("s0");
+    assert.equal(Spec.TaskTemplate?.ContainerSpec?.Image, "good:1");
+    assert.equal(UpdateStatus?.State, "rollback_completed");
+  });
+}
+
+Deno.test("a task that fails after a change of the replica count starts no update", async () => {
+  const cluster = clusterWith([{
+    Mode: { Replicated: { Replicas: 1 } },
+    TaskTemplate: { ContainerSpec: { Image: "good:1" } },
+  }]);
+  await cluster.settleWithAgents();
+  cluster.report(cluster.tasks()[0]!.ID, { State: "failed" });
+  cluster.updateService("s0", (spec) => ({ ...spec, Mode: { Replicated: { Replicas: 2 } } }));
+  await cluster.advance(HEAL_MS);
+  assert.equal(cluster.service("s0").UpdateStatus, undefined);
+});

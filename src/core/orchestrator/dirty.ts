@@ -16,14 +16,10 @@ import { keepsSpecOfRun } from "../../model/task_endings.ts";
  * the task has pulled its image. An omitted field equals its default value.
  */
 export function isDirty(service: Service, task: Task, node: Node | undefined): boolean {
-  if ((task.SpecVersion?.Index ?? 0) === (service.SpecVersion?.Index ?? 0)) return false;
-  if (keepsSpecOfRun(service, task)) return false;
-  const wanted = service.Spec.TaskTemplate ?? NO_SPEC;
+  if (keepsItsSpec(service, task)) return false;
   const pulled = ["ready", "starting", "running"].includes(task.Status.State);
-  if (textOf(wanted, pulled) !== textOf(task.Spec, pulled)) return true;
-  if (endpointText(service.Spec.EndpointSpec) !== endpointText(task.EndpointSpec)) return true;
-  if (lacksMesh(service, task)) return true;
-  const constraints = wanted.Placement?.Constraints ?? [];
+  if (differs(service, task, pulled)) return true;
+  const constraints = service.Spec.TaskTemplate?.Placement?.Constraints ?? [];
   if (sameList(constraints, task.Spec.Placement?.Constraints ?? [])) return false;
   // The constraints have changed, so replace a task that still waits for a node. Otherwise the
   // scheduler would place it by the old constraints in the task's own spec.
@@ -31,6 +27,25 @@ export function isDirty(service: Service, task: Task, node: Node | undefined): b
     return !isTerminal(task.Status.State);
   }
   return !parseConstraints(constraints).every((constraint) => matches(constraint, node));
+}
+
+/**
+ * Like {@link isDirty}, but ignores constraints and pull credentials. A task may run for weeks after
+ * those have changed, and its end must not start an update then.
+ */
+export function hasOldSpec(service: Service, task: Task): boolean {
+  return !keepsItsSpec(service, task) && differs(service, task, true);
+}
+
+function keepsItsSpec(service: Service, task: Task): boolean {
+  return (task.SpecVersion?.Index ?? 0) === (service.SpecVersion?.Index ?? 0) ||
+    keepsSpecOfRun(service, task);
+}
+
+function differs(service: Service, task: Task, pulled: boolean): boolean {
+  return textOf(service.Spec.TaskTemplate ?? NO_SPEC, pulled) !== textOf(task.Spec, pulled) ||
+    endpointText(service.Spec.EndpointSpec) !== endpointText(task.EndpointSpec) ||
+    lacksMesh(service, task);
 }
 
 /**

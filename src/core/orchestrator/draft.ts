@@ -123,6 +123,18 @@ export class Draft {
     this.#serviceChanged = true;
   }
 
+  /** Marks the service as updating. From now on, failures of the new spec count. */
+  beginUpdate(): void {
+    this.changeService({
+      ...this.service,
+      UpdateStatus: {
+        State: "updating",
+        StartedAt: timeText(this.nowMs),
+        Message: "update in progress",
+      },
+    });
+  }
+
   wakeAt(ms: number): void {
     this.#wakeAtMs = Math.min(this.#wakeAtMs, ms);
   }

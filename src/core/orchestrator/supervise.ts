@@ -7,7 +7,7 @@ import { isEvicted } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import { isOnNode } from "../../model/task_transitions.ts";
 import { isStranded } from "./stranded.ts";
-import { isOutdated } from "./dirty.ts";
+import { hasOldSpec, isOutdated } from "./dirty.ts";
 import type { Draft } from "./draft.ts";
 import { newTask, placeOf } from "./new_task.ts";
 import type { Place } from "./new_task.ts";
@@ -89,6 +89,7 @@ export function superviseSlot(
     return { key: slot.key, tasks: slot.tasks, live, idle: "until restart" };
   }
   for (const task of over) draft.raise(task, "shutdown");
+  if (last && live.length === 0 && beginsUpdate(draft.service, last)) draft.beginUpdate();
   const fields = last && live.length === 0 ? succession(draft, last) : undefined;
   if (last && fields) {
     // Several runs of a job can be active at once, so explicitly assign the successor to the run of
@@ -99,6 +100,15 @@ export function superviseSlot(
   letGo(draft, slot, live);
   const idle = live.length === 0 && endedForGood(draft.service, slot) ? "for good" : undefined;
   return { key: slot.key, tasks: slot.tasks, live, idle };
+}
+
+/**
+ * Whether the successor of `last` is the first task with a new spec. As a plain restart, it would
+ * leave the rollout nothing to replace, and a broken spec would be neither paused nor rolled back.
+ */
+function beginsUpdate(service: Service, last: Task): boolean {
+  return service.UpdateStatus === undefined && !isJobMode(modeOf(service.Spec)) &&
+    hasOldSpec(service, last);
 }
 
 /**

@@ -53,13 +53,7 @@ export function planUpdate(
     advance(draft, stages.filter((stage) => stage.misplaced), pace, placeOfSlot);
     return;
   }
-  if (state === undefined && stages.some((stage) => isOpen(draft, stage))) {
-    setStatus(draft, {
-      State: "updating",
-      StartedAt: timeText(draft.nowMs),
-      Message: "update in progress",
-    });
-  }
+  if (state === undefined && stages.some((stage) => isOpen(draft, stage))) draft.beginUpdate();
   const active = isRollingOut(draft.service);
   if (active && config.FailureAction !== "continue") {
     const failed = failedTask(draft, stages, config);
