@@ -139,16 +139,18 @@ Deno.test("a user who cannot become root on a machine is told how to allow it", 
 });
 
 Deno.test("an invalid destination is refused before anything runs", async () => {
+  await using agent = new FakeAgent(cluster);
   for (const machine of ["-oProxyCommand=x", "a b", "x;reboot", "a@-oX", ""]) {
     for (const verb of ["env", "add", "rm"]) {
-      const { code, env } = await runFleet(["machine", verb, "--", machine]);
+      const { code, env } = await runFleet(["machine", verb, "--", machine], { host: agent.host });
       assert.deepEqual([code, env.sshCalls.length], [2, 0], `${verb} ${machine}`);
     }
   }
 });
 
 Deno.test("machine rm asks for confirmation, and needs --yes without a terminal", async () => {
-  const { code, err, env } = await runFleet(["machine", "rm", "far"]);
+  await using agent = new FakeAgent(cluster);
+  const { code, err, env } = await runFleet(["machine", "rm", "far"], { host: agent.host });
   assert.equal(code, 2);
   assert.match(err, /not a terminal: add --yes/);
   assert.equal(env.sshCalls.length, 0);
