@@ -162,6 +162,7 @@ export class LabHost {
     args: readonly string[] = this.#agent.args,
     environment: Readonly<Record<string, string>> = {},
     signal?: AbortSignal,
+    timeoutMs: number = START_TIMEOUT_MS,
   ): Promise<void> {
     const { fleetSocket, engineSocket, dataDir, name } = this.layout;
     if (binary.length === 0) {
@@ -183,7 +184,7 @@ export class LabHost {
       : binary;
     const argv = [...command, "agent", ...flags, ...own];
     const variables = { ...SERVICE_ENVIRONMENT, ...environment };
-    await this.#start("agent", argv, fleetSocket, variables, signal ? { signal } : {});
+    await this.#start("agent", argv, fleetSocket, variables, signal ? { signal } : {}, timeoutMs);
   }
 
   /** Signals a daemon and waits for it to exit. @throws FleetError timeout if it does not exit */
@@ -337,6 +338,7 @@ export class LabHost {
     socket: string,
     environment: Readonly<Record<string, string>>,
     { signal }: { readonly signal?: AbortSignal },
+    timeoutMs: number = START_TIMEOUT_MS,
   ): Promise<void> {
     const { folder } = this.layout;
     const umask = daemon === "agent" ? `umask ${SERVICE_UMASK_TEXT}; ` : "";
@@ -366,7 +368,7 @@ export class LabHost {
         }
         return await answers(socket);
       },
-      START_TIMEOUT_MS,
+      timeoutMs,
       POLL_MS,
       signal,
     );

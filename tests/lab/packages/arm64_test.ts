@@ -4,7 +4,7 @@ import { capture } from "../../../src/adapters/lab_hosts/process.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";
 import { emulatedArm64 } from "../support/emulated_arm64.ts";
 
-/** Timeout under emulation, where just starting an agent takes 30 s on a busy machine. */
+/** Timeout under emulation, where just starting an agent can take minutes on a busy machine. */
 const EMULATED_MS = 300_000;
 
 Deno.test("the arm64 build starts, joins a cluster and runs a task", async () => {
@@ -17,7 +17,7 @@ Deno.test("the arm64 build starts, joins a cluster and runs a task", async () =>
   await withFleetLab("arm64", 2, async (lab) => {
     const [h1, h2] = lab.lab.hosts;
     await h2!.stop("agent");
-    await h2!.startAgent([arm64.binary], [], arm64.env);
+    await h2!.startAgent([arm64.binary], [], arm64.env, undefined, EMULATED_MS);
     await lab.fleet("h1", "init", "--advertise-addr", h1!.address);
     const token = (await lab.fleet("h1", "join-token", "-q", "worker")).trim();
     await lab.fleet("h2", "join", "--token", token, `${h1!.address}:2377`);
