@@ -116,6 +116,25 @@ Deno.test("an update that pauses while successors wait beside their tasks leaves
   assert.deepEqual(deviations(cluster.store, cluster.service("s0")), []);
 });
 
+Deno.test("an update that pauses also stops the successor from the update before it", async () => {
+  const cluster = clusterWith([{
+    Mode: { Replicated: { Replicas: 1 } },
+    TaskTemplate: { ContainerSpec: { Image: "good:1" } },
+    UpdateConfig: { FailureAction: "pause", Order: "start-first" },
+  }]);
+  await cluster.settleWithAgents();
+  for (const to of ["good:2", "bad:1"] as const) {
+    cluster.nowMs += 1_000;
+    await play(cluster, { do: "image", pick: 0, to });
+    cluster.settle();
+  }
+  cluster.report(cluster.tasks().at(-1)!.ID, { State: "rejected" });
+  await cluster.advance(HEAL_MS);
+  assert.equal(cluster.service("s0").UpdateStatus?.State, "paused");
+  const running = cluster.tasks().filter(({ Status }) => Status.State === "running");
+  assert.deepEqual(running.map(({ Spec }) => Spec.ContainerSpec?.Image), ["good:1"]);
+});
+
 Deno.test("a rollback that pauses beside a task that waits for its restart leaves one task in each slot", async () => {
   const cluster = clusterWith([{
     Mode: { Replicated: { Replicas: 3 } },

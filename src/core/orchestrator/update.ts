@@ -87,14 +87,16 @@ function monitorMs(config: Config): number {
  * old task. If only the old task is running, shuts down the new task.
  *
  * A slot can have two new tasks if a node was drained and then became active again. The second new
- * task is shut down.
+ * task is shut down. It can have two old tasks if this update interrupted another one. The oldest
+ * that is running stays.
  */
 function withdraw(draft: Draft, { stale, fresh, misplaced }: Stage): void {
   if (misplaced) return;
   for (const task of fresh.slice(1)) draft.raise(task, "shutdown");
-  const hasTakenOver = fresh[0]?.Status.State === "running";
-  if (!hasTakenOver && !stale.some(({ Status }) => Status.State === "running")) return;
-  for (const task of hasTakenOver ? stale : fresh) draft.raise(task, "shutdown");
+  const isRunning = ({ Status }: Task): boolean => Status.State === "running";
+  const kept = fresh[0] && isRunning(fresh[0]) ? fresh[0] : stale.findLast(isRunning);
+  if (!kept) return;
+  for (const task of [...stale, ...fresh]) if (task !== kept) draft.raise(task, "shutdown");
 }
 
 /** The latest failed task if more tasks failed than the update allows, otherwise undefined. */
