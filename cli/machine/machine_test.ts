@@ -221,6 +221,21 @@ Deno.test("machine rm by an unknown name refuses a manager of the cluster, which
   assert.equal((await rm("elsewhere")).left, true);
 });
 
+Deno.test("machine rm without the list of nodes needs --force for one of several managers", async () => {
+  await using agent = new FakeAgent(() => refusal(503, "no leader"));
+  const rm = async (ssh: string, ...flags: string[]) => {
+    const args = ["machine", "rm", "-y", ...flags, "root@third.example.com"];
+    const { err, env } = await runFleet(args, { host: agent.host, ssh });
+    return { err, left: env.sshCalls.some(({ script }) => /fleet leave/.test(script)) };
+  };
+  const { err, left } = await rm("n3 2\n");
+  assert.equal(left, false);
+  assert.match(err, /is one of 2 managers.*fleet node demote n3/);
+  assert.equal((await rm("n3 2\n", "--force")).left, true);
+  assert.equal((await rm("n3 1\n")).left, true);
+  assert.equal((await rm("n2 <no value>\n")).left, true);
+});
+
 Deno.test("machine rm needs --force for an unreachable machine", async () => {
   await using agent = new FakeAgent(cluster);
   const gone = { host: agent.host, sshCode: 255 };

@@ -49,7 +49,7 @@ export const verb: Verb<Flags> = {
     }
     await confirm(env, `Remove ${text} from its cluster?`, yes);
     if (node?.Spec.Role === "manager") await demote(context, node);
-    if (!node) await refuseUnknownManager(context, destination);
+    if (!node) await refuseUnknownManager(context, destination, force);
     try {
       print((await onMachine(env, destination, `${SUDO}$sudo fleet leave --force`)).trim());
       if (uninstall) {
@@ -96,18 +96,30 @@ async function refuseOwnManager(client: ApiClient, node: ApiNode): Promise<void>
 
 /**
  * Refuses to remove `machine` if it turns out to be a manager that the cluster knows by another
- * name. Removed without a demotion, that manager would still count towards the quorum. The check
- * trusts the node id that the machine reports. This is safe, because the id is not used to change
- * anything.
+ * name or, without `force`, one of several managers of any cluster. Removed without a demotion, that
+ * manager would still count towards the quorum. The check trusts what the machine reports. This is
+ * safe, because the answer is not used to change anything.
  * @throws FleetError conflict
  */
-async function refuseUnknownManager({ client, env }: VerbContext, machine: string): Promise<void> {
+async function refuseUnknownManager(
+  { client, env }: VerbContext,
+  machine: string,
+  force = false,
+): Promise<void> {
   const managers = (await knownNodes(client)).filter(({ Spec }) => Spec.Role === "manager");
-  if (managers.length < 2) return;
-  const script = `${SUDO}$sudo fleet info --format '{{.Swarm.NodeID}}' || :`;
-  const id = (await onMachine(env, machine, script)).trim();
+  if (force && managers.length < 2) return;
+  const script = `${SUDO}$sudo fleet info --format '{{.Swarm.NodeID}} {{.Swarm.Managers}}' || :`;
+  const [id = "", count] = (await onMachine(env, machine, script)).trim().split(" ");
   const found = managers.find(({ ID }) => ID === id);
-  if (!found) return;
+  if (!found && !force && Number(count) > 1) {
+    throw new FleetError(
+      "conflict",
+      `${machine} is one of ${count} managers of its cluster: run fleet node demote ${
+        shellWord(id)
+      } there first, or add --force`,
+    );
+  }
+  if (!found || managers.length < 2) return;
   const name = hostname(found);
   throw new FleetError(
     "conflict",
