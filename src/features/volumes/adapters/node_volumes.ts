@@ -182,7 +182,9 @@ export class NodeVolumes {
 
   /** Deletes the data that moves have left behind, if its time is over. */
   async expire(nowMs: number, signal: AbortSignal): Promise<void> {
-    await expireAside(await this.engine.ownFolder(signal), nowMs);
+    // A silent engine has its own entry in the list of problems.
+    const own = await this.engine.ownFolder(signal).catch(() => undefined);
+    if (own !== undefined) await expireAside(own, nowMs);
   }
 
   /**

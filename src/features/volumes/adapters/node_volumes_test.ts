@@ -413,3 +413,8 @@ Deno.test("an interrupted swap waits for new data that is unreadable or on an ab
     await node.received.recover(never());
     assert.equal(await Deno.readTextFile(`${path}/file`), "new");
   }));
+
+Deno.test("a stopped engine does not count as a failure to delete old data", async () => {
+  const engine = { request: () => Promise.reject(new Error("refused")) } as unknown as EngineApi;
+  await assert.doesNotReject(new NodeVolumes(engine, "/nowhere", quiet).expire(0, never()));
+});
