@@ -209,6 +209,11 @@ export const FAULT_KINDS = {
     sentence: "as the leader, it cannot begin a scheduled backup",
     wayOut: "mend that cause; its agent tries again by itself",
   },
+  "backup-unsound": {
+    ...EVENT,
+    sentence: "it could not remove the snapshot of a failed backup, so a restore may use it",
+    wayOut: "remove that snapshot with restic forget",
+  },
   "backup-unread": {
     ...EVENT,
     sentence:

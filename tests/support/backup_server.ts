@@ -1,8 +1,12 @@
 /**
  * Starts a backup server with restic's REST protocol. It accepts one user, and keeps the files in
- * memory.
+ * memory. `intercept` can answer a request in its place.
  */
-export function serveBackups(user: string, password: string): {
+export function serveBackups(
+  user: string,
+  password: string,
+  intercept?: (request: Request) => Response | undefined,
+): {
   readonly url: string;
   readonly close: () => Promise<void>;
 } {
@@ -11,6 +15,8 @@ export function serveBackups(user: string, password: string): {
   const answer = async (request: Request): Promise<Response> => {
     const { pathname } = new URL(request.url);
     if (request.headers.get("authorization") !== login) return new Response("", { status: 401 });
+    const intercepted = intercept?.(request);
+    if (intercepted) return intercepted;
     if (pathname.endsWith("/")) {
       if (request.method === "POST") return new Response();
       const names = [...files].filter(([path]) => path.startsWith(pathname));

@@ -23,7 +23,6 @@ import type { Faults } from "../../../base/faults.ts";
 const MAX_PASSES = 4;
 const SHORT_PASS_MS = 10_000;
 const NAMED_FILES = 3;
-const FORGET_MS = 60_000;
 
 export interface Backup {
   readonly access: RepositoryAccess;
@@ -224,8 +223,13 @@ export class NodeBackups {
       // Remove a snapshot that is incomplete or not of one moment. Otherwise the next restore would
       // mistake it for the newest good snapshot.
       const wrong = await saving?.catch(() => undefined);
-      const run = { signal: AbortSignal.timeout(FORGET_MS) };
-      if (wrong) await this.#restic(backup.access).command(["forget", wrong.saved.snapshot], run);
+      if (!wrong) throw error;
+      const id = wrong.saved.snapshot.slice(0, 8);
+      await this.#snapshots(backup.access).discard(id, this.#folder).catch((cause) => {
+        this.#faults?.note("backup-unsound", id);
+        const wayOut = `its snapshot must not be restored, so remove it: restic forget ${id}`;
+        throw new FleetError(kindOf(error), `${messageOf(error)}; ${wayOut}`, { cause });
+      });
       throw error;
     }
   }

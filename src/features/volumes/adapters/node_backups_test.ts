@@ -470,6 +470,55 @@ test("a snapshot is removed if a container started while it was taken", () =>
     assert.deepEqual(await backups.snapshots(backup.access, undefined, signal, true), []);
   }));
 
+test("a failed backup's snapshot that cannot be removed is not offered, and replaces no good one", () =>
+  withBackups(async ({ engine, backups, backup: local }) => {
+    let [isAppendOnly, stored] = [true, 0];
+    const server = serveBackups("ann", "secret", ({ method, url }) => {
+      if (!url.includes("/snapshots/")) return;
+      if (method === "POST") engine.running = ++stored > 1;
+      // An error status would make older versions of restic retry for a minute.
+      if (method === "DELETE" && isAppendOnly) return new Response();
+      if (method === "DELETE") stored--;
+    });
+    await using _ = { [Symbol.asyncDispose]: server.close };
+    const backup = { ...local, access: { ...local.access, url: server.url } };
+    const offered = async () =>
+      (await backups.snapshots(backup.access, undefined, signal, true)).map(({ ID }) => ID);
+    const tidy = () => backups.tidy(backup, { keep: { Last: 1 }, prune: false, hosts: [] }, signal);
+    engine.running = false;
+    await backups.open(backup.access, true, signal);
+    const good = (await backups.save(backup, "unused", "", signal)).snapshot.slice(0, 8);
+    await assert.rejects(backups.save(backup, "unused", "", signal), /started or stopped/);
+    assert.deepEqual(await offered(), [good]);
+
+    isAppendOnly = false;
+    await tidy();
+    await tidy();
+    assert.deepEqual([await offered(), stored], [[good], 1]);
+  }));
+
+test("a failed backup names its snapshot if the repository is lost before the removal", () =>
+  withBackups(async ({ engine, volumes, folder, backup }) => {
+    const faults = new Faults(new ManualClock());
+    const { url } = backup.access;
+    let id = "";
+    engine.running = false;
+    const request = engine.request.bind(engine);
+    engine.request = (method, path, call) => {
+      const [saved] = Deno.readDirSync(`${url}/snapshots`);
+      if (saved && !engine.running) {
+        [id, engine.running] = [saved.name.slice(0, 8), true];
+        Deno.removeSync(`${url}/config`);
+      }
+      return request(method, path, call);
+    };
+    await assert.rejects(
+      new NodeBackups(engine, volumes, folder, faults).save(backup, "unused", "", signal),
+      ({ message }: Error) => new RegExp(`started or stopped.*restic forget ${id}`).test(message),
+    );
+    assert.deepEqual(faults.listed(), { "backup-unsound": id });
+  }));
+
 /** Maps a file's first page into memory, as SQLite and LMDB do. */
 function mapped(path: string): { page: Uint8Array } & Disposable {
   const [READ_WRITE, READ_AND_WRITE_PAGES, SHARED, PAGE] = [2, 3, 1, 4096n];

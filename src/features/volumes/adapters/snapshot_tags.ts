@@ -10,6 +10,8 @@ export const WHOLE = "fleet-volume";
 export const SET = "fleet-set";
 /** A preliminary snapshot, which only shortens the time for which containers are frozen. */
 export const PASS = "fleet-pass";
+/** Marks a failed backup's snapshot that could not be removed. Its host is that snapshot's short id. */
+export const VOID = "fleet-void";
 const CLUSTER = "fleet-cluster-";
 /** The node that had the data, because a volume can have different data on each node. */
 const NODE = "fleet-node-";

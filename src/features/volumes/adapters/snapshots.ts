@@ -12,6 +12,7 @@ import {
   PASS,
   SET,
   taggedNode,
+  VOID,
   WHOLE,
 } from "./snapshot_tags.ts";
 import type { Part } from "./snapshot_tags.ts";
@@ -23,6 +24,8 @@ const MAX_FORGOTTEN = 1_000;
  * renews its locks every 5 minutes, so the limit allows for two missed renewals.
  */
 const DEAD_LOCK_MS = 11 * 60_000;
+/** The time for each restic command that discards a snapshot. */
+const DISCARD_MS = 60_000;
 
 export interface Tidying {
   readonly keep: KeepRules;
@@ -39,6 +42,19 @@ interface Listed {
   readonly time: string;
   readonly hostname: string;
   readonly summary?: { readonly total_bytes_processed?: number };
+}
+
+const shortId = (id: string): string => id.slice(0, 8);
+
+/** Separates the snapshots of failed backups. A mark is waste only once its snapshot is gone. */
+function sortOut(found: readonly Listed[]): { sound: Listed[]; waste: Listed[] } {
+  const marks = found.filter(({ tags }) => tags?.includes(VOID));
+  const failed = found.filter(({ id }) => marks.some(({ hostname }) => hostname === shortId(id)));
+  const spent = marks.filter(({ hostname }) => !failed.some(({ id }) => hostname === shortId(id)));
+  return {
+    sound: found.filter((each) => !marks.includes(each) && !failed.includes(each)),
+    waste: [...failed, ...spent],
+  };
 }
 
 /** Lists and removes the snapshots of a backup repository, and removes its stale locks. */
@@ -61,7 +77,7 @@ export class Snapshots {
     signal: AbortSignal,
   ): Promise<void> {
     await this.clearLocks(hosts, Date.now(), signal);
-    const all = await this.#find([WHOLE, SET, PASS], signal);
+    const { sound: all, waste } = sortOut(await this.#find([WHOLE, SET, PASS, VOID], signal));
     const isOurs = ({ tags }: Listed) => isOfCluster(tags, this.#access);
     // Keep the preliminary snapshots of other clusters: their backups may still build on them.
     const passes = all.filter((each) =>
@@ -86,11 +102,30 @@ export class Snapshots {
       }
     }
     const old = [...surplus].filter(([each, count]) => count === partsOf(each).length);
-    const ids = [...passes, ...old.map(([each]) => each)].map(({ id }) => id);
+    const ids = [...waste, ...passes, ...old.map(([each]) => each)].map(({ id }) => id);
     while (ids.length > 0) {
       await this.#restic.command(["forget", ...ids.splice(0, MAX_FORGOTTEN)], { signal });
     }
     if (prune) await this.#restic.command(["prune"], { signal });
+  }
+
+  /**
+   * Removes a failed backup's snapshot. If it stays, as in an append-only repository, marks it so
+   * that it is never offered. `folder` is for a temporary file.
+   */
+  async discard(id: string, folder: string): Promise<void> {
+    const limit = () => AbortSignal.timeout(DISCARD_MS);
+    // Only the list tells the result: some versions of restic succeed without removing anything.
+    await this.#restic.command(["forget", id], { signal: limit() }).catch(() => {});
+    const left = await this.#find([WHOLE, SET], limit());
+    if (!left.some((each) => each.id.startsWith(id))) return;
+    const file = await Deno.makeTempFile({ dir: folder, prefix: "void-" });
+    try {
+      const args = ["backup", "--host", shortId(id), "--tag", VOID, "--", file];
+      await this.#restic.command(args, { signal: limit() });
+    } finally {
+      await Deno.remove(file);
+    }
   }
 
   /**
@@ -125,14 +160,14 @@ export class Snapshots {
    * the snapshots of several names are listed too, with an entry for each of their names.
    */
   async list(name: string | undefined, sets: boolean, signal: AbortSignal): Promise<Snapshot[]> {
-    const found = await this.#find(sets ? [WHOLE, SET] : [WHOLE], signal);
-    return found.sort((a, b) => timeMs(b.time) - timeMs(a.time)).flatMap((each) => {
+    const found = await this.#find(sets ? [WHOLE, SET, VOID] : [WHOLE, VOID], signal);
+    return sortOut(found).sound.sort((a, b) => timeMs(b.time) - timeMs(a.time)).flatMap((each) => {
       const { id, time, summary, tags } = each;
       const [parts, Node] = [partsOf(each), nodeOf(tags)];
       const names = parts.map(({ name }) => name);
       const Bytes = summary?.total_bytes_processed;
       return name !== undefined && !names.includes(name) ? [] : parts.map((part) => ({
-        ID: id.slice(0, 8),
+        ID: shortId(id),
         Volume: part.name,
         ...(Node === undefined ? {} : { Node }),
         ...(parts.length > 1 ? { With: names.filter((other) => other !== part.name) } : {}),
