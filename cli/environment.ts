@@ -220,6 +220,11 @@ export interface CliEnvironment {
    * With `hangUp`, the loss of the terminal counts too.
    */
   onInterrupt(handler: () => void, options?: { readonly hangUp?: boolean }): () => void;
+  /**
+   * For commands that only pass on a stream: ends this process with code 0 when a reader of its
+   * output, such as `head`, has left. Other commands finish their work without that output.
+   */
+  endWithReader?(): void;
   /** Ends this process at once, even if asynchronous work is still pending. */
   exit(code: number): void;
   /**

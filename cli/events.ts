@@ -72,6 +72,7 @@ export const verb: Verb<Flags> = {
       if (!filter.includes("=") || FILTERS.includes(key.trim().toLowerCase())) continue;
       throw new FleetError("invalid", `--filter ${key}: unknown filter; use ${FILTERS.join(", ")}`);
     }
+    env.endWithReader?.();
     const controller = new AbortController();
     const stop = env.onInterrupt(() => controller.abort());
     try {

@@ -149,6 +149,7 @@ async function passInput(env: CliEnvironment, connection: Duplex): Promise<void>
 }
 
 async function passOutput(env: CliEnvironment, upgraded: UpgradedConnection, tty: boolean) {
+  env.endWithReader?.();
   if (tty) {
     for await (const chunk of received(upgraded)) env.stdout.writeBytes(chunk);
     return;

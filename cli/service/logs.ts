@@ -72,6 +72,7 @@ export async function printLog(
 ): Promise<number> {
   const { client, env } = context;
   const isJson = flags.format === "json";
+  env.endWithReader?.();
   const controller = new AbortController();
   const stop = env.onInterrupt(() => controller.abort());
   try {

@@ -20,10 +20,15 @@ import { onInterrupt, requireLinux } from "./platform.ts";
  * on demand.
  */
 export function cliEnvironment(build: BuildInfo): CliEnvironment {
+  let endsWithReader = false;
+  const onReaderLeft = () => {
+    if (endsWithReader) Deno.exit(0);
+  };
   const environment: CliEnvironment = {
     build,
-    stdout: output(Deno.stdout),
-    stderr: output(Deno.stderr),
+    stdout: output(Deno.stdout, onReaderLeft),
+    stderr: output(Deno.stderr, onReaderLeft),
+    endWithReader: () => void (endsWithReader = true),
     stdin: input(),
     variable: (name) => Deno.env.get(name),
     cwd: () => Deno.cwd(),
@@ -85,14 +90,17 @@ const nodePath = () => import("node:path");
 /** Assumed height of a terminal that only reports its width. */
 const USUAL_ROWS = 24;
 
-function output(stream: typeof Deno.stdout | typeof Deno.stderr): OutputStream {
+function output(
+  stream: typeof Deno.stdout | typeof Deno.stderr,
+  onReaderLeft: () => void,
+): OutputStream {
   const writeBytes = (bytes: Uint8Array) => {
     try {
       for (let done = 0; done < bytes.length;) done += stream.writeSync(bytes.subarray(done));
     } catch (error) {
       // A reader such as `head` may stop early, which is not an error.
-      if (error instanceof Deno.errors.BrokenPipe) Deno.exit(0);
-      throw error;
+      if (!(error instanceof Deno.errors.BrokenPipe)) throw error;
+      onReaderLeft();
     }
   };
   const size = () => {
