@@ -1,4 +1,5 @@
-import { createHash, createVerify } from "node:crypto";
+import { Buffer } from "node:buffer";
+import { createVerify } from "node:crypto";
 import { basename } from "node:path";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { fetchFile } from "./fetch_file.ts";
@@ -97,7 +98,7 @@ export async function obtain(request: ReleaseRequest, machine: ReleaseMachine): 
   const { path, sums, ...offer } = await findOffer(request, machine);
   const bytes = await read(path);
   if (!bytes) throw new FleetError("unavailable", `there is no ${path}`);
-  if (sums) checkSum(bytes, sums);
+  if (sums) await checkSum(bytes, sums);
   return { ...offer, bytes };
 }
 
@@ -153,10 +154,15 @@ function versionIn(release: string): string {
   throw new FleetError("invalid", "the release does not say its version");
 }
 
-function checkSum(bytes: Uint8Array, { text, name }: NonNullable<Offer["sums"]>): void {
+async function checkSum(
+  bytes: Uint8Array,
+  { text, name }: NonNullable<Offer["sums"]>,
+): Promise<void> {
   const lines = text.split("\n").map((line) => line.split(/\s+\*?/));
   const wanted = lines.find(([, file]) => file === name)?.[0];
-  const found = createHash("sha256").update(bytes).digest("hex");
+  // This runs on another thread: a slow machine needs seconds, and must answer its peers meanwhile.
+  const digest = await crypto.subtle.digest("SHA-256", bytes as Uint8Array<ArrayBuffer>);
+  const found = Buffer.from(digest).toString("hex");
   if (wanted === found) return;
   throw new FleetError(
     "forbidden",
