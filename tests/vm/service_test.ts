@@ -145,6 +145,10 @@ Deno.test("three new nodes run fleet as a system service on real kernels", async
         await vm2.must("systemctl kill -s STOP --kill-who=main fleet");
         await vm2.until("journalctl -u fleet | grep -q 'Watchdog timeout'", 60_000);
         await vm2.until("systemctl is-active fleet && fleet info >/dev/null", 60_000);
+        // The later steps run with the watchdog that users have.
+        await vm2.must(
+          "rm /run/systemd/system/fleet.service.d/quick.conf && systemctl daemon-reload && systemctl restart fleet",
+        );
       });
 
       await t.step("a build that does not start is rolled back by the unit's guard", async () => {
@@ -166,6 +170,9 @@ Deno.test("three new nodes run fleet as a system service on real kernels", async
         await writeRelease(folder, GOOD, server.url);
         const said = await vm1.must(`fleet upgrade --all --yes --from ${server.url}`, {
           timeoutMs: 600_000,
+        }).catch(async (cause) => {
+          const logs = lab.machines.map((machine) => machine.must("journalctl -u fleet -n 30"));
+          throw new Error((await Promise.all(logs)).join("\n"), { cause });
         });
         assert.match(said, /vm1: 0\.2\.0 -> 0\.3\.0\n\nAll done\.\n$/);
         for (const machine of lab.machines) {
