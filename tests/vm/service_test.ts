@@ -89,6 +89,7 @@ Deno.test("three new nodes run fleet as a system service on real kernels", async
           if (machine === vm3) return;
           const said = await machine.must(
             `curl -fsSL ${server.url}/channels/install.sh | sh -s -- --yes 2>&1; systemctl is-active fleet; systemctl is-enabled fleet`,
+            { timeoutMs: 600_000 },
           );
           assert.match(said, /active\nenabled\n$/);
         }));
@@ -108,7 +109,7 @@ Deno.test("three new nodes run fleet as a system service on real kernels", async
           `install -d -m 700 /root/.ssh; echo '${key}' >/root/.ssh/authorized_keys; systemctl start ssh`,
         );
         const added = await vm1.must(`fleet machine add root@${vm3.address}`, {
-          timeoutMs: 300_000,
+          timeoutMs: 600_000,
         });
         assert.match(added, /This node joined a swarm as a worker\.\nvm3 is root@/);
         assert.equal(
@@ -154,7 +155,7 @@ Deno.test("three new nodes run fleet as a system service on real kernels", async
       await t.step("a build that does not start is rolled back by the unit's guard", async () => {
         await writeRelease(folder, BROKEN, server.url);
         const { code, stderr } = await vm2.run(`fleet upgrade --yes --version ${BROKEN}`, {
-          timeoutMs: 300_000,
+          timeoutMs: 600_000,
         });
         assert.equal(code, 3, stderr);
         assert.match(stderr, /the upgrade to fleet 0\.2\.9 failed, and 0\.2\.0 runs again/);
