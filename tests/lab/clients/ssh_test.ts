@@ -61,7 +61,8 @@ Deno.test("fleet controls other machines over SSH", async (t) => {
       assert.equal(removed.code, 0, removed.stderr);
       assert.equal(
         await Deno.readTextFile(`${folder}/called`),
-        "join --token-file - 10.0.0.1:2377\ninfo --format node={{.Swarm.NodeID}}\nleave --force\n",
+        "join --token-file - 10.0.0.1:2377\ninfo --format node={{.Swarm.NodeID}}\n" +
+          "info --format {{.Swarm.NodeID}} {{.Swarm.Managers}}\nleave --force\n",
       );
       assert.equal(await Deno.readTextFile(`${folder}/input`), `${TOKEN}\n`);
     });
