@@ -81,7 +81,8 @@ export class BulkStreams {
 
   /**
    * Makes later streams use new connections. Call it when the node has a new certificate, because a
-   * connection keeps the role of the certificate that opened it.
+   * connection keeps the role of the certificate that opened it. Also call it when the connections
+   * may be dead.
    */
   retire(): void {
     for (const shared of this.#shared) shared.isRetired = true;

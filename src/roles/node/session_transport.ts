@@ -53,6 +53,8 @@ export class SessionTransport {
   }
 
   #session(caller: RpcCaller, signal: AbortSignal): OpenSession {
+    // What ended the last session, such as a new address, may have cut these connections unnoticed.
+    this.#bulk.retire();
     const stream: RpcStream = caller.open("dispatcher.session", {}, { signal });
     const { peer, address: addr } = caller;
     const nodeId = peer.role === "anonymous" ? "" : peer.nodeId;

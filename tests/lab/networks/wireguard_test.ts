@@ -127,7 +127,7 @@ Deno.test("workers behind separate NATs serve a stack, move a volume and change 
       const strict = "insert rule ip router outward oifname eth0 masquerade fully-random";
       await lab.lab.routerOf("h2")!.exec(["nft", strict]);
       await lab.lab.changeAddress("r1");
-      await pathsAre(lab, "h3", "direct,relayed");
+      for (const host of ["h2", "h3"]) await pathsAre(lab, host, "direct,relayed");
       await servesAt("h1", "h3");
       const address = ["node", "inspect", "--format", "{{.Status.Addr}}", "h2"];
       await until(

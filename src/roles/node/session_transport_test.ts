@@ -1,0 +1,29 @@
+import assert from "node:assert/strict";
+import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import type { RpcCaller } from "../../model/rpc.ts";
+import { BulkStreams } from "../bulk_streams.ts";
+import { SessionTransport } from "./session_transport.ts";
+
+Deno.test("a new session does not answer on a connection from the node's old address", async () => {
+  const { signal } = new AbortController();
+  let ownAddress = "old";
+  const dialer = {
+    connect(address: string) {
+      const from = ownAddress;
+      return Promise.resolve({
+        address,
+        peer: { role: "manager", nodeId: "m" },
+        closed: signal,
+        call: () => Promise.resolve({ nodeId: "m", addr: address }),
+        open: () => ({ meta: from }),
+      } as unknown as RpcCaller);
+    },
+  };
+  const bulk = new BulkStreams({ dialer, clock: new ManualClock() });
+  const transport = new SessionTransport({ dialer, bulk, managers: () => ["m:2377"] });
+  for (ownAddress of ["old", "new"]) {
+    const { stream, release } = await (await transport.open(signal)).openExchange("r");
+    assert.equal(stream.meta, ownAddress);
+    release();
+  }
+});
