@@ -156,6 +156,26 @@ Deno.test("a request that arrives during a reload reaches its task", async () =>
   assert.match(await finish(), /^HTTP\S+ 200/);
 });
 
+Deno.test("a task that is replaced during a slow check gets no request, then or after the reload", async () => {
+  const sites = accepted([{ "fleet.domain": "a.lan:8000,http-only b.lan:8000,http-only" }]);
+  const more = { config, tasks: tasksAt(1) };
+  await using proxy = await realProxy();
+  await proxy.start("t1", sites.slice(0, 1), more);
+  assert.equal(await proxy.status("a.lan"), "200");
+  await proxy.apply("t1", sites.slice(0, 1), more);
+  const reached: string[] = [];
+  const visit = async (...hosts: string[]) => {
+    for (const host of hosts) reached.push((await proxy.curl(host)).split(" ")[0]!);
+  };
+  proxy.duringCheck(async () => {
+    await proxy.adapter.updateServers(new Map([[sites[0]!.serviceId, tasksAt(2)]]));
+    await visit("a.lan", "a.lan");
+  });
+  await proxy.apply("t1", sites, more);
+  await visit("a.lan", "a.lan");
+  assert.deepEqual(reached, Array(4).fill("127.0.1.2"));
+});
+
 Deno.test("only trusted proxies can name the client and its scheme", async () => {
   const sites = accepted([{ "fleet.domain": "a.lan:8000 b.lan:8000,http-only" }]);
   await using proxy = await realProxy();

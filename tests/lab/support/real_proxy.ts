@@ -23,11 +23,13 @@ export async function realProxy() {
   let child: Deno.ChildProcess | undefined;
   const inside = (...argv: string[]) => ["nsenter", "-t", `${child!.pid}`, "-n", "-m", ...argv];
   let last = { code: 0, stderr: "" };
+  let duringCheck = () => Promise.resolve();
   const engine: EngineApi = {
     socket: `${root}/unused`,
     version: () => Promise.resolve("1.44"),
     request: async (_method, path, options) => {
       const { Cmd } = (options?.body ?? {}) as { Cmd?: string[] };
+      if (Cmd) await duringCheck();
       if (Cmd) last = await capture(inside(...Cmd));
       if (path.endsWith("/start")) return new Response(last.stderr);
       return Response.json({ Id: "e", ExitCode: last.code });
@@ -43,6 +45,9 @@ export async function realProxy() {
     must(inside("curl", "-sS", "--noproxy", "*", "-H", `Host: ${host}`, ...flags, "127.0.0.1"));
   return {
     apply,
+    adapter,
+    /** Makes each later check of a configuration wait for `work`. */
+    duringCheck: (work: () => Promise<void>) => void (duringCheck = work),
     /** Replaces the running task. */
     async start(taskId: string, sites: readonly WebSite[], more?: More) {
       await child?.[Symbol.asyncDispose]();

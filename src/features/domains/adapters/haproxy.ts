@@ -3,7 +3,7 @@ import { pause } from "../../../base/abortable.ts";
 import { FleetError, messageOf } from "../../../base/errors.ts";
 import { proxyFiles, STRUCTURE } from "../core/haproxy_config.ts";
 import type { ProxyFiles } from "../core/haproxy_config.ts";
-import { requestsByService, serverCommands } from "../core/running.ts";
+import { requestsByService, structureIn } from "../core/running.ts";
 import { SiteFilter } from "../core/site_filter.ts";
 import { Starts } from "../core/starts.ts";
 import type { WebAssignment } from "../../../model/session.ts";
@@ -12,6 +12,7 @@ import type { ProxyTask, WebState } from "../core/state.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
 import { runInContainer } from "../../../adapters/docker/run_in_container.ts";
 import { replaceFile } from "../../../adapters/host/replace_file.ts";
+import { RunningServers } from "./running_servers.ts";
 import { ask } from "./runtime_socket.ts";
 
 /**
@@ -21,8 +22,6 @@ import { ask } from "./runtime_socket.ts";
 const MAX_TASKS = 16;
 const RELOAD_TIMEOUT_MS = 20_000;
 const RELOAD_LOOK_MS = 100;
-/** Maximum number of commands per message, because HAProxy reads at most 16 KiB at once. */
-const MAX_COMMANDS = 50;
 
 export interface HaproxyOptions {
   readonly engine: EngineApi;
@@ -54,12 +53,16 @@ export class Haproxy {
   readonly #checked: string[] = [];
   readonly #filter = new SiteFilter();
   readonly #starts = new Starts();
+  readonly #running = new RunningServers();
+  /** The newest tasks of each service. They can change while {@link apply} waits. */
+  #servers: WebState["servers"] = new Map();
 
   constructor(options: HaproxyOptions) {
     this.#options = options;
   }
 
   async apply(task: ProxyTask, state: WebState, signal: AbortSignal): Promise<void> {
+    this.#servers = state.servers;
     const folder = this.#options.folderOf(task.taskId);
     await Deno.mkdir(folder, { recursive: true, mode: 0o700 });
     const runs = await runningStructure(folder);
@@ -77,16 +80,19 @@ export class Haproxy {
       files = this.#files(state);
     }
     // Update the running HAProxy's backend servers, even if it refused the new configuration.
-    const commands = serverCommands(files.backends, await ask(folder, "show servers state"));
-    for (let i = 0; i < commands.length; i += MAX_COMMANDS) {
-      const said = await ask(folder, commands.slice(i, i + MAX_COMMANDS).join(";"));
-      refusal ??= serverRefusal(said);
-    }
+    const refusedTask = await this.#running.set(folder, () => this.#files(state).backends);
+    refusal ??= refusedTask;
     if (refusal !== undefined) throw refusal;
     const kept = new Set([files.name, ...[...state.certificates.keys()].map(fileOf)]);
     await tidy(folder, (file) => kept.has(file) || this.#checked.includes(file));
     const problem = this.#filter.problem(state.web.sites);
     if (problem !== undefined) throw new FleetError("invalid", problem);
+  }
+
+  /** Changes only the tasks behind the sites in use. Does not wait for {@link apply}. */
+  updateServers(servers: WebState["servers"]): Promise<void> {
+    this.#servers = servers;
+    return this.#running.refresh();
   }
 
   /** Writes the configuration that a task starts with. */
@@ -176,12 +182,12 @@ export class Haproxy {
     return requestsByService(this.#files(state).backends, shown);
   }
 
-  #files({ web: told, certificates, servers }: WebState, isTrial = false): Named {
+  #files({ web: told, certificates }: WebState, isTrial = false): Named {
     const web = { ...told, sites: this.#filter.served(told.sites) };
     const files = proxyFiles({
       isTrial,
       web,
-      servers,
+      servers: this.#servers,
       certificates: [...certificates.keys()].sort().map((id) => ({ file: fileOf(id) })),
       folder: PROXY_FOLDER,
       hasIPv6: this.#options.hasIPv6(),
@@ -262,14 +268,6 @@ async function replaceCertificate(folder: string, id: string, pem: string): Prom
   throw new FleetError("unavailable", `the proxy did not take a new certificate: ${said}`);
 }
 
-/** After a failed `add server`, the next command finds no server. The line before has the reason. */
-function serverRefusal(said: string): FleetError | undefined {
-  const [, reason] = /^(.+)\n+No such server/m.exec(said) ?? [];
-  return reason
-    ? new FleetError("unavailable", `the proxy did not take a task: ${reason}`)
-    : undefined;
-}
-
 interface Named extends ProxyFiles {
   /** The hash of `structure`, the part of the configuration that can only change with a reload. */
   readonly name: string;
@@ -293,7 +291,7 @@ const isNobody = (error: unknown): boolean =>
  */
 async function runningStructure(folder: string): Promise<string | undefined> {
   try {
-    return /^description: (\S+)$/im.exec(await ask(folder, "show info"))?.[1];
+    return structureIn(await ask(folder, "show info"));
   } catch (error) {
     // Only a missing or closed socket proves that HAProxy is not running, so rethrow all other
     // errors. A wrong `undefined` would make the caller write the configuration without validating

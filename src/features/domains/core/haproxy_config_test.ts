@@ -145,7 +145,7 @@ Deno.test("browsers are sent to the port of HTTPS, whatever port their request n
 const FIELDS = "# be_id be_name srv_id srv_name srv_addr srv_op_state srv_admin_state";
 const shown = (...lines: string[]) => whole(["1", FIELDS, ...lines, ""].join("\n"));
 
-Deno.test("a running proxy gets only the changes", () => {
+Deno.test("a running proxy gets only the changes, and new tasks before it loses old ones", () => {
   const { backends } = files([site("a.lan:8000")], [task("t4", true), task("t5"), task("t6")]);
   const commands = serverCommands(
     backends,
@@ -159,9 +159,9 @@ Deno.test("a running proxy gets only the changes", () => {
   assert.deepEqual(
     commands.join("\n"),
     whole([
-      "set server a.lan/t4 state maint",
       "add server a.lan/t6 10.0.0.6:8000 pool-max-conn -1 pool-purge-delay 5s",
       "enable server a.lan/t6",
+      "set server a.lan/t4 state maint",
       "set server a.lan/t3 state maint",
       "del server a.lan/t3",
     ].join("\n")),

@@ -26,6 +26,8 @@ export function serverCommands(backends: readonly Backend[], shown: string): str
     runningServers(shown).map((server) => [`${server.backend}/${server.name}`, server]),
   );
   const commands: string[] = [];
+  // These come last, because a request between two commands must find a server.
+  const removals: string[] = [];
   for (const { name: backend, servers, isSticky } of backends) {
     for (const { name, line, drains } of servers) {
       const key = `${backend}/${name}`;
@@ -34,9 +36,8 @@ export function serverCommands(backends: readonly Backend[], shown: string): str
       if (now) {
         // A draining server is put into HAProxy's maintenance mode. The server then finishes its
         // current requests, and its idle connections are closed at once.
-        if (now.isReady === drains) {
-          commands.push(`set server ${key} state ${drains ? "maint" : "ready"}`);
-        }
+        if (now.isReady && drains) removals.push(`set server ${key} state maint`);
+        if (!now.isReady && !drains) commands.push(`set server ${key} state ready`);
       } else if (!drains) {
         commands.push(`add server ${key} ${line} ${POOL}`);
         // A server that is added at run time has no cookie until this command computes it.
@@ -46,11 +47,15 @@ export function serverCommands(backends: readonly Backend[], shown: string): str
     }
   }
   for (const [key, { isReady }] of running) {
-    if (isReady) commands.push(`set server ${key} state maint`);
-    commands.push(`del server ${key}`);
+    if (isReady) removals.push(`set server ${key} state maint`);
+    removals.push(`del server ${key}`);
   }
-  return commands;
+  return [...commands, ...removals];
 }
+
+/** The hash of the structure that HAProxy runs, from the output of `show info`. */
+export const structureIn = (shown: string): string | undefined =>
+  /^description: (\S+)$/im.exec(shown)?.[1];
 
 /** Sums up the requests to the backends of each service, from the output of `show stat`. */
 export function requestsByService(

@@ -17,6 +17,8 @@ import { DASHBOARD_ID } from "../../../model/dashboard.ts";
 export interface ProxyHost {
   /** @throws FleetError if the proxy does not accept all of `state` */
   apply(task: ProxyTask, state: WebState, signal: AbortSignal): Promise<void>;
+  /** Changes only the tasks behind the sites in use, also while `apply` runs. */
+  updateServers?(servers: WebState["servers"]): Promise<void>;
   /** Returns why HAProxy refuses the configuration for this state; undefined if it accepts. */
   check(task: ProxyTask, state: WebState, signal: AbortSignal): Promise<string | undefined>;
   /** Requests since the last reload, by service. */
@@ -58,6 +60,7 @@ export class WebProxy {
   #applied = 0;
   #waiting: (() => void)[] = [];
   #wake: () => void = () => {};
+  #serversDue = Promise.withResolvers<void>();
   #problem: string | undefined;
 
   constructor(options: WebProxyOptions) {
@@ -94,16 +97,20 @@ export class WebProxy {
       if (what === "web") this.#web = undefined;
       else if (what === "certificate") this.#certificates.delete(id);
     }
-    if (!isNew) return;
-    this.#wanted++;
-    if (this.#web) this.#wake();
+    if (isNew) this.#noteChange();
   }
 
   /** Sends new requests past these nodes and tasks. */
   avoid(silent: SilentPeers): void {
     this.#silent = silent;
+    this.#noteChange();
+  }
+
+  #noteChange(): void {
     this.#wanted++;
-    if (this.#web) this.#wake();
+    if (!this.#web) return;
+    this.#serversDue.resolve();
+    this.#wake();
   }
 
   /**
@@ -165,6 +172,23 @@ export class WebProxy {
   }
 
   async run(signal: AbortSignal): Promise<void> {
+    await Promise.all([this.#followServers(signal), this.#followState(signal)]);
+  }
+
+  /** A check or a reload can outlast {@link SETTLE_MS}, so changes of tasks do not wait for it. */
+  async #followServers(signal: AbortSignal): Promise<void> {
+    signal.addEventListener("abort", () => this.#serversDue.resolve(), { once: true });
+    while (!signal.aborted) {
+      await this.#serversDue.promise;
+      this.#serversDue = Promise.withResolvers();
+      const state = this.#state();
+      if (!state || signal.aborted) continue;
+      // The other loop makes the same change, and reports its failure.
+      await this.#options.host.updateServers?.(state.servers).catch(() => {});
+    }
+  }
+
+  async #followState(signal: AbortSignal): Promise<void> {
     signal.addEventListener("abort", () => this.#wake(), { once: true });
     while (!signal.aborted) {
       const before = this.#wanted;
@@ -177,10 +201,10 @@ export class WebProxy {
   }
 
   async #sync(signal: AbortSignal): Promise<void> {
-    const state = this.#state();
-    if (!state) return;
     try {
       for (const task of this.#tasks()) {
+        const state = this.#state();
+        if (!state) return;
         const limited = AbortSignal.any([signal, AbortSignal.timeout(APPLY_TIMEOUT_MS)]);
         await this.#options.host.apply(task, state, limited);
       }
@@ -202,15 +226,13 @@ export class WebProxy {
   #state(): WebState | undefined {
     if (!this.#web) return undefined;
     const mesh = [...this.#picture.networks].find(([, { ingress }]) => ingress)?.[0];
-    const services = new Set(this.#web.sites.map(({ serviceId }) => serviceId));
+    // Includes services without a site, because the proxy can still be serving their last one.
     const servers = new Map<string, WebServer[]>();
-    if (services.has(DASHBOARD_ID)) {
-      servers.set(DASHBOARD_ID, [{ name: DASHBOARD_ID, address: "127.0.0.1", drains: false }]);
-    }
+    servers.set(DASHBOARD_ID, [{ name: DASHBOARD_ID, address: "127.0.0.1", drains: false }]);
     for (const [name, endpoint] of avoiding(this.#picture, this.#silent).endpoints) {
       const { serviceId = "", addresses, serving, draining } = endpoint;
       const address = addresses.find(({ networkId }) => networkId === mesh)?.address;
-      if (!services.has(serviceId) || address === undefined || !(serving || draining)) continue;
+      if (!serviceId || address === undefined || !(serving || draining)) continue;
       const of = servers.get(serviceId) ?? [];
       of.push({ name, address, drains: !serving });
       servers.set(serviceId, of);

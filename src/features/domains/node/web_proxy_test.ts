@@ -12,9 +12,10 @@ const changes = (more: Partial<Assignments>): Assignments => ({
 });
 
 /** A node with a running task of the proxy; `apply` takes the place of HAProxy. */
-function world(apply: ProxyHost["apply"]) {
+function world(apply: ProxyHost["apply"], more: Partial<ProxyHost> = {}) {
   const clock = new ManualClock();
   const host: ProxyHost = {
+    ...more,
     apply,
     check: () => Promise.resolve(undefined),
     requests: () => Promise.resolve({}),
@@ -50,5 +51,23 @@ Deno.test("an agent that stops while its proxy takes a change does not wait for 
   applied.resolve();
   await clock.settle();
   assert.equal(hasEnded, true);
+  await run;
+});
+
+Deno.test("changes of tasks reach a proxy that is busy with a new configuration", async () => {
+  const applied = Promise.withResolvers<void>();
+  let updates = 0;
+  const { clock, proxy } = world(() => applied.promise, {
+    updateServers: () => Promise.reject(new Error(`failure ${++updates}`)),
+  });
+  const stop = new AbortController();
+  const run = proxy.run(stop.signal);
+  proxy.apply(changes({ kind: "complete", update: [web] }));
+  await clock.settle();
+  proxy.avoid(new Map([["n2", "silent"]]));
+  await clock.settle();
+  assert.equal(updates, 2);
+  stop.abort();
+  applied.resolve();
   await run;
 });
