@@ -1,8 +1,9 @@
-/** Each feature's `levels.txt` has a digest of its stored schemas for each of its levels. */
+/** Stored schemas change only with a new level. `released_test.ts` guards the released levels. */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import type { SchemaFields } from "../../src/model/json.ts";
 import { schemasOf, tablesIn } from "../../src/model/objects.ts";
+import { RECORDED_LEVELS } from "./recorded_levels.ts";
 import { fromRoot } from "./source_files.ts";
 import { FEATURES } from "../../src/wiring/features.ts";
 import { withKernel } from "../../src/model/levels.ts";
@@ -30,14 +31,11 @@ Deno.test("each table belongs to the kernel or to one feature", () => {
   );
 });
 
-for (const { name, level, tables } of withKernel(FEATURES)) {
-  if (tablesIn(tables).length === 0) continue;
-  Deno.test(`the stored schemas of ${name} change only with its level`, async () => {
-    const file = `${name === "kernel" ? "src/model" : `src/features/${name}`}/levels.txt`;
-    const lines = tablesIn(tables).flatMap((table) => shape(tables[table] as Schema, table)).sort();
-    const digest = createHash("sha256").update(lines.join("\n")).digest("hex").slice(0, 16);
-    const recorded = (await Deno.readTextFile(fromRoot(file))).split("\n")
-      .find((line) => line.startsWith(`${level} `));
+for (const { name, level, tables, file, lines } of RECORDED_LEVELS) {
+  Deno.test(`the stored schemas of ${name} change only with its level`, () => {
+    const shapes = tablesIn(tables).flatMap((table) => shape(tables[table] as Schema, table));
+    const digest = createHash("sha256").update(shapes.sort().join("\n")).digest("hex").slice(0, 16);
+    const recorded = lines.find((line) => line.startsWith(`${level} `));
     assert.ok(recorded, `add the line "${level} ${digest}" to ${file}`);
     assert.ok(
       recorded === `${level} ${digest}`,
@@ -45,3 +43,18 @@ for (const { name, level, tables } of withKernel(FEATURES)) {
     );
   });
 }
+
+Deno.test("a new level is above every released one", () => {
+  const list = Deno.readTextFileSync(fromRoot("tests/architecture/released.txt"));
+  const released = [...list.matchAll(/^levels of (\w+): (.*)$/gm)].flatMap(([, name, items]) =>
+    items!.split(" ").map((item) => ({ name, level: parseInt(item) }))
+  );
+  const highest = Math.max(...released.map(({ level }) => level));
+  assert.ok(highest >= 2);
+  for (const { name, level } of RECORDED_LEVELS) {
+    assert.ok(
+      level > highest || released.some((one) => one.name === name && one.level === level),
+      `level ${level} of ${name} would change a release: give it level ${highest + 1}`,
+    );
+  }
+});
