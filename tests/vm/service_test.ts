@@ -9,6 +9,7 @@ import { compileAs } from "../../scripts/compile.ts";
 import { layOutRelease } from "../../scripts/release.ts";
 import { must } from "../../src/adapters/lab_hosts/process.ts";
 import { BINARY } from "../lab/support/fleet_lab.ts";
+import { NEXT_VERSION, VERSION } from "../support/versions.ts";
 import { releaseKeys } from "../support/release_keys.ts";
 import { withVms } from "./support/vm_lab.ts";
 import type { VmLab } from "./support/vm_lab.ts";
@@ -37,8 +38,8 @@ function serve({ network }: VmLab, folder: string): AsyncDisposable & { url: str
   };
 }
 
-const GOOD = "0.3.0";
-const BROKEN = "0.2.9";
+const GOOD = NEXT_VERSION;
+const BROKEN = VERSION.replace(/\d+$/, "99");
 const KEYS = releaseKeys();
 
 /**
@@ -158,7 +159,10 @@ Deno.test("three new nodes run fleet as a system service on real kernels", async
           timeoutMs: 600_000,
         });
         assert.equal(code, 3, stderr);
-        assert.match(stderr, /the upgrade to fleet 0\.2\.9 failed, and 0\.2\.0 runs again/);
+        assert.match(
+          stderr,
+          new RegExp(`upgrade to fleet ${BROKEN} failed, and ${VERSION} runs again`),
+        );
         assert.match(await vm2.must("journalctl -u fleet"), /a start of the broken build/);
       });
 
@@ -175,9 +179,9 @@ Deno.test("three new nodes run fleet as a system service on real kernels", async
           const logs = lab.machines.map((machine) => machine.must("journalctl -u fleet -n 30"));
           throw new Error((await Promise.all(logs)).join("\n"), { cause });
         });
-        assert.match(said, /vm1: 0\.2\.0 -> 0\.3\.0\n\nAll done\.\n$/);
+        assert.ok(said.endsWith(`vm1: ${VERSION} -> ${GOOD}\n\nAll done.\n`), said);
         for (const machine of lab.machines) {
-          assert.match(await machine.must("fleet --version"), /^fleet version 0\.3\.0/);
+          assert.match(await machine.must("fleet --version"), new RegExp(`^fleet version ${GOOD}`));
         }
         assert.equal(await containers(), before);
       });

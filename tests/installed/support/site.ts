@@ -3,6 +3,7 @@ import { fromRoot } from "../../../scripts/run.ts";
 import { BINARY } from "../../lab/support/fleet_lab.ts";
 import { NETWORK_IMAGE, writeNetworkImage } from "../../lab/support/network_image.ts";
 import { writeProxyImage } from "../../lab/support/proxy_image.ts";
+import { NEXT_VERSION } from "../../support/versions.ts";
 import { releaseKeys } from "../../support/release_keys.ts";
 import { removeAbandonedCgroups } from "./cgroups.ts";
 import { diskImage } from "./disk_image.ts";
@@ -13,8 +14,6 @@ import { repackAs } from "./next_release.ts";
 import { OUTSIDE, Outside } from "./outside.ts";
 
 export const RELEASES = `https://${OUTSIDE}`;
-/** The version in the channel `next`. The channel `stable` has `dist/fleet`. */
-export const NEXT_VERSION = "0.3.0";
 
 export interface Site {
   readonly outside: Outside;

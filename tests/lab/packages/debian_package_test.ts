@@ -4,9 +4,8 @@ import { packForDebian } from "../../../scripts/debian/build.ts";
 import { fromRoot } from "../../../scripts/run.ts";
 import { must } from "../../../src/adapters/lab_hosts/process.ts";
 import { DebianMachine } from "../support/debian_machine.ts";
+import { VERSION } from "../../support/versions.ts";
 import { BINARY } from "../support/fleet_lab.ts";
-
-const VERSION = "0.2.0";
 
 Deno.test("the Debian package installs what fleet needs, keeps its data, and deletes it on purge", async () => {
   const machine = await DebianMachine.create();
@@ -27,7 +26,7 @@ Deno.test("the Debian package installs what fleet needs, keeps its data, and del
     await run(`apt-get update -qq
 echo 'APT::Install-Recommends "false";' >/etc/apt/apt.conf.d/few
 cd /media
-apt-get install -y "./dist/fleet_0.2.0_$(dpkg --print-architecture).deb"`);
+apt-get install -y "./dist/fleet_0.3.0_$(dpkg --print-architecture).deb"`);
     assert.match(
       await run(
         "fleet --version; command -v nft; command -v iptables; command -v ip; getent group fleet",
