@@ -20,6 +20,7 @@ const REGISTRATIONS: Readonly<Record<string, RegExp>> = {
   "tests/browser/journey_test.ts": /followGit/,
   "tests/installed/walk_test.ts": /deployFromGit/,
   "tests/lab/packages/releases_test.ts": /oldRepo/,
+  "tests/lab/packages/upgrade_test.ts": /oldRepo/,
 };
 
 const cwd = await Deno.makeTempDir({ prefix: "fleet-without-repos-" });

@@ -1,4 +1,4 @@
-/** Upgrades a filled cluster of each release node by node, and tries what mixed versions forbid. */
+/** Upgrades filled clusters of the older releases, and tries what mixed versions forbid. */
 import assert from "node:assert/strict";
 import { until } from "../../support/until.ts";
 import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
@@ -8,18 +8,18 @@ import {
   beginRequests,
   contents,
   fill,
-  openLog,
   stopUpgraded,
 } from "../support/old_cluster.ts";
-import { releasedBinary } from "../support/released.ts";
+import { OLDER_RELEASES, releasedBinary } from "../support/released.ts";
 import type { Release } from "../support/released.ts";
+import { VERSION } from "../../support/versions.ts";
 import { oldRepo } from "../repos/old_repo.ts";
 import type { Extra } from "../support/old_cluster.ts";
 
 const BROKEN = `#!/bin/sh\n[ "$1" = --version ] && echo "fleet version 0.1.9, broken"\n`;
 const CREATE = "service create -q -d --no-resolve-image --init";
 
-for (const release of ["3cc8c55", "ee5c4e6"] as const) {
+for (const release of OLDER_RELEASES) {
   Deno.test(`a cluster of release ${release} is upgraded node by node`, async (t) => {
     await using cleanup = new AsyncDisposableStack();
     const folder = await Deno.makeTempDir({ prefix: "fleet-releases-" });
@@ -60,10 +60,10 @@ async function walk(t: Deno.TestContext, lab: FleetLab, release: Release, folder
       await restart(host);
       await ready();
     }
-    await fleet(host, `upgrade --yes --unsigned --from ${BINARY}`);
+    await fleet(host, `upgrade --yes --force --unsigned --from ${BINARY}`);
     await ready();
   };
-  const back = (file: string) => `upgrade --yes --allow-downgrade --from ${file}`;
+  const back = (file: string) => `upgrade --yes --force --allow-downgrade --from ${file}`;
 
   for (const { name } of lab.lab.hosts) {
     await Deno.mkdir(`${folder}/${name}`);
@@ -99,7 +99,10 @@ async function walk(t: Deno.TestContext, lab: FleetLab, release: Release, folder
     for (const line of ["policy set --viewer-env names", ...newer]) {
       await says("h1", line, 1, /manager h2 has a version .*fleet upgrade --all/);
     }
-    assert.match((await lab.try("h1", "doctor")).stdout, /several versions: .*0\.2\.0 on h1/);
+    assert.match(
+      (await lab.try("h1", "doctor")).stdout,
+      new RegExp(`several versions: .*${VERSION} on h1`),
+    );
   });
 
   await t.step("a manager can go back while another one is still old", async () => {
@@ -134,7 +137,7 @@ async function walk(t: Deno.TestContext, lab: FleetLab, release: Release, folder
       1,
       /h[12]: fleet 0\.1\.0 lacks .*demote .*Nothing was changed/,
     );
-    assert.equal((await lab.get<{ Version: string }>("h3", "/fleet/self/about")).Version, "0.2.0");
+    assert.equal((await lab.get<{ Version: string }>("h3", "/fleet/self/about")).Version, VERSION);
   });
 
   await t.step("nothing is lost, and no container has restarted", async () => {
@@ -152,7 +155,12 @@ async function walk(t: Deno.TestContext, lab: FleetLab, release: Release, folder
 
   await t.step("a worker goes back, and returns from an older build that fails", async () => {
     await Deno.writeTextFile(`${folder}/broken`, BROKEN);
-    await says("h3", back(`${folder}/broken`), 3, /0\.1\.9 failed, and 0\.2\.0 runs again/);
+    await says(
+      "h3",
+      back(`${folder}/broken`),
+      3,
+      new RegExp(`0.1.9 failed, and ${VERSION} runs again`),
+    );
     await fleet("h3", back(old));
     await ready();
     assert.equal((await scripts("h3")).length, 1, "three upgrades share one restart script");
@@ -176,32 +184,4 @@ async function walk(t: Deno.TestContext, lab: FleetLab, release: Release, folder
       await until("h3 is a manager", async () => /h3\S* Ready Reachable/.test(await nodes()));
     },
   );
-
-  await t.step("a manager names unknown data, and keeps it", async () => {
-    for (const host of ["h3", "h2", "h1"]) await stopUpgraded(lab.host(host).layout.dataDir);
-    let log = openLog(lab.host("h1").layout.dataDir);
-    const { hardState } = log.initialState();
-    const index = log.lastIndex() + 1;
-    const data = new TextEncoder().encode('\x01[{"op":"remove","table":"alarm","id":"a"}]');
-    log.append({
-      entries: [{ index, term: hardState.term, type: "normal", data }],
-      hardState: { ...hardState, commit: index },
-      snapshot: undefined,
-    });
-    log.close();
-    await restart("h1");
-    await until(
-      "the manager says why it is out of service",
-      async () =>
-        /table "alarm" .*run the version that wrote it/.test(
-          (await lab.try("h1", "node", "ls")).stderr,
-        ),
-    );
-    assert.equal((await lab.try("h1", "init", "--force-new-cluster", "--yes")).code, 1);
-    await lab.host("h1").stop("agent");
-    log = openLog(lab.host("h1").layout.dataDir);
-    const kept = log.entries(index, log.lastIndex() + 1, Infinity);
-    log.close();
-    assert.deepEqual(kept.map((entry) => [...entry.data]), [[...data]]);
-  });
 }

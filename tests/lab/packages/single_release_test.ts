@@ -5,7 +5,7 @@ import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
 import { stopUpgraded } from "../support/old_cluster.ts";
 import { loadProxyImage } from "../support/proxy_image.ts";
-import { releasedBinary } from "../support/released.ts";
+import { LAST_RELEASE, OLDER_RELEASES, releasedBinary } from "../support/released.ts";
 import type { Release } from "../support/released.ts";
 
 const UI = "127.0.0.1:2380";
@@ -33,7 +33,7 @@ get --cacert root --resolve web.lan:443:$ADDRESS https://web.lan/ | grep hello
 get -H "Authorization: Bearer $(cat token)" ${UI}/api/nodes
 get -H 'Origin: http://${UI}' --json @login ${UI}/session`;
 
-for (const release of ["3cc8c55", "ee5c4e6"] as const) {
+for (const release of [...OLDER_RELEASES, LAST_RELEASE.commit]) {
   Deno.test(`the only manager of release ${release} is upgraded and goes back`, (t) =>
     withFleetLab("single", 1, (lab) => walk(t, lab, release)));
 }
@@ -41,6 +41,7 @@ for (const release of ["3cc8c55", "ee5c4e6"] as const) {
 async function walk(t: Deno.TestContext, lab: FleetLab, release: Release): Promise<void> {
   const host = lab.host("h1");
   const isFirst = release === "3cc8c55";
+  const force = release === LAST_RELEASE.commit ? "" : "--force";
   const old = await releasedBinary(release);
   const folder = await Deno.makeTempDir({ dir: host.layout.folder });
   const head = `cd "${folder}"; old() { "${old}" "$@"; }; new() { "${BINARY}" "$@"; }
@@ -73,7 +74,7 @@ ADDRESS=${host.address} DOMAIN='${isFirst ? "" : "--domain web.lan:80"}'\n`;
 
   await t.step("the old command line upgrades and unlocks it, and containers stay", async () => {
     const before = await host.docker(["ps", "-aq"]);
-    await run(`old upgrade --yes ${isFirst ? "" : "--unsigned"} --from "${BINARY}"`);
+    await run(`old upgrade --yes ${force} ${isFirst ? "" : "--unsigned"} --from "${BINARY}"`);
     await run("old unlock <key");
     await works();
     await run("new doctor");
@@ -85,9 +86,14 @@ ADDRESS=${host.address} DOMAIN='${isFirst ? "" : "--domain web.lan:80"}'\n`;
     await works();
   });
 
-  await t.step("only the backup leads back", async () => {
-    const back = await lab.try("h1", "upgrade", "--yes", "--allow-downgrade", "--from", old);
-    assert.match(back.stderr, /lacks levels .*backup/);
+  await t.step("the old backup leads back, and a downgrade only with the same levels", async () => {
+    const hasSameLevels = (await attempt('[ "$(old __levels)" = "$(new __levels)" ]')).code === 0;
+    const back = await attempt(`new upgrade --yes ${force} --allow-downgrade --from "${old}"`);
+    if (hasSameLevels) {
+      assert.equal(back.code, 0, back.stderr);
+      await run(`old unlock <key; ./fleet --version | grep ${release}`);
+      await works();
+    } else assert.match(back.stderr, /lacks levels .*backup/);
     await run("new leave --force --yes");
     await install();
     await run("old restore --yes old.backup");

@@ -1,162 +1,201 @@
 /**
- * Tests `fleet upgrade --all` from the last release: first to a build that does not start and is
- * rolled back, then to this version.
+ * Tests `fleet upgrade --all` on a filled cluster of the last release, which serves meanwhile: first
+ * to a build that does not start and is rolled back, then to this version.
  */
 import assert from "node:assert/strict";
 import { layOutRelease } from "../../../scripts/release.ts";
-import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
 import { releaseKeys } from "../../support/release_keys.ts";
 import { until } from "../../support/until.ts";
-import { releasedBinary } from "../support/released.ts";
+import { VERSION } from "../../support/versions.ts";
+import { oldRepo } from "../repos/old_repo.ts";
+import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
+import type { FleetLab } from "../support/fleet_lab.ts";
+import {
+  beginRequests,
+  contents,
+  fill,
+  openLog,
+  readWiki,
+  stopUpgraded,
+} from "../support/old_cluster.ts";
+import type { Extra } from "../support/old_cluster.ts";
+import { LAST_RELEASE, releasedBinary } from "../support/released.ts";
 
-const GOOD = "0.2.0";
-const BROKEN = "0.1.9";
+const OLD = LAST_RELEASE.version;
+const BROKEN = OLD.replace(/\d+$/, "99");
+const FAR = "9.0.0";
 
 Deno.test("an upgrade continues after a kill, and rolls back a build that does not start", async (t) => {
+  await using cleanup = new AsyncDisposableStack();
   const folder = await Deno.makeTempDir({ prefix: "fleet-upgrade-" });
-  const releases = `${folder}/releases`;
+  cleanup.defer(() => Deno.remove(folder, { recursive: true }));
+  await writeReleases(folder);
+  await withFleetLab("upgrade", 3, (lab) => walk(t, lab, folder));
+});
+
+async function writeReleases(folder: string): Promise<void> {
   const { key, publicKey } = releaseKeys();
   await Deno.writeTextFile(`${folder}/release.pem`, publicKey);
-  const release = async (version: string, executable: string) =>
-    await layOutRelease({
-      output: releases,
-      version,
-      executables: { [Deno.build.arch]: executable },
-      key,
-    });
-  try {
-    const old = await releasedBinary("ee5c4e6");
-    await Deno.writeTextFile(
-      `${folder}/broken`,
-      `#!/bin/sh\n[ "$1" = --version ] && echo "fleet version ${BROKEN}, broken" && exit\necho "a start of the broken build" >&2\nexit 1\n`,
-      { mode: 0o755 },
-    );
-    await release(BROKEN, `${folder}/broken`);
-    await release("0.9.0", `${folder}/broken`);
-    await release(GOOD, BINARY);
-    await withFleetLab("upgrade", 3, async (lab) => {
-      // Give every host its own executable, as an installation does.
-      const own = (host: string) => `${folder}/${host}/fleet`;
-      for (const { name } of lab.lab.hosts) {
-        await Deno.mkdir(`${folder}/${name}`);
-        await Deno.copyFile(old, own(name));
-        await lab.host(name).stop("agent");
-        await lab.host(name).startAgent([own(name)], undefined, {
-          FLEET_RELEASE_KEY_FILE: `${folder}/release.pem`,
-        });
-      }
-      await lab.form({ managers: 2 });
-      const create = ["service", "create", "-q", "-d", "--no-resolve-image", "--replicas", "3"];
-      await lab.fleet("h1", ...create, "--name", "web", "busybox", "sleep", "9999");
-      await lab.converged("web", 3);
-      const containers = async () => (await lab.containers("web")).map(({ id }) => id).sort();
-      const before = await containers();
-      /** Splits a command from the guide into arguments, and points it at this test's releases. */
-      const words = (line: string) => [...line.split(" ").slice(1), "--from", releases];
-      const all = words("fleet upgrade --all");
-      const versions = async () => {
-        const { stdout } = await lab.try(
-          "h1",
-          ...words("fleet upgrade --all --dry-run"),
-          "--version",
-          GOOD,
-        );
-        return stdout;
-      };
-
-      await t.step("the plan: workers first, the leader last; nothing is changed", async () => {
-        const said = await versions();
-        assert.match(said, /^h3 +worker +0\.1\.0 -> 0\.2\.0\nh2 +manager .*\nh1 +leader .*\n/);
-        assert.match(said, /Nothing was changed\.\n$/);
-      });
-
-      await t.step("an untrusted release is refused and changes nothing", async () => {
-        const far = await lab.try("h1", ...all, "--yes", "--version", "0.9.0");
-        assert.match(far.stderr, /more than one minor version apart/);
-        assert.match(
-          (await lab.try("h1", ...all, "--yes", "--version", "7.7.7", "--force")).stderr,
-          /has no version 7\.7\.7/,
-        );
-        const sums = `${releases}/v${GOOD}/RELEASE`;
-        const text = await Deno.readTextFile(sums);
-        await Deno.writeTextFile(sums, text.replace(/\n./, (c) => c === "\n0" ? "\n1" : "\n0"));
-        const unsigned = await lab.try("h1", ...all, "--yes", "--version", GOOD);
-        assert.match(unsigned.stderr, /not the release key's signature/);
-        await Deno.writeTextFile(sums, text);
-        assert.match(await versions(), /h3 +worker +0\.1\.0 ->/);
-      });
-
-      await t.step(
-        "a build that does not start is rolled back, and ends the upgrade",
-        async () => {
-          const { code, stderr } = await lab.try("h1", ...all, "--yes", "--version", BROKEN);
-          assert.equal(code, 3, stderr);
-          assert.match(stderr, /h3: the upgrade to fleet 0\.1\.9 failed, and 0\.1\.0 runs again/);
-          assert.match(stderr, /Not upgraded: h2, h1/);
-          const log = await Deno.readTextFile(`${lab.host("h3").layout.dataDir}/agent.log`);
-          assert.equal(log.match(/a start of the broken build/g)?.length, 3);
-          assert.deepEqual(await containers(), before);
-        },
-      );
-
-      await t.step("the command and the manager that it uses are killed half-way", async () => {
-        const child = new Deno.Command(BINARY, {
-          args: [...all, "--yes"],
-          env: lab.host("h1").env(),
-          stdin: "null",
-          stdout: "piped",
-          stderr: "null",
-        }).spawn();
-        let said = "";
-        for await (const text of child.stdout.pipeThrough(new TextDecoderStream())) {
-          said += text;
-          if (!said.includes("h3: 0.1.0 -> 0.2.0\n")) continue;
-          child.kill("SIGKILL");
-          lab.host("h1").signal("agent", "SIGKILL");
-          break;
-        }
-        await child.status;
-        assert.match(said, /\nh3: 0\.1\.0 -> 0\.2\.0\n$/);
-        assert.deepEqual(await containers(), before);
-        // Restart the agent after it exits, as a service manager would.
-        await until("h1's agent is gone", () => lab.host("h1").pid("agent") === undefined);
-        await lab.host("h1").startAgent([own("h1")], undefined, {
-          FLEET_RELEASE_KEY_FILE: `${folder}/release.pem`,
-        });
-        // Begin the next step as soon as a leader is elected. The new leader has received no
-        // heartbeats yet, so all nodes are still in the state `unknown`.
-        await until("a manager leads", async () => (await lab.try("h2", "node", "ls")).code === 0);
-      });
-
-      await t.step(
-        "another command continues the upgrade, and containers keep running",
-        async () => {
-          // The upgrade command that was killed earlier may already have started upgrading the next
-          // node. In that case, a new upgrade command is refused. Keep retrying, as the error
-          // message advises.
-          let said = "";
-          await until("the upgrade is complete", async () => {
-            const { code, stdout } = await lab.try("h2", ...all, "--yes");
-            said = stdout;
-            return code === 0;
-          }, 300_000);
-          assert.match(said, /^h3 +worker +0\.2\.0, up to date\n/);
-          assert.match(said, /\n(All done|Every node is up to date)\.\n$/);
-          await until("all ready", async () => {
-            const { stdout } = await lab.try("h1", "node", "ls", "--format", "{{.Status}}");
-            return stdout.trim() === "Ready\nReady\nReady";
-          });
-          assert.deepEqual(await containers(), before);
-          assert.match(
-            await lab.fleet("h1", ...all),
-            /\nEvery node is up to date\.\n$/,
-          );
-          const trials = await Array.fromAsync(Deno.readDir(`${folder}/h1`));
-          assert.deepEqual(trials.map(({ name }) => name).sort(), ["fleet", "fleet.previous"]);
-        },
-      );
-    });
-  } finally {
-    await Deno.remove(folder, { recursive: true });
+  await Deno.writeTextFile(
+    `${folder}/broken`,
+    `#!/bin/sh\n[ "$1" = --version ] && echo "fleet version ${BROKEN}, broken" && exit\necho "a start of the broken build" >&2\nexit 1\n`,
+    { mode: 0o755 },
+  );
+  // The last one becomes the stable release.
+  for (const version of [BROKEN, FAR, VERSION]) {
+    const executables = { [Deno.build.arch]: version === VERSION ? BINARY : `${folder}/broken` };
+    await layOutRelease({ output: `${folder}/releases`, version, executables, key });
   }
-});
+}
+
+async function walk(t: Deno.TestContext, lab: FleetLab, folder: string): Promise<void> {
+  await using cleanup = new AsyncDisposableStack();
+  const releases = `${folder}/releases`;
+  const old = await releasedBinary(LAST_RELEASE.commit);
+  const start = (host: string) =>
+    lab.host(host).startAgent([`${folder}/${host}/fleet`], undefined, {
+      FLEET_RELEASE_KEY_FILE: `${folder}/release.pem`,
+    });
+  // Give every host its own executable, as an installation does.
+  for (const { name } of lab.lab.hosts) {
+    await Deno.mkdir(`${folder}/${name}`);
+    await Deno.copyFile(old, `${folder}/${name}/fleet`);
+    await lab.host(name).stop("agent");
+    await start(name);
+  }
+  await lab.form({ managers: 2 });
+  // The old release then stores snapshots as well as log entries.
+  await lab.fleet("h1", "update", "--snapshot-interval", "30");
+  const extras: Extra[] = [];
+  extras.push(await oldRepo(lab, cleanup));
+  await fill(lab, LAST_RELEASE.commit, { folder, extras });
+  await lab.converged("web", 3);
+  const read = () => contents(lab, LAST_RELEASE.commit, extras);
+  const before = await read();
+  const endRequests = beginRequests(lab);
+  cleanup.defer(async () => void await endRequests());
+
+  /** Splits a command from the guide into arguments, and points it at this test's releases. */
+  const words = (line: string) => [...line.split(" ").slice(1), "--from", releases];
+  const all = words("fleet upgrade --all");
+  const plan = async () => (await lab.try("h1", ...words("fleet upgrade --all --dry-run"))).stdout;
+
+  await t.step("the plan: workers first, the leader last; nothing is changed", async () => {
+    const said = await plan();
+    const order = `^h3 +worker +${OLD} -> ${VERSION}\nh[12] +manager .*\nh[12] +leader .*\n`;
+    assert.match(said, new RegExp(order));
+    assert.match(said, /Nothing was changed\.\n$/);
+  });
+
+  await t.step("an untrusted release is refused and changes nothing", async () => {
+    const far = await lab.try("h1", ...all, "--yes", "--version", FAR);
+    assert.match(far.stderr, /more than one minor version apart/);
+    assert.match(
+      (await lab.try("h1", ...all, "--yes", "--version", "7.7.7", "--force")).stderr,
+      /has no version 7\.7\.7/,
+    );
+    const sums = `${releases}/v${VERSION}/RELEASE`;
+    const text = await Deno.readTextFile(sums);
+    await Deno.writeTextFile(sums, text.replace(/\n./, (c) => c === "\n0" ? "\n1" : "\n0"));
+    const unsigned = await lab.try("h1", ...all, "--yes", "--version", VERSION);
+    assert.match(unsigned.stderr, /not the release key's signature/);
+    await Deno.writeTextFile(sums, text);
+    assert.match(await plan(), new RegExp(`h3 +worker +${OLD} ->`));
+  });
+
+  await t.step("a build that does not start is rolled back, and ends the upgrade", async () => {
+    const { code, stderr } = await lab.try("h1", ...all, "--yes", "--version", BROKEN);
+    assert.equal(code, 3, stderr);
+    assert.match(stderr, new RegExp(`h3: the upgrade to fleet ${BROKEN} failed, and ${OLD} runs`));
+    assert.match(stderr, /Not upgraded: h[12], h[12]/);
+    const log = await Deno.readTextFile(`${lab.host("h3").layout.dataDir}/agent.log`);
+    assert.equal(log.match(/a start of the broken build/g)?.length, 3);
+  });
+
+  await t.step("the command and the manager that it uses are killed half-way", async () => {
+    const child = new Deno.Command(BINARY, {
+      args: [...all, "--yes"],
+      env: lab.host("h1").env(),
+      stdin: "null",
+      stdout: "piped",
+      stderr: "null",
+    }).spawn();
+    const first = `\nh3: ${OLD} -> ${VERSION}\n`;
+    let said = "";
+    for await (const text of child.stdout.pipeThrough(new TextDecoderStream())) {
+      said += text;
+      if (!said.includes(first)) continue;
+      child.kill("SIGKILL");
+      lab.host("h1").signal("agent", "SIGKILL");
+      break;
+    }
+    await child.status;
+    assert.ok(said.endsWith(first), said);
+    // Restart the agent after it exits, as a service manager would.
+    await until("h1's agent is gone", () => lab.host("h1").pid("agent") === undefined);
+    await start("h1");
+    // Begin the next step as soon as a leader is elected. The new leader has received no
+    // heartbeats yet, so all nodes are still in the state `unknown`.
+    await until("a manager leads", async () => (await lab.try("h2", "node", "ls")).code === 0);
+  });
+
+  await t.step("another command continues the upgrade", async () => {
+    // The killed command may already have started to upgrade the next node. A new command is then
+    // refused, and its message advises to run it again.
+    let said = "";
+    await until("the upgrade is complete", async () => {
+      const { code, stdout } = await lab.try("h2", ...all, "--yes");
+      said = stdout;
+      return code === 0;
+    }, 300_000);
+    assert.match(said, new RegExp(`^h3 +worker +${VERSION}, up to date\n`));
+    assert.match(said, /\n(All done|Every node is up to date)\.\n$/);
+    await until("all ready", async () => {
+      const { stdout } = await lab.try("h1", "node", "ls", "--format", "{{.Status}}");
+      return stdout.trim() === "Ready\nReady\nReady";
+    });
+    assert.match(await lab.fleet("h1", ...all), /\nEvery node is up to date\.\n$/);
+    const trials = await Array.fromAsync(Deno.readDir(`${folder}/h1`));
+    assert.deepEqual(trials.map(({ name }) => name).sort(), ["fleet", "fleet.previous"]);
+  });
+
+  await t.step("nothing is lost, and no container has restarted", async () => {
+    const { written, failed } = await endRequests();
+    assert.deepEqual(failed, []);
+    assert.ok(written.length > 10);
+    const stored = (await lab.fleet("h2", "config", "ls", "--format", "{{.Name}}")).split("\n");
+    assert.deepEqual(written.filter((name) => !stored.includes(name)), []);
+    assert.deepEqual(await read(), before);
+  });
+
+  await t.step("a stack rolls back to a version that the old release stored", async () => {
+    assert.equal(await readWiki(lab), "second kept second\n");
+    await lab.fleet("h1", "stack", "rollback", "--yes", "--quiet", "wiki");
+    assert.equal(await readWiki(lab), "first kept first\n");
+  });
+
+  await t.step("a manager names unknown data, and keeps it", async () => {
+    for (const host of ["h3", "h2", "h1"]) await stopUpgraded(lab.host(host).layout.dataDir);
+    let log = openLog(lab.host("h1").layout.dataDir);
+    const { hardState } = log.initialState();
+    const index = log.lastIndex() + 1;
+    const data = new TextEncoder().encode('\x01[{"op":"remove","table":"alarm","id":"a"}]');
+    log.append({
+      entries: [{ index, term: hardState.term, type: "normal", data }],
+      hardState: { ...hardState, commit: index },
+      snapshot: undefined,
+    });
+    log.close();
+    await start("h1");
+    await until("the manager says why it is out of service", async () => {
+      const { stderr } = await lab.try("h1", "node", "ls");
+      return /table "alarm" .*run the version that wrote it/.test(stderr);
+    });
+    assert.equal((await lab.try("h1", "init", "--force-new-cluster", "--yes")).code, 1);
+    await lab.host("h1").stop("agent");
+    log = openLog(lab.host("h1").layout.dataDir);
+    const kept = log.entries(index, log.lastIndex() + 1, Infinity);
+    log.close();
+    assert.deepEqual(kept.map((entry) => [...entry.data]), [[...data]]);
+  });
+}

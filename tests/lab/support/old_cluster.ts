@@ -37,6 +37,35 @@ fleet volume update --copies 2 --every 1h rows
 fleet volume repository --password-file pass "$PWD/restic"
 fleet volume backup rows`;
 
+/** Level 2: a project with two versions, each with its file and its variable, and a channel. */
+const THIRD = `
+mkdir wiki
+cat >wiki/compose.yaml <<'END'
+services:
+  web:
+    image: busybox:latest
+    command: sleep 9999
+    init: true
+    env_file: .env
+    volumes: [./page:/page:ro, notes:/notes]
+volumes: { notes: }
+END
+for word in first second; do
+  (cd wiki; echo $word >page; echo WORD=$word >.env; fleet up --quiet --pull never)
+done
+fleet exec wiki_web.1 -- sh -c 'echo kept >/notes/all'
+fleet notify add ping http://$(fleet node inspect --format {{.Status.Addr}} h3):8080/`;
+
+const SCRIPTS: Record<Release, readonly string[]> = {
+  "3cc8c55": [FIRST],
+  ee5c4e6: [FIRST, SECOND],
+  a61151d: [FIRST, SECOND, THIRD],
+};
+
+/** The file, the variable and the data of the project that `THIRD` deploys. */
+export const readWiki = (lab: FleetLab): Promise<string> =>
+  lab.fleet("h1", "exec", "wiki_web.1", "--", "sh", "-c", "echo $(cat /page /notes/all) $WORD");
+
 /** Further content for a cluster: a script that adds it, and the words of a verb that lists it. */
 export interface Extra {
   readonly script: string;
@@ -50,7 +79,7 @@ export async function fill(
   { folder, extras }: { folder: string; extras: readonly Extra[] },
 ): Promise<void> {
   const more = extras.map(({ script }) => script).join("\n");
-  const script = `cd "$1"; PATH=$1/h1:$PATH ${FIRST} ${release === "3cc8c55" ? "" : SECOND}
+  const script = `cd "$1"; PATH=$1/h1:$PATH ${SCRIPTS[release].join("")}
 fleet backup --passphrase-file pass old.backup`;
   const { code, stdout, stderr } = await lab.host("h1")
     .exec(["sh", "-exc", script, "sh", folder, more], { timeoutMs: 180_000 });
@@ -77,7 +106,7 @@ export async function contents(
     "join-token -q worker",
     "token ls -q",
     "exec db.1 -- cat /rows/all",
-    ...(release === "3cc8c55" ? [] : [
+    ...(!SCRIPTS[release].includes(SECOND) ? [] : [
       "image ls -q",
       "registry ls -q",
       "user ls -q",
@@ -86,6 +115,7 @@ export async function contents(
       "volume ls -q",
       "volume snapshots -q rows",
     ]),
+    ...(SCRIPTS[release].includes(THIRD) ? ["notify ls -q", "stack history wiki 1"] : []),
   ];
   for (const line of lines) {
     const { code, stdout, stderr } = await lab.try("h1", ...line.split(" "));

@@ -2,7 +2,11 @@ import { fromRoot } from "../../../scripts/run.ts";
 import { withFileLock } from "../../../src/adapters/lab_hosts/lock.ts";
 import { must } from "../../../src/adapters/lab_hosts/process.ts";
 
-export type Release = "3cc8c55" | "ee5c4e6";
+/** CI upgrades from this release. */
+export const LAST_RELEASE = { commit: "a61151d", version: "0.2.0" } as const;
+/** Both are 0.1.0, so an upgrade from them needs `--force`. */
+export const OLDER_RELEASES = ["3cc8c55", "ee5c4e6"] as const;
+export type Release = typeof LAST_RELEASE.commit | typeof OLDER_RELEASES[number];
 
 const BUILD_MS = 300_000;
 /** Builds commit `$2` of the checkout `$1` with the Deno `$3`, unless the file `$4` exists. */
