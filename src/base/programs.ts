@@ -238,6 +238,7 @@ export const PROGRAMS: readonly Program[] = [
   ...checked(["tests"], "tests fail", [
     ["sysctl", "procps"],
     ["losetup", "mount"],
+    ["mkfs.ext4", "e2fsprogs"],
     ["ss", "iproute2"],
     ["perl", "perl-base"],
     ["script", "bsdutils"],
@@ -267,7 +268,6 @@ export const PROGRAMS: readonly Program[] = [
   ...checked(["machines"], "there are no emulated machines", [
     ["qemu-system-x86_64", "qemu-system-x86"],
     ["depmod", "kmod"],
-    ["mkfs.ext4", "e2fsprogs"],
     ["cpio", "cpio"],
     ["tcpdump", "tcpdump"],
   ]),

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { capture, must } from "../../../src/adapters/lab_hosts/process.ts";
 import type { Output } from "../../../src/adapters/lab_hosts/process.ts";
+import { DROP_WRITES } from "../../support/drop_writes.ts";
 import { until } from "../../support/until.ts";
 import { createCgroup, maybeRemoveCgroup } from "./cgroups.ts";
 import type { Firewall } from "./firewalls.ts";
@@ -14,14 +15,6 @@ const ENVIRONMENT = {
   LC_ALL: "C",
   NO_COLOR: "1",
 };
-/**
- * Shuts down the ext4 file system of the folder in the first argument, without writing its data or
- * its journal: EXT4_IOC_SHUTDOWN with EXT4_GOING_FLAGS_NOLOGFLUSH. It refuses every file system but
- * that of the loop device in the second argument.
- */
-const DROP_WRITES = `open(my $root, "<", $ARGV[0]) or die "$ARGV[0]: $!";
-(stat $root)[0] == (stat $ARGV[1])[6] or die "$ARGV[0] is not on $ARGV[1]";
-ioctl($root, 0x8004587d, my $flags = pack("L", 2)) or die "shutdown: $!"`;
 
 export interface MachinePlace {
   readonly name: string;
