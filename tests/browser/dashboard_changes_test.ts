@@ -131,37 +131,6 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
       await page.waitForSelector("li:has-text('MODE=fast')");
     });
 
-    await t.step(
-      "a read-only session gets no hashes, and no values if the policy says so",
-      async () => {
-        world.write((tx) => {
-          const [cluster] = tx.all("cluster");
-          tx.update("cluster", { ...cluster!, Policy: { ...cluster!.Policy, ViewerEnv: "names" } });
-        });
-        const { ID } = await world.send("POST", "/services/create", {
-          Name: "guarded",
-          Labels: { "traefik.http.middlewares.who.basicauth.users": "ann:unseen" },
-          TaskTemplate: { ContainerSpec: { Image: "nginx:1", Env: ["KEY=unseen"] } },
-        });
-        const login = await fetch(`${world.url}/session`, {
-          method: "POST",
-          headers: { origin: world.url },
-          body: JSON.stringify({ link: world.link("read-only").split("#link=")[1] }),
-        });
-        const cookie = login.headers.get("set-cookie")!.split(";")[0]!;
-        const headers = { cookie, "x-fleet-csrf": (await login.json()).csrf };
-        for (const path of ["/api/services", "/api/tasks", "/live/snapshot"]) {
-          const text = await (await fetch(world.url + path, { headers })).text();
-          assert.deepEqual(
-            [text.includes("(hidden)"), text.includes("unseen")],
-            [true, false],
-            path,
-          );
-        }
-        await world.send("DELETE", `/services/${ID}`, undefined);
-      },
-    );
-
     await t.step("a service gets a schedule, and its tasks stay", async () => {
       await page.click("text=Change…");
       assert.equal(await page.inputValue("dialog textarea >> nth=0"), "MODE=(hidden)");

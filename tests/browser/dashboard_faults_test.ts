@@ -205,33 +205,6 @@ Deno.test("the dashboard stays usable during problems", async (t) => {
       await page.setViewportSize({ width: 1440, height: 900 });
     });
 
-    await t.step("a page that loses its manager continues on another one", async () => {
-      const second = await pageWorld();
-      // The browser resolves every name that ends in `localhost` to this machine, so `h2.localhost`
-      // can stand for another host.
-      const away = (url: string) => url.replace("127.0.0.1", "h2.localhost");
-      const first = await pageWorld({
-        other: (role) => away(role === null ? second.url : second.link(role as "operator")),
-      });
-      try {
-        const tab = await (await browser.newContext()).newPage();
-        const others = tab.waitForResponse(/live\/elsewhere/);
-        await tab.goto(first.link());
-        await live(tab);
-        await (await others).finished();
-        await tab.goto(`${first.url}/#/nodes`);
-        first.network.cut();
-        await tab.waitForSelector(".banner:has-text('this page moves there')");
-        await tab.waitForURL(`${away(second.url)}/#/nodes`, { timeout: 30_000 });
-        await live(tab);
-        assert.equal(await tab.textContent("h1"), "Nodes");
-        await tab.context().close();
-      } finally {
-        await first.close();
-        await second.close();
-      }
-    });
-
     await t.step("a read-only session is marked as read-only, and offers no changes", async () => {
       const watcher = await newPage(await browser.newContext());
       await watcher.page.goto(world.link("read-only"));

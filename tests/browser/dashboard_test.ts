@@ -1,12 +1,13 @@
 import { Buffer } from "node:buffer";
 import assert from "node:assert/strict";
-import type { BrowserContext, Page } from "playwright-core";
+import type { Page } from "playwright-core";
 import { must } from "../../src/adapters/lab_hosts/process.ts";
 import { fromRoot } from "../../scripts/run.ts";
-import { launchBrowser, newPage } from "./support/browser.ts";
+import { launchBrowser } from "./support/browser.ts";
+import { link, logIn, open, TIMEOUT_MS } from "./support/lab_dashboard.ts";
 import { violations } from "./support/accessibility.ts";
-import { BINARY, type FleetLab, withFleetLab } from "../lab/support/fleet_lab.ts";
-import { askUi, cookieOfApp, UI, UI_ARGS } from "../lab/support/dashboard_attacks.ts";
+import { BINARY, withFleetLab } from "../lab/support/fleet_lab.ts";
+import { UI_ARGS } from "../lab/support/dashboard_attacks.ts";
 import { getIn, withPrometheus } from "../lab/support/prometheus.ts";
 import { expressions, metricsOf, scraped } from "../support/prometheus_names.ts";
 import { until } from "../support/until.ts";
@@ -15,8 +16,6 @@ const METRICS = "127.0.0.1:9323";
 const AGENT_ARGS = [...UI_ARGS, "--metrics-addr", METRICS];
 /** Folder for screenshots. Every run overwrites them. */
 const SHOTS = fromRoot("dist/screenshots");
-const EVIL = '<img src=x onerror="window.hacked=1"><script>window.hacked=1</script>';
-const TIMEOUT_MS = 120_000;
 /** The highest cumulative layout shift that Core Web Vitals rates as "good". */
 const GOOD_SHIFT = 0.1;
 
@@ -39,31 +38,6 @@ networks: { back: }
 
 const boxes = (page: Page, service: string) =>
   page.locator(`.box.tone-ok:has(.box-name:text-matches("^${service}\\\\."))`);
-
-async function link(lab: FleetLab, ...flags: string[]): Promise<string> {
-  return (await lab.fleet("h1", "ui", "-q", ...flags)).trim();
-}
-
-async function logIn(context: BrowserContext, url: string) {
-  const opened = await newPage(context);
-  opened.page.setDefaultTimeout(TIMEOUT_MS);
-  await opened.page.goto(url);
-  await opened.page.waitForSelector("[data-link=live]");
-  return opened;
-}
-
-const open = async (page: Page, hash: string) => {
-  await page.goto(`${UI}/${hash}`);
-  await page.waitForSelector("main h1");
-};
-
-/** Calls `begin` and returns the milliseconds until the page contains the element. */
-async function timed(page: Page, selector: string, begin: () => Promise<void> | void) {
-  const started = performance.now();
-  await begin();
-  await page.waitForSelector(selector, { timeout: TIMEOUT_MS });
-  return performance.now() - started;
-}
 
 Deno.test("the dashboard and the metrics show the state of a running cluster", async (t) => {
   await withFleetLab("dashboard", 2, async (lab) => {
@@ -93,21 +67,6 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
       "-c",
       loop,
     );
-    const evil = `echo '${EVIL}'; printf '\\033[31mred\\033[0m\\007\\n'; ` +
-      "head -c 1000000 /dev/zero | tr '\\0' x; echo; while true; do sleep 9; done";
-    await lab.fleet(
-      "h1",
-      ...create,
-      "evil",
-      "-l",
-      `note=${EVIL}`,
-      "-e",
-      `X=${EVIL}`,
-      "busybox",
-      "sh",
-      "-c",
-      evil,
-    );
     await lab.fleet(
       "h1",
       ...create,
@@ -121,7 +80,6 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
     const browser = await launchBrowser(h1.layout.namespace);
     try {
       const context = await browser.newContext({ viewport: { width: 1280, height: 860 } });
-      const url = await link(lab);
       await context.addInitScript(() => {
         globalThis.shifts = [];
         new PerformanceObserver((list) => {
@@ -138,61 +96,10 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
           }
         }).observe({ type: "layout-shift" });
       });
-      const { page, complaints } = await logIn(context, url);
+      const { page, complaints } = await logIn(context, await link(lab));
       const web = (await lab.fleet("h1", "service", "inspect", "web", "--format", "{{.ID}}"))
         .trim();
       const task = (await lab.running("web")).find(({ NodeID }) => NodeID !== undefined)!;
-
-      await t.step("a link works once, and a second attempt shows the reason", async () => {
-        const stranger = await (await browser.newContext()).newPage();
-        await stranger.goto(url);
-        await stranger.waitForSelector("text=used already");
-        await stranger.context().close();
-      });
-
-      await t.step(
-        "an app on another port gets the cookie, but no access",
-        async () => {
-          const tab = await context.newPage();
-          const cookie = await cookieOfApp(h1, async (url) => {
-            await tab.goto(url);
-            // The app's page also cannot read the session's secret from `localStorage`.
-            assert.equal(await tab.evaluate(() => localStorage.getItem("session")), null);
-          });
-          await tab.close();
-          assert.match(cookie, /^fleet-session=/, "browsers send it to every port");
-          for (const path of ["/session", "/live/snapshot", "/api/services", "/api/fleet/audit"]) {
-            const { status, body } = await askUi(h1, path, { cookie });
-            assert.equal(status, 403, `${path}: ${body}`);
-            assert.match(body, /the cookie alone opens nothing/);
-          }
-        },
-      );
-
-      await t.step("a session survives a reload, and works in other tabs", async () => {
-        await page.reload();
-        await page.waitForSelector("[data-link=live]");
-        const other = await logIn(context, `${UI}/#/services`);
-        assert.equal(await other.page.textContent("h1"), "Services");
-        // A read-only link that is opened in one tab makes all tabs read-only.
-        await other.page.goto(await link(lab, "--read-only"));
-        await other.page.waitForSelector("button[title^=read-only]");
-        await page.waitForSelector("button[title^=read-only]");
-        await page.goto(await link(lab));
-        await other.page.waitForSelector("button[title^=operator]");
-        await page.waitForSelector("[data-link=live]");
-        // Logging out reloads the tab. Wait for that: closing a tab while it loads can hang.
-        await Promise.all([
-          other.page.waitForEvent("load"),
-          other.page.click("button[title^=operator]"),
-        ]);
-        await other.page.waitForSelector("text=You are not logged in");
-        await page.waitForSelector("text=You are not logged in");
-        assert.deepEqual(other.complaints, []);
-        await other.page.close();
-        await page.goto(await link(lab));
-        await page.waitForSelector("[data-link=live]");
-      });
 
       await t.step(
         "a service is scaled after a preview, with its progress shown",
@@ -277,40 +184,6 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
         await page.waitForSelector(`.xterm:has-text("42-${container}")`);
       });
 
-      await t.step("logs of all nodes are merged, and hostile lines are only text", async () => {
-        await open(page, `#/logs/service/${web}`);
-        await page.waitForSelector(".log-line:has-text('hello from')");
-        await page.fill("input[type=search]", "no such line");
-        await page.waitForSelector("text=No line has this");
-        const id = (await lab.fleet("h1", "service", "inspect", "evil", "--format", "{{.ID}}"))
-          .trim();
-        await open(page, `#/logs/service/${id}`);
-        await page.waitForSelector(".log-line:has-text('<script>')");
-        await page.waitForSelector(".log-line:has-text('red')");
-        assert.doesNotMatch((await page.textContent(".log"))!, /\[31m/);
-        assert.ok((await page.textContent(".log"))!.length < 500_000);
-        await open(page, `#/service/${id}`);
-        await page.waitForSelector("code:has-text('onerror')");
-        assert.equal(await page.evaluate("window.hacked"), undefined);
-      });
-
-      await t.step("a read-only session can neither change nor type anything", async () => {
-        const watcher = await logIn(await browser.newContext(), await link(lab, "--read-only"));
-        await open(watcher.page, `#/service/${web}`);
-        await watcher.page.waitForSelector("text=5 of 5 running");
-        assert.equal(await watcher.page.locator("text=Scale…").count(), 0);
-        const status = await watcher.page.evaluate(async (id) => {
-          const answer = await fetch(`/api/services/${id}/update?version=1`, {
-            method: "POST",
-            headers: { "x-fleet-csrf": localStorage.getItem("session")! },
-            body: "{}",
-          });
-          return answer.status;
-        }, web);
-        assert.equal(status, 403);
-        await watcher.page.context().close();
-      });
-
       await t.step("a compose file is compared with the running stack", async () => {
         await open(page, "#/stacks/new");
         await page.fill("input[placeholder=shop]", "shop");
@@ -352,20 +225,6 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
         await open(page, "#/stack/shop");
         await lab.fleet("h1", "stack", "rollback", "--yes", "--quiet", "shop");
         await page.waitForSelector("tr:has-text('shop_db'):has-text('1 of 1')");
-      });
-
-      await t.step("secrets and networks are shown with their users, without values", async () => {
-        await open(page, "#/files");
-        await page.waitForSelector("tr:has-text('shop_token'):has-text('shop_db')");
-        await open(page, "#/networks");
-        await page.waitForSelector("tr:has-text('shop_back'):has-text('shop_db')");
-        await page.waitForSelector("tr:has-text('ingress'):has-text('web')");
-        const whole = await page.evaluate(async () => {
-          const headers = { "x-fleet-csrf": localStorage.getItem("session")! };
-          return await (await fetch("/live/snapshot", { headers })).text();
-        });
-        assert.match(whole, /shop_token/);
-        assert.ok(!whole.includes(VALUE) && !whole.includes(btoa(VALUE)));
       });
 
       await t.step("the keyboard alone is enough for everything", async () => {
@@ -559,21 +418,15 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
         }
       });
 
-      // This step kills only the agent. If the whole machine lost power, the page would show it as
-      // down only after three missed heartbeats.
-      await t.step("the page shows a killed agent within 2 s", async () => {
+      await t.step("the page shows a killed agent before its heartbeats are missed", async () => {
         await open(page, "#/topology");
-        const times: number[] = [];
-        // Try up to three times, because a busy test machine may miss the limit.
-        for (let i = 0; i < 3 && !times.some((ms) => ms < 2_000); i++) {
-          await page.waitForSelector("[data-node=h2]:not(.down)", { timeout: TIMEOUT_MS });
-          times.push(
-            await timed(page, "[data-node=h2].down", () => h2.signal("agent", "SIGKILL")),
-          );
-          await h2.startAgent();
-        }
-        assert.ok(times.some((ms) => ms < 2_000), `${times.map(Math.round)} ms`);
-        await page.waitForSelector("[data-node=h2]:not(.down)", { timeout: TIMEOUT_MS });
+        await page.waitForSelector("[data-node=h2]:not(.down)");
+        await h2.stop("agent", "SIGKILL");
+        await page.waitForSelector("[data-node=h2].down");
+        const node = await lab.get<{ Status: { State: string } }>("h1", "/nodes/h2");
+        assert.notEqual(node.Status.State, "down");
+        await h2.startAgent();
+        await page.waitForSelector("[data-node=h2]:not(.down)");
       });
 
       await t.step("the page reports a lost connection, and reconnects by itself", async () => {

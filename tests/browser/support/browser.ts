@@ -5,11 +5,10 @@ import type { Browser, BrowserContext, Page } from "playwright-core";
 const CHROMIUM = "/usr/bin/chromium";
 
 /**
- * How long Chromium may run before it is killed. On a busy machine Chromium sometimes hangs, and a
- * browser call without a timeout would then wait forever. Killing Chromium makes such a call fail,
- * so that the test can be repeated.
+ * How long Chromium may run before it is killed. If Chromium hangs, a browser call without a timeout
+ * then fails and names its step, before the job's own deadline ends the test.
  */
-const LIFETIME_MS = 5 * 60_000;
+const LIFETIME_MS = 12 * 60_000;
 
 /**
  * Starts Chromium in the network namespace of a lab host, so that it reaches servers on the host's
