@@ -5,7 +5,7 @@
  */
 import assert from "node:assert/strict";
 import { capture } from "../../../src/adapters/lab_hosts/process.ts";
-import { withFleetLab } from "../support/fleet_lab.ts";
+import { withSharedCluster } from "../support/shared_cluster.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
 import { useDockerode } from "../support/dockerode.ts";
 import { KNOWN_CLIENTS, missingFields } from "../support/known_clients.ts";
@@ -19,8 +19,7 @@ const PYTHON = "/usr/bin/python3";
 const SCRIPT_TIMEOUT_MS = 300_000;
 
 Deno.test("programs made for Docker Swarm work with fleet", async (t) => {
-  await withFleetLab("clients", 1, async (lab) => {
-    await lab.form();
+  await withSharedCluster({ hosts: 1, managers: 1 }, async (lab) => {
     await t.step(
       "docker-py: the cluster, services, tasks, secrets, configs, networks",
       async () => {

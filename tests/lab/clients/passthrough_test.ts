@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
 import { capture } from "../../../src/adapters/lab_hosts/process.ts";
 import type { Output } from "../../../src/adapters/lab_hosts/process.ts";
-import { withFleetLab } from "../support/fleet_lab.ts";
+import { withSharedCluster } from "../support/shared_cluster.ts";
 
 Deno.test("the stock client works through fleet's socket as on the engine", async (t) => {
-  await withFleetLab("pass", 1, async (lab) => {
-    await lab.form();
+  await withSharedCluster({ hosts: 1, managers: 1 }, async (lab) => {
     const host = lab.host("h1");
     const through = (args: readonly string[], stdin?: string) => lab.tryDocker("h1", args, stdin);
     const direct = (args: readonly string[], stdin?: string) =>

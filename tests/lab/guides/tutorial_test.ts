@@ -3,13 +3,12 @@
  * the database on the other.
  */
 import assert from "node:assert/strict";
-import { withFleetLab } from "../support/fleet_lab.ts";
+import { withSharedCluster } from "../support/shared_cluster.ts";
 import { loadPostgresImage, POSTGRES_IMAGE } from "../support/postgres_image.ts";
 import { until } from "../../support/until.ts";
 
 Deno.test("an application reaches its PostgreSQL over an overlay network", async (t) => {
-  await withFleetLab("tutorial", 2, async (lab) => {
-    await lab.form();
+  await withSharedCluster({ hosts: 2, managers: 1 }, async (lab) => {
     await loadPostgresImage(lab.lab.hosts);
     const create = ["service", "create", "--detach", "--no-resolve-image", "--user", "postgres"];
     let said = "";

@@ -1,9 +1,12 @@
+/**
+ * The commands of docs/notifications.md. `browser/journey` has a real problem reach a channel, and
+ * `src/features/notifications` tests grouping and changes of leader in virtual time.
+ */
 import assert from "node:assert/strict";
-import { until } from "../../support/until.ts";
-import { withFleetLab } from "../support/fleet_lab.ts";
+import { withSharedCluster } from "../support/shared_cluster.ts";
 
-Deno.test("the next leader reports a dead leader with its services in one message", async () => {
-  await withFleetLab("notify", 3, async (lab) => {
+Deno.test("channels are added, tested and removed, and a refusal names its cause", async () => {
+  await withSharedCluster({ hosts: 2, managers: 1 }, async (lab) => {
     const messages: { title: string; message: string }[] = [];
     const pingers = new Set<string>();
     const hostname = lab.lab.layout.gateway;
@@ -16,30 +19,20 @@ Deno.test("the next leader reports a dead leader with its services in one messag
       },
     );
     const url = `http://${hostname}:${server.addr.port}`;
-    const run = (line: string, host = "h2") => lab.fleet(host, ...line.split(" ").slice(1));
-    await lab.form({ managers: 3 });
+    const run = (line: string) => lab.fleet("h1", ...line.split(" ").slice(1));
     assert.match(await run(`fleet notify add ntfy ${url}/alerts`), /accepted a test message/);
     await run(`fleet notify add ping ${url}/key`);
     await run("fleet notify test ntfy");
     assert.match(await run("fleet notify ls"), /ntfy +works[^]*ping +works/);
-    assert.equal(messages.splice(0).length, 2);
+    assert.equal(messages.length, 2);
+    assert.deepEqual([...pingers], [lab.host("h1").address]);
 
     // Nothing listens on this port of the lab's hosts.
     const mail = "notify add email smtp://127.0.0.1:2525 --from a@a.test --to b@a.test";
-    const { code, stderr } = await lab.try("h2", ...mail.split(" "));
+    const { code, stderr } = await lab.try("h1", ...mail.split(" "));
     assert.equal(code, 1);
     assert.match(stderr, /email: the server refuses the connection/);
-    await run("fleet notify rm email");
-
-    const create = "fleet service create -d --no-resolve-image --constraint node.hostname==h1";
-    await run(`${create} --name db --mount src=db,dst=/data busybox sleep 1000`);
-    await run(`${create} --name web busybox sleep 1000`);
-    for (const name of ["db", "web"]) await lab.converged(name, 1);
-    await lab.host("h1").crash();
-    await until("a message", () => messages.length > 0, 120_000);
-    assert.match(messages[0]!.title, /^h1: /);
-    assert(pingers.size > 1);
-    await until("an empty outbox", async () => /ntfy .* ago +0/.test(await run("fleet notify ls")));
-    assert.equal(messages.length, 1);
+    await run("fleet notify rm email ntfy ping");
+    assert.equal(await run("fleet notify ls -q"), "");
   });
 });

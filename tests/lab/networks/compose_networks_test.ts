@@ -1,7 +1,7 @@
 /** The network keys of compose files, and networks shared with plain containers, on two hosts. */
 import assert from "node:assert/strict";
 import { until } from "../../support/until.ts";
-import { withFleetLab } from "../support/fleet_lab.ts";
+import { withSharedCluster } from "../support/shared_cluster.ts";
 
 const serve = (word: string): string =>
   `echo ${word} >/tmp/index.html; exec httpd -f -p 80 -h /tmp`;
@@ -49,8 +49,7 @@ networks:
 `;
 
 Deno.test("the networks of a compose file work on two hosts", async (t) => {
-  await withFleetLab("keys", 2, async (lab) => {
-    await lab.form();
+  await withSharedCluster({ hosts: 2, managers: 1 }, async (lab) => {
     const [h1, h2] = [lab.host("h1"), lab.host("h2")];
     const engine = async (host: string, ...args: string[]): Promise<string> => {
       const { code, stdout, stderr } = await lab.host(host).docker(args);

@@ -64,19 +64,12 @@ Deno.test("tasks are drained before they are stopped", async (t) => {
     });
 
     await t.step("a task without connections is stopped without delay", async () => {
-      const stopMs = async () => {
-        await lab.docker("h1", "service", "scale", "--detach", "web=2");
-        await lab.converged("web", 2);
-        const began = performance.now();
-        await lab.docker("h1", "service", "scale", "--detach", "web=1");
-        await lab.converged("web", 1);
-        return performance.now() - began;
-      };
-      // A single stop can be slow on a busy machine. A wait for connections would slow down both.
-      const ms = Math.min(await stopMs(), await stopMs());
-      // The program ignores SIGTERM, and is killed after its grace period of 1 s. If fleet waited
-      // for connections to drain, this would take 10 s longer.
-      assert(ms < 9_000, `${ms} ms`);
+      // A wait for connections would now outlast the test's patience.
+      await lab.docker("h1", "service", "update", "-d", "--label-add", "fleet.drain=10m", "web");
+      for (const replicas of [2, 1]) {
+        await lab.docker("h1", "service", "scale", "--detach", `web=${replicas}`);
+        await lab.converged("web", replicas);
+      }
     });
 
     await t.step("open connections delay a stop only for the time in the label", async () => {

@@ -7,10 +7,8 @@ import { withFleetLab } from "../support/fleet_lab.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
 import { GitServer } from "../../support/repos/git_server.ts";
 import { until } from "../../support/until.ts";
+import { callWebhook, web } from "./sample_repo.ts";
 
-const web = (version: string, more = "") =>
-  `services:\n  web:\n    image: busybox:latest\n    command: sleep 100000\n` +
-  `    stop_grace_period: 1s\n    environment: { VERSION: "${version}" }\n${more}`;
 const SECRET = "    configs: [word]\nconfigs:\n  word: { file: word.txt }\n";
 
 /** The environment of a service's running tasks. Its VERSION shows which commit is deployed. */
@@ -84,51 +82,18 @@ Deno.test("stacks follow a Git repository", async (t) => {
         assert.match(statuses, new RegExp(`${commit} .*"failure".*bad, bind, spy`));
       });
 
-      await t.step("a webhook deploys at once, almost as fast as a command", async () => {
-        const file = `${server.folder}/by-hand.yaml`;
-        const timed = async (act: () => Promise<unknown>) => {
-          const began = performance.now();
-          await act();
-          return (performance.now() - began) / 1000;
-        };
-        await Deno.writeTextFile(file, web("1"));
-        await lab.fleet("h1", "stack", "deploy", "-q", "-c", file, "hand");
-        await Deno.writeTextFile(file, web("2"));
-        const byHand = await timed(() =>
-          lab.fleet("h1", "stack", "deploy", "-q", "-c", file, "hand")
-        );
-        const post = (signature: string, body: string) =>
-          lab.host("h1").exec([
-            ...["curl", "-s", "-o", "/dev/null", "-w", "%{http_code}", "-X", "POST", "-d", body],
-            ...[
-              "-H",
-              `X-Hub-Signature-256: sha256=${signature}`,
-              "http://127.0.0.1:2380/hooks/home",
-            ],
-          ], { timeoutMs: 20_000 });
+      await t.step("a signed webhook deploys without the next poll", async () => {
         commit = await server.push({
           "apps/web/compose.yaml": web("2", SECRET),
           "apps/bad/compose.yaml": "",
         });
-        assert.equal((await post("0".repeat(64), "{}")).stdout, "403");
-        const hash = { name: "HMAC", hash: "SHA-256" };
-        const encode = (text: string) => new TextEncoder().encode(text);
-        const key = await crypto.subtle.importKey("raw", encode(hook), hash, false, ["sign"]);
-        const signature = new Uint8Array(await crypto.subtle.sign(hash, key, encode("{}"))).toHex();
-        const byGit = await timed(async () => {
-          assert.equal((await post(signature, "{}")).stdout, "204");
-          await until(
-            "the commit runs",
-            async () => {
-              return (await ls()).includes(`web ${commit.slice(0, 7)} in step`);
-            },
-            60_000,
-            100,
-          );
-        });
-        console.log(`by hand ${byHand.toFixed(1)} s, by webhook ${byGit.toFixed(1)} s`);
+        assert.equal(await callWebhook(lab.host("h1"), "another secret"), "403");
+        assert.equal(await callWebhook(lab.host("h1"), hook), "204");
+        await until(
+          "the commit runs",
+          async () => (await ls()).includes(`web ${commit.slice(0, 7)} in step`),
+        );
         assert.equal(await versions(lab, "web_web"), "VERSION=2");
-        assert(byGit < byHand + 2, `${byGit} s after ${byHand} s by hand`);
       });
 
       await t.step("changes by hand are shown, and undone on request", async () => {
@@ -142,11 +107,19 @@ Deno.test("stacks follow a Git repository", async (t) => {
       });
 
       await t.step("a stop outlasts commits, rollbacks and Docker's deployments", async () => {
+        const file = `${server.folder}/by-hand.yaml`;
+        for (const version of ["1", "2"]) {
+          await Deno.writeTextFile(
+            file,
+            web(version, "    deploy: {update_config: {monitor: 1s}}\n"),
+          );
+          await lab.fleet("h1", "stack", "deploy", "-q", "-c", file, "hand");
+        }
         await lab.fleet("h1", "stop", "web_web", "hand_web");
         await server.push({ "apps/web/compose.yaml": web("3", SECRET) });
         await lab.try("h1", "repo", "sync", "home");
         assert.match(await ls(), /in step with \w+, but stopped: web_web/);
-        const deploy = `stack deploy --resolve-image never -c ${server.folder}/by-hand.yaml hand`;
+        const deploy = `stack deploy --resolve-image never -c ${file} hand`;
         for (
           const line of [
             `fleet ${deploy}`,

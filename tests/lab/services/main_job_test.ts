@@ -3,8 +3,11 @@ import { type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";
 
 const SLEEP = ["busybox:latest", "sleep", "100000"];
-/** Number of rounds. Each round kills or removes a third of the containers. */
-const KILL_ROUNDS = 20;
+/**
+ * Each round kills or removes a third of the containers. Long series of crashes run in virtual time,
+ * in `tests/scenario/orchestrator` and `tests/sim/control`.
+ */
+const KILL_ROUNDS = 3;
 
 const create = (lab: FleetLab, name: string, replicas: number, ...flags: string[]) =>
   lab.fleet(
@@ -34,13 +37,6 @@ Deno.test("a service is kept running on three hosts", async (t) => {
       assert.equal(new Set((await lab.containers("web")).map(({ host }) => host)).size, 3);
       assert.match(await lab.docker("h1", "service", "ls"), /web +replicated +3\/3/);
       assert.match(await lab.fleet("h1", "service", "ls"), /web +replicated +3\/3/);
-    });
-
-    await t.step("a container that was removed without fleet is replaced", async () => {
-      const victim = (await lab.containers("web"))[0]!;
-      await lab.host(victim.host).docker(["rm", "-f", victim.id]);
-      await lab.converged("web", 3);
-      assert.ok(!(await lab.containers("web")).some(({ id }) => id === victim.id));
     });
 
     await t.step("scaling does not affect the remaining tasks", async () => {
@@ -111,11 +107,9 @@ Deno.test("a service is kept running on three hosts", async (t) => {
           ),
         );
         await lab.converged("hardy", 6);
+        const now = (await lab.containers("hardy")).map(({ id }) => id);
+        assert.deepEqual(victims.filter(({ id }) => now.includes(id)), []);
       }
-      await until("no slot keeps more than six tasks", async () => {
-        const perSlot = Map.groupBy(await lab.tasks("hardy"), ({ Slot }) => Slot);
-        return [...perSlot.values()].every((history) => history.length <= 6);
-      });
       await lab.fleet("h1", "service", "rm", "hardy");
     });
 

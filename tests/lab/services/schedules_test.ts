@@ -1,7 +1,8 @@
+/** Lost leaders and changing clocks are tested in virtual time, in `tests/scenario`. */
 import assert from "node:assert/strict";
 import type { ApiService } from "../../../cli/api_types.ts";
 import type { ScheduledRun } from "../../../src/model/service.ts";
-import { withFleetLab } from "../support/fleet_lab.ts";
+import { withSharedCluster } from "../support/shared_cluster.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";
 
@@ -15,14 +16,13 @@ async function type(lab: FleetLab, folder: string, line: string): Promise<string
   return stdout;
 }
 
-async function runsOf(lab: FleetLab, name: string, host = "h1"): Promise<readonly ScheduledRun[]> {
-  const service = await lab.get<ApiService>(host, `/v1.41/services/${name}`);
+async function runsOf(lab: FleetLab, name: string): Promise<readonly ScheduledRun[]> {
+  const service = await lab.get<ApiService>("h1", `/v1.41/services/${name}`);
   return service.Schedule?.Runs ?? [];
 }
 
-Deno.test("scheduled runs on real engines, while a leader is lost at the second of a run", async (t) => {
-  await withFleetLab("schedules", 3, async (lab) => {
-    await lab.form({ managers: 3 });
+Deno.test("scheduled runs on real engines", async (t) => {
+  await withSharedCluster({ hosts: 2, managers: 1 }, async (lab) => {
     const folder = await Deno.makeTempDir();
 
     await t.step(
@@ -62,46 +62,22 @@ Deno.test("scheduled runs on real engines, while a leader is lost at the second 
       },
     );
 
-    await t.step("each due time has one run, whichever manager leads", async () => {
-      await lab.fleet(
-        "h1",
-        ...["service", "create", "--name", "tick", "--mode", "replicated-job"],
-        ...["--schedule", "@every 5s", "--schedule-overlap", "both", "--schedule-keep", "50"],
-        ...["busybox:latest", "true"],
-      );
-      await until("a first run", async () => (await runsOf(lab, "tick")).length > 0);
-      const [first] = await runsOf(lab, "tick");
-      // The leader's machine loses power when the third run is due.
-      const lostAtMs = Date.parse(first!.Due) + 10_000;
-      await new Promise((resolve) => setTimeout(resolve, lostAtMs - Date.now()));
-      await lab.host("h1").crash();
-      const enough = lostAtMs + 20_000;
-      let runs: readonly ScheduledRun[] = [];
-      await until("runs under the next leader", async () => {
-        runs = await runsOf(lab, "tick", "h2");
-        return runs.some(({ Due }) => Date.parse(Due) >= enough);
-      });
-      const due = runs.map(({ Due }) => Date.parse(Due));
-      assert.deepEqual(due, due.map((_, i) => due[0]! + i * 5_000));
-      assert.deepEqual(runs.filter(({ StartedAt }) => StartedAt === undefined), []);
-    });
-
     await t.step(
       "a failed run is an event, and labels of swarm-cronjob start a service",
       async () => {
         const cron = ["--label", "swarm.cronjob.enable=true", "--label"];
         await lab.docker(
-          "h2",
+          "h1",
           ...["service", "create", "--detach", "--name", "cron", "--replicas", "0"],
           ...["--restart-condition", "none", ...cron, "swarm.cronjob.schedule=*/4 * * * * *"],
           ...["busybox:latest", "false"],
         );
         await until(
           "a failed run",
-          async () => (await runsOf(lab, "cron", "h2")).some(({ State }) => State === "failed"),
+          async () => (await runsOf(lab, "cron")).some(({ State }) => State === "failed"),
         );
         const events = await lab.fleet(
-          "h2",
+          "h1",
           ...["events", "--since", "1m", "--until", "0s", "--filter", "event=run_failed"],
         );
         assert.match(events, /service run_failed .*non-zero exit \(1\)/);

@@ -7,7 +7,8 @@ import assert from "node:assert/strict";
 import { fetchCompose } from "../../../scripts/fetch_compose.ts";
 import { capture } from "../../../src/adapters/lab_hosts/process.ts";
 import { until } from "../../support/until.ts";
-import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
+import { BINARY } from "../support/fleet_lab.ts";
+import { withSharedCluster } from "../support/shared_cluster.ts";
 import { projectContainers } from "../support/project_containers.ts";
 
 const INPUTS = Deno.env.get("FLEET_COMPOSE_INPUTS") ?? `${import.meta.dirname}/testdata`;
@@ -18,8 +19,7 @@ const names = [...Deno.readDirSync(INPUTS)].flatMap(({ name }) =>
 Deno.test("a compose file means the same to fleet up and to Docker Compose", async (t) => {
   const root = await Deno.makeTempDir();
   await using _ = { [Symbol.asyncDispose]: () => Deno.remove(root, { recursive: true }) };
-  await withFleetLab("beside", 2, async (lab) => {
-    await lab.form();
+  await withSharedCluster({ hosts: 2, managers: 1 }, async (lab) => {
     await lab.fleet("h1", "policy", "set", "--devices", "--privileged");
     const h1 = lab.host("h1");
     const env = { ...h1.env(), DOCKER_HOST: `unix://${h1.layout.engineSocket}` };

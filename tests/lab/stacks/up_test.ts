@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { fetchCompose } from "../../../scripts/fetch_compose.ts";
 import { capture } from "../../../src/adapters/lab_hosts/process.ts";
 import { until } from "../../support/until.ts";
-import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
+import { BINARY } from "../support/fleet_lab.ts";
+import { withSharedCluster } from "../support/shared_cluster.ts";
 
 /** Each container of `db` adds its name to four kinds of data, and leaves a mark if it is not alone. */
 const FILE = `services:
@@ -38,8 +39,7 @@ Deno.test("fleet up takes a project over from Docker Compose and keeps its data"
   await Deno.mkdir(cwd);
   await Deno.writeTextFile(`${cwd}/compose.yaml`, FILE);
   await Deno.writeTextFile(`${cwd}/db.env`, 'WORD="two words" # a comment\n');
-  await withFleetLab("up", 2, async (lab) => {
-    await lab.form();
+  await withSharedCluster({ hosts: 2, managers: 1 }, async (lab) => {
     const h1 = lab.host("h1");
     const run = (argv: string[], env = {}) =>
       capture(argv, { cwd, env: { ...h1.env(), ...env }, timeoutMs: 120_000 });

@@ -106,31 +106,23 @@ export class FleetLab {
     const [first, ...others] = this.lab.hosts;
     const address = this.lab.publicAddress(first!.name);
     await this.fleet(first!.name, "init", "--advertise-addr", address, ...options.initArgs ?? []);
+    const { JoinTokens } = await this.get<{ JoinTokens: Record<string, string> }>(
+      first!.name,
+      "/swarm",
+    );
     for (const [i, host] of others.entries()) {
-      const role = i + 1 < (options.managers ?? 1) ? "manager" : "worker";
-      const token = (await this.fleet(first!.name, "join-token", "-q", role)).trim();
+      const token = JoinTokens[i + 1 < (options.managers ?? 1) ? "Manager" : "Worker"]!;
       await this.fleet(host.name, "join", "--token", token, address);
     }
     await until("all nodes ready", async () => {
-      const states = (await this.fleet(first!.name, "node", "ls", "--format", "{{.Status}}"))
-        .trim();
-      return states === this.lab.hosts.map(() => "Ready").join("\n");
+      const nodes = await this.get<{ Status: { State: string } }[]>(first!.name, "/nodes");
+      return nodes.filter(({ Status }) => Status.State === "ready").length === others.length + 1;
     });
   }
 
   /** Sends a GET request to a host's agent and returns the JSON answer. */
   async get<T>(host: string, path: string): Promise<T> {
-    const client = Deno.createHttpClient({
-      proxy: { transport: "unix", path: this.host(host).layout.fleetSocket },
-    });
-    try {
-      const init: RequestInit & { client: Deno.HttpClient } = { client };
-      const response = await fetch(`http://fleet${path}`, init);
-      if (!response.ok) throw new Error(`GET ${path}: ${response.status} ${await response.text()}`);
-      return await response.json() as T;
-    } finally {
-      client.close();
-    }
+    return await ask<T>(this.host(host).layout.fleetSocket, path);
   }
 
   /** Sends a POST request to a host's agent and returns the JSON answer. */
@@ -140,23 +132,11 @@ export class FleetLab {
     body: unknown,
     headers: Readonly<Record<string, string>> = {},
   ): Promise<T> {
-    const client = Deno.createHttpClient({
-      proxy: { transport: "unix", path: this.host(host).layout.fleetSocket },
+    return await ask<T>(this.host(host).layout.fleetSocket, path, {
+      method: "POST",
+      headers: { "content-type": "application/json", ...headers },
+      body: JSON.stringify(body),
     });
-    try {
-      const init: RequestInit & { client: Deno.HttpClient } = {
-        client,
-        method: "POST",
-        headers: { "content-type": "application/json", ...headers },
-        body: JSON.stringify(body),
-      };
-      const response = await fetch(`http://fleet${path}`, init);
-      const text = await response.text();
-      if (!response.ok) throw new Error(`POST ${path}: ${response.status} ${text}`);
-      return (text === "" ? {} : JSON.parse(text)) as T;
-    } finally {
-      client.close();
-    }
   }
 
   async tasks(service: string, host = "h1"): Promise<TaskRow[]> {
@@ -176,25 +156,22 @@ export class FleetLab {
     );
   }
 
-  /** The service's running containers on all engines. */
+  /** The service's running containers on all engines that answer. */
   async containers(service: string): Promise<{ host: string; id: string; task: string }[]> {
-    const found: { host: string; id: string; task: string }[] = [];
-    for (const host of this.lab.hosts) {
-      const { code, stdout } = await host.docker([
-        "ps",
-        "--no-trunc",
-        "--filter",
-        `label=com.docker.swarm.service.name=${service}`,
-        "--format",
-        '{{.ID}} {{.Label "com.docker.swarm.task.id"}}',
-      ]);
-      if (code !== 0) continue;
-      for (const line of stdout.trim().split("\n").filter(Boolean)) {
-        const [id, task] = line.split(" ");
-        found.push({ host: host.name, id: id!, task: task! });
-      }
-    }
-    return found;
+    // Tests poll this, and a start of `docker ps` for each host would cost much processor time.
+    const filters = JSON.stringify({ label: [`com.docker.swarm.service.name=${service}`] });
+    const found = await Promise.all(this.lab.hosts.map(async ({ name, layout }) => {
+      const listed = await ask<{ Id: string; Labels: Record<string, string> }[]>(
+        layout.engineSocket,
+        `/containers/json?filters=${encodeURIComponent(filters)}`,
+      ).catch(() => []);
+      return listed.map(({ Id, Labels }) => ({
+        host: name,
+        id: Id,
+        task: Labels["com.docker.swarm.task.id"]!,
+      }));
+    }));
+    return found.flat();
   }
 
   /**
@@ -220,7 +197,7 @@ export class FleetLab {
               tasks.map(({ ID }) => ID).sort().join();
         },
         timeoutMs,
-        100,
+        200,
       );
     } catch (error) {
       const table = (await this.try(host, "service", "ps", "--no-trunc", service)).stdout;
@@ -233,6 +210,16 @@ export class FleetLab {
   async down(): Promise<void> {
     await this.lab.down();
   }
+}
+
+/** Sends a request to a unix socket and returns the JSON answer. */
+async function ask<T>(socket: string, path: string, request: RequestInit = {}): Promise<T> {
+  using client = Deno.createHttpClient({ proxy: { transport: "unix", path: socket } });
+  const init: RequestInit & { client: Deno.HttpClient } = { ...request, client };
+  const response = await fetch(`http://fleet${path}`, init);
+  const text = await response.text();
+  if (!response.ok) throw new Error(`${init.method ?? "GET"} ${path}: ${response.status} ${text}`);
+  return (text === "" ? {} : JSON.parse(text)) as T;
 }
 
 function expectSuccess(what: string, { code, stdout, stderr }: Output): string {
