@@ -1,7 +1,6 @@
 /**
- * Runs the checks that every commit must pass: format, lint, types, all tests that need no engine,
- * and a short benchmark. With an argument, such as `types`, runs only the jobs whose names begin
- * with that argument.
+ * Runs the checks that every commit must pass: format, lint, types, and all tests that need no
+ * engine. With an argument, such as `types`, runs only the jobs whose names begin with it.
  */
 import { okJobs } from "./testing/plain_jobs.ts";
 import { finish, runJobs } from "./testing/session.ts";

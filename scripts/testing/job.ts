@@ -10,10 +10,6 @@ export interface Job {
   readonly deadlineSeconds?: number;
   /** No other job runs at the same time. */
   readonly runsAlone?: boolean;
-  /** After a failure, the job runs once more. Never set it for a check of safety. */
-  readonly mayRetry?: boolean;
-  /** A run that is short of time omits the job. Each check of safety runs on one engine at least. */
-  readonly mayOmit?: boolean;
 }
 
 /** The counts of a job. A job without tests counts as one test. */
@@ -29,9 +25,6 @@ export interface Outcome {
 export interface Result extends Outcome {
   readonly job: Job;
   readonly seconds: number;
-  /** The failures of the first try, if the job had a second. */
-  readonly failedFirst?: readonly string[];
-  readonly isOmitted?: true;
 }
 
 const TEST = ["test", "-A", "--quiet", "--no-check", "--unstable-http", "--unstable-net"];
@@ -46,7 +39,4 @@ export function skip(job: Job, reason: string): Result {
   return { job, seconds: 0, passed: 0, failed: 0, failures: [], skipped };
 }
 
-/** The result of a job for which no time was left. */
-export function omit(job: Job): Result {
-  return { job, seconds: 0, passed: 0, failed: 0, failures: [], skipped: [], isOmitted: true };
-}
+export const fileNameOf = ({ name }: Job): string => name.replaceAll(/\W+/g, "-");

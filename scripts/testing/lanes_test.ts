@@ -26,7 +26,6 @@ async function run(...described: (Partial<Job> & { sources: string[] })[]) {
     const results = await runInLanes(jobs, {
       lanes: [{ env: { LANE: "1" } }, { env: { LANE: "2" } }],
       logs: folder,
-      omitAfterMs: 1,
       signal: new AbortController().signal,
       onResult: () => {},
     });
@@ -50,7 +49,7 @@ Deno.test("lanes run jobs at the same time, each lane in its own environment", a
   assert.match(text, /\n3 passed, 0 failed$/);
 });
 
-Deno.test("a rare failure fails the run", async () => {
+Deno.test("a rare failure fails the run: no job gets a second try", async () => {
   const { text, success } = await run({ sources: [FAILS_ONCE, PASSES] });
   assert.match(
     text,
@@ -59,17 +58,11 @@ Deno.test("a rare failure fails the run", async () => {
   assert.equal(success, false);
 });
 
-Deno.test("a job that may retry passes at its second try, and is named", async () => {
-  const { text, success } = await run({ sources: [FAILS_ONCE], mayRetry: true });
-  assert.match(text, /Failed at the first try:\n +job 0: rare\n.*\n1 passed, 0 failed$/s);
-  assert(success);
-});
-
 Deno.test("a job that hangs or cannot load fails, and the others still run", async () => {
   const hangs = 'Deno.test("a", () => Deno.readTextFile("FOLDER/pipe"));';
   const { text } = await run(
     { sources: [hangs], deadlineSeconds: 0.5 },
-    { sources: ['import "./missing.ts";'], mayRetry: true },
+    { sources: ['import "./missing.ts";'] },
     { sources: [PASSES] },
   );
   assert.match(text, /not done after 0.5 s/);
@@ -96,9 +89,4 @@ Deno.test("skipped tests and steps are named with the reason, and can count as f
   const strict = summaryOf(results, { skipsFail: true });
   assert.match(strict.text, /\n1 passed, 2 failed$/);
   assert.equal(strict.success, false);
-});
-
-Deno.test("a late run omits only the jobs that allow it, and names them", async () => {
-  const { text } = await run({ sources: [PASSES], mayOmit: true }, { sources: [PASSES] });
-  assert.match(text, /for lack of time:\n +job 0\n1 passed, 0 failed$/);
 });

@@ -4,7 +4,6 @@ import { testJob } from "./job.ts";
 import type { Job } from "./job.ts";
 
 const FOLDERS = ["client", "cli", "src", "ui", "tests", "scripts"];
-const SPEED_TEST = "tests/bench/speed_test.ts";
 /** Each of these folders has its own process, so that the lanes end at about the same time. */
 const LARGE_FOLDERS = [
   "src/adapters",
@@ -17,8 +16,7 @@ const LARGE_FOLDERS = [
 
 /** The checks that every commit must pass. */
 export function okJobs(): Job[] {
-  const files = FOLDERS.flatMap(testFilesBelow)
-    .filter((file) => !usesRealComponents(file) && file !== SPEED_TEST);
+  const files = FOLDERS.flatMap(testFilesBelow).filter((file) => !usesRealComponents(file));
   const byFolder = Map.groupBy(
     files,
     (file) => LARGE_FOLDERS.find((folder) => file.startsWith(`${folder}/`)) ?? "the other folders",
@@ -28,15 +26,16 @@ export function okJobs(): Job[] {
     { name: "lint", args: ["lint", "--quiet"] },
     { name: "types", args: ["check", "--quiet", "main.ts", ...FOLDERS] },
     ...[...byFolder].map(([folder, files]) => testJob(`unit tests of ${folder}`, files)),
-    { ...testJob("speed of hot paths", [SPEED_TEST]), runsAlone: true, mayRetry: true },
   ];
 }
 
-/** The short run has the first seeds of each simulator, and the long run has the others. */
+/**
+ * The unit tests have the seeds before `first`, the short run has those up to `short`, and the long
+ * run has the others.
+ */
 const SIMULATORS = [
-  { subject: "consensus", args: ["tests/sim/main.ts"], short: 100, all: 500 },
+  { subject: "consensus", args: ["tests/sim/main.ts"], first: 41, short: 100, all: 500 },
   { subject: "the control plane", args: ["tests/sim/control/main.ts"], short: 20, all: 200 },
-  // The unit tests have the seeds before 31.
   {
     subject: "data",
     args: ["tests/sim/control/main.ts", "--data"],

@@ -1,7 +1,7 @@
 /** The jobs on real components: engines, a browser, machines. A test's folder is its area. */
 import { engineFolder } from "../fetch_engine.ts";
 import type { Suite } from "../fetch_engine.ts";
-import { attackFiles, testFilesBelow, usesRealComponents } from "./files.ts";
+import { testFilesBelow, usesRealComponents } from "./files.ts";
 import { testJob } from "./job.ts";
 import type { Job } from "./job.ts";
 
@@ -19,58 +19,43 @@ export const ENGINE_TESTS: readonly string[] = [
 
 /** Tests that run in one process, so that `withSharedCluster` starts one lab for all of them. */
 const SHARING: readonly (readonly string[])[] = [
+  ["clients/passthrough", "clients/clients"],
+  ["managers/notifications", "services/schedules", "services/scaling", "services/everyday"],
+  ["networks/compose_networks", "guides/tutorial"],
   ["services/remote_exec", "services/logs"],
-  ["services/scaling", "services/everyday"],
+  ["stacks/up", "stacks/beside_compose"],
 ];
 
-/**
- * The areas and tests that get a second try, because a busy machine can make them late. A test of
- * safety never gets one: no write or request is lost, nothing runs twice, nobody gains access. So a
- * file that THREATS.md names gets none, even in one of these areas.
- */
-const MAY_RETRY: readonly string[] = [
-  ...["browser", "clients", "guides", "engines"],
-  ...["packages/arm64", "packages/debian_package", "packages/machine_add", "packages/npm_package"],
-  ...["services/bad_input", "services/everyday", "services/logs", "services/remote_exec"],
-  ...["services/scaling", "services/tracing", "stacks/import", "stacks/stack_client"],
-  ...["networks/data_path", "networks/overlay_trouble", "networks/kernel_changes"],
-  "networks/silent_peers",
-];
-
-/** Compares two durations, which the changing load of other jobs would distort. */
-const TIMED = "repos/git";
+/** Beside the area `vm`: one compares two durations, and the other has lanes of its own. */
+const ALONE: readonly string[] = ["repos/webhook_speed", "packages/debian13"];
 
 const MACHINES_DEADLINE_SECONDS = 1_800;
-/** Its steps alone take half an hour on a busy machine. */
-const LONGEST = "vm/engines";
+/** Each can take half an hour on a busy machine. */
+const LONGEST: readonly string[] = ["vm/engines", "packages/debian13"];
 
 /** `tests/lab/services/logs_test.ts` is `services/logs`. */
 export const nameOf = (file: string): string => file.replace(/^tests\/(lab\/)?|_test\.ts$/g, "");
 const areaOf = (name: string): string => name.split("/")[0]!;
-const realFiles = (): string[] => testFilesBelow("tests").filter(usesRealComponents);
+const REAL_FILES = testFilesBelow("tests").filter(usesRealComponents);
 
 export const usesMachines = (area: string): boolean => area === "vm" || area === "installed";
 
-export const realTests = (): string[] => realFiles().map(nameOf);
+export const realTests = (): string[] => REAL_FILES.map(nameOf);
 
-/** The job that runs the named tests, which are of one area. */
+/** The job that runs the named tests. It has the area of the first. */
 export function realJob(...names: readonly string[]): RealJob {
   const files = names.map((name) => {
-    const file = realFiles().find((file) => nameOf(file) === name);
+    const file = REAL_FILES.find((file) => nameOf(file) === name);
     if (!file) throw new Error(`there is no test ${name}: correct its name in scripts/testing`);
     return file;
   });
   const area = areaOf(names[0]!);
-  const isListed = MAY_RETRY.includes(area) || names.every((name) => MAY_RETRY.includes(name));
-  const mayRetry = isListed && !attackFiles().some((file) => files.includes(file));
   return {
     ...testJob(names.join(", "), files),
     area,
-    runsAlone: area === "vm" || names.includes(TIMED),
-    mayRetry,
-    mayOmit: mayRetry,
+    runsAlone: area === "vm" || ALONE.includes(names[0]!),
     ...usesMachines(area) && { deadlineSeconds: MACHINES_DEADLINE_SECONDS },
-    ...names.includes(LONGEST) && { deadlineSeconds: 2 * MACHINES_DEADLINE_SECONDS },
+    ...LONGEST.includes(names[0]!) && { deadlineSeconds: 2 * MACHINES_DEADLINE_SECONDS },
   };
 }
 
@@ -80,14 +65,15 @@ export function onEngines(job: RealJob, ...suites: readonly Suite[]): RealJob {
   return { ...job, name: `${job.name} on ${suites.join(", ")}`, env };
 }
 
-export function realJobs(): RealJob[] {
-  const single = realTests().filter((name) => !SHARING.flat().includes(name));
+export const oldestEngineJobs = (): RealJob[] =>
+  ENGINE_TESTS.map((name) => onEngines(realJob(name), "bookworm"));
+
+/** Joins the jobs that can use one lab. */
+export function shareLabs(jobs: readonly Job[]): Job[] {
+  const names = jobs.map(({ name }) => name);
+  const groups = SHARING.map((group) => group.filter((name) => names.includes(name)));
   return [
-    ...single.map((name) => realJob(name)),
-    ...SHARING.map((names) => realJob(...names)),
-    ...ENGINE_TESTS.map((name) => ({
-      ...onEngines(realJob(name), "bookworm"),
-      mayOmit: name !== MAIN_JOB,
-    })),
+    ...jobs.filter(({ name }) => !SHARING.flat().includes(name)),
+    ...groups.filter((group) => group.length > 0).map((group) => realJob(...group)),
   ];
 }

@@ -24,17 +24,13 @@ export function summaryOf(
   const slowest = results.filter(({ seconds }) => seconds > 0)
     .sort((a, b) => b.seconds - a.seconds).slice(0, SLOWEST)
     .map(({ job, seconds }) => `${seconds.toFixed(0).padStart(4)} s  ${job.name}`);
-  const byJob = (texts: (result: Result) => readonly string[]) =>
-    results.flatMap((result) => texts(result).map((text) => `${result.job.name}: ${text}`));
+  const failures = results.flatMap(({ job, failures }) =>
+    failures.map((text) => `${job.name}: ${text}`)
+  );
   const text = [
     ...section("The slowest:", slowest),
     ...section(skipsFail ? "Skipped, which is a failure here:" : "Skipped:", byReason(skipped)),
-    ...section(
-      "Not run, for lack of time:",
-      results.filter(({ isOmitted }) => isOmitted).map(({ job }) => job.name),
-    ),
-    ...section("Failed at the first try:", byJob(({ failedFirst = [] }) => failedFirst)),
-    ...section("What failed:", byJob(({ failures }) => failures)),
+    ...section("What failed:", failures),
     `${passed} passed, ${failed} failed` +
     (skipped.length > 0 && !skipsFail ? `, ${skipped.length} skipped` : ""),
   ].join("\n");

@@ -1,35 +1,45 @@
 /** Turns the arguments of `deno task test` into jobs. */
 import type { Job } from "./job.ts";
 import { okJobs, simulationJobs } from "./plain_jobs.ts";
-import { MAIN_JOB, nameOf, realJob, realJobs, realTests } from "./real_jobs.ts";
+import { MAIN_JOB, nameOf, oldestEngineJobs, realJob, realTests, shareLabs } from "./real_jobs.ts";
+import { releaseJobs } from "./tiers.ts";
 
-/** These jobs do not fit into CI's hour. CONTRIBUTING.md says what covers their subjects there. */
-const TOO_LONG_FOR_CI: readonly string[] = [
-  "vm/service",
-  "vm/engines",
-  "networks/hidden_nodes",
-  "networks/overlay on bookworm",
-  "simulation of the control plane, seeds 21 to 200",
-];
+/** `long` is the older name of `release`. */
+export const meansRelease = (word: string): boolean => word === "release" || word === "long";
 
-/** @throws Error for an unknown word, with the known ones */
+/**
+ * Beside `release`, other words choose among the jobs of that tier.
+ * @throws Error for an unknown word, with the known ones, or if the words choose no job
+ */
 export function select(words: readonly string[]): Job[] {
-  const real = realJobs();
-  const usual = [...okJobs(), ...simulationJobs("short"), realJob(MAIN_JOB)];
-  if (words.length === 0) return usual;
-  const rest = [...simulationJobs("long"), ...real.filter(({ name }) => name !== MAIN_JOB)];
+  const areas = words.filter((word) => !meansRelease(word));
+  if (areas.length === words.length) return shareLabs(words.length > 0 ? named(words) : usual());
+  const jobs = areas.length > 0 ? named(areas).filter(isIn(releaseJobs())) : releaseJobs();
+  if (jobs.length > 0) return shareLabs(jobs);
+  throw new Error(`CI has all jobs of ${areas.join(", ")}: omit the word release to run them`);
+}
+
+const usual = (): Job[] => [...okJobs(), ...simulationJobs("short"), realJob(MAIN_JOB)];
+
+const isIn = (jobs: readonly Job[]) => (job: Job): boolean =>
+  jobs.some(({ name }) => name === job.name);
+
+function named(words: readonly string[]): Job[] {
+  const real = [...realTests().map((name) => realJob(name)), ...oldestEngineJobs()];
+  const simulations = [...simulationJobs("short"), ...simulationJobs("long")];
+  const isElsewhere = isIn([...usual(), ...releaseJobs()]);
   const groups = new Map<string, readonly Job[]>([
-    ["all", [...usual, ...rest]],
-    ["rest", rest.filter(({ name }) => !TOO_LONG_FOR_CI.includes(name))],
-    ["long", rest.filter(({ name }) => TOO_LONG_FOR_CI.includes(name))],
-    ["simulations", [...simulationJobs("short"), ...simulationJobs("long")]],
+    ["all", [...okJobs(), ...simulations, ...real]],
+    ["rest", real.filter((job) => !isElsewhere(job))],
+    ["simulations", simulations],
+    ["oldest-engine", oldestEngineJobs()],
     ...Map.groupBy(real, ({ area }) => area),
   ]);
   const jobs = words.flatMap((word) => {
     if (realTests().includes(nameOf(word))) return [realJob(nameOf(word))];
     const group = groups.get(word);
     if (group) return group;
-    const known = [...groups.keys()].join(", ");
+    const known = [...groups.keys(), "release"].join(", ");
     throw new Error(`there is no area ${word}: name one of ${known}, or a test like ${MAIN_JOB}`);
   });
   return [...new Map(jobs.map((job) => [job.name, job])).values()];

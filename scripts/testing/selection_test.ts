@@ -4,22 +4,23 @@ import { attackFiles, testFilesBelow } from "./files.ts";
 import { select } from "./selection.ts";
 
 const names = (...words: string[]) => select(words).map(({ name }) => name);
+const filesOf = (...words: string[]) =>
+  select(words).filter(({ env }) => !env).flatMap(({ files = [] }) => files);
 
-Deno.test("all runs every test file once, and CI lacks only five jobs", () => {
-  assert.equal(names("long").length, 5);
-  assert.deepEqual([...names(), ...names("rest"), ...names("long")].sort(), names("all").sort());
-  const files = select(["all"]).filter(({ env }) => !env).flatMap(({ files = [] }) => files);
+Deno.test("CI and the release tier together run every test file once", () => {
+  assert.deepEqual([...names(), ...names("rest"), ...names("release")].sort(), names("all").sort());
   const all = ["cli", "client", "contrib", "scripts", "src", "tests", "ui"].flatMap(testFilesBelow);
-  assert.deepEqual(files.sort(), all.sort());
+  assert.deepEqual(filesOf("all").sort(), all.sort());
 });
 
-Deno.test("no check of safety gets a second try", () => {
-  const retried = select(["all"]).filter(({ mayRetry }) => mayRetry);
+Deno.test("CI has every check of safety, the clients, the docs, a journey, an upgrade and IPVS", () => {
+  const kept = new RegExp(
+    "/(sim|managers|volumes|security|images|stacks|guides)/|" +
+      "/(.*chaos|draining|mesh|domains|clients|passthrough|journey|upgrade|mesh_kernel)_test",
+  );
   const attacks = attackFiles();
-  const safety = /^src|\/(sim|managers|volumes|security|installed|vm)\/|chaos|draining|upgrade/;
-  for (const { name, files } of retried) {
-    assert(files?.every((file) => !safety.test(file) && !attacks.includes(file)), name);
-  }
+  const misplaced = filesOf("release").filter((file) => kept.test(file) || attacks.includes(file));
+  assert.deepEqual(misplaced, []);
 });
 
 Deno.test("an area, a test's name or its path selects tests, and a typo lists the areas", () => {
@@ -28,6 +29,19 @@ Deno.test("an area, a test's name or its path selects tests, and a typo lists th
   assert(names("networks").includes("networks/mesh on bookworm"));
   assert.deepEqual(names("volumes/leases", "tests/lab/volumes/leases_test.ts"), ["volumes/leases"]);
   assert.throws(() => select(["volume"]), /there is no area volume: name one of all, .*volumes/);
+});
+
+Deno.test("an area beside release chooses among the jobs of that tier", () => {
+  assert.deepEqual(names("release", "vm"), ["vm/engines", "vm/service"]);
+  assert.deepEqual(names("long"), names("release"));
+  assert.throws(() => select(["release", "volumes"]), /CI has all jobs of volumes/);
+});
+
+Deno.test("selected tests that can share a lab are one job, in the order that they need", () => {
+  assert.deepEqual(names("services/everyday", "managers/notifications"), [
+    "managers/notifications, services/everyday",
+  ]);
+  assert.deepEqual(names("services/everyday"), ["services/everyday"]);
 });
 
 Deno.test("long jobs start first", () => {

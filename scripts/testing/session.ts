@@ -12,8 +12,17 @@ const LOGS = "dist/test-logs";
 const LANES = 3;
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
+interface RunOptions {
+  readonly lanes?: number | undefined;
+  /** Called as soon as a job has ended. */
+  readonly onResult?: (result: Result) => Promise<void>;
+}
+
 /** Runs the jobs and prints a line for each. An interrupt ends them, and then this process. */
-export async function runJobs(jobs: readonly Job[], lanes = LANES): Promise<Result[]> {
+export async function runJobs(
+  jobs: readonly Job[],
+  { lanes = LANES, onResult }: RunOptions = {},
+): Promise<Result[]> {
   await Deno.mkdir(fromRoot(LOGS), { recursive: true });
   console.log(`Jobs to run: ${jobs.length}. Their output is in ${LOGS}.`);
   const interrupt = new AbortController();
@@ -22,9 +31,11 @@ export async function runJobs(jobs: readonly Job[], lanes = LANES): Promise<Resu
   const results = await runInLanes(longestFirst(jobs), {
     lanes: Array.from({ length: lanes }, (_, i) => labLane(i + 1)),
     logs: fromRoot(LOGS),
-    omitAfterMs: Number(Deno.env.get("FLEET_TEST_OMIT_AFTER")) * 1000 || undefined,
     signal: interrupt.signal,
-    onResult: (result, output) => console.log(progressOf(result, output)),
+    onResult: async (result, output) => {
+      await onResult?.(result);
+      console.log(progressOf(result, output));
+    },
   });
   for (const signal of SIGNALS) Deno.removeSignalListener(signal, abort);
   if (interrupt.signal.aborted) Deno.exit(130);

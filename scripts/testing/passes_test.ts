@@ -1,0 +1,59 @@
+import assert from "node:assert/strict";
+import { must } from "../../src/adapters/lab_hosts/process.ts";
+import { needing } from "../../tests/support/needs.ts";
+import type { Result } from "./job.ts";
+import { Passes } from "./passes.ts";
+
+const job = { name: "vm/service", args: [] };
+const PASSED: Result = { job, seconds: 9, passed: 3, failed: 0, failures: [], skipped: [] };
+const COMMIT = "git -c user.name=test -c user.email=test@example.test commit -qam next";
+
+async function checkout() {
+  const cwd = await Deno.makeTempDir();
+  const sh = (script: string) => must(["sh", "-ec", script], { cwd });
+  await sh(`git init -q; echo dist >.gitignore; echo 1 >code; git add .; ${COMMIT}`);
+  return {
+    sh,
+    open: () => Passes.of(cwd),
+    passedBefore: async () => (await Passes.of(cwd)).earlier(job)?.passed,
+    [Symbol.asyncDispose]: () => Deno.remove(cwd, { recursive: true }),
+  };
+}
+
+needing("git").test("a pass counts until the commit or a file changes", async () => {
+  await using at = await checkout();
+  for (const change of ["echo 2 >code", "echo 3 >code", COMMIT, "echo 1 >new", "echo 2 >new"]) {
+    await (await at.open()).note(PASSED);
+    assert.equal(await at.passedBefore(), 3);
+    assert.equal((await at.open()).earlier({ ...job, name: "vm/engines" }), undefined);
+    await at.sh(change);
+    assert.equal(await at.passedBefore(), undefined, change);
+  }
+});
+
+needing("git").test("a later failure or skip ends a pass", async () => {
+  await using at = await checkout();
+  const passes = await at.open();
+  for (const outcome of [{ failed: 1 }, { skipped: ["a test [needs root]"] }, { passed: 0 }]) {
+    await passes.note(PASSED);
+    await passes.note({ ...PASSED, ...outcome });
+    assert.equal(await at.passedBefore(), undefined, JSON.stringify(outcome));
+  }
+});
+
+needing("git").test("a job does not count if the checkout changed while it ran", async () => {
+  await using at = await checkout();
+  const passes = await at.open();
+  await at.sh("echo 2 >code");
+  await passes.note(PASSED);
+  assert.equal(await at.passedBefore(), undefined);
+  await at.sh("git checkout -q code");
+  assert.equal(await at.passedBefore(), undefined);
+});
+
+needing("git").test("a folder without git remembers nothing", async () => {
+  await using at = await checkout();
+  await at.sh("rm -rf .git");
+  await (await at.open()).note(PASSED);
+  assert.equal(await at.passedBefore(), undefined);
+});

@@ -1,0 +1,46 @@
+/**
+ * Every job is in one of two tiers. CI runs all jobs that this file does not name, so a new test is
+ * in CI. A check of safety (data, access, lost requests) must stay there.
+ */
+import type { Job } from "./job.ts";
+import { simulationJobs } from "./plain_jobs.ts";
+import { oldestEngineJobs, realJob } from "./real_jobs.ts";
+
+const RELEASE_TESTS: readonly string[] = [
+  // CI has the journey, and the checks of access in dashboard_access and dashboard_accounts.
+  "browser/dashboard",
+  "browser/dashboard_apps",
+  "browser/dashboard_changes",
+  "browser/dashboard_devices",
+  "browser/dashboard_faults",
+  // CI has the stock client, other clients and Compose, without Swarm beside them.
+  "clients/comparison",
+  // CI has the proxy under load in domains/domains.
+  "domains/domain_traffic",
+  "engines/engines",
+  // CI has power cuts in managers/power_cut, and the installer in packages/install.
+  "installed/walk",
+  // CI has NAT in networks/wireguard, and the agent's probes in virtual time.
+  "networks/hidden_nodes",
+  "networks/overlay_trouble",
+  "packages/arm64",
+  "packages/debian13",
+  "packages/npm_package",
+  // CI upgrades a cluster of the last release, and the only manager of each release.
+  "packages/releases",
+  "repos/webhook_speed",
+  // CI has these updates in tests/scenario, and real ones in services/orchestration.
+  "services/update_matrix",
+  // CI has IPVS and ESP on Debian's kernel in vm/mesh_kernel.
+  "vm/engines",
+  "vm/service",
+];
+
+/** The jobs of `deno task test release`. */
+export function releaseJobs(): Job[] {
+  return [
+    ...RELEASE_TESTS.map((name) => realJob(name)),
+    ...oldestEngineJobs(),
+    ...simulationJobs("long"),
+  ];
+}
