@@ -6,9 +6,12 @@
 import { createServer } from "node:http2";
 
 createServer().on("stream", (stream) => {
-  stream.respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
-  stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" }));
-  stream.end("called");
+  // Read the call first, as gRPC does. An answer to an unfinished request ends with a reset.
+  stream.resume().on("end", () => {
+    stream.respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
+    stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" }));
+    stream.end("called");
+  });
 }).listen(50_051);
 
 Deno.serve({ port: 8_000 }, async (request) => {
