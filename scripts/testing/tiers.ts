@@ -26,7 +26,7 @@ const RELEASE_TESTS: readonly string[] = [
   "packages/arm64",
   "packages/debian13",
   "packages/npm_package",
-  // CI upgrades a cluster of the last release, and the only manager of each release.
+  // CI upgrades from the last release, and opens a backup of the first in tests/scenario.
   "packages/releases",
   "repos/webhook_speed",
   // CI has these updates in tests/scenario, and real ones in services/orchestration.

@@ -12,6 +12,7 @@ import {
 } from "../support/old_cluster.ts";
 import { OLDER_RELEASES, releasedBinary } from "../support/released.ts";
 import type { Release } from "../support/released.ts";
+import { upgradeOnlyManager } from "../support/single_upgrade.ts";
 import { VERSION } from "../../support/versions.ts";
 import { oldRepo } from "../repos/old_repo.ts";
 import type { Extra } from "../support/old_cluster.ts";
@@ -20,6 +21,9 @@ const BROKEN = `#!/bin/sh\n[ "$1" = --version ] && echo "fleet version 0.1.9, br
 const CREATE = "service create -q -d --no-resolve-image --init";
 
 for (const release of OLDER_RELEASES) {
+  Deno.test(`the only manager of release ${release} is upgraded and goes back`, (t) =>
+    upgradeOnlyManager(t, release));
+
   Deno.test(`a cluster of release ${release} is upgraded node by node`, async (t) => {
     await using cleanup = new AsyncDisposableStack();
     const folder = await Deno.makeTempDir({ prefix: "fleet-releases-" });
