@@ -45,7 +45,7 @@ import { warningOnce } from "../warning_once.ts";
 import { withRestarts } from "../../src/core/stack/plan_restarts.ts";
 import { Recorder, verdictWriter } from "./recorder.ts";
 import { checkKnowsSettings } from "./manager_check.ts";
-import { onceSubnetIsFree } from "./network_checks.ts";
+import { postOnceSubnetIsFree } from "./network_checks.ts";
 import { stackService } from "../../src/model/compose_labels.ts";
 
 export interface DeployFlags extends ComposeFlags {
@@ -229,8 +229,8 @@ async function apply(
     async send({ method, path, body, progress }) {
       if (progress !== undefined) say(progress);
       if (method === "DELETE") return void await client.remove(path);
-      const post = () => client.post<{ ID?: string } | undefined>(path, { body });
-      return (await (takeover ? onceSubnetIsFree(context, post, takeover) : post()))?.ID;
+      const creation = { path, body, takeover };
+      return (await postOnceSubnetIsFree<{ ID?: string } | undefined>(context, creation))?.ID;
     },
     idsOf: (specs, known) => withExternalIds(client, specs, known),
     putService: async (service, spec) => [
