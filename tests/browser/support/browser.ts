@@ -3,6 +3,7 @@ import type { Browser, BrowserContext, Page } from "playwright-core";
 
 /** Debian's Chromium; scripts/setup.ts installs it. */
 const CHROMIUM = "/usr/bin/chromium";
+const WITHOUT_NETLINK = `${import.meta.dirname}/without_netlink.py`;
 
 /**
  * How long Chromium may run before it is killed. If Chromium hangs, a browser call without a timeout
@@ -19,7 +20,8 @@ export async function launchBrowser(namespace?: string): Promise<Browser> {
   const enter = namespace ? `nsenter --net=/run/netns/${namespace} ` : "";
   const script = `${folder}/chromium`;
   const pid = `${folder}/pid`;
-  await Deno.writeTextFile(script, `#!/bin/sh\necho $$ >${pid}\nexec ${enter}${CHROMIUM} "$@"\n`);
+  const start = `exec ${enter}python3 "${WITHOUT_NETLINK}" ${CHROMIUM} "$@"`;
+  await Deno.writeTextFile(script, `#!/bin/sh\necho $$ >${pid}\n${start}\n`);
   await Deno.chmod(script, 0o755);
   const browser = await chromium.launch({
     executablePath: script,
