@@ -17,10 +17,14 @@ const RELEASE_TESTS: readonly string[] = [
   "clients/comparison",
   // CI has the proxy under load in domains/domains.
   "domains/domain_traffic",
+  "engines/engine_settings",
   "engines/engines",
   // CI has power cuts in managers/power_cut, and the installer in packages/install.
   "installed/walk",
-  // CI has NAT in networks/wireguard, and the agent's probes in virtual time.
+  // CI has NAT and a new address in networks/wireguard, and the agent's probes in virtual time.
+  "networks/changing_addresses",
+  "networks/data_path",
+  "networks/doctor_paths",
   "networks/hidden_nodes",
   "networks/overlay_trouble",
   "packages/arm64",
@@ -29,6 +33,7 @@ const RELEASE_TESTS: readonly string[] = [
   // CI upgrades from the last release, and opens a backup of the first in tests/scenario.
   "packages/releases",
   "repos/webhook_speed",
+  "services/tracing",
   // CI has these updates in tests/scenario, and real ones in services/orchestration.
   "services/update_matrix",
   // CI has IPVS and ESP on Debian's kernel in vm/mesh_kernel.

@@ -58,8 +58,9 @@ printf '%s\\n' '#!/bin/sh' '/pg/initdb -D /data/db -A trust --no-locale >/dev/nu
 printf '%s\\n' '#!/bin/sh' 'echo "Content-Type: text/plain"; echo' \\
   'PGCONNECT_TIMEOUT=5 /pg/psql -qtA -h "$DATABASE_HOST" -U postgres -d postgres -c "CREATE TABLE IF NOT EXISTS visits (host text)" -c "INSERT INTO visits VALUES ('"'"'$HOSTNAME'"'"')" -c "SELECT count(*) || '"'"' visits on '"'"' || version() FROM visits" 2>&1' >"$work/root/www/cgi-bin/visits"
 chmod 755 "$work/root/bin/serve-database" "$work/root/www/cgi-bin/visits"
-tar -C "$work/root" -cf "$1.part" .
-mv "$1.part" "$1"`;
+# Two tests can make the archive at the same time.
+tar -C "$work/root" -cf "$1.$$" .
+mv "$1.$$" "$1"`;
 
 /** Loads the PostgreSQL image on the hosts. The image archive is kept for later runs. */
 export async function loadPostgresImage(hosts: readonly LabHost[]): Promise<void> {
