@@ -52,9 +52,21 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
       const { ID } = world.store.byName("service", "wiki_db")!;
       await page.route(`**/${ID}/update*`, (route) => route.abort(), { times: 1 });
       await page.click("a[aria-label='Restart wiki']");
-      await confirm();
-      await see("dialog .failure:has-text('Cannot restart wiki_db')");
-      await confirm();
+      // Click again the moment the failure shows, before any update redraws the page.
+      const failure = await page.locator("dialog[open]").evaluate((dialog) =>
+        new Promise((resolve) => {
+          const button = dialog.querySelector<HTMLButtonElement>(".buttons button:last-child")!;
+          new MutationObserver((_, observer) => {
+            const text = dialog.querySelector(".failure")?.textContent;
+            if (!text || button.disabled) return;
+            observer.disconnect();
+            button.click();
+            resolve(text);
+          }).observe(dialog, { childList: true, subtree: true, attributes: true });
+          button.click();
+        })
+      );
+      assert.match(String(failure), /Cannot restart wiki_db/);
       await closed();
       assert.deepEqual(specs().map(({ TaskTemplate }) => TaskTemplate?.ForceUpdate), [1, 1]);
     });

@@ -26,7 +26,7 @@ const EFFECTS: Readonly<Record<Upkeep, string>> = {
 /** The dialog that stops, starts or restarts a whole stack. */
 export function StackChange({ stack, action }: { stack: StackRow; action: Upkeep }) {
   // A second try after a failure must not restart a service twice.
-  const [done] = useState(() => new Set<string>());
+  const [done, setDone] = useState<ReadonlySet<string>>(new Set());
   const plan = stack.services.map((service) => ({
     ...service,
     spared: done.has(service.id) ? "is done" : whySpared(action, service, store.count(service.id)),
@@ -38,7 +38,7 @@ export function StackChange({ stack, action }: { stack: StackRow; action: Upkeep
     for (const { id, name, updateWarning } of chosen) {
       try {
         warnings.push(...(await change(id, action)).filter((text) => text !== updateWarning));
-        done.add(id);
+        setDone((before) => new Set([...before, id]));
       } catch (error) {
         failures.push(`${name}: ${messageOf(error)}`);
       }
