@@ -26,8 +26,15 @@ const SHARING: readonly (readonly string[])[] = [
   ["stacks/up", "stacks/beside_compose"],
 ];
 
-/** Beside the area `vm`: one compares two durations, and the other has lanes of its own. */
-const ALONE: readonly string[] = ["repos/webhook_speed", "packages/debian13"];
+/** These jobs get both cores, as the emulated machines of the area `vm` do. */
+const ALONE: readonly string[] = [
+  // Beside other labs, an emulated agent misses the time limits of its own connections.
+  "packages/arm64",
+  // It has lanes of its own.
+  "packages/debian13",
+  // It compares two durations.
+  "repos/webhook_speed",
+];
 
 const MACHINES_DEADLINE_SECONDS = 1_800;
 /** Each can take half an hour on a busy machine. */
