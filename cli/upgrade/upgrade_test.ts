@@ -68,6 +68,18 @@ Deno.test("an interrupted upgrade continues with the remaining nodes", async () 
   assert.deepEqual(cluster.asked, ["n1"]);
 });
 
+Deno.test("no node goes back if one of them cannot", async () => {
+  await using cluster = new Upgradable();
+  cluster.before = ({ path, query }) =>
+    path.includes("/n1/") && query["rehearse"] ? refusal(400, "it lacks levels") : undefined;
+  const { code, err } = await runFleet(["upgrade", "--all", "--yes", "--allow-downgrade"], {
+    host: cluster.agent.host,
+  });
+  assert.equal(code, 1);
+  assert.match(err, /h1: .*it lacks levels\. Nothing was changed\./);
+  assert.deepEqual(cluster.asked, []);
+});
+
 Deno.test("the upgrade waits for a restarting node and skips a silent one", async () => {
   await using cluster = new Upgradable();
   let silent = 3;

@@ -19,7 +19,7 @@ const RELEASE_TESTS: readonly string[] = [
   "domains/domain_traffic",
   "engines/engine_settings",
   "engines/engines",
-  // CI has power cuts in managers/power_cut, and the installer in packages/install.
+  // CI has power cuts in managers/power_cut, and install.sh in packages/install and machine_add.
   "installed/walk",
   // CI has NAT and a new address in networks/wireguard, and the agent's probes in virtual time.
   "networks/changing_addresses",
@@ -30,7 +30,8 @@ const RELEASE_TESTS: readonly string[] = [
   "packages/arm64",
   "packages/debian13",
   "packages/npm_package",
-  // CI upgrades from the last release, and opens a backup of the first in tests/scenario.
+  // CI upgrades from the last release, and opens a backup of the first in tests/scenario. The
+  // refusals of older versions are in manager_versions_test.ts and going_back_test.ts.
   "packages/releases",
   "repos/webhook_speed",
   "services/tracing",
