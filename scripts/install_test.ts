@@ -95,6 +95,13 @@ Deno.test("the unit has the umask and the environment that labs give their agent
   ]);
 });
 
+Deno.test("the unit lets the agent restore the setuid and setgid bits of data", async () => {
+  // `DynamicUser` turns `RestrictSUIDSGID` on.
+  const { stdout } = await withFunctions("systemd_unit");
+  assert.match(stdout, /^\[Service\]$/m);
+  assert.doesNotMatch(stdout, /^(RestrictSUIDSGID|DynamicUser)=/m);
+});
+
 Deno.test("install.sh fails if the service's agent does not answer", async () => {
   const folder = await Deno.makeTempDir();
   try {

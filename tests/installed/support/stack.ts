@@ -1,4 +1,5 @@
 import { NETWORK_IMAGE } from "../../lab/support/network_image.ts";
+import { FILL_WITH_MODES, LIST_WITH_MODES } from "../../support/special_modes.ts";
 
 /** The published port of each machine's probe: the service `at-NAME`, which runs only there. */
 export const PROBE_PORTS = { m1: 8081, m2: 8082 } as const;
@@ -52,10 +53,5 @@ export const WRITE_SHOP = Object.entries(SHOP_FILES).map(([path, text]) =>
 /** The folder of the volume `shop_data` on its node. */
 export const DATA = "/var/lib/docker/volumes/shop_data/_data";
 
-/** Fills the volume with files that have setgid, setuid and sticky bits. */
-export const FILL = `cd ${DATA}
-mkdir -m 2775 shared; mkdir -m 1777 tmp; echo rows >shared/table; echo true >tool
-chown -R 1000:1000 shared; chmod 4755 tool; chmod 2755 .`;
-
-/** Prints the modes, owners and content of the volume. */
-export const LIST = `cd ${DATA}; find . -printf '%m %U:%G %p\\n' | sort; cat shared/table`;
+export const FILL = `cd ${DATA}; ${FILL_WITH_MODES}`;
+export const LIST = `cd ${DATA}; ${LIST_WITH_MODES}`;

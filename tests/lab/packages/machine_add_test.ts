@@ -171,7 +171,13 @@ fleet info --format {{.Name}}`;
           assert.notEqual((await typed("fleet exec web.1 -- hostname")).stdout, "");
         });
 
-        await t.step("rm removes the node, and leaves nothing on the machine", async () => {
+        await t.step("rm removes the node, and leaves only its volumes' data", async () => {
+          await typed(
+            "fleet service create -q --no-resolve-image --name db --stop-signal SIGKILL " +
+              "--constraint node.hostname==h2 --mount source=rows,target=/data busybox sleep 9999",
+          );
+          const table = `${layout.folder}/docker/volumes/rows/_data/table`;
+          await Deno.writeTextFile(table, "kept");
           const said = (await typed("fleet machine rm --yes --uninstall h2")).stdout;
           assert.match(
             said,
@@ -190,6 +196,7 @@ fleet info --format {{.Name}}`;
           assert.match(left.stdout, /sshd/);
           assert.doesNotMatch(left.stdout, /fleet|deno/, left.stderr);
           assert.equal((await lab.host("h2").docker(["ps", "-q"])).stdout, "");
+          assert.equal(await Deno.readTextFile(table), "kept");
         });
       } finally {
         sshd.kill("SIGKILL");

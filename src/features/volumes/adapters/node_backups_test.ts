@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
 import { serveBackups } from "../../../../tests/support/backup_server.ts";
+import { FILL_WITH_MODES, LIST_WITH_MODES } from "../../../../tests/support/special_modes.ts";
 import { until } from "../../../../tests/support/until.ts";
 import { silentLogger } from "../../../base/log.ts";
 import { EngineError } from "../../../adapters/docker/engine.ts";
 import type { EngineApi, EngineCall } from "../../../adapters/docker/engine.ts";
+import { must } from "../../../adapters/lab_hosts/process.ts";
 import { NodeBackups } from "./node_backups.ts";
 import { NodeVolumes } from "./node_volumes.ts";
 import { needing } from "../../../../tests/support/needs.ts";
@@ -127,8 +129,11 @@ async function withBackups(
 test("a volume is restored as it was at the moment of the backup", () =>
   withBackups(async ({ engine, volumes, backups, backup, data }) => {
     await Deno.writeTextFile(`${data}/word`, "one");
-    await Deno.chmod(data, 0o750);
     await Deno.chown(data, 70, 70);
+    await Deno.chmod(data, 0o750);
+    await Deno.mkdir(`${data}/modes`);
+    const inModes = (script: string) => must(["sh", "-ec", script], { cwd: `${data}/modes` });
+    const modes = await inModes(`${FILL_WITH_MODES}; ${LIST_WITH_MODES}`);
     await Deno.link(`${data}/word`, `${data}/same`);
     await Deno.symlink("word", `${data}/link`);
     const parent = await backups.readAhead(backup, signal);
@@ -162,6 +167,7 @@ test("a volume is restored as it was at the moment of the backup", () =>
     assert.equal(await Deno.readLink(`${data}/link`), "word");
     const { mode, uid } = await Deno.stat(data);
     assert.deepEqual([mode! & 0o777, uid], [0o750, 70]);
+    assert.equal(await inModes(LIST_WITH_MODES), modes);
     assert.equal((await Deno.stat(`${data}/word`)).nlink, 2);
     assert.equal((await volumes.received.aside(signal)).length, 1);
   }));
