@@ -17,7 +17,7 @@ import type { Job } from "./testing/job.ts";
 import { Passes } from "./testing/passes.ts";
 import { prepare } from "./testing/prepare.ts";
 import type { RealJob } from "./testing/real_jobs.ts";
-import { meansRelease, select } from "./testing/selection.ts";
+import { select } from "./testing/selection.ts";
 import { finish, runJobs } from "./testing/session.ts";
 
 const isReal = (job: Job): job is RealJob => "area" in job;
@@ -33,7 +33,7 @@ try {
   }
   const selected = select(positionals);
   const passes = await Passes.of(fromRoot(""));
-  const earlier = positionals.some(meansRelease)
+  const earlier = positionals.includes("release")
     ? selected.flatMap((job) => passes.earlier(job) ?? [])
     : [];
   for (const { job } of earlier) console.log(`ok     ${job.name} (has passed on this commit)`);

@@ -4,11 +4,15 @@ import { must } from "../../src/adapters/lab_hosts/process.ts";
 import { fileNameOf } from "./job.ts";
 import type { Job, Result } from "./job.ts";
 
-/** Prints the commit, its uncommitted changes, and a hash of each file that git does not know. */
+/**
+ * Prints the commit, its uncommitted changes, and the name and hash of each file that git does not
+ * know. Durations are left out, because `--record` writes them after the jobs have passed.
+ */
 const DESCRIBE = `set -e
 git rev-parse HEAD
-git diff --binary HEAD
-git ls-files -z --others --exclude-standard | xargs -0r sha256sum --`;
+git diff --binary HEAD -- . :!scripts/testing/durations.json
+git ls-files -z --others --exclude-standard | xargs -0r sh -c '
+  for path; do echo "$path"; [ ! -f "$path" ] || sha256sum <"$path"; done' sh`;
 
 /** Variables such as `FLEET_LAB_ENGINE` change what a job tests. These do not. */
 const NEUTRAL_VARIABLES = ["FLEET_LAB_DIR", "FLEET_LOGS", "FLEET_TEST_NO_SKIP"];
@@ -64,6 +68,8 @@ async function stateOf(cwd: string): Promise<string | undefined> {
   const files = await must(["sh", "-c", DESCRIBE], { cwd }).catch(() => undefined);
   if (files === undefined) return undefined;
   const variables = Object.entries(Deno.env.toObject())
-    .filter(([name]) => /^(FLEET|COMPARISON)_/.test(name) && !NEUTRAL_VARIABLES.includes(name));
+    .filter(([name]) =>
+      /^(FLEET|COMPARISON|REWRITE)_/.test(name) && !NEUTRAL_VARIABLES.includes(name)
+    );
   return createHash("sha256").update(files).update(variables.sort().join("\n")).digest("hex");
 }

@@ -31,6 +31,15 @@ needing("git").test("a pass counts until the commit or a file changes", async ()
   }
 });
 
+needing("git").test("a pass survives new durations, and a link to a folder beside it", async () => {
+  await using at = await checkout();
+  const durations = "scripts/testing/durations.json";
+  await at.sh(`install -D code ${durations}; git add .; ${COMMIT}; ln -s scripts link`);
+  await (await at.open()).note(PASSED);
+  await at.sh(`echo 2 >${durations}`);
+  assert.equal(await at.passedBefore(), 3);
+});
+
 needing("git").test("a later failure or skip ends a pass", async () => {
   await using at = await checkout();
   const passes = await at.open();

@@ -4,6 +4,7 @@ import { testJob } from "./job.ts";
 import type { Job } from "./job.ts";
 
 const FOLDERS = ["client", "cli", "src", "ui", "tests", "scripts"];
+const SPEED_TEST = "tests/bench/speed_test.ts";
 /** Each of these folders has its own process, so that the lanes end at about the same time. */
 const LARGE_FOLDERS = [
   "src/adapters",
@@ -16,7 +17,8 @@ const LARGE_FOLDERS = [
 
 /** The checks that every commit must pass. */
 export function okJobs(): Job[] {
-  const files = FOLDERS.flatMap(testFilesBelow).filter((file) => !usesRealComponents(file));
+  const files = FOLDERS.flatMap(testFilesBelow)
+    .filter((file) => !usesRealComponents(file) && file !== SPEED_TEST);
   const byFolder = Map.groupBy(
     files,
     (file) => LARGE_FOLDERS.find((folder) => file.startsWith(`${folder}/`)) ?? "the other folders",
@@ -26,6 +28,7 @@ export function okJobs(): Job[] {
     { name: "lint", args: ["lint", "--quiet"] },
     { name: "types", args: ["check", "--quiet", "main.ts", ...FOLDERS] },
     ...[...byFolder].map(([folder, files]) => testJob(`unit tests of ${folder}`, files)),
+    testJob("speed of hot paths", [SPEED_TEST]),
   ];
 }
 

@@ -4,19 +4,18 @@ import { okJobs, simulationJobs } from "./plain_jobs.ts";
 import { MAIN_JOB, nameOf, oldestEngineJobs, realJob, realTests, shareLabs } from "./real_jobs.ts";
 import { releaseJobs } from "./tiers.ts";
 
-/** `long` is the older name of `release`. */
-export const meansRelease = (word: string): boolean => word === "release" || word === "long";
-
 /**
- * Beside `release`, other words choose among the jobs of that tier.
- * @throws Error for an unknown word, with the known ones, or if the words choose no job
+ * Beside `release`, other words choose among the jobs of that tier. Beside `long`, they add theirs.
+ * @throws Error for an unknown word, with the known ones, or for one that chooses no job
  */
 export function select(words: readonly string[]): Job[] {
-  const areas = words.filter((word) => !meansRelease(word));
-  if (areas.length === words.length) return shareLabs(words.length > 0 ? named(words) : usual());
-  const jobs = areas.length > 0 ? named(areas).filter(isIn(releaseJobs())) : releaseJobs();
-  if (jobs.length > 0) return shareLabs(jobs);
-  throw new Error(`CI has all jobs of ${areas.join(", ")}: omit the word release to run them`);
+  if (words.length === 0) return usual();
+  if (!words.includes("release")) return shareLabs(named(words));
+  const areas = words.filter((word) => word !== "release");
+  const isRelease = isIn(releaseJobs());
+  const empty = areas.find((area) => !named([area]).some(isRelease));
+  if (empty) throw new Error(`CI has all jobs of ${empty}: omit the word release to run them`);
+  return shareLabs(areas.length > 0 ? named(areas).filter(isRelease) : releaseJobs());
 }
 
 const usual = (): Job[] => [...okJobs(), ...simulationJobs("short"), realJob(MAIN_JOB)];
@@ -31,6 +30,7 @@ function named(words: readonly string[]): Job[] {
   const groups = new Map<string, readonly Job[]>([
     ["all", [...okJobs(), ...simulations, ...real]],
     ["rest", real.filter((job) => !isElsewhere(job))],
+    ["long", releaseJobs()],
     ["simulations", simulations],
     ["oldest-engine", oldestEngineJobs()],
     ...Map.groupBy(real, ({ area }) => area),

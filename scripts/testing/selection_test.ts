@@ -13,7 +13,7 @@ Deno.test("CI and the release tier together run every test file once", () => {
   assert.deepEqual(filesOf("all").sort(), all.sort());
 });
 
-Deno.test("CI has every check of safety, the clients, the docs, a journey, an upgrade and IPVS", () => {
+Deno.test("the areas of safety, the clients, the docs, a journey, an upgrade and IPVS stay in CI", () => {
   const kept = new RegExp(
     "/(sim|managers|volumes|security|images|stacks|guides)/|" +
       "/(.*chaos|draining|mesh|domains|clients|passthrough|journey|upgrade|mesh_kernel)_test",
@@ -34,7 +34,8 @@ Deno.test("an area, a test's name or its path selects tests, and a typo lists th
 Deno.test("an area beside release chooses among the jobs of that tier", () => {
   assert.deepEqual(names("release", "vm"), ["vm/engines", "vm/service"]);
   assert.deepEqual(names("long"), names("release"));
-  assert.throws(() => select(["release", "volumes"]), /CI has all jobs of volumes/);
+  assert.throws(() => select(["release", "vm", "volumes"]), /CI has all jobs of volumes/);
+  assert.deepEqual(names("long", "volumes"), [...names("long"), ...names("volumes")]);
 });
 
 Deno.test("selected tests that can share a lab are one job, in the order that they need", () => {
