@@ -5,7 +5,6 @@
 import assert from "node:assert/strict";
 import { withFleetLab } from "../support/fleet_lab.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
-import { FILL_WITH_MODES, LIST_WITH_MODES } from "../../support/special_modes.ts";
 import { until } from "../../support/until.ts";
 import { loadPostgresImage, POSTGRES_IMAGE } from "../support/postgres_image.ts";
 
