@@ -38,7 +38,12 @@ const ALONE: readonly string[] = [
 
 const MACHINES_DEADLINE_SECONDS = 1_800;
 /** Each can take half an hour on a busy machine. */
-const LONGEST: readonly string[] = ["vm/engines", "packages/debian13", "packages/releases"];
+const LONGEST: readonly string[] = [
+  "vm/engines",
+  "vm/service",
+  "packages/debian13",
+  "packages/releases",
+];
 
 /** `tests/lab/services/logs_test.ts` is `services/logs`. */
 export const nameOf = (file: string): string => file.replace(/^tests\/(lab\/)?|_test\.ts$/g, "");
