@@ -170,9 +170,18 @@ Deno.test("a running cluster resists outsiders, workers with stolen keys and for
       caller.close();
     });
 
+    /** A node has one session. The agent of h3 would reconnect at once, and end the thief's. */
+    const pauseOwner = () => {
+      const resume = () => lab.host("h3").signal("agent", "SIGCONT");
+      lab.host("h3").signal("agent", "SIGSTOP");
+      return { resume, [Symbol.dispose]: resume };
+    };
+
     await t.step(
       "a stolen worker's key: its own tasks, secrets and configs, nothing else",
       async () => {
+        const [other] = await lab.running("other");
+        using _owner = pauseOwner();
         const caller = await attack.dial(h1, thief);
         const session = caller.open("dispatcher.session", {});
         const messages = session[Symbol.asyncIterator]();
@@ -185,7 +194,6 @@ Deno.test("a running cluster resists outsiders, workers with stolen keys and for
         }
         assert(text.includes(btoa(SECRET)), "not even its own: the test tries nothing");
         assert(!text.includes(btoa(OTHER_SECRET)));
-        const [other] = await lab.running("other");
         // h3 reports that a task of h2 has failed.
         await session.send({
           type: "status",
@@ -211,6 +219,7 @@ Deno.test("a running cluster resists outsiders, workers with stolen keys and for
         const byHand = (await lab.docker("h1", ...run)).trim();
         const [theirs] = await lab.containers("other");
         const [own] = await lab.running("own");
+        using owner = pauseOwner();
         const caller = await attack.dial(h1, thief);
         const session = caller.open("dispatcher.session", {});
         await session.send({ type: "hello", description: { Hostname: "h3" } });
@@ -224,6 +233,7 @@ Deno.test("a running cluster resists outsiders, workers with stolen keys and for
         }
         const claimed = (await lab.running("own"))[0]?.Status.ContainerStatus?.ContainerID;
         assert.equal(claimed, byHand, "the test claims nothing");
+        owner.resume();
         for (const id of [theirs!.id, byHand]) {
           for (const name of [id, id.slice(0, 12)]) {
             const said = await lab.docker("h1", "exec", name, "hostname");
