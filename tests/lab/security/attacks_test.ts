@@ -8,8 +8,8 @@ import { capture } from "../../../src/adapters/lab_hosts/process.ts";
 import { issue, makeCa } from "../../../src/adapters/rpc/test_support.ts";
 import { FleetError } from "../../../src/base/errors.ts";
 import { ROUTE_ROLES } from "../../../src/core/pki/route_roles.ts";
-import type { RpcCaller } from "../../../src/model/rpc.ts";
 import * as attack from "../support/attacker.ts";
+import { refusal } from "../support/attacker.ts";
 import { attackApi } from "../support/api_attacks.ts";
 import { attackDashboard, UI_ARGS } from "../support/dashboard_attacks.ts";
 import { randomFrames } from "../support/malformed_frames.ts";
@@ -22,17 +22,6 @@ const OTHER_SECRET = "another-known-secret-60606";
 const FUZZ_SECONDS = Number(Deno.env.get("FLEET_FUZZ_SECONDS") ?? 5);
 const SEED = Number(Deno.env.get("FLEET_FUZZ_SEED") ?? 4);
 const HALF_OPEN = 10_000;
-
-/** Returns the error with which the peer refuses a call. */
-async function refusal(caller: RpcCaller, route: string, body: unknown = {}): Promise<FleetError> {
-  try {
-    const answer = await caller.call(route, body, { timeoutMs: 60_000 });
-    throw new Error(`${route} was answered: ${JSON.stringify(answer)}`);
-  } catch (error) {
-    if (error instanceof FleetError) return error;
-    throw error;
-  }
-}
 
 /** Checks that the cluster still accepts a write. */
 async function works(lab: FleetLab, name: string): Promise<void> {

@@ -163,3 +163,18 @@ export function memoryOf(pid: number): number {
   const line = /^VmRSS:\s+(\d+) kB/m.exec(Deno.readTextFileSync(`/proc/${pid}/status`));
   return Number(line?.[1] ?? 0) / 1024;
 }
+
+/** Returns the error with which the peer refuses a call. */
+export async function refusal(
+  caller: RpcCaller,
+  route: string,
+  body: unknown = {},
+): Promise<FleetError> {
+  try {
+    const answer = await caller.call(route, body, { timeoutMs: 60_000 });
+    throw new Error(`${route} was answered: ${JSON.stringify(answer)}`);
+  } catch (error) {
+    if (error instanceof FleetError) return error;
+    throw error;
+  }
+}
