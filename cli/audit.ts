@@ -1,6 +1,6 @@
 import { addListFlags } from "./list_flags.ts";
 import type { ListFlags } from "./list_flags.ts";
-import { filtersText } from "./query.ts";
+import { filtersText } from "../src/client/query.ts";
 import { renderList } from "./render/list.ts";
 import type { ListShape } from "./render/list.ts";
 import { ago, shortId } from "./render/text.ts";

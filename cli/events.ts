@@ -2,7 +2,7 @@ import { readLines } from "../src/base/lines.ts";
 import type { LineLimit } from "../src/base/lines.ts";
 import { jsonText } from "../src/base/printable.ts";
 import { FleetError } from "../src/base/errors.ts";
-import { filtersText } from "./query.ts";
+import { filtersText } from "../src/client/query.ts";
 import { compileTemplate } from "../src/base/template/template.ts";
 import { sinceText } from "./since.ts";
 import type { Verb } from "./verb.ts";

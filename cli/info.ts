@@ -1,9 +1,9 @@
 import { formatDuration } from "../src/base/duration.ts";
-import type { ApiInfo, SwarmInfo } from "./api_types.ts";
+import type { ApiInfo, SwarmInfo } from "../src/client/api_types.ts";
 import { Blocks } from "./render/blocks.ts";
 import { renderInspect } from "./render/inspect.ts";
 import { lifeText } from "./render/text.ts";
-import { fleetInfo } from "./fleet_info.ts";
+import { fleetInfo } from "../src/client/fleet_info.ts";
 import type { Verb } from "./verb.ts";
 import { versionText } from "./version_text.ts";
 

@@ -1,7 +1,7 @@
 import type { CliEnvironment } from "./environment.ts";
 import { versionText } from "./version_text.ts";
 
-export type { AgentOptions, BackgroundAgent, CliEnvironment, LabCommands } from "./environment.ts";
+export type { BackgroundAgent, CliEnvironment, LabCommands } from "./environment.ts";
 
 /**
  * The `fleet` command. `argv` excludes the executable's name. Resolves to the exit code and never

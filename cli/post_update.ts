@@ -1,5 +1,5 @@
-import { ApiError } from "./client.ts";
-import type { ApiClient, Query } from "./client.ts";
+import { ApiError } from "../src/client/client.ts";
+import type { ApiClient, Query } from "../src/client/client.ts";
 
 /** Maximum number of attempts per update. */
 const MAX_ATTEMPTS = 5;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { connect } from "./client.ts";
+import { connect } from "../src/client/client.ts";
 import { eventText } from "./events.ts";
 import { readLogFrames } from "./render/log_frames.ts";
 import { parseLogLine } from "./render/log_line.ts";

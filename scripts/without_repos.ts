@@ -12,6 +12,7 @@ rm -r src/features/repos cli/repo ui/repos $(find tests -type d -name repos)`;
 /** The lines that tie the feature in, by file. */
 const REGISTRATIONS: Readonly<Record<string, RegExp>> = {
   "src/wiring/features.ts": /\brepos\b/,
+  "src/README.md": /^\| `src\/features\/repos\//,
   "cli/commands.ts": /\bREPO\b/,
   "cli/testdata/help.txt": /^ {2}repo /,
   "ui/pages/stacks.tsx": /\bRepos\b/,

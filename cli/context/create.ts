@@ -1,6 +1,6 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { absolutePath } from "../../src/core/stack/paths.ts";
-import { parseHost } from "../client.ts";
+import { parseHost } from "../../src/client/client.ts";
 import type { Verb } from "../verb.ts";
 import { checkContextName, readContexts, writeContexts } from "./store.ts";
 

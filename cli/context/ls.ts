@@ -1,4 +1,4 @@
-import { DEFAULT_HOST } from "../client.ts";
+import { DEFAULT_HOST } from "../../src/client/client.ts";
 import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
 import type { Verb } from "../verb.ts";

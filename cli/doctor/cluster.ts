@@ -1,6 +1,6 @@
 import { messageOf } from "../../src/base/errors.ts";
-import { ApiError } from "../client.ts";
-import type { ApiClient } from "../client.ts";
+import { ApiError } from "../../src/client/client.ts";
+import type { ApiClient } from "../../src/client/client.ts";
 import type { Finding } from "./findings.ts";
 import { ok, trouble, warning } from "./findings.ts";
 import type { Check, ProblemList } from "../../src/model/problem.ts";

@@ -1,7 +1,7 @@
 import { jsonText } from "../../src/base/printable.ts";
 import { FleetError, messageOf } from "../../src/base/errors.ts";
-import type { ApiInfo, ApiNode } from "../api_types.ts";
-import { ConnectError } from "../client.ts";
+import type { ApiInfo, ApiNode } from "../../src/client/api_types.ts";
+import { ConnectError } from "../../src/client/client.ts";
 import { EXIT } from "../exit_codes.ts";
 import { settledNodes } from "../node/settled.ts";
 import { choice } from "../spec/values.ts";
@@ -16,7 +16,7 @@ import { paths } from "./paths.ts";
 import { managerContact } from "./worker.ts";
 import { quorumCheck, WITHOUT_STATE } from "../../src/model/tolerance.ts";
 import type { ManagerCounts } from "../../src/model/tolerance.ts";
-import { hostname } from "../upgrade/nodes.ts";
+import { hostname } from "../../src/client/nodes.ts";
 import { unreached } from "./unreached.ts";
 
 interface Flags {

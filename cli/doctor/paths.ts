@@ -1,6 +1,6 @@
-import type { ApiNode } from "../api_types.ts";
-import { ApiError } from "../client.ts";
-import type { ApiClient } from "../client.ts";
+import type { ApiNode } from "../../src/client/api_types.ts";
+import { ApiError } from "../../src/client/client.ts";
+import type { ApiClient } from "../../src/client/client.ts";
 import { formatHostPort } from "../../src/base/addresses.ts";
 import { messageOf } from "../../src/base/errors.ts";
 import type { Finding } from "./findings.ts";
@@ -10,7 +10,7 @@ import type { OverlayPath, Reached } from "../../src/model/overlay_path.ts";
 import type { Health } from "./health.ts";
 import { datagramVerdict, hubVerdict, managerVerdict, overlayVerdict } from "./path_causes.ts";
 import type { End, Pair, Probed, Tested } from "./path_causes.ts";
-import { hostname } from "../upgrade/nodes.ts";
+import { hostname } from "../../src/client/nodes.ts";
 
 /**
  * In a cluster of up to this many nodes, UDP is tested between every pair of nodes. In a larger

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import type { ApiNode } from "../api_types.ts";
-import type { ApiClient, RequestOptions } from "../client.ts";
+import type { ApiNode } from "../../src/client/api_types.ts";
+import type { ApiClient, RequestOptions } from "../../src/client/client.ts";
 import { paths } from "./paths.ts";
 
 /**

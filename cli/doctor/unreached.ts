@@ -1,5 +1,5 @@
-import { isPermission } from "../client.ts";
-import type { ConnectError } from "../client.ts";
+import { isPermission } from "../../src/client/client.ts";
+import type { ConnectError } from "../../src/client/client.ts";
 import { trouble } from "./findings.ts";
 import type { Finding } from "./findings.ts";
 

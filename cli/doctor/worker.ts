@@ -1,6 +1,6 @@
 import { messageOf } from "../../src/base/errors.ts";
 import type { Reached } from "../../src/model/overlay_path.ts";
-import type { ApiClient } from "../client.ts";
+import type { ApiClient } from "../../src/client/client.ts";
 import { ok, trouble, warning } from "./findings.ts";
 import type { Finding } from "./findings.ts";
 import type { Health } from "./health.ts";

@@ -1,5 +1,5 @@
 import { FleetError, messageOf } from "../../src/base/errors.ts";
-import { segment } from "../query.ts";
+import { segment } from "../../src/client/query.ts";
 import type { Verb, VerbContext } from "../verb.ts";
 
 interface Flags {

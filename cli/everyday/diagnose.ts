@@ -1,8 +1,8 @@
-import type { ApiService, ApiTask } from "../api_types.ts";
-import { ApiError } from "../client.ts";
-import type { ApiClient } from "../client.ts";
+import type { ApiService, ApiTask } from "../../src/client/api_types.ts";
+import { ApiError } from "../../src/client/client.ts";
+import type { ApiClient } from "../../src/client/client.ts";
 import { EXIT } from "../exit_codes.ts";
-import { filtersText, segment } from "../query.ts";
+import { filtersText, segment } from "../../src/client/query.ts";
 import { Blocks } from "../render/blocks.ts";
 import { readLogFrames } from "../render/log_frames.ts";
 import { renderTasks } from "../render/tasks.ts";

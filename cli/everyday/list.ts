@@ -1,11 +1,11 @@
 import { RESTART_WAIT } from "../../src/model/restart_wait.ts";
 import { isTerminal } from "../../src/model/task_state.ts";
-import type { ApiNode, ApiService, ApiTask } from "../api_types.ts";
-import { ownNodeId } from "../fleet_info.ts";
+import type { ApiNode, ApiService, ApiTask } from "../../src/client/api_types.ts";
+import { ownNodeId } from "../../src/client/fleet_info.ts";
 import { globMatcher, isGlob } from "../../src/base/glob.ts";
 import { addListFlags } from "../list_flags.ts";
 import type { ListFlags } from "../list_flags.ts";
-import { filtersText } from "../query.ts";
+import { filtersText } from "../../src/client/query.ts";
 import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
 import { naturalCompare } from "../render/natural_sort.ts";

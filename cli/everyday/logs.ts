@@ -1,6 +1,6 @@
 import { FleetError, messageOf } from "../../src/base/errors.ts";
 import { STACK_LABEL } from "../../src/core/stack/naming.ts";
-import type { ApiService } from "../api_types.ts";
+import type { ApiService } from "../../src/client/api_types.ts";
 import { EXIT } from "../exit_codes.ts";
 import { orDidYouMean } from "../nearest.ts";
 import { addLogFlags, findSource, printLog, sourceOf } from "../service/logs.ts";

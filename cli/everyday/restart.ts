@@ -1,6 +1,6 @@
 import { FleetError, kindOf } from "../../src/base/errors.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
-import { getNode } from "../node/shared.ts";
+import { getNode } from "../../src/client/nodes.ts";
 import { getService, putService } from "../service/shared.ts";
 import { waitForService } from "../service/wait.ts";
 import type { Verb, VerbContext } from "../verb.ts";

@@ -1,5 +1,5 @@
 import { FleetError } from "../../src/base/errors.ts";
-import { getNode } from "../node/shared.ts";
+import { getNode } from "../../src/client/nodes.ts";
 import { defineCreate, verb as create } from "../service/create.ts";
 import type { CreateFlags } from "../spec/service_flags.ts";
 import type { Verb, VerbContext } from "../verb.ts";

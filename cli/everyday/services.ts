@@ -1,6 +1,6 @@
 import { FleetError } from "../../src/base/errors.ts";
-import type { ApiService } from "../api_types.ts";
-import type { ApiClient } from "../client.ts";
+import type { ApiService } from "../../src/client/api_types.ts";
+import type { ApiClient } from "../../src/client/client.ts";
 import { globMatcher, isGlob } from "../../src/base/glob.ts";
 import { orDidYouMean } from "../nearest.ts";
 import { naturalCompare } from "../render/natural_sort.ts";

@@ -1,6 +1,6 @@
 import type { ListedFloating, ListedNode } from "../../src/features/floating/model/floating.ts";
-import { ApiError } from "../client.ts";
-import type { ApiClient } from "../client.ts";
+import { ApiError } from "../../src/client/client.ts";
+import type { ApiClient } from "../../src/client/client.ts";
 
 export const listFloating = (client: ApiClient): Promise<ListedFloating[]> =>
   client.get<ListedFloating[]>("/fleet/floating");

@@ -2,8 +2,8 @@ import { FleetError } from "../../src/base/errors.ts";
 import { isImageReference } from "../../src/model/image_reference.ts";
 import { taggedImage } from "../../src/model/tagged_image.ts";
 import type { Verb } from "../verb.ts";
-import { chooseBuilder, isRemote } from "./engines.ts";
-import { pushImage } from "./send_image.ts";
+import { chooseBuilder, isRemote } from "../../src/features/stacks/client/engines.ts";
+import { pushImage } from "../../src/features/stacks/client/send_image.ts";
 import { clusterReference } from "../../src/model/cluster_image.ts";
 
 interface Flags {

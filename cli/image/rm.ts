@@ -1,4 +1,4 @@
-import { segment } from "../query.ts";
+import { segment } from "../../src/client/query.ts";
 import { forEachReference } from "../several.ts";
 import type { Verb } from "../verb.ts";
 

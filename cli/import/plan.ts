@@ -1,6 +1,6 @@
 import { STACK_LABEL } from "../../src/core/stack/naming.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
-import type { ApiConfig, ApiNode, ApiSecret, ApiService } from "../api_types.ts";
+import type { ApiConfig, ApiNode, ApiSecret, ApiService } from "../../src/client/api_types.ts";
 import { stoppedSpec } from "../../src/model/stopped.ts";
 import { isOwnLabel } from "../../src/model/own_labels.ts";
 

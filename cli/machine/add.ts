@@ -1,13 +1,14 @@
 import { FleetError, kindOf, messageOf } from "../../src/base/errors.ts";
 import { quoted } from "../../src/base/shell_words.ts";
-import type { ApiNode, ApiSwarm } from "../api_types.ts";
-import { ApiError } from "../client.ts";
-import { getNode, putNode } from "../node/shared.ts";
+import type { ApiNode, ApiSwarm } from "../../src/client/api_types.ts";
+import { ApiError } from "../../src/client/client.ts";
+import { getNode, hostname } from "../../src/client/nodes.ts";
+import { putNode } from "../node/shared.ts";
 import { choice } from "../spec/values.ts";
 import { managerAddress } from "../swarm/join_command.ts";
-import { hostname } from "../upgrade/nodes.ts";
 import type { Verb, VerbContext } from "../verb.ts";
-import { checkDestination, onMachine, SSH_LABEL, SUDO } from "./ssh.ts";
+import { checkDestination, SSH_LABEL } from "../../src/client/ssh_destination.ts";
+import { onMachine, SUDO } from "./ssh.ts";
 import { withOwnLabel } from "../../src/model/own_labels.ts";
 
 interface Flags {

@@ -1,6 +1,6 @@
 import { exportLines } from "../../src/base/shell_words.ts";
 import type { Verb } from "../verb.ts";
-import { findMachine } from "./find.ts";
+import { findMachine } from "../../src/client/find_machine.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
 import type { JsonFlag } from "../json_flag.ts";
 

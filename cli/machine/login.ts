@@ -1,11 +1,11 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
-import { ownNodeId } from "../fleet_info.ts";
+import { ownNodeId } from "../../src/client/fleet_info.ts";
 import type { SshLogin } from "../environment.ts";
-import { getNode } from "../node/shared.ts";
+import { getNode } from "../../src/client/nodes.ts";
 import { parseUint } from "../spec/values.ts";
 import type { Verb } from "../verb.ts";
-import { parseDestination, SSH_LABEL, sshOf } from "./ssh.ts";
+import { parseDestination, SSH_LABEL, sshOf } from "../../src/client/ssh_destination.ts";
 
 interface Flags {
   readonly user?: string;

@@ -1,14 +1,14 @@
-import type { ApiNode } from "../api_types.ts";
+import type { ApiNode } from "../../src/client/api_types.ts";
 import { addListFlags } from "../list_flags.ts";
 import type { ListFlags } from "../list_flags.ts";
-import { filtersText } from "../query.ts";
+import { filtersText } from "../../src/client/query.ts";
 import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
 import { naturalCompare } from "../render/natural_sort.ts";
 import { title } from "../render/text.ts";
-import { hostname } from "../upgrade/nodes.ts";
+import { hostname } from "../../src/client/nodes.ts";
 import type { Verb } from "../verb.ts";
-import { sshOf } from "./ssh.ts";
+import { sshOf } from "../../src/client/ssh_destination.ts";
 
 const SHAPE: ListShape = {
   headers: {

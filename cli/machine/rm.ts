@@ -1,16 +1,16 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
-import type { ApiNode } from "../api_types.ts";
-import { ownNodeId } from "../fleet_info.ts";
-import { ApiError, ConnectError } from "../client.ts";
-import type { ApiClient } from "../client.ts";
+import type { ApiNode } from "../../src/client/api_types.ts";
+import { ownNodeId } from "../../src/client/fleet_info.ts";
+import { ApiError, ConnectError } from "../../src/client/client.ts";
+import type { ApiClient } from "../../src/client/client.ts";
 import { confirm } from "../confirm.ts";
-import { getNode, putNode } from "../node/shared.ts";
-import { segment } from "../query.ts";
+import { getNode, hostname } from "../../src/client/nodes.ts";
+import { putNode } from "../node/shared.ts";
+import { segment } from "../../src/client/query.ts";
 import { errorLine } from "../several.ts";
-import { hostname } from "../upgrade/nodes.ts";
 import type { Verb, VerbContext } from "../verb.ts";
-import { findMachine, knownNodes } from "./find.ts";
+import { findMachine, knownNodes } from "../../src/client/find_machine.ts";
 import { onMachine, SUDO } from "./ssh.ts";
 import { warnOfLeftData } from "../node/left_data.ts";
 

@@ -1,7 +1,7 @@
-import type { ApiNetwork } from "../api_types.ts";
+import type { ApiNetwork } from "../../src/client/api_types.ts";
 import { addInspectFlags } from "../list_flags.ts";
 import type { InspectFlags } from "../list_flags.ts";
-import { segment } from "../query.ts";
+import { segment } from "../../src/client/query.ts";
 import { inspectEach } from "../several.ts";
 import type { Verb } from "../verb.ts";
 

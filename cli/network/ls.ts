@@ -1,7 +1,7 @@
-import type { ApiNetwork } from "../api_types.ts";
+import type { ApiNetwork } from "../../src/client/api_types.ts";
 import { addListFlags } from "../list_flags.ts";
 import type { ListFlags } from "../list_flags.ts";
-import { filtersText } from "../query.ts";
+import { filtersText } from "../../src/client/query.ts";
 import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
 import { naturalCompare } from "../render/natural_sort.ts";

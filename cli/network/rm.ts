@@ -1,6 +1,6 @@
-import type { ApiNetwork } from "../api_types.ts";
-import { ApiError } from "../client.ts";
-import { segment } from "../query.ts";
+import type { ApiNetwork } from "../../src/client/api_types.ts";
+import { ApiError } from "../../src/client/client.ts";
+import { segment } from "../../src/client/query.ts";
 import { forEachReference } from "../several.ts";
 import type { Verb } from "../verb.ts";
 import { FleetError } from "../../src/base/errors.ts";

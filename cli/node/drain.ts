@@ -3,7 +3,7 @@ import type { Verb } from "../verb.ts";
 import { addWaitFlags, drainOne } from "./drained.ts";
 import type { WaitFlags } from "./drained.ts";
 import { moveVolumes } from "./move_volumes.ts";
-import { getNode } from "./shared.ts";
+import { getNode } from "../../src/client/nodes.ts";
 import { confirmDrain } from "./left_data.ts";
 
 interface Flags extends WaitFlags {

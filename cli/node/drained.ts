@@ -1,15 +1,16 @@
 import { compareText } from "../../src/base/compare_text.ts";
 import { readsProxyFolder } from "../../src/model/proxy_folder.ts";
-import type { ApiNode, ApiTask } from "../api_types.ts";
-import { ApiError, ConnectError } from "../client.ts";
-import type { ApiClient } from "../client.ts";
+import type { ApiNode, ApiTask } from "../../src/client/api_types.ts";
+import { ApiError, ConnectError } from "../../src/client/client.ts";
+import type { ApiClient } from "../../src/client/client.ts";
 import { NotConvergedError } from "../exit_codes.ts";
 import type { FleetCommand } from "../fleet_command.ts";
 import { heldBy } from "../floating/listed.ts";
-import { filtersText, segment } from "../query.ts";
+import { filtersText, segment } from "../../src/client/query.ts";
 import { fetchNames } from "../tasks.ts";
 import type { VerbContext } from "../verb.ts";
-import { getNode, putNode } from "./shared.ts";
+import { getNode } from "../../src/client/nodes.ts";
+import { putNode } from "./shared.ts";
 import { waitsForPerson } from "../../src/model/data_waits.ts";
 
 export interface WaitFlags {

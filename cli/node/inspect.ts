@@ -1,10 +1,10 @@
-import type { ApiNode } from "../api_types.ts";
+import type { ApiNode } from "../../src/client/api_types.ts";
 import { addInspectFlags } from "../list_flags.ts";
 import type { InspectFlags } from "../list_flags.ts";
 import { inspectEach } from "../several.ts";
 import type { Verb } from "../verb.ts";
 import { prettyNode } from "./pretty.ts";
-import { getNode } from "./shared.ts";
+import { getNode } from "../../src/client/nodes.ts";
 
 export const verb: Verb<InspectFlags> = {
   define(command) {

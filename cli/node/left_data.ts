@@ -3,7 +3,7 @@ import { kindOf, messageOf } from "../../src/base/errors.ts";
 import { leftBehind, wayOut } from "../../src/features/volumes/model/left_behind.ts";
 import type { Parting } from "../../src/features/volumes/model/left_behind.ts";
 import type { ListedVolume } from "../../src/features/volumes/model/volume_list.ts";
-import type { ApiClient } from "../client.ts";
+import type { ApiClient } from "../../src/client/client.ts";
 import { confirmOnTerminal } from "../confirm.ts";
 import type { VerbContext } from "../verb.ts";
 

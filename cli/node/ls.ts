@@ -1,12 +1,12 @@
-import type { ApiNode, ApiSwarm, ClusterInfo } from "../api_types.ts";
+import type { ApiNode, ApiSwarm, ClusterInfo } from "../../src/client/api_types.ts";
 import { addListFlags } from "../list_flags.ts";
 import type { ListFlags } from "../list_flags.ts";
-import { filtersText } from "../query.ts";
+import { filtersText } from "../../src/client/query.ts";
 import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
 import { naturalCompare } from "../render/natural_sort.ts";
 import { title } from "../render/text.ts";
-import { ownNodeId, toleranceSentence } from "../fleet_info.ts";
+import { ownNodeId, toleranceSentence } from "../../src/client/fleet_info.ts";
 import { hostNameNotes } from "../../src/model/host_name_notes.ts";
 import type { Verb } from "../verb.ts";
 

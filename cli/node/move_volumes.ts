@@ -1,5 +1,5 @@
 import { isSpare, nextToMove } from "../../src/features/volumes/model/left_behind.ts";
-import { ApiError } from "../client.ts";
+import { ApiError } from "../../src/client/client.ts";
 import { errorLine } from "../several.ts";
 import { moveTo } from "../volume/move.ts";
 import type { VerbContext } from "../verb.ts";

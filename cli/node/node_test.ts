@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { ApiNode } from "../api_types.ts";
+import type { ApiNode } from "../../src/client/api_types.ts";
 import { FakeAgent, refusal } from "../testing/fake_agent.ts";
 import { runFleet } from "../testing/fake_environment.ts";
 import { answerFixture, NODES, SELF, TASKS } from "../testing/fixture.ts";

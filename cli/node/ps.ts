@@ -1,7 +1,7 @@
 import { addPsFlags, printTasks } from "../tasks.ts";
 import type { PsFlags } from "../tasks.ts";
 import type { Verb } from "../verb.ts";
-import { getNode } from "./shared.ts";
+import { getNode } from "../../src/client/nodes.ts";
 
 export const verb: Verb<PsFlags> = {
   define(command) {

@@ -1,7 +1,7 @@
 import { addRebalanceFlags, rebalance } from "../rebalance.ts";
 import type { RebalanceFlags } from "../rebalance.ts";
 import type { Verb } from "../verb.ts";
-import { nodeReference } from "./shared.ts";
+import { nodeReference } from "../../src/client/nodes.ts";
 
 export const verb: Verb<RebalanceFlags> = {
   define(command) {

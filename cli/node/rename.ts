@@ -1,7 +1,8 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { checkNodeName } from "../../src/model/names.ts";
 import type { Verb } from "../verb.ts";
-import { getNode, putNode } from "./shared.ts";
+import { getNode } from "../../src/client/nodes.ts";
+import { putNode } from "./shared.ts";
 
 export const verb: Verb = {
   define(command) {

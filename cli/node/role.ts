@@ -1,10 +1,11 @@
 import type { Role } from "../../src/model/node.ts";
-import type { ApiNode } from "../api_types.ts";
-import { ConnectError } from "../client.ts";
+import type { ApiNode } from "../../src/client/api_types.ts";
+import { ConnectError } from "../../src/client/client.ts";
 import { EXIT } from "../exit_codes.ts";
 import { errorLine } from "../several.ts";
 import type { Verb } from "../verb.ts";
-import { getNode, putNode } from "./shared.ts";
+import { getNode } from "../../src/client/nodes.ts";
+import { putNode } from "./shared.ts";
 
 /** `promote` and `demote`, which differ in the role only. */
 export function roleVerb(role: Role): Verb {

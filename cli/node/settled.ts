@@ -1,6 +1,6 @@
-import type { ApiNode } from "../api_types.ts";
-import { ApiError, ConnectError } from "../client.ts";
-import { hostname } from "../upgrade/nodes.ts";
+import type { ApiNode } from "../../src/client/api_types.ts";
+import { ApiError, ConnectError } from "../../src/client/client.ts";
+import { hostname } from "../../src/client/nodes.ts";
 import type { VerbContext } from "../verb.ts";
 
 /**

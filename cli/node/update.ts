@@ -6,7 +6,8 @@ import { choice, parseNonNegativeDuration } from "../spec/values.ts";
 import type { Verb } from "../verb.ts";
 import { addWaitFlags, waitUntilDrained } from "./drained.ts";
 import type { WaitFlags } from "./drained.ts";
-import { getNode, putNode } from "./shared.ts";
+import { getNode } from "../../src/client/nodes.ts";
+import { putNode } from "./shared.ts";
 import { confirmDrain } from "./left_data.ts";
 
 interface Flags extends WaitFlags {

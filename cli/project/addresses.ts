@@ -1,10 +1,10 @@
 import type { ListedDomain } from "../../src/features/domains/model/listed_domain.ts";
 import type { PortConfig } from "../../src/model/service_spec.ts";
-import type { ApiNode, ApiService, ApiTask } from "../api_types.ts";
-import type { ApiClient } from "../client.ts";
-import { ownNodeId } from "../fleet_info.ts";
-import { filtersText } from "../query.ts";
-import { stackFilter } from "../stack/observe.ts";
+import type { ApiNode, ApiService, ApiTask } from "../../src/client/api_types.ts";
+import type { ApiClient } from "../../src/client/client.ts";
+import { ownNodeId } from "../../src/client/fleet_info.ts";
+import { filtersText } from "../../src/client/query.ts";
+import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
 import { portUrl } from "../../src/model/port_url.ts";
 import { portAddresses } from "../../src/model/port_addresses.ts";
 

@@ -1,9 +1,9 @@
 /** Finds what Docker Compose has created for a project on the connected node's engine. */
 import { composeServiceOf, PROJECT_LABEL, stackService } from "../../src/model/compose_labels.ts";
-import type { ApiNetwork } from "../api_types.ts";
-import { ApiError } from "../client.ts";
-import type { ApiClient } from "../client.ts";
-import { filtersText } from "../query.ts";
+import type { ApiNetwork } from "../../src/client/api_types.ts";
+import { ApiError } from "../../src/client/client.ts";
+import type { ApiClient } from "../../src/client/client.ts";
+import { filtersText } from "../../src/client/query.ts";
 
 type Labels = Readonly<Record<string, string>>;
 

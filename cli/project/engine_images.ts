@@ -1,6 +1,6 @@
 /** The images of the connected node's engine, which are the ones that Docker Compose would run. */
 import { taggedImage } from "../../src/model/tagged_image.ts";
-import { ApiError } from "../client.ts";
+import { ApiError } from "../../src/client/client.ts";
 import { registryAuth } from "../registry_auth.ts";
 import type { VerbContext } from "../verb.ts";
 

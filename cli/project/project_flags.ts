@@ -1,5 +1,5 @@
 import type { FleetCommand } from "../fleet_command.ts";
-import type { ComposeFlags } from "../stack/read_compose.ts";
+import type { ComposeFlags } from "../../src/features/stacks/client/read_compose.ts";
 
 /** The flags with which Docker Compose finds a project. */
 export interface ProjectFlags {

@@ -1,10 +1,10 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { STACK_LABEL } from "../../src/core/stack/naming.ts";
 import { isTerminal } from "../../src/model/task_state.ts";
-import type { ApiNetwork, ApiNode, ApiService, ApiTask } from "../api_types.ts";
-import { ApiError } from "../client.ts";
-import { filtersText } from "../query.ts";
-import { stackFilter } from "../stack/observe.ts";
+import type { ApiNetwork, ApiNode, ApiService, ApiTask } from "../../src/client/api_types.ts";
+import { ApiError } from "../../src/client/client.ts";
+import { filtersText } from "../../src/client/query.ts";
+import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
 import type { VerbContext } from "../verb.ts";
 import { labelled } from "./compose_project.ts";
 import { stackService } from "../../src/model/compose_labels.ts";

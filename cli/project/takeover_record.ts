@@ -4,8 +4,8 @@
  */
 import type { VolumesByPath } from "../../src/core/stack/unnamed_volumes.ts";
 import { TAKEOVER_LABEL } from "../../src/model/compose_labels.ts";
-import type { ApiConfig } from "../api_types.ts";
-import type { ApiClient } from "../client.ts";
+import type { ApiConfig } from "../../src/client/api_types.ts";
+import type { ApiClient } from "../../src/client/client.ts";
 import { toBase64 } from "../file_objects.ts";
 import { labelled } from "./compose_project.ts";
 import type { OldContainer, OldNetwork } from "./compose_project.ts";

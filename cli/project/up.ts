@@ -4,7 +4,7 @@ import { rulesOf, rulesOfServices } from "../../src/core/stack/rules.ts";
 import { choice } from "../spec/values.ts";
 import { deployStack } from "../stack/deploy.ts";
 import type { DeployFlags } from "../stack/deploy.ts";
-import { readStackInput } from "../stack/stack_input.ts";
+import { readStackInput } from "../../src/features/stacks/client/stack_input.ts";
 import type { Verb } from "../verb.ts";
 import { addressLines } from "./addresses.ts";
 import { addProjectFlags, composeFlags } from "./project_flags.ts";

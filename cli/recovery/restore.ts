@@ -1,4 +1,4 @@
-import type { ApiInfo } from "../api_types.ts";
+import type { ApiInfo } from "../../src/client/api_types.ts";
 import { ensureAgent } from "../ensure_agent.ts";
 import type { Verb } from "../verb.ts";
 import { confirm } from "../confirm.ts";

@@ -1,6 +1,6 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { loginKey, registryNamed } from "../../src/model/registry_login.ts";
-import { ApiError } from "../client.ts";
+import { ApiError } from "../../src/client/client.ts";
 import type { Verb } from "../verb.ts";
 
 interface Flags {

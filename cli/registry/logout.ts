@@ -1,5 +1,5 @@
 import { registryNamed } from "../../src/model/registry_login.ts";
-import { segment } from "../query.ts";
+import { segment } from "../../src/client/query.ts";
 import type { Verb } from "../verb.ts";
 
 export const verb: Verb = {

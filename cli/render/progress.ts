@@ -1,4 +1,4 @@
-import type { ApiService } from "../api_types.ts";
+import type { ApiService } from "../../src/client/api_types.ts";
 import { jobProgress, restsUntilDue } from "./progress_jobs.ts";
 import { withLine } from "./progress_state.ts";
 import type { Observation, ProgressState } from "./progress_state.ts";

@@ -1,4 +1,4 @@
-import type { ApiTask } from "../api_types.ts";
+import type { ApiTask } from "../../src/client/api_types.ts";
 import { MAX_BARS, withLine } from "./progress_state.ts";
 import type { Observation, ProgressLine, ProgressState } from "./progress_state.ts";
 import { shortId } from "./text.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { ApiService, ApiTask } from "../api_types.ts";
+import type { ApiService, ApiTask } from "../../src/client/api_types.ts";
 import { stepProgress } from "./progress.ts";
 import { lineText, progressDisplay } from "./progress_display.ts";
 import { INITIAL_PROGRESS } from "./progress_state.ts";

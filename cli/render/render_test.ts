@@ -3,7 +3,7 @@ import { naturalCompare } from "./natural_sort.ts";
 import { renderList } from "./list.ts";
 import { portsText } from "./services.ts";
 import { renderTable } from "./table.ts";
-import type { ApiTask } from "../api_types.ts";
+import type { ApiTask } from "../../src/client/api_types.ts";
 import { imageText, renderTasks } from "./tasks.ts";
 import { ago, bytesText, ellipsis, lifeText, timeText } from "./text.ts";
 

@@ -1,4 +1,4 @@
-import type { ApiService } from "../api_types.ts";
+import type { ApiService } from "../../src/client/api_types.ts";
 import type { PortConfig, ServiceSpec } from "../../src/model/service_spec.ts";
 import { renderList } from "./list.ts";
 import type { ListOptions, ListShape } from "./list.ts";

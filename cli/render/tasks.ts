@@ -1,6 +1,6 @@
 import { PULLING } from "../../src/model/pull_progress.ts";
 import { RESTART_WAIT } from "../../src/model/restart_wait.ts";
-import type { ApiTask } from "../api_types.ts";
+import type { ApiTask } from "../../src/client/api_types.ts";
 import type { ListShape } from "./list.ts";
 import { renderList } from "./list.ts";
 import { naturalCompare } from "./natural_sort.ts";

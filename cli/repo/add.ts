@@ -3,7 +3,7 @@ import { FleetError, kindOf } from "../../src/base/errors.ts";
 import { checkRepoUrl, FORGES } from "../../src/features/repos/model/repo.ts";
 import { repoNameIn } from "../../src/features/repos/model/repo_state.ts";
 import type { ListedRepo } from "../../src/features/repos/model/repo_state.ts";
-import { segment } from "../query.ts";
+import { segment } from "../../src/client/query.ts";
 import { choice } from "../spec/values.ts";
 import type { Verb, VerbContext } from "../verb.ts";
 import { followRepo } from "./follow.ts";

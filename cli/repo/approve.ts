@@ -2,7 +2,7 @@ import { FleetError } from "../../src/base/errors.ts";
 import { shortCommit, waitingStacks } from "../../src/features/repos/model/repo_state.ts";
 import type { ListedRepo } from "../../src/features/repos/model/repo_state.ts";
 import { confirm } from "../confirm.ts";
-import { segment } from "../query.ts";
+import { segment } from "../../src/client/query.ts";
 import type { Verb } from "../verb.ts";
 import { followRepo } from "./follow.ts";
 

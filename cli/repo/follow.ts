@@ -1,6 +1,6 @@
 import { stackState } from "../../src/features/repos/model/repo_state.ts";
 import type { ListedRepo } from "../../src/features/repos/model/repo_state.ts";
-import { segment } from "../query.ts";
+import { segment } from "../../src/client/query.ts";
 import type { VerbContext } from "../verb.ts";
 import { printWarnings } from "./warnings.ts";
 

@@ -1,4 +1,4 @@
-import { segment } from "../query.ts";
+import { segment } from "../../src/client/query.ts";
 import type { Verb } from "../verb.ts";
 import { followRepo } from "./follow.ts";
 

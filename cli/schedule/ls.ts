@@ -1,7 +1,7 @@
-import type { ApiService } from "../api_types.ts";
+import type { ApiService } from "../../src/client/api_types.ts";
 import { addListFlags } from "../list_flags.ts";
 import type { ListFlags } from "../list_flags.ts";
-import { filtersText } from "../query.ts";
+import { filtersText } from "../../src/client/query.ts";
 import { renderSchedules } from "../render/runs.ts";
 import type { Verb } from "../verb.ts";
 

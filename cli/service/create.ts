@@ -1,5 +1,5 @@
 import { FleetError } from "../../src/base/errors.ts";
-import { fileText } from "../text_file.ts";
+import { fileText } from "../../src/base/text_file.ts";
 import { isImageReference } from "../../src/model/image_reference.ts";
 import { checkName } from "../../src/model/names.ts";
 import type { CliEnvironment } from "../environment.ts";

@@ -1,10 +1,10 @@
 import { close, writeAll } from "../../src/base/duplex.ts";
 import type { Duplex } from "../../src/base/duplex.ts";
 import { FleetError } from "../../src/base/errors.ts";
-import type { ApiClient } from "../client.ts";
-import type { UpgradedConnection } from "../http_upgrade.ts";
+import type { ApiClient } from "../../src/client/client.ts";
+import type { UpgradedConnection } from "../../src/client/http_upgrade.ts";
 import type { CliEnvironment } from "../environment.ts";
-import { segment } from "../query.ts";
+import { segment } from "../../src/client/query.ts";
 import { readLogFrames } from "../render/log_frames.ts";
 import type { Verb } from "../verb.ts";
 import { chooseTask } from "./task_choice.ts";

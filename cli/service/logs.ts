@@ -1,12 +1,12 @@
 import { concatBytes } from "../../src/base/concat_bytes.ts";
 import { printable, printableLine } from "../../src/base/printable.ts";
 import { FleetError } from "../../src/base/errors.ts";
-import type { ApiService, ApiTask } from "../api_types.ts";
-import { ApiError } from "../client.ts";
-import type { ApiClient } from "../client.ts";
+import type { ApiService, ApiTask } from "../../src/client/api_types.ts";
+import { ApiError } from "../../src/client/client.ts";
+import type { ApiClient } from "../../src/client/client.ts";
 import { EXIT } from "../exit_codes.ts";
 import type { OutputStream } from "../environment.ts";
-import { segment } from "../query.ts";
+import { segment } from "../../src/client/query.ts";
 import { readLogBatches } from "../render/log_frames.ts";
 import type { LogFrame } from "../render/log_frames.ts";
 import { parseLogLine } from "../render/log_line.ts";

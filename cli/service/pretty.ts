@@ -8,7 +8,7 @@ import type {
   TaskSpec,
   UpdateConfig,
 } from "../../src/model/service_spec.ts";
-import type { ApiService } from "../api_types.ts";
+import type { ApiService } from "../../src/client/api_types.ts";
 import { Blocks } from "../render/blocks.ts";
 import { modeText } from "../render/services.ts";
 import { ago, bytesText } from "../render/text.ts";

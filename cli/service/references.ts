@@ -1,8 +1,8 @@
 import { FleetError } from "../../src/base/errors.ts";
-import type { ApiConfig, ApiNetwork, ApiSecret } from "../api_types.ts";
-import type { ApiClient } from "../client.ts";
-import { ApiError } from "../client.ts";
-import { filtersText, segment } from "../query.ts";
+import type { ApiConfig, ApiNetwork, ApiSecret } from "../../src/client/api_types.ts";
+import type { ApiClient } from "../../src/client/client.ts";
+import { ApiError } from "../../src/client/client.ts";
+import { filtersText, segment } from "../../src/client/query.ts";
 import type { References, ResolvedReferences } from "../../src/core/stack/references.ts";
 
 /**

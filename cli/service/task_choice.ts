@@ -1,9 +1,9 @@
 import { FleetError } from "../../src/base/errors.ts";
-import type { ApiNode, ApiService, ApiTask } from "../api_types.ts";
-import { ApiError } from "../client.ts";
-import type { ApiClient } from "../client.ts";
+import type { ApiNode, ApiService, ApiTask } from "../../src/client/api_types.ts";
+import { ApiError } from "../../src/client/client.ts";
+import type { ApiClient } from "../../src/client/client.ts";
 import { orDidYouMean } from "../nearest.ts";
-import { segment } from "../query.ts";
+import { segment } from "../../src/client/query.ts";
 
 /** An error message lists at most this many running tasks. */
 const MAX_NAMED = 5;

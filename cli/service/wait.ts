@@ -1,8 +1,8 @@
-import type { ApiNode, ApiService, ApiTask } from "../api_types.ts";
-import { ApiError, ConnectError } from "../client.ts";
-import type { ApiClient } from "../client.ts";
+import type { ApiNode, ApiService, ApiTask } from "../../src/client/api_types.ts";
+import { ApiError, ConnectError } from "../../src/client/client.ts";
+import type { ApiClient } from "../../src/client/client.ts";
 import { NotConvergedError } from "../exit_codes.ts";
-import { filtersText, segment } from "../query.ts";
+import { filtersText, segment } from "../../src/client/query.ts";
 import { stepProgress } from "../render/progress.ts";
 import { progressDisplay } from "../render/progress_display.ts";
 import { INITIAL_PROGRESS } from "../render/progress_state.ts";

@@ -1,5 +1,5 @@
 import type { DesiredStack, NetworkRequest } from "../../src/core/stack/desired.ts";
-import type { ApiNetwork } from "../api_types.ts";
+import type { ApiNetwork } from "../../src/client/api_types.ts";
 
 /**
  * Returns a message for each of the stack's networks whose settings differ from those in the

@@ -1,7 +1,8 @@
 import { configText } from "../../src/core/stack/config_text.ts";
 import type { Verb } from "../verb.ts";
-import { addComposeFlags, readCompose } from "./read_compose.ts";
-import type { ComposeFlags } from "./read_compose.ts";
+import { addComposeFlags } from "./compose_flags.ts";
+import { readCompose } from "../../src/features/stacks/client/read_compose.ts";
+import type { ComposeFlags } from "../../src/features/stacks/client/read_compose.ts";
 import { addJsonFlag } from "../json_flag.ts";
 import type { JsonFlag } from "../json_flag.ts";
 import { printFile } from "./print_file.ts";

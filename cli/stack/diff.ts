@@ -2,8 +2,8 @@ import type { ResolveImage, StackPlan } from "../../src/core/stack/plan.ts";
 import { choice } from "../spec/values.ts";
 import type { Verb } from "../verb.ts";
 import { deployStack } from "./deploy.ts";
-import { addComposeFlags } from "./read_compose.ts";
-import type { ComposeFlags } from "./read_compose.ts";
+import { addComposeFlags } from "./compose_flags.ts";
+import type { ComposeFlags } from "../../src/features/stacks/client/read_compose.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
 import type { JsonFlag } from "../json_flag.ts";
 

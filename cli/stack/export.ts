@@ -1,11 +1,12 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { configText } from "../../src/core/stack/config_text.ts";
 import { runningFile } from "../../src/core/stack/running.ts";
-import type { ApiConfig, ApiService } from "../api_types.ts";
+import type { ApiConfig, ApiService } from "../../src/client/api_types.ts";
 import type { FullNetwork } from "../import/plan.ts";
-import { filtersText } from "../query.ts";
+import { filtersText } from "../../src/client/query.ts";
 import type { Verb } from "../verb.ts";
-import { stackFilter, unlistedNetworks } from "./observe.ts";
+import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
+import { unlistedNetworks } from "./observe.ts";
 import { addJsonFlag } from "../json_flag.ts";
 import type { JsonFlag } from "../json_flag.ts";
 import { printFile } from "./print_file.ts";

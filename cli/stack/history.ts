@@ -1,5 +1,5 @@
 import { FleetError } from "../../src/base/errors.ts";
-import { segment } from "../query.ts";
+import { segment } from "../../src/client/query.ts";
 import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
 import { ago } from "../render/text.ts";

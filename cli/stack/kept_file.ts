@@ -2,7 +2,7 @@ import { parseDuration } from "../../src/base/duration.ts";
 import { FleetError } from "../../src/base/errors.ts";
 import { confirm } from "../confirm.ts";
 import type { FleetCommand } from "../fleet_command.ts";
-import { segment } from "../query.ts";
+import { segment } from "../../src/client/query.ts";
 import type { VerbContext } from "../verb.ts";
 import { waitForStack } from "./wait.ts";
 import { warningOnce } from "../warning_once.ts";

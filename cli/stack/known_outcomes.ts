@@ -1,5 +1,5 @@
 import { awaitedServices } from "../../src/model/dependencies.ts";
-import type { ApiService, ApiTask } from "../api_types.ts";
+import type { ApiService, ApiTask } from "../../src/client/api_types.ts";
 import { knownFailure } from "../render/progress_failure.ts";
 import { INITIAL_PROGRESS } from "../render/progress_state.ts";
 import type { ProgressState } from "../render/progress_state.ts";

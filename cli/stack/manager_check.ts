@@ -1,9 +1,9 @@
 import { FleetError } from "../../src/base/errors.ts";
 import type { StackPlan } from "../../src/core/stack/plan.ts";
 import { hasNewSettings } from "../../src/model/task_levels.ts";
-import type { FleetInfo } from "../api_types.ts";
-import { ApiError } from "../client.ts";
-import type { ApiClient } from "../client.ts";
+import type { FleetInfo } from "../../src/client/api_types.ts";
+import { ApiError } from "../../src/client/client.ts";
+import type { ApiClient } from "../../src/client/client.ts";
 
 /**
  * A manager of 0.1.0 ignores new settings: it would open a private port on all addresses.

@@ -1,6 +1,6 @@
 import { inCidr } from "../../src/base/cidr.ts";
 import { messageOf } from "../../src/base/errors.ts";
-import type { ApiClient } from "../client.ts";
+import type { ApiClient } from "../../src/client/client.ts";
 import type { Health } from "../doctor/health.ts";
 import type { VerbContext } from "../verb.ts";
 

@@ -1,28 +1,29 @@
-import { FleetError, messageOf } from "../../src/base/errors.ts";
+import { FleetError } from "../../src/base/errors.ts";
 import { hasFileLabels } from "../../src/core/stack/apply_plan.ts";
 import type { PlannedFile } from "../../src/core/stack/apply_plan.ts";
 import type { FileRequest } from "../../src/core/stack/convert_files.ts";
 import type { DesiredStack } from "../../src/core/stack/desired.ts";
 import type { Lookup } from "../../src/core/stack/interpolate.ts";
-import { STACK_LABEL } from "../../src/core/stack/naming.ts";
 import type { FileStep, ObservedStack } from "../../src/core/stack/plan.ts";
-import type { ApiConfig, ApiInfo, ApiNetwork, ApiSecret, ApiService } from "../api_types.ts";
-import type { ApiTask } from "../api_types.ts";
-import { ApiError } from "../client.ts";
-import type { ApiClient } from "../client.ts";
-import { toBase64 } from "../file_objects.ts";
-import { filtersText, segment } from "../query.ts";
+import type {
+  ApiConfig,
+  ApiInfo,
+  ApiNetwork,
+  ApiSecret,
+  ApiService,
+} from "../../src/client/api_types.ts";
+import type { ApiTask } from "../../src/client/api_types.ts";
+import { ApiError } from "../../src/client/client.ts";
+import type { ApiClient } from "../../src/client/client.ts";
+import { filtersText, segment } from "../../src/client/query.ts";
 import type { VerbContext } from "../verb.ts";
 import { changedNetworks } from "./changed_networks.ts";
-import type { FileContext } from "./file_context.ts";
+import { readData } from "../../src/features/stacks/client/read_data.ts";
+import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
 import { failedForGood } from "../../src/model/task_endings.ts";
 import { standInName } from "../../src/core/stack/engine_networks.ts";
 import type { ListedImage } from "../../src/features/images/model/image.ts";
 import { clusterImage } from "../../src/model/cluster_image.ts";
-
-export function stackFilter(stack: string): Record<string, readonly string[]> {
-  return { label: [`${STACK_LABEL}=${stack}`] };
-}
 
 /** @throws FleetError unavailable on a node that is not a manager */
 export async function requireManager(client: ApiClient): Promise<void> {
@@ -124,31 +125,6 @@ export async function prepareFiles(
     });
   }
   return out;
-}
-
-/** The data of a secret or config in base64. @throws FleetError invalid */
-export async function readData(
-  { env }: Pick<FileContext, "env">,
-  { kind, name, entry }: FileRequest,
-  lookup: Lookup,
-): Promise<string | undefined> {
-  if (entry.driver !== undefined) return undefined;
-  if (entry.content !== undefined) return toBase64(new TextEncoder().encode(entry.content));
-  if (entry.environment !== undefined) {
-    const value = lookup(entry.environment);
-    if (value === undefined) {
-      throw new FleetError(
-        "invalid",
-        `${kind} ${name}: the variable ${entry.environment} with its data is not set`,
-      );
-    }
-    return toBase64(new TextEncoder().encode(value));
-  }
-  try {
-    return toBase64(await env.readFile(entry.file ?? ""));
-  } catch (error) {
-    throw new FleetError("invalid", `${kind} ${name}: ${entry.file}: ${messageOf(error)}`);
-  }
 }
 
 async function existing(

@@ -1,5 +1,5 @@
 import { messageOf } from "../../src/base/errors.ts";
-import type { ApiClient } from "../client.ts";
+import type { ApiClient } from "../../src/client/client.ts";
 import type { PlannedFile } from "../../src/core/stack/apply_plan.ts";
 import { desiredStack } from "../../src/core/stack/desired.ts";
 import { keptText } from "../../src/core/stack/pasted.ts";
@@ -8,14 +8,15 @@ import { newFolders, planPaths } from "../../src/core/stack/project_paths.ts";
 import type { Surroundings, UsedData } from "../../src/core/stack/project_paths.ts";
 import { rulesOf } from "../../src/core/stack/rules.ts";
 import type { Node } from "../../src/model/node.ts";
-import type { ApiInfo, ApiNode, ApiService } from "../api_types.ts";
-import { ApiError, parseHost } from "../client.ts";
+import type { ApiInfo, ApiNode, ApiService } from "../../src/client/api_types.ts";
+import { ApiError, parseHost } from "../../src/client/client.ts";
 import type { VerbContext } from "../verb.ts";
-import { requireManager, stackFilter } from "./observe.ts";
+import { requireManager } from "./observe.ts";
+import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
 import { packedSecrets } from "../../src/core/stack/packed_secrets.ts";
 import type { StackSecrets } from "../../src/core/stack/packed_secrets.ts";
-import { filtersText, segment } from "../query.ts";
-import type { StackInput } from "./stack_input.ts";
+import { filtersText, segment } from "../../src/client/query.ts";
+import type { StackInput } from "../../src/features/stacks/client/stack_input.ts";
 
 export interface PlacedInput extends StackInput {
   /** The secrets to create for the project's files that have changed. */

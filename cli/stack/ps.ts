@@ -1,10 +1,10 @@
 import { FleetError } from "../../src/base/errors.ts";
-import type { ApiTask } from "../api_types.ts";
-import { filtersText } from "../query.ts";
+import type { ApiTask } from "../../src/client/api_types.ts";
+import { filtersText } from "../../src/client/query.ts";
 import { addPsFlags, printTasks } from "../tasks.ts";
 import type { PsFlags } from "../tasks.ts";
 import type { Verb } from "../verb.ts";
-import { stackFilter } from "./observe.ts";
+import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
 
 export const verb: Verb<PsFlags> = {
   define(command) {

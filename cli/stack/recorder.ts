@@ -3,10 +3,10 @@ import { messageOf } from "../../src/base/errors.ts";
 import { BuildLog } from "../../src/core/stack/build_log.ts";
 import type { StackPlan } from "../../src/core/stack/plan.ts";
 import type { Verdict } from "../../src/model/stack_version.ts";
-import { ApiError } from "../client.ts";
-import { segment } from "../query.ts";
+import { ApiError } from "../../src/client/client.ts";
+import { segment } from "../../src/client/query.ts";
 import type { VerbContext } from "../verb.ts";
-import type { StackInput } from "./stack_input.ts";
+import type { StackInput } from "../../src/features/stacks/client/stack_input.ts";
 
 /** Remarks that only name the files that were read. */
 const SOURCES = /^(Variables|Compose files) from |^\S+ is merged over /;

@@ -1,13 +1,14 @@
 import { rulesOfServices } from "../../src/core/stack/rules.ts";
 import type { Rules } from "../../src/core/stack/rules.ts";
-import type { ApiService } from "../api_types.ts";
-import type { ApiClient } from "../client.ts";
-import { filtersText } from "../query.ts";
+import type { ApiService } from "../../src/client/api_types.ts";
+import type { ApiClient } from "../../src/client/client.ts";
+import { filtersText } from "../../src/client/query.ts";
 import type { VerbContext } from "../verb.ts";
-import { requireManager, stackFilter } from "./observe.ts";
-import type { ComposeFlags } from "./read_compose.ts";
-import { readStackInput } from "./stack_input.ts";
-import type { StackInput } from "./stack_input.ts";
+import { requireManager } from "./observe.ts";
+import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
+import type { ComposeFlags } from "../../src/features/stacks/client/read_compose.ts";
+import { readStackInput } from "../../src/features/stacks/client/stack_input.ts";
+import type { StackInput } from "../../src/features/stacks/client/stack_input.ts";
 
 export async function rememberedRules(client: ApiClient, stack: string): Promise<Rules> {
   const query = { filters: filtersText([], stackFilter(stack)) };

@@ -1,14 +1,20 @@
-import type { ApiConfig, ApiNetwork, ApiSecret, ApiService, ApiTask } from "../api_types.ts";
+import type {
+  ApiConfig,
+  ApiNetwork,
+  ApiSecret,
+  ApiService,
+  ApiTask,
+} from "../../src/client/api_types.ts";
 import { parseDuration } from "../../src/base/duration.ts";
 import { FleetError } from "../../src/base/errors.ts";
 import { stackVersionOf } from "../../src/model/stack_version.ts";
-import { ApiError, ConnectError } from "../client.ts";
+import { ApiError, ConnectError } from "../../src/client/client.ts";
 import { confirmOnTerminal } from "../confirm.ts";
 import { EXIT } from "../exit_codes.ts";
-import { filtersText, segment } from "../query.ts";
+import { filtersText, segment } from "../../src/client/query.ts";
 import { errorLine } from "../several.ts";
 import type { Verb, VerbContext } from "../verb.ts";
-import { stackFilter } from "./observe.ts";
+import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
 
 interface Flags {
   readonly detach?: boolean;

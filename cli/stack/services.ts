@@ -1,10 +1,10 @@
-import type { ApiService } from "../api_types.ts";
+import type { ApiService } from "../../src/client/api_types.ts";
 import { addListFlags } from "../list_flags.ts";
 import type { ListFlags } from "../list_flags.ts";
-import { filtersText } from "../query.ts";
+import { filtersText } from "../../src/client/query.ts";
 import { renderServices } from "../render/services.ts";
 import type { Verb } from "../verb.ts";
-import { stackFilter } from "./observe.ts";
+import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
 
 export const verb: Verb<ListFlags> = {
   define(command) {

@@ -1,13 +1,13 @@
-import type { ApiNode, ApiService, ApiTask } from "../api_types.ts";
-import { ApiError, ConnectError } from "../client.ts";
+import type { ApiNode, ApiService, ApiTask } from "../../src/client/api_types.ts";
+import { ApiError, ConnectError } from "../../src/client/client.ts";
 import { EXIT } from "../exit_codes.ts";
-import { filtersText } from "../query.ts";
+import { filtersText } from "../../src/client/query.ts";
 import { stepProgress } from "../render/progress.ts";
 import { INITIAL_PROGRESS } from "../render/progress_state.ts";
 import type { ProgressState } from "../render/progress_state.ts";
 import type { VerbContext } from "../verb.ts";
 import { lastLogLines } from "./last_lines.ts";
-import { stackFilter } from "./observe.ts";
+import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
 import { applyKnownOutcomes } from "./known_outcomes.ts";
 import type { Look } from "./known_outcomes.ts";
 import { withoutHealth, withShortMonitors } from "../project/quick_look.ts";

@@ -1,5 +1,5 @@
 import { FleetError } from "../../src/base/errors.ts";
-import type { ApiInfo, ApiNode, FleetInfo } from "../api_types.ts";
+import type { ApiInfo, ApiNode, FleetInfo } from "../../src/client/api_types.ts";
 import { confirm } from "../confirm.ts";
 import type { Verb } from "../verb.ts";
 import { managerAddress } from "./join_command.ts";

@@ -1,6 +1,6 @@
 import { FleetError } from "../../src/base/errors.ts";
 import type { ClusterSpec } from "../../src/model/cluster.ts";
-import type { ApiNode, ApiSwarm } from "../api_types.ts";
+import type { ApiNode, ApiSwarm } from "../../src/client/api_types.ts";
 import { progressDisplay } from "../render/progress_display.ts";
 import { parseNonNegativeDuration } from "../spec/values.ts";
 import { postUpdate } from "../post_update.ts";

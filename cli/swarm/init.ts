@@ -1,6 +1,6 @@
 import { FleetError } from "../../src/base/errors.ts";
-import type { ApiSwarm } from "../api_types.ts";
-import { ApiError } from "../client.ts";
+import type { ApiSwarm } from "../../src/client/api_types.ts";
+import { ApiError } from "../../src/client/client.ts";
 import { confirm } from "../confirm.ts";
 import { ensureAgent } from "../ensure_agent.ts";
 import { choice, parseUint } from "../spec/values.ts";

@@ -1,6 +1,6 @@
 import { FleetError } from "../../src/base/errors.ts";
-import { fileText } from "../text_file.ts";
-import type { ApiInfo } from "../api_types.ts";
+import { fileText } from "../../src/base/text_file.ts";
+import type { ApiInfo } from "../../src/client/api_types.ts";
 import { ensureAgent } from "../ensure_agent.ts";
 import { choice } from "../spec/values.ts";
 import type { Verb } from "../verb.ts";

@@ -2,7 +2,7 @@
 import { boundedLines } from "../../src/features/volumes/model/left_behind.ts";
 import { cleanPath, dataTitle, isDataName } from "../../src/model/task_data.ts";
 import { isAnonymous } from "../../src/model/volume.ts";
-import type { ApiClient } from "../client.ts";
+import type { ApiClient } from "../../src/client/client.ts";
 import {
   leftLines,
   LIST_TIMEOUT_MS,
@@ -10,7 +10,7 @@ import {
   unlistedLines,
 } from "../node/left_data.ts";
 import type { VerbContext } from "../verb.ts";
-import type { FleetInfo } from "../api_types.ts";
+import type { FleetInfo } from "../../src/client/api_types.ts";
 
 const SERVICE_NAME = "com.docker.swarm.service.name";
 

@@ -1,5 +1,5 @@
 import { FleetError } from "../../src/base/errors.ts";
-import type { ApiInfo } from "../api_types.ts";
+import type { ApiInfo } from "../../src/client/api_types.ts";
 import type { Verb } from "../verb.ts";
 
 export const verb: Verb = {

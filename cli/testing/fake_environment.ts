@@ -1,7 +1,7 @@
 import { outputStream } from "../output_stream.ts";
 import { FleetError } from "../../src/base/errors.ts";
+import type { AgentOptions } from "../../src/model/agent_options.ts";
 import type {
-  AgentOptions,
   CliEnvironment,
   LabCommands,
   LabOutput,

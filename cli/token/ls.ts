@@ -2,7 +2,7 @@ import type { IssuedToken } from "../../src/model/cluster.ts";
 import { humanDuration } from "../../src/base/duration.ts";
 import { addListFlags } from "../list_flags.ts";
 import type { ListFlags } from "../list_flags.ts";
-import { filtersText } from "../query.ts";
+import { filtersText } from "../../src/client/query.ts";
 import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
 import { ago, labelsText, shortId } from "../render/text.ts";

@@ -1,7 +1,7 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { DASHBOARD_PORT } from "../../src/model/dashboard.ts";
 import type { DashboardStatus } from "../../src/model/dashboard.ts";
-import { ApiError } from "../client.ts";
+import { ApiError } from "../../src/client/client.ts";
 import { NotConvergedError } from "../exit_codes.ts";
 import { parseUint } from "../spec/values.ts";
 import type { Verb, VerbContext } from "../verb.ts";

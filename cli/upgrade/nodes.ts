@@ -1,5 +1,6 @@
-import type { ApiNode } from "../api_types.ts";
-import type { ApiClient, Query } from "../client.ts";
+import type { ApiNode } from "../../src/client/api_types.ts";
+import type { ApiClient, Query } from "../../src/client/client.ts";
+import { hostname } from "../../src/client/nodes.ts";
 
 /** Version information that a node reports about itself. */
 export interface About {
@@ -23,9 +24,6 @@ export function askNode(client: ApiClient, id: string | undefined): Ask {
     upgrade: (query) => client.post(`${base}/upgrade`, { query }),
   };
 }
-
-export const hostname = (node: ApiNode): string =>
-  node.Spec.Name || node.Description?.Hostname || node.ID;
 
 /**
  * Sorts workers first, then managers, and the leader last, so that the leader changes only once.

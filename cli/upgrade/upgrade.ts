@@ -1,16 +1,17 @@
 import { NS_PER_MS } from "../../src/base/duration.ts";
 import { FleetError, messageOf } from "../../src/base/errors.ts";
 import { absolutePath } from "../../src/core/stack/paths.ts";
-import type { ApiInfo, ApiNode } from "../api_types.ts";
-import { ApiError, ConnectError } from "../client.ts";
-import type { Query } from "../client.ts";
+import type { ApiInfo, ApiNode } from "../../src/client/api_types.ts";
+import { ApiError, ConnectError } from "../../src/client/client.ts";
+import type { Query } from "../../src/client/client.ts";
 import { confirm } from "../confirm.ts";
 import type { CliEnvironment } from "../environment.ts";
 import { settledNodes } from "../node/settled.ts";
 import { EXIT, NotConvergedError } from "../exit_codes.ts";
 import { parseNonNegativeDuration } from "../spec/values.ts";
 import type { Verb, VerbContext } from "../verb.ts";
-import { askNode, hostname, upgradeOrder } from "./nodes.ts";
+import { askNode, upgradeOrder } from "./nodes.ts";
+import { hostname } from "../../src/client/nodes.ts";
 import type { About, Ask } from "./nodes.ts";
 import { upgraded } from "./wait.ts";
 

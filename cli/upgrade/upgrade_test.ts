@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
-import type { ApiNode } from "../api_types.ts";
+import type { ApiNode } from "../../src/client/api_types.ts";
 import { FakeAgent, refusal } from "../testing/fake_agent.ts";
 import type { SeenRequest } from "../testing/fake_agent.ts";
 import { NOW, runFleet } from "../testing/fake_environment.ts";
-import { hostname, upgradeOrder } from "./nodes.ts";
+import { hostname } from "../../src/client/nodes.ts";
+import { upgradeOrder } from "./nodes.ts";
 
 Deno.test("workers are upgraded first, the leader last", () => {
   const node = (name: string, ManagerStatus?: ApiNode["ManagerStatus"]) =>

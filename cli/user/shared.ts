@@ -2,7 +2,7 @@ import { FleetError, messageOf } from "../../src/base/errors.ts";
 import { ROLES } from "../../src/model/roles.ts";
 import type { Role } from "../../src/model/roles.ts";
 import type { ShownUser } from "../../src/features/accounts/model/user.ts";
-import { segment } from "../query.ts";
+import { segment } from "../../src/client/query.ts";
 import type { FleetCommand } from "../fleet_command.ts";
 import { choice } from "../spec/values.ts";
 import type { VerbContext } from "../verb.ts";

@@ -1,5 +1,5 @@
-import { nodeReference } from "../node/shared.ts";
-import { segment } from "../query.ts";
+import { nodeReference } from "../../src/client/nodes.ts";
+import { segment } from "../../src/client/query.ts";
 import { bytesText } from "../render/text.ts";
 import { errorLine, forEachReference } from "../several.ts";
 import type { Verb, VerbContext } from "../verb.ts";

@@ -1,5 +1,5 @@
 import type { Snapshot } from "../../src/model/volume_backup.ts";
-import { segment } from "../query.ts";
+import { segment } from "../../src/client/query.ts";
 import { bytesText, timeText } from "../render/text.ts";
 import { errorLine } from "../several.ts";
 import type { Verb } from "../verb.ts";

@@ -1,7 +1,7 @@
 import { FleetError } from "../../src/base/errors.ts";
 import type { Volume } from "../../src/model/volume.ts";
 import type { JobKind, JobResult } from "../../src/model/volume_backup.ts";
-import { segment } from "../query.ts";
+import { segment } from "../../src/client/query.ts";
 import { bytesText } from "../render/text.ts";
 import type { VerbContext } from "../verb.ts";
 

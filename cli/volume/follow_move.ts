@@ -3,7 +3,7 @@ import { FleetError } from "../../src/base/errors.ts";
 import { dataTitle } from "../../src/model/task_data.ts";
 import type { Volume } from "../../src/model/volume.ts";
 import { bytesText } from "../render/text.ts";
-import { segment } from "../query.ts";
+import { segment } from "../../src/client/query.ts";
 import type { VerbContext } from "../verb.ts";
 
 const LOOK_MS = 200;

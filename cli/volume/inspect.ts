@@ -1,6 +1,6 @@
 import { addInspectFlags } from "../list_flags.ts";
 import type { InspectFlags } from "../list_flags.ts";
-import { segment } from "../query.ts";
+import { segment } from "../../src/client/query.ts";
 import { inspectEach } from "../several.ts";
 import type { Verb } from "../verb.ts";
 

@@ -1,8 +1,8 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
 import { dataTitle } from "../../src/model/task_data.ts";
-import { segment } from "../query.ts";
-import { nodeReference } from "../node/shared.ts";
+import { segment } from "../../src/client/query.ts";
+import { nodeReference } from "../../src/client/nodes.ts";
 import type { Verb, VerbContext } from "../verb.ts";
 import { followMove } from "./follow_move.ts";
 

@@ -1,6 +1,6 @@
 import { confirmOnTerminal } from "../confirm.ts";
-import { nodeReference } from "../node/shared.ts";
-import { segment } from "../query.ts";
+import { nodeReference } from "../../src/client/nodes.ts";
+import { segment } from "../../src/client/query.ts";
 import { forEachReference } from "../several.ts";
 import type { Verb } from "../verb.ts";
 

@@ -1,7 +1,7 @@
 import { NS_PER_MS } from "../../src/base/duration.ts";
 import { FleetError } from "../../src/base/errors.ts";
 import { dataTitle } from "../../src/model/task_data.ts";
-import { segment } from "../query.ts";
+import { segment } from "../../src/client/query.ts";
 import { forEachReference } from "../several.ts";
 import { parseNonNegativeDuration, parseUint } from "../spec/values.ts";
 import type { Verb } from "../verb.ts";

@@ -1,4 +1,3 @@
-import type { AgentOptions, CliEnvironment } from "../../cli/environment.ts";
 import type { Engine } from "../adapters/docker/engine.ts";
 import type { DockerExecutor, DockerExecutorOptions } from "../adapters/docker/executor.ts";
 import type { TaskFolders } from "../adapters/docker/task_files.ts";
@@ -6,6 +5,7 @@ import type { Backend } from "../api/backend.ts";
 import type { Duplex } from "../base/duplex.ts";
 import type { Logger } from "../base/log.ts";
 import type { SilentPeers } from "../core/network/peers/detector.ts";
+import type { AgentOptions } from "../model/agent_options.ts";
 import type { RouteTable } from "../model/rpc.ts";
 import type { Agent, AgentFloating, AgentProxy } from "../roles/agent/agent.ts";
 import type { WitnessDoor } from "../roles/agent/lease_ports.ts";
@@ -21,10 +21,17 @@ export type RunningTasks =
   & Pick<Agent, "worker" | "waitingTasks" | "contact">
   & Pick<DockerExecutor, "fetchImage">;
 
+/** The part of the agent's machine that features use. */
+export interface HostEnvironment {
+  sleep(ms: number, signal?: AbortSignal): Promise<void>;
+  /** Runs a program. Returns its standard output, or undefined when it failed. */
+  runHelper(command: string, args: readonly string[], input: string): Promise<string | undefined>;
+}
+
 /** What the agent's process gives to a feature. */
 export interface Host {
   readonly options: AgentOptions;
-  readonly env: CliEnvironment;
+  readonly env: HostEnvironment;
   readonly engine: Engine;
   readonly logger: Logger;
   readonly node: FleetNode;

@@ -1,8 +1,8 @@
 import { writeAll } from "../base/duplex.ts";
 import { printable } from "../base/printable.ts";
 import { outputStream } from "../../cli/output_stream.ts";
+import type { AgentOptions } from "../model/agent_options.ts";
 import type {
-  AgentOptions,
   BackgroundAgent,
   BuildInfo,
   CliEnvironment,

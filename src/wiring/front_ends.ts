@@ -1,4 +1,4 @@
-import type { AgentOptions } from "../../cli/environment.ts";
+import type { AgentOptions } from "../model/agent_options.ts";
 import type { Engine } from "../adapters/docker/engine.ts";
 import { probePort } from "../adapters/host/tcp_probe.ts";
 import { createApp } from "../api/app.ts";

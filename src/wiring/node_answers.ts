@@ -1,4 +1,5 @@
-import type { AgentOptions, BuildInfo } from "../../cli/environment.ts";
+import type { AgentOptions } from "../model/agent_options.ts";
+import type { BuildInfo } from "../../cli/environment.ts";
 import { parseHostPort } from "../base/addresses.ts";
 import { FleetError, messageOf } from "../base/errors.ts";
 import { machineFamily, missingOf } from "../base/installed.ts";

@@ -1,4 +1,5 @@
-import type { AgentOptions, BuildInfo } from "../../cli/environment.ts";
+import type { AgentOptions } from "../model/agent_options.ts";
+import type { BuildInfo } from "../../cli/environment.ts";
 import type { SocketClient } from "../adapters/docker/task_sockets.ts";
 import type { Duplex } from "../base/duplex.ts";
 import type { Logger } from "../base/log.ts";

@@ -1,4 +1,4 @@
-import type { AgentOptions } from "../../cli/environment.ts";
+import type { AgentOptions } from "../model/agent_options.ts";
 import type { Logger } from "../base/log.ts";
 import { distinctProblems } from "../base/programs.ts";
 import type { AgentHost } from "../roles/node/node_options.ts";

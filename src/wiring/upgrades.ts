@@ -1,4 +1,5 @@
-import type { AgentOptions, BuildInfo } from "../../cli/environment.ts";
+import type { AgentOptions } from "../model/agent_options.ts";
+import type { BuildInfo } from "../../cli/environment.ts";
 import { Upgrader } from "../adapters/upgrade/upgrader.ts";
 import type { Logger } from "../base/log.ts";
 import type { FleetNode } from "../roles/node/fleet_node.ts";

@@ -22,7 +22,6 @@ const STAND_INS = [
 
 /** Exports whose only user is the feature repos. They are excused only while it is deleted. */
 const FOR_REPOS = [
-  "cli/stack/observe.ts: readData",
   "src/adapters/reader/protocol.ts: MAX_ANSWER_CHARS",
   "src/adapters/reader/protocol.ts: tooLarge",
   "src/core/stack/without_values.ts: withoutValues",

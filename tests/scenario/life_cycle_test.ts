@@ -1,6 +1,6 @@
 /** Services that end or are unhealthy, from the compose file to the verdict of a deployment. */
 import assert from "node:assert/strict";
-import type { ApiService } from "../../cli/api_types.ts";
+import type { ApiService } from "../../src/client/api_types.ts";
 import { stepProgress } from "../../cli/render/progress.ts";
 import { INITIAL_PROGRESS } from "../../cli/render/progress_state.ts";
 import { applyKnownOutcomes } from "../../cli/stack/known_outcomes.ts";

@@ -1,9 +1,9 @@
 import { messageOf } from "../../../src/base/errors.ts";
 import type { TunnelSettings, TunnelState } from "../../../src/model/tunnel.ts";
-import type { ApiNode } from "../../api_types.ts";
-import type { ApiClient } from "../../client.ts";
+import type { ApiNode } from "../../../src/client/api_types.ts";
+import type { ApiClient } from "../../../src/client/client.ts";
 import { naturalCompare } from "../../render/natural_sort.ts";
-import { hostname } from "../../upgrade/nodes.ts";
+import { hostname } from "../../../src/client/nodes.ts";
 
 const AT_ONCE = 8;
 

@@ -1,9 +1,9 @@
 import { FleetError } from "../../../src/base/errors.ts";
 import type { Reached } from "../../../src/model/overlay_path.ts";
-import type { ApiNode } from "../../api_types.ts";
-import type { ApiClient } from "../../client.ts";
+import type { ApiNode } from "../../../src/client/api_types.ts";
+import type { ApiClient } from "../../../src/client/client.ts";
 import { confirm } from "../../confirm.ts";
-import { hostname } from "../../upgrade/nodes.ts";
+import { hostname } from "../../../src/client/nodes.ts";
 import type { Verb } from "../../verb.ts";
 import { tunnelSettings } from "./ends.ts";
 

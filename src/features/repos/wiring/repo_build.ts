@@ -1,5 +1,5 @@
-import { buildArguments } from "../../../../cli/stack/build.ts";
-import type { BuildJob } from "../../../../cli/stack/build.ts";
+import { buildArguments } from "../../stacks/client/build.ts";
+import type { BuildJob } from "../../stacks/client/build.ts";
 import { buildPaths } from "../adapters/builds.ts";
 import type { BuildOutput } from "../adapters/builds.ts";
 import { sshKeys } from "../adapters/confined_build.ts";

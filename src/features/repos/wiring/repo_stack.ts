@@ -1,10 +1,10 @@
 import { isAbsolute } from "node:path";
 import { rulesEntry, rulesOf } from "../../../core/stack/rules.ts";
-import type { ProjectPaths } from "../../../../cli/stack/read_paths.ts";
+import type { ProjectPaths } from "../../stacks/client/read_paths.ts";
 import { examinePath } from "../../../adapters/host/project_files.ts";
-import type { FileEnvironment } from "../../../../cli/stack/file_context.ts";
-import { readData } from "../../../../cli/stack/observe.ts";
-import { readStackInput } from "../../../../cli/stack/stack_input.ts";
+import type { FileEnvironment } from "../../stacks/client/file_context.ts";
+import { readData } from "../../stacks/client/read_data.ts";
+import { readStackInput } from "../../stacks/client/stack_input.ts";
 import { confinedBuild, sshKeys } from "../adapters/confined_build.ts";
 import { RepoFiles } from "../adapters/repo_files.ts";
 import { withoutSops } from "../adapters/sops.ts";

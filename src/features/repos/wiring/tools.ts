@@ -1,6 +1,5 @@
 import { resolve } from "node:path";
-import type { CliEnvironment } from "../../../../cli/environment.ts";
-import type { ApiClient } from "../../../../cli/client.ts";
+import type { ApiClient } from "../../../client/client.ts";
 import type { DeployHooks } from "../../../../cli/stack/deploy.ts";
 import type { VerbContext } from "../../../../cli/verb.ts";
 import { warningOnce } from "../../../../cli/warning_once.ts";
@@ -18,6 +17,8 @@ import { fileReader } from "../../../wiring/file_reader.ts";
 import { REPO_LABEL } from "../../../model/repo_names.ts";
 import type { Host } from "../../node_part.ts";
 import type { readRepoStack } from "./repo_stack.ts";
+
+type CliEnvironment = VerbContext["env"];
 
 declare module "../../../wiring/file_reader.ts" {
   interface ReaderJobs {
@@ -46,7 +47,8 @@ export class OwnRepos implements RepoTools {
     this.#api = api;
     this.#folder = `${resolve(dataDir)}/repos`;
     this.#host = `unix://${socket}`;
-    this.#env = env;
+    // The agent passes on the whole environment of the command that started it.
+    this.#env = env as CliEnvironment;
   }
 
   async head(access: RepoAccess, signal: AbortSignal) {
@@ -210,7 +212,7 @@ export class OwnRepos implements RepoTools {
   async #client(
     { repo, commit, leading }: Pick<RepoJob, "repo" | "commit" | "leading">,
   ): Promise<ApiClient> {
-    const { connect } = await import("../../../../cli/client.ts");
+    const { connect } = await import("../../../client/client.ts");
     const api = this.#api(`repo ${repo} at ${shortCommit(commit)}`);
     if (!api) throw new FleetError("unavailable", "the agent is still starting");
     return connect(this.#host, undefined, undefined, (url, { client, ...init }) => {

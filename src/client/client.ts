@@ -1,8 +1,8 @@
-import { FleetError } from "../src/base/errors.ts";
-import { trustMachineAuthorities, unixHttpClient } from "../src/base/outgoing.ts";
-import type { ErrorKind } from "../src/base/errors.ts";
-import { close } from "../src/base/duplex.ts";
-import type { Duplex } from "../src/base/duplex.ts";
+import { FleetError } from "../base/errors.ts";
+import { trustMachineAuthorities, unixHttpClient } from "../base/outgoing.ts";
+import type { ErrorKind } from "../base/errors.ts";
+import { close } from "../base/duplex.ts";
+import type { Duplex } from "../base/duplex.ts";
 import { tlsOptions } from "./client_tls.ts";
 import type { ClientTls } from "./client_tls.ts";
 import type { UpgradedConnection } from "./http_upgrade.ts";

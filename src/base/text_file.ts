@@ -1,4 +1,4 @@
-import { FleetError } from "../src/base/errors.ts";
+import { FleetError } from "./errors.ts";
 
 /** Byte-order marks and their encodings. */
 const MARKS: readonly (readonly [bytes: readonly number[], encoding: string])[] = [

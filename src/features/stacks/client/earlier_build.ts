@@ -4,10 +4,10 @@
  * run each step again and produce a new image from unchanged sources. The service's tasks would
  * then be replaced.
  */
-import { isOlder } from "../../src/base/versions.ts";
-import type { ApiClient } from "../client.ts";
-import type { Builder } from "../image/engines.ts";
-import { clusterImage } from "../../src/model/cluster_image.ts";
+import { isOlder } from "../../../base/versions.ts";
+import type { ApiClient } from "../../../client/client.ts";
+import type { Builder } from "./engines.ts";
+import { clusterImage } from "../../../model/cluster_image.ts";
 
 /**
  * The oldest engine version that may use the cache of an earlier build. Some older engines build

@@ -1,5 +1,4 @@
-import { FleetError, messageOf } from "../src/base/errors.ts";
-import type { CliEnvironment } from "./environment.ts";
+import { FleetError, messageOf } from "../base/errors.ts";
 
 /**
  * Credentials for an agent on TCP: a client certificate with its key, or a token. `ca` is the CA
@@ -15,6 +14,12 @@ export function tlsOptions(tls: ClientTls) {
   return tls.ca === undefined ? {} : { caCerts: [tls.ca] };
 }
 
+/** The variables and files that credentials come from. */
+interface TlsEnvironment {
+  variable(name: string): string | undefined;
+  readFile(path: string): Promise<Uint8Array>;
+}
+
 const FILES = { ca: "ca.pem", cert: "cert.pem", key: "key.pem" } as const;
 
 /**
@@ -25,7 +30,7 @@ const FILES = { ca: "ca.pem", cert: "cert.pem", key: "key.pem" } as const;
  */
 export async function clientTls(
   host: string | undefined,
-  env: CliEnvironment,
+  env: TlsEnvironment,
   certPath?: string,
   token = env.variable("FLEET_TOKEN"),
 ): Promise<(() => ClientTls) | undefined> {

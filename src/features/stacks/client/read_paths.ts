@@ -1,8 +1,8 @@
-import type { Remarks } from "../../src/core/stack/cursor.ts";
-import { isSpecialPath } from "../../src/core/stack/project_paths.ts";
-import type { ProjectPath } from "../../src/core/stack/project_paths.ts";
-import { rulesOf } from "../../src/core/stack/rules.ts";
-import type { StackFile } from "../../src/core/stack/stack_file.ts";
+import type { Remarks } from "../../../core/stack/cursor.ts";
+import { isSpecialPath } from "../../../core/stack/project_paths.ts";
+import type { ProjectPath } from "../../../core/stack/project_paths.ts";
+import { rulesOf } from "../../../core/stack/rules.ts";
+import type { StackFile } from "../../../core/stack/stack_file.ts";
 import type { FileEnvironment } from "./file_context.ts";
 
 /** The sources of a stack's bind mounts, as the machine with the project has them. */

@@ -1,13 +1,13 @@
-import { FleetError, kindOf, messageOf } from "../../src/base/errors.ts";
-import { resultOf } from "../../src/base/http/result_lines.ts";
-import { readLines } from "../../src/base/lines.ts";
-import type { LineLimit } from "../../src/base/lines.ts";
-import type { ImportedLayers } from "../../src/features/images/model/local_image.ts";
-import { ApiError } from "../client.ts";
-import type { ApiClient } from "../client.ts";
+import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
+import { resultOf } from "../../../base/http/result_lines.ts";
+import { readLines } from "../../../base/lines.ts";
+import type { LineLimit } from "../../../base/lines.ts";
+import type { ImportedLayers } from "../../images/model/local_image.ts";
+import { ApiError } from "../../../client/client.ts";
+import type { ApiClient } from "../../../client/client.ts";
 import type { Builder } from "./engines.ts";
-import { IMAGE_REGISTRY } from "../../src/model/cluster_image.ts";
-import { withoutBuildTag } from "../../src/features/images/model/build_tag.ts";
+import { IMAGE_REGISTRY } from "../../../model/cluster_image.ts";
+import { withoutBuildTag } from "../../images/model/build_tag.ts";
 
 const LINE_LIMIT: LineLimit = {
   maxChars: 1024 * 1024,

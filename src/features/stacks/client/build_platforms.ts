@@ -1,9 +1,9 @@
-import { FleetError } from "../../src/base/errors.ts";
-import { usualArchitecture } from "../../src/model/architecture.ts";
-import { usesContainerd } from "../../src/features/images/model/local_image.ts";
-import type { ApiNode } from "../api_types.ts";
-import type { ApiClient } from "../client.ts";
-import type { VerbContext } from "../verb.ts";
+import { FleetError } from "../../../base/errors.ts";
+import { usualArchitecture } from "../../../model/architecture.ts";
+import { usesContainerd } from "../../images/model/local_image.ts";
+import type { ApiNode } from "../../../client/api_types.ts";
+import type { ApiClient } from "../../../client/client.ts";
+import type { BuildContext } from "./build_context.ts";
 
 /** The Docker Engine that runs the build, and whether the docker client has buildx. */
 interface Tools {
@@ -18,7 +18,7 @@ interface Tools {
  * @throws FleetError invalid, naming the feature that the builder lacks
  */
 export async function platformsToBuild(
-  { client, warn }: VerbContext,
+  { client, warn }: Pick<BuildContext, "client" | "warn">,
   tools: Tools,
   service: string,
   wanted: readonly string[],

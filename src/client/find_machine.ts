@@ -1,11 +1,11 @@
-import { isIP } from "../../src/base/addresses.ts";
-import { FleetError } from "../../src/base/errors.ts";
-import { shellWord } from "../../src/base/shell_words.ts";
-import type { ApiNode } from "../api_types.ts";
-import { ApiError, ConnectError } from "../client.ts";
-import type { ApiClient } from "../client.ts";
-import { hostname } from "../upgrade/nodes.ts";
-import { isDestination, parseDestination, SSH_LABEL, sshOf } from "./ssh.ts";
+import { isIP } from "../base/addresses.ts";
+import { FleetError } from "../base/errors.ts";
+import { shellWord } from "../base/shell_words.ts";
+import type { ApiNode } from "./api_types.ts";
+import { ApiError, ConnectError } from "./client.ts";
+import type { ApiClient } from "./client.ts";
+import { hostname } from "./nodes.ts";
+import { isDestination, parseDestination, SSH_LABEL, sshOf } from "./ssh_destination.ts";
 
 /** A machine that the user specified on the command line. */
 export interface Machine {

@@ -1,8 +1,8 @@
-import { withoutBuildTag } from "../../src/features/images/model/build_tag.ts";
-import { ApiError } from "../client.ts";
-import type { ApiClient } from "../client.ts";
-import type { Builder } from "../image/engines.ts";
-import { pushImage, storedLine } from "../image/send_image.ts";
+import { withoutBuildTag } from "../../images/model/build_tag.ts";
+import { ApiError } from "../../../client/client.ts";
+import type { ApiClient } from "../../../client/client.ts";
+import type { Builder } from "./engines.ts";
+import { pushImage, storedLine } from "./send_image.ts";
 import { earlierBuild, sameInCluster } from "./earlier_build.ts";
 
 /** Concurrent builds that set one tag in containerd's image store can refuse each other. */

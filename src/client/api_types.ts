@@ -1,9 +1,9 @@
-import type { ClusterSpec } from "../src/model/cluster.ts";
-import type { Config } from "../src/model/config.ts";
-import type { Node, TLSInfo } from "../src/model/node.ts";
-import type { Secret } from "../src/model/secret.ts";
-import type { ScheduledRun, Service } from "../src/model/service.ts";
-import type { Task } from "../src/model/task.ts";
+import type { ClusterSpec } from "../model/cluster.ts";
+import type { Config } from "../model/config.ts";
+import type { Node, TLSInfo } from "../model/node.ts";
+import type { Secret } from "../model/secret.ts";
+import type { ScheduledRun, Service } from "../model/service.ts";
+import type { Task } from "../model/task.ts";
 
 /** Types of API responses: the objects of `src/model`, plus the fields that the API adds. */
 

@@ -1,7 +1,7 @@
-import { writeAll } from "../src/base/duplex.ts";
-import type { Duplex } from "../src/base/duplex.ts";
-import { FleetError } from "../src/base/errors.ts";
-import { encodeHead } from "../src/base/http/request.ts";
+import { writeAll } from "../base/duplex.ts";
+import type { Duplex } from "../base/duplex.ts";
+import { FleetError } from "../base/errors.ts";
+import { encodeHead } from "../base/http/request.ts";
 import { tlsOptions } from "./client_tls.ts";
 import type { ClientTls } from "./client_tls.ts";
 

@@ -1,16 +1,14 @@
-import { FleetError, kindOf, messageOf } from "../../src/base/errors.ts";
-import { parseDotEnv } from "../../src/core/stack/env_file.ts";
-import type { Lookup } from "../../src/core/stack/interpolate.ts";
-import { loadStack } from "../../src/core/stack/load.ts";
-import type { ComposeText, LoadedStack } from "../../src/core/stack/load.ts";
-import { absolutePath, folderOf } from "../../src/core/stack/paths.ts";
-import type { Places } from "../../src/core/stack/paths.ts";
-import { projectName, topLevelText } from "../../src/core/stack/project_name.ts";
-import { RULES_KEY } from "../../src/core/stack/rules.ts";
-import { choice } from "../spec/values.ts";
-import type { Rules } from "../../src/core/stack/rules.ts";
-import { fileText } from "../text_file.ts";
-import type { FleetCommand } from "../fleet_command.ts";
+import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
+import { parseDotEnv } from "../../../core/stack/env_file.ts";
+import type { Lookup } from "../../../core/stack/interpolate.ts";
+import { loadStack } from "../../../core/stack/load.ts";
+import type { ComposeText, LoadedStack } from "../../../core/stack/load.ts";
+import { absolutePath, folderOf } from "../../../core/stack/paths.ts";
+import type { Places } from "../../../core/stack/paths.ts";
+import { projectName, topLevelText } from "../../../core/stack/project_name.ts";
+import { RULES_KEY } from "../../../core/stack/rules.ts";
+import type { Rules } from "../../../core/stack/rules.ts";
+import { fileText } from "../../../base/text_file.ts";
 import type { FileContext, FileEnvironment } from "./file_context.ts";
 
 /** Flags of all verbs that read compose files. */
@@ -26,21 +24,6 @@ export interface ComposeFlags {
     readonly directory: string | undefined;
     readonly services: readonly string[];
   };
-}
-
-export function addComposeFlags(command: FleetCommand): FleetCommand {
-  return command
-    .list(
-      "-c, --compose-file <path>",
-      "Compose file, - for standard input; later files override earlier ones",
-    )
-    .list("--env-file <path>", "File of variables for ${…} (default .env beside the first file)")
-    .list("--profile <name>", "Include the services of this profile")
-    .value(
-      "--rules <word>",
-      "Read files without x-fleet-rules as compose or swarm does",
-      choice("compose", "swarm"),
-    );
 }
 
 /** Default compose file names. The first file that exists is used. */

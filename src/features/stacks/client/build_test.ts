@@ -1,8 +1,7 @@
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
-import { loadStack } from "../../src/core/stack/load.ts";
-import { FakeEnvironment } from "../testing/fake_environment.ts";
-import type { VerbContext } from "../verb.ts";
+import { loadStack } from "../../../core/stack/load.ts";
 import { buildArguments, withSources } from "./build.ts";
+import type { FileContext } from "./file_context.ts";
 
 const load = (text: string) =>
   loadStack([{ name: "a.yml", text }], {
@@ -12,11 +11,9 @@ const load = (text: string) =>
   });
 
 function world(files: readonly string[] = []) {
-  const env = new FakeEnvironment({
-    files: Object.fromEntries(files.map((name) => [name, ""])),
-  });
+  const env = { exists: async (path: string) => files.some((file) => file.startsWith(`${path}/`)) };
   const warnings: string[] = [];
-  const context = { env, warn: (line: string) => warnings.push(line) } as unknown as VerbContext;
+  const context = { env, warn: (line: string) => warnings.push(line) } as unknown as FileContext;
   return { context, warnings };
 }
 

@@ -1,8 +1,5 @@
 import assert from "node:assert/strict";
-import { emptyCluster } from "../../tests/support/stack_recorder.ts";
-import { connect } from "../client.ts";
-import { FakeAgent } from "../testing/fake_agent.ts";
-import type { VerbContext } from "../verb.ts";
+import { connect } from "../../../client/client.ts";
 import { platformsToBuild } from "./build_platforms.ts";
 
 const CLASSIC = [["Backing Filesystem", "extfs"]];
@@ -16,13 +13,12 @@ async function chosen(
   const nodes = machines.map((Architecture) => ({
     Description: { Platform: { OS: "linux", Architecture } },
   }));
-  await using agent = new FakeAgent((request) => {
-    if (request.path === "/info") return { Name: "h1", DriverStatus: store };
-    return request.path === "/nodes" ? nodes : emptyCluster(request);
+  const client = connect("tcp://agent:1", "none", undefined, (url) => {
+    const isInfo = new URL(url).pathname === "/info";
+    return Promise.resolve(Response.json(isInfo ? { Name: "h1", DriverStatus: store } : nodes));
   });
-  const client = connect(agent.host);
   const warnings: string[] = [];
-  const context = { client, warn: (line: string) => warnings.push(line) } as unknown as VerbContext;
+  const context = { client, warn: (line: string) => warnings.push(line) };
   try {
     const platforms = await platformsToBuild(context, { client, hasBuildx }, "web", wanted);
     return { platforms, warnings };

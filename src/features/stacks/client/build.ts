@@ -1,23 +1,23 @@
-import { FleetError } from "../../src/base/errors.ts";
-import { requireProgram } from "../../src/base/installed.ts";
-import type { Lookup } from "../../src/core/stack/interpolate.ts";
-import { builtImage } from "../../src/core/stack/naming.ts";
-import type { Build, ServiceEntry, StackFile } from "../../src/core/stack/stack_file.ts";
-import type { Distribution } from "../../src/model/pinned_image.ts";
-import { taggedImage } from "../../src/model/tagged_image.ts";
-import { chooseBuilder } from "../image/engines.ts";
-import type { Builder } from "../image/engines.ts";
-import type { VerbContext } from "../verb.ts";
+import { FleetError } from "../../../base/errors.ts";
+import { requireProgram } from "../../../base/installed.ts";
+import type { Lookup } from "../../../core/stack/interpolate.ts";
+import { builtImage } from "../../../core/stack/naming.ts";
+import type { Build, ServiceEntry, StackFile } from "../../../core/stack/stack_file.ts";
+import type { Distribution } from "../../../model/pinned_image.ts";
+import { taggedImage } from "../../../model/tagged_image.ts";
+import { chooseBuilder } from "./engines.ts";
+import type { Builder } from "./engines.ts";
+import type { BuildContext } from "./build_context.ts";
 import { platformsToBuild } from "./build_platforms.ts";
 import { cacheArguments, canReuseBuilds } from "./earlier_build.ts";
 import type { FileContext } from "./file_context.ts";
 import { storeBuild } from "./store_build.ts";
-import { withBuildTag } from "../../src/features/images/model/build_tag.ts";
-import { BuildLog } from "../../src/core/stack/build_log.ts";
-import type { ApiService } from "../api_types.ts";
-import { filtersText } from "../query.ts";
-import { stackFilter } from "./observe.ts";
-import { stackService } from "../../src/model/compose_labels.ts";
+import { withBuildTag } from "../../images/model/build_tag.ts";
+import { BuildLog } from "../../../core/stack/build_log.ts";
+import type { ApiService } from "../../../client/api_types.ts";
+import { filtersText } from "../../../client/query.ts";
+import { stackFilter } from "./stack_filter.ts";
+import { stackService } from "../../../model/compose_labels.ts";
 
 /**
  * Removes `build:` from services whose image must be pulled instead. With `--build=false`, all
@@ -64,7 +64,7 @@ export interface BuildFlags {
  * @throws FleetError
  */
 export async function buildImages(
-  context: VerbContext,
+  context: BuildContext,
   stack: string,
   file: StackFile,
   {
@@ -123,7 +123,7 @@ export async function buildImages(
 
 /** Keeps the secrets and arguments of a build out of its recorded output. */
 async function hideValues(
-  { env }: VerbContext,
+  { env }: BuildContext,
   log: BuildLog,
   { build, file, lookup }: Pick<BuildJob, "build" | "file" | "lookup">,
 ): Promise<void> {
@@ -162,7 +162,7 @@ export interface BuildJob {
  * turned off.
  */
 async function buildsWithBuildKit(
-  { env, warn }: VerbContext,
+  { env, warn }: BuildContext,
   hasBuildx: boolean,
 ): Promise<boolean> {
   if (hasBuildx) return true;
@@ -259,7 +259,7 @@ export function buildArguments(
  * not read `.env`. They get names of fleet's own: a name such as LD_PRELOAD would control docker.
  */
 async function runDocker(
-  { env }: VerbContext,
+  { env }: BuildContext,
   job: BuildJob,
   settings: Readonly<Record<string, string>>,
 ): Promise<number | undefined> {

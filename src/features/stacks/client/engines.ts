@@ -1,14 +1,14 @@
-import { connectedUser } from "../../src/base/connected_user.ts";
-import { splice } from "../../src/base/duplex.ts";
-import type { Duplex } from "../../src/base/duplex.ts";
-import { parseHostPort } from "../../src/base/addresses.ts";
-import { ownNodeId } from "../fleet_info.ts";
-import { connect } from "../client.ts";
-import type { ApiClient } from "../client.ts";
-import { findMachine } from "../machine/find.ts";
-import { getNode } from "../node/shared.ts";
-import type { VerbContext } from "../verb.ts";
-import { IMAGE_REGISTRY } from "../../src/model/cluster_image.ts";
+import { connectedUser } from "../../../base/connected_user.ts";
+import { splice } from "../../../base/duplex.ts";
+import type { Duplex } from "../../../base/duplex.ts";
+import { parseHostPort } from "../../../base/addresses.ts";
+import { ownNodeId } from "../../../client/fleet_info.ts";
+import { connect } from "../../../client/client.ts";
+import type { ApiClient } from "../../../client/client.ts";
+import { findMachine } from "../../../client/find_machine.ts";
+import { getNode } from "../../../client/nodes.ts";
+import type { BuildContext } from "./build_context.ts";
+import { IMAGE_REGISTRY } from "../../../model/cluster_image.ts";
 
 /** A Docker Engine that builds images and pushes them into the cluster. */
 export interface Builder {
@@ -23,7 +23,7 @@ export interface Builder {
 const LOCAL_ENGINE = "unix:///var/run/docker.sock";
 
 /** Whether the CLI is connected to a node over the network. */
-export const isRemote = ({ client, via }: VerbContext): boolean =>
+export const isRemote = ({ client, via }: BuildContext): boolean =>
   via !== undefined || !client.host.startsWith("unix://");
 
 /**
@@ -34,7 +34,7 @@ export const isRemote = ({ client, via }: VerbContext): boolean =>
  * @throws FleetError not-found, unavailable
  */
 export async function chooseBuilder(
-  context: VerbContext,
+  context: BuildContext,
   on: string | undefined,
 ): Promise<Builder> {
   const { client, env } = context;
@@ -76,7 +76,7 @@ async function isConnectedNode(client: ApiClient, reference: string): Promise<bo
  * for an engine with a separate loopback interface, such as a rootless engine or one in a virtual
  * machine (macOS).
  */
-async function ownEngine({ client, env }: VerbContext): Promise<Builder | undefined> {
+async function ownEngine({ client, env }: BuildContext): Promise<Builder | undefined> {
   const host = env.variable("DOCKER_HOST") || LOCAL_ENGINE;
   if (!host.startsWith("unix://")) return undefined;
   const engine = connect(host);

@@ -1,4 +1,4 @@
-import { FleetError } from "../src/base/errors.ts";
+import { FleetError } from "../base/errors.ts";
 
 /**
  * Converts `--filter key=value` pairs to the API's `filters` parameter. Returns undefined if there

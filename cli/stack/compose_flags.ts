@@ -1,0 +1,17 @@
+import type { FleetCommand } from "../fleet_command.ts";
+import { choice } from "../spec/values.ts";
+
+export function addComposeFlags(command: FleetCommand): FleetCommand {
+  return command
+    .list(
+      "-c, --compose-file <path>",
+      "Compose file, - for standard input; later files override earlier ones",
+    )
+    .list("--env-file <path>", "File of variables for ${…} (default .env beside the first file)")
+    .list("--profile <name>", "Include the services of this profile")
+    .value(
+      "--rules <word>",
+      "Read files without x-fleet-rules as compose or swarm does",
+      choice("compose", "swarm"),
+    );
+}
