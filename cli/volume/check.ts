@@ -1,4 +1,4 @@
-import type { Snapshot } from "../../src/model/volume_backup.ts";
+import type { Snapshot } from "../../src/features/volumes/model/snapshot.ts";
 import { segment } from "../../src/client/query.ts";
 import { bytesText, timeText } from "../render/text.ts";
 import { errorLine } from "../several.ts";

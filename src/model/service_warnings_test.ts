@@ -6,7 +6,7 @@ import { scalingOf } from "./scaling.ts";
 import { scheduleOf } from "./schedule.ts";
 import type { ServiceSpec } from "./service_spec.ts";
 import { serviceWarnings } from "./service_warnings.ts";
-import { backupLabels, commandsAt } from "./volume_backup.ts";
+import { backupLabels, commandsAt } from "../features/volumes/model/backup_labels.ts";
 
 const DATA: Mount = { Type: "volume", Source: "data", Target: "/data" };
 const db = (more: ServiceSpec = {}, container = {}): ServiceSpec => ({

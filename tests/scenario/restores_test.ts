@@ -9,7 +9,7 @@ import type { RestorePlan, RestoreWish } from "../../src/features/volumes/core/r
 import { dueTakeOvers } from "../../src/core/data/take_overs.ts";
 import { timeText } from "../../src/model/meta.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
-import type { PlannedRestore, Snapshot } from "../../src/model/volume_backup.ts";
+import type { PlannedRestore, Snapshot } from "../../src/features/volumes/model/snapshot.ts";
 import { DataCluster } from "../support/data_cluster.ts";
 
 const DAY_MS = 24 * 3_600_000;

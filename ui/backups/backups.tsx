@@ -1,6 +1,7 @@
 import type { ListedVolume } from "../../src/features/volumes/model/volume_list.ts";
 import type { Volume } from "../../src/model/volume.ts";
-import type { JobResult, Snapshot, VolumeJob } from "../../src/model/volume_backup.ts";
+import type { JobResult, VolumeJob } from "../../src/model/volume_backup.ts";
+import type { Snapshot } from "../../src/features/volumes/model/snapshot.ts";
 import { ApiFailure, getJson } from "../api.ts";
 import { bytes, dateTime } from "../format.ts";
 import { useLoaded, useParameter } from "../hooks.ts";

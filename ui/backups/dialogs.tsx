@@ -1,6 +1,7 @@
 import { useState } from "preact/hooks";
 import type { ListedVolume } from "../../src/features/volumes/model/volume_list.ts";
-import type { BackupPlan, PlannedRestore } from "../../src/model/volume_backup.ts";
+import type { BackupPlan } from "../../src/model/volume_backup.ts";
+import type { PlannedRestore } from "../../src/features/volumes/model/snapshot.ts";
 import { getJson, send } from "../api.ts";
 import { dateTime } from "../format.ts";
 import { useLoaded, useStore } from "../hooks.ts";

@@ -1,7 +1,7 @@
 import { FleetError } from "../../../base/errors.ts";
 import { shellWords } from "../../../base/shell_words.ts";
-import { commandsAt } from "../../../model/volume_backup.ts";
-import type { CommandMoment, ContainerCommand } from "../../../model/volume_backup.ts";
+import { commandsAt } from "../model/backup_labels.ts";
+import type { CommandMoment, ContainerCommand } from "../model/backup_labels.ts";
 import { engineJson } from "../../../adapters/docker/engine.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
 import { runInContainer } from "../../../adapters/docker/run_in_container.ts";

@@ -1,7 +1,9 @@
 import { basename, dirname } from "node:path";
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import { NewestWins } from "../../../base/newest_wins.ts";
-import type { CommandMoment, RepositoryAccess, Snapshot } from "../../../model/volume_backup.ts";
+import type { CommandMoment } from "../model/backup_labels.ts";
+import type { RepositoryAccess } from "../model/backup_repository.ts";
+import type { Snapshot } from "../model/snapshot.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
 import { Gate } from "./gate.ts";
 import { runCommands } from "./container_commands.ts";

@@ -1,8 +1,8 @@
 import { FleetError } from "../../../base/errors.ts";
 import { readLines } from "../../../base/lines.ts";
 import type { LineLimit } from "../../../base/lines.ts";
-import { LOCKED_WORDS, shownUrl } from "../../../model/volume_backup.ts";
-import type { RepositoryAccess } from "../../../model/volume_backup.ts";
+import { LOCKED_WORDS, shownUrl } from "../model/backup_repository.ts";
+import type { RepositoryAccess } from "../model/backup_repository.ts";
 import { exposeToOomKiller } from "../../../adapters/host/oom_score.ts";
 import { ResticErrors } from "./restic_errors.ts";
 import type { Faults } from "../../../base/faults.ts";

@@ -2,7 +2,7 @@
  * How restic's tags describe fleet's snapshots. A snapshot of one volume or folder has the name as
  * its host, and the data as its only entry. A snapshot of several has each under its full path.
  */
-import type { RepositoryAccess } from "../../../model/volume_backup.ts";
+import type { RepositoryAccess } from "../model/backup_repository.ts";
 
 /** A finished snapshot of one name. */
 export const WHOLE = "fleet-volume";

@@ -1,7 +1,9 @@
 import { FleetError } from "../../../base/errors.ts";
 import { timeMs } from "../../../model/meta.ts";
 import { kinship } from "../../../model/volume_backup.ts";
-import type { KeepRules, RepositoryAccess, Snapshot } from "../../../model/volume_backup.ts";
+import type { KeepRules } from "../../../model/volume_backup.ts";
+import type { RepositoryAccess } from "../model/backup_repository.ts";
+import type { Snapshot } from "../model/snapshot.ts";
 import { keptByRules } from "./keep_rules.ts";
 import type { Restic } from "./restic.ts";
 import {

@@ -6,7 +6,7 @@ import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
 import { dataNames, dataTitle } from "../../../model/task_data.ts";
 import type { Volume } from "../../../model/volume.ts";
-import { backupLabels, stopsForBackup } from "../../../model/volume_backup.ts";
+import { backupLabels, stopsForBackup } from "../model/backup_labels.ts";
 import type { KeepRules } from "../../../model/volume_backup.ts";
 import { nextBackupMs } from "../../../core/data/backup_state.ts";
 import { isWanted, ownPlaces } from "./holdings.ts";

@@ -7,13 +7,8 @@ import type {
   VolumeCopy,
   VolumeMove,
 } from "../../../model/volume.ts";
-import type {
-  BackupPlan,
-  JobKind,
-  JobResult,
-  RestorePart,
-  VolumeJob,
-} from "../../../model/volume_backup.ts";
+import type { BackupPlan, JobKind, JobResult, VolumeJob } from "../../../model/volume_backup.ts";
+import type { RestorePart } from "../model/snapshot.ts";
 import {
   planBackups,
   recordPrune,

@@ -4,7 +4,7 @@ import { timeMs } from "../../../model/meta.ts";
 import { dataTitle } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
 import { isReplica, kinship } from "../../../model/volume_backup.ts";
-import type { PlannedRestore, Snapshot } from "../../../model/volume_backup.ts";
+import type { PlannedRestore, Snapshot } from "../model/snapshot.ts";
 import { managerWithoutSets, nodeWithoutSets, tooOld } from "./backups.ts";
 import { companions } from "../../../core/data/companions.ts";
 import { holdingsOf } from "./holdings.ts";

@@ -6,7 +6,7 @@ import { servicesMounting } from "../../../model/relations.ts";
 import { dataTitle } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
 import { isReplica, kinship } from "../../../model/volume_backup.ts";
-import type { Snapshot } from "../../../model/volume_backup.ts";
+import type { Snapshot } from "../model/snapshot.ts";
 import {
   hasWantedSlot,
   holdingAt,

@@ -5,8 +5,9 @@ import { isTemporary, retry } from "../../../base/retry.ts";
 import { nodesForBackups } from "../core/backups.ts";
 import { dataNames } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
-import { LOCKED_WORDS } from "../../../model/volume_backup.ts";
-import type { KeepRules, RepositoryAccess, VolumeJob } from "../../../model/volume_backup.ts";
+import { LOCKED_WORDS } from "../model/backup_repository.ts";
+import type { KeepRules, VolumeJob } from "../../../model/volume_backup.ts";
+import type { RepositoryAccess } from "../model/backup_repository.ts";
 import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
 

@@ -23,13 +23,9 @@ import { isFolder } from "../../../model/task_data.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
 import type { Volume } from "../../../model/volume.ts";
-import { accessOf } from "../../../model/volume_backup.ts";
-import type {
-  BackupRepository,
-  JobKind,
-  RepositoryAccess,
-  VolumeJob,
-} from "../../../model/volume_backup.ts";
+import { accessOf } from "../model/backup_repository.ts";
+import type { BackupRepository, JobKind, VolumeJob } from "../../../model/volume_backup.ts";
+import type { RepositoryAccess } from "../model/backup_repository.ts";
 import { BackupRequests, hostsOf, RETRY_MS, STOP_LOOK_MS } from "./backup_requests.ts";
 import type { BackupRequest } from "./backup_requests.ts";
 import { restore } from "./restores.ts";

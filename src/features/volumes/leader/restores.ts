@@ -8,7 +8,7 @@ import { hasDataLevel } from "../../../core/data/looks.ts";
 import { decodeFromNode } from "../../../model/from_agent.ts";
 import { uint } from "../../../model/json.ts";
 import { clusterOf } from "../../../model/view.ts";
-import { accessOf } from "../../../model/volume_backup.ts";
+import { accessOf } from "../model/backup_repository.ts";
 import type { VolumeJob } from "../../../model/volume_backup.ts";
 import type { BackupRequests } from "./backup_requests.ts";
 import type { VolumeWork } from "./work.ts";

@@ -5,8 +5,8 @@ import { nodesForBackups } from "../core/backups.ts";
 import { nodeName } from "../../../model/node.ts";
 import { dataTitle, isDataName } from "../../../model/task_data.ts";
 import { clusterOf } from "../../../model/view.ts";
-import { accessOf } from "../../../model/volume_backup.ts";
-import type { Snapshot } from "../../../model/volume_backup.ts";
+import { accessOf } from "../model/backup_repository.ts";
+import type { Snapshot } from "../model/snapshot.ts";
 import type { Backend } from "../../../api/backend.ts";
 import { answerOfNode } from "../../../api/node_answer.ts";
 

@@ -1,7 +1,7 @@
 import { FleetError } from "../../../../base/errors.ts";
 import { cronRule } from "../../../../model/cron_rule.ts";
 import { timeText } from "../../../../model/meta.ts";
-import { checkRepository } from "../../../../model/volume_backup.ts";
+import { checkRepository } from "../../model/backup_repository.ts";
 import type { BackupPlan } from "../../../../model/volume_backup.ts";
 import type { Transaction } from "../../../../core/store/transaction.ts";
 import type { ControlContext } from "../../../../core/control/context.ts";

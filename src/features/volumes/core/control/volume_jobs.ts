@@ -7,8 +7,9 @@ import type { Node } from "../../../../model/node.ts";
 import { dataTitle, isDataName, isFolder } from "../../../../model/task_data.ts";
 import type { View } from "../../../../model/view.ts";
 import type { Volume } from "../../../../model/volume.ts";
-import { isSnapshotId } from "../../../../model/volume_backup.ts";
-import type { RestorePart, VolumeJob } from "../../../../model/volume_backup.ts";
+import { isSnapshotId } from "../../model/snapshot.ts";
+import type { RestorePart } from "../../model/snapshot.ts";
+import type { VolumeJob } from "../../../../model/volume_backup.ts";
 import { goodBackup, nextBackupMs } from "../../../../core/data/backup_state.ts";
 import {
   backupNode,

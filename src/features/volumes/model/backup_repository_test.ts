@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { shownUrl } from "./volume_backup.ts";
+import { shownUrl } from "./backup_repository.ts";
 
 Deno.test("the whole password in a repository's address is hidden, also with an @ in it", () => {
   for (

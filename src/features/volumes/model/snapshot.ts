@@ -1,0 +1,49 @@
+import { list, obj, opt, str } from "../../../model/json.ts";
+import type { Infer } from "../../../model/json.ts";
+
+/**
+ * A snapshot of a volume, as lists show it. A snapshot of several volumes and folders has one entry
+ * for each, with the same id.
+ */
+export interface Snapshot {
+  readonly ID: string;
+  readonly Volume: string;
+  /**
+   * Host name of the node that held the data; absent if an older version of fleet made the
+   * snapshot.
+   */
+  readonly Node?: string;
+  /** The other volumes and folders in the snapshot. */
+  readonly With?: readonly string[];
+  /** The slots that used the data; absent if an older version of fleet made the snapshot. */
+  readonly Slots?: readonly string[];
+  /** Whether another cluster made the snapshot. */
+  readonly Foreign?: boolean;
+  readonly Time: string;
+  /** Size of the data; only known with restic 0.17 or newer. */
+  readonly Bytes?: number;
+}
+
+/** One volume or folder of a restore. */
+export const RestorePart = obj({
+  Name: str,
+  /** Absent for data that was set aside. */
+  Snapshot: opt(str),
+  /** When the snapshot was taken, or the data was set aside. */
+  Time: str,
+  /** The slots that use the data afterwards. */
+  Slots: list(str),
+});
+export type RestorePart = Infer<typeof RestorePart>;
+
+/** Data that one job restores on one node. */
+export interface PlannedRestore {
+  readonly NodeID: string;
+  readonly Node: string;
+  /** Sorted by name. */
+  readonly Parts: readonly RestorePart[];
+  readonly Warnings: readonly string[];
+}
+
+const SNAPSHOT = /^[0-9a-f]{8,64}$/;
+export const isSnapshotId = (text: string): boolean => SNAPSHOT.test(text);
