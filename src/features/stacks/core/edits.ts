@@ -1,0 +1,147 @@
+/** Remembers who has changed a stack's service other than with the person's own files. */
+import { specDifferences } from "../../../core/stack/differences.ts";
+import type { StackPlan } from "../../../core/stack/plan.ts";
+import type { Transaction } from "../../../core/store/transaction.ts";
+import type { Service } from "../../../model/service.ts";
+import type { ServiceSpec } from "../../../model/service_spec.ts";
+import { keepScaled } from "../../../model/scaling.ts";
+import { keepStopped } from "../../../model/stopped.ts";
+import { isCronjob } from "../../../model/schedule.ts";
+import type { View } from "../../../model/view.ts";
+import type { Edit, Version } from "../model/stack.ts";
+import { servicesOf } from "./data_list.ts";
+import { stackOf } from "./old_versions.ts";
+import type { PlannedFile } from "./writes.ts";
+
+/** The fields of each service that an edit of the stored file changes. */
+export type FileEdits = Readonly<Record<string, readonly string[]>>;
+
+const WHOLE = "";
+const MAX_CHANGES = 100;
+
+/** What a deployment would change back. It keeps restarts, stops and scaling by load. */
+function changedFields(deployed: ServiceSpec, now: ServiceSpec): string[] {
+  return specDifferences(keepStopped(keepScaled(deployed, now), now), now).map(({ field }) => field)
+    .filter((field) => field !== "ForceUpdate" && !(field === "Mode" && isCronjob(now)));
+}
+
+function put(tx: Transaction, edit: Pick<Edit, "ID" | "Stack" | "Deployed" | "Changes">): void {
+  const old = tx.get("edit", edit.ID);
+  const fields = { ...edit, Changes: edit.Changes.slice(-MAX_CHANGES) };
+  if (edit.Changes.length === 0) return old && tx.remove("edit", edit.ID);
+  if (!old) return void tx.create("edit", fields);
+  const { Deployed: _, ...rest } = old;
+  tx.update("edit", { ...rest, ...fields });
+}
+
+/** Notes a person's update or removal of a service that a deployment has left. */
+export function noteEdit(tx: Transaction, before: Service, Author: string): void {
+  const [Stack, ID] = [stackOf(before), before.Spec.Name ?? ""];
+  if (!tx.get("deployment", tx.get("stack", Stack)?.Current ?? "")) return;
+  const { Deployed = before.Spec, Changes: old = [] } = tx.get("edit", ID) ?? {};
+  const now = tx.get("service", before.ID)?.Spec;
+  const inFile = old.filter(({ Version }) => Version !== undefined);
+  if (!now) return put(tx, { ID, Stack, Changes: [...inFile, { Field: WHOLE, Author }] });
+  const fresh = changedFields(before.Spec, now);
+  const direct = changedFields(Deployed, now).map((Field) =>
+    old.find((one) => one.Field === Field && !one.Version && !fresh.includes(Field)) ??
+      { Field, Author }
+  );
+  put(tx, { ID, Stack, Changes: [...inFile, ...direct], ...(direct.length > 0 && { Deployed }) });
+}
+
+/**
+ * A deployment ends the direct changes of its services. One from the person's files, which has no
+ * `edits`, also ends those of the stored file.
+ */
+export function settleEdits(
+  tx: Transaction,
+  Stack: string,
+  { names, author: Author, number: Version, edits }: {
+    readonly names: readonly string[];
+    readonly author: string;
+    readonly number: number;
+    readonly edits: FileEdits | undefined;
+  },
+): void {
+  const removed = [...tx.all("edit")].filter((one) => one.Stack === Stack)
+    .map(({ ID }) => ID).filter((name) => !tx.byName("service", name));
+  for (const ID of new Set([...names, ...removed, ...Object.keys(edits ?? {})])) {
+    const fields = edits?.[ID] ?? [];
+    const kept = (tx.get("edit", ID)?.Changes ?? [])
+      .filter((one) => edits && one.Version && !fields.includes(one.Field));
+    put(tx, { ID, Stack, Changes: [...kept, ...fields.map((Field) => ({ Field, Author, Version }))] });
+  }
+}
+
+/** The fields that a plan changes. */
+export const editsOf = ({ services, gone }: StackPlan): FileEdits =>
+  Object.fromEntries([
+    ...services.map(({ name, current, changes }) => [
+      name,
+      current ? changes.map(({ field }) => field) : [WHOLE],
+    ]),
+    ...gone.map(({ Spec }) => [Spec.Name, [WHOLE]]),
+  ]);
+
+/**
+ * One warning for each change made elsewhere that a deployment undoes. The editor starts from the
+ * stored file, so only a deployment from the person's own files can undo a change of that.
+ */
+export function undoneChanges(
+  view: View,
+  { plan, files, current, fromFiles }: {
+    readonly plan: StackPlan;
+    readonly files: readonly PlannedFile[];
+    readonly current: Version | undefined;
+    readonly fromFiles: boolean;
+  },
+): string[] {
+  // After the removal of all services, to create them again undoes nothing.
+  if (!current || servicesOf(view, current.Stack).length === 0) return [];
+  const services = Object.entries(editsOf(plan)).flatMap(([name, fields]) =>
+    (view.get("edit", name)?.Changes ?? [])
+      .filter(({ Field, Version }) => fields.includes(Field) && (fromFiles || !Version))
+      .map(({ Field, Author, Version }) => {
+        const where = Version ? ` in version ${Version}` : "";
+        const what = Field !== WHOLE
+          ? `changed ${Field}`
+          : view.byName("service", name)
+          ? "added it"
+          : "removed it";
+        return `service ${name}: ${Author} has ${what}${where}, and this deployment undoes that`;
+      })
+  );
+  const rotated = files.flatMap(({ kind, name, step, current: now }) => {
+    const was = current.Parts?.Files.find(({ Kind, Name }) => Kind === kind && Name === name)?.ID;
+    if (step !== "rotate" || was === undefined || was === now?.ID) return [];
+    const entry = [...view.all("audit")]
+      .find(({ ObjectID, Action, Refusal }) =>
+        ObjectID === was && Action === `${kind}.rotate` && !Refusal
+      );
+    const author = entry?.Actor ?? "somebody";
+    return `${kind} ${name}: ${author} has changed its data, and this deployment undoes that`;
+  });
+  return [...services, ...rotated];
+}
+
+/** One sentence for each service that is not as the stack's newest version has left it. */
+export function differencesOf(view: View, { Stack, Parts }: Version): string[] {
+  if (servicesOf(view, Stack).length === 0) return [];
+  return (Parts?.Services ?? []).flatMap(({ Name }) => {
+    const direct = (view.get("edit", Name)?.Changes ?? []).filter(({ Version }) => !Version);
+    const service = view.byName("service", Name);
+    if (!service) return direct.length > 0 ? `${direct[0]!.Author} has removed ${Name}` : [];
+    const changes = [...Map.groupBy(direct.filter(({ Field }) => Field), (one) => one.Author)];
+    if (changes.length === 0 && wasRolledBack(view, Stack, service)) return `${Name} was rolled back`;
+    return changes.map(([author, all]) =>
+      `${author} has changed ${all.map(({ Field }) => Field).join(", ")} of ${Name}`
+    );
+  });
+}
+
+function wasRolledBack(view: View, stack: string, { ID, UpdateStatus }: Service): boolean {
+  const { Services = [] } = view.get("deployment", view.get("stack", stack)?.Current ?? "") ?? {};
+  return UpdateStatus?.State === "rollback_completed" &&
+    Services.some((one) => one.ID === ID && one.State === "rolled-back");
+}

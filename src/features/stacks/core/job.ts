@@ -1,0 +1,65 @@
+/** Takes a deployment one step further. All its state is in the store, so any leader can do that. */
+import { FleetError } from "../../../base/errors.ts";
+import { removeNetwork } from "../../../core/control/networks.ts";
+import type { Transaction } from "../../../core/store/transaction.ts";
+import { canonical } from "../../../model/json.ts";
+import { timeMs } from "../../../model/meta.ts";
+import { nodeName } from "../../../model/node.ts";
+import type { ServiceSpec } from "../../../model/service_spec.ts";
+import { isTerminal } from "../../../model/task_state.ts";
+import { Deployment } from "../model/stack.ts";
+import { judge } from "./judge.ts";
+
+/** @returns when to call again, even if nothing changes */
+export function advance(tx: Transaction, id: string): number | undefined {
+  const before = tx.get("deployment", id);
+  if (!before || before.Step === "done") return undefined;
+  const { next, wakeAtMs } = before.Step === "stop"
+    ? { next: stop(tx, before), wakeAtMs: timeMs(before.Until) }
+    : judge(tx, before, tx.nowMs);
+  const text = (one: Deployment) => JSON.stringify(canonical(Deployment, one));
+  if (text(next) !== text(before)) tx.update("deployment", next);
+  if (next.Result === "converged") release(tx, next);
+  return next.Step === "done" ? undefined : wakeAtMs;
+}
+
+export function withConstraints(spec: ServiceSpec, Constraints: readonly string[]): ServiceSpec {
+  const task = spec.TaskTemplate;
+  return { ...spec, TaskTemplate: { ...task, Placement: { ...task?.Placement, Constraints } } };
+}
+
+/** The tasks of a takeover have their data now, so they need no constraint. No task is replaced. */
+function release(tx: Transaction, { Services }: Deployment): void {
+  for (const { ID, Held } of Services) {
+    const service = Held === undefined ? undefined : tx.get("service", ID);
+    const all = service?.Spec.TaskTemplate?.Placement?.Constraints ?? [];
+    if (!service || !all.includes(Held!)) continue;
+    const Spec = withConstraints(service.Spec, all.filter((one) => one !== Held));
+    tx.update("service", { ...service, Spec });
+  }
+}
+
+/** Waits for the tasks of the removed services, and then removes the networks. */
+function stop(tx: Transaction, job: Deployment): Deployment {
+  const { Stack, Services, Networks = [] } = job;
+  const busy = Services.flatMap(({ ID }) => [...tx.tasksOfService(ID)])
+    .filter(({ Status }) => !isTerminal(Status.State))
+    .flatMap(({ NodeID = "" }) => tx.get("node", NodeID) ?? []);
+  if (busy.some(({ Status }) => Status.State !== "down")) {
+    const Reason = `tasks of ${Stack} have not stopped: see "fleet stack ps ${Stack}"`;
+    return tx.nowMs < timeMs(job.Until) ? job : { ...job, Step: "done", Result: "failed", Reason };
+  }
+  const Warnings = [...new Set(busy.map(nodeName))]
+    .map((name) => `node ${name} is down: it stops its tasks when it is back`);
+  for (const id of Networks) {
+    const name = tx.get("network", id)?.Spec.Name;
+    try {
+      if (name !== undefined) removeNetwork({ tx }, { id });
+    } catch (error) {
+      if (!(error instanceof FleetError)) throw error;
+      Warnings.push(`network ${name} stays: ${error.message}`);
+    }
+  }
+  const stopped = Services.map((one) => ({ ...one, State: "ready" as const }));
+  return { ...job, Services: stopped, Warnings, Step: "done", Result: "converged" };
+}

@@ -1,0 +1,175 @@
+/** The one verdict on a deployment, whoever has started it and whether or not a client waits. */
+import { isEvicted } from "../../../core/orchestrator/slots.ts";
+import { awaitedBy } from "../../../model/data_waits.ts";
+import { dependenciesOf } from "../../../model/dependencies.ts";
+import { timeMs, timeText } from "../../../model/meta.ts";
+import { isJobMode, modeOf } from "../../../model/service.ts";
+import type { Service } from "../../../model/service.ts";
+import type { Task } from "../../../model/task.ts";
+import { mayFinish } from "../../../model/task_endings.ts";
+import { isRollingOut } from "../../../model/update_status.ts";
+import type { View } from "../../../model/view.ts";
+import type { Deployment, Progress } from "../model/stack.ts";
+import { MAX_SENTENCE_CHARS } from "./keep_version.ts";
+import { startedMs, stateOf } from "./service_state.ts";
+import type { ServiceState } from "./service_state.ts";
+
+/** Tasks must run for this long, unless the service has a monitor time. */
+const STABLE_MS = 5_000;
+/** What `fleet up` waits: long enough to notice a program that refuses its settings. */
+const QUICK_MS = 1_000;
+/** For this long after the verdict, a crash or a recovery still changes it. */
+const WATCH_MS = 300_000;
+/** A failed deployment has recovered once all tasks have run for this long. */
+const RECOVERED_MS = 60_000;
+/** A takeover gives up on a service after so many failed tasks, because the project is down. */
+const MAX_TAKEOVER_FAILURES = 4;
+
+interface Look {
+  readonly progress: Progress;
+  /** From when on the service meets the goal, and is stable. Infinity while it does not run. */
+  readonly readyMs: number;
+  readonly stableMs: number;
+  readonly tasks: readonly Task[];
+}
+
+/** Returns the record as it should be now, and when time alone can change it. */
+export function judge(
+  view: View,
+  before: Deployment,
+  nowMs: number,
+): { next: Deployment; wakeAtMs: number } {
+  const untilMs = timeMs(before.Until);
+  const isWatch = before.Step === "watch";
+  // Once somebody has changed a service, its tasks no longer tell about this version.
+  const isOutdated = ({ ID, Spec }: Progress) =>
+    view.get("service", ID)?.SpecVersion?.Index !== Spec;
+  if (isWatch && (nowMs >= untilMs || before.Services.some(isOutdated))) {
+    return { next: { ...before, Step: "done" }, wakeAtMs: untilMs };
+  }
+  const looks = withDependents(before.Services.map((one) => lookAt(view, before, one, nowMs)));
+  const last = (time: (look: Look) => number) => Math.max(0, ...looks.map(time));
+  const hasFailed = ({ progress }: Look) => progress.Reason !== undefined;
+  const failed = looks.some(hasFailed);
+  const [readyMs, stableMs] = [last((one) => one.readyMs), last((one) => one.stableMs)];
+  const times = [...looks.flatMap((one) => [one.readyMs, one.stableMs]), stableMs + RECOVERED_MS];
+  const wakeAtMs = Math.min(untilMs, ...times.filter((time) => time > nowMs));
+  const open = {
+    ...before,
+    Services: looks.map(({ progress }) => progress),
+    ...(!before.ReachedAt && readyMs <= nowMs && { ReachedAt: timeText(nowMs) }),
+  };
+  const watch = isWatch ? {} : { Step: "watch", Until: timeText(nowMs + WATCH_MS) } as const;
+  const end = (next: Deployment) => ({ next, wakeAtMs });
+  const { Reason: _, ...fine } = open;
+  if (before.Result === "failed") {
+    const hasRecovered = stableMs + RECOVERED_MS <= nowMs && !failed;
+    return end(hasRecovered ? { ...fine, Result: "converged" } : before);
+  }
+  if (!failed && (isWatch || stableMs <= nowMs)) {
+    return end(isWatch ? before : { ...fine, ...watch, Result: "converged" });
+  }
+  const isDecided = failed && (open.ReachedAt || before.FailsFast ||
+    looks.every((one) => hasFailed(one) || one.readyMs <= nowMs));
+  // A deployment that has met its goal gets the time to become stable.
+  const isLate = nowMs >= untilMs && !(open.ReachedAt && stableMs < Infinity);
+  if (!isDecided && !isLate) return { next: open, wakeAtMs: Math.max(wakeAtMs, nowMs + 1) };
+  const Reason = `did not converge within ${Math.round(before.TimeoutMs / 1000)} s`;
+  const Services = looks.map(({ progress, stableMs }): Progress =>
+    isDecided || progress.Reason || stableMs <= nowMs || progress.State === "ready" && !open.ReachedAt
+      ? progress
+      : { ...progress, State: "failed", Reason }
+  );
+  return end({ ...open, ...watch, Services, Result: "failed", Reason: reasonOf(Services) });
+}
+
+const reasonOf = (services: readonly Progress[]): string =>
+  services.filter(({ Reason }) => Reason)
+    .map(({ Name, Reason, Trouble }) =>
+      [Name, Reason, Reason!.includes(Trouble?.Err ?? "") ? [] : Trouble!.Err].flat().join(": ")
+    ).join("\n").slice(0, MAX_SENTENCE_CHARS);
+
+function lookAt(view: View, job: Deployment, before: Progress, nowMs: number): Look {
+  const { Reason: _, Trouble: __, ...kept } = before;
+  const service = view.get("service", before.ID);
+  if (!service) {
+    const progress = { ...kept, State: "failed", Reason: "the service was removed" } as const;
+    return { progress, readyMs: Infinity, stableMs: Infinity, tasks: [] };
+  }
+  const state = stateOf(view, service, before.Changed);
+  const { tasks, sinceMs = Infinity, isHealthy } = state;
+  const update = before.Changed ? service.UpdateStatus?.State : undefined;
+  const failure = state.failure ?? crashOf(job, before, service, state, nowMs);
+  const Reason = failure ?? state.sickness;
+  const monitorMs = (service.Spec.UpdateConfig?.Monitor ?? 0) / 1e6 || STABLE_MS;
+  const isStable = isHealthy && !failure && !(before.Changed && isRollingOut(service));
+  const stableMs = isStable ? sinceMs + (update === "completed" ? 0 : monitorMs) : Infinity;
+  const needsHealth = job.Goal !== "started" || isAwaited(view, job, before.Name);
+  const readyMs = failure || update === "rollback_started" || needsHealth && !isHealthy
+    ? Infinity
+    : job.Goal === "stable" || before.Changed && service.Spec.UpdateConfig
+    ? (isHealthy ? stableMs : sinceMs + monitorMs)
+    : sinceMs + (before.Changed ? QUICK_MS : 0);
+  const State = update === "rollback_completed"
+    ? "rolled-back"
+    : Reason
+    ? "failed"
+    : readyMs <= nowMs
+    ? "ready"
+    : "waiting";
+  const troubled = State === "ready"
+    ? undefined
+    : newestError(Reason ? [...view.tasksOfService(service.ID)] : tasks);
+  const Trouble = troubled &&
+    { Task: troubled.ID, Err: troubled.Status.Err!.slice(0, MAX_SENTENCE_CHARS) };
+  const progress: Progress = { ...kept, State, ...(Reason && { Reason }), ...(Trouble && { Trouble }) };
+  return { progress, readyMs, stableMs, tasks };
+}
+
+/**
+ * Until the goal is met, a crash decides nothing: many apps end until their database answers.
+ * Afterwards it counts until the task that followed has run for a while.
+ */
+function crashOf(
+  { ReachedAt, FailsFast }: Deployment,
+  { Changed }: Progress,
+  { Spec, Schedule }: Service,
+  { tasks, sinceMs = Infinity }: ServiceState,
+  nowMs: number,
+): string | undefined {
+  const ended = tasks.filter((task) => {
+    const { State } = task.Status;
+    const isEarly = State === "complete" && !mayFinish(Spec) && !isJobMode(modeOf(Spec));
+    return (State === "failed" || State === "rejected" || isEarly) && !isEvicted(task);
+  });
+  if (!ReachedAt) {
+    return FailsFast && ended.length >= MAX_TAKEOVER_FAILURES ? "its tasks keep failing" : undefined;
+  }
+  if (!Changed || Schedule || sinceMs + RECOVERED_MS <= nowMs) return undefined;
+  const crash = ended.find((task) => task.RunningAt && timeMs(task.Status.Timestamp) >= timeMs(ReachedAt));
+  if (!crash) return undefined;
+  const seconds = Math.round((timeMs(crash.Status.Timestamp) - startedMs(crash)) / 1000);
+  return `a task has ended ${Math.max(0, seconds)} s after its start`;
+}
+
+const isAwaited = (view: View, { Services }: Deployment, service: string): boolean =>
+  Services.flatMap(({ ID }) => dependenciesOf(view.get("service", ID)?.Spec ?? {}))
+    .some(({ name, condition }) => name === service && condition === "service_healthy");
+
+/** A service fails with one that it waits for. Dependencies come first in the list. */
+function withDependents(looks: readonly Look[]): Look[] {
+  const failed = new Set<string>();
+  return looks.map((look) => {
+    const cause = look.tasks.filter(({ DesiredState }) => DesiredState !== "shutdown")
+      .flatMap(awaitedBy).find((name) => failed.has(name));
+    const Reason = look.progress.Reason ?? (cause && `it waits for ${cause}, which has failed`);
+    if (Reason && look.progress.State !== "rolled-back") failed.add(look.progress.Name);
+    if (!Reason || look.progress.Reason) return look;
+    return { ...look, progress: { ...look.progress, State: "failed", Reason } };
+  });
+}
+
+function newestError(tasks: readonly Task[]): Task | undefined {
+  return tasks.filter(({ Status }) => Status.Err)
+    .sort((a, b) => timeMs(b.CreatedAt) - timeMs(a.CreatedAt) || (a.ID < b.ID ? -1 : 1))[0];
+}

@@ -1,0 +1,201 @@
+import { FleetError } from "../../../base/errors.ts";
+import { performNoted } from "../../../core/control/audit.ts";
+import type { Asker } from "../../../core/control/audit.ts";
+import type { ControlContext } from "../../../core/control/context.ts";
+import type { Handlers } from "../../../core/control/feature.ts";
+import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
+import { withoutSubnets } from "../../../core/control/node_networks.ts";
+import type { Transaction } from "../../../core/store/transaction.ts";
+import { timeText } from "../../../model/meta.ts";
+import type { View } from "../../../model/view.ts";
+import { DEFAULT_TIMEOUT_MS, recordId } from "../model/stack.ts";
+import type { Deployment, Progress, StackData } from "../model/stack.ts";
+import { servicesOf, storeStack } from "./data_list.ts";
+import { settleEdits } from "./edits.ts";
+import type { FileEdits } from "./edits.ts";
+import { currentVersion, findVersion, historyOf } from "./history.ts";
+import { advance } from "./job.ts";
+import { forget, keepVersion, MAX_SENTENCE_CHARS } from "./keep_version.ts";
+import type { NewVersion } from "./keep_version.ts";
+import { withCurrentIds } from "./writes.ts";
+import type { Write } from "./writes.ts";
+
+/** Time for the tasks to stop, in addition to their grace period. */
+const STOP_MARGIN_MS = 120_000;
+const MAX_TIMEOUT_MS = 7 * 24 * 3_600_000;
+
+/** A subnet that a node still reports, although it no longer has it. */
+export interface FreedSubnet {
+  readonly nodeId: string;
+  readonly subnet: string;
+}
+
+interface Methods {
+  /** Makes the writes, stores the version and starts its deployment: all of that, or nothing. */
+  "stack.deploy": {
+    args: {
+      name: string;
+      author: string;
+      version: NewVersion;
+      writes?: readonly Write[];
+      /** The services to wait for. */
+      services: readonly Pick<Progress, "Name" | "Changed" | "Held">[];
+      /** The services of the file that the deployment leaves out. */
+      others?: readonly string[];
+      job?: Partial<Pick<Deployment, "Goal" | "TimeoutMs" | "FailsFast">>;
+      data?: readonly StackData[];
+      edits?: FileEdits;
+      freed?: readonly FreedSubnet[];
+      /** The newest version that has run, as the plan has seen it. */
+      basedOn?: number;
+    };
+    result: { number: number; deployment: Deployment };
+  };
+  /** Removes services, and their networks once the tasks have stopped. */
+  "stack.down": {
+    args: { name: string; services: readonly string[]; networks: readonly string[] };
+    result: { deployment: Deployment };
+  };
+  /** Stops the updates that the current deployment has begun. */
+  "stack.cancel": { args: { name: string }; result: null };
+  /** Stores the verdict of a client of 0.2.0. */
+  "stack.conclude": {
+    args: { name: string; number: number; result: "converged" | "failed"; reason: string };
+    result: null;
+  };
+  /** Removes the history. The list of data stays, as the volumes do. */
+  "stack.forget": { args: { name: string }; result: null };
+}
+
+declare module "../../../core/control/methods.ts" {
+  interface ControlMethods extends Methods {}
+}
+
+/** @throws FleetError unavailable */
+export const checkManagersDeploy = (view: View): void =>
+  checkManagersKnow(view, "stacks", "stored stacks", 3);
+
+export const methods: Handlers<keyof Methods> = {
+  "stack.deploy"(context, args, asker) {
+    const { tx } = context;
+    const { name, author, version, services, writes = [], basedOn } = args;
+    checkManagersDeploy(tx);
+    if (basedOn !== undefined && basedOn !== (currentVersion(tx, name)?.Number ?? 0)) {
+      throw new FleetError("out-of-sequence", `${name} was deployed meanwhile: deploy it again`);
+    }
+    for (const { nodeId, subnet } of args.freed ?? []) withoutSubnets(tx, nodeId, [subnet]);
+    write(context, name, writes, asker);
+    const names = services.map(({ Name }) => Name);
+    const isIdle = writes.length === 0 && !services.some(({ Changed }) => Changed);
+    const all = [...names, ...args.others ?? []];
+    const number = keepVersion(tx, { stack: name, author, version, services: all, isIdle });
+    const ID = recordId(name, number);
+    if (version.Aborted !== undefined) {
+      const ended = { ...newJob(tx, name), Step: "done", Result: "aborted" } as const;
+      return { number, deployment: tx.create("deployment", { ID, ...ended }) };
+    }
+    settleEdits(tx, name, { names, author, number, edits: args.edits });
+    // A second `fleet up` joins the deployment that the first one has begun.
+    const open = tx.get("deployment", ID);
+    const Services = services.flatMap((one): Progress[] => {
+      const service = tx.byName("service", one.Name);
+      if (!service) return [];
+      const Spec = service.SpecVersion?.Index ?? 0;
+      const was = open?.Step !== "done" &&
+        open?.Services.find((old) => old.ID === service.ID && old.Spec === Spec);
+      return [{ ...one, ID: service.ID, Spec, ...was, State: "waiting" }];
+    });
+    const job = { ...newJob(tx, name, args.job), Services };
+    return { number, deployment: start(tx, { ID, ...job }, args.data) };
+  },
+  "stack.down"(context, { name, services, networks }, asker) {
+    const { tx } = context;
+    checkManagersDeploy(tx);
+    const going = servicesOf(tx, name).filter(({ ID }) => services.includes(ID));
+    const graces = going.map(({ Spec }) => Spec.TaskTemplate?.ContainerSpec?.StopGracePeriod ?? 0);
+    const TimeoutMs = Math.round(Math.max(0, ...graces) / 1e6) + STOP_MARGIN_MS;
+    const removals = going.map(({ ID: id }): Write => ({ method: "service.remove", args: { id } }));
+    write(context, name, removals, asker);
+    const Services = going.map(({ ID, Spec: { Name = "" } }): Progress => (
+      { ID, Name, Changed: true, Spec: 0, State: "waiting" }
+    ));
+    const job = { ...newJob(tx, name, { TimeoutMs }), Services, Networks: networks };
+    return { deployment: start(tx, { ID: recordId(name, "down"), ...job, Step: "stop" }) };
+  },
+  "stack.cancel"({ tx }, { name }) {
+    const open = currentDeployment(tx, name);
+    if (open?.Result !== "deploying") {
+      throw new FleetError(
+        "conflict",
+        `no deployment of ${name} is under way: "fleet stack rollback ${name}" undoes the last one`,
+      );
+    }
+    for (const { ID, Changed } of open.Services) {
+      const service = tx.get("service", ID);
+      if (!Changed || service?.UpdateStatus?.State !== "updating") continue;
+      const { Order: _, ...status } = service.UpdateStatus;
+      const paused = { State: "paused", Message: "the deployment was cancelled" } as const;
+      tx.update("service", { ...service, UpdateStatus: { ...status, ...paused } });
+    }
+    tx.update("deployment", { ...open, Step: "done", Result: "cancelled" });
+    return null;
+  },
+  "stack.conclude"({ tx }, { name, number, result: Result, reason }) {
+    const record = tx.get("deployment", findVersion(tx, name, number).version.ID);
+    // The wait for a replaced version has watched the tasks of a newer one.
+    if (!record || !["deploying", "converged", "failed"].includes(record.Result)) return null;
+    const Reason = reason.slice(0, MAX_SENTENCE_CHARS);
+    tx.update("deployment", { ...record, Step: "done", Result, Reason });
+    return null;
+  },
+  "stack.forget"({ tx }, { name }) {
+    for (const kept of historyOf(tx, name)) forget(tx, kept);
+    for (const table of ["deployment", "edit"] as const) {
+      for (const { ID, Stack } of [...tx.all(table)]) if (Stack === name) tx.remove(table, ID);
+    }
+    const stack = tx.get("stack", name);
+    if (stack?.Data.length === 0) tx.remove("stack", name);
+    // A new stack of this name chooses its own rules.
+    else if (stack) tx.update("stack", { ...stack, Rules: "swarm" });
+    return null;
+  },
+};
+
+export const currentDeployment = (view: View, stack: string): Deployment | undefined =>
+  view.get("deployment", view.get("stack", stack)?.Current ?? "");
+
+/** Notes the data of the services first, because the writes may remove them. */
+function write(context: ControlContext, stack: string, writes: readonly Write[], asker?: Asker) {
+  if (writes.length > 0) storeStack(context.tx, stack);
+  for (const one of writes) {
+    const { method, args } = withCurrentIds(context.tx, one);
+    performNoted(context, method, args, asker);
+  }
+}
+
+type Job = Omit<Deployment, "Version" | "CreatedAt" | "UpdatedAt">;
+
+function newJob(tx: Transaction, Stack: string, wish: Partial<Job> = {}): Omit<Job, "ID"> {
+  const TimeoutMs = Math.min(wish.TimeoutMs ?? DEFAULT_TIMEOUT_MS, MAX_TIMEOUT_MS);
+  const Until = timeText(tx.nowMs + TimeoutMs);
+  const begin = { Step: "judge", Result: "deploying", Goal: "stable", Services: [] } as const;
+  return { Stack, ...begin, ...wish, TimeoutMs, Until };
+}
+
+/** Makes `job` the stack's one deployment. If nothing has changed, its verdict comes at once. */
+function start(tx: Transaction, job: Job, Data: readonly StackData[] = []): Deployment {
+  const last = currentDeployment(tx, job.Stack);
+  if (last && last.Step !== "done") {
+    const Result = last.Result === "deploying" ? "replaced" : last.Result;
+    tx.update("deployment", { ...last, Step: "done", Result });
+  }
+  storeStack(tx, job.Stack, { Data, Current: job.ID });
+  const same = tx.get("deployment", job.ID);
+  if (!same) tx.create("deployment", job);
+  else {
+    const { Version, CreatedAt, UpdatedAt } = same;
+    tx.update("deployment", { ...job, Version, CreatedAt, UpdatedAt });
+  }
+  advance(tx, job.ID);
+  return tx.get("deployment", job.ID)!;
+}

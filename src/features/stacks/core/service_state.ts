@@ -1,0 +1,88 @@
+/** How far one service of a deployment has come. */
+import { orchestrate } from "../../../core/orchestrator/orchestrate.ts";
+import { isDirty } from "../../../core/orchestrator/dirty.ts";
+import { waitsForPerson } from "../../../model/data_waits.ts";
+import { timeMs } from "../../../model/meta.ts";
+import { isJobMode, modeOf, replicasOf } from "../../../model/service.ts";
+import type { Service } from "../../../model/service.ts";
+import type { Task } from "../../../model/task.ts";
+import { failedForGood, finishedTasks, lastTasks } from "../../../model/task_endings.ts";
+import { healthFailure, poorHealth } from "../../../model/task_health.ts";
+import { isRollingOut } from "../../../model/update_status.ts";
+import type { View } from "../../../model/view.ts";
+
+export interface ServiceState {
+  /** The tasks of the current spec and run, without those on nodes that are down. */
+  readonly tasks: readonly Task[];
+  /** Since when all its tasks run, or have done their work. */
+  readonly sinceMs: number | undefined;
+  readonly isHealthy: boolean;
+  /** Why waiting longer would not help. `sickness` counts only for a client that waits for health. */
+  readonly failure: string | undefined;
+  readonly sickness: string | undefined;
+}
+
+/** @param isChanged an unchanged service has the update status of an earlier deployment */
+export function stateOf(view: View, service: Service, isChanged: boolean): ServiceState {
+  const run = service.JobStatus?.JobIteration.Index ?? 0;
+  const tasks = [...view.tasksOfService(service.ID)].filter((task) => {
+    const node = view.get("node", task.NodeID ?? "");
+    const isLost = node?.Status.State === "down" && task.Status.State !== "complete";
+    return !isLost && (task.JobIteration?.Index ?? 0) === run && !isDirty(service, task, node);
+  });
+  const wanted = tasks.filter(({ DesiredState }) => ["ready", "running"].includes(DesiredState));
+  return {
+    tasks,
+    sinceMs: isJobMode(modeOf(service.Spec))
+      ? (hasCompleted(service, tasks) ? 0 : undefined)
+      : runsSince(service, tasks, wanted),
+    isHealthy: !wanted.some(({ Status }) => poorHealth(Status)),
+    failure: (isChanged ? updateFailure(service) : undefined) ?? taskFailure(view, service, tasks),
+    sickness: healthFailure(tasks),
+  };
+}
+
+function runsSince({ Spec, Schedule }: Service, tasks: Task[], wanted: Task[]): number | undefined {
+  const running = wanted.filter(({ Status, DesiredState }) =>
+    Status.State === "running" && DesiredState === "running"
+  );
+  // A scheduled service rests after a run, whatever its result.
+  const ended = (Schedule ? lastTasks : finishedTasks)(Spec, tasks);
+  const count = modeOf(Spec) === "global" ? 1 : replicasOf(Spec);
+  if (running.length < wanted.length || running.length + ended.length < count) return undefined;
+  return running.reduce((last, task) => Math.max(last, startedMs(task)), 0);
+}
+
+export const startedMs = ({ RunningAt, Status }: Task): number =>
+  timeMs(RunningAt ?? Status.Timestamp);
+
+/** A deployment starts no run of a scheduled job, so it waits for none. */
+function hasCompleted({ Spec, Schedule }: Service, tasks: Task[]): boolean {
+  if (Schedule || workingSchedule(Spec)) return true;
+  const done = tasks.filter(({ Status }) => Status.State === "complete");
+  const job = Spec.Mode?.ReplicatedJob;
+  if (job) return done.length >= (job.TotalCompletions ?? job.MaxConcurrent ?? 1);
+  return done.length > 0 && tasks.every((task) => done.some((one) => one.NodeID === task.NodeID));
+}
+
+function updateFailure({ UpdateStatus }: Service): string | undefined {
+  const { State, Message = "" } = UpdateStatus ?? {};
+  if (State === "paused") return `service update paused: ${Message}`;
+  if (State === "rollback_paused") return `service rollback paused: ${Message}`;
+  return State === "rollback_completed" ? Message : undefined;
+}
+
+function taskFailure(view: View, service: Service, tasks: Task[]): string | undefined {
+  const stuck = tasks.find(waitsForPerson);
+  if (stuck) return "it cannot get at its data";
+  // A rollout has its own verdict, and a schedule has its next run.
+  if (isRollingOut(service) || service.Schedule) return undefined;
+  const failed = failedForGood(service.Spec, tasks);
+  if (!failed) return undefined;
+  // The orchestrator may not have seen the new spec yet.
+  const situation = { view, nowMs: timeMs(service.UpdatedAt), newId: () => "next" };
+  if (orchestrate(situation, service.ID).changes.some(({ op }) => op === "create")) return;
+  return `${
+    failed.Status.Err ?? "a task failed"
+  }, and its restart policy allows no other try: mend the cause, then use "fleet service update --force ${service.Spec.Name}"`;
+}

@@ -1,0 +1,52 @@
+import { Transaction } from "../../../core/store/transaction.ts";
+import type { Applied, View } from "../../../model/view.ts";
+import type { Reconciler } from "../../../roles/manager/control_loop.ts";
+import { STACK_LABEL } from "../../../core/stack/naming.ts";
+import { advance } from "../core/job.ts";
+import { migrate } from "../core/migration.ts";
+import { isOldVersion, stackOf } from "../core/old_versions.ts";
+
+const openJobs = (view: View): string[] =>
+  [...view.all("deployment")].filter(({ Step }) => Step !== "done").map(({ ID }) => ID).sort();
+
+const oldStacks = (view: View): string[] =>
+  [...new Set([...view.all("config")].filter(isOldVersion).map(stackOf))].sort();
+
+function jobsOf(change: Applied, view: View): string[] {
+  if (change.table === "deployment") return [change.object.ID];
+  if (change.table === "node") {
+    return change.object.Status.State === change.previous?.Status.State ? [] : openJobs(view);
+  }
+  const labels = change.table === "task"
+    ? change.object.ServiceAnnotations?.Labels
+    : change.table === "service"
+    ? change.object.Spec.Labels
+    : undefined;
+  const id = view.get("stack", labels?.[STACK_LABEL] ?? "")?.Current;
+  return id === undefined ? [] : [id];
+}
+
+/** The leader's loops: one carries out the deployments, and one migrates older stacks. */
+export const stackReconcilers = (): Reconciler[] => [{
+  name: "deployments",
+  tables: ["deployment", "service", "task", "node"],
+  allKeys: openJobs,
+  keysOf: jobsOf,
+  reconcile(view, id, nowMs) {
+    const tx = new Transaction(view, nowMs);
+    const wakeAtMs = advance(tx, id);
+    return { changes: tx.changes(), ...(wakeAtMs !== undefined && { wakeAtMs }) };
+  },
+}, {
+  name: "older stacks",
+  // The cluster's object changes when the last manager is upgraded.
+  tables: ["config", "cluster"],
+  allKeys: oldStacks,
+  keysOf: ({ table, object }, view) =>
+    table !== "config" ? oldStacks(view) : isOldVersion(object) ? [stackOf(object)] : [],
+  reconcile(view, stack, nowMs) {
+    const tx = new Transaction(view, nowMs);
+    migrate(tx, stack);
+    return { changes: tx.changes() };
+  },
+}];

@@ -1,0 +1,34 @@
+/** What the versions of stacks need for a rollback, besides their files. */
+import type { View } from "../../../model/view.ts";
+import type { Version } from "./stack.ts";
+
+type Parts = NonNullable<Version["Parts"]>;
+
+/** Reads the label of a version of 0.2.0. Each line is `KIND NAME VALUE [PLATFORMS]`. */
+export function oldParts(
+  labels: Readonly<Record<string, string>> | undefined,
+): { changed: string[]; Parts?: Parts } {
+  const text = labels?.["io.fleet.stack-parts"];
+  if (text === undefined) return { changed: [] };
+  const lines = text.split("\n").map((line) => line.split(" "));
+  const Services = lines.filter(([kind]) => kind === "image")
+    .map(([, Name = "", Image = "", all = ""]) => ({
+      Name,
+      Image,
+      Platforms: all.split(",").filter(Boolean),
+    }));
+  const Files = lines.flatMap(([Kind, Name = "", ID = ""]): Parts["Files"] =>
+    Kind === "secret" || Kind === "config" ? [{ Kind, Name, ID }] : []
+  );
+  const changed = lines.flatMap(([kind, name = ""]) => kind === "changed" ? [name] : []);
+  return { changed, Parts: { Services, Files } };
+}
+
+/** The parts of all versions of all stacks, also of those that still wait for their migration. */
+export function* keptParts(view: View): Iterable<Parts & { readonly Stack: string }> {
+  for (const { Parts, Stack } of view.all("version")) if (Parts) yield { ...Parts, Stack };
+  for (const { Spec: { Labels } } of view.all("config")) {
+    const { Parts } = oldParts(Labels);
+    if (Parts) yield { ...Parts, Stack: Labels!["com.docker.stack.namespace"] ?? "" };
+  }
+}

@@ -1,0 +1,163 @@
+/** What clients send to deploy a stack, and what they get back. */
+import { bool, int, list, map, obj, oneOf, opt, str, uint } from "../../../model/json.ts";
+import type { Infer } from "../../../model/json.ts";
+import { StackProject } from "../../../model/stack_project.ts";
+import { Goal, Rules } from "./stack.ts";
+import type { Deployment, DeploymentResult, Stack } from "./stack.ts";
+
+/** The source of a bind mount, as `ProjectPath` describes it. */
+const FoundPath = obj({
+  source: str,
+  relative: opt(str),
+  isShort: bool,
+  state: oneOf(["missing", "empty", "filled"]),
+  packed: opt(str),
+  obstacle: opt(str),
+  hasDatabase: opt(bool),
+});
+
+/** What only the machine with the project's files knows. */
+const Folder = obj({
+  Path: str,
+  Home: str,
+  /** The id of the node that has the folder, if it is on one. */
+  Node: opt(str),
+  /** The root of the Git checkout, if the folder is in one. */
+  Checkout: opt(str),
+  /** Without it, mounts name paths on the nodes. */
+  Paths: opt(list(FoundPath)),
+  /** The stack's earlier folders that are now missing or empty. */
+  Gone: opt(list(str)),
+  Overrides: opt(list(str)),
+  /** The data of secrets and configs in base64, by `secret NAME` or `config NAME`. */
+  Contents: opt(map(str)),
+  /** The images that were just built, by the name of the service or the image. */
+  Built: opt(map(obj({
+    Descriptor: obj({ digest: str }),
+    Platforms: opt(list(obj({ os: opt(str), architecture: opt(str) }))),
+  }))),
+  /** The person's value of `X-Registry-Auth` for each image. */
+  Logins: opt(map(str)),
+});
+
+/** The arguments of `fleet up`. Services are named by their keys in the file. */
+const Selection = obj({
+  /** None means all. */
+  Services: list(str),
+  /** Services whose profiles are not selected. They are no orphans. */
+  Inactive: list(str),
+  NoDeps: opt(bool),
+  ForceRecreate: opt(bool),
+  Scale: opt(map(uint)),
+});
+export type Selection = Infer<typeof Selection>;
+
+/** What Docker Compose has of the project, on the node that gets the request. */
+const Takeover = obj({
+  Containers: list(obj({ Service: str, Image: str, ImageID: str })),
+  /** The networks that the client removes before it deploys. */
+  Networks: list(str),
+  /** For each service, the names of its anonymous volumes by their paths. */
+  Volumes: map(map(str)),
+});
+
+export const logFields = { Warnings: opt(list(str)), Output: opt(str) };
+
+export const DeployRequest = obj({
+  File: str,
+  /** By default, the variables and files of the version `From`, or else of the newest. */
+  Project: opt(StackProject),
+  Rules: opt(Rules),
+  /** Whether services that are no longer in the file are removed. */
+  Prune: opt(bool),
+  /** The newest version when the person opened the file. A newer one refuses the request. */
+  After: opt(int),
+  /** The version whose configs and image digests a rollback restores. */
+  From: opt(int),
+  DryRun: opt(bool),
+  /** With `false`, the answer names the images that this node would pull, and nothing is deployed. */
+  Pull: opt(bool),
+  Resolve: opt(oneOf(["always", "changed", "never", "as-compose"])),
+  /** Whether the nodes get the logins of `Folder`. */
+  SendLogins: opt(bool),
+  Goal: opt(Goal),
+  TimeoutMs: opt(uint),
+  Folder: opt(Folder),
+  Selection: opt(Selection),
+  Takeover: opt(Takeover),
+  /** The repository that deploys. It removes only services that it has deployed. */
+  Repo: opt(str),
+  ...logFields,
+});
+export type DeployRequest = Infer<typeof DeployRequest>;
+
+export interface ShownService {
+  readonly Name: string;
+  readonly Step: "create" | "update" | "none" | "remove" | "stay";
+  readonly ReplacedTasks?: number;
+  readonly Changes?: readonly { Field: string; Before: string; After: string }[];
+}
+
+export interface ShownPlan {
+  readonly Networks: readonly { Name: string; Step: "create" }[];
+  readonly Files: readonly {
+    Kind: "secret" | "config";
+    Name: string;
+    Step: "create" | "rotate" | "labels" | "none";
+  }[];
+  readonly Services: readonly ShownService[];
+  /** For each service, the sources of its mounts by their paths in the container. */
+  readonly Mounts: Readonly<Record<string, Readonly<Record<string, string>>>>;
+  /** The plan as `--dry-run` prints it. */
+  readonly Lines: readonly string[];
+  /** The lines without those about services that stay as they are. */
+  readonly Changes: readonly string[];
+}
+
+export interface DeployAnswer {
+  /** 0 if nothing was deployed. */
+  readonly Version: number;
+  readonly Services: readonly { ID: string; Name: string; Changed: boolean }[];
+  readonly Warnings: readonly string[];
+  readonly Plan: ShownPlan;
+  /** The images that this node lacks, and must read to find their volumes. */
+  readonly Pulls: readonly string[];
+  /** Absent if nothing was deployed. */
+  readonly Deployment?: Deployment;
+}
+
+/** A version as lists show it. */
+export interface StackVersion {
+  readonly Version: number;
+  readonly Time: string;
+  readonly Author: string;
+  /** Absent if fleet 0.1.0 has stored the version. */
+  readonly Result?: DeploymentResult;
+  readonly WarningCount?: number;
+  /** Marks the version that a rollback restores by default. */
+  readonly Previous?: boolean;
+}
+
+/** A version with the texts that can quote the stack's files. Viewers must not see it. */
+export interface DeploymentRecord extends StackVersion {
+  readonly Warnings: readonly string[];
+  readonly Output: string;
+  /** Why the deployment was aborted or has failed. */
+  readonly Reason?: string;
+}
+
+export interface ListedStack {
+  readonly Name: string;
+  /** Newest first, with the aborted ones. */
+  readonly Versions: readonly StackVersion[];
+  /** One sentence for each service that is not as the newest version has left it. */
+  readonly Differences: readonly string[];
+}
+
+export interface StackDetails extends ListedStack, Pick<Stack, "Rules" | "Data"> {
+  /** The names of its services, and the folders that they mount. */
+  readonly Services: readonly string[];
+  readonly Folders: readonly string[];
+  /** The node that answers. */
+  readonly NodeID: string;
+}

@@ -1,0 +1,159 @@
+/** The stored objects of a stack. DESIGN.md says which of them changes when. */
+import { bool, int, list, obj, oneOf, opt, str } from "../../../model/json.ts";
+import type { Infer } from "../../../model/json.ts";
+import { metaFields } from "../../../model/meta.ts";
+import { ServiceSpec } from "../../../model/service_spec.ts";
+import { StackProject } from "../../../model/stack_project.ts";
+
+export const Rules = oneOf(["compose", "swarm"]);
+
+/** The volume or folder behind a mount whose source the compose file does not spell out. */
+const StackData = obj({
+  Service: str,
+  Target: str,
+  /** The volume's name, or the folder's path on its node. */
+  Source: str,
+  /** A folder as the file writes it, such as `./data`. */
+  Path: opt(str),
+  /** The node on which the folder began. */
+  Node: opt(str),
+  /** Where the stack had this folder before. */
+  Earlier: opt(list(str)),
+});
+export type StackData = Infer<typeof StackData>;
+
+/** Its id is its name. */
+export const Stack = obj({
+  ...metaFields,
+  /** The rules of the last deployment. */
+  Rules,
+  /** Newest first. */
+  Data: list(StackData),
+  /** The id of the newest deployment, the only one that the leader works on. */
+  Current: opt(str),
+});
+export type Stack = Infer<typeof Stack>;
+
+/** The source of a bind mount. `Parts` names the secrets with its content, if that travels. */
+const KeptPath = obj({ Source: str, Relative: opt(str), IsShort: bool, Parts: list(str) });
+
+/** What the person has written. An edit or a rollback reads it again. */
+const sourceFields = {
+  File: str,
+  Project: opt(StackProject),
+  /** The project's files that are merged over `File`. */
+  Overrides: opt(list(str)),
+  /** The rules for a file that names none. */
+  Rules: opt(Rules),
+  /** Where a client has read the files. Without `Paths`, mounts name paths on the nodes. */
+  Folder: opt(obj({ Path: str, Home: str, Paths: opt(list(KeptPath)) })),
+};
+const Source = obj(sourceFields);
+export type Source = Infer<typeof Source>;
+
+export const Version = obj({
+  ...metaFields,
+  Stack: str,
+  Number: int,
+  Time: str,
+  /** Who deployed it, as the audit log names them. */
+  Author: str,
+  ...sourceFields,
+  /** The secret in which 0.2.0 had the project, if it was gone at the migration. */
+  LostProject: opt(str),
+  /** The images, configs and secrets that ran. 0.1.0 did not keep them. */
+  Parts: opt(obj({
+    Services: list(obj({ Name: str, Image: str, Platforms: list(str) })),
+    Files: list(obj({ Kind: oneOf(["secret", "config"]), Name: str, ID: str })),
+  })),
+  Warnings: list(str),
+  /** The output of the builds. */
+  Output: str,
+  /** Why the file never ran. Viewers must not see this, because it can quote the files. */
+  Aborted: opt(str),
+});
+export type Version = Infer<typeof Version>;
+
+/**
+ * `aborted`: a build failed or the file was refused, so nothing changed. `replaced`: the next
+ * deployment came before a verdict.
+ */
+export const RESULTS = [
+  "deploying",
+  "converged",
+  "failed",
+  "aborted",
+  "replaced",
+  "cancelled",
+] as const;
+export type DeploymentResult = typeof RESULTS[number];
+
+/** What a client waits for: `fleet up -d`, `fleet up`, and all others. */
+export const Goal = oneOf(["started", "healthy", "stable"]);
+
+const Progress = obj({
+  Name: str,
+  ID: str,
+  /** Whether the deployment has created, updated or removed the service. */
+  Changed: bool,
+  /** The version of the spec that the deployment has left. */
+  Spec: int,
+  /** A constraint that lasts until the takeover has converged. */
+  Held: opt(str),
+  /** `ready` meets the deployment's goal. */
+  State: oneOf(["waiting", "ready", "failed", "rolled-back"]),
+  Reason: opt(str),
+  /** The newest task with an error. */
+  Trouble: opt(obj({ Task: str, Err: str })),
+});
+export type Progress = Infer<typeof Progress>;
+
+export const Deployment = obj({
+  ...metaFields,
+  Stack: str,
+  /** `stop` belongs to `fleet down`. During `watch`, the verdict still follows the tasks. */
+  Step: oneOf(["judge", "watch", "stop", "done"]),
+  /** When the step ends at the latest. */
+  Until: str,
+  TimeoutMs: int,
+  Goal,
+  /** Set for a takeover, during which the app is down. */
+  FailsFast: opt(bool),
+  Services: list(Progress),
+  /** The ids of the networks that go once the tasks have stopped. */
+  Networks: opt(list(str)),
+  Warnings: opt(list(str)),
+  /** When all services first met the goal. */
+  ReachedAt: opt(str),
+  Result: oneOf(RESULTS),
+  Reason: opt(str),
+});
+export type Deployment = Infer<typeof Deployment>;
+
+/** The changes of a service that are not from the person's own files. Its id is the service's name. */
+export const Edit = obj({
+  ...metaFields,
+  Stack: str,
+  /** The spec that the last deployment has left, if somebody has changed the service since. */
+  Deployed: opt(ServiceSpec),
+  /** An empty `Field` is the whole service. `Version` is set for a change of the stored file. */
+  Changes: list(obj({ Field: str, Author: str, Version: opt(int) })),
+});
+export type Edit = Infer<typeof Edit>;
+
+declare module "../../../model/objects.ts" {
+  interface Objects {
+    stack: Stack;
+    version: Version;
+    deployment: Deployment;
+    edit: Edit;
+  }
+}
+
+/** The id of a version and of its deployment. Taking the stack down has no version. */
+export const recordId = (stack: string, number: number | "down"): string => `${stack}.${number}`;
+
+/** Versions per stack; the oldest are removed first. Aborted ones displace none that has run. */
+export const MAX_STACK_VERSIONS = 20;
+export const MAX_ABORTED_VERSIONS = 5;
+export const DEFAULT_TIMEOUT_MS = 600_000;
