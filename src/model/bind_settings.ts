@@ -14,6 +14,8 @@ export const RELABEL_LABEL = "io.fleet.relabel";
 export const SOCKET_LABEL = "fleet.socket";
 /** Has a folder for each stack whose project is on no node. */
 export const STACKS_FOLDER = "/var/lib/fleet-stacks";
+/** The folder in {@link STACKS_FOLDER} for files that deployments took out. No stack has this name. */
+export const ASIDE_NAME = "_aside";
 export const ENGINE_SOCKET = "/var/run/docker.sock";
 
 /**

@@ -1,6 +1,7 @@
 import { Buffer } from "node:buffer";
+import { FleetError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
-import { STACKS_FOLDER } from "../../model/bind_settings.ts";
+import { ASIDE_NAME, STACKS_FOLDER } from "../../model/bind_settings.ts";
 import { packedMounts, unpack } from "../../model/packed_files.ts";
 import type { PackedEntry } from "../../model/packed_files.ts";
 import type { Task } from "../../model/task.ts";
@@ -10,6 +11,9 @@ import type { MountedFile } from "./container_request.ts";
 import { limiter } from "./limiter.ts";
 import { namesIn, removeTree } from "./task_files.ts";
 import type { MountContext, TaskMounts } from "./task_files.ts";
+
+/** How many deliveries of one stack can have files set aside. Each has at most 4 MiB. */
+const MAX_ASIDE = 1_000;
 
 /**
  * Unpacks the files that travel with a task: into the task's bind mount at the same target, or else
@@ -65,8 +69,11 @@ export class ProjectMounts implements TaskMounts {
     const record = `${this.#records}/${digestOf(source)}.json`;
     // Without a record, all existing files count as the service's own.
     const before = await Deno.readTextFile(record).then(JSON.parse).catch(() => []);
-    const real = await Deno.realPath(this.#stacks) + source.slice(this.#stacks.length);
-    const { delivered, skipped } = await deliverFiles(real, entries, new Map(before));
+    const [stacks, inner] = [await Deno.realPath(this.#stacks), source.slice(this.#stacks.length)];
+    const { delivered, skipped } = await deliverFiles(stacks + inner, entries, {
+      files: new Map(before),
+      aside: () => newAside(stacks, inner),
+    });
     await Deno.writeTextFile(record, JSON.stringify([...delivered]));
     for (const path of skipped) {
       const sentence = "a file was changed on this node and stays: delete it to get the project's";
@@ -82,4 +89,22 @@ export class ProjectMounts implements TaskMounts {
   remove(taskId: string): Promise<void> {
     return removeTree(`${this.#copies}/${taskId}`);
   }
+}
+
+/**
+ * A new place for the files that leave `inner`, such as `/shop/uploads`. Only root can open it.
+ * @throws FleetError conflict at the limit, because only a person may delete these files
+ */
+function newAside(stacks: string, inner: string): string {
+  const [, stack, ...names] = inner.split("/");
+  const dir = `${stacks}/${ASIDE_NAME}/${stack}`;
+  Deno.mkdirSync(dir, { recursive: true, mode: 0o700 });
+  if ([...Deno.readDirSync(dir)].length >= MAX_ASIDE) {
+    throw new FleetError(
+      "conflict",
+      `${dir} is full with the old files of ${MAX_ASIDE} deployments: delete those that you do not need, and deploy again`,
+    );
+  }
+  const prefix = new Date().toISOString().replace(/\.\d+Z$/, "Z-").replaceAll(":", "");
+  return `${Deno.makeTempDirSync({ dir, prefix })}/${names.join("/") || stack}`;
 }

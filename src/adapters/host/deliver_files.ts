@@ -19,23 +19,33 @@ export type Delivered = ReadonlyMap<string, readonly [digest: string, attributes
 export const digestOf = (bytes: Uint8Array | string): string =>
   createHash("sha256").update(bytes).digest("hex");
 
+interface Earlier {
+  readonly files: Delivered;
+  /** Gives the folder for the files that leave `root`. Called at most once. */
+  readonly aside: () => string;
+}
+
 /**
- * Brings `root` up to date. A file is replaced or removed only while it is as `before` says, so
- * nothing that a service has written is lost. The folders above `root` are created, and must not be
- * links.
- * @returns the next `before`, and the changed entries that were left out for this reason
+ * Brings `root` up to date. A file is replaced or removed only while it is as `earlier` says, so
+ * nothing that a service has written is lost. It is set aside, because it may be the last copy. The
+ * folders above `root` are created, and must not be links.
+ * @returns the next `files`, and the changed entries that were left out
  */
 export async function deliverFiles(
   root: string,
   entries: readonly PackedEntry[],
-  before: Delivered = new Map(),
+  earlier?: Earlier,
 ): Promise<{ delivered: Delivered; skipped: string[] }> {
-  const at = (path: string) => path === "" ? root : `${root}/${path}`;
+  const at = (path: string, top = root) => path === "" ? top : `${top}/${path}`;
+  const before: Delivered = earlier?.files ?? new Map();
+  let aside: string | undefined;
+  const setAside = (name: string, path: string) =>
+    inFolder(at(path, aside ??= earlier!.aside()), true, (to) => move(name, to));
   const [delivered, skipped] = [new Map(before), [] as string[]];
   const wanted = new Set(entries.filter(({ kind }) => kind !== "folder").map(({ path }) => path));
   for (const [path, [digest]] of before) {
     if (wanted.has(path)) continue;
-    inFolder(at(path), false, (name) => digestAt(name) === digest && Deno.removeSync(name));
+    inFolder(at(path), false, (name) => digestAt(name) === digest && setAside(name, path));
     delivered.delete(path);
   }
   for (const [i, entry] of entries.entries()) {
@@ -46,6 +56,7 @@ export async function deliverFiles(
       const now = digestAt(name);
       if (now !== undefined && (kind === "folder" || old?.join() === next.join())) return true;
       if (now !== undefined && now !== old?.[0]) return now === next[0];
+      if (now !== undefined && now !== next[0] && !setAside(name, path)) return false;
       write(name, entry);
       return true;
     });
@@ -78,16 +89,42 @@ const infoOf = (name: string) => fs.lstatSync(name, { throwIfNoEntry: false });
 /** Undefined if nothing has the name, and empty for anything that no project can have sent. */
 function digestAt(name: string): string | undefined {
   const info = infoOf(name);
-  if (!info) return undefined;
-  if (info.isSymbolicLink()) return digestOf(fs.readlinkSync(name));
-  if (!info.isFile() || info.size > MAX_PACKED_MIB * MIB) return "";
+  const bytes = info && bytesAt(name, info);
+  return bytes ? digestOf(bytes) : info && "";
+}
+
+function bytesAt(name: string, info: fs.Stats): Uint8Array | undefined {
+  if (info.isSymbolicLink()) return new TextEncoder().encode(fs.readlinkSync(name));
+  if (!info.isFile() || info.size > MAX_PACKED_MIB * MIB) return undefined;
   const fd = fs.openSync(name, O_NOFOLLOW | O_NONBLOCK);
   try {
     const bytes = new Uint8Array(info.size + 1);
-    return digestOf(bytes.subarray(0, fs.readSync(fd, bytes, 0, bytes.length, 0)));
+    return bytes.subarray(0, fs.readSync(fd, bytes, 0, bytes.length, 0));
   } finally {
     fs.closeSync(fd);
   }
+}
+
+/** Moves a file or link. After a crash, at least one of the two names has it. */
+function move(name: string, to: string): boolean {
+  try {
+    fs.renameSync(name, to);
+  } catch (error) {
+    if ((error as { code?: string }).code !== "EXDEV") throw error;
+    const info = fs.lstatSync(name);
+    const { mode, uid, gid } = info;
+    const [kind, bytes] = [info.isFile() ? "file" : "link", bytesAt(name, info)] as const;
+    if (!bytes) return false;
+    write(to, { path: "", kind, mode: mode & 0o777, uid, gid, bytes });
+    for (const written of kind === "file" ? [to, dirname(to)] : [dirname(to)]) {
+      using file = Deno.openSync(written);
+      file.syncSync();
+    }
+    // A service may have written to the file meanwhile.
+    if (digestAt(name) !== digestOf(bytes)) return false;
+    Deno.removeSync(name);
+  }
+  return true;
 }
 
 function write(name: string, { kind, mode, uid, gid, bytes }: PackedEntry): void {

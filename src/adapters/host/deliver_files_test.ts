@@ -41,7 +41,10 @@ Deno.test("a delivery replaces and removes only files that the service has not c
     ) => [TOP, ...[...names].map((name) => entry("file", name, text))];
     const { delivered } = await deliverFiles(folder, files("abcd", "1"));
     for (const name of "bde") await Deno.writeTextFile(`${folder}/${name}`, "own");
-    const { skipped } = await deliverFiles(folder, files("abe", "2"), delivered);
+    const { skipped } = await deliverFiles(folder, files("abe", "2"), {
+      files: delivered,
+      aside: () => `${folder}/aside`,
+    });
     const texts = [..."abcde"].map((name) =>
       Deno.readTextFile(`${folder}/${name}`).catch(() => "-")
     );
@@ -62,3 +65,26 @@ Deno.test("packed files reach nothing outside their folder", () =>
     await deliverFiles(`${folder}/x`, [TOP, entry("folder", "in"), inner]);
     assert.deepEqual([...Deno.readDirSync(folder)].map(({ name }) => name), ["x"]);
   }));
+
+Deno.test("files are set aside on any file system, and no link is followed", async () => {
+  for (const options of [{}, { dir: "/dev/shm" }]) {
+    const aside = await Deno.realPath(await Deno.makeTempDir(options));
+    await inFolder(async (folder) => {
+      await Deno.mkdir(`${folder}/outside`);
+      await Deno.writeTextFile(`${folder}/outside/a`, "1");
+      const kept = [entry("file", "a", "1"), {
+        ...entry("link", "b", "../outside/a"),
+        mode: 0o777,
+      }];
+      const inner = [entry("folder", "in"), entry("file", "in/a", "1")];
+      const { delivered } = await deliverFiles(`${folder}/x`, [TOP, ...kept, ...inner]);
+      await Deno.remove(`${folder}/x/in`, { recursive: true });
+      await Deno.symlink("../outside", `${folder}/x/in`);
+      await deliverFiles(`${folder}/x`, [TOP], { files: delivered, aside: () => aside });
+      const { packed } = await examinePath(aside, Deno.readFile);
+      assert.deepEqual(unpack(Uint8Array.fromBase64(packed!)).slice(1), kept);
+      assert.deepEqual([...Deno.readDirSync(`${folder}/x`)].map(({ name }) => name), ["in"]);
+      assert.equal(await Deno.readTextFile(`${folder}/outside/a`), "1");
+    }).finally(() => Deno.remove(aside, { recursive: true }));
+  }
+});
