@@ -25,6 +25,16 @@ export function convertMounts(stack: string, entry: ServiceEntry, file: StackFil
   ];
 }
 
+/** The sorted names of the external volumes that a service mounts. */
+export function externalVolumesOf(stack: string, entry: ServiceEntry, file: StackFile): string[] {
+  const names = (entry.volumes ?? []).flatMap(({ type, source = "" }) =>
+    type === "volume" && file.volumes[source]?.external
+      ? [nameOf(stack, source, file.volumes[source])]
+      : []
+  );
+  return [...new Set(names)].sort();
+}
+
 /** Watchtower would replace another node's container with a local one. */
 const REPLACES_CONTAINERS = /watchtower/;
 

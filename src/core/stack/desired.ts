@@ -1,8 +1,9 @@
-import { RULES_LABEL } from "../../model/compose_labels.ts";
+import { RULES_LABEL, stackService } from "../../model/compose_labels.ts";
 import { rulesOf } from "./rules.ts";
 import { withVolumeNames } from "./unnamed_volumes.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import type { FileRequest } from "./convert_files.ts";
+import { externalVolumesOf } from "./convert_mounts.ts";
 import { convertService, dropEmpty } from "./convert_service.ts";
 import { modeNetwork, predecessorsOf } from "./sharing.ts";
 import { withOwnersVolumes } from "./owners_volumes.ts";
@@ -39,6 +40,8 @@ export interface DesiredStack {
   /** Networks that belong to the stack and that its services use. */
   readonly networks: readonly NetworkRequest[];
   readonly externalNetworks: readonly string[];
+  /** The external volumes that the services mount. `service` is the full name. */
+  readonly externalVolumes: readonly { readonly service: string; readonly name: string }[];
   readonly files: readonly FileRequest[];
   readonly services: readonly ServiceSpec[];
 }
@@ -67,6 +70,10 @@ export function desiredStack(stack: string, file: StackFile): DesiredStack {
       .sort((a, b) => a.Name < b.Name ? -1 : 1),
     externalNetworks: external.map((key) => networkName(stack, key, file))
       .concat([...modes].filter((name) => !made.includes(name))).sort(),
+    externalVolumes: Object.keys(file.services).sort().flatMap((service) =>
+      externalVolumesOf(stack, file.services[service]!, file)
+        .map((name) => ({ service: stackService(stack, service), name }))
+    ),
     files,
     services: withOwnersVolumes(
       inOrder(file)
