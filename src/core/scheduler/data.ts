@@ -50,7 +50,7 @@ function busyData(view: View, task: Task): string | undefined {
   return gone && `waits for the copy of ${dataTitle(gone.ID)}, whose data is gone`;
 }
 
-function chosenPlace(task: Task, pass: Pass): Placed | Later | string {
+export function chosenPlace(task: Task, pass: Pass): Placed | Later | string {
   const { view, claims, nowMs } = pass;
   const all = dataOf(view, task);
   const found = all.flatMap((data) => whereaboutsOf(view, task, data, claims.get(data.name)) ?? [])
