@@ -50,6 +50,21 @@ interface Taken {
   readonly range: Cidr;
   /** The range's owner, for messages. */
   readonly by: string;
+  /** Set if the owner is a node. */
+  readonly onNode?: { readonly nodeId: string; readonly subnet: string };
+}
+
+/** A new network overlaps a subnet that a node has reported. The report can be 20 seconds old. */
+export class SubnetOnNode extends FleetError {
+  readonly nodeId: string;
+  /** The node's subnet, as the node has reported it. */
+  readonly subnet: string;
+
+  constructor(message: string, { nodeId, subnet }: NonNullable<Taken["onNode"]>) {
+    super("invalid", message);
+    this.nodeId = nodeId;
+    this.subnet = subnet;
+  }
 }
 
 /**
@@ -73,11 +88,12 @@ export function chooseSubnet(view: View, spec: NetworkSpec): IPAMConfig {
   const range = checkSubnet(spec, config.Subnet);
   const taken = takenBy(view, !isLan(spec)).find((other) => overlap(range, other.range));
   if (taken) {
-    bad(
-      `network ${spec.Name}: subnet ${config.Subnet} overlaps with ${
-        cidrText(taken.range)
-      } of ${taken.by}; choose another one`,
-    );
+    const message = `network ${spec.Name}: subnet ${config.Subnet} overlaps with ${
+      cidrText(taken.range)
+    } of ${taken.by}; choose another one`;
+    throw taken.onNode
+      ? new SubnetOnNode(message, taken.onNode)
+      : new FleetError("invalid", message);
   }
   checkInside(spec, config, range);
   return withGateway({ ...config, Subnet: cidrText(range) });
@@ -191,7 +207,8 @@ function takenBy(view: View, byNodes = true): Taken[] {
   }
   for (const { text, node } of byNodes ? reportedAddresses(view, "Subnets") : []) {
     const range = parseCidr(text);
-    if (range) taken.push({ range, by: `node ${nodeName(node)} itself` });
+    const onNode = { nodeId: node.ID, subnet: text };
+    if (range) taken.push({ range, by: `node ${nodeName(node)} itself`, onNode });
   }
   return taken;
 }

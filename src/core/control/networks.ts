@@ -96,6 +96,19 @@ export function createNetwork(
   return { id, warning: hiddenBy(tx, config.Subnet ?? "") ?? "" };
 }
 
+/** Takes subnets out of a node's report, in a transaction that is never committed. */
+export function withoutSubnets(
+  tx: ControlContext["tx"],
+  nodeId: string,
+  subnets: readonly string[],
+): void {
+  const node = tx.get("node", nodeId);
+  const overlay = node?.Description?.Overlay;
+  if (!node || !overlay?.Subnets) return;
+  const Overlay = { ...overlay, Subnets: overlay.Subnets.filter((one) => !subnets.includes(one)) };
+  tx.update("node", { ...node, Description: { ...node.Description, Overlay } });
+}
+
 /**
  * Creates the routing mesh's network if it does not exist. The first call comes after the cluster's
  * first node has reported its host networks, so the chosen subnet avoids those networks. If a user

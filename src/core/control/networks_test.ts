@@ -4,7 +4,14 @@ import { OPTION } from "../../model/network.ts";
 import type { Cluster } from "../../model/cluster.ts";
 import type { Node } from "../../model/node.ts";
 import { CONTROL_NOW, controlContext } from "../../../tests/support/control_context.ts";
-import { attachContainer, createNetwork, removeNetwork, rotateNetworkKeysNow } from "./networks.ts";
+import { SubnetOnNode } from "../allocator/subnets.ts";
+import {
+  attachContainer,
+  createNetwork,
+  removeNetwork,
+  rotateNetworkKeysNow,
+  withoutSubnets,
+} from "./networks.ts";
 
 function world(cluster: Partial<Cluster> = {}) {
   const context = controlContext();
@@ -58,6 +65,25 @@ Deno.test("networks: a subnet never overlaps with a network that a machine is on
   );
   strictEqual(create("free").IPAMOptions?.Config?.[0]?.Subnet, "10.0.2.0/24");
   throws(() => subnet("y", { Subnet: "10.0.2.128/25" }), /overlaps with 10\.0\.2\.0\/24 .*free/);
+});
+
+Deno.test("networks: a node's subnet is refused with the node, until no node reports it", () => {
+  const { tx, subnet } = world();
+  for (const ID of ["n1", "n2"]) {
+    const Description = { Overlay: { Subnets: ["172.20.0.0/16", "172.21.0.0/16"] } };
+    tx.create("node", { ID, Spec: {}, Status: { State: "ready" }, Description } as unknown as Node);
+  }
+  const ask = (Name: string, Subnet = "172.20.1.0/24") => () => subnet(Name, { Subnet });
+  throws(ask("a"), SubnetOnNode);
+  withoutSubnets(tx, "n1", ["172.20.0.0/16"]);
+  throws(ask("a"), { kind: "invalid", nodeId: "n2", subnet: "172.20.0.0/16" });
+  withoutSubnets(tx, "n2", ["172.20.0.0/16"]);
+  strictEqual(ask("a")().Subnet, "172.20.1.0/24");
+  throws(ask("b", "172.21.0.0/16"), SubnetOnNode);
+  throws(
+    ask("b"),
+    (error: Error) => /network a/.test(error.message) && !(error instanceof SubnetOnNode),
+  );
 });
 
 Deno.test("networks: subnets that a machine reaches through a router are the last choice", () => {
