@@ -8,6 +8,7 @@ import type { DashboardFeature } from "../api/ui/dashboard_feature.ts";
 import type { ReaderJobs } from "../wiring/file_reader.ts";
 import type { RouteFeature } from "../api/routes/route.ts";
 import type { AccessFeature } from "../api/access/feature.ts";
+import type { LoopFeature } from "../roles/manager/control_loops.ts";
 
 /** What a feature adds to the kernel. `src/wiring/features.ts` lists the features. */
 export interface Feature<Own extends object = object>
@@ -16,6 +17,7 @@ export interface Feature<Own extends object = object>
     OrchestratorFeature,
     DispatcherFeature,
     WatchedFeature,
+    LoopFeature,
     EventFeature,
     RouteFeature,
     AccessFeature,

@@ -10,17 +10,12 @@ import type { Service } from "./service.ts";
 import type { Task } from "./task.ts";
 import { commonMounts } from "./task_data.ts";
 import type { View } from "./view.ts";
-import type { Config } from "./config.ts";
-import { stackParts } from "./stack_parts.ts";
-import { stackVersionOf } from "./stack_version.ts";
 
 // No id contains a space, so these keys cannot be mistaken for one.
 const MESHED = "is meshed";
 const GLOBAL = "is global";
 const INGRESS = "is ingress";
 const MOUNTS = "mounts";
-const VERSION_OF = "is a version of";
-const STACK_LABEL = "com.docker.stack.namespace";
 const NONE: readonly string[] = [];
 /** The lists of addresses in a node's description. Nodes in one place report the same values. */
 const ADDRESS_LISTS = ["Subnets", "Resolvers", "Routes"] as const;
@@ -31,7 +26,6 @@ export function indexKeys(table: TableName, object: Objects[TableName]): readonl
   if (table === "service") return serviceKeys(object as Service);
   if (table === "network") return networkKeys(object as Network);
   if (table === "node") return nodeKeys(object as Node);
-  if (table === "config") return configKeys(object as Config);
   return NONE;
 }
 
@@ -41,37 +35,6 @@ function serviceKeys(service: Service): string[] {
   if (isMeshed(service)) keys.push(MESHED);
   if (modeOf(service.Spec).startsWith("global")) keys.push(GLOBAL);
   return keys;
-}
-
-const stackOf = ({ Spec }: Config): string => Spec.Labels?.[STACK_LABEL] ?? "";
-
-function configKeys(config: Config): readonly string[] {
-  const { Labels } = config.Spec;
-  if (stackVersionOf(Labels) === undefined) return NONE;
-  const ids = new Set(stackParts(Labels, "config").map(({ value }) => `keeps ${value}`));
-  return [`${VERSION_OF} ${stackOf(config)}`, ...ids];
-}
-
-/** The configs that store the versions of a stack, newest first. */
-export function versionsOfStack(view: View, stack: string): Config[] {
-  return [...view.withKey("config", `${VERSION_OF} ${stack}`)]
-    .sort((a, b) => stackVersionOf(b.Spec.Labels)! - stackVersionOf(a.Spec.Labels)!);
-}
-
-/** The names of the stacks that have stored versions, sorted. */
-export function stacksWithVersions(view: View): string[] {
-  return [...view.keysIn("config")].filter((key) => key.startsWith(`${VERSION_OF} `))
-    .map((key) => key.slice(VERSION_OF.length + 1)).sort();
-}
-
-export function versionsOfSameStack(view: View, config: Config): Config[] {
-  return versionsOfStack(view, stackOf(config));
-}
-
-/** Whether a rollback of the config's own stack can need the config. */
-export function isKeptByVersion(view: View, config: Config): boolean {
-  return [...view.withKey("config", `keeps ${config.ID}`)]
-    .some((version) => stackOf(version) === stackOf(config));
 }
 
 function networkKeys({ Gateways = {}, Spec }: Network): string[] {

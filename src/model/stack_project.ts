@@ -9,5 +9,7 @@ export type ProjectEntry = Infer<typeof ProjectEntry>;
 export const StackProject = obj({ Variables: list(ProjectEntry), Files: list(ProjectEntry) });
 export type StackProject = Infer<typeof StackProject>;
 
+export const MAX_PROJECT_KIB = 256;
+
 export const hasEntries = ({ Variables, Files }: StackProject): boolean =>
   Variables.length + Files.length > 0;

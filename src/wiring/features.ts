@@ -6,12 +6,14 @@ import { images } from "../features/images/feature.ts";
 import { notifications } from "../features/notifications/feature.ts";
 import { repos } from "../features/repos/feature.ts";
 import { schedules } from "../features/schedules/feature.ts";
+import { stacks } from "../features/stacks/feature.ts";
 import { volumes } from "../features/volumes/feature.ts";
 
 /** The features of this release. They start in this order. */
 export const FEATURES: readonly Feature[] = [
   images,
   volumes,
+  stacks,
   repos,
   domains,
   accounts,

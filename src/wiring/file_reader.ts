@@ -1,12 +1,11 @@
 import { Reader } from "../adapters/reader/reader.ts";
-import type { ComposeReader } from "../api/stacks/compose_reader.ts";
+import type { ComposeReader } from "../api/compose_reader.ts";
 import { ownCommand } from "./own_command.ts";
-import type { readPasted, withoutSecretValues } from "../core/stack/pasted.ts";
+import type { withoutSecretValues } from "../core/stack/pasted.ts";
 import type { readProject } from "../core/stack/pasted_project.ts";
 
 /** The jobs of the reader's process. A feature adds its own with `declare module`. */
 export interface ReaderJobs {
-  readPasted: typeof readPasted;
   readProject: typeof readProject;
   withoutSecretValues: typeof withoutSecretValues;
 }
@@ -26,7 +25,6 @@ export const fileReader = new Reader<Readonly<ReaderJobs>>({
 /** The reader for the compose files that the user `name` sends. */
 export function composeReaderOf(name: string): ComposeReader {
   return {
-    readPasted: (...given) => fileReader.run({ name }, "readPasted", ...given),
     readProject: (...given) => fileReader.run({ name }, "readProject", ...given),
     withoutSecretValues: (...given) => fileReader.run({ name }, "withoutSecretValues", ...given),
   };

@@ -5,7 +5,7 @@ import type { ControlArgs, ControlMethod } from "../../core/control/methods.ts";
 import { fileIds } from "../../model/file_versions.ts";
 import type { View } from "../../model/view.ts";
 import { deployersReachHosts } from "./host_access.ts";
-import { checkAuthor, checkName, checkNotKept, checkReaders } from "./own_files.ts";
+import { checkName, checkNotKept, checkReaders } from "./own_files.ts";
 import { checkEdit, checkFallback, checkRollback, withMarkedVolumes } from "./service_change.ts";
 import { isUpkeep } from "./upkeep.ts";
 import { checkNotRepos, stackOf } from "./uses.ts";
@@ -58,7 +58,7 @@ const CHECKS: { readonly [M in ControlMethod]?: Check<M> } = {
   "config.create": (view, person, { spec }) => {
     isDeployers(person, spec, "config");
     checkName(person, spec, "config", view);
-    checkAuthor(person, spec);
+    checkNotKept(person, spec.Labels);
   },
   "config.update": (view, person, args) => checkFile(view, person, "config", args),
   "config.remove": (view, person, args) => checkFile(view, person, "config", args),

@@ -1,9 +1,9 @@
 import { FleetError } from "../../base/errors.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
-import { AUTHOR_LABEL, VERSION_LABEL } from "../../model/stack_version.ts";
+import { PACKED_LABEL } from "../../model/packed_files.ts";
+import { PROJECT_LABEL, VERSION_LABEL } from "../../model/stack_version.ts";
 import { TAKEOVER_LABEL } from "../../model/compose_labels.ts";
 import type { View } from "../../model/view.ts";
-import { keptName } from "../stacks/kept_name.ts";
 import { deployersReachHosts, hostAccessOf } from "./host_access.ts";
 import { stackOf } from "./uses.ts";
 import { coversStack } from "../../model/person.ts";
@@ -31,7 +31,6 @@ export function checkName(person: Person, { Name = "", Labels }: Named, kind: st
     throw taken("fleet");
   }
   if (stacks === undefined || stacks.includes("*")) return;
-  if (kind === "config" && isKept(Labels) && Name.startsWith(`${keptName(stack)}.`)) return;
   if (!isNameOf(stack, Name)) {
     throw new FleetError(
       "forbidden",
@@ -52,47 +51,24 @@ const isNameOf = (stack: string, name: string): boolean =>
   name.startsWith(`${stack}_`) || name.startsWith(`${stack}.`);
 
 /**
- * The cluster keeps the compose file of each deployment as a config. Checks that the author label
- * of such a config names this person, because administrators rely on that label.
- * @throws FleetError forbidden
- */
-export function checkAuthor({ name }: Person, { Labels }: Named): void {
-  checkNoTakeover(name, [Labels]);
-  if (!isKept(Labels)) return;
-  const author = Labels?.[AUTHOR_LABEL] ?? "";
-  if (author === name || author.startsWith(`${name} (`)) return;
-  throw new FleetError(
-    "forbidden",
-    `${name} may not keep a compose file in the name of ${
-      author || "nobody"
-    }: leave out the label ${AUTHOR_LABEL}`,
-  );
-}
-
-/**
- * @throws FleetError forbidden if the config is, or would become, the stored compose file of a
- * deployment
+ * An administrator's next deployment trusts the record of a takeover, the versions that wait for
+ * their migration, and the files and variables of versions.
+ * @throws FleetError forbidden if the object is, or would become, one of these
  */
 export function checkNotKept({ name }: Person, ...labels: Labels[]): void {
-  checkNoTakeover(name, labels);
-  if (!labels.some(isKept)) return;
+  const has = (label: string) => labels.some((each) => each?.[label] !== undefined);
+  if (has(TAKEOVER_LABEL)) {
+    throw new FleetError(
+      "forbidden",
+      `${name} may not write the record of a takeover from Docker Compose: ask an administrator`,
+    );
+  }
+  if (![VERSION_LABEL, PROJECT_LABEL, PACKED_LABEL].some(has)) return;
   throw new FleetError(
     "forbidden",
-    `${name} may not change a compose file that the cluster keeps: deploy a new one`,
+    `${name} may not change a compose file that the cluster keeps, or its variables and files: deploy a new one`,
   );
 }
-
-/** An administrator's next deployment mounts the volumes that such a record names. */
-function checkNoTakeover(person: string, labels: readonly Labels[]): void {
-  if (labels.every((each) => each?.[TAKEOVER_LABEL] === undefined)) return;
-  throw new FleetError(
-    "forbidden",
-    `${person} may not write the record of a takeover from Docker Compose: ask an administrator`,
-  );
-}
-
-const isKept = (labels: Labels): boolean =>
-  labels?.[VERSION_LABEL] !== undefined || labels?.[AUTHOR_LABEL] !== undefined;
 
 /**
  * Refuses to change a secret or config if it is used by a service with host access. Such a service

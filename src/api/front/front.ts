@@ -61,6 +61,8 @@ const MAX_THROWN_BYTES = 64 * 1024 * 1024;
  * a backup of 100,000 tasks is about 20 MB.
  */
 const MAX_BACKUP_BYTES = 512 * 1024 * 1024;
+/** A deployment has the content of the project's small folders. */
+const MAX_PROJECT_BYTES = 96 * 1024 * 1024;
 /**
  * How long a client may take to send a request, from the first to the last byte. For a request that
  * goes to the engine, the limit applies only to the head.
@@ -103,10 +105,14 @@ export async function serveConnection(client: Duplex, options: FrontOptions): Pr
         : options.app;
       const path = apiPath(head.target);
       if (!isClusterPath(path) && await passOn(client, head, after, options, relax)) return;
-      const maxBytes = path.startsWith("/fleet/backup/") ? MAX_BACKUP_BYTES : MAX_BODY_BYTES;
+      const maxBytes = path.startsWith("/fleet/backup/")
+        ? MAX_BACKUP_BYTES
+        : /^\/fleet\/stacks\/[^/]+\/deploy$/.test(path)
+        ? MAX_PROJECT_BYTES
+        : MAX_BODY_BYTES;
       const body = new BodyReader(client, head, after, maxBytes);
       body.checkLength();
-      // Backups have no time limit, because disks and networks can be slow.
+      // Backups and projects have no time limit, because disks and networks can be slow.
       if (maxBytes > MAX_BODY_BYTES) relax();
       else hurry();
       if (expectsContinue(head)) await writeAll(client, CONTINUE);

@@ -3,7 +3,6 @@ import { addressRoute, nodeRequestRoutes } from "./nodes/node_requests.ts";
 import { infoRoutes } from "./cluster/system.ts";
 import { networkKeyRoutes } from "./networks/networks.ts";
 import { fileDataRoutes } from "./services/file_objects.ts";
-import { stackRoutes } from "./services/stacks.ts";
 import { policyRoutes } from "./cluster/policy.ts";
 import { tokenRoutes } from "./cluster/tokens.ts";
 import { uiRoutes } from "./cluster/ui.ts";
@@ -24,7 +23,6 @@ export const fleetRoutes = (
   ...wireguardRoutes,
   ...fileDataRoutes("secret"),
   ...fileDataRoutes("config"),
-  ...stackRoutes,
   ...policyRoutes,
   ...tokenRoutes,
   ...uiRoutes,

@@ -1,7 +1,7 @@
 import type { Continued, LinkedAccount, UiRole } from "../ui/sessions.ts";
 import type { Hono } from "hono";
 import type { Backend } from "../backend.ts";
-import type { ComposeReader } from "../stacks/compose_reader.ts";
+import type { ComposeReader } from "../compose_reader.ts";
 import type { EngineFetch } from "../engine_fetch.ts";
 import type { EventHistory } from "../events/event_history.ts";
 import type { LocalNetworks } from "../local_networks.ts";
@@ -23,12 +23,13 @@ export interface UiLinks {
   create(role: UiRole, user: string, continued?: Continued, account?: LinkedAccount): string;
 }
 
-/** What a declared route can use. Unlike `own`, `backend` has only the person's rights. */
+/** What a declared route can use. Unlike their `own` twins, `backend` and `engine` have only the person's rights. */
 export interface RouteParts extends SharedParts {
   readonly app: Hono;
   readonly backend: Backend;
   readonly own: Backend;
   readonly engine: EngineFetch;
+  readonly ownEngine: EngineFetch;
 }
 
 /** What features make for their own routes. They add their fields with `declare module`. */

@@ -22,7 +22,7 @@ import { isSameOrigin, securityHeaders } from "./security.ts";
 import { crossSite, sessionRoutes } from "./session_routes.ts";
 import type { Variables } from "./session_routes.ts";
 import type { UiSession, UiSessions } from "./sessions.ts";
-import type { ComposeReader } from "../stacks/compose_reader.ts";
+import type { ComposeReader } from "../compose_reader.ts";
 import { stackPlan } from "../stacks/plan.ts";
 import { openTerminal } from "./terminal.ts";
 import type { WebSocketUpgrade } from "./terminal.ts";

@@ -7,17 +7,11 @@ import type { Objects, TableName } from "../../model/objects.ts";
 import { taskName } from "../../model/task.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
-import type { ControlContext } from "./context.ts";
+import type { Asker, ControlContext } from "./context.ts";
 import type { ControlArgs, ControlMethod } from "./methods.ts";
 import { perform } from "./perform.ts";
 import type { ControlResult } from "./methods.ts";
 import { controlFeatures } from "./feature.ts";
-
-/** The caller of a method (`actor`), and the manager node that received the call (`via`). */
-export interface Asker {
-  readonly actor: string;
-  readonly via: string;
-}
 
 /** Messages are truncated to this many characters, because a refusal can quote a whole spec. */
 const MAX_SENTENCE = 500;
@@ -30,8 +24,25 @@ export function performAudited<M extends ControlMethod>(
   args: ControlArgs<M>,
   asker: Asker,
 ): ControlResult<M> {
+  const isEdit = method === "service.update" || method === "service.remove";
+  const service = isEdit && context.tx.get("service", (args as { id: string }).id);
+  const result = performNoted(context, method, args, asker);
+  if (service) {
+    for (const one of controlFeatures(context.tx)) one.afterEdit?.(context.tx, service, asker.actor);
+  }
+  return result;
+}
+
+/** Performs a method as a part of another one. Without `asker`, the audit log gets no entry. */
+export function performNoted<M extends ControlMethod>(
+  context: ControlContext,
+  method: M,
+  args: ControlArgs<M>,
+  asker: Asker | undefined,
+): ControlResult<M> {
+  if (!asker) return perform(context, method, args);
   const before = subjectOf(context.tx, method, args);
-  const result = perform(context, method, args);
+  const result = perform(context, method, args, asker);
   const id = before.id ?? (result as { id?: string } | null)?.id;
   note(context, method, { ...before, ...(id === undefined ? {} : { id }) }, asker);
   return result;

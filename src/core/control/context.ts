@@ -2,6 +2,12 @@ import type { PreparedRoot } from "../pki/root_change.ts";
 import type { RootTools } from "../pki/roots.ts";
 import type { Transaction } from "../store/transaction.ts";
 
+/** The caller of a method (`actor`), and the manager node that received the call (`via`). */
+export interface Asker {
+  readonly actor: string;
+  readonly via: string;
+}
+
 /** What a control method needs besides its arguments. */
 export interface ControlContext {
   readonly tx: Transaction;

@@ -3,11 +3,11 @@ import type { Service } from "../../model/service.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import type { View } from "../../model/view.ts";
 import type { Transaction } from "../store/transaction.ts";
-import type { ControlContext } from "./context.ts";
+import type { Asker, ControlContext } from "./context.ts";
 import type { ControlArgs, ControlMethod, ControlResult } from "./methods.ts";
 
 export type Handlers<Names extends ControlMethod = ControlMethod> = {
-  readonly [M in Names]: (context: ControlContext, args: ControlArgs<M>) => ControlResult<M>;
+  readonly [M in Names]: (context: ControlContext, args: ControlArgs<M>, asker?: Asker) => ControlResult<M>;
 };
 
 type Context = Pick<ControlContext, "tx" | "newId">;
@@ -27,6 +27,8 @@ export interface ControlFeature extends StoredFeature {
   makeRoom?(context: Pick<Context, "tx">, spec: ServiceSpec, id: string): void;
   /** Runs before a service's new spec is stored. @throws FleetError to refuse the spec */
   settle?(context: Context, spec: ServiceSpec, id: string): Settled;
+  /** Runs after `actor` has updated or removed a service with a request of its own. */
+  afterEdit?(tx: Transaction, before: Service, actor: string): void;
   /** Corrects what may have changed since the backup from which the cluster was restored. */
   afterRestore?(tx: Transaction): void;
   /** Whether some people may change only their own stacks. */

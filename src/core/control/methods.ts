@@ -117,7 +117,7 @@ export interface KernelMethods {
    */
   "access.refuse": {
     args: {
-      method: ControlMethod | "stack.deploy" | "request.send";
+      method: ControlMethod | "request.send";
       about: { id?: string; spec?: { Name?: string } };
       refusal: string;
     };

@@ -96,7 +96,7 @@ export function createNetwork(
   return { id, warning: hiddenBy(tx, config.Subnet ?? "") ?? "" };
 }
 
-/** Takes subnets out of a node's report, in a transaction that is never committed. */
+/** Takes subnets that a node no longer has out of its last report. */
 export function withoutSubnets(
   tx: ControlContext["tx"],
   nodeId: string,
@@ -212,7 +212,7 @@ export function rotateNetworkKeysNow({ tx, nowMs, randomBytes }: ControlContext)
   return null;
 }
 
-export function removeNetwork({ tx }: ControlContext, args: ControlArgs<"network.remove">): null {
+export function removeNetwork({ tx }: Pick<ControlContext, "tx">, args: ControlArgs<"network.remove">): null {
   const network = find(tx, "network", args.id);
   if (isPredefined(network)) {
     throw new FleetError(

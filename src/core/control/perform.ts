@@ -1,4 +1,4 @@
-import type { ControlContext } from "./context.ts";
+import type { Asker, ControlContext } from "./context.ts";
 import { startContainer, stopContainer } from "./container_places.ts";
 import { updateCluster } from "./cluster.ts";
 import { createFileObject, removeFileObject, updateFileObject } from "./file_objects.ts";
@@ -71,6 +71,7 @@ export function perform<M extends ControlMethod>(
   context: ControlContext,
   method: M,
   args: ControlArgs<M>,
+  asker?: Asker,
 ): ControlResult<M> {
-  return (handlersWith(context.tx, method) as Handlers)[method](context, args);
+  return (handlersWith(context.tx, method) as Handlers)[method](context, args, asker);
 }

@@ -6,11 +6,17 @@ import { reconcileGlobalJob, reconcileReplicatedJob } from "./jobs.ts";
 import type { Outcome, Situation } from "./outcome.ts";
 import { reconcileReplicated } from "./replicated.ts";
 import type { StoredFeature } from "../../model/objects.ts";
+import type { Config } from "../../model/config.ts";
+import type { Secret } from "../../model/secret.ts";
+import type { FileKind } from "../../model/file_versions.ts";
+import type { View } from "../../model/view.ts";
 
 /** What a feature does in each pass over a service, before and after its tasks are decided. */
 export interface OrchestratorFeature extends StoredFeature {
   beforeTasks?(draft: Draft): void;
   afterTasks?(draft: Draft): void;
+  /** Whether the feature still needs this old version of a secret or config. */
+  keeps?(view: View, kind: FileKind, object: Secret | Config): boolean;
 }
 
 /**

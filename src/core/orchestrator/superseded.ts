@@ -2,7 +2,7 @@ import { fileIds, isSuperseded } from "../../model/file_versions.ts";
 import type { FileKind } from "../../model/file_versions.ts";
 import { isTerminal } from "../../model/task_state.ts";
 import type { Change, View } from "../../model/view.ts";
-import { isKeptByVersion } from "../../model/relations.ts";
+import type { OrchestratorFeature } from "./orchestrate.ts";
 
 /**
  * Removes an old version of a secret or config once nothing refers to it. References can come from
@@ -12,7 +12,6 @@ import { isKeptByVersion } from "../../model/relations.ts";
 export function forgetSuperseded(view: View, kind: FileKind, id: string): Change[] {
   const object = view.get(kind, id);
   if (!object || !isSuperseded(object)) return [];
-  if (kind === "config" && isKeptByVersion(view, object)) return [];
   for (const { Spec, PreviousSpec } of view.all("service")) {
     for (const spec of [Spec, PreviousSpec]) {
       if (fileIds(spec?.TaskTemplate?.ContainerSpec, kind).includes(id)) return [];
@@ -22,5 +21,7 @@ export function forgetSuperseded(view: View, kind: FileKind, id: string): Change
     if (isTerminal(task.Status.State)) continue;
     if (fileIds(task.Spec.ContainerSpec, kind).includes(id)) return [];
   }
+  const features: readonly OrchestratorFeature[] = view.features;
+  if (features.some((feature) => feature.keeps?.(view, kind, object))) return [];
   return [{ op: "remove", table: kind, id }];
 }

@@ -1,5 +1,4 @@
 import type { StoredFeature } from "../../model/objects.ts";
-import { failedDeployments } from "./deployments.ts";
 import { nodeChecks } from "./nodes.ts";
 import { serviceChecks } from "./services.ts";
 import type { View } from "../../model/view.ts";
@@ -12,6 +11,8 @@ import { addressChecks } from "./addresses.ts";
 /** What a feature tells about its own state. */
 export interface WatchedFeature extends StoredFeature {
   problems?(view: View, nowMs: number): Iterable<Check>;
+  /** Problems that are listed only if none of the `others` tells the same. */
+  lastProblems?(view: View, others: readonly Problem[]): Iterable<Problem>;
   readonly figures?: readonly Figure[];
 }
 
@@ -28,7 +29,7 @@ export function listProblems(view: View, nowMs: number, managers: Managers): Pro
   );
   const problems = checks.filter((check): check is Problem => "Kind" in check);
   return {
-    Problems: [...problems, ...failedDeployments(view, problems)],
+    Problems: [...problems, ...features.flatMap((one) => [...one.lastProblems?.(view, problems) ?? []])],
     Fine: checks.filter((check) => !("Kind" in check)),
   };
 }

@@ -3,20 +3,16 @@
  * new number, so each kept compose file still names the files of its time. A digest in the name
  * would let viewers test guesses at a password.
  */
-import { fileIds } from "../../model/file_versions.ts";
+import type { FileRequest } from "./convert_files.ts";
+import { fileIds, SUPERSEDED_LABEL } from "../../model/file_versions.ts";
 import { PACKED_LABEL } from "../../model/packed_files.ts";
 import type { Secret } from "../../model/secret.ts";
-import type { PlannedFile } from "./apply_plan.ts";
 import type { PlannedBind, Surroundings } from "./project_paths.ts";
 
 type Stored = Pick<Secret, "ID" | "Spec">;
 
-/** The secrets of one stack in the cluster. */
-export interface StackSecrets {
-  list(): Promise<readonly Stored[]>;
-  /** Whether the secret has this data, given in base64. */
-  holds(id: string, data: string): Promise<boolean>;
-}
+/** A secret to create, with its data in base64. */
+type NewPart = FileRequest & { readonly data: string };
 
 /** 480 KiB in base64. A secret has less than 500 KiB. */
 const PART_CHARS = 640 * 1024;
@@ -28,15 +24,15 @@ const numberOf = (secret: Stored): number => Number(nameOf(secret).split(".")[1]
 const partNumberOf = (secret: Stored): number => Number(nameOf(secret).split(".").at(-1));
 
 /** Returns the secrets' names for each path, and the secrets that the cluster lacks. */
-export async function packedSecrets(
+export function packedSecrets(
   binds: readonly PlannedBind[],
   { stack, running }: Surroundings,
-  cluster: StackSecrets,
-): Promise<{ parts: Map<string, string[]>; packed: PlannedFile[] }> {
-  const [parts, packed] = [new Map<string, string[]>(), [] as PlannedFile[]];
+  secrets: readonly Stored[],
+): { parts: Map<string, string[]>; packed: NewPart[] } {
+  const [parts, packed] = [new Map<string, string[]>(), [] as NewPart[]];
   const paths = new Set(binds.filter(({ travels }) => travels).map(({ path }) => path));
   if (paths.size === 0) return { parts, packed };
-  const stored = (await cluster.list())
+  const stored = secrets
     .filter(({ Spec }) => Spec.Labels?.[PACKED_LABEL] !== undefined)
     .sort((a, b) => numberOf(b) - numberOf(a) || partNumberOf(a) - partNumberOf(b));
   const used = running.flatMap((spec) => fileIds(spec.TaskTemplate?.ContainerSpec, "secret"));
@@ -46,10 +42,14 @@ export async function packedSecrets(
       { length: Math.ceil(text.length / PART_CHARS) },
       (_, i) => text.slice(i * PART_CHARS, (i + 1) * PART_CHARS),
     );
-    const own = stored.filter(({ Spec }) => Spec.Labels![PACKED_LABEL] === relative);
+    const own = stored.filter(({ Spec: { Labels } }) =>
+      Labels![PACKED_LABEL] === relative && !(SUPERSEDED_LABEL in Labels!)
+    );
     const versions = [...Map.groupBy(own, numberOf).values()];
     const inUse = versions.filter(([first]) => used.includes(first!.ID));
-    const same = await findSame(cluster, new Set([...inUse, ...versions.slice(0, 1)]), pieces);
+    const same = [...inUse, ...versions].find((all) =>
+      all.length === pieces.length && all.every(({ Spec }, i) => Spec.Data === pieces[i])
+    );
     if (!same) number++;
     const word = relative.replaceAll(/^\W+/g, "").replaceAll(/\W+/g, "-")
       .slice(0, Math.max(0, NAME_CHARS - stack.length));
@@ -57,21 +57,9 @@ export async function packedSecrets(
     parts.set(source, names);
     const entry = { labels: { [PACKED_LABEL]: relative } };
     for (const [i, name] of same ? [] : names.entries()) {
-      packed.push({ kind: "secret", name, entry, step: "create", data: pieces[i]! });
+      packed.push({ kind: "secret", name, entry, data: pieces[i]! });
     }
   }
   return { parts, packed };
 }
 
-async function findSame(
-  cluster: StackSecrets,
-  versions: Iterable<Stored[]>,
-  pieces: readonly string[],
-): Promise<Stored[] | undefined> {
-  const compare = ({ ID }: Stored, i: number) => cluster.holds(ID, pieces[i]!);
-  for (const secrets of versions) {
-    if (secrets.length !== pieces.length) continue;
-    if ((await Promise.all(secrets.map(compare))).every(Boolean)) return secrets;
-  }
-  return undefined;
-}

@@ -1,7 +1,5 @@
 import { FleetError } from "../../base/errors.ts";
-import { withComposeRules } from "../../model/rules_line.ts";
 import { configText } from "./config_text.ts";
-import { desiredStack } from "./desired.ts";
 import type { DesiredStack } from "./desired.ts";
 import { loadStack } from "./load.ts";
 import type { ComposeText, LoadedStack, LoadOptions } from "./load.ts";
@@ -36,31 +34,6 @@ export function asWritten(text: string): string {
   });
 }
 
-export interface PastedStack {
-  readonly desired: DesiredStack;
-  /** Remarks for the user, such as the parts of the file that have no effect. */
-  readonly notes: readonly string[];
-}
-
-/**
- * Parses a compose file that was submitted as text. Such a file cannot refer to other files or read
- * environment variables.
- * @throws FleetError invalid, with line and column
- */
-export async function readPasted(stack: string, text: string): Promise<PastedStack> {
-  const { file, remarks } = await loadPasted(stack, text);
-  for (const [name, { volumes = [] }] of Object.entries(file.services)) {
-    const relative = volumes.find(({ source }) => source?.startsWith(NOWHERE));
-    if (!relative) continue;
-    const path = asWritten(relative.source!);
-    throw new FleetError(
-      "invalid",
-      `service ${name}: a pasted file has no folder that ${path} could be in: write the whole path`,
-    );
-  }
-  return { desired: desiredStack(stack, file), notes: notesOf(remarks) };
-}
-
 export function notesOf({ unsupported, notes }: LoadedStack["remarks"]): string[] {
   const keys = [...unsupported.keys()].sort();
   return [...(keys.length > 0 ? [`without effect: ${keys.join(", ")}`] : []), ...notes];
@@ -71,9 +44,10 @@ export async function loadPasted(
   stack: string,
   text: string,
   options: Partial<LoadOptions> = {},
+  overrides: readonly ComposeText[] = [],
 ): Promise<LoadedStack> {
   try {
-    return await loadStack([{ name: "compose.yaml", text }], {
+    return await loadStack([{ name: "compose.yaml", text }, ...overrides], {
       stack,
       places: { folder: FOLDER, home: HOME },
       lookup: () => undefined,
@@ -97,6 +71,7 @@ export async function loadPasted(
  * @throws FleetError invalid
  */
 export async function withoutSecretValues(stack: string, text: string): Promise<string> {
+  if (!text.includes("content")) return text;
   // Load with all profiles enabled, so that the returned text keeps every service. If that fails,
   // load with none enabled, as the deployment does. An error in a service that will not be deployed
   // must not reject the file.
@@ -113,22 +88,8 @@ export async function withoutSecretValues(stack: string, text: string): Promise<
   return asWritten(configText({ ...file, secrets, extensions: rulesEntry(rulesOf(file)) }));
 }
 
-/**
- * Returns the compose text to store for a stack that was deployed from `texts`. The stored text
- * must be deployable without the original folder and variables. If the user's own text is
- * self-contained, it is returned unchanged. Otherwise the merged file is returned.
- */
-export async function keptText(
-  stack: string,
-  texts: readonly ComposeText[],
-  file: StackFile,
-): Promise<string> {
-  const [only, ...more] = texts;
-  if (only && more.length === 0) {
-    const text = withComposeRules(only.text, rulesOf(file) === "compose");
-    const alone = await readPasted(stack, text).catch(() => undefined);
-    if (alone && meaning(alone.desired) === meaning(desiredStack(stack, file))) return text;
-  }
+/** The merged file as one text that needs no other files and no variables. */
+export function wholeText(stack: string, file: StackFile): string {
   // Leave out the keys that depend on the file's folder or on the options of this deployment.
   const complete = (name: string, entry: ServiceEntry): ServiceEntry => {
     const { env_file: _files, profiles: _profiles, build: _build, ...rest } = entry;
@@ -144,7 +105,7 @@ export async function keptText(
  * files are left out, because the cluster stores them. The inline `content` of a config is
  * included.
  */
-function meaning({ files, ...rest }: DesiredStack): string {
+export function meaning({ files, ...rest }: DesiredStack): string {
   const counted = files.map((
     { kind, name, entry: { labels, content } },
   ) => [kind, name, labels, kind === "config" ? content : undefined]);

@@ -25,15 +25,16 @@ function quoted(value: string): string {
   return value.includes("'") ? `"${value.replace(/["$\\]/g, "\\$&")}"` : `'${value}'`;
 }
 
-/** The sources of the bind mounts. @throws FleetError invalid for `..` and `~` */
+/** The wanted sources of the bind mounts. @throws FleetError invalid for `..` and `~` */
 export function pastedPaths(
   file: StackFile,
   { binds }: Remarks,
   project: StackProject,
+  isWanted: (source: string) => boolean,
 ): ProjectPath[] {
   const sources = Object.values(file.services).flatMap(({ volumes = [] }) => volumes)
     .flatMap(({ type, source }) => type === "bind" && source ? [source] : []);
-  return [...new Set(sources)].flatMap((source): ProjectPath[] => {
+  return [...new Set(sources)].filter(isWanted).flatMap((source): ProjectPath[] => {
     const [relative, isShort] = [asWritten(source), binds?.get(source)?.isShort ?? false];
     if (relative === source) {
       const isPlanned = rulesOf(file) === "compose" && !isSpecialPath(source) &&

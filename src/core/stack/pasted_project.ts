@@ -3,36 +3,83 @@ import { FleetError } from "../../base/errors.ts";
 import { HIDDEN, SECRET_ENV_LABEL } from "../../model/hidden_values.ts";
 import { hasEntries } from "../../model/stack_project.ts";
 import type { ProjectEntry, StackProject } from "../../model/stack_project.ts";
-import { desiredStack } from "./desired.ts";
+import { absolutePath } from "./paths.ts";
 import { substitute } from "./interpolate.ts";
 import type { LoadedStack } from "./load.ts";
-import { asWritten, loadPasted, notesOf } from "./pasted.ts";
-import type { PastedStack } from "./pasted.ts";
+import { asWritten, loadPasted, notesOf, withoutSecretValues } from "./pasted.ts";
 import { fileAt, pastedPaths } from "./pasted_files.ts";
 import type { ProjectPath } from "./project_paths.ts";
 import type { FileEntry, StackFile } from "./stack_file.ts";
 import { withoutValues } from "./without_values.ts";
 import type { Path } from "./yaml_source.ts";
 
-export interface PastedProject extends PastedStack {
-  /** Present if bind mounts still need their places in the cluster. */
-  readonly mounted?: { readonly file: StackFile; readonly paths: readonly ProjectPath[] };
+/** A compose file with what lies beside it. */
+export interface PastedSource {
+  readonly File: string;
+  /** Without it, the text can use no variables and no other files. */
+  readonly Project?: StackProject;
+  /** The project's files that are merged over the text. */
+  readonly Overrides?: readonly string[];
+  /** Where a client has read the files. `Paths` are the mounts that it has examined. */
+  readonly Folder?: {
+    readonly Path: string;
+    readonly Home: string;
+    readonly Paths?: readonly { readonly Source: string }[];
+  };
+}
+
+export interface PastedProject {
+  readonly file: StackFile;
+  /** Remarks for the user, such as the parts of the file that have no effect. */
+  readonly notes: readonly string[];
+  /** The sources of the bind mounts that need a place, and that no client has examined. */
+  readonly paths: readonly ProjectPath[];
+  /** The text to store. It has no value of a secret. */
+  readonly kept: string;
 }
 
 /** @throws FleetError invalid, usually with line and column, and never with a secret value */
-export async function readProject(
-  stack: string,
-  text: string,
-  project: StackProject,
-): Promise<PastedProject> {
+export async function readProject(stack: string, source: PastedSource): Promise<PastedProject> {
+  const { File: text, Project: project, Folder } = source;
+  const { file, remarks, notes } = project
+    ? await loadProject(stack, { ...source, Project: project })
+    : await loadPasted(stack, text).then((read) => ({ ...read, notes: notesOf(read.remarks) }));
+  const real = (path: string) =>
+    Folder && asWritten(path) !== path
+      ? absolutePath(asWritten(path), { folder: Folder.Path, home: Folder.Home })
+      : path;
+  const services = Object.entries(file.services).map(([name, entry]) => {
+    const volumes = entry.volumes?.map((use) => {
+      if (use.type !== "bind" || !use.source || asWritten(use.source) === use.source) return use;
+      if (Folder || project) return { ...use, source: real(use.source) };
+      const path = asWritten(use.source);
+      throw invalid(
+        `service ${name}: a pasted file has no folder that ${path} could be in: write the whole path`,
+      );
+    });
+    return [name, volumes ? { ...entry, volumes } : entry];
+  });
+  const isNew = (path: string) =>
+    Folder ? Folder.Paths?.every(({ Source }) => Source !== real(path)) ?? false : !!project;
+  return {
+    file: { ...file, services: Object.fromEntries(services) },
+    notes,
+    paths: pastedPaths(file, remarks, project ?? { Variables: [], Files: [] }, isNew)
+      .map((path) => ({ ...path, source: real(path.source) })),
+    kept: project && hasEntries(project) ? text : await withoutSecretValues(stack, text),
+  };
+}
+
+async function loadProject(stack: string, source: PastedSource & { Project: StackProject }) {
+  const { Project: project } = source;
   // The first reading has no secret values, so its messages cannot quote any. Whatever differs in
   // the second reading comes from a secret value.
-  const open = await load(stack, text, {
+  const open = await load(stack, source, {
     Variables: project.Variables.map((one) => one.Secret ? { ...one, Value: HIDDEN } : one),
     Files: project.Files.map((one) => one.Secret ? { ...one, Value: "" } : one),
   });
   const hasSecrets = [...project.Variables, ...project.Files].some(({ Secret }) => Secret);
-  const whole = !hasSecrets ? open : await load(stack, text, project).catch((error) => {
+  const whole = !hasSecrets ? open : await load(stack, source, project).catch((error) => {
     throw error instanceof FleetError ? invalid(withoutValues(error.message)) : error;
   });
   const file = {
@@ -41,19 +88,24 @@ export async function readProject(
     secrets: withContents("secret", whole.file, project),
     configs: withContents("config", whole.file, project),
   };
-  const paths = pastedPaths(file, whole.remarks, project);
   const known = new Set(notesOf(open.remarks));
   return {
-    desired: desiredStack(stack, file),
+    file,
+    remarks: whole.remarks,
     notes: notesOf(whole.remarks).map((note) => known.has(note) ? note : withoutValues(note))
       .map(asWritten),
-    ...(paths.length > 0 ? { mounted: { file, paths } } : {}),
   };
 }
 
 const invalid = (message: string) => new FleetError("invalid", message);
 
-async function load(stack: string, text: string, project: StackProject): Promise<LoadedStack> {
+async function load(
+  stack: string,
+  { File: text, Overrides = [] }: PastedSource,
+  project: StackProject,
+): Promise<LoadedStack> {
+  const overrides = Overrides.flatMap((name) => project.Files.find(({ Name }) => Name === name) ?? [])
+    .map(({ Name: name, Value: text = "" }) => ({ name, text }));
   const variables = new Map(project.Variables.map((one) => [one.Name, one]));
   const faults: { readonly path: Path; readonly message: string }[] = [];
   const loaded = await loadPasted(stack, text, {
@@ -72,7 +124,7 @@ async function load(stack: string, text: string, project: StackProject): Promise
       if (!fault) return;
       faults.push({ path, message: asWritten(`${source.at(path)}: ${path.join(".")}: ${fault}`) });
     },
-  }).catch((error) => {
+  }, overrides).catch((error) => {
     // A wrong variable is the likely cause of any later error.
     throw faults[0] ? invalid(faults[0].message) : error;
   });

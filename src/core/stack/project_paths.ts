@@ -8,7 +8,7 @@ import type { Node } from "../../model/node.ts";
 import { ownLabel } from "../../model/own_labels.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import { isListedAsShared } from "../../model/shared_data.ts";
-import { isDataName, isFolder, overlaps } from "../../model/task_data.ts";
+import { cleanPath, isDataName, isFolder, overlaps } from "../../model/task_data.ts";
 import { VOLUMES_LABEL } from "../../model/volume.ts";
 import { STACK_LABEL } from "./naming.ts";
 import type { ServiceEntry, StackFile, VolumeUse } from "./stack_file.ts";
@@ -42,6 +42,19 @@ export interface Surroundings {
   readonly running: readonly ServiceSpec[];
   /** The data that tasks have used, newest first. It outlives `fleet down`. */
   readonly used: readonly UsedData[];
+  /** The stack's list of folders, newest first. */
+  readonly folders?: readonly ListedFolder[];
+  /** The stack's earlier folders that are missing or empty on the project's node. */
+  readonly gone?: readonly string[] | undefined;
+}
+
+interface ListedFolder {
+  readonly Service: string;
+  readonly Target: string;
+  readonly Source: string;
+  /** `./data`, as the file had it. */
+  readonly Path?: string;
+  readonly Node?: string;
 }
 
 export interface UsedData {
@@ -66,12 +79,14 @@ export interface PlannedBind extends Bind {
   /** The name of the node on which the folder begins. */
   readonly node?: string | undefined;
   readonly note?: string | undefined;
+  /** Where the stack had this folder until now, if that is another place. */
+  readonly earlier?: string | undefined;
 }
 
 /** Whether the path is a device or a socket, which needs no plan. */
 export const isSpecialPath = (source: string): boolean => /^\/dev\/|\.sock(et)?$/.test(source);
 
-/** @throws FleetError invalid if a path must travel and cannot */
+/** @throws FleetError invalid if a path must travel and cannot, conflict if it can mean two folders */
 export function planPaths(
   file: StackFile,
   paths: readonly ProjectPath[],
@@ -126,12 +141,13 @@ function bindsOf({ services }: StackFile, paths: readonly ProjectPath[]): Bind[]
 
 function planGroup(group: Bind[], all: Bind[], around: Surroundings): PlannedBind[] {
   const outer = group[0]!.path;
-  const folder = folderOf(group, around);
+  const { folder, left } = folderOf(group, around);
   const isHere = around.here !== undefined && folder === outer.source;
   const node = firstNode(group, all, isHere, around);
   return group.map((bind) => {
     const { path, use } = bind;
-    const source = folder + path.source.slice(outer.source.length);
+    const inner = path.source.slice(outer.source.length);
+    const source = folder + inner;
     const isKnown = mountBefore(bind, around)?.Source === source ||
       around.used.some(({ Name }) => Name === source);
     const isMoved = source !== path.source && isInCluster(source, around);
@@ -141,7 +157,9 @@ function planGroup(group: Bind[], all: Bind[], around: Surroundings): PlannedBin
     // Only a folder that was missing is created, so an empty folder never stands in for data.
     const isNew = isHere && !isGlobal(bind) ? path.state === "missing" : !use.read_only;
     const travels = isMoved && !obstacle && path.packed !== undefined;
-    const note = isHere || !path.relative
+    const note = left !== undefined && !around.gone?.includes(left + inner)
+      ? `${outer.relative} is now ${folder}: the stack's earlier folder ${left} stays as it is`
+      : isHere || !path.relative
       ? undefined
       : path.state === "filled" && !travels
       ? `${path.relative} is not sent: its services keep ${source} on their node`
@@ -154,6 +172,7 @@ function planGroup(group: Bind[], all: Bind[], around: Surroundings): PlannedBin
       travels,
       creates: isMoved || creates(bind, { source, isNew }, around),
       note,
+      earlier: left && left + inner,
       node: isFree(bind) ? undefined : node,
     };
   });
@@ -170,28 +189,59 @@ function creates(
     (before?.Source === source ? before.BindOptions?.CreateMountpoint === true : isNew);
 }
 
-/** The path on the node for a group's outermost folder. */
-function folderOf(group: Bind[], around: Surroundings): string {
+/** The path on the node for a group's outermost folder, and the folder that the stack leaves for it. */
+function folderOf(group: Bind[], around: Surroundings): { folder: string; left?: string } {
   const { here, stack } = around;
   const { source, relative, state, packed } = group[0]!.path;
-  if (relative === undefined || group.some(isListed)) return source;
+  if (relative === undefined || group.some(isListed)) return { folder: source };
   const names = relative.split("/").filter((name) => name !== ".");
   const own = [STACKS_FOLDER, stack, ...names.map((name) => name === ".." ? "_up" : name)].join(
     "/",
   );
-  const ending = names.flatMap((name) => name === ".." ? [] : `/${name}`).join("");
-  // The stack keeps its data when it is deployed from another machine or another checkout.
   for (const bind of group) {
     const inner = bind.path.source.slice(source.length);
-    for (const { Name, Node } of foldersBefore(bind, around)) {
-      if (Name === own + inner) return own;
-      if (isInCluster(Name, around) || !Name.endsWith(ending + inner)) continue;
-      const hasMoved = here && state === "filled" && [undefined, nodeName(here)].includes(Node);
-      return hasMoved ? source : Name.slice(0, Name.length - inner.length);
+    const known = knownFolder(bind, own + inner, around);
+    if (!known?.Name.endsWith(inner)) continue;
+    const folder = known.Name.slice(0, known.Name.length - inner.length);
+    const isOnThisNode = here && [undefined, nodeName(here)].includes(known.Node);
+    // The stack keeps its data when it is deployed from another machine, or from no folder.
+    if (!isOnThisNode || folder === source || isInCluster(folder, around)) return { folder };
+    const isWritten = group.some(({ use }) => !use.read_only);
+    if (!isWritten && state !== "filled") return { folder };
+    const wasMoved = state === "filled" && around.gone?.includes(known.Name);
+    if (isWritten && !wasMoved && mountBefore(bind, around)?.Source === known.Name) {
+      throw new FleetError(
+        "conflict",
+        `service ${bind.service} keeps its data in ${folder}, but ${relative} is ${source} here: deploy from the other folder, give this copy a name of its own with -p, or run "fleet down" first to change folders`,
+      );
     }
+    return { folder: source, left: folder };
   }
   const isForAll = state === "filled" && packed !== undefined && group.every(isGlobal);
-  return here && !isForAll && group.every((bind) => canRun(bind, here)) ? source : own;
+  return { folder: here && !isForAll && group.every((bind) => canRun(bind, here)) ? source : own };
+}
+
+/** The folder that a relative path has meant so far. */
+function knownFolder(
+  bind: Bind,
+  own: string,
+  around: Surroundings,
+): { Name: string; Node: string | undefined } | undefined {
+  const relative = bind.path.relative!;
+  const all = (around.folders ?? []).filter(({ Path }) => Path !== undefined);
+  const listed = all.find(({ Path }) => Path === relative) ??
+    all.find(({ Path }) =>
+      relative.startsWith(`${Path}/`) && !relative.slice(Path!.length).startsWith("/..")
+    );
+  if (listed) return { Name: listed.Source + relative.slice(listed.Path!.length), Node: listed.Node };
+  const service = stackService(around.stack, bind.service);
+  if (all.some(({ Service, Target }) => Service === service && Target === cleanPath(bind.use.target ?? ""))) {
+    return undefined;
+  }
+  // A stack of 0.2.0 has no list yet, so the path's ending must do.
+  const ending = relative.replace(/^(\.\.?(\/|$))+/, "/").replace(/\/$/, "");
+  return foldersBefore(bind, around)
+    .find(({ Name }) => Name === own || !isInCluster(Name, around) && Name.endsWith(ending));
 }
 
 /** The folder that the service mounts at the target, or the folders that it had until its removal. */
@@ -226,6 +276,10 @@ function firstNode(group: Bind[], all: Bind[], isHere: boolean, around: Surround
   if (before !== undefined) return before;
   if (isHere) return nodeName(around.here!);
   const { service, path } = group[0]!;
+  const listed = around.folders?.find(({ Path, Source }) =>
+    path.relative ? Path === path.relative : Source === path.source
+  )?.Node;
+  if (around.nodes.some((node) => nodeName(node) === listed)) return listed;
   if (!path.relative || group.every((bind) => bind.service === service)) return undefined;
   const suited = (node: Node) => all.filter((bind) => canRun(bind, node)).length;
   const [best] = around.nodes.filter((node) =>

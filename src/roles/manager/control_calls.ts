@@ -3,7 +3,7 @@ import { FleetError, kindOf } from "../../base/errors.ts";
 import type { ErrorKind } from "../../base/errors.ts";
 import { traced } from "../../base/tracer.ts";
 import type { Tracer } from "../../base/tracer.ts";
-import type { Asker } from "../../core/control/audit.ts";
+import type { Asker } from "../../core/control/context.ts";
 import type { ControlContext } from "../../core/control/context.ts";
 import type { ControlArgs, ControlMethod, ControlResult } from "../../core/control/methods.ts";
 import type { View } from "../../model/view.ts";

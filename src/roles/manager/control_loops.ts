@@ -23,7 +23,12 @@ import {
 import { rebalanceReconciler } from "./rebalancer.ts";
 import { networkKeysReconciler } from "./network_keys.ts";
 import type { Writer } from "./writer.ts";
-import { deploymentReconciler } from "./deployment_results.ts";
+import type { StoredFeature } from "../../model/objects.ts";
+
+/** What a feature adds to the control loops. */
+export interface LoopFeature extends StoredFeature {
+  reconcilers?(): readonly Reconciler[];
+}
 
 export interface ControlLoopsOptions {
   readonly store: MemoryStore;
@@ -41,6 +46,7 @@ export interface ControlLoopsOptions {
 
 export function startControlLoops(group: Group, options: ControlLoopsOptions): void {
   const { store, writer, clock, random, logger, meter, tracer, caDigest, caIssuer } = options;
+  const features: readonly LoopFeature[] = store.features;
   const reconcilers: Reconciler[] = [
     allocatorReconciler(logger),
     attachmentReconciler(),
@@ -48,7 +54,7 @@ export function startControlLoops(group: Group, options: ControlLoopsOptions): v
     schedulerReconciler(),
     reaperReconciler(random),
     supersededReconciler(),
-    deploymentReconciler(),
+    ...features.flatMap((feature) => feature.reconcilers?.() ?? []),
     enforcerReconciler(random),
     auditReconciler(),
     networkKeysReconciler(random),

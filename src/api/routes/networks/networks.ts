@@ -225,7 +225,7 @@ async function isLeftover(
 }
 
 /** @throws FleetError invalid for options that only engine networks have */
-function specOf(request: Infer<typeof CreateRequest>): NetworkSpec {
+export function specOf(request: Infer<typeof CreateRequest>): NetworkSpec {
   if (request.ConfigOnly || request.ConfigFrom?.Network) {
     throw new FleetError(
       "invalid",

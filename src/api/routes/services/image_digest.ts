@@ -52,7 +52,8 @@ function isWanted(context: Context): boolean {
   return minor !== undefined && Number(minor) < CLIENTS_PIN_FROM;
 }
 
-async function distribution(
+/** Asks the image's registry for its digest and platforms. @throws FleetError unavailable */
+export async function distribution(
   engine: EngineFetch,
   image: string,
   logins: LookupLogins,

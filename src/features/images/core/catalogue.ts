@@ -7,7 +7,7 @@ import type { ServiceSpec } from "../../../model/service_spec.ts";
 import { isTerminal } from "../../../model/task_state.ts";
 import type { View } from "../../../model/view.ts";
 import { clusterImage, storedAs } from "../../../model/cluster_image.ts";
-import { stackParts } from "../../../model/stack_parts.ts";
+import { keptParts } from "../../stacks/model/parts.ts";
 
 /** The image with this tag or digest. */
 export function findImage(view: View, name: string, reference: string): Image | undefined {
@@ -65,11 +65,9 @@ export function usedImages(view: View): Map<string, string[]> {
     use(Spec.TaskTemplate?.ContainerSpec?.Image, Spec.Name ?? ID);
     use(PreviousSpec?.TaskTemplate?.ContainerSpec?.Image, Spec.Name ?? ID);
   }
-  for (const { Spec } of view.all("config")) {
+  for (const { Services } of keptParts(view)) {
     // Versions of stacks keep no copies of public images: their registries have the digests.
-    for (const { name, value } of stackParts(Spec.Labels, "image")) {
-      if (clusterImage(value)) use(value, name);
-    }
+    for (const { Name, Image } of Services) if (clusterImage(Image)) use(Image, Name);
   }
   return users;
 }

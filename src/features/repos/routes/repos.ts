@@ -12,8 +12,6 @@ import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
 import { isStopped } from "../../../model/stopped.ts";
 import { REPO_LABEL } from "../../../model/repo_names.ts";
 import { STACK_LABEL } from "../../../core/stack/naming.ts";
-import { versionsOfStack } from "../../../model/relations.ts";
-import { stackVersionOf, WARNINGS_LABEL } from "../../../model/stack_version.ts";
 
 const DEFAULT_EVERY_MS = 2 * 60_000;
 const HOOK_BYTES = 24;
@@ -127,10 +125,9 @@ function shown(view: View, { HostKeys: _, ...repo }: Repo) {
     .filter(({ Spec }) => isStopped(Spec) && Spec.Labels?.[REPO_LABEL] === repo.Spec.Name)
     .map(({ Spec }) => ({ Stack: Spec.Labels?.[STACK_LABEL] ?? "", Service: Spec.Name ?? "" }));
   const Warned = repo.Stacks.flatMap(({ Name: Stack }) => {
-    const labels = versionsOfStack(view, Stack)[0]?.Spec.Labels;
-    return Number(labels?.[WARNINGS_LABEL]) > 0
-      ? [{ Stack, Version: stackVersionOf(labels)! }]
-      : [];
+    const newest = [...view.all("version")].filter((one) => one.Stack === Stack)
+      .sort((a, b) => b.Number - a.Number)[0];
+    return newest?.Warnings.length ? [{ Stack, Version: newest.Number }] : [];
   });
   return {
     ...repo,

@@ -6,7 +6,7 @@ import type { Service } from "../../../model/service.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import { keepScaled } from "../../../model/scaling.ts";
 import { keepStopped } from "../../../model/stopped.ts";
-import { isCronjob } from "../../../model/schedule.ts";
+import { isCronjob } from "../../../model/schedule_labels.ts";
 import type { View } from "../../../model/view.ts";
 import type { Edit, Version } from "../model/stack.ts";
 import { servicesOf } from "./data_list.ts";

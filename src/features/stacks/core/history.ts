@@ -61,13 +61,13 @@ export function versionsOf(view: View, stack: string, all = false): StackVersion
     .map((one) => ({ ...summaryOf(one), Previous: one === previous }));
 }
 
-type Content = Pick<Version, "File" | "Project" | "Overrides" | "Rules" | "Parts">;
+type Content = Pick<Version, "File" | "Project" | "Overrides" | "Parts">;
 
 /** Whether two versions have the same files, variables, images, configs and secrets. */
 export function runsTheSame(earlier: Content, later: Content): boolean {
-  const text = ({ File, Project, Overrides, Rules = "swarm", Parts }: Content) =>
+  const text = ({ File, Project, Overrides, Parts }: Content) =>
     JSON.stringify([
-      [File, Overrides, Rules],
+      [File, Overrides],
       [Project?.Variables, Project?.Files].map((entries = []) =>
         entries.map(({ Name, Value, Secret = false }) => [Name, Value, Secret])
       ),

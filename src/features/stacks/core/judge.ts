@@ -1,13 +1,12 @@
 /** The one verdict on a deployment, whoever has started it and whether or not a client waits. */
-import { isEvicted } from "../../../core/orchestrator/slots.ts";
+import { isEvicted } from "../../../model/task.ts";
 import { awaitedBy } from "../../../model/data_waits.ts";
 import { dependenciesOf } from "../../../model/dependencies.ts";
 import { timeMs, timeText } from "../../../model/meta.ts";
-import { isJobMode, modeOf } from "../../../model/service.ts";
+import { isJobMode, isRollingOut, modeOf } from "../../../model/service.ts";
 import type { Service } from "../../../model/service.ts";
 import type { Task } from "../../../model/task.ts";
 import { mayFinish } from "../../../model/task_endings.ts";
-import { isRollingOut } from "../../../model/update_status.ts";
 import type { View } from "../../../model/view.ts";
 import type { Deployment, Progress } from "../model/stack.ts";
 import { MAX_SENTENCE_CHARS } from "./keep_version.ts";

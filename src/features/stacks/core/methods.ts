@@ -1,10 +1,10 @@
 import { FleetError } from "../../../base/errors.ts";
 import { performNoted } from "../../../core/control/audit.ts";
-import type { Asker } from "../../../core/control/audit.ts";
+import type { Asker } from "../../../core/control/context.ts";
 import type { ControlContext } from "../../../core/control/context.ts";
 import type { Handlers } from "../../../core/control/feature.ts";
 import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
-import { withoutSubnets } from "../../../core/control/node_networks.ts";
+import { withoutSubnets } from "../../../core/control/networks.ts";
 import type { Transaction } from "../../../core/store/transaction.ts";
 import { timeText } from "../../../model/meta.ts";
 import type { View } from "../../../model/view.ts";

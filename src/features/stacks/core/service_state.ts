@@ -3,13 +3,13 @@ import { orchestrate } from "../../../core/orchestrator/orchestrate.ts";
 import { isDirty } from "../../../core/orchestrator/dirty.ts";
 import { waitsForPerson } from "../../../model/data_waits.ts";
 import { timeMs } from "../../../model/meta.ts";
-import { isJobMode, modeOf, replicasOf } from "../../../model/service.ts";
+import { isJobMode, isRollingOut, modeOf, replicasOf } from "../../../model/service.ts";
 import type { Service } from "../../../model/service.ts";
 import type { Task } from "../../../model/task.ts";
 import { failedForGood, finishedTasks, lastTasks } from "../../../model/task_endings.ts";
 import { healthFailure, poorHealth } from "../../../model/task_health.ts";
-import { isRollingOut } from "../../../model/update_status.ts";
 import type { View } from "../../../model/view.ts";
+import { workingSchedule } from "../../../model/schedule.ts";
 
 export interface ServiceState {
   /** The tasks of the current spec and run, without those on nodes that are down. */

@@ -2,7 +2,7 @@
 import { bool, int, list, map, obj, oneOf, opt, str, uint } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
 import { StackProject } from "../../../model/stack_project.ts";
-import { Goal, Rules } from "./stack.ts";
+import { Goal } from "./stack.ts";
 import type { Deployment, DeploymentResult, Stack } from "./stack.ts";
 
 /** The source of a bind mount, as `ProjectPath` describes it. */
@@ -67,7 +67,6 @@ export const DeployRequest = obj({
   File: str,
   /** By default, the variables and files of the version `From`, or else of the newest. */
   Project: opt(StackProject),
-  Rules: opt(Rules),
   /** Whether services that are no longer in the file are removed. */
   Prune: opt(bool),
   /** The newest version when the person opened the file. A newer one refuses the request. */

@@ -5,8 +5,6 @@ import { metaFields } from "../../../model/meta.ts";
 import { ServiceSpec } from "../../../model/service_spec.ts";
 import { StackProject } from "../../../model/stack_project.ts";
 
-export const Rules = oneOf(["compose", "swarm"]);
-
 /** The volume or folder behind a mount whose source the compose file does not spell out. */
 const StackData = obj({
   Service: str,
@@ -26,7 +24,7 @@ export type StackData = Infer<typeof StackData>;
 export const Stack = obj({
   ...metaFields,
   /** The rules of the last deployment. */
-  Rules,
+  Rules: oneOf(["compose", "swarm"]),
   /** Newest first. */
   Data: list(StackData),
   /** The id of the newest deployment, the only one that the leader works on. */
@@ -43,8 +41,6 @@ const sourceFields = {
   Project: opt(StackProject),
   /** The project's files that are merged over `File`. */
   Overrides: opt(list(str)),
-  /** The rules for a file that names none. */
-  Rules: opt(Rules),
   /** Where a client has read the files. Without `Paths`, mounts name paths on the nodes. */
   Folder: opt(obj({ Path: str, Home: str, Paths: opt(list(KeptPath)) })),
 };

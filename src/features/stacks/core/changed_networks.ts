@@ -1,5 +1,6 @@
-import type { DesiredStack, NetworkRequest } from "../../src/core/stack/desired.ts";
-import type { ApiNetwork } from "../../src/client/api_types.ts";
+import type { DesiredStack, NetworkRequest } from "../../../core/stack/desired.ts";
+import type { Network } from "../../../model/network.ts";
+import type { View } from "../../../model/view.ts";
 
 /**
  * Returns a message for each of the stack's networks whose settings differ from those in the
@@ -7,11 +8,11 @@ import type { ApiNetwork } from "../../src/client/api_types.ts";
  * while tasks are attached to it.
  */
 export function changedNetworks(
+  view: View,
   { networks }: DesiredStack,
-  existing: readonly ApiNetwork[],
 ): string[] {
   return networks.flatMap((wanted) => {
-    const found = existing.find(({ Name }) => Name === wanted.Name);
+    const found = view.byName("network", wanted.Name);
     const differences = found ? differencesOf(wanted, found) : [];
     return differences.length === 0 ? [] : [
       `network ${wanted.Name} is not changed (${
@@ -21,24 +22,20 @@ export function changedNetworks(
   });
 }
 
-/** Lists the settings that differ. Settings that the API does not report are not compared. */
-function differencesOf(wanted: NetworkRequest, found: ApiNetwork): string[] {
+function differencesOf(wanted: NetworkRequest, { Spec, IPAMOptions }: Network): string[] {
   const differences: string[] = [];
   const compare = (name: string, is: unknown, should: unknown) => {
     if (is !== should) {
       differences.push(`${name} is ${shown(is)}, but ${shown(should)} in the file`);
     }
   };
-  const { Driver, Internal, Attachable, Options, IPAM } = found;
-  if (Driver !== undefined) compare("driver", Driver, wanted.Driver);
-  if (Internal !== undefined) compare("internal", Internal, wanted.Internal);
-  if (Attachable !== undefined) compare("attachable", Attachable, wanted.Attachable);
-  if (Options) {
-    for (const name of new Set([...Object.keys(wanted.Options ?? {}), "encrypted"])) {
-      compare(name, Options[name], wanted.Options?.[name]);
-    }
+  compare("driver", Spec.Driver?.Name, wanted.Driver);
+  compare("internal", Spec.Internal ?? false, wanted.Internal);
+  compare("attachable", Spec.Attachable ?? false, wanted.Attachable);
+  for (const name of new Set([...Object.keys(wanted.Options ?? {}), "encrypted"])) {
+    compare(name, Spec.Driver?.Options?.[name], wanted.Options?.[name]);
   }
-  const subnets = IPAM?.Config?.map(({ Subnet }) => Subnet);
+  const subnets = IPAMOptions?.Config?.map(({ Subnet }) => Subnet);
   for (const { Subnet } of wanted.IPAM?.Config ?? []) {
     if (Subnet && subnets && !subnets.includes(String(Subnet))) {
       compare("subnet", subnets.join(", "), Subnet);

@@ -1,0 +1,8 @@
+import type { withoutSecretValues } from "../core/stack/pasted.ts";
+import type { readProject } from "../core/stack/pasted_project.ts";
+
+/** Parses the compose files of requests. An agent does this in another process. */
+export interface ComposeReader {
+  readonly readProject: typeof readProject;
+  readonly withoutSecretValues: typeof withoutSecretValues;
+}

@@ -1,0 +1,146 @@
+/** Gives the files and folders of a project their places in the cluster. */
+import { FleetError } from "../../../base/errors.ts";
+import { slotsAtHome } from "../../../core/data/home.ts";
+import { nameOfPlace } from "../../../core/data/reasons.ts";
+import { packedSecrets } from "../../../core/stack/packed_secrets.ts";
+import type { PastedProject } from "../../../core/stack/pasted_project.ts";
+import { placedFile } from "../../../core/stack/placed_file.ts";
+import { planPaths } from "../../../core/stack/project_paths.ts";
+import type { PlannedBind, ProjectPath, Surroundings } from "../../../core/stack/project_paths.ts";
+import type { StackFile } from "../../../core/stack/stack_file.ts";
+import { stackService } from "../../../model/compose_labels.ts";
+import { cleanPath, overlaps } from "../../../model/task_data.ts";
+import type { View } from "../../../model/view.ts";
+import type { DeployRequest } from "../model/request.ts";
+import type { Source, StackData, Version } from "../model/stack.ts";
+import { isFolderEntry } from "./data_list.ts";
+import { droppedFilesWarning } from "./dropped_files.ts";
+import { hasRun, historyOf } from "./history.ts";
+import { stackOf } from "./old_versions.ts";
+import type { PlannedFile } from "./writes.ts";
+import { PACKED_LABEL } from "../../../model/packed_files.ts";
+
+type KeptPaths = NonNullable<NonNullable<Source["Folder"]>["Paths"]>;
+
+export interface PlacedPaths {
+  readonly file: StackFile;
+  /** The secrets to create for the files that have changed. */
+  readonly packed: readonly PlannedFile[];
+  /** What the version and the list of data keep of the paths. */
+  readonly kept: KeptPaths;
+  readonly data: readonly StackData[];
+  readonly notes: readonly string[];
+}
+
+/**
+ * A request without a folder gets the paths of the version `base` again: the same content, in the
+ * folders that the stack has now.
+ * @throws FleetError invalid, conflict, not-found
+ */
+export function placePaths(
+  view: View,
+  stack: string,
+  read: PastedProject,
+  { Folder, base }: { readonly Folder: DeployRequest["Folder"]; readonly base: Version | undefined },
+): PlacedPaths {
+  const sources = Object.values(read.file.services).flatMap(({ volumes = [] }) => volumes)
+    .map(({ source }) => source);
+  const earlier = (base?.Folder?.Paths ?? []).filter(({ Source }) => sources.includes(Source))
+    .map((path) => keptPath(view, base!, path));
+  const paths = [...Folder?.Paths ?? earlier, ...read.paths];
+  if (paths.length === 0) return { file: read.file, packed: [], kept: [], data: [], notes: [] };
+  const around = surroundings(view, stack, Folder);
+  const binds = planPaths(read.file, paths, around);
+  for (const bind of binds) if (read.paths.includes(bind.path)) checkNotForgotten(bind, binds, around);
+  const secrets = [...view.all("secret")].filter((secret) => stackOf(secret) === stack);
+  const { parts, packed } = packedSecrets(binds, around, secrets);
+  return {
+    file: placedFile(read.file, binds, parts),
+    packed: packed.map((part) => ({ ...part, step: "create" })),
+    kept: paths.map(({ source: Source, relative: Relative, isShort: IsShort }) => (
+      { Source, IsShort, Parts: parts.get(Source) ?? [], ...(Relative && { Relative }) }
+    )),
+    data: binds.flatMap(({ service, use, path, source: Source, node, earlier }) =>
+      Source === undefined || !(path.relative || node) ? [] : {
+        ...{ Service: stackService(stack, service), Target: cleanPath(use.target ?? ""), Source },
+        ...(path.relative && { Path: path.relative }),
+        ...(node && { Node: node }),
+        ...(earlier && { Earlier: [earlier] }),
+      }
+    ),
+    notes: binds.flatMap((bind) => [
+      (earlier.includes(bind.path) ? undefined : bind.note) ?? [],
+      droppedFiles(view, stack, bind) ?? [],
+    ]).flat(),
+  };
+}
+
+/** The content of a version's secrets with these names. It goes by their ids, which nobody can reuse. */
+function contentOf(view: View, { Parts }: Version, names: readonly string[]): string | undefined {
+  const pieces = names.map((name) => {
+    const id = Parts?.Files.find(({ Kind, Name }) => Kind === "secret" && Name === name)?.ID;
+    return view.get("secret", id ?? "")?.Spec.Data;
+  });
+  return pieces.includes(undefined) ? undefined : pieces.join("");
+}
+
+function keptPath(view: View, version: Version, path: KeptPaths[number]): ProjectPath {
+  const { Source: source, Relative: relative, IsShort: isShort, Parts } = path;
+  const packed = contentOf(view, version, Parts);
+  if (packed === undefined) throw lostFile(version, relative ?? source);
+  return { source, isShort, state: "filled", ...(relative && { relative }), ...(packed && { packed }) };
+}
+
+export const lostFile = ({ Stack, Number }: Version, path: string): FleetError =>
+  new FleetError(
+    "not-found",
+    `the copy of ${path} in version ${Number} of ${Stack} was removed or replaced: deploy the project from its folder`,
+  );
+
+/** Compares a folder of the cluster with the last content that has travelled there. */
+function droppedFiles(view: View, stack: string, { path, source, travels }: PlannedBind) {
+  const { relative, packed: after } = path;
+  if (!travels || source === undefined || relative === undefined) return undefined;
+  for (const { version } of historyOf(view, stack).filter(hasRun)) {
+    const names = (version.Parts?.Files ?? [])
+      .filter(({ ID }) => view.get("secret", ID)?.Spec.Labels?.[PACKED_LABEL] === relative)
+      .map(({ Name }) => Name).sort((a, b) => a.length - b.length || (a < b ? -1 : 1));
+    const before = contentOf(view, version, names);
+    if (!before) continue;
+    return before === after ? undefined : droppedFilesWarning({ stack, relative, source, before, after });
+  }
+}
+
+/** A new folder that nothing writes to would stay empty, so the person has forgotten a file. */
+function checkNotForgotten(
+  { service, path, source = "" }: PlannedBind,
+  all: readonly PlannedBind[],
+  { running, used }: Surroundings,
+): void {
+  if (!path.relative || path.state !== "missing") return;
+  if (all.some((other) => !other.use.read_only && overlaps(other.path.source, path.source))) return;
+  const mounts = running.flatMap((spec) => spec.TaskTemplate?.ContainerSpec?.Mounts ?? []);
+  if (mounts.some(({ Source }) => Source === source)) return;
+  if (used.some(({ Name }) => overlaps(Name, source))) return;
+  throw new FleetError(
+    "invalid",
+    `service ${service} mounts ${path.relative}, which does not exist: add it to the stack's files`,
+  );
+}
+
+function surroundings(view: View, stack: string, folder: DeployRequest["Folder"]): Surroundings {
+  const used = [...view.all("volume")].flatMap((volume) =>
+    volume.Places.filter(({ Shared }) => !Shared).map((place) => ({
+      Name: volume.ID,
+      Node: nameOfPlace(view, place),
+      UsedAt: place.UsedAt ?? "",
+      UsedBy: slotsAtHome(volume, place.NodeID),
+    }))
+  ).sort((a, b) => a.UsedAt > b.UsedAt ? -1 : 1);
+  return {
+    ...{ stack, used, gone: folder?.Gone, nodes: [...view.all("node")] },
+    here: view.get("node", folder?.Node ?? ""),
+    running: [...view.all("service")].map(({ Spec }) => Spec),
+    folders: view.get("stack", stack)?.Data.filter(isFolderEntry) ?? [],
+  };
+}

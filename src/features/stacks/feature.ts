@@ -1,0 +1,29 @@
+import type { Feature } from "../feature.ts";
+import { noteEdit } from "./core/edits.ts";
+import { methods } from "./core/methods.ts";
+import { stackOf } from "./core/old_versions.ts";
+import { failedDeployments } from "./core/problems.ts";
+import { stackReconcilers } from "./leader/loops.ts";
+import { keptParts } from "./model/parts.ts";
+import { Deployment, Edit, Stack, Version } from "./model/stack.ts";
+import { stackRoutes } from "./routes/stacks.ts";
+import { PACKED_LABEL } from "../../model/packed_files.ts";
+
+export const stacks: Feature = {
+  name: "stacks",
+  level: 3,
+  tables: { stack: Stack, version: Version, deployment: Deployment, edit: Edit },
+  methods,
+  audited: { stack: "name" },
+  afterEdit: noteEdit,
+  // A rollback restores configs and the project's files, but no old password.
+  keeps: (view, kind, object) =>
+    (kind === "config" || PACKED_LABEL in (object.Spec.Labels ?? {})) &&
+    [...keptParts(view)].some(({ Stack, Files }) =>
+      Stack === stackOf(object) && Files.some(({ ID }) => ID === object.ID)
+    ),
+  lastProblems: failedDeployments,
+  reconcilers: stackReconcilers,
+  routes: stackRoutes,
+  liveTables: ["deployment", "edit"],
+};

@@ -1,0 +1,175 @@
+/** The second half of a plan: its writes, and all that speaks against them. */
+import { ALLOW_DEPLOYERS } from "../../../api/access/service_change.ts";
+import { specOf } from "../../../api/routes/networks/networks.ts";
+import { withAuth } from "../../../api/routes/services/services.ts";
+import { checkNoneHidden } from "../../../api/sight/restore.ts";
+import { FleetError } from "../../../base/errors.ts";
+import { applicantsOf } from "../../../core/stack/applicants.ts";
+import { pruneProblem } from "../../../core/stack/plan.ts";
+import type { ServicePlan, StackPlan } from "../../../core/stack/plan.ts";
+import { withRestarts } from "../../../core/stack/plan_restarts.ts";
+import { rulesOf, rulesOfServices } from "../../../core/stack/rules.ts";
+import { hasOneReplica, mountsOf } from "../../../core/stack/unnamed_volumes.ts";
+import { stackWarnings } from "../../../core/stack/warnings.ts";
+import { missingFlags, policyRefusal } from "../../../model/host_access.ts";
+import { EXTERNAL_DRIVER } from "../../../model/network.ts";
+import { isPaused } from "../../../model/service.ts";
+import type { ServiceSpec } from "../../../model/service_spec.ts";
+import { commonMounts } from "../../../model/task_data.ts";
+import { clusterOf } from "../../../model/view.ts";
+import type { View } from "../../../model/view.ts";
+import { changedNetworks } from "../core/changed_networks.ts";
+import { volumeEntries } from "../core/data_list.ts";
+import { undoneChanges } from "../core/edits.ts";
+import { withConstraints } from "../core/job.ts";
+import { currentDeployment } from "../core/methods.ts";
+import type { FreedSubnet } from "../core/methods.ts";
+import { dataOf } from "../core/migration.ts";
+import { imageOf, missingImages, missingObjects } from "../core/missing.ts";
+import { dataChanges, withData } from "../core/mounts.ts";
+import { placementProblem } from "../core/placement.ts";
+import { missingData, notRestored } from "../core/planned_files.ts";
+import { writesOf } from "../core/writes.ts";
+import type { Draft, Wish } from "./draft.ts";
+import { rehearse } from "./rehearsal.ts";
+import type { Rehearsal } from "./rehearsal.ts";
+
+export interface CheckedPlan extends Pick<Rehearsal, "writes" | "warnings" | "doubted"> {
+  readonly plan: StackPlan;
+  /** The constraint that keeps each service of a takeover on this node. */
+  readonly held: ReadonlyMap<string, string>;
+  /** Why the deployment cannot be made. Missing rights come first. */
+  readonly refusals: readonly FleetError[];
+}
+
+interface Findings {
+  /** The services of the draft, with their images. */
+  readonly services: readonly ServicePlan[];
+  readonly imagePaths: ReadonlyMap<string, readonly string[]>;
+  readonly freed: readonly FreedSubnet[];
+  /** Sentences about external volumes. */
+  readonly lacking: readonly string[];
+}
+
+export function checkPlan(view: View, wish: Wish, draft: Draft, found: Findings): CheckedPlan {
+  const { stack, request, person, from } = wish;
+  const { Prune, Folder, Takeover, DryRun } = request;
+  const { desired, files, observed, current } = draft;
+  const inherited = Object.entries(Takeover?.Volumes ?? {}).flatMap((one) => volumeEntries(...one));
+  const fromFiles = Folder !== undefined;
+  const services = withData(view, found.services, {
+    ...{ observed, fromFiles, imagePaths: found.imagePaths },
+    data: [...inherited, ...dataOf(view, stack)],
+    declared: draft.plan.services.map(({ spec }) => spec),
+  });
+  const plan = withRestarts({ ...draft.plan, services: resumed(view, stack, services) });
+  const applied = { ...plan, gone: Prune ? plan.gone : [] };
+  const held = heldServices(plan, wish);
+  const rehearsed = (chosen: readonly ServicePlan[]) => {
+    const sent = chosen.map((one) => asSent(one, wish, held.get(one.name)));
+    const networks = plan.createNetworks.map((network) => {
+      const isHere = network.Driver === EXTERNAL_DRIVER &&
+        wish.localNetworks.includes(network.Options?.["name"] ?? "");
+      const Options = { node: wish.nodeId, ...network.Options };
+      return specOf((isHere ? { ...network, Options } : network) as Parameters<typeof specOf>[0]);
+    });
+    const writes = writesOf(stack, { ...applied, services: sent }, { networks, files });
+    return rehearse(view, writes, person, found.freed);
+  };
+  const { after, writes, impossible, doubted, ...rehearsal } = rehearsed(plan.services);
+  // The version keeps the whole file, and somebody with more rights may deploy it later.
+  const others = draft.whole.services.filter(({ name }) => !services.some((one) => one.name === name));
+  const { forbidden } = person && others.length > 0 ? rehearsed([...services, ...others]) : rehearsal;
+  const policy = clusterOf(view)?.Policy;
+  // One command must allow the whole stack, so it also has the policy's missing switches.
+  const allow = [ALLOW_DEPLOYERS, ...missingFlags(applicantsOf(plan), policy)].join(" ");
+  const unplaced = impossible.length > 0 ? [] : plan.services.filter(({ step }) => step !== "none")
+    .flatMap(({ name }) => placementProblem(after, after.byName("service", name)!) ?? []);
+  const as = (kind: FleetError["kind"], sentences: readonly (string | undefined)[]) =>
+    sentences.flatMap((sentence) => sentence === undefined ? [] : new FleetError(kind, sentence));
+  const missing = [
+    ...as("forbidden", [policyRefusal(applicantsOf(plan), policy)]),
+    ...as("invalid", [
+      ...files.flatMap((file) => missingData(file, request.Project !== undefined)),
+      ...missingObjects(view, desired, plan, observed),
+      // A dry run of the command line comes before its builds.
+      ...fromFiles && DryRun ? [] : missingImages(plan, observed),
+      ...found.lacking,
+      Prune ? pruneProblem(stack, plan) : undefined,
+      ...plan.services.map((one) => mountOfCheckout(one, Folder?.Checkout)),
+    ]),
+    ...as("conflict", plan.createNetworks
+      .filter(({ Name }) => wish.localNetworks.includes(Name) && !Takeover?.Networks.includes(Name))
+      .map(({ Name }) => `network with name ${Name} already exists`)),
+  ];
+  const refusals = [
+    ...as("forbidden", forbidden.map(({ message }) => message.replace(ALLOW_DEPLOYERS, allow))),
+    ...missing.length > 0 ? missing : impossible,
+    // A service may wait for its node, but a takeover has stopped the app by then.
+    ...as("conflict", Takeover?.Containers.length ? unplaced : []),
+  ];
+  const before = observed.services.map(({ Spec }) => Spec);
+  const changesRules = request.Selection && before.length > 0 &&
+    rulesOfServices(before) === "swarm" && rulesOf(wish.read.file) === "compose";
+  const warnings = [
+    ...changesRules
+      ? [
+        `Stack ${stack} changes to the rules of Docker Compose; "fleet stack deploy --rules swarm" changes it back.`,
+      ]
+      : [],
+    ...draft.paths.notes,
+    ...changedNetworks(view, desired),
+    ...stackWarnings(desired, plan, policy),
+    ...from ? notRestored(view, files, from) : [],
+    ...undoneChanges(view, { plan: applied, files, current, fromFiles }),
+    ...plan.services.flatMap(dataChanges),
+    ...rehearsal.warnings,
+    ...unplaced,
+  ];
+  return { plan, held, writes, refusals, warnings, doubted };
+}
+
+/** Sending a service as it is continues the update that a cancelled deployment has paused. */
+function resumed(view: View, stack: string, services: ServicePlan[]): ServicePlan[] {
+  if (currentDeployment(view, stack)?.Result !== "cancelled") return services;
+  const changes = [{ field: "update", before: "", after: "continues", replaces: false }];
+  return services.map((one) => {
+    const service = one.step === "none" && view.get("service", one.current!.ID);
+    return service && isPaused(service) ? { ...one, step: "update", changes } : one;
+  });
+}
+
+const constraintsOf = (spec: ServiceSpec) => spec.TaskTemplate?.Placement?.Constraints ?? [];
+
+/** Another node can have a volume or folder of the same name, so the first task must start here. */
+function heldServices({ services }: StackPlan, { request, nodeId }: Wish): Map<string, string> {
+  const here = `node.id==${nodeId}`;
+  const startsHere = (spec: ServiceSpec) =>
+    spec.Mode?.Replicated && !constraintsOf(spec).includes(here) &&
+    (commonMounts(spec.TaskTemplate).some(({ writes }) => writes) ||
+      hasOneReplica(spec) && constraintsOf(spec).length === 0);
+  return new Map(
+    services.filter(({ name, step, spec }) =>
+      step === "create" && startsHere(spec) &&
+      request.Takeover?.Containers.some(({ Service }) => Service === name)
+    ).map(({ name }) => [name, here]),
+  );
+}
+
+/** Adds what is no part of the file: a takeover's constraint, and the person's registry login. */
+function asSent(service: ServicePlan, { request }: Wish, held: string | undefined): ServicePlan {
+  const { spec: written, step } = service;
+  checkNoneHidden(written);
+  const spec = held ? withConstraints(written, [...constraintsOf(written), held]) : written;
+  const login = request.SendLogins && request.Folder?.Logins?.[imageOf(spec).split("@", 1)[0]!];
+  if (!login) return { ...service, spec };
+  return { ...service, spec: withAuth(spec, login), step: step === "none" ? "update" : step };
+}
+
+/** The files of a Git repository exist only on one manager, and only until the next commit. */
+function mountOfCheckout({ name, spec }: ServicePlan, root: string | undefined): string | undefined {
+  const own = root && mountsOf(spec).find(({ Source }) => `${Source}/`.startsWith(`${root}/`));
+  if (!own) return undefined;
+  const path = own.Source!.slice(root.length + 1) || "the repository";
+  return `service ${name} mounts ${path}, which other nodes do not have: make it a config`;
+}

@@ -1,0 +1,260 @@
+/** The one way to deploy a stack: read the request, plan it, and hand the plan to the leader. */
+import type { Backend } from "../../../api/backend.ts";
+import type { ComposeReader } from "../../../api/compose_reader.ts";
+import { answerOfNode } from "../../../api/node_answer.ts";
+import type { RouteParts } from "../../../api/routes/parts.ts";
+import { inCidr } from "../../../base/cidr.ts";
+import { FleetError, kindOf } from "../../../base/errors.ts";
+import type { SubnetOnNode } from "../../../core/allocator/subnets.ts";
+import type { ControlArgs } from "../../../core/control/methods.ts";
+import { withoutSecretValues } from "../../../core/stack/pasted.ts";
+import { readProject } from "../../../core/stack/pasted_project.ts";
+import { mountsOf } from "../../../core/stack/unnamed_volumes.ts";
+import { NETWORK_LABEL } from "../../../model/network.ts";
+import { hasEntries } from "../../../model/stack_project.ts";
+import type { View } from "../../../model/view.ts";
+import { editsOf } from "../core/edits.ts";
+import { currentVersion, findVersion } from "../core/history.ts";
+import { bounded, bytesOf, MAX_VERSION_BYTES } from "../core/keep_version.ts";
+import { checkManagersDeploy } from "../core/methods.ts";
+import type { FreedSubnet } from "../core/methods.ts";
+import { wholeProject } from "../core/project.ts";
+import { shownPlan } from "../core/shown_plan.ts";
+import { withCurrentIds } from "../core/writes.ts";
+import type { Write } from "../core/writes.ts";
+import type { DeployAnswer, DeployRequest } from "../model/request.ts";
+import type { Source } from "../model/stack.ts";
+import { checkPlan } from "./checks.ts";
+import { draftPlan } from "./draft.ts";
+import type { Wish } from "./draft.ts";
+import { missingVolumes } from "./external_volumes.ts";
+import { Images, pinned } from "./images.ts";
+
+/** The maximum length of a compose file, in characters. Compose files are handwritten and small. */
+const MAX_FILE_CHARS = 1024 * 1024;
+/** A plan is made again if a service changes between the plan and its writes. */
+const MAX_ATTEMPTS = 5;
+/** The number of outdated subnets that one plan can clear. */
+const MAX_FREED = 32;
+const ASK_TIMEOUT_MS = 10_000;
+/** The room for the writes and the version in one entry of the log, which has 1.5 MiB. */
+const ROOM_BYTES = 1200 * 1024;
+
+/** The reader of an API without an agent. It has no limits on memory and time. */
+export const IN_PROCESS: ComposeReader = { readProject, withoutSecretValues };
+
+interface Planned {
+  readonly answer: DeployAnswer;
+  readonly refusals: readonly FleetError[];
+  readonly args: ControlArgs<"stack.deploy">;
+}
+
+/**
+ * Deploys a stack, or with `DryRun` only plans it. Returns once the leader has stored the changes.
+ * @throws FleetError before any change
+ */
+export async function deployStack(
+  parts: RouteParts,
+  stack: string,
+  request: DeployRequest,
+  signal: AbortSignal,
+): Promise<DeployAnswer> {
+  const plan = await planner(parts, stack, request, signal, true);
+  for (let attempt = 1;; attempt++) {
+    try {
+      const { answer, refusals, args } = await plan();
+      if (refusals.length > 0) throw together(refusals);
+      if (request.DryRun || answer.Pulls.length > 0) return answer;
+      const { number, deployment } = await commit(parts.own, args, signal);
+      const Services = deployment.Services.map(({ ID, Name }) => ({
+        ...{ ID, Name },
+        Changed: args.services.some((one) => one.Name === Name && one.Changed),
+      }));
+      return { ...answer, Version: number, Services, Deployment: deployment };
+    } catch (error) {
+      if (kindOf(error) !== "out-of-sequence" || attempt === MAX_ATTEMPTS) throw error;
+    }
+  }
+}
+
+/** The plan for an editor, which asks at each pause in the typing. No registry is asked for it. */
+export async function quickPlan(
+  parts: RouteParts,
+  stack: string,
+  request: DeployRequest,
+  signal: AbortSignal,
+): Promise<Omit<Planned, "args">> {
+  return await (await planner(parts, stack, request, signal, false))();
+}
+
+/** One error with all refusals of the first kind. */
+export function together(refusals: readonly FleetError[]): FleetError {
+  const { kind } = refusals[0]!;
+  const all = refusals.filter((one) => one.kind === kind).map(({ message }) => message);
+  return new FleetError(kind, [...new Set(all)].join("; "));
+}
+
+/** Reads the request once, and returns a function that plans it against the cluster as it is then. */
+async function planner(
+  parts: RouteParts,
+  stack: string,
+  request: DeployRequest,
+  signal: AbortSignal,
+  asksRegistries: boolean,
+): Promise<() => Promise<Planned>> {
+  const { own, person, actor: author, reader = IN_PROCESS } = parts;
+  const { File, Folder, From, Takeover } = request;
+  if (File.length > MAX_FILE_CHARS) {
+    throw new FleetError("invalid", `a compose file of more than ${MAX_FILE_CHARS} characters`);
+  }
+  const look = <T>(read: (view: View) => T) => readAs(parts, read, signal);
+  const base = await look((view) => {
+    checkManagersDeploy(view);
+    if (Folder) return undefined;
+    return From === undefined ? currentVersion(view, stack) : findVersion(view, stack, From).version;
+  });
+  const Project = wholeProject(request.Project, base);
+  const Overrides = Folder ? Folder.Overrides : base?.Overrides;
+  const Paths = Folder?.Paths?.map(({ source }) => ({ Source: source, IsShort: true, Parts: [] }));
+  const place = Folder ? { Path: Folder.Path, Home: Folder.Home, ...(Paths && { Paths }) } : base?.Folder;
+  const source: Source = {
+    File,
+    ...(Project && { Project }),
+    ...(Overrides?.length && { Overrides }),
+    ...(place && { Folder: place }),
+  };
+  const [read, localNetworks] = await Promise.all([
+    reader.readProject(stack, source),
+    engineNetworks(parts, signal),
+  ]);
+  const from = From === undefined ? undefined : base;
+  const { nodeId } = own.localState();
+  const wish: Wish = { stack, request, person, read, base, from, nodeId, localNetworks };
+  const images = new Images(parts, request, signal);
+  const freed: FreedSubnet[] = [];
+  return async () => {
+    const draft = await look((view) => draftPlan(view, wish));
+    const { observed, current, desired, paths } = draft;
+    checkNewest(request, current);
+    const isNew = ({ service, name }: { service: string; name: string }) =>
+      draft.plan.services.some((one) =>
+        one.name === service && !mountsOf(one.current?.Spec ?? {}).some(({ Source }) => Source === name)
+      );
+    const external = [...new Set(desired.externalVolumes.filter(isNew).map(({ name }) => name))];
+    const [lacking, services] = await Promise.all([
+      external.length > 0 ? missingVolumes(own, external, signal) : [],
+      Promise.all(draft.plan.services.map((one) =>
+        asksRegistries ? images.resolve(one, observed, from) : pinned(one, observed, request, from) ?? one
+      )),
+    ]);
+    const check = () =>
+      look((view) => checkPlan(view, wish, draft, { services, lacking, freed, imagePaths: images.volumePaths }));
+    let checked = await check();
+    while (checked.doubted[0] && freed.length < MAX_FREED) {
+      const [{ nodeId, subnet }] = checked.doubted;
+      // The dry run of a takeover comes before the removal of Compose's networks.
+      const isGoing = request.DryRun && nodeId === wish.nodeId && Takeover?.Subnets.includes(subnet);
+      if (!isGoing && await isStillOn(own, checked.doubted[0], signal)) break;
+      freed.push({ nodeId, subnet });
+      checked = await check();
+    }
+    const { plan, writes, refusals, held } = checked;
+    // A client that has read the files has printed the remarks on them, with their real places.
+    const notes = Folder ? [] : read.notes;
+    const Warnings = [...new Set([...notes, ...images.warnings, ...checked.warnings])];
+    const isNeeded = Project && (hasEntries(Project) || read.paths.length > 0);
+    const { Project: _, ...rest } = source;
+    const version = bounded({
+      ...{ ...rest, File: read.kept, ...(isNeeded && { Project }) },
+      ...(place?.Paths && { Folder: { ...place, Paths: paths.kept } }),
+      Warnings: [...request.Warnings ?? [], ...Warnings],
+      Output: request.Output ?? "",
+    });
+    if (bytesOf(version) > MAX_VERSION_BYTES) {
+      throw new FleetError("invalid", `the files of ${stack} are too large to keep: split the stack`);
+    }
+    const applied = { ...plan, gone: request.Prune ? plan.gone : [] };
+    const { Goal, TimeoutMs } = request;
+    const args: Planned["args"] = {
+      ...{ name: stack, author, version, writes, freed, data: paths.data },
+      basedOn: current?.Number ?? 0,
+      services: plan.services.map(({ name: Name, step }) => (
+        { Name, Changed: step !== "none", ...(held.has(Name) && { Held: held.get(Name)! }) }
+      )),
+      others: desired.services.map(({ Name = "" }) => Name)
+        .filter((name) => !plan.services.some((one) => one.name === name)),
+      job: { ...(Goal && { Goal }), ...(TimeoutMs && { TimeoutMs }), ...(Takeover && { FailsFast: true }) },
+      ...(!Folder && { edits: current ? editsOf(applied) : {} }),
+    };
+    const Plan = shownPlan(plan, request.Prune === true);
+    const Pulls = [...images.lacking];
+    return { refusals, args, answer: { Version: 0, Services: [], Warnings, Plan, Pulls } };
+  };
+}
+
+/** Reads the cluster. A person's rights count only if a majority of the managers confirms them. */
+export async function readAs<T>(
+  { own, person }: RouteParts,
+  read: (view: View) => T,
+  signal: AbortSignal,
+): Promise<T> {
+  const { value, stale } = await own.read(read, signal);
+  if (!stale || !person || person.role === "administrator") return value;
+  throw new FleetError(
+    "unavailable",
+    `no majority of managers confirms what ${person.name} may change: try again, or use a manager's socket`,
+  );
+}
+
+/** @throws FleetError conflict if somebody has deployed a version since the person opened the file */
+function checkNewest({ After }: DeployRequest, newest: Wish["base"]): void {
+  if (After === undefined || !newest || newest.Number <= After) return;
+  throw new FleetError(
+    "conflict",
+    `${newest.Author} has deployed version ${newest.Number} of ${newest.Stack} since you opened this: look at what changes, and deploy again`,
+  );
+}
+
+/** Without an answer of the engine, there are none: other nodes can still run the stack. */
+async function engineNetworks({ ownEngine }: RouteParts, given: AbortSignal): Promise<string[]> {
+  const signal = AbortSignal.any([given, AbortSignal.timeout(ASK_TIMEOUT_MS)]);
+  try {
+    const response = await ownEngine("/networks", { method: "GET", negotiated: true, signal });
+    const all = await response.json() as { Name: string; Labels?: Record<string, string> }[];
+    return all.filter(({ Labels }) => !Labels?.[NETWORK_LABEL]).map(({ Name }) => Name);
+  } catch {
+    return [];
+  }
+}
+
+/** A node's report is up to 20 seconds old, and `docker compose down` may have come since. */
+async function isStillOn(backend: Backend, { nodeId, subnet }: SubnetOnNode, given: AbortSignal) {
+  const signal = AbortSignal.any([given, AbortSignal.timeout(ASK_TIMEOUT_MS)]);
+  try {
+    const answer = await answerOfNode(backend, { taskId: "", nodeId, path: "/health" }, signal);
+    const { DataPath } = await new Response(ReadableStream.from(answer.body)).json();
+    return (DataPath.Own as string[]).some((address) => inCidr(address, subnet));
+  } catch {
+    return true;
+  }
+}
+
+/**
+ * Sends the deployment as one call. Writes that do not fit in its entry of the log go ahead:
+ * secrets and configs first, because the stack's services do not use them yet.
+ */
+async function commit(backend: Backend, args: Planned["args"], signal: AbortSignal) {
+  const writes = [...args.writes ?? []];
+  // An update also stores the old spec or data, and every write has its entry in the audit log.
+  const sizeOf = (write: Write) => bytesOf(write) * (write.method.endsWith("create") ? 1 : 2) + 1024;
+  let excess = writes.reduce((sum, one) => sum + sizeOf(one), bytesOf(args.version) - ROOM_BYTES);
+  signal.throwIfAborted();
+  while (excess > 0 && writes.length > 0) {
+    const file = writes.findIndex(({ method }) => /^(secret|config)/.test(method));
+    const [early] = writes.splice(Math.max(0, file), 1) as [Write];
+    const { value } = await backend.read((view) => withCurrentIds(view, early));
+    await backend.call(value.method, value.args);
+    excess -= sizeOf(early);
+  }
+  return await backend.call("stack.deploy", { ...args, writes });
+}

@@ -1,0 +1,108 @@
+/** The first half of a plan: what the file asks for, compared with the cluster. */
+import { accessFeatures } from "../../../api/access/feature.ts";
+import { serviceSpecJson } from "../../../api/projection/service.ts";
+import { withStoredLogins } from "../../../api/sight/restore.ts";
+import { reportedNetworks } from "../../../core/control/node_networks.ts";
+import { desiredStack } from "../../../core/stack/desired.ts";
+import type { DesiredStack } from "../../../core/stack/desired.ts";
+import type { PastedProject } from "../../../core/stack/pasted_project.ts";
+import { planStack } from "../../../core/stack/plan.ts";
+import type { ObservedStack, StackPlan } from "../../../core/stack/plan.ts";
+import { partOf } from "../../../model/packed_files.ts";
+import type { Person } from "../../../model/person.ts";
+import { REPO_LABEL } from "../../../model/repo_names.ts";
+import type { ServiceSpec } from "../../../model/service_spec.ts";
+import { failedForGood } from "../../../model/task_endings.ts";
+import type { View } from "../../../model/view.ts";
+import { servicesOf } from "../core/data_list.ts";
+import { currentVersion } from "../core/history.ts";
+import { lostFile, placePaths } from "../core/paths.ts";
+import type { PlacedPaths } from "../core/paths.ts";
+import { plannedFile } from "../core/planned_files.ts";
+import { selected } from "../core/selection.ts";
+import type { PlannedFile } from "../core/writes.ts";
+import type { DeployRequest } from "../model/request.ts";
+import type { Version } from "../model/stack.ts";
+
+/** A request, with what was found out about it before the plan. */
+export interface Wish {
+  readonly stack: string;
+  readonly request: DeployRequest;
+  readonly person: Person | undefined;
+  readonly read: PastedProject;
+  /** The version that an edit or a rollback starts from. `from` is set only for a rollback. */
+  readonly base: Version | undefined;
+  readonly from: Version | undefined;
+  /** The node that has the request, and the networks that only its engine has. */
+  readonly nodeId: string;
+  readonly localNetworks: readonly string[];
+}
+
+export interface Draft {
+  readonly desired: DesiredStack;
+  readonly paths: PlacedPaths;
+  readonly files: readonly PlannedFile[];
+  readonly observed: ObservedStack;
+  /** The plan for the whole file, and for the selected services. */
+  readonly whole: StackPlan;
+  readonly plan: StackPlan;
+  readonly current: Version | undefined;
+}
+
+/** @throws FleetError invalid, conflict, not-found */
+export function draftPlan(view: View, wish: Wish): Draft {
+  const { stack, request, person, read, base, from } = wish;
+  const { Folder, Resolve = "changed", Repo, Selection } = request;
+  const paths = placePaths(view, stack, read, { Folder, base });
+  const written = desiredStack(stack, paths.file);
+  const options = { stack, person, from, contents: Folder && (Folder.Contents ?? {}) };
+  const files = [...written.files.map((file) => plannedFile(view, file, options)), ...paths.packed];
+  const observed = observe(view, wish, files);
+  // The file of a stack that has no version shows secret values as hidden.
+  const services = written.services.map((spec) => {
+    const now = observed.services.find(({ Spec }) => Spec.Name === spec.Name);
+    return now ? withStoredLogins(spec, now.Spec) : spec;
+  });
+  const desired = { ...written, services, files };
+  if (base) checkOldFiles(view, base, services, paths);
+  const whole = planStack(desired, observed, Resolve, Repo ? { [REPO_LABEL]: Repo } : {});
+  const plan = Selection ? selected(whole, observed, stack, Selection) : whole;
+  return { desired, paths, files, observed, whole, plan, current: currentVersion(view, stack) };
+}
+
+/** A file of 0.2.0 names the secrets with the project's files, and somebody may have replaced one. */
+function checkOldFiles(view: View, base: Version, specs: readonly ServiceSpec[], paths: PlacedPaths) {
+  const placed = paths.kept.flatMap(({ Parts }) => Parts);
+  for (const spec of specs) {
+    for (const { SecretName = "", File } of spec.TaskTemplate?.ContainerSpec?.Secrets ?? []) {
+      const target = partOf(File?.Name)?.target;
+      const now = view.byName("secret", SecretName);
+      if (target === undefined || placed.includes(SecretName) || !now) continue;
+      const then = base.Parts?.Files.find(({ Name }) => Name === SecretName);
+      if (then ? then.ID !== now.ID : now.CreatedAt > base.Time) throw lostFile(base, target);
+    }
+  }
+}
+
+function observe(view: View, wish: Wish, files: readonly PlannedFile[]): ObservedStack {
+  const networks = [...view.all("network")];
+  return {
+    services: servicesOf(view, wish.stack).map(({ ID, Version, Spec }) => ({
+      ...{ ID, Version },
+      // The spec as the API shows it, with the defaults that the API always fills in.
+      Spec: serviceSpecJson(Spec) as ServiceSpec,
+      tasks: [...view.tasksOfService(ID)]
+        .filter(({ DesiredState }) => DesiredState === "running").length,
+      hasFailed: failedForGood(Spec, view.tasksOfService(ID)) !== undefined,
+    })),
+    networks: new Set(networks.map(({ Spec }) => Spec.Name ?? "")),
+    pushed: (name, tag) =>
+      accessFeatures(view).map((one) => one.imageDigest?.(view, name, tag)).find(Boolean),
+    engineNetworks: new Set([...reportedNetworks(view), ...wish.localNetworks]),
+    networkNames: new Map(networks.map(({ ID, Spec }) => [ID, Spec.Name ?? ID])),
+    files: new Map(files.map(({ kind, name, step }) => [`${kind} ${name}`, step])),
+    fileIds: new Map(
+      files.flatMap(({ kind, name, current }) => current ? [[`${kind} ${name}`, current.ID]] : []),
+    ),
+  };
+}

@@ -1,0 +1,69 @@
+/** Makes a deployment's writes in a transaction that is thrown away, to find all that would refuse them. */
+import { authorised } from "../../../api/access/changes.ts";
+import { FleetError } from "../../../base/errors.ts";
+import { SubnetOnNode } from "../../../core/allocator/subnets.ts";
+import type { ControlContext } from "../../../core/control/context.ts";
+import { withoutSubnets } from "../../../core/control/networks.ts";
+import { perform } from "../../../core/control/perform.ts";
+import { Transaction } from "../../../core/store/transaction.ts";
+import type { Person } from "../../../model/person.ts";
+import type { View } from "../../../model/view.ts";
+import type { FreedSubnet } from "../core/methods.ts";
+import { withCurrentIds } from "../core/writes.ts";
+import type { Write } from "../core/writes.ts";
+
+export interface Rehearsal {
+  /** The cluster as it would be afterwards. */
+  readonly after: View;
+  /** The writes, with the marks that the person's rights add to them. */
+  readonly writes: readonly Write[];
+  /** What the person may not do. */
+  readonly forbidden: readonly FleetError[];
+  /** What nobody can do. */
+  readonly impossible: readonly FleetError[];
+  readonly warnings: readonly string[];
+  /** The subnets of nodes that are in the way, unless the nodes' reports are outdated. */
+  readonly doubted: readonly SubnetOnNode[];
+}
+
+/** @throws FleetError out-of-sequence if an object has changed since the plan */
+export function rehearse(
+  view: View,
+  given: readonly Write[],
+  person: Person | undefined,
+  freed: readonly FreedSubnet[] = [],
+): Rehearsal {
+  const after = new Transaction(view, Date.now());
+  for (const { nodeId, subnet } of freed) withoutSubnets(after, nodeId, [subnet]);
+  const [forbidden, impossible] = [[] as FleetError[], [] as FleetError[]];
+  const [warnings, doubted] = [[] as string[], [] as SubnetOnNode[]];
+  let [ids, isBroken] = [0, false];
+  const attempt = (list: FleetError[], step: () => void) => {
+    try {
+      step();
+    } catch (error) {
+      if (!(error instanceof FleetError) || error.kind === "out-of-sequence") throw error;
+      list.push(error);
+    }
+  };
+  const writes = given.map((named) => {
+    let write = withCurrentIds(after, named);
+    attempt(forbidden, () => {
+      if (person) write = { ...write, args: authorised(after, person, write.method, write.args) } as Write;
+    });
+    const [tx, before] = [new Transaction(after, after.nowMs), impossible.length];
+    // What uses a refused network or secret would only repeat that refusal.
+    attempt(isBroken ? [] : impossible, () => {
+      const context = { tx, nowMs: tx.nowMs, newId: () => `planned${++ids}` } as ControlContext;
+      const result = perform(context, write.method, write.args);
+      const said = result as { warnings?: string[]; warning?: string } | null;
+      warnings.push(...said?.warnings ?? [], ...said?.warning ? [said.warning] : []);
+      after.absorb(tx);
+    });
+    const error = impossible[before];
+    if (error instanceof SubnetOnNode) doubted.push(error);
+    isBroken ||= error !== undefined && !write.method.startsWith("service.");
+    return write;
+  });
+  return { after, writes, forbidden, impossible, warnings, doubted };
+}

@@ -1,0 +1,225 @@
+import type { Context } from "hono";
+import { checkStack } from "../../../api/access/changes.ts";
+import type { RouteParts } from "../../../api/routes/parts.ts";
+import { looseBoolean } from "../../../api/routes/query.ts";
+import { read } from "../../../api/routes/read.ts";
+import { route } from "../../../api/routes/route.ts";
+import type { Route } from "../../../api/routes/route.ts";
+import { FleetError } from "../../../base/errors.ts";
+import { checkStackName } from "../../../core/stack/naming.ts";
+import { mountsOf } from "../../../core/stack/unnamed_volumes.ts";
+import { bool, int, list, obj, oneOf, opt, str } from "../../../model/json.ts";
+import type { View } from "../../../model/view.ts";
+import { rulesOfStack, servicesOf } from "../core/data_list.ts";
+import { differencesOf } from "../core/edits.ts";
+import { currentVersion, findVersion, recordOf, stacksWithVersions, versionsOf } from "../core/history.ts";
+import { bounded } from "../core/keep_version.ts";
+import { checkManagersDeploy } from "../core/methods.ts";
+import { shownProject } from "../core/project.ts";
+import { DeployRequest, logFields } from "../model/request.ts";
+import type { ListedStack, StackDetails } from "../model/request.ts";
+import { recordId } from "../model/stack.ts";
+import { nextRecord } from "./follow.ts";
+
+const VersionBody = obj({
+  File: str,
+  Prune: opt(bool),
+  After: opt(int),
+  ...logFields,
+  Services: opt(list(obj({ Name: str, Changed: bool }))),
+});
+const AbortedBody = obj({ File: str, Reason: str, ...logFields });
+const VerdictBody = obj({ Result: oneOf(["converged", "failed"]), Reason: opt(str) });
+/** The keys of services in the compose file. None means all, with the stack's networks. */
+const DownBody = obj({ Services: opt(list(str)) });
+
+const stackIn = (c: Context) => {
+  const stack = c.req.param("stack") ?? "";
+  checkStackName(stack);
+  return stack;
+};
+const numberIn = (c: Context) => {
+  const text = c.req.param("version") ?? "";
+  if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
+  throw new FleetError("invalid", `"${text}" is not a version: see fleet stack history`);
+};
+const versionIn = (c: Context) => c.req.param("version") === "latest" ? undefined : numberIn(c);
+const index = (c: Context, name: string): number | undefined =>
+  /^\d{1,15}$/.test(c.req.query(name) ?? "") ? Number(c.req.query(name)) : undefined;
+
+function listed(view: View, Name: string): ListedStack {
+  const current = currentVersion(view, Name);
+  const Differences = current ? differencesOf(view, current) : [];
+  return { Name, Versions: versionsOf(view, Name, true), Differences };
+}
+
+function details(view: View, name: string, NodeID: string): StackDetails {
+  const specs = servicesOf(view, name).map(({ Spec }) => Spec);
+  const Data = view.get("stack", name)?.Data ?? [];
+  const sources = [...specs.flatMap(mountsOf), ...Data].map(({ Source = "" }) => Source);
+  return {
+    ...{ ...listed(view, name), Data, NodeID, Rules: rulesOfStack(view, name) },
+    Services: specs.map(({ Name = "" }) => Name),
+    Folders: [...new Set(sources.filter((source) => source.startsWith("/")))],
+  };
+}
+
+/** Stores a file that the request does not deploy. Returns the version's number. */
+async function keep(
+  c: Context,
+  { own, actor: author, reader }: RouteParts,
+  body: { File: string; Warnings?: readonly string[]; Output?: string; Reason?: string },
+  given?: readonly { Name: string; Changed: boolean }[],
+): Promise<number> {
+  const [name, { signal }] = [stackIn(c), c.req.raw];
+  const { File: text, Warnings = [], Output = "", Reason } = body;
+  const { value: all } = await own.read((view) => {
+    checkManagersDeploy(view);
+    return servicesOf(view, name).map(({ Spec }) => ({ Name: Spec.Name ?? "", Changed: false }));
+  });
+  const File = await (reader ?? (await import("./deploy.ts")).IN_PROCESS).withoutSecretValues(name, text);
+  const version = bounded({ File, Warnings, Output, ...(Reason !== undefined && { Aborted: Reason }) });
+  const services = given?.filter(({ Name }) => all.some((one) => one.Name === Name)) ?? all;
+  return (await own.call("stack.deploy", { name, author, version, services }, signal)).number;
+}
+
+/**
+ * The guard has checked the person's rights to the stack for all routes that change it. The code
+ * for compose files and YAML loads with the first request that needs it, to save memory.
+ */
+export const stackRoutes: readonly Route[] = [
+  route("GET /fleet/stacks", "List the stacks that have versions", {
+    right: "see",
+    dashboard: "read-only",
+    serve: (c, { backend }) =>
+      read(c, backend, (view) => stacksWithVersions(view).map((name) => listed(view, name))),
+  }),
+  route("GET /fleet/stacks/:stack", "Read a stack with its list of data", {
+    right: "see",
+    dashboard: "read-only",
+    serve: (c, { backend }) =>
+      read(c, backend, (view) => details(view, stackIn(c), backend.localState().nodeId)),
+  }),
+  route("POST /fleet/stacks/:stack/plan", "Plan a deployment, without asking registries", {
+    right: "deploy",
+    dashboard: "operator",
+    body: [DeployRequest, "compose file"],
+    async serve(c, parts) {
+      const { quickPlan } = await import("./deploy.ts");
+      const { answer, refusals } = await quickPlan(parts, stackIn(c), parts.body, c.req.raw.signal);
+      const Missing = [...new Set(refusals.map(({ message }) => message))];
+      return c.json({ Lines: answer.Plan.Lines, Notes: answer.Warnings, Missing });
+    },
+  }),
+  route("POST /fleet/stacks/:stack/deploy", "Deploy a compose file", {
+    right: "deploy",
+    dashboard: "operator",
+    body: [DeployRequest, "compose file"],
+    async serve(c, parts) {
+      const { deployStack } = await import("./deploy.ts");
+      return c.json(await deployStack(parts, stackIn(c), parts.body, c.req.raw.signal));
+    },
+  }),
+  route("POST /fleet/stacks/:stack/down", "Remove a stack's services, and keep its history", {
+    right: "deploy",
+    dashboard: "operator",
+    body: [DownBody, "services"],
+    async serve(c, parts) {
+      const { takeDown } = await import("./remove.ts");
+      const keys = parts.body.Services ?? [];
+      return c.json({ Deployment: await takeDown(parts, stackIn(c), keys, c.req.raw.signal) });
+    },
+  }),
+  route("POST /fleet/stacks/:stack/cancel", "Cancel the deployment that is under way", {
+    right: "deploy",
+    dashboard: "operator",
+    async serve(c, { own }) {
+      await own.read(checkManagersDeploy);
+      await own.call("stack.cancel", { name: stackIn(c) }, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+  route("GET /fleet/stacks/:stack/deployments/:version", "Follow a version's deployment, or `down`", {
+    right: "see",
+    dashboard: "read-only",
+    query: { after: index },
+    async serve(c, { backend, query }) {
+      const id = recordId(stackIn(c), c.req.param("version") === "down" ? "down" : numberIn(c));
+      return c.json(await nextRecord(backend, id, query.after, c.req.raw.signal));
+    },
+  }),
+  route("DELETE /fleet/stacks/:stack", "Remove a stack", {
+    right: "deploy",
+    dashboard: "operator",
+    async serve(c, parts) {
+      await (await import("./remove.ts")).removeStack(parts, stackIn(c), c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+  route("GET /fleet/stacks/:stack/versions", "List a stack's compose files", {
+    right: "see",
+    dashboard: "read-only",
+    query: { all: looseBoolean },
+    serve: (c, { backend, query }) =>
+      read(c, backend, (view) => versionsOf(view, stackIn(c), query.all)),
+  }),
+  // For clients of 0.2.0, which change the services themselves.
+  route("POST /fleet/stacks/:stack/versions", "Store a compose file", {
+    right: "deploy",
+    body: [VersionBody, "compose file"],
+    async serve(c, parts) {
+      const { File, Services } = parts.body;
+      if (parts.person && parts.person.role !== "administrator") {
+        // Somebody with more rights may deploy the file later.
+        const { quickPlan, together } = await import("./deploy.ts");
+        const { refusals } = await quickPlan(parts, stackIn(c), { File }, c.req.raw.signal);
+        if (refusals[0]?.kind === "forbidden") throw together(refusals);
+      }
+      return c.json({ Version: await keep(c, parts, parts.body, Services) }, 201);
+    },
+  }),
+  route("POST /fleet/stacks/:stack/aborted", "Record a deployment that was not completed", {
+    right: "deploy",
+    body: [AbortedBody, "deployment"],
+    serve: async (c, parts) => c.json({ Version: await keep(c, parts, parts.body) }, 201),
+  }),
+  route("POST /fleet/stacks/:stack/versions/:version/result", "Record a deployment's result", {
+    right: "deploy",
+    body: [VerdictBody, "result"],
+    async serve(c, { own, body: { Result: result, Reason: reason = "" } }) {
+      const args = { name: stackIn(c), number: numberIn(c), result, reason };
+      await own.read(checkManagersDeploy);
+      await own.call("stack.conclude", args, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+  route("GET /fleet/stacks/:stack/versions/:version/record", "Read a deployment's record", {
+    right: "files",
+    dashboard: "operator",
+    serve: (c, { backend }) => read(c, backend, (view) => recordOf(view, stackIn(c), versionIn(c))),
+  }),
+  route("GET /fleet/stacks/:stack/versions/:version/project", "Read variables and files", {
+    right: "deploy",
+    dashboard: "operator",
+    serve(c, { backend, person }) {
+      const [stack, wanted] = [stackIn(c), versionIn(c)];
+      if (person) checkStack(person, stack);
+      return read(c, backend, (view) =>
+        shownProject(
+          wanted === undefined ? currentVersion(view, stack) : findVersion(view, stack, wanted).version,
+        ));
+    },
+  }),
+  route(
+    "GET /fleet/stacks/:stack/versions/:version{latest|[1-9][0-9]{0,8}}",
+    "Read a compose file",
+    {
+      right: "files",
+      dashboard: "operator",
+      async serve(c, { backend }) {
+        const { fileOf } = await import("./written_file.ts");
+        return await read(c, backend, (view) => ({ File: fileOf(view, stackIn(c), versionIn(c)) }));
+      },
+    },
+  ),
+];
