@@ -1,9 +1,5 @@
-import {
-  helpersLogin,
-  loginKey,
-  registryAuthHeader,
-  registryOf,
-} from "../src/model/registry_login.ts";
+import { helpersLogin } from "../src/features/images/model/logins.ts";
+import { loginKey, registryAuthHeader, registryOf } from "../src/model/registry_login.ts";
 import type { PullLogin } from "../src/model/registry_login.ts";
 import type { CliEnvironment } from "./environment.ts";
 

@@ -1,4 +1,4 @@
-import { registryNamed } from "../../src/model/registry_login.ts";
+import { registryNamed } from "../../src/features/images/model/logins.ts";
 import { segment } from "../../src/client/query.ts";
 import type { Verb } from "../verb.ts";
 

@@ -1,6 +1,6 @@
 import { FleetError } from "../../../base/errors.ts";
 import { timeText } from "../../../model/meta.ts";
-import { isHelperName, registryNamed } from "../../../model/registry_login.ts";
+import { isHelperName, registryNamed } from "../model/logins.ts";
 import type { ControlContext } from "../../../core/control/context.ts";
 import { checkManagers } from "./control.ts";
 import { findCluster } from "../../../core/control/lookup.ts";

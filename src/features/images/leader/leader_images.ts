@@ -18,9 +18,8 @@ import type { FoundImage, Image, PushedImage } from "../model/image.ts";
 import { nodeName } from "../../../model/node.ts";
 import type { Node } from "../../../model/node.ts";
 import { clusterOf } from "../../../model/view.ts";
+import { helperProgram, helpersLogin } from "../model/logins.ts";
 import {
-  helperProgram,
-  helpersLogin,
   loginInHeader,
   loginKey,
   registryAuthHeader,

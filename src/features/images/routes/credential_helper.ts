@@ -1,7 +1,7 @@
 import { FleetError } from "../../../base/errors.ts";
 import { textOf } from "../../../base/http/answer.ts";
 import { nodeName } from "../../../model/node.ts";
-import { helperProgram, isHelperName } from "../../../model/registry_login.ts";
+import { helperProgram, isHelperName } from "../model/logins.ts";
 import type { Backend } from "../../../api/backend.ts";
 import { answerOfNode } from "../../../api/node_answer.ts";
 

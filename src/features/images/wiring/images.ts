@@ -26,7 +26,7 @@ import { openPublic } from "../adapters/public_registry.ts";
 import { runHelper } from "../../../adapters/host/run_helper.ts";
 import { realClock } from "../../../adapters/host/real_clock.ts";
 import { isOnPath } from "../../../base/installed.ts";
-import { helperProgram, isHelperName } from "../../../model/registry_login.ts";
+import { helperProgram, isHelperName } from "../model/logins.ts";
 
 /**
  * Time limit for a Docker credential helper to return a registry login. Tasks on any node may be
