@@ -56,7 +56,8 @@ Deno.test("a drain moves each set once, folders of stopped services too", async 
 
 Deno.test("a wait ends with the reason if a task needs a person to reach its data", async () => {
   const old = { ...TASKS[0]!, Spec: { ContainerSpec: { Mounts } } };
-  const next = { ...old, ID: "next", Status: { State: "pending", Err: DRAINED } };
+  const Wait = { Kind: "data-barred" };
+  const next = { ...old, ID: "next", Status: { State: "pending", Err: DRAINED }, Wait };
   await using agent = new FakeAgent((request) => {
     if (/^\/services\/\w+$/.test(request.path)) {
       return { ...answerFixture(request) as object, UpdateStatus: undefined };

@@ -1,5 +1,7 @@
 import type { ServiceSpec } from "./service_spec.ts";
 import { ownerNames } from "./sharing.ts";
+import { waitOf } from "./task.ts";
+import type { Task } from "./task.ts";
 
 export const CONDITIONS = [
   "service_started",
@@ -50,3 +52,6 @@ export const awaitedServices = (spec: ServiceSpec): { readonly name: string }[] 
   ...dependenciesOf(spec),
   ...ownerNames(spec.TaskTemplate).map((name) => ({ name })),
 ];
+
+/** The names of the services that a pending task waits for, by `depends_on` or to share with them. */
+export const awaitedBy = (task: Task): readonly string[] => waitOf(task)?.Services ?? [];

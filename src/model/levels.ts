@@ -1,6 +1,6 @@
 /**
  * A level says how much of a feature a version of fleet understands. All features share one scale:
- * 0 is release 3cc8c55, 1 is ee5c4e6, and 2 is a61151d (0.2.0). See `docs/versions.md`.
+ * 0 is release 3cc8c55, 1 is ee5c4e6, 2 is a61151d (0.2.0), and 3 is 0.3.0. See `docs/versions.md`.
  */
 import { FleetError } from "../base/errors.ts";
 import type { Cluster } from "./cluster.ts";
@@ -10,7 +10,7 @@ import { clusterOf } from "./view.ts";
 import type { View } from "./view.ts";
 import { SCHEMAS, tablesIn } from "./objects.ts";
 
-const KERNEL: StoredFeature = { name: "kernel", level: 2, tables: SCHEMAS };
+const KERNEL: StoredFeature = { name: "kernel", level: 3, tables: SCHEMAS };
 
 export const withKernel = (
   features: readonly StoredFeature[],

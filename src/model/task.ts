@@ -5,6 +5,7 @@ import { EndpointSpec, GenericResource, PortConfig, TaskSpec } from "./service_s
 import { Endpoint } from "./service.ts";
 import { TASK_STATES } from "./task_state.ts";
 import { NetworkSpec } from "./network.ts";
+import { Wait } from "./wait.ts";
 
 const State = oneOf(TASK_STATES);
 
@@ -127,8 +128,16 @@ export const Task = obj({
   Joins: opt(list(Join)),
   /** Internal: the scheduler's mark on an owner whose members need another node. */
   Regroup: opt(bool),
+  /** The source of a pending task's `Status.Err`. Absent while a manager lacks level 3. */
+  Wait: opt(Wait),
 });
 export type Task = Infer<typeof Task>;
+
+/** Why a task is pending; undefined if the task is no longer wanted. */
+export function waitOf({ DesiredState, Status, Wait }: Task): Wait | undefined {
+  const isWanted = ["ready", "running", "complete"].includes(DesiredState);
+  return isWanted && Status.State === "pending" ? Wait : undefined;
+}
 
 /** The name of a task's slot in tables: `service.slot`, or `service.nodeID` for global services. */
 export function slotName(task: Task): string {

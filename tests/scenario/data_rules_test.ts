@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { dueCopies } from "../../src/features/volumes/core/copies.ts";
 import { dueTakeOvers } from "../../src/core/data/take_overs.ts";
-import { dataAdvice } from "../../src/model/data_waits.ts";
 import { timeText } from "../../src/model/meta.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import { DataCluster } from "../support/data_cluster.ts";
@@ -81,7 +80,7 @@ Deno.test("replicas share a volume only if they began so, or a label allows it",
     reason,
     /volume data on n1 has the data of db.1; .*io.fleet.volumes.shared=data db$/,
   );
-  assert.doesNotMatch(dataAdvice(reason)!.advice, /label/);
+  assert.doesNotMatch(cluster.advice("db"), /label/);
   cluster.change("db", (spec) => ({ ...spec, Labels: { "fleet.volumes.shared": "data" } }));
   await cluster.run();
   assert.deepEqual(cluster.places("db"), ["n1", "n1"]);
@@ -205,7 +204,7 @@ Deno.test("a task waits for the data of a removed node, and finds it when the ma
   await cluster.run();
   const [reason = ""] = cluster.places("db");
   assert.match(reason, /on n1, which was removed .* fleet volume reset data \/srv\/db$/);
-  assert.match(dataAdvice(reason)!.advice, /^join n1 to the cluster again/);
+  assert.match(cluster.advice("db"), /^join n1 to the cluster again/);
   cluster.join("other", new Map(), "n1");
   cluster.put("other", "data");
   await cluster.run();
@@ -242,7 +241,7 @@ Deno.test("a task waits until the disk with its folder is mounted again", async 
   cluster.put("n1", "/mnt/db", { isEmpty: true });
   cluster.scale("db", 1);
   await cluster.run();
-  assert.match(dataAdvice(cluster.places("db")[0]!)!.advice, /^mount the disk/);
+  assert.match(cluster.advice("db"), /^mount the disk/);
   cluster.disks.get("n1")!.set("/mnt/db", mounted);
   await cluster.run();
   await cluster.run();
@@ -309,7 +308,7 @@ Deno.test("no advice moves data that began empty over the original", async () =>
 
 Deno.test("the advice for a lost node names its backup, and never an empty start", async () => {
   const cluster = await withDatabase("stay");
-  const advice = async () => (await cluster.run(), dataAdvice(cluster.places("db")[0]!)!.advice);
+  const advice = async () => (await cluster.run(), cluster.advice("db"));
   cluster.lose("n1");
   assert.equal(await advice(), "start n1 and its agent again; there is no copy or backup");
   const LastBackup = { ID: "b", NodeID: "n1", At: timeText(cluster.nowMs) };
@@ -324,10 +323,19 @@ Deno.test("a drained database is told where it can move, and starts empty only a
   const cluster = await withDatabase("stay");
   cluster.updateNode("n1", (node) => ({ ...node, Spec: { ...node.Spec, Availability: "drain" } }));
   await cluster.run();
-  assert.equal(dataAdvice(cluster.places("db")[0]!)!.advice, "fleet volume move data n2");
+  assert.equal(cluster.advice("db"), "fleet volume move data n2");
   cluster.perform("volume.reset", { name: "data" });
   await cluster.run();
   assert.deepEqual(cluster.places("db"), ["n2"]);
+});
+
+Deno.test("a reset for a waiting task is refused while a manager does not store why tasks wait", async () => {
+  const cluster = await withDatabase("stay");
+  const Description = { Hostname: "old", Levels: { kernel: 2, volumes: 2 } };
+  cluster.addNode("old", { Role: "manager", Description, Status: { State: "down" } });
+  cluster.updateNode("n1", (node) => ({ ...node, Spec: { ...node.Spec, Availability: "drain" } }));
+  await cluster.run();
+  assert.throws(() => cluster.perform("volume.reset", { name: "data" }), /manager old .* upgrade/);
 });
 
 Deno.test("data that a task has left behind comes back together", async () => {

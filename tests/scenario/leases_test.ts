@@ -7,6 +7,7 @@ import { hasCurrentLease } from "../../src/core/data/lease_terms.ts";
 import { waitsForData } from "../../src/core/data/reasons.ts";
 import { LEFT_CLUSTER, removedSentence } from "../../src/model/node_removal.ts";
 import { isEvicted } from "../../src/model/task.ts";
+import { sentenceOf } from "../../src/model/wait.ts";
 import { LeaseWorld } from "../support/lease_world.ts";
 
 const MINUTE = 60_000;
@@ -16,7 +17,9 @@ const setOf = ({ world }: LeaseWorld) => copiedSetOf(world.store, "data", "n1")!
 const note = (w: LeaseWorld) => takeOverNote(w.world.store, setOf(w), w.time.now()) ?? "";
 const warning = (w: LeaseWorld) => mayStillRun(w.world.store, setOf(w), w.time.now()) ?? "";
 const reason = ({ world, task, time }: LeaseWorld) =>
-  waitsForData(world.store, task, { name: "data", nodeId: "n1", refusal: "" }, time.now());
+  sentenceOf(
+    waitsForData(world.store, task, { name: "data", nodeId: "n1", refusal: "" }, time.now()),
+  );
 const fromCopy = ({ world }: LeaseWorld) =>
   world.store.get("volume", "data")!.Places.find(({ FromCopy }) => FromCopy)!.FromCopy!;
 

@@ -58,14 +58,21 @@ async function cluster(...kinds: string[]) {
 const LOST = "h2: Node does not answer";
 const BACK = "Over: h2 (Node does not answer)";
 
+const DATA_WAIT = { Kind: "data-node-down", Problem: "waits for volume db on h2", Node: "h2" };
+
 Deno.test("a dead node with 40 tasks is one message, also under a new leader, and one at its end", async () => {
   const c = await cluster("ntfy");
   const names = Array.from({ length: 40 }, (_, i) => `s${i}`);
-  const reasons = ["no suitable node", "waits for volume db on h2, which is down"];
+  const waits = [{ Kind: "other", Problem: "no suitable node" }, DATA_WAIT];
   storeWith({
     service: names.map((name) => service(name)),
     task: names.flatMap((ServiceID, i) => [
-      task("pending", { Err: reasons[i % 2] }, { ID: ServiceID, ServiceID, NodeID: "" }),
+      task("pending", { Err: waits[i % 2]!.Problem }, {
+        ID: ServiceID,
+        ServiceID,
+        NodeID: "",
+        Wait: waits[i % 2],
+      }),
       task("running", {}, { ServiceID, NodeID: "2", DesiredState: "shutdown" }),
     ]),
   }, c.store);
@@ -99,7 +106,8 @@ Deno.test("a dead node's floating address, copies and skipped runs join its mess
     service: [service("web"), service("job", {}, { Schedule })],
     task: [
       task("running", {}, { Spec: { ContainerSpec: { Mounts } } }),
-      task("pending", { Err: "waits for volume a on h2, which is down" }, {
+      task("pending", { Err: DATA_WAIT.Problem }, {
+        Wait: DATA_WAIT,
         ServiceID: "job",
         NodeID: "",
       }),

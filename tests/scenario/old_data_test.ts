@@ -1,6 +1,5 @@
 /** Data that is lost twice, lost in part, or split: no task gets other data by surprise. */
 import assert from "node:assert/strict";
-import { dataAdvice } from "../../src/model/data_waits.ts";
 import { timeText } from "../../src/model/meta.ts";
 import { DataCluster } from "../support/data_cluster.ts";
 
@@ -48,7 +47,7 @@ Deno.test("a task promises no empty start if only nodes with older data are left
   const cluster = await lostTwice(["n1", "n2"]);
   const [reason = ""] = cluster.places("db");
   assert.match(reason, /; start with older data on n1: fleet volume reset data$/);
-  assert.doesNotMatch(dataAdvice(reason)!.advice, /reset/);
+  assert.doesNotMatch(cluster.advice("db"), /reset/);
   cluster.perform("volume.reset", { name: "data" });
   await cluster.run();
   assert.deepEqual(cluster.places("db"), ["n1"]);

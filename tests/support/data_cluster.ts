@@ -7,6 +7,7 @@ import type { Task } from "../../src/model/task.ts";
 import { dataMounts, isFolder } from "../../src/model/task_data.ts";
 import { DATA_LEVEL } from "../../src/model/volume.ts";
 import type { NodeData, VolumePolicy } from "../../src/model/volume.ts";
+import { dataAdvice } from "../../src/model/data_waits.ts";
 import { TestCluster } from "./test_cluster.ts";
 import type { Work } from "./test_cluster.ts";
 
@@ -120,6 +121,11 @@ export class DataCluster extends TestCluster {
   /** For each wanted task of the service: its node, or why it has none. */
   places(name: string): string[] {
     return this.#wanted(name).map(({ NodeID, Status }) => NodeID ?? Status.Err ?? "");
+  }
+
+  /** What `fleet doctor` advises for the service's first task that waits for its data. */
+  advice(name: string): string {
+    return this.#wanted(name).flatMap((task) => dataAdvice(task) ?? [])[0]!.advice;
   }
 
   note(name: string): string | undefined {

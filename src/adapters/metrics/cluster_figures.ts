@@ -6,7 +6,6 @@ import { isTerminal } from "../../model/task_state.ts";
 import type { Task } from "../../model/task.ts";
 import type { Applied, View } from "../../model/view.ts";
 import { clusterOf } from "../../model/view.ts";
-import { refusalReason } from "./refusal_reason.ts";
 import { PREFIX } from "./registry.ts";
 import { listProblems } from "../../core/problems/list.ts";
 import type { WatchedFeature } from "../../core/problems/list.ts";
@@ -184,7 +183,7 @@ export function schedulerCounters(
       if (table !== "task" || op !== "update") continue;
       if (!before?.NodeID && task.NodeID) placed.inc();
       else if (task.Status.State === "pending" && task.Status.Err !== before?.Status.Err) {
-        if (task.Status.Err) refused.inc({ reason: refusalReason(task.Status.Err) });
+        if (task.Status.Err) refused.inc({ reason: task.Wait?.Kind ?? "other" });
       }
     }
   };

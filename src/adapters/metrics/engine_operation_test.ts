@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { engineOperation } from "./engine_operation.ts";
-import { refusalReason } from "./refusal_reason.ts";
 
 Deno.test("operations contain no names or ids", () => {
   const cases: readonly (readonly [string, string, string])[] = [
@@ -15,16 +14,4 @@ Deno.test("operations contain no names or ids", () => {
   for (const [method, path, expected] of cases) {
     assert.equal(engineOperation(method, path), expected);
   }
-});
-
-Deno.test("the scheduler's sentences become a few fixed words", () => {
-  assert.equal(
-    refusalReason("no suitable node (3 nodes have at most 24105 of 921600 MiB memory free)"),
-    "resources",
-  );
-  assert.equal(
-    refusalReason("no suitable node (scheduling constraints not satisfied on 3 nodes)"),
-    "constraints",
-  );
-  assert.equal(refusalReason("something new"), "other");
 });

@@ -1,5 +1,6 @@
 import { dataNote } from "../../core/data/reasons.ts";
 import { restartWait } from "../../model/restart_wait.ts";
+import { waitOf } from "../../model/task.ts";
 import type { NetworkAttachment, Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
 import { networkJson } from "./network.ts";
@@ -53,6 +54,7 @@ export function taskJson(view: View, task: Task): Record<string, unknown> {
       PortStatus: status.PortStatus ?? {},
     },
     DesiredState: task.DesiredState,
+    ...(task.Wait && waitOf(task) ? { Wait: task.Wait } : {}),
     ...(task.NetworksAttachments
       ? {
         NetworksAttachments: meshFirst(view, task.NetworksAttachments).map(

@@ -6,6 +6,7 @@ import type { MemoryStore } from "../store/memory_store.ts";
 import { timeText } from "../../model/meta.ts";
 import type { Task } from "../../model/task.ts";
 import type { Change } from "../../model/view.ts";
+import { sentenceOf } from "../../model/wait.ts";
 import { dueCopies, unwantedCopies } from "../../features/volumes/core/copies.ts";
 import { dueTakeOvers as dueSets } from "./take_overs.ts";
 import { homeOf } from "./home.ts";
@@ -417,7 +418,7 @@ Deno.test("a copy takes over only where the service has all its volumes", () => 
   assert.deepEqual(dueTakeOvers(world.store, world.nowMs + 10), []);
   const [task] = world.store.all("task");
   const lost = { name: "data", nodeId: home, refusal: "" };
-  const reason = () => waitsForData(world.store, task!, lost, world.nowMs);
+  const reason = () => sentenceOf(waitsForData(world.store, task!, lost, world.nowMs));
   assert.doesNotMatch(reason(), /use-copy/, "fleet would refuse this command");
   assert.match(reason(), /with config empty: fleet volume reset config$/);
   const config = world.store.get("volume", "config")!;

@@ -11,6 +11,8 @@ import { dataNames, dataTitle, isFolder } from "../../model/task_data.ts";
 import type { View } from "../../model/view.ts";
 import { SHARED_DATA_LABEL } from "../../model/volume.ts";
 import type { Volume, VolumePlace } from "../../model/volume.ts";
+import { sentenceOf } from "../../model/wait.ts";
+import type { Wait } from "../../model/wait.ts";
 import { goodBackup, goodBackupOf } from "./backup_state.ts";
 import { copiedSetOf, copiesOn } from "./copied_sets.ts";
 import { homeOf, isLeft, placeOn } from "./home.ts";
@@ -39,12 +41,12 @@ export const nameOfPlace = (view: View, { NodeID, NodeName }: VolumePlace): stri
   NodeName ?? nameOfNode(view, NodeID);
 
 /** Explains why a task waits for data that is being moved, backed up, restored or taken over. */
-export function waitsForWork(view: View, { ID, Move, Job, Places }: Volume): string {
-  if (Move?.Phase === "switch") {
-    return `waits for ${dataTitle(ID)}, which is being moved to ${nameOfNode(view, Move.To)}`;
-  }
+export function waitsForWork(view: View, { ID, Move, Job, Places }: Volume): Wait {
   const work = Places.some(({ Adopting }) => Adopting) ? "copy" : Job?.Kind ?? "move";
-  return `waits for the ${work} of ${dataTitle(ID)}`;
+  const Problem = Move?.Phase === "switch"
+    ? `waits for ${dataTitle(ID)}, which is being moved to ${nameOfNode(view, Move.To)}`
+    : `waits for the ${work} of ${dataTitle(ID)}`;
+  return { Kind: "data-busy", Problem };
 }
 
 /** Data on a node that cannot take a task. `refusal` is the scheduler's reason. */
@@ -55,38 +57,47 @@ interface Blocked {
 }
 
 /** Explains why a task is waiting for its data, and what the user can do. */
-export function waitsForData(view: View, task: Task, blocked: Blocked, nowMs: number): string {
+export function waitsForData(view: View, task: Task, blocked: Blocked, nowMs: number): Wait {
   const { name, nodeId, refusal } = blocked;
   const node = view.get("node", nodeId);
   const place = placeOn(view.get("volume", name), nodeId) ?? { NodeID: nodeId };
-  const waits = `waits for ${dataTitle(name)} on ${nameOfPlace(view, place)}`;
+  const Node = nameOfPlace(view, place);
+  const waits = (Kind: Wait["Kind"], why: string): Wait => (
+    { Kind, Problem: `waits for ${dataTitle(name)} on ${Node}${why}`, Node }
+  );
   if (
     node && !isAwaited(node) && !place.Users &&
     folderTies(view, task).some((tie) => tie.name === name)
   ) {
     // The commands for volumes know only folders that a task has written.
-    return `${waits}: ${refusal}; to use another node that has the folder, name it in a placement constraint and run fleet up`;
+    return waits(
+      "data-no-room",
+      `: ${refusal}; to use another node that has the folder, name it in a placement constraint and run fleet up`,
+    );
   }
-  const lost = (why: string) => [`${waits}, ${why}`, ...waysOut(view, task, blocked, nowMs)];
-  if (!node) return lost("which was removed from the cluster").join("; ");
-  if (isAwaited(node)) return `${waits}, which has not reported yet`;
+  const lost = (kind: Wait["Kind"], why: string) =>
+    withWaysOut(waits(kind, `, ${why}`), view, task, blocked, nowMs);
+  if (!node) return lost("data-node-removed", "which was removed from the cluster");
+  if (isAwaited(node)) return waits("data-busy", ", which has not reported yet");
   if (node.Status.State !== "ready") {
     const since = node.DownSince === undefined ? "" : ` since ${clockText(node.DownSince, nowMs)}`;
-    return lost(`which is ${node.Status.State}${since}`).join("; ");
+    return lost("data-node-down", `which is ${node.Status.State}${since}`);
   }
   if (place.GoneAt) {
-    return lost(`where it is missing since ${clockText(place.GoneAt, nowMs)}`).join("; ");
+    return lost("data-missing", `where it is missing since ${clockText(place.GoneAt, nowMs)}`);
   }
   const availability = node.Spec.Availability ?? "active";
   const why = availability === "active"
     ? obstacle(view, task, node)
     : `which takes no tasks (${availability})`;
-  if (why === undefined || place.Shared) return `${waits}: ${refusal}`;
+  if (why === undefined || place.Shared) return waits("data-no-room", `: ${refusal}`);
   const target = moveTarget(view, name, nodeId);
-  const problem = `${waits}, ${availability === "active" ? "but " : ""}${why}`;
-  if (target) return `${problem}: ${moveCommand(view, name, nodeId, shellWord(nodeName(target)))}`;
-  if (availability === "active") return problem;
-  return `${problem}: fleet node update --availability active ${shellWord(nodeName(node))}`;
+  const barred = waits("data-barred", `, ${availability === "active" ? "but " : ""}${why}`);
+  if (!target && availability === "active") return barred;
+  const Command = target
+    ? moveCommand(view, name, nodeId, shellWord(nodeName(target)))
+    : `fleet node update --availability active ${shellWord(nodeName(node))}`;
+  return { ...barred, Command };
 }
 
 /** Names the source only if the volume has data on several nodes. */
@@ -97,8 +108,9 @@ function moveCommand(view: View, name: string, from: string, to: string): string
   return `fleet volume move ${source}${shellWord(name)} ${to}`;
 }
 
-/** The ways to go on without the lost data. The way that loses least comes first. */
-function waysOut(view: View, task: Task, { name, nodeId }: Blocked, nowMs: number): string[] {
+/** Adds the ways to go on without the lost data. The way that loses least comes first. */
+function withWaysOut(wait: Wait, view: View, task: Task, blocked: Blocked, nowMs: number): Wait {
+  const { name, nodeId } = blocked;
   const isReady = view.get("node", nodeId)?.Status.State === "ready";
   const lost = dataOf(view, task).filter(({ counts }) => counts).flatMap((data) => {
     const volume = view.get("volume", data.name);
@@ -125,24 +137,27 @@ function waysOut(view: View, task: Task, { name, nodeId }: Blocked, nowMs: numbe
     const command = `fleet volume restore ${shellWord(saved.ID)}`;
     ways.push({ at, text: `restore the backup of ${clockText(at, nowMs)}: ${command}` });
   }
-  const texts = ways.sort((a, b) => a.at > b.at ? -1 : 1).map(({ text }) => text);
+  const safe = ways.sort((a, b) => a.at > b.at ? -1 : 1).map(({ text }) => ({ Text: text }));
+  const Ways = [...safe, ...olderData(view, task, blocked).map(risky)];
   const why = copy && !isReady ? whyNotAutomatic(view, set, nowMs) : undefined;
-  if (why !== undefined) texts.unshift(`no copy takes over by itself, because ${why}`);
+  const Problem = wait.Problem + (why ? `; no copy takes over by itself, because ${why}` : "");
   const reset = (names: readonly string[]) =>
     `fleet volume reset ${names.map(shellWord).join(" ")}`;
   const uncopied = set && !copy ? withoutCopy(view, set.names, nodeId) : [];
   const isLost = (each: string) => !isReady || placeOn(view.get("volume", each), nodeId)?.GoneAt;
-  texts.push(...olderData(view, task, { name, nodeId }));
   if (uncopied.length > 0 && uncopied.length < set!.names.length && uncopied.every(isLost)) {
-    const names = uncopied.join(", ");
-    return [...texts, `start from the copy, with ${names} empty: ${reset(uncopied)}`];
+    const Text = `start from the copy, with ${uncopied.join(", ")} empty: ${reset(uncopied)}`;
+    return { ...wait, Problem, Ways: [...Ways, { Text }] };
   }
   const names = lost.length > 0 ? lost.map(({ ID }) => ID) : [name];
-  return [...texts, `start ${afterReset(view, task, lost)}: ${reset(names)}`];
+  const last = risky(`start ${afterReset(view, task, lost)}: ${reset(names)}`);
+  return { ...wait, Problem, Ways: [...Ways, last] };
 }
 
+const risky = (Text: string) => ({ Text, Risky: true });
+
 /** The way back to data that the slot had before a take-over or an empty start, if it has any. */
-function olderData(view: View, task: Task, { name, nodeId }: Omit<Blocked, "refusal">): string[] {
+function olderData(view: View, task: Task, { name, nodeId }: Blocked): string[] {
   const volume = view.get("volume", name);
   const older = volume?.Places.findLast(({ NodeID, Users = [], Filled, GoneAt }) =>
     Filled && !GoneAt && Users.some(({ Slot }) => Slot === slotName(task)) &&
@@ -188,7 +203,7 @@ export function apart(
   task: Task,
   both: readonly [Whereabouts, Whereabouts],
   nowMs: number,
-): string {
+): Wait {
   const [home, other] = both.map(({ data: { name }, places }) => ({
     name,
     nodeId: places[0]!.NodeID,
@@ -200,12 +215,13 @@ export function apart(
   );
   if (lost) return waitsForData(view, task, lost, nowMs);
   const where = [home, other].map(({ name, nodeId }) => `${name} on ${nameOfNode(view, nodeId)}`);
-  const problem = `its volumes are on different nodes (${where.join(", ")})`;
+  const Problem = `its volumes are on different nodes (${where.join(", ")})`;
   for (const [{ name, nodeId }, to] of [[other, home.nodeId], [home, other.nodeId]] as const) {
     if (!moveTargets(view, name, nodeId).some(({ ID }) => ID === to)) continue;
-    return `${problem}: ${moveCommand(view, name, nodeId, shellWord(nameOfNode(view, to)))}`;
+    const Command = moveCommand(view, name, nodeId, shellWord(nameOfNode(view, to)));
+    return { Kind: "data-apart", Problem, Command };
   }
-  return `${problem}, and neither can move to the other's node`;
+  return { Kind: "data-apart", Problem: `${Problem}, and neither can move to the other's node` };
 }
 
 /** Explains why a replica waits although a node could take it: another replica's data is there. */
@@ -213,22 +229,32 @@ export function waitsForSibling(
   view: View,
   task: Task,
   { volume: { ID: name }, place }: { readonly volume: Volume; readonly place: VolumePlace },
-): string {
+): Wait {
   const [{ Slot: sibling = "" } = {}] = siblingsOf(task, place);
   const listed = sharedEntries(view.get("service", task.ServiceID ?? "")?.Spec.Labels);
   const label = shellWord(`${SHARED_DATA_LABEL}=${[...listed, name].join(",")}`);
-  return `waits for a node of its own, because ${dataTitle(name)} on ${
+  const Problem = `waits for a node of its own, because ${dataTitle(name)} on ${
     nameOfPlace(view, place)
-  } has the data of ${sibling}; if replicas may write to the same files${
+  } has the data of ${sibling}`;
+  const share = `if replicas may write to the same files${
     isFolder(name) ? " and all nodes have them" : ""
   }: fleet service update --label-add ${label} ${shellWord(serviceOfSlot(slotName(task)))}`;
+  return { Kind: "data-of-sibling", Problem, Ways: [risky(share)] };
+}
+
+/** A flaw in a running task's data. `isMove` is set if the command fetches the newer data. */
+type Flaw = Pick<Wait, "Problem" | "Command"> & { readonly isMove?: true };
+
+export function dataNote(view: View, task: Task): string | undefined {
+  const flaw = dataFlaw(view, task);
+  return flaw && sentenceOf(flaw);
 }
 
 /**
  * Returns a warning if a running task started without its newest data, or from a copy, or with a
  * volume that was made anew. Otherwise returns undefined.
  */
-export function dataNote(view: View, task: Task): string | undefined {
+export function dataFlaw(view: View, task: Task): Flaw | undefined {
   if (task.NodeID === undefined || task.Status.State !== "running") return undefined;
   for (const name of dataNames(task)) {
     const volume = view.get("volume", name);
@@ -241,27 +267,33 @@ export function dataNote(view: View, task: Task): string | undefined {
 
 const secondText = (time: string) => `${time.slice(0, 19).replace("T", " ")} UTC`;
 
-function placeNote(view: View, volume: Volume, place: VolumePlace): string | undefined {
+function placeNote(view: View, volume: Volume, place: VolumePlace): Flaw | undefined {
   const [title, word] = [dataTitle(volume.ID), shellWord(volume.ID)];
   const backup = goodBackup(volume);
-  const restore = backup
-    ? `; the backup of ${
-      secondText(backup.At)
-    } replaces the present data: fleet volume restore ${word}`
-    : "";
+  const withRestore = (Problem: string): Flaw =>
+    !backup ? { Problem } : {
+      Problem: `${Problem}; the backup of ${secondText(backup.At)} replaces the present data`,
+      Command: `fleet volume restore ${word}`,
+    };
   const left = placeOn(volume, place.NewerOn ?? "");
   if (left) {
     const [from, here] = [left, place].map((each) => nameOfPlace(view, each)) as [string, string];
     const started = `started without the data of ${title}, which is on ${from}`;
     const state = view.get("node", left.NodeID)?.Status.State ?? "removed";
-    if (state !== "ready") return `${started} (${state})${restore}`;
-    return `${started}: fleet volume move --from ${shellWord(from)} ${word} ${shellWord(here)}`;
+    if (state !== "ready") return withRestore(`${started} (${state})`);
+    const Command = `fleet volume move --from ${shellWord(from)} ${word} ${shellWord(here)}`;
+    return { Problem: started, Command, isMove: true };
   }
-  if (place.Revived) return `started with older data of ${title}, which was left on this node`;
-  if (place.GoneAt) return `${title} is missing since ${secondText(place.GoneAt)}${restore}`;
+  if (place.Revived) {
+    return { Problem: `started with older data of ${title}, which was left on this node` };
+  }
+  if (place.GoneAt) return withRestore(`${title} is missing since ${secondText(place.GoneAt)}`);
   if (place.AnewAt) {
     const anew = `${title} was made anew before ${secondText(place.AnewAt)}`;
-    return backup ? `${anew}, and backups have the old data: fleet volume snapshots ${word}` : anew;
+    const Command = `fleet volume snapshots ${word}`;
+    return backup
+      ? { Problem: `${anew}, and backups have the old data`, Command }
+      : { Problem: anew };
   }
   if (!place.FromCopy) return undefined;
   const { At, LostAt, MayRunOn } = place.FromCopy;
@@ -270,9 +302,8 @@ function placeNote(view: View, volume: Volume, place: VolumePlace): string | und
     ? ""
     : `, or more if ${lost ? nameOfPlace(view, lost) : "its node"} still ran after the take-over`;
   const lostMs = LostAt === undefined ? -1 : timeMs(LostAt) - timeMs(At);
-  return `${title} is a copy of ${secondText(At)}${
-    lostMs < 0 ? "" : `, up to ${ageText(lostMs)} older than what was lost${more}`
-  }`;
+  const age = lostMs < 0 ? "" : `, up to ${ageText(lostMs)} older than what was lost${more}`;
+  return { Problem: `${title} is a copy of ${secondText(At)}${age}` };
 }
 
 /** Rounds up, because the text is an upper limit. */

@@ -14,20 +14,29 @@ Deno.test("a lost node is removed by an exact name, after its demotion, and neve
 });
 
 Deno.test("the way out for a lost database gives up neither its node nor its data", () => {
-  const Err =
-    "waits for volume db on h2, which is down since 14:02 UTC; start empty: fleet volume reset db";
+  const Ways = [{ Text: "start empty: fleet volume reset db", Risky: true }];
+  const Wait = { Kind: "data-node-down", Problem: "its node is down", Node: "h2", Ways };
   const Spec = { ContainerSpec: { Mounts: [{ Type: "volume", Source: "db", Target: "/d" }] } };
   const { ways } = checked({
     cluster: [{ ID: "c", Spec: {}, Policy: { Volumes: "stay" } }],
     node: [node("2", "down")],
     service: [service("web", { TaskTemplate: Spec })],
-    task: [task("pending", { Err }, { Spec, NodeID: undefined })],
+    task: [task("pending", { Err: Wait.Problem }, { Spec, NodeID: undefined, Wait })],
     volume: [{ ID: "db", Places: [{ NodeID: "2", Users: [{ Slot: "web.1", At: ago(99) }] }] }],
   });
   assert.deepEqual(ways, [
     "start its agent (systemctl start fleet): it has the data of db",
     "start h2 and its agent again; there is no copy or backup",
   ]);
+});
+
+Deno.test("the way out of a wait for another service leads to that service", () => {
+  const Wait = { Kind: "dependency", Problem: "waiting for db (starting)", Services: ["db"] };
+  const { ways } = checked({
+    service: [service("web")],
+    task: [task("pending", { Err: Wait.Problem }, { NodeID: undefined, Wait })],
+  });
+  assert.deepEqual(ways, ["fleet diagnose db"]);
 });
 
 Deno.test("a manager with the address 0.0.0.0 is reported with the way to a real address", () => {

@@ -7,6 +7,7 @@ import type { Service } from "../../model/service.ts";
 import { isStopped } from "../../model/stopped.ts";
 import { restartPolicyOf } from "../../model/defaults.ts";
 import { dataAdvice } from "../../model/data_waits.ts";
+import { awaitedBy } from "../../model/dependencies.ts";
 import { replicaCount } from "../../model/service_status.ts";
 import { STACK_LABEL } from "../data/task_data.ts";
 import { action, fine } from "../../model/problem.ts";
@@ -110,7 +111,8 @@ export function* serviceChecks(view: View, service: Service, nowMs: number): Ite
 }
 
 function waiting(tasks: readonly Task[], change: Action): Omit<Problem, "Subject" | "Severity"> {
-  const [waits] = tasks.flatMap((task) => dataAdvice(reasonOf(task)) ?? []);
+  const [waits] = tasks.flatMap((task) => dataAdvice(task) ?? []);
+  const [awaited] = tasks.flatMap(awaitedBy).sort();
   return waits
     ? {
       Kind: "data-wait",
@@ -125,7 +127,9 @@ function waiting(tasks: readonly Task[], change: Action): Omit<Problem, "Subject
       Title: "Tasks wait for a node",
       Sentence: `${tasks.length} of its tasks fit no node: ${reasonsOf(tasks)}`,
       Cause: reasonsOf(tasks),
-      WayOut: "change its constraints or reservations, or add a node that fits",
+      WayOut: awaited
+        ? `fleet diagnose ${shellWord(awaited)}`
+        : "change its constraints or reservations, or add a node that fits",
       Tasks: tasks.length,
       Actions: [action("Nodes", "#/nodes", "viewer"), change],
     };

@@ -6,6 +6,7 @@ import type { Task } from "../../model/task.ts";
 import { dataTitle } from "../../model/task_data.ts";
 import { compareStates, isTerminal } from "../../model/task_state.ts";
 import type { View } from "../../model/view.ts";
+import type { Wait } from "../../model/wait.ts";
 import { isLeft } from "../data/home.ts";
 import { dataOf, nextTaskOf } from "../data/task_data.ts";
 import type { Whereabouts } from "../data/whereabouts.ts";
@@ -23,7 +24,7 @@ export interface CommonNode {
   /** If no node suits all services, the node on which some of them run. */
   readonly nodeId: string | undefined;
   /** Why no node suits all services. */
-  readonly refusal?: string;
+  readonly refusal?: Wait;
   /** With a refusal: the data that binds the services. */
   readonly data?: readonly Whereabouts[];
 }
@@ -106,7 +107,7 @@ export function dataConflict(
   task: Task,
   { nodeId = "", data = [] }: CommonNode,
   { view, nowMs }: Pass,
-): string | undefined {
+): Wait | undefined {
   const here = data.find((found) => isOn(found, nodeId));
   if (!here) return undefined;
   const away = data.find((found) => !isOn(found, nodeId));

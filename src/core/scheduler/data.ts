@@ -7,6 +7,7 @@ import { folderTies } from "../data/project_folders.ts";
 import { dataNames, dataTitle } from "../../model/task_data.ts";
 import type { View } from "../../model/view.ts";
 import type { VolumePlace } from "../../model/volume.ts";
+import type { Wait } from "../../model/wait.ts";
 import { restoredNext } from "../data/backup_state.ts";
 import { stackSettlesMs } from "../data/bundle.ts";
 import { isOnlyCopied, placeOn, twinsOf } from "../data/home.ts";
@@ -28,7 +29,7 @@ export interface Later {
 }
 
 /** Places a task on the node that holds its data. Returns the reason if the task has to wait. */
-export function placeWithData(task: Task, pass: Pass): Placed | Later | string {
+export function placeWithData(task: Task, pass: Pass): Placed | Later | Wait {
   const { view, group } = pass;
   if (!task.Spec.ContainerSpec?.Mounts?.length) return group.place(task);
   const busy = busyData(view, task);
@@ -36,21 +37,25 @@ export function placeWithData(task: Task, pass: Pass): Placed | Later | string {
   if (task.Slot === undefined) return group.place(task);
   if (awaitsLook(view, task) && pass.claims.isPossible) return { untilMs: Infinity };
   const placed = chosenPlace(task, pass);
-  if (typeof placed === "string" || "untilMs" in placed) return placed;
+  if ("Kind" in placed || "untilMs" in placed) return placed;
   // Even a new replica, which has no data yet, must wait while the volume on its chosen node is
   // being moved, backed up or restored.
   return busyData(view, { ...task, NodeID: placed.info.node.ID }) ?? placed;
 }
 
-function busyData(view: View, task: Task): string | undefined {
+function busyData(view: View, task: Task): Wait | undefined {
   const volumes = dataNames(task).flatMap((name) => view.get("volume", name) ?? []);
   const busy = switching(view, task) ?? restoredNext(volumes);
   if (busy) return waitsForWork(view, busy);
   const gone = volumes.find(isOnlyCopied);
-  return gone && `waits for the copy of ${dataTitle(gone.ID)}, whose data is gone`;
+  return gone &&
+    {
+      Kind: "data-busy",
+      Problem: `waits for the copy of ${dataTitle(gone.ID)}, whose data is gone`,
+    };
 }
 
-function chosenPlace(task: Task, pass: Pass): Placed | Later | string {
+function chosenPlace(task: Task, pass: Pass): Placed | Later | Wait {
   const { view, claims, nowMs } = pass;
   const all = dataOf(view, task);
   const found = all.flatMap((data) => whereaboutsOf(view, task, data, claims.get(data.name)) ?? [])
@@ -65,7 +70,7 @@ function chosenPlace(task: Task, pass: Pass): Placed | Later | string {
   const [first] = needed;
   if (first) {
     const there = besideData(task, needed, taken, pass);
-    if (typeof there !== "string" || !mayStartWithout(view, task, needed)) return there;
+    if (!("Kind" in there) || !mayStartWithout(view, task, needed)) return there;
   } else if (all.some(({ counts }) => counts)) {
     const untilMs = stackSettlesMs(view, task, nowMs);
     if (untilMs > 0) return { untilMs };
@@ -100,7 +105,7 @@ function besideData(
   needed: readonly Whereabouts[],
   taken: Taken,
   pass: Pass,
-): Placed | string {
+): Placed | Wait {
   const { view, group, nowMs } = pass;
   const [first, ...others] = needed as [Whereabouts, ...Whereabouts[]];
   const has = ({ places }: Whereabouts, id: string) => places.some((place) => idOf(place) === id);
@@ -127,8 +132,8 @@ function besideData(
   let refusal: string | undefined;
   for (const id of usable) {
     const placed = group.place(task, id);
-    if (typeof placed !== "string") return placed;
-    refusal ??= placed;
+    if (!("Kind" in placed)) return placed;
+    refusal ??= placed.Problem;
   }
   const nodeId = usable[0] ?? common[0]!;
   const barred = barredOn(nodeId);

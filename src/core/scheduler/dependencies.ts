@@ -8,32 +8,41 @@ import { compareStates, isTerminal } from "../../model/task_state.ts";
 import type { Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
 import { keepsUnhealthy, poorHealth } from "../../model/task_health.ts";
+import type { Wait } from "../../model/wait.ts";
 
 /**
- * Returns a sentence that says why a service's tasks must not start yet; undefined if they may.
+ * Returns why a service's tasks must not start yet; undefined if they may.
  *
  * The conditions `service_started` and `service_healthy` are only enforced until the service has
  * run once, so that it can restart without its dependencies. `service_completed_successfully` is
  * enforced again on each update: the new tasks wait for that dependency (a setup job), unless the
  * job was removed or scaled to 0.
  */
-export function waitsFor(view: View, serviceId: string | undefined): string | undefined {
+export function waitsFor(view: View, serviceId: string | undefined): Wait | undefined {
   const service = serviceId === undefined ? undefined : view.get("service", serviceId);
   if (!service) return undefined;
   const dependencies = dependenciesOf(service.Spec);
   if (dependencies.length === 0 || hasRunAsIs(view, service)) return undefined;
   const ranBefore = hasRun(view, service);
-  const reasons: string[] = [];
+  const unmet: Unmet[] = [];
   for (const { name, condition } of dependencies) {
     if (ranBefore && condition !== "service_completed_successfully") continue;
     const other = view.byName("service", name);
     // The service has run before, so don't wait for a setup job that was removed or scaled to 0.
     if (ranBefore && (!other || hasNoReplicas(other))) continue;
-    const state = other ? lackOf(view, other, condition) : "there is no such service";
-    if (state !== undefined) reasons.push(`${name} (${state})`);
+    const why = other ? lackOf(view, other, condition) : "there is no such service";
+    if (why !== undefined) unmet.push({ name, why });
   }
-  return reasons.length > 0 ? `waiting for ${reasons.join(", ")}` : undefined;
+  return unmet.length > 0 ? waitsForServices(unmet) : undefined;
 }
+
+type Unmet = { readonly name: string; readonly why: string };
+
+export const waitsForServices = (unmet: readonly Unmet[]): Wait => ({
+  Kind: "dependency",
+  Problem: `waiting for ${unmet.map(({ name, why }) => `${name} (${why})`).join(", ")}`,
+  Services: unmet.map(({ name }) => name),
+});
 
 function hasNoReplicas({ Spec }: Service): boolean {
   return modeOf(Spec) === "replicated" && replicasOf(Spec) === 0;

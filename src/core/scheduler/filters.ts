@@ -18,6 +18,7 @@ import { taskLevels } from "../../model/task_levels.ts";
 import { nodeName } from "../../model/node.ts";
 import { isExternal } from "../../model/node_networks.ts";
 import type { NetworkSpec } from "../../model/network.ts";
+import type { Wait } from "../../model/wait.ts";
 
 /** Decides whether a node can take a task, and explains a refusal. */
 export interface Filter {
@@ -34,6 +35,8 @@ export interface Filter {
  */
 export interface Refusal {
   readonly what: string;
+  /** The kind of the task's wait; `other` by default. */
+  readonly cause?: Wait["Kind"];
   /** Set if the node has too little of a resource. The value is the amount that is still free. */
   readonly free?: number;
   /**
@@ -104,6 +107,7 @@ const ready: Filter = {
     const why = node.Status.State === "ready" ? node.Spec.Availability : node.Status.State;
     return {
       what: `ready ${why}`,
+      cause: "not-available",
       say: (count) => `${nodes(count)} not available for new tasks (${why})`,
     };
   },
@@ -141,6 +145,7 @@ function byName(kind: string): Filter {
     passes: () => false,
     refusal: () => ({
       what: `named ${kind}`,
+      cause: "resources",
       kind: "insufficient resources",
       say: (count) => `${kind} is asked for by name on ${nodes(count)}, ask for a count: ${kind}=1`,
     }),
@@ -158,6 +163,7 @@ function shortage(
     passes: (info) => freeOf(info) >= needed,
     refusal: (info) => ({
       what,
+      cause: "resources",
       kind: "insufficient resources",
       free: freeOf(info),
       say: (count, free) =>
@@ -198,7 +204,11 @@ function pluginFilter(wanted: string): Filter {
       if (type === "Log" && !plugins.some((plugin) => plugin.Type === "Log")) return true;
       return plugins.some((plugin) => plugin.Type === type && withoutLatest(plugin.Name) === name);
     },
-    refusal: () => ({ what: wanted, say: (count) => `missing plugin ${name} on ${nodes(count)}` }),
+    refusal: () => ({
+      what: wanted,
+      cause: "plugin",
+      say: (count) => `missing plugin ${name} on ${nodes(count)}`,
+    }),
   };
 }
 
@@ -208,6 +218,7 @@ function constraintFilter(constraint: Constraint): Filter {
     passes: ({ node }) => matches(constraint, node),
     refusal: () => ({
       what: `${constraint.key}${constraint.equal}${constraint.value}`,
+      cause: "constraints",
       kind: "scheduling constraints not satisfied",
       say: (count) => `${nodes(count)} ${explainMismatch(constraint, count)}`,
     }),
@@ -224,6 +235,7 @@ function pathFilter(path: string, nowMs: number): Filter {
     passes: (info) => !info.lacksPath(path, nowMs),
     refusal: () => ({
       what: `path ${path}`,
+      cause: "mount",
       say: (count) => `${nodes(count)} ${count === 1 ? "lacks" : "lack"} the path ${path}`,
     }),
   };
@@ -240,6 +252,7 @@ const overlay: Filter = {
     const why = node.Description?.Overlay?.Problem ?? "";
     return {
       what: `overlay ${why}`,
+      cause: "network",
       say: (count) => `no overlay networks on ${nodes(count)}: ${why}`,
     };
   },
@@ -278,6 +291,7 @@ function encryption(network: string): Filter {
       const why = node.Description?.Overlay?.EncryptionProblem ?? "";
       return {
         what: `encryption ${why}`,
+        cause: "network",
         say: (count) => `encrypted network ${network} cannot be on ${nodes(count)}: ${why}`,
       };
     },
@@ -337,7 +351,11 @@ function platformFilter(platforms: readonly Platform[]): Filter {
     },
     refusal: ({ node }) => {
       const name = platformName(node);
-      return { what: name, say: (count) => `unsupported platform ${name} on ${nodes(count)}` };
+      return {
+        what: name,
+        cause: "platform",
+        say: (count) => `unsupported platform ${name} on ${nodes(count)}`,
+      };
     },
   };
 }
@@ -355,6 +373,7 @@ function variantFilter(image: string, nowMs: number): Filter {
       const name = platformName(node);
       return {
         what: `image ${name}`,
+        cause: "platform",
         say: (count) => `image has no variant for ${name} on ${nodes(count)}`,
       };
     },
@@ -390,6 +409,7 @@ function hostPortFilter(port: string, leaves: (task: Task) => boolean): Filter {
     passes: (info) => !info.usesHostPort(port, leaves),
     refusal: () => ({
       what: port,
+      cause: "host-port",
       say: (count) => `host-mode port ${port} already in use on ${nodes(count)}`,
     }),
   };
@@ -401,7 +421,11 @@ function maxReplicasFilter(task: Task, limit: number): Filter {
     dynamic: true,
     passes: (info) => info.countOf(service) < limit,
     // Docker's exact message, which does not include the number of nodes.
-    refusal: () => ({ what: "max replicas", say: () => "max replicas per node limit exceed" }),
+    refusal: () => ({
+      what: "max replicas",
+      cause: "max-replicas",
+      say: () => "max replicas per node limit exceed",
+    }),
   };
 }
 
@@ -411,7 +435,7 @@ function maxReplicasFilter(task: Task, limit: number): Filter {
  * The sentence begins as Docker's does. The reasons in parentheses name what is missing, the most
  * frequent reason first. Docker's own terms follow after the parentheses.
  */
-export function explain(refusals: Iterable<Refusal>): string {
+export function explain(refusals: Iterable<Refusal>): Wait {
   const groups = new Map<string, { refusal: Refusal; count: number; free: number }>();
   for (const refusal of refusals) {
     const group = groups.get(refusal.what);
@@ -421,16 +445,16 @@ export function explain(refusals: Iterable<Refusal>): string {
       group.free = Math.max(group.free, free);
     } else groups.set(refusal.what, { refusal, count: 1, free });
   }
-  if (groups.size === 0) return "no suitable node (the cluster has no nodes)";
-  const parts = [...groups.values()]
-    .sort((a, b) => b.count - a.count || (a.refusal.what < b.refusal.what ? -1 : 1))
-    .map(({ refusal, count, free }) => refusal.say(count, free));
+  const sorted = [...groups.values()]
+    .sort((a, b) => b.count - a.count || (a.refusal.what < b.refusal.what ? -1 : 1));
+  const parts = sorted.map(({ refusal, count, free }) => refusal.say(count, free));
   const kinds = new Map<string, number>();
   for (const { refusal: { kind }, count } of groups.values()) {
     if (kind !== undefined) kinds.set(kind, (kinds.get(kind) ?? 0) + count);
   }
   const dockers = [...kinds].map(([kind, count]) => `${kind} on ${nodes(count)}`);
-  return `no suitable node (${parts.join("; ")})${
+  const Problem = `no suitable node (${parts.join("; ") || "the cluster has no nodes"})${
     dockers.length > 0 ? `: ${dockers.join("; ")}` : ""
   }`;
+  return { Kind: sorted[0]?.refusal.cause ?? "other", Problem };
 }

@@ -3,6 +3,7 @@ import type { GenericResource } from "../../model/service_spec.ts";
 import { relocatesUntilMs } from "../../model/task.ts";
 import type { Join, Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
+import type { Wait } from "../../model/wait.ts";
 import { explain, filtersFor } from "./filters.ts";
 import type { Filter, Refusal } from "./filters.ts";
 import { isBetter } from "./node_heap.ts";
@@ -53,7 +54,7 @@ export class PlacementGroup {
    */
   readonly #candidates: (Candidate | null)[] = [];
   /** Cached reason why no node fits, for tasks without a predecessor. Cleared on each placement. */
-  #reason: string | undefined;
+  #reason: Wait | undefined;
 
   constructor(
     view: View,
@@ -86,7 +87,7 @@ export class PlacementGroup {
    * its node's load before placing the next task. If `only` is set, only the node with that id is
    * considered.
    */
-  place(task: Task, only?: string): Placed | string {
+  place(task: Task, only?: string): Placed | Wait {
     if (task.NodeID !== undefined) return this.#confirm(task, task.NodeID);
     if (only !== undefined) {
       return this.#take(task, (tree) => this.#preferred(tree, only)) ??
@@ -130,7 +131,7 @@ export class PlacementGroup {
   }
 
   /** Places a task that already has a node, or returns why the node cannot take it. */
-  #confirm(task: Task, nodeId: string): Placed | string {
+  #confirm(task: Task, nodeId: string): Placed | Wait {
     const info = this.#byId.get(nodeId);
     if (!info) return explain([]);
     const old = this.#predecessor(task);
@@ -248,7 +249,7 @@ export class PlacementGroup {
     return best;
   }
 
-  #explain(task: Task): string {
+  #explain(task: Task): Wait {
     const old = this.#predecessor(task);
     const refusals: Refusal[] = [];
     for (const info of this.#infos) {
@@ -262,8 +263,8 @@ export class PlacementGroup {
     return explain(refusals);
   }
 
-  /** Returns a message that explains why node `nodeId` cannot take the task. */
-  #explainOne(task: Task, nodeId: string): string {
+  /** Explains why node `nodeId` cannot take the task. */
+  #explainOne(task: Task, nodeId: string): Wait {
     const info = this.#byId.get(nodeId);
     const old = this.#predecessor(task);
     const beside = old?.NodeID === nodeId ? old : undefined;

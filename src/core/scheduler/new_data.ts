@@ -5,6 +5,7 @@ import { slotName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
 import type { Volume, VolumePlace } from "../../model/volume.ts";
+import type { Wait } from "../../model/wait.ts";
 import { bundleOf } from "../data/bundle.ts";
 import { homeOf, isLeft, placeOn } from "../data/home.ts";
 import { obstacle } from "../data/obstacles.ts";
@@ -44,7 +45,7 @@ interface Search extends Wishes {
 }
 
 /** Places a task that begins with empty data, away from other replicas' data and from old data. */
-export function withNewData(task: Task, wishes: Wishes, pass: Pass): Placed | string {
+export function withNewData(task: Task, wishes: Wishes, pass: Pass): Placed | Wait {
   const { view, claims } = pass;
   const volumes = dataOf(view, task).flatMap(({ name, counts }) =>
     counts ? claims.get(name) ?? [] : []
@@ -69,8 +70,8 @@ function onFreeNode(task: Task, search: Search, { view, group, claims }: Pass): 
   const near = others.length === 0 ? [] : names.flatMap((name) => claims.get(name)?.Places ?? [])
     .filter(({ Shared, Dismissed }) => !Shared && !Dismissed).map(({ NodeID }) => NodeID);
   for (const id of new Set([...preferred, ...near])) {
-    const placed = taken.has(id) || isMissed(id) ? "" : group.place(task, id);
-    if (typeof placed !== "string") return placed;
+    const placed = taken.has(id) || isMissed(id) ? undefined : group.place(task, id);
+    if (placed && !("Kind" in placed)) return placed;
   }
   const isBest = (node: Node) => isClean(node) && suitsAll(node);
   // Only a manager's socket shows the cluster.
@@ -83,7 +84,7 @@ function onFreeNode(task: Task, search: Search, { view, group, claims }: Pass): 
 }
 
 /** Lets the task share another replica's data if it may. Otherwise returns why it waits. */
-function besideSibling(task: Task, search: Search, { view, group, nowMs }: Pass): Placed | string {
+function besideSibling(task: Task, search: Search, { view, group, nowMs }: Pass): Placed | Wait {
   const { preferred, taken, hasOwn, volumes, isMissed, isFree } = search;
   // A node that is only away for now would give the task data of its own.
   const isAway = (node: Node) =>

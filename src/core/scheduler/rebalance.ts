@@ -112,7 +112,7 @@ function bestMove(
     from.unbook(task.ID);
     const place = group.place(fresh);
     from.book(task);
-    if (typeof place === "string") return undefined;
+    if ("Kind" in place) return undefined;
     const to = place.info;
     if (scope.toNodeId !== undefined && to.node.ID !== scope.toNodeId) continue;
     const [here, there] = [from.countOf(service.ID), to.countOf(service.ID)];

@@ -14,6 +14,9 @@ import type { Placed } from "./group.ts";
 import { isBooked, isNodeFailure, NodeInfo, versionKey } from "./node_info.ts";
 import { NodeQueue } from "./node_queue.ts";
 import { poorHealth } from "../../model/task_health.ts";
+import { managerBelow } from "../../model/levels.ts";
+import { sentenceOf } from "../../model/wait.ts";
+import type { Wait } from "../../model/wait.ts";
 
 /** The result of one scheduling pass. */
 export interface Schedule {
@@ -156,6 +159,8 @@ export class Scheduler {
       awaits ??= nodes.infos.some(({ node }) =>
         isAwaited(node) && (node.Spec.Availability ?? "active") === "active"
       );
+    let isKnown: boolean | undefined;
+    const mayStoreWait = () => isKnown ??= managerBelow(view, "kernel", 3) === undefined;
     const placed: Pick<Placed, "info" | "task">[] = [];
     const claims = new Claims(view, nowMs);
     const together = new Together(nodes.infos, this.#nodes);
@@ -174,9 +179,9 @@ export class Scheduler {
           break;
         }
         const result = unready ?? (shares ? together.place(task, pass) : placeWithData(task, pass));
-        if (typeof result !== "string" && "untilMs" in result) {
+        if ("untilMs" in result) {
           wakeAtMs = Math.min(wakeAtMs, result.untilMs);
-        } else if (typeof result !== "string") {
+        } else if (!("Kind" in result)) {
           const object = assigned(task, result, now);
           claims.add(object);
           result.info.count(object, 1);
@@ -189,9 +194,11 @@ export class Scheduler {
           // one on a drained node, the orchestrator would then stop the old task before this one is
           // ready.
           continue;
-        } else if (task.Status.Err !== result) {
+        } else if (!task.Wait && mayStoreWait()) {
+          changes.push(waiting(task, result, now, true));
+        } else if (task.Status.Err !== sentenceOf(result)) {
           const due = refreshAtMs(task);
-          if (due <= nowMs) changes.push(waiting(task, result, now));
+          if (due <= nowMs) changes.push(waiting(task, result, now, mayStoreWait()));
           else wakeAtMs = Math.min(wakeAtMs, due);
         }
       }
@@ -242,9 +249,9 @@ function isUnwanted(task: Task): boolean {
 }
 
 function assigned(task: Task, { info, generic, joins }: Placed, now: string): Task {
-  const { Err: _, ...status } = task.Status;
+  const { Wait: _, Status: { Err: __, ...status }, ...rest } = task;
   const object: Task = {
-    ...task,
+    ...rest,
     NodeID: info.node.ID,
     ...(joins ? { Joins: joins } : {}),
     ...(generic.length > 0 ? { GenericResources: generic } : {}),
@@ -262,19 +269,24 @@ function assigned(task: Task, { info, generic, joins }: Placed, now: string): Ta
   return object;
 }
 
-function waiting(task: Task, reason: string, now: string): Change {
-  const object: Task = {
-    ...task,
-    Status: { ...task.Status, Timestamp: now, Message: "pending task scheduling", Err: reason },
+/** An unchanged sentence keeps its time, which tells how long the task has waited. */
+function waiting({ Wait: _, ...task }: Task, Wait: Wait, now: string, isStored: boolean): Change {
+  const Err = sentenceOf(Wait);
+  const Status = Err === task.Status.Err
+    ? task.Status
+    : { ...task.Status, Timestamp: now, Message: "pending task scheduling", Err };
+  return {
+    op: "update",
+    table: "task",
+    object: { ...task, Status, ...(isStored ? { Wait } : {}) },
   };
-  return { op: "update", table: "task", object };
 }
 
 /** Ends a pending task that is no longer wanted. */
 function dropped(task: Task, now: string): Change {
-  const { Err: _, ...status } = task.Status;
+  const { Wait: _, Status: { Err: __, ...status }, ...rest } = task;
   const object: Task = {
-    ...task,
+    ...rest,
     Status: {
       ...status,
       State: "shutdown",

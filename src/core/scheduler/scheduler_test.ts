@@ -8,6 +8,7 @@ import type { Task } from "../../model/task.ts";
 import type { TaskState } from "../../model/task_state.ts";
 import { timeText } from "../../model/meta.ts";
 import type { Change } from "../../model/view.ts";
+import { awaitedBy } from "../../model/dependencies.ts";
 import { isBetter, NodeHeap } from "./node_heap.ts";
 import type { Candidate } from "./node_heap.ts";
 import { NodeInfo } from "./node_info.ts";
@@ -254,6 +255,7 @@ Deno.test("a reason is stored at once, and rewritten at most every ten seconds",
       node("a"),
       task("t", cpus(3), {
         Status: { State: "pending", Err, Timestamp: timeText(at) },
+        Wait: { Kind: "other", Problem: Err },
       }),
     );
   const late = schedule(waiting("an old reason", NOW - 10_000), NOW);
@@ -468,4 +470,43 @@ Deno.test("a port in use by another program sends the task elsewhere at once", (
       "port 80/tcp of service web is in use by nginx (pid 7) on this node: end that, or publish another port",
     ]
   ) assert.deepEqual(choose(taken), ["second>b"], taken);
+});
+
+/** Stores the changes of one pass, and returns the task `t1`. */
+function afterPass(store: MemoryStore, index: number, nowMs = NOW): Task {
+  store.apply(index, schedule(store, nowMs).changes);
+  return store.get("task", "t1")!;
+}
+
+Deno.test("a task names the services that it waits for, until it has a node", () => {
+  const web = service("s", "web", {}, "db=service_started,cache=service_started");
+  const cache = task("c1", {}, { ServiceID: "c", NodeID: "n1", Status: { State: "running" } });
+  const store = storeOf(node("n1"), web, service("c", "cache"), cache, task("t1"));
+  const waiting = afterPass(store, 2);
+  assert.deepEqual(awaitedBy(waiting), ["db"]);
+  assert.deepEqual(awaitedBy({ ...waiting, DesiredState: "shutdown" }), []);
+  const db = task("d1", {}, { ServiceID: "d", NodeID: "n1", Status: { State: "running" } });
+  store.apply(3, [service("d", "db"), db]);
+  const { NodeID, Wait } = afterPass(store, 4);
+  assert.deepEqual([NodeID, Wait], ["n1", undefined]);
+});
+
+Deno.test("the kind of a wait is the most frequent refusal", () => {
+  const drained = node("a", { Spec: { Availability: "drain" } });
+  const store = storeOf(drained, node("b"), node("c"), task("t1", cpus(9)));
+  assert.equal(afterPass(store, 2).Wait?.Kind, "resources");
+});
+
+Deno.test("a waiting task gets its typed reason as soon as all managers know the field", () => {
+  const Description = { Levels: { kernel: 2 } };
+  const store = storeOf(node("m", { Role: "manager", Description }), task("t1", cpus(9)));
+  const before = afterPass(store, 2);
+  assert.match(before.Status.Err!, /^no suitable node/);
+  assert.equal(before.Wait, undefined);
+  assert.deepEqual(schedule(store, NOW + 60_000).changes, []);
+  const object = { ...store.get("node", "m")!, Description: { Levels: { kernel: 3 } } };
+  store.apply(3, [{ op: "update", table: "node", object }]);
+  const after = afterPass(store, 4, NOW + 1);
+  assert.deepEqual([after.Wait?.Kind, after.Status], ["resources", before.Status]);
+  assert.deepEqual(schedule(store, NOW + 60_000).changes, []);
 });

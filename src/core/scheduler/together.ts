@@ -17,6 +17,7 @@ import type { Join, Task } from "../../model/task.ts";
 import { runsAtMostOnce } from "../../model/task_endings.ts";
 import { poorHealth } from "../../model/task_health.ts";
 import type { Change, View } from "../../model/view.ts";
+import type { Wait } from "../../model/wait.ts";
 import { awaitsLook } from "../data/looks.ts";
 import { nameOfNode } from "../data/reasons.ts";
 import { dataOf } from "../data/task_data.ts";
@@ -24,6 +25,7 @@ import { bindingData, commonNode, dataConflict, dataFilter, isLive } from "./com
 import type { CommonNode } from "./common_node.ts";
 import { placeWithData } from "./data.ts";
 import type { Later } from "./data.ts";
+import { waitsForServices } from "./dependencies.ts";
 import type { Filter } from "./filters.ts";
 import { PlacementGroup } from "./group.ts";
 import type { Placed } from "./group.ts";
@@ -68,7 +70,7 @@ export class Together {
     }));
   }
 
-  place(task: Task, pass: Pass): Placed | Later | string {
+  place(task: Task, pass: Pass): Placed | Later | Wait {
     const { view, nowMs } = pass;
     const service = view.get("service", task.ServiceID ?? "");
     if (!service) return { untilMs: Infinity };
@@ -83,20 +85,20 @@ export class Together {
       bindingData(task, pass).length > 0;
     if (isAlone) return placeWithData(task, pass);
     const placed = this.#placeBeside({ task, service }, services, pass);
-    return typeof placed === "string" ? dataConflict(task, common, pass) ?? placed : placed;
+    return "Kind" in placed ? dataConflict(task, common, pass) ?? placed : placed;
   }
 
   #placeBeside(
     { task, service }: Pending,
     services: readonly Service[],
     pass: Pass,
-  ): Placed | Later | string {
+  ): Placed | Later | Wait {
     const { view, nowMs } = pass;
     const common = this.#commonNode(services, pass);
     const offers = ownerNames(task.Spec).map((name) =>
       this.#offer(view, { task, service }, name, common)
     );
-    const wait = offers.find((offer) => typeof offer === "string");
+    const wait = offers.find((offer) => "Kind" in offer);
     if (wait !== undefined) return wait;
     const joinedOn = (nodeId: string): Task[] =>
       (offers as Task[][]).flatMap((tasks) => tasks.find(({ NodeID }) => NodeID === nodeId) ?? []);
@@ -112,7 +114,7 @@ export class Together {
       if (!found.data.counts) group.require(dataFilter(found));
     }
     const placed = placeWithData(nearContainer(view, task), { ...pass, group });
-    if (typeof placed === "string" || "untilMs" in placed || offers.length === 0) return placed;
+    if ("Kind" in placed || "untilMs" in placed || offers.length === 0) return placed;
     return { ...placed, joins: joinedOn(placed.info.node.ID).map(joinOf) };
   }
 
@@ -129,8 +131,8 @@ export class Together {
     { task, service }: Pending,
     name: string,
     { nodeId, refusal }: CommonNode,
-  ): Task[] | string {
-    const waits = (why: string): string => `waiting for ${name} (${why})`;
+  ): Task[] | Wait {
+    const waits = (why: string): Wait => waitsForServices([{ name, why }]);
     const owner = view.byName("service", name);
     if (owner?.Spec.Name !== name) return waits("there is no such service");
     if (!admits(owner.Spec, service.Spec)) {

@@ -11,7 +11,11 @@ Deno.test("data of a newer version is refused with one sentence, and none of it 
   const known = { ID: "a", Version: { Index: 0 }, Spec: {} };
   const cases = [
     ["alarm", known, /table "alarm" .*; run the version that wrote it$/],
-    ["cluster", { ...known, Levels: { kernel: 3, alarms: 3 } }, /\(alarms 3, kernel 3\); run the/],
+    [
+      "cluster",
+      { ...known, Levels: { kernel: 99, alarms: 3 } },
+      /\(alarms 3, kernel 99\); run the/,
+    ],
   ] as const;
   for (const [table, object, message] of cases) {
     const changes = [{ op: "create", table: "config", object: known }, {

@@ -1,6 +1,7 @@
 import type { Volume } from "../../../model/volume.ts";
 import type { ListedVolume } from "../model/volume_list.ts";
-import { listVolumes } from "./listing.ts";
+import { listVolumes, tasksWith } from "./listing.ts";
+import { dataFlaw } from "../../../core/data/reasons.ts";
 import { shellWord } from "../../../base/shell_words.ts";
 import { humanDuration } from "../../../base/duration.ts";
 import { absentNodes } from "../../../core/problems/absent_nodes.ts";
@@ -45,11 +46,11 @@ const about = (name: string, verb: string): Omit<Problem, "Kind" | "Sentence"> =
 });
 
 function* ofPlace(view: View, row: ListedVolume, nowMs: number): Iterable<Problem> {
-  const { Name, NodeID, Note, CopyPlan, CopyProblem, Copies, Tasks } = row;
+  const { Name, NodeID, CopyPlan, CopyProblem, Copies, Tasks } = row;
   const own = about(Name, "inspect");
-  if (Note !== undefined) {
-    const [, text = Note, WayOut = own.WayOut] = /^(.*?): (fleet .*)$/.exec(Note) ?? [];
-    const moves = WayOut.startsWith("fleet volume move");
+  const [flaw] = tasksWith(view, NodeID, Name).flatMap((task) => dataFlaw(view, task) ?? []);
+  if (flaw) {
+    const { Problem: text, Command: WayOut = own.WayOut, isMove: moves } = flaw;
     const from = view.get("volume", Name)?.Places.find((place) => place.NodeID === NodeID)?.NewerOn;
     const page = `#/volumes/move/${from}/${encodeURIComponent(Name)}?to=${NodeID}`;
     yield {

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { META, VolumeWorld } from "../../../../tests/support/volume_world.ts";
 import { dataWait, waitsForOwnNode, waitsForPerson } from "../../../model/data_waits.ts";
+import type { Task } from "../../../model/task.ts";
+import { taskJson } from "../../../api/projection/task.ts";
 import { leftBehind } from "../model/left_behind.ts";
 import type { Parting } from "../model/left_behind.ts";
 import { timeText } from "../../../model/meta.ts";
@@ -39,8 +41,11 @@ Deno.test("people are told what a service does without its node", () => {
 });
 
 Deno.test("clients can tell the scheduler's reasons apart", () => {
-  const waiting = (Err: string) => ({ DesiredState: "running", Status: { State: "pending", Err } });
   const { world } = worldWith(["h1"]);
+  const waiting = (reason: string) => {
+    const task = [...world.store.all("task")].findLast(({ Status }) => Status.Err === reason)!;
+    return taskJson(world.store, task) as Task;
+  };
   assert(waitsForOwnNode(waiting(world.start("db", 2))));
   world.stopAll();
   const node = world.store.get("node", "h1")!;

@@ -48,7 +48,7 @@ export const OLD_FAULTS: Readonly<Record<string, OldFault>> = {
       "if (first) {",
       "if (first && ![...view.tasksOfService(task.ServiceID!)].some((t) => t.Status.State === 'failed')) {" +
       "const there = besideData(task, needed, taken, pass);" +
-      "if (typeof there !== 'string' || !mayStartWithout(view, task, needed)) return there;" +
+      "if (!('Kind' in there) || !mayStartWithout(view, task, needed)) return there;" +
       "} else if (first) { return pass.group.place(task); } else if (first) {",
     ],
     options: { ...PLAIN, policy: "anywhere", length: 12, steps: ["image", "program ends"] },

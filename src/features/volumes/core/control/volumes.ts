@@ -1,11 +1,12 @@
 import { FleetError } from "../../../../base/errors.ts";
 import { printableSentence } from "../../../../base/printable.ts";
-import { dataAdvice } from "../../../../model/data_waits.ts";
+import { dataWait } from "../../../../model/data_waits.ts";
 import type { Task } from "../../../../model/task.ts";
 import { dataNames, dataTitle } from "../../../../model/task_data.ts";
 import { isOnNode } from "../../../../model/task_transitions.ts";
 import type { View } from "../../../../model/view.ts";
 import type { Volume, VolumePlace } from "../../../../model/volume.ts";
+import { checkManagersKnow } from "../../../../core/control/manager_versions.ts";
 import { slotsAtHome } from "../../../../core/data/home.ts";
 import { nameOfNode, nameOfPlace } from "../../../../core/data/reasons.ts";
 import { withPlace } from "../../../../core/data/uses.ts";
@@ -40,7 +41,7 @@ export function forgetVolume(
 /**
  * Lets waiting tasks start without their old data, which stays on its node. If some of the volume's
  * data is lost, only that data is given up. Also drops the notes about data that is in use.
- * @throws FleetError not-found; conflict during a move or a restore
+ * @throws FleetError not-found; conflict during a move or a restore; unavailable during an upgrade
  */
 export function resetVolume(
   { tx }: ControlContext,
@@ -59,8 +60,13 @@ export function resetVolume(
   const lost = places.filter((place) =>
     isAway(tx, place.NodeID) || (place.GoneAt && !isUsed(place)) || place.Adopting
   );
-  const isWaited = lost.length === 0 &&
-    [...tx.waitingTasks()].some((task) => mounts(task, name) && dataAdvice(task.Status.Err ?? ""));
+  const waiting = lost.length > 0
+    ? []
+    : [...tx.waitingTasks()].filter((task) => mounts(task, name));
+  if (waiting.some(({ Status, Wait }) => Status.Err && !Wait)) {
+    checkManagersKnow(tx, "kernel", "why tasks wait", 3);
+  }
+  const isWaited = waiting.some(dataWait);
   let volume = found;
   for (const { NodeID, GoneAt } of isWaited ? places.filter((place) => !isUsed(place)) : lost) {
     volume = withoutOlderUses(volume, NodeID);

@@ -1,0 +1,33 @@
+import { bool, list, obj, oneOf, opt, str } from "./json.ts";
+import type { Infer } from "./json.ts";
+
+/** Why a task is pending. Programs decide by `Kind`, and people read {@link sentenceOf}. */
+export const Wait = obj({
+  Kind: oneOf([
+    // No node suits the task. The kind names the most frequent refusal.
+    ...["not-available", "resources", "constraints", "platform", "host-port", "plugin"] as const,
+    ...["max-replicas", "mount", "network", "other"] as const,
+    "dependency", // It waits for `Services`, by `depends_on` or to share with them.
+    "data-busy", // Its data is being moved, copied or restored, or `Node` has yet to report.
+    "data-no-room", // `Node` has its data, and cannot take it at the moment.
+    "data-barred", // `Node` has its data, and is drained, paused or ruled out by the spec.
+    "data-node-down",
+    "data-node-removed",
+    "data-missing", // The data is gone from `Node`.
+    "data-apart", // Its volumes are on different nodes.
+    "data-of-sibling", // Each node has the data of another replica.
+  ]),
+  /** What is wrong, without the ways out. */
+  Problem: str,
+  /** The name of the node with the task's data. */
+  Node: opt(str),
+  Services: opt(list(str)),
+  /** The command that ends the wait and loses nothing. */
+  Command: opt(str),
+  /** Other ways out, the best first. A risky way gives up the data, or shares it. */
+  Ways: opt(list(obj({ Text: str, Risky: opt(bool) }))),
+});
+export type Wait = Infer<typeof Wait>;
+
+export const sentenceOf = ({ Problem, Command, Ways = [] }: Omit<Wait, "Kind">): string =>
+  [Command ? `${Problem}: ${Command}` : Problem, ...Ways.map(({ Text }) => Text)].join("; ");
