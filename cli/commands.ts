@@ -98,6 +98,10 @@ const STACK: Entries = {
     summary: "Change the compose file that the cluster keeps, and deploy it",
     load: () => import("./stack/edit.ts"),
   },
+  cancel: {
+    summary: "Stop the deployment that is under way",
+    load: () => import("./stack/cancel.ts"),
+  },
   rollback: {
     summary: "Deploy an earlier compose file of a stack again",
     load: () => import("./stack/rollback.ts"),

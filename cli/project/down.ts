@@ -1,7 +1,7 @@
 import { checkStackName, STACK_LABEL } from "../../src/core/stack/naming.ts";
 import { mountsOf } from "../../src/core/stack/unnamed_volumes.ts";
 import { FleetError } from "../../src/base/errors.ts";
-import { requireManager } from "../stack/observe.ts";
+import { managersStack } from "../stack/stack_details.ts";
 import type { Verb } from "../verb.ts";
 import { oldContainers } from "./compose_project.ts";
 import { addProjectFlags } from "./project_flags.ts";
@@ -36,7 +36,7 @@ export const verb: Verb<Flags> = {
     }
     const stack = flags.projectName ?? await nameOfProject(context, flags);
     checkStackName(stack);
-    await requireManager(client);
+    await managersStack(client, stack);
     const [recorded, old] = await Promise.all([
       readTakeover(client, stack),
       oldContainers(client, stack),

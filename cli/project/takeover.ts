@@ -1,49 +1,63 @@
 /** Replaces a project's containers by a stack, or brings them back. See DESIGN.md for the order. */
 import { FleetError, messageOf } from "../../src/base/errors.ts";
-import type { StackPlan } from "../../src/core/stack/plan.ts";
-import { hasOneReplica } from "../../src/core/stack/unnamed_volumes.ts";
-import type { ServiceSpec } from "../../src/model/service_spec.ts";
-import { commonMounts } from "../../src/model/task_data.ts";
-import type { ApiService } from "../../src/client/api_types.ts";
 import { ApiError } from "../../src/client/client.ts";
-import { EXIT } from "../exit_codes.ts";
-import { ownNodeId } from "../../src/client/fleet_info.ts";
 import { segment } from "../../src/client/query.ts";
-import { putService } from "../service/shared.ts";
+import type { DesiredStack } from "../../src/core/stack/desired.ts";
+import type { StackDetails } from "../../src/features/stacks/model/request.ts";
+import { EXIT } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
 import { oldContainers, oldNetworks } from "./compose_project.ts";
 import { removeServices } from "./remove_services.ts";
-import { NO_TAKEOVER, writeTakeover } from "./takeover_record.ts";
+import { takeoverOf } from "./takeover_plan.ts";
+import { NO_TAKEOVER, readTakeover, writeTakeover } from "./takeover_record.ts";
 import type { Takeover } from "./takeover_record.ts";
 
 /** The node releases a removed stack's ports and networks within this time. */
 const RELEASE_MS = 30_000;
 const RETRY_MS = 250;
 
-/** Deploys the plan and waits for its services. Returns the exit code. */
-type Start = (plan: StackPlan, signal: AbortSignal) => Promise<number | void>;
+/** Returns undefined unless containers or networks of Docker Compose must make way. */
+export async function findTakeover(
+  { client, warn }: VerbContext,
+  { name: stack, services, networks: wanted }: DesiredStack,
+  { Services }: StackDetails,
+): Promise<Takeover | undefined> {
+  const isNew = Services.length === 0;
+  const [recorded, containers, old] = await Promise.all([
+    readTakeover(client, stack),
+    // A manager without a working engine can still update a stack.
+    oldContainers(client, stack).catch((error) => isNew ? Promise.reject(error) : []),
+    oldNetworks(client, stack).catch((error) => isNew ? Promise.reject(error) : []),
+  ]);
+  const same = containers.filter(({ service }) => services.some(({ Name }) => Name === service));
+  const isUnfinished = containers.some(({ id }) =>
+    recorded.containers.some((each) => each.id === id)
+  );
+  if (!isNew && !isUnfinished) {
+    const twins = same.filter(({ runs, restart }) => runs || restart.Name === "always")
+      .map(({ name }) => name).join(" ");
+    if (twins === "") return undefined;
+    return void warn(
+      `Docker Compose also has services of ${stack}, which can write to the same data: remove them with "docker rm -f ${twins}"`,
+    );
+  }
+  const networks = old.filter(({ Name }) => wanted.some((each) => each.Name === Name));
+  if (same.length + networks.length === 0) return undefined;
+  const before = isUnfinished ? recorded : { ...NO_TAKEOVER, volumes: recorded.volumes };
+  return takeoverOf(containers, networks, before);
+}
 
-/** Stops the containers and calls `start`. Undoes both if it fails or the user interrupts. */
+/**
+ * Stops the containers and calls `start`, which deploys and returns the exit code. Undoes both if
+ * it fails or the user interrupts.
+ */
 export async function takeOver(
   context: VerbContext,
-  { stack, takeover, plan }: {
-    readonly stack: string;
-    readonly takeover: Takeover;
-    readonly plan: StackPlan;
-  },
-  start: Start,
+  stack: string,
+  takeover: Takeover,
+  start: (signal: AbortSignal) => Promise<number | void>,
 ): Promise<number | void> {
   const { client, env } = context;
-  const here = `node.id==${await ownNodeId(client)}`;
-  const held = plan.services.filter(({ name, step, spec }) =>
-    step === "create" && startsHere(spec) &&
-    takeover.containers.some(({ service }) => service === name)
-  );
-  const services = plan.services.map((each) =>
-    held.includes(each)
-      ? { ...each, spec: constrained(each.spec, [...constraintsOf(each.spec), here]) }
-      : each
-  );
   const interrupt = new AbortController();
   const stopListening = env.onInterrupt(
     () => interrupt.abort(new FleetError("canceled", "the takeover was interrupted")),
@@ -54,7 +68,7 @@ export async function takeOver(
     let code: number = EXIT.failed;
     try {
       await stopProject(context, stack, takeover, interrupt.signal);
-      code = await start({ ...plan, services }, interrupt.signal) ?? EXIT.ok;
+      code = await start(interrupt.signal) ?? EXIT.ok;
     } finally {
       if (code !== EXIT.ok) await giveBack(context, stack, takeover);
     }
@@ -63,33 +77,9 @@ export async function takeOver(
     for (const { id } of takeover.containers) {
       await client.remove(`/containers/${id}`, { query: { force: true } }).catch(unless(404));
     }
-    for (const { name, spec } of held) {
-      const now = await client.get<ApiService>(`/services/${segment(name)}`);
-      await putService(context, now, constrained(now.Spec, constraintsOf(spec)), {
-        query: { registryAuthFrom: "spec" },
-      });
-    }
   } finally {
     stopListening();
   }
-}
-
-const constraintsOf = (spec: ServiceSpec): readonly string[] =>
-  spec.TaskTemplate?.Placement?.Constraints ?? [];
-
-/** Another node can have a volume or folder of the same name, so the first task must start here. */
-function startsHere(spec: ServiceSpec): boolean {
-  if (!spec.Mode?.Replicated) return false;
-  return commonMounts(spec.TaskTemplate).some(({ writes }) => writes) ||
-    hasOneReplica(spec) && constraintsOf(spec).length === 0;
-}
-
-function constrained(spec: ServiceSpec, constraints: readonly string[]): ServiceSpec {
-  const task = spec.TaskTemplate;
-  return {
-    ...spec,
-    TaskTemplate: { ...task, Placement: { ...task?.Placement, Constraints: [...constraints] } },
-  };
 }
 
 /** Rethrows all errors but the answer with this status. */

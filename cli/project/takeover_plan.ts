@@ -1,11 +1,10 @@
 /** Decides what a takeover keeps, and whether it is safe. No effects. */
 import { FleetError } from "../../src/base/errors.ts";
-import type { StackPlan } from "../../src/core/stack/plan.ts";
-import { mountsOf, pathOf } from "../../src/core/stack/unnamed_volumes.ts";
 import { cleanPath, dataTitle, isDataName } from "../../src/model/task_data.ts";
 import { isAnonymous } from "../../src/model/volume.ts";
 import type { OldContainer, OldNetwork } from "./compose_project.ts";
 import type { Takeover } from "./takeover_record.ts";
+import type { DeployRequest, ShownPlan } from "../../src/features/stacks/model/request.ts";
 
 /** Joins the engine's state with the record, which knows the state before an unfinished takeover. */
 export function takeoverOf(
@@ -30,23 +29,35 @@ export function takeoverOf(
   return { containers, networks: [...byName.values()], volumes };
 }
 
+/** What the plan of the manager must know of a takeover. */
+export function takeoverRequest(
+  { containers, networks, volumes }: Takeover,
+): NonNullable<DeployRequest["Takeover"]> {
+  return {
+    Containers: containers.map(({ service, image }) => (
+      { Service: service, Image: image.name, ImageID: image.id }
+    )),
+    Networks: networks.map(({ Name }) => Name),
+    Subnets: networks.flatMap(({ IPAM }) => IPAM?.Config ?? []).flatMap(({ Subnet }) =>
+      Subnet ?? []
+    ),
+    Volumes: volumes,
+  };
+}
+
 /** The container's volumes and writable folders, with what its service mounts at the same path. */
-function dataOf({ service, mounts }: OldContainer, plan: StackPlan) {
-  const next = mountsOf(plan.services.find(({ name }) => name === service)?.spec ?? {});
+function dataOf({ service, mounts }: OldContainer, plan: ShownPlan) {
   return mounts.filter(({ RW }) => RW).map(({ Name, Source, Destination }) => ({
     name: Name || cleanPath(Source),
     path: Destination,
-    next: next.find((mount) => pathOf(mount) === cleanPath(Destination))?.Source?.replace(
-      /(?<=.)\/+$/,
-      "",
-    ),
+    next: plan.Mounts[service]?.[cleanPath(Destination)]?.replace(/(?<=.)\/+$/, "") || undefined,
   })).filter(({ name }) => isDataName(name));
 }
 
 /** @throws FleetError conflict if a service would lose its data, or a container its network */
 export function checkTakeover(
   { containers, networks }: Takeover,
-  plan: StackPlan,
+  plan: ShownPlan,
   prune: boolean,
 ): void {
   const refuse = (sentence: string): never => {
@@ -61,7 +72,7 @@ export function checkTakeover(
       if (runs) refuse(`${name} of "docker compose run" still runs: wait for it, or stop it`);
       continue;
     }
-    if (runs && !prune && !plan.services.some((each) => each.name === service)) {
+    if (runs && !prune && !Object.hasOwn(plan.Mounts, service)) {
       refuse(
         `${name} runs and is not among the services to start: add its --profile or file, or stop it`,
       );
@@ -90,7 +101,7 @@ export function checkTakeover(
 export function takeoverLines(
   stack: string,
   { containers, networks }: Takeover,
-  plan: StackPlan,
+  plan: ShownPlan,
 ): string[] {
   return [
     `Docker Compose has the project ${stack} on this node. fleet takes it over:`,

@@ -1,27 +1,27 @@
 import { parseDuration } from "../../src/base/duration.ts";
 import { FleetError } from "../../src/base/errors.ts";
-import { rulesOf, rulesOfServices } from "../../src/core/stack/rules.ts";
 import { choice } from "../spec/values.ts";
-import { deployStack } from "../stack/deploy.ts";
+import { deployFiles } from "../stack/deploy.ts";
 import type { DeployFlags } from "../stack/deploy.ts";
 import { readStackInput } from "../../src/features/stacks/client/stack_input.ts";
 import type { Verb } from "../verb.ts";
 import { addressLines } from "./addresses.ts";
 import { addProjectFlags, composeFlags } from "./project_flags.ts";
 import type { ProjectFlags } from "./project_flags.ts";
-import { selected } from "./selection.ts";
-import type { Selection } from "./selection.ts";
+import { unknownService } from "../../src/features/stacks/model/request.ts";
 
 const RESOLVE = { always: "always", missing: "changed", never: "never" } as const;
 
 interface Flags extends
   ProjectFlags,
-  Pick<Selection, "noDeps" | "forceRecreate" | "scale">,
   Pick<
     DeployFlags,
     "build" | "buildOn" | "detach" | "dryRun" | "quiet" | "withRegistryAuth" | "yes"
   > {
+  readonly forceRecreate?: boolean;
   readonly noBuild?: boolean;
+  readonly noDeps?: boolean;
+  readonly scale?: readonly (readonly [string, number])[];
   readonly pull?: keyof typeof RESOLVE;
   readonly removeOrphans?: boolean;
   readonly wait?: boolean;
@@ -76,36 +76,22 @@ export const verb: Verb<Flags> = {
       until: given.detach && !given.wait ? "started" : "healthy",
     };
     const input = await readStackInput(context, given.projectName, flags);
-    const { desired: { name: stack }, inactive = [] } = input;
+    const { desired: { name: stack }, inactive } = input;
     if (input.desired.services.length === 0) {
       throw new FleetError(
         "invalid",
         `the project ${stack} has no service to start: add one, or select it with --profile`,
       );
     }
-    const code = await deployStack(context, stack, flags, {
-      input,
-      select(whole, observed) {
-        const plan = selected(whole, observed, { ...given, stack, services, inactive });
-        const before = observed.services.map(({ Spec }) => Spec);
-        if (
-          before.length > 0 && rulesOfServices(before) === "swarm" &&
-          rulesOf(input.file) === "compose"
-        ) {
-          context.warn(
-            `Stack ${stack} changes to the rules of Docker Compose; "fleet stack deploy --rules swarm" changes it back.`,
-          );
-        }
-        if (!flags.prune && plan.gone.length > 0) {
-          context.warn(
-            `Not in the file: ${
-              plan.gone.map(({ Spec }) => Spec.Name).join(", ")
-            }; --remove-orphans removes them.`,
-          );
-        }
-        return plan;
-      },
-    });
+    const Scale = Object.fromEntries(given.scale ?? []);
+    const keys = Object.keys(input.file.services);
+    const unknown = [...services, ...Object.keys(Scale)].find((key) => !keys.includes(key));
+    if (unknown !== undefined) throw unknownService(unknown, keys);
+    const selection = {
+      ...{ Services: services, Inactive: inactive, Scale },
+      ...{ NoDeps: given.noDeps === true, ForceRecreate: given.forceRecreate === true },
+    };
+    const code = await deployFiles(context, input, flags, { selection });
     if (code || given.dryRun || given.quiet) return code;
     for (const line of await addressLines(context.client, stack)) context.print(line);
   },

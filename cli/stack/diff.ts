@@ -1,11 +1,12 @@
-import type { ResolveImage, StackPlan } from "../../src/core/stack/plan.ts";
+import type { ResolveImage } from "../../src/core/stack/plan.ts";
 import { choice } from "../spec/values.ts";
 import type { Verb } from "../verb.ts";
-import { deployStack } from "./deploy.ts";
+import { deployFiles, readByItsRules } from "./deploy.ts";
 import { addComposeFlags } from "./compose_flags.ts";
 import type { ComposeFlags } from "../../src/features/stacks/client/read_compose.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
 import type { JsonFlag } from "../json_flag.ts";
+import type { ShownPlan } from "../../src/features/stacks/model/request.ts";
 
 interface Flags extends ComposeFlags {
   readonly prune?: boolean;
@@ -27,31 +28,16 @@ export const verb: Verb<Flags & JsonFlag> = {
       )
       .examples("fleet stack diff -c compose.yaml shop");
   },
-  run(context, [name], { format, ...flags }) {
-    const dry = { ...flags, dryRun: true };
-    if (format !== "json") return deployStack(context, name, dry);
-    return deployStack({ ...context, print: context.warn }, name, dry, {
-      show: (plan) => printJson(context, planJson(plan, flags.prune === true)),
-    });
+  async run(given, [name], { format, ...flags }) {
+    const context = format === "json" ? { ...given, print: given.warn } : given;
+    const show = ({ Networks, Files, Services }: ShownPlan) =>
+      printJson(given, { Networks, Files, Services });
+    const input = await readByItsRules(context, name, flags);
+    return await deployFiles(
+      context,
+      input,
+      { ...flags, dryRun: true },
+      format === "json" ? { show } : {},
+    );
   },
 };
-
-function planJson({ createNetworks, files, services, gone }: StackPlan, prune: boolean) {
-  return {
-    Networks: createNetworks.map(({ Name }) => ({ Name, Step: "create" })),
-    Files: files.map(({ kind, name, step }) => ({ Kind: kind, Name: name, Step: step })),
-    Services: [
-      ...services.map(({ name, step, replaces, changes }) => ({
-        Name: name,
-        Step: step,
-        ReplacedTasks: replaces,
-        Changes: changes.map(({ field, before, after }) => ({
-          Field: field,
-          Before: before,
-          After: after,
-        })),
-      })),
-      ...gone.map(({ Spec }) => ({ Name: Spec.Name, Step: prune ? "remove" : "stay" })),
-    ],
-  };
-}

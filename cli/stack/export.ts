@@ -6,10 +6,11 @@ import type { FullNetwork } from "../import/plan.ts";
 import { filtersText } from "../../src/client/query.ts";
 import type { Verb } from "../verb.ts";
 import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
-import { unlistedNetworks } from "./observe.ts";
 import { addJsonFlag } from "../json_flag.ts";
 import type { JsonFlag } from "../json_flag.ts";
 import { printFile } from "./print_file.ts";
+import type { ApiClient } from "../../src/client/client.ts";
+import type { ApiNetwork } from "../../src/client/api_types.ts";
 
 export const verb: Verb<JsonFlag> = {
   define(command) {
@@ -42,3 +43,23 @@ export const verb: Verb<JsonFlag> = {
     printFile(context, configText(file), format);
   },
 };
+
+/** The cluster's `host`, `none` and `bridge` that services use. Lists have only the engine's. */
+async function unlistedNetworks(
+  client: ApiClient,
+  services: readonly ApiService[],
+  listed: readonly { readonly Id: string; readonly Name: string }[],
+): Promise<{ Id: string; Name: string }[]> {
+  const used = services.flatMap(({ Spec }) => Spec.TaskTemplate?.Networks ?? [])
+    .map(({ Target = "" }) => Target)
+    .filter((target) => !listed.some(({ Id, Name }) => Id === target || Name === target));
+  const found: ApiNetwork[] = [];
+  for (const id of new Set(used)) {
+    try {
+      found.push(await client.get<ApiNetwork>(`/networks/${id}`, { query: { scope: "swarm" } }));
+    } catch (error) {
+      if (!(error instanceof FleetError && error.kind === "not-found")) throw error;
+    }
+  }
+  return found.map(({ Id, Name }) => ({ Id, Name }));
+}

@@ -5,9 +5,10 @@ import type { ListShape } from "../render/list.ts";
 import { ago } from "../render/text.ts";
 import type { Verb } from "../verb.ts";
 import { keptFile, keptVersions } from "./kept_file.ts";
-import type { DeploymentRecord } from "../../src/model/stack_version.ts";
+import type { DeploymentRecord } from "../../src/features/stacks/model/request.ts";
 import { printable } from "../../src/base/printable.ts";
 import { printJson } from "../json_flag.ts";
+import { warnOfDifferences } from "./differences.ts";
 
 const SHAPE: ListShape = {
   headers: {
@@ -60,6 +61,7 @@ export const verb: Verb<{ readonly format?: string; readonly log?: boolean }> = 
       Warnings: String(WarningCount || ""),
     }));
     env.stdout.write(renderList(SHAPE, rows, flags));
+    await warnOfDifferences(context, stack);
   },
 };
 

@@ -4,13 +4,11 @@ import { confirm } from "../confirm.ts";
 import type { FleetCommand } from "../fleet_command.ts";
 import { segment } from "../../src/client/query.ts";
 import type { VerbContext } from "../verb.ts";
-import { waitForStack } from "./wait.ts";
 import { warningOnce } from "../warning_once.ts";
-import type { StackVersion } from "../../src/model/stack_version.ts";
-import { verdictWriter } from "./recorder.ts";
-
-/** Describes one version of a stack's compose file, as stored in the cluster. */
-export type KeptVersion = StackVersion;
+import { submit } from "../../src/features/stacks/client/deployments.ts";
+import type { StackVersion } from "../../src/features/stacks/model/request.ts";
+import { followDeployment } from "./follow.ts";
+import { managersStack } from "./stack_details.ts";
 
 export interface KeptFlags {
   readonly detach?: boolean;
@@ -19,8 +17,6 @@ export interface KeptFlags {
   readonly timeout?: number;
   readonly yes?: boolean;
 }
-
-const DEFAULT_TIMEOUT_NS = 600 * 1e9;
 
 export function addKeptFlags(command: FleetCommand): FleetCommand {
   return command
@@ -32,7 +28,7 @@ export function addKeptFlags(command: FleetCommand): FleetCommand {
 }
 
 /** Lists the deployments of a stack, newest first, with the aborted ones. */
-export function keptVersions({ client }: VerbContext, stack: string): Promise<KeptVersion[]> {
+export function keptVersions({ client }: VerbContext, stack: string): Promise<StackVersion[]> {
   return client.get(`/fleet/stacks/${segment(stack)}/versions`, { query: { all: true } });
 }
 
@@ -60,7 +56,11 @@ export async function deployKept(
 ): Promise<number | void> {
   const { client, env, print, warn } = warningOnce(context);
   const path = `/fleet/stacks/${segment(stack)}`;
-  const body = { File: text, Prune: flags.prune === true, From: from };
+  await managersStack(client, stack);
+  const body = {
+    ...{ File: text, Prune: flags.prune === true, ...(from && { From: from }) },
+    ...(flags.timeout && { TimeoutMs: Math.ceil(flags.timeout / 1e6) }),
+  };
   const plan = await client.post<{ Lines: string[]; Notes: string[]; Missing: string[] }>(
     `${path}/plan`,
     { body },
@@ -69,20 +69,8 @@ export async function deployKept(
   for (const note of plan.Notes) warn(note);
   if (!flags.quiet) { for (const line of plan.Lines) print(line); }
   await confirm(env, `Deploy ${stack}?`, flags.yes);
-  const { Version, Services, Warnings } = await client.post<{
-    Version: number;
-    Services: { ID: string; Name: string; Changed: boolean }[];
-    Warnings: string[];
-  }>(`${path}/deploy`, { body });
+  const { Version, Warnings, Deployment } = await submit(client, stack, body);
   for (const warning of Warnings) warn(warning);
   if (!flags.quiet) print(`Deployed ${stack}, version ${Version}`);
-  if (flags.detach) return;
-  const services = new Map(
-    Services.map(({ ID, Name, Changed }) => [Name, { id: ID, changed: Changed }]),
-  );
-  return await waitForStack(context, stack, services, {
-    quiet: flags.quiet === true,
-    timeoutMs: (flags.timeout ?? DEFAULT_TIMEOUT_NS) / 1e6,
-    concluded: verdictWriter(context, stack, Version),
-  });
+  if (!flags.detach) return await followDeployment(context, Deployment!, flags);
 }

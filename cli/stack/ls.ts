@@ -4,13 +4,15 @@ import { filtersText } from "../../src/client/query.ts";
 import { renderList } from "../render/list.ts";
 import { naturalCompare } from "../render/natural_sort.ts";
 import type { Verb } from "../verb.ts";
+import { warnOfDifferences } from "./differences.ts";
 
 export const verb: Verb<{ readonly format?: string }> = {
   define(command) {
     command.value("--format <string>", "table, 'table TEMPLATE', json, or a Go template")
       .examples("fleet stack ls");
   },
-  async run({ client, env }, _args, flags) {
+  async run(context, _args, flags) {
+    const { client, env } = context;
     const services = await client.get<ApiService[]>("/services", {
       query: { filters: filtersText([], { label: [STACK_LABEL] }) },
     });
@@ -32,5 +34,6 @@ export const verb: Verb<{ readonly format?: string }> = {
         flags,
       ),
     );
+    if (flags.format === undefined) await warnOfDifferences(context);
   },
 };

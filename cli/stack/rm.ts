@@ -79,7 +79,6 @@ async function removeStack(context: VerbContext, stack: string): Promise<boolean
     ...networks.filter(({ Scope }) => Scope === "swarm")
       .map(({ Id, Name }) => ({ kind: "network", id: Id, name: Name, isKept: false })),
   ];
-  if (all.length === 0) context.warn(`Nothing found in stack: ${stack}`);
   let ok = true;
   for (const { kind, id, name, isKept } of all) {
     if (!isKept) context.print(`Removing ${kind} ${name}`);
@@ -93,6 +92,15 @@ async function removeStack(context: VerbContext, stack: string): Promise<boolean
       ok = false;
     }
   }
+  // This removes the history. What has stayed was reported above.
+  const hadHistory = await client.remove(`/fleet/stacks/${segment(stack)}`).then(
+    () => true,
+    (error) => {
+      if (error instanceof ApiError && (error.status === 404 || !ok)) return false;
+      throw error;
+    },
+  );
+  if (all.length === 0 && !hadHistory) context.warn(`Nothing found in stack: ${stack}`);
   return ok;
 }
 

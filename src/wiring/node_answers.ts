@@ -95,6 +95,7 @@ export function kernelCalls(parts: Parts): NodeCalls {
         TimeMs: Date.now(),
         Engine: await engineHealth(engine, signal),
         Overlay: support?.Problem ?? "",
+        Subnets: support?.Subnets,
         Hidden: hiddenFrom(networks()?.subnets ?? {}, support ?? {}),
         Images: parts.imageSupport?.().Problem ?? "",
         Programs: lackingPrograms(localState()),

@@ -4,7 +4,6 @@ import { createUi } from "../api/ui/app.ts";
 import { UiSessions } from "../api/ui/sessions.ts";
 import { FleetError, messageOf } from "../base/errors.ts";
 import type { Backend } from "../api/backend.ts";
-import { composeReaderOf } from "./file_reader.ts";
 import { loadUiAssets } from "./ui_assets.ts";
 import type { Person } from "../model/person.ts";
 import { FEATURES } from "./features.ts";
@@ -87,7 +86,6 @@ export async function openUi(options: UiParts, secure: boolean) {
     asset: (path) => assets.get(path),
     api: options.api,
     logins: options.logins,
-    readerOf: composeReaderOf,
     upgrade: (request, { protocol }) => Deno.upgradeWebSocket(request, { protocol }),
   });
   return { ...ui, sessions };

@@ -17,13 +17,11 @@ import { eventStream } from "./event_stream.ts";
 import { LiveFeed } from "./live_feed.ts";
 import { NewerImages } from "./newer_image.ts";
 import { OtherDashboards } from "./other_dashboards.ts";
-import { checkForwarded, checkPlan } from "./rights.ts";
+import { checkForwarded } from "./rights.ts";
 import { isSameOrigin, securityHeaders } from "./security.ts";
 import { crossSite, sessionRoutes } from "./session_routes.ts";
 import type { Variables } from "./session_routes.ts";
 import type { UiSession, UiSessions } from "./sessions.ts";
-import type { ComposeReader } from "../compose_reader.ts";
-import { stackPlan } from "../stacks/plan.ts";
 import { openTerminal } from "./terminal.ts";
 import type { WebSocketUpgrade } from "./terminal.ts";
 import { openTunnel } from "./tunnel.ts";
@@ -60,7 +58,6 @@ export interface UiOptions {
   readonly api: (user: string, person?: Person) => (request: Request) => Promise<Response>;
   readonly logins: OpenLogins;
   readonly upgrade: WebSocketUpgrade;
-  readonly readerOf?: (user: string) => ComposeReader;
 }
 
 /**
@@ -136,18 +133,24 @@ export function createUi(options: UiOptions): {
     "/live/usage/:node",
     async (c) => c.json(await usageOf(backend, c.req.param("node"), c.req.raw.signal)),
   );
-  app.post(
-    "/live/stacks/:name/plan",
-    async (c) => {
-      const { person } = c.get("session");
-      checkPlan(routes, c.get("session"), c.req.param("name"));
-      const [stack, prune] = [c.req.param("name"), c.req.query("prune") === "1"];
-      const reader = options.readerOf?.(person?.id ?? "dashboard");
-      const text = await bodyText(c.req.raw);
-      const from = Number(c.req.query("from")) || undefined;
-      return c.json(await stackPlan(backend, stack, text, { prune, person, reader, from }));
-    },
-  );
+  // The pages of 0.2.0 send the bare text.
+  app.post("/live/stacks/:name/plan", async (c) => {
+    const session = c.get("session");
+    const path = `/fleet/stacks/${encodeURIComponent(c.req.param("name"))}/plan`;
+    checkForwarded(routes, session, "POST", path);
+    const body = JSON.stringify({
+      File: await bodyText(c.req.raw),
+      Prune: c.req.query("prune") === "1",
+      From: Number(c.req.query("from")) || undefined,
+    });
+    const init = { method: "POST", body, headers: { "content-type": "application/json" } };
+    const answer = await options.api(userOf(session), session.person)(
+      new Request(`http://fleet${path}`, init),
+    );
+    if (!answer.ok) return answer;
+    const { Lines: lines, Notes: notes, Missing: missing } = await answer.json();
+    return c.json({ lines, notes, missing });
+  });
   app.get("/live/stream", (c) => {
     const { id } = c.get("session");
     return eventStream({

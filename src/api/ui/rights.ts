@@ -1,6 +1,6 @@
 import { FleetError } from "../../base/errors.ts";
 import { actionOf } from "../access/actions.ts";
-import { checkStack } from "../access/changes.ts";
+
 import { checkRequest } from "../access/guard.ts";
 import { mayPass } from "./security.ts";
 import type { UiSession } from "./sessions.ts";
@@ -32,22 +32,4 @@ export function checkForwarded(
     );
   }
   if (person) checkRequest(routes, person, method, path);
-}
-
-/**
- * Checks that the user may see a stack's deployment plan. This requires the right to deploy the
- * stack, because a plan reveals whether a secret has a given value.
- * @throws FleetError forbidden
- */
-export function checkPlan(
-  routes: readonly Access[],
-  { role, person }: UiSession,
-  stack: string,
-): void {
-  if (person) {
-    checkRequest(routes, person, "POST", `/fleet/stacks/${stack}/plan`);
-    checkStack(person, stack);
-  } else if (role !== "operator") {
-    throw new FleetError("forbidden", READ_ONLY);
-  }
 }

@@ -10,8 +10,6 @@ import type { ModeName, Service } from "../../model/service.ts";
 import type { Task } from "../../model/task.ts";
 import { startFirstWarnings } from "../../model/data_warnings.ts";
 import { withoutLogins } from "../../model/hidden_values.ts";
-import { PARTS_LABEL } from "../../model/stack_parts.ts";
-import { REASON_LABEL } from "../../model/stack_version.ts";
 import { portAddresses, portHosts } from "../../model/port_addresses.ts";
 import type { PortConfig } from "../../model/service_spec.ts";
 import type { ReplicaCount } from "../../model/service_status.ts";
@@ -331,8 +329,7 @@ function networkRow(network: Network): NetworkRow {
 }
 
 function fileRow(object: Objects["secret"] | Objects["config"]): FileRow {
-  // These labels of a stack's versions are long, and no list shows them.
-  const { [PARTS_LABEL]: _parts, [REASON_LABEL]: _reason, ...labels } = object.Spec.Labels ?? {};
+  const labels = object.Spec.Labels ?? {};
   return {
     id: object.ID,
     v: object.Version.Index,

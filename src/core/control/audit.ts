@@ -28,7 +28,9 @@ export function performAudited<M extends ControlMethod>(
   const service = isEdit && context.tx.get("service", (args as { id: string }).id);
   const result = performNoted(context, method, args, asker);
   if (service) {
-    for (const one of controlFeatures(context.tx)) one.afterEdit?.(context.tx, service, asker.actor);
+    for (const one of controlFeatures(context.tx)) {
+      one.afterEdit?.(context.tx, service, asker.actor);
+    }
   }
   return result;
 }

@@ -7,7 +7,11 @@ import type { Asker, ControlContext } from "./context.ts";
 import type { ControlArgs, ControlMethod, ControlResult } from "./methods.ts";
 
 export type Handlers<Names extends ControlMethod = ControlMethod> = {
-  readonly [M in Names]: (context: ControlContext, args: ControlArgs<M>, asker?: Asker) => ControlResult<M>;
+  readonly [M in Names]: (
+    context: ControlContext,
+    args: ControlArgs<M>,
+    asker?: Asker,
+  ) => ControlResult<M>;
 };
 
 type Context = Pick<ControlContext, "tx" | "newId">;

@@ -212,7 +212,10 @@ export function rotateNetworkKeysNow({ tx, nowMs, randomBytes }: ControlContext)
   return null;
 }
 
-export function removeNetwork({ tx }: Pick<ControlContext, "tx">, args: ControlArgs<"network.remove">): null {
+export function removeNetwork(
+  { tx }: Pick<ControlContext, "tx">,
+  args: ControlArgs<"network.remove">,
+): null {
   const network = find(tx, "network", args.id);
   if (isPredefined(network)) {
     throw new FleetError(

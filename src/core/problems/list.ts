@@ -29,7 +29,10 @@ export function listProblems(view: View, nowMs: number, managers: Managers): Pro
   );
   const problems = checks.filter((check): check is Problem => "Kind" in check);
   return {
-    Problems: [...problems, ...features.flatMap((one) => [...one.lastProblems?.(view, problems) ?? []])],
+    Problems: [
+      ...problems,
+      ...features.flatMap((one) => [...one.lastProblems?.(view, problems) ?? []]),
+    ],
     Fine: checks.filter((check) => !("Kind" in check)),
   };
 }

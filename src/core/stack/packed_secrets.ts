@@ -62,4 +62,3 @@ export function packedSecrets(
   }
   return { parts, packed };
 }
-

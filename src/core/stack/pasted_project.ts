@@ -104,7 +104,9 @@ async function load(
   { File: text, Overrides = [] }: PastedSource,
   project: StackProject,
 ): Promise<LoadedStack> {
-  const overrides = Overrides.flatMap((name) => project.Files.find(({ Name }) => Name === name) ?? [])
+  const overrides = Overrides.flatMap((name) =>
+    project.Files.find(({ Name }) => Name === name) ?? []
+  )
     .map(({ Name: name, Value: text = "" }) => ({ name, text }));
   const variables = new Map(project.Variables.map((one) => [one.Name, one]));
   const faults: { readonly path: Path; readonly message: string }[] = [];

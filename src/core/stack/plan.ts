@@ -118,16 +118,6 @@ export function planStack(
 }
 
 /**
- * Returns an error message if --prune must be refused, and undefined otherwise. Pruning is refused
- * if it would remove the whole stack, because a file without services is more likely a mistake than
- * a request to remove everything.
- */
-export function pruneProblem(stack: string, { services, gone }: StackPlan): string | undefined {
-  if (services.length > 0 || gone.length === 0) return undefined;
-  return `no service of the file runs, so --prune would remove the whole stack: for that, use fleet stack rm ${stack}`;
-}
-
-/**
  * A digest would make nodes pull although they have the image, so only `pull_policy: always` allows
  * a lookup. `as-compose` is `changed`, except for services with that policy, and for the cluster's
  * own images: a push is to the cluster what a build is to Compose's engine.

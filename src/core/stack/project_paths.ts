@@ -121,7 +121,7 @@ export function planPaths(
 export function newFolders(
   file: StackFile,
   paths: readonly ProjectPath[],
-  { here, running }: Surroundings,
+  { here, running }: Pick<Surroundings, "here" | "running">,
 ): string[] {
   const mounted = running.flatMap(mountsOf).map(({ Source }) => Source);
   return bindsOf(file, paths).filter((bind) =>
@@ -233,9 +233,15 @@ function knownFolder(
     all.find(({ Path }) =>
       relative.startsWith(`${Path}/`) && !relative.slice(Path!.length).startsWith("/..")
     );
-  if (listed) return { Name: listed.Source + relative.slice(listed.Path!.length), Node: listed.Node };
+  if (listed) {
+    return { Name: listed.Source + relative.slice(listed.Path!.length), Node: listed.Node };
+  }
   const service = stackService(around.stack, bind.service);
-  if (all.some(({ Service, Target }) => Service === service && Target === cleanPath(bind.use.target ?? ""))) {
+  if (
+    all.some(({ Service, Target }) =>
+      Service === service && Target === cleanPath(bind.use.target ?? "")
+    )
+  ) {
     return undefined;
   }
   // A stack of 0.2.0 has no list yet, so the path's ending must do.

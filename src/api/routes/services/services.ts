@@ -219,7 +219,7 @@ function authOf(spec: ServiceSpec | undefined): string | undefined {
  * Sets the spec's pull credentials to `auth`, or removes them. The workers get the credentials with
  * the spec, but the API never shows them.
  */
-function withAuth(spec: ServiceSpec, auth: string | undefined): ServiceSpec {
+export function withAuth(spec: ServiceSpec, auth: string | undefined): ServiceSpec {
   const container = spec.TaskTemplate?.ContainerSpec;
   if (!container) return spec;
   const { PullOptions: _, ...rest } = container;

@@ -1,10 +1,16 @@
-import { buildArguments } from "../../stacks/client/build.ts";
+import { buildArguments, buildImages } from "../../stacks/client/build.ts";
 import type { BuildJob } from "../../stacks/client/build.ts";
 import { buildPaths } from "../adapters/builds.ts";
 import type { BuildOutput } from "../adapters/builds.ts";
 import { sshKeys } from "../adapters/confined_build.ts";
 import type { RepoFiles } from "../adapters/repo_files.ts";
 import type { FileEntry } from "../../../core/stack/stack_file.ts";
+import { FleetError } from "../../../base/errors.ts";
+import type { BuildLog } from "../../../core/stack/build_log.ts";
+import type { BuiltImages } from "../../stacks/model/request.ts";
+import type { Host } from "../../node_part.ts";
+import type { BuildContext } from "../../stacks/client/build_context.ts";
+import type { ReadRepoStack } from "./repo_stack.ts";
 
 interface RepoBuildOptions {
   readonly files: RepoFiles;
@@ -13,6 +19,38 @@ interface RepoBuildOptions {
   /** fleet's own settings for docker. */
   readonly variables: Readonly<Record<string, string>>;
   readonly signal: AbortSignal;
+}
+
+type RepoBuildTools =
+  & Omit<BuildContext, "env">
+  & Pick<RepoBuildOptions, "files" | "output" | "signal">
+  & { readonly log: BuildLog };
+
+const notHere = () =>
+  Promise.reject(new FleetError("internal", "a repository builds on its manager"));
+
+/** Builds a stack's images, with no other files and variables than those that were read for it. */
+export async function buildRepoImages(
+  stack: string,
+  { file, contents, variables: values }: ReadRepoStack,
+  { runHelper }: Host["env"],
+  tools: RepoBuildTools,
+): Promise<BuiltImages> {
+  const readFile = async (path: string) => {
+    const data = contents.find(([name]) => name === path)?.[1];
+    if (data === undefined) throw new FleetError("not-found", `no such file: ${path}`);
+    return Uint8Array.fromBase64(data);
+  };
+  const env = {
+    ...{ readFile, runHelper, variable: () => undefined, stderr: { write: () => {} } },
+    ...{ runProgram: notHere, sshTunnel: notHere },
+  };
+  return await buildImages({ ...tools, env }, stack, file, {
+    lookup: (name) => values.find(([key]) => key === name)?.[1],
+    flags: { quiet: true },
+    log: tools.log,
+    runBuild: (job, variables) => runRepoBuild(job, { ...tools, readFile, variables }),
+  });
 }
 
 /**

@@ -1,21 +1,18 @@
 import { isAbsolute } from "node:path";
-import { rulesEntry, rulesOf } from "../../../core/stack/rules.ts";
-import type { ProjectPaths } from "../../stacks/client/read_paths.ts";
 import { examinePath } from "../../../adapters/host/project_files.ts";
 import type { FileEnvironment } from "../../stacks/client/file_context.ts";
-import { readData } from "../../stacks/client/read_data.ts";
-import { readStackInput } from "../../stacks/client/stack_input.ts";
+import { abortedText, readStackInput } from "../../stacks/client/stack_input.ts";
 import { confinedBuild, sshKeys } from "../adapters/confined_build.ts";
 import { RepoFiles } from "../adapters/repo_files.ts";
 import { withoutSops } from "../adapters/sops.ts";
 import { MAX_ANSWER_CHARS, tooLarge } from "../../../adapters/reader/protocol.ts";
 import { FleetError, messageOf } from "../../../base/errors.ts";
-import type { DesiredStack } from "../../../core/stack/desired.ts";
 import type { Lookup } from "../../../core/stack/interpolate.ts";
 import type { Rules } from "../../../core/stack/rules.ts";
 import type { ServiceEntry, StackFile } from "../../../core/stack/stack_file.ts";
 import { withoutValues } from "../../../core/stack/without_values.ts";
 import type { FoundStack } from "../model/repo.ts";
+import type { FilesRequest } from "../../stacks/client/stack_input.ts";
 
 export interface RepoStackPlace {
   /** The real path of the checkout. */
@@ -27,16 +24,15 @@ export interface RepoStackPlace {
 
 /** All that a deployment needs of a repository's files, so that the agent opens none of them. */
 export interface ReadRepoStack {
-  readonly desired: DesiredStack;
-  readonly mounted?: ProjectPaths | undefined;
-  /** The services with `build:`, and the secrets. With `mounted`, the whole file. */
+  readonly request: FilesRequest;
+  /** The services with `build:`, and the secrets. */
   readonly file: StackFile;
-  readonly kept: string;
-  /** The decrypted files of secrets, configs and builds. */
+  /** The text for the record of a refusal. */
+  readonly aborted: string;
+  /** The decrypted files of builds. */
   readonly contents: readonly (readonly [path: string, base64: string])[];
-  /** The variables of secrets, configs and builds. */
+  /** The variables of builds. */
   readonly variables: readonly (readonly [name: string, value: string])[];
-  readonly warnings: readonly string[];
 }
 
 /**
@@ -64,26 +60,21 @@ async function read({ root, stack, ageKey, rules }: RepoStackPlace): Promise<Rea
     checkout: root,
     examinePath: async (path) => await examinePath(await files.inside(path), env.readFile),
   };
-  const warnings: string[] = [];
-  const warn = (line: string) => void warnings.push(line);
-  const { desired, file, lookup, kept, mounted } = await readStackInput(
-    { env, warn },
-    stack.name,
-    { rules },
-  );
+  const input = await readStackInput({ env, warn: () => {} }, stack.name, { rules });
+  const { file, lookup, request } = input;
   const used = recorded(env, lookup);
-  // Count each use: many configs can have the same file, and the agent copies it for each.
   let chars = 0;
-  for (const request of desired.files) {
-    chars += (await readData(used, request, used.lookup))?.length ?? 0;
-    if (chars > MAX_ANSWER_CHARS) throw tooLarge();
-  }
   const services: Record<string, ServiceEntry> = {};
   for (const [name, entry] of Object.entries(file.services)) {
     if (!entry.build) continue;
     const build = await confinedBuild(name, entry.build, files);
     for (const [key, value] of Object.entries(build.args ?? {})) {
       if (value === null) chars += used.lookup(key)?.length ?? 0;
+    }
+    for (const { source } of build.secrets ?? []) {
+      const { file: path, environment } = file.secrets[source] ?? {};
+      if (environment !== undefined) chars += used.lookup(environment)?.length ?? 0;
+      if (path !== undefined) chars += (await used.env.readFile(path)).length;
     }
     for (const path of sshKeys(build).flatMap(({ paths }) => paths)) {
       chars += (await used.env.readFile(path)).length;
@@ -92,19 +83,11 @@ async function read({ root, stack, ageKey, rules }: RepoStackPlace): Promise<Rea
     services[name] = { ...entry, build };
   }
   return {
-    desired,
-    mounted,
-    file: mounted
-      ? {
-        ...file,
-        services: { ...file.services, ...services },
-        extensions: rulesEntry(rulesOf(file)),
-      }
-      : { ...file, services, configs: {}, extensions: {} },
-    kept: await kept(),
+    request,
+    file: { ...file, services, configs: {}, extensions: {} },
+    aborted: abortedText(input),
     contents: [...used.contents],
     variables: [...used.variables],
-    warnings,
   };
 }
 

@@ -18,6 +18,7 @@ import type { ApiService } from "../../../client/api_types.ts";
 import { filtersText } from "../../../client/query.ts";
 import { stackFilter } from "./stack_filter.ts";
 import { stackService } from "../../../model/compose_labels.ts";
+import type { BuiltImages } from "../model/request.ts";
 
 /**
  * Removes `build:` from services whose image must be pulled instead. With `--build=false`, all
@@ -78,10 +79,10 @@ export async function buildImages(
     readonly runBuild?: RunBuild | undefined;
     readonly log?: BuildLog;
   },
-): Promise<ReadonlyMap<string, Distribution>> {
-  const found = new Map<string, Distribution>();
+): Promise<BuiltImages> {
+  const found = new Map<string, BuiltImages[string]>();
   const services = Object.entries(file.services).filter(([, { build }]) => build);
-  if (services.length === 0) return found;
+  if (services.length === 0) return {};
   requireProgram("docker");
   const hasBuildx = await context.env.runHelper("docker", ["buildx", "version"], "") !== undefined;
   const hasBuildKit = await buildsWithBuildKit(context, hasBuildx);
@@ -112,13 +113,19 @@ export async function buildImages(
         cache: reuses ? await cacheArguments(builder.agent, running ?? image) : [],
       });
       const stored = await storeBuild(builder, built, { running, compares: reuses, say });
-      const distribution = await context.client.get<Distribution>(`/distribution/${stored}/json`);
+      const { Descriptor, Platforms } = await context.client.get<Distribution>(
+        `/distribution/${stored}/json`,
+      );
+      const distribution = {
+        Descriptor: { digest: Descriptor?.digest ?? "" },
+        Platforms: Platforms ?? [],
+      };
       found.set(image, distribution).set(stackService(stack, name), distribution);
     }
   } finally {
     builder.close();
   }
-  return found;
+  return Object.fromEntries(found);
 }
 
 /** Keeps the secrets and arguments of a build out of its recorded output. */

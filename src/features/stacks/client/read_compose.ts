@@ -10,6 +10,7 @@ import { RULES_KEY } from "../../../core/stack/rules.ts";
 import type { Rules } from "../../../core/stack/rules.ts";
 import { fileText } from "../../../base/text_file.ts";
 import type { FileContext, FileEnvironment } from "./file_context.ts";
+import { Usage } from "./usage.ts";
 
 /** Flags of all verbs that read compose files. */
 export interface ComposeFlags {
@@ -48,6 +49,12 @@ const OVERRIDE_FILES = [
 export interface ReadStack extends LoadedStack {
   /** The folder in which relative paths begin. */
   readonly folder: string;
+  readonly home: string;
+  readonly usage: Usage;
+  /** The selected profiles. */
+  readonly profiles: readonly string[];
+  /** The warnings about the files' content, for the deployment's record. */
+  readonly warnings: string[];
   /** The name by the rules of Docker Compose, if the flags ask for a project. */
   readonly project?: string | undefined;
   readonly texts: readonly ComposeText[];
@@ -112,26 +119,33 @@ export async function readCompose(
     (name === "COMPOSE_PROJECT_NAME" ? ownName : undefined) ?? given(name);
   // With Docker Compose, --profile replaces the variable.
   const profiles = flags.project && flags.profile ? [] : listed(lookup("COMPOSE_PROFILES"), ",");
-  const loaded = await loadStack(texts, {
-    places: { folder, home },
-    lookup,
-    readText: async (path) => fileText(path, await env.readFile(path)),
-    interpolate: options.interpolate ?? true,
-    ...(stack === undefined ? {} : { stack }),
-    rules,
-    services: flags.project?.services ?? [],
-    profiles: [...flags.profile ?? [], ...profiles],
-  });
+  const usage = new Usage();
+  const loaded = await loadStack(
+    texts,
+    usage.watch({
+      places: { folder, home },
+      lookup,
+      readText: async (path) => fileText(path, await env.readFile(path)),
+      interpolate: options.interpolate ?? true,
+      ...(stack === undefined ? {} : { stack }),
+      rules,
+      services: flags.project?.services ?? [],
+      profiles: [...flags.profile ?? [], ...profiles],
+    }),
+  );
+  const warnings = [...variables.warnings];
   const { unsupported, notes } = loaded.remarks;
   if (unsupported.size > 0) {
     const list = [...unsupported].sort(([a], [b]) => a < b ? -1 : 1)
       .map(([key, places]) => `${key} (${places.join(", ")})`);
-    context.warn(`Ignoring unsupported options: ${list.join(", ")}`);
+    warnings.push(`Ignoring unsupported options: ${list.join(", ")}`);
   }
-  for (const note of notes) context.warn(note);
+  warnings.push(...notes);
+  for (const line of warnings.slice(variables.warnings.length)) context.warn(line);
+  const named = flags.project?.services.flatMap((key) => loaded.file.services[key]?.profiles ?? []);
   return {
-    ...loaded,
-    folder,
+    ...{ ...loaded, folder, home, usage, warnings },
+    profiles: [...flags.profile ?? [], ...profiles, ...named ?? []],
     texts,
     project,
     lookup: (name) => lookup(name) ?? loaded.variables.get(name),
@@ -236,6 +250,7 @@ async function readFile(env: FileEnvironment, name: string): Promise<ComposeText
  * Variables for interpolation. The process environment overrides env files, as in Docker Compose.
  */
 class Variables {
+  readonly warnings: string[] = [];
   readonly #context: FileContext;
   readonly #found = new Map<string, string>();
   readonly #files: [name: string, bytes: Uint8Array, replace: boolean][] = [];
@@ -286,13 +301,18 @@ class Variables {
       if (this.#isExpected && !isAbsent(error)) {
         throw new FleetError("invalid", `${sentence}; make it readable, or give --env-file`);
       }
-      if (!(error instanceof FleetError)) this.#context.warn(sentence);
+      if (!(error instanceof FleetError)) this.#warn(sentence);
       return;
     }
     const names = this.#take(name, bytes, false);
     if (names.length > 0 && !this.#isExpected) {
       this.#context.warn(`Variables from ${name}: ${names.join(", ")}`);
     }
+  }
+
+  #warn(line: string): void {
+    this.warnings.push(line);
+    this.#context.warn(line);
   }
 
   /** @returns the names of the file's variables, sorted */
@@ -307,7 +327,7 @@ class Variables {
       { rules: this.#rules },
     );
     if (unset.size > 0) {
-      this.#context.warn(
+      this.#warn(
         `${name}: unset variables, which become empty: ${
           [...unset].sort().join(", ")
         } (single quotes keep a dollar sign)`,

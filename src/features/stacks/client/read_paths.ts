@@ -5,19 +5,13 @@ import { rulesOf } from "../../../core/stack/rules.ts";
 import type { StackFile } from "../../../core/stack/stack_file.ts";
 import type { FileEnvironment } from "./file_context.ts";
 
-/** The sources of a stack's bind mounts, as the machine with the project has them. */
-export interface ProjectPaths {
-  readonly paths: readonly ProjectPath[];
-  readonly isCheckout: boolean;
-}
-
 /** Examines the sources of bind mounts, except sockets and devices. */
 export async function readPaths(
   { examinePath, checkout }: FileEnvironment,
   file: StackFile,
   { folder, remarks }: { readonly folder: string; readonly remarks: Remarks },
-): Promise<ProjectPaths | undefined> {
-  if (!examinePath) return undefined;
+): Promise<ProjectPath[]> {
+  if (!examinePath) return [];
   const [isCompose, isCheckout] = [rulesOf(file) === "compose", checkout !== undefined];
   const sources = Object.values(file.services).flatMap(({ volumes = [] }) => volumes)
     .flatMap(({ type, source }) => type === "bind" && source ? [source] : []);
@@ -32,7 +26,7 @@ export async function readPaths(
       : await examinePath(source, isOwn && (isCompose || isCheckout));
     paths.push({ ...found, source, isShort, ...(isOwn ? { relative: from(folder, source) } : {}) });
   }
-  return paths.length > 0 ? { paths, isCheckout } : undefined;
+  return paths;
 }
 
 /** `path` relative to `folder`, beginning with `.` or `..`. */

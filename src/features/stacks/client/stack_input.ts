@@ -1,55 +1,53 @@
 import { FleetError } from "../../../base/errors.ts";
-import { readPaths } from "./read_paths.ts";
-import type { ProjectPaths } from "./read_paths.ts";
 import { desiredStack } from "../../../core/stack/desired.ts";
 import type { DesiredStack } from "../../../core/stack/desired.ts";
 import type { Lookup } from "../../../core/stack/interpolate.ts";
 import { checkStackName } from "../../../core/stack/naming.ts";
-import { keptText } from "../../../core/stack/pasted.ts";
+import { wholeText } from "../../../core/stack/pasted.ts";
+import type { ProjectPath } from "../../../core/stack/project_paths.ts";
+import { rulesOf } from "../../../core/stack/rules.ts";
 import type { StackFile } from "../../../core/stack/stack_file.ts";
+import type { DeployRequest } from "../model/request.ts";
 import { withSources } from "./build.ts";
 import type { FileContext } from "./file_context.ts";
+import { ownSource } from "./own_source.ts";
 import { readCompose } from "./read_compose.ts";
 import type { ComposeFlags } from "./read_compose.ts";
+import { readData } from "./read_data.ts";
+import { readPaths } from "./read_paths.ts";
+
+/** A request with the files of a project. */
+export type FilesRequest = DeployRequest & Required<Pick<DeployRequest, "Folder">>;
 
 /** What a deployment takes from a stack's files. */
 export interface StackInput {
-  readonly mounted?: ProjectPaths | undefined;
-  /** Without `mounted`, only its services with `build:` and its secrets are used. */
+  readonly request: FilesRequest;
   readonly file: StackFile;
   readonly desired: DesiredStack;
   readonly lookup: Lookup;
   /** The services that are left out because of their profiles. */
-  readonly inactive?: readonly string[] | undefined;
-  /** The compose text that the cluster keeps. */
-  readonly kept: () => Promise<string>;
-  /** The warnings that reading the files has printed, for the deployment's record. */
-  readonly warnings?: readonly string[];
+  readonly inactive: readonly string[];
+  /** By Swarm's rules, the project's paths are not sent: they are paths on the nodes. */
+  readonly unsent: readonly ProjectPath[];
 }
+
+/** A request has at most this much data of secrets and configs, in base64. Many can have one file. */
+const MAX_CONTENT_CHARS = 32 * 1024 * 1024;
 
 /** Reads a stack's files, without a request to the cluster. @throws FleetError invalid */
 export async function readStackInput(
-  given: FileContext,
+  context: FileContext,
   name: string | undefined,
   flags: ComposeFlags & { readonly build?: boolean },
 ): Promise<StackInput> {
-  const warnings: string[] = [];
-  const context: FileContext = {
-    ...given,
-    warn(line) {
-      warnings.push(line);
-      given.warn(line);
-    },
-  };
   if (name !== undefined) checkStackName(name);
-  const { lookup, texts, file: whole, project, inactive, ...read } = await readCompose(
-    context,
-    flags,
-    {
-      stack: name,
-    },
-  );
-  const file = await withSources(context, whole, flags.build ?? true);
+  const read = await readCompose(context, flags, { stack: name });
+  const { lookup, project, inactive = [], folder, home, warnings } = read;
+  const warn = (line: string) => {
+    warnings.push(line);
+    context.warn(line);
+  };
+  const file = await withSources({ ...context, warn }, read.file, flags.build ?? true);
   const stack = name ?? project ?? file.name ?? (lookup("COMPOSE_PROJECT_NAME") || undefined);
   if (stack === undefined) {
     throw new FleetError(
@@ -59,14 +57,32 @@ export async function readStackInput(
   }
   checkStackName(stack);
   const desired = desiredStack(stack, file);
-  const mounted = await readPaths(context.env, file, read);
-  return {
-    file,
-    desired,
-    mounted,
-    lookup,
-    inactive,
-    warnings,
-    kept: () => keptText(stack, texts, file),
+  const Contents: Record<string, string> = {};
+  let chars = 0;
+  for (const one of desired.files) {
+    const data = await readData(context, one, lookup);
+    if (data !== undefined) Contents[`${one.kind} ${one.name}`] = data;
+    if ((chars += data?.length ?? 0) > MAX_CONTENT_CHARS) {
+      throw new FleetError(
+        "invalid",
+        `the secrets and configs of ${stack} are too large: use fewer`,
+      );
+    }
+  }
+  const { checkout } = context.env;
+  const paths = await readPaths(context.env, file, read);
+  const isSent = checkout !== undefined || rulesOf(file) === "compose";
+  const { Overrides, ...source } = await ownSource(stack, read, file);
+  const Folder = {
+    ...{ Path: folder, Home: home, Contents },
+    ...(Overrides && { Overrides }),
+    ...(isSent && { Paths: paths }),
+    ...(checkout && { Checkout: checkout }),
   };
+  const request = { ...source, Folder, Warnings: warnings };
+  return { request, file, desired, lookup, inactive, unsent: isSent ? [] : paths };
 }
+
+/** The text for the record of a deployment that was not made. It needs no other file. */
+export const abortedText = ({ request, desired, file }: StackInput): string =>
+  request.Project ? wholeText(desired.name, file) : request.File;

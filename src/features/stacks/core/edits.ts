@@ -70,7 +70,11 @@ export function settleEdits(
     const fields = edits?.[ID] ?? [];
     const kept = (tx.get("edit", ID)?.Changes ?? [])
       .filter((one) => edits && one.Version && !fields.includes(one.Field));
-    put(tx, { ID, Stack, Changes: [...kept, ...fields.map((Field) => ({ Field, Author, Version }))] });
+    put(tx, {
+      ID,
+      Stack,
+      Changes: [...kept, ...fields.map((Field) => ({ Field, Author, Version }))],
+    });
   }
 }
 
@@ -133,7 +137,9 @@ export function differencesOf(view: View, { Stack, Parts }: Version): string[] {
     const service = view.byName("service", Name);
     if (!service) return direct.length > 0 ? `${direct[0]!.Author} has removed ${Name}` : [];
     const changes = [...Map.groupBy(direct.filter(({ Field }) => Field), (one) => one.Author)];
-    if (changes.length === 0 && wasRolledBack(view, Stack, service)) return `${Name} was rolled back`;
+    if (changes.length === 0 && wasRolledBack(view, Stack, service)) {
+      return `${Name} was rolled back`;
+    }
     return changes.map(([author, all]) =>
       `${author} has changed ${all.map(({ Field }) => Field).join(", ")} of ${Name}`
     );

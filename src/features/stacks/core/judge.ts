@@ -1,7 +1,6 @@
 /** The one verdict on a deployment, whoever has started it and whether or not a client waits. */
 import { isEvicted } from "../../../model/task.ts";
-import { awaitedBy } from "../../../model/data_waits.ts";
-import { dependenciesOf } from "../../../model/dependencies.ts";
+import { awaitedBy, dependenciesOf } from "../../../model/dependencies.ts";
 import { timeMs, timeText } from "../../../model/meta.ts";
 import { isJobMode, isRollingOut, modeOf } from "../../../model/service.ts";
 import type { Service } from "../../../model/service.ts";
@@ -75,7 +74,8 @@ export function judge(
   if (!isDecided && !isLate) return { next: open, wakeAtMs: Math.max(wakeAtMs, nowMs + 1) };
   const Reason = `did not converge within ${Math.round(before.TimeoutMs / 1000)} s`;
   const Services = looks.map(({ progress, stableMs }): Progress =>
-    isDecided || progress.Reason || stableMs <= nowMs || progress.State === "ready" && !open.ReachedAt
+    isDecided || progress.Reason || stableMs <= nowMs ||
+      progress.State === "ready" && !open.ReachedAt
       ? progress
       : { ...progress, State: "failed", Reason }
   );
@@ -121,7 +121,12 @@ function lookAt(view: View, job: Deployment, before: Progress, nowMs: number): L
     : newestError(Reason ? [...view.tasksOfService(service.ID)] : tasks);
   const Trouble = troubled &&
     { Task: troubled.ID, Err: troubled.Status.Err!.slice(0, MAX_SENTENCE_CHARS) };
-  const progress: Progress = { ...kept, State, ...(Reason && { Reason }), ...(Trouble && { Trouble }) };
+  const progress: Progress = {
+    ...kept,
+    State,
+    ...(Reason && { Reason }),
+    ...(Trouble && { Trouble }),
+  };
   return { progress, readyMs, stableMs, tasks };
 }
 
@@ -142,10 +147,14 @@ function crashOf(
     return (State === "failed" || State === "rejected" || isEarly) && !isEvicted(task);
   });
   if (!ReachedAt) {
-    return FailsFast && ended.length >= MAX_TAKEOVER_FAILURES ? "its tasks keep failing" : undefined;
+    return FailsFast && ended.length >= MAX_TAKEOVER_FAILURES
+      ? "its tasks keep failing"
+      : undefined;
   }
   if (!Changed || Schedule || sinceMs + RECOVERED_MS <= nowMs) return undefined;
-  const crash = ended.find((task) => task.RunningAt && timeMs(task.Status.Timestamp) >= timeMs(ReachedAt));
+  const crash = ended.find((task) =>
+    task.RunningAt && timeMs(task.Status.Timestamp) >= timeMs(ReachedAt)
+  );
   if (!crash) return undefined;
   const seconds = Math.round((timeMs(crash.Status.Timestamp) - startedMs(crash)) / 1000);
   return `a task has ended ${Math.max(0, seconds)} s after its start`;

@@ -21,7 +21,9 @@ export function migrate(tx: Transaction, stack: string): void {
   if (managerBelow(tx, "stacks", 3)) return;
   const history = historyOf(tx, stack);
   const old = history.filter(({ config }) => config !== undefined);
-  const kept = old.findLast(({ version }) => bytesOf({ ...version, Output: "" }) < MAX_VERSION_BYTES);
+  const kept = old.findLast(({ version }) =>
+    bytesOf({ ...version, Output: "" }) < MAX_VERSION_BYTES
+  );
   if (!kept) return;
   const { version, deployment, config } = kept;
   // Only a config that somebody has made by hand can have the number of a stored version.
@@ -46,13 +48,18 @@ export function migrate(tx: Transaction, stack: string): void {
  * config, because the command line writes it before the stack exists.
  */
 export function dataOf(view: View, stack: string): StackData[] {
-  const [record] = [...view.all("config")].filter(({ Spec }) => Spec.Labels?.[TAKEOVER_LABEL] === stack)
+  const [record] = [...view.all("config")].filter(({ Spec }) =>
+    Spec.Labels?.[TAKEOVER_LABEL] === stack
+  )
     .sort((a, b) => b.Version.Index - a.Version.Index);
   const listed = view.get("stack", stack)?.Data ?? [];
   if (!record) return [...listed];
   try {
     const { volumes } = decode(TakeoverRecord, JSON.parse(textOf(record.Spec.Data)), "takeover");
-    return [...listed, ...Object.entries(volumes).flatMap(([name, all]) => volumeEntries(name, all))];
+    return [
+      ...listed,
+      ...Object.entries(volumes).flatMap(([name, all]) => volumeEntries(name, all)),
+    ];
   } catch {
     return [...listed];
   }

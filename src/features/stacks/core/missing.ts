@@ -9,7 +9,8 @@ import type { View } from "../../../model/view.ts";
 
 const ENGINE_NETWORKS = ["bridge", "host", "none"];
 
-export const imageOf = (spec?: ServiceSpec): string => spec?.TaskTemplate?.ContainerSpec?.Image ?? "";
+export const imageOf = (spec?: ServiceSpec): string =>
+  spec?.TaskTemplate?.ContainerSpec?.Image ?? "";
 
 export function missingObjects(
   view: View,

@@ -11,11 +11,13 @@ import {
   withVolumes,
 } from "../../../core/stack/unnamed_volumes.ts";
 import { FOLDERS_LABEL, labelEntries, STACKS_FOLDER } from "../../../model/bind_settings.ts";
-import type { Mount, ServiceSpec } from "../../../model/service_spec.ts";
+import type { Mount } from "../../../model/container_spec.ts";
+import type { ServiceSpec } from "../../../model/service_spec.ts";
 import { cleanPath, dataTitle } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
 import type { StackData } from "../model/stack.ts";
 import { listedVolumes, movedFolders } from "./data_list.ts";
+import { followsCompose } from "../../../model/compose_labels.ts";
 
 interface Options {
   readonly observed: ObservedStack;
@@ -38,16 +40,19 @@ export function withData(
     const paths = imagePaths.get(name);
     // An image that no longer has a volume at a path must not have its files hidden there.
     const isWanted = (path: string) =>
-      !paths || paths.map(cleanPath).includes(path) || mountsOf(spec).some((one) => pathOf(one) === path);
+      !paths || paths.map(cleanPath).includes(path) ||
+      mountsOf(spec).some((one) => pathOf(one) === path);
     const listed = Object.entries(listedVolumes(data, name)).filter(([path]) => isWanted(path));
     const running = observed.services.find(({ Spec }) => Spec.Name === name)?.Spec ?? {};
     const kept = withVolumes(spec, { ...Object.fromEntries(listed), ...unnamedVolumes(running) });
-    return paths ? withVolumeNames(kept, paths) : kept;
+    return paths && followsCompose(spec.Labels) ? withVolumeNames(kept, paths) : kept;
   });
   return withOwnersVolumes(named, declared).map((spec, i) => {
     const one = withSpec(services[i]!, fromFiles ? spec : withFoldersOfToday(spec, data), observed);
     const startsTasks = !one.current || one.changes.some(({ replaces }) => replaces);
-    return fromFiles || !startsTasks ? one : withSpec(one, withoutCreation(view, one.spec), observed);
+    return fromFiles || !startsTasks
+      ? one
+      : withSpec(one, withoutCreation(view, one.spec), observed);
   });
 }
 
@@ -87,7 +92,9 @@ function withoutCreation(view: View, spec: ServiceSpec): ServiceSpec {
 export function dataChanges({ name, spec, current }: ServicePlan): string[] {
   return mountsOf(current?.Spec ?? {}).flatMap((old) => {
     const next = mountsOf(spec).find((mount) => pathOf(mount) === pathOf(old))?.Source;
-    if (old.Type !== "volume" || old.ReadOnly || !old.Source || !next || next === old.Source) return [];
+    if (old.Type !== "volume" || old.ReadOnly || !old.Source || !next || next === old.Source) {
+      return [];
+    }
     return `service ${name}: ${pathOf(old)} is now ${dataTitle(next)}; what it had there stays in ${
       dataTitle(old.Source)
     }`;

@@ -41,7 +41,10 @@ export function placePaths(
   view: View,
   stack: string,
   read: PastedProject,
-  { Folder, base }: { readonly Folder: DeployRequest["Folder"]; readonly base: Version | undefined },
+  { Folder, base }: {
+    readonly Folder: DeployRequest["Folder"];
+    readonly base: Version | undefined;
+  },
 ): PlacedPaths {
   const sources = Object.values(read.file.services).flatMap(({ volumes = [] }) => volumes)
     .map(({ source }) => source);
@@ -51,7 +54,9 @@ export function placePaths(
   if (paths.length === 0) return { file: read.file, packed: [], kept: [], data: [], notes: [] };
   const around = surroundings(view, stack, Folder);
   const binds = planPaths(read.file, paths, around);
-  for (const bind of binds) if (read.paths.includes(bind.path)) checkNotForgotten(bind, binds, around);
+  for (const bind of binds) {
+    if (read.paths.includes(bind.path)) checkNotForgotten(bind, binds, around);
+  }
   const secrets = [...view.all("secret")].filter((secret) => stackOf(secret) === stack);
   const { parts, packed } = packedSecrets(binds, around, secrets);
   return {
@@ -88,7 +93,13 @@ function keptPath(view: View, version: Version, path: KeptPaths[number]): Projec
   const { Source: source, Relative: relative, IsShort: isShort, Parts } = path;
   const packed = contentOf(view, version, Parts);
   if (packed === undefined) throw lostFile(version, relative ?? source);
-  return { source, isShort, state: "filled", ...(relative && { relative }), ...(packed && { packed }) };
+  return {
+    source,
+    isShort,
+    state: "filled",
+    ...(relative && { relative }),
+    ...(packed && { packed }),
+  };
 }
 
 export const lostFile = ({ Stack, Number }: Version, path: string): FleetError =>
@@ -107,7 +118,9 @@ function droppedFiles(view: View, stack: string, { path, source, travels }: Plan
       .map(({ Name }) => Name).sort((a, b) => a.length - b.length || (a < b ? -1 : 1));
     const before = contentOf(view, version, names);
     if (!before) continue;
-    return before === after ? undefined : droppedFilesWarning({ stack, relative, source, before, after });
+    return before === after
+      ? undefined
+      : droppedFilesWarning({ stack, relative, source, before, after });
   }
 }
 

@@ -18,6 +18,7 @@ import type { Service } from "../../../model/service.ts";
 import type { Task } from "../../../model/task.ts";
 import { dataNames } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
+import { sentenceOf } from "../../../model/wait.ts";
 
 /** Further replicas count as placed. */
 const MAX_TRIED = 1_000;
@@ -44,11 +45,11 @@ export function placementProblem(view: View, service: Service): string | undefin
     const withData = task.Slot !== undefined && hasSettledData(view, task)
       ? chosenPlace(task, { view, group, claims, nowMs })
       : undefined;
-    const isDecided = typeof withData === "string" || (withData && "info" in withData);
+    const isDecided = withData && ("Kind" in withData || "info" in withData);
     const result = isDecided ? withData : group.place(task);
-    if (typeof result === "string") {
+    if ("Kind" in result) {
       const which = place.nodeId ? `on ${nameOfNode(view, place.nodeId)}` : `task ${task.Slot}`;
-      return `service ${service.Spec.Name} cannot start ${which}: ${result}`;
+      return `service ${service.Spec.Name} cannot start ${which}: ${sentenceOf(result)}`;
     }
     const placed = { ...task, NodeID: result.info.node.ID, GenericResources: result.generic };
     claims.add(placed);

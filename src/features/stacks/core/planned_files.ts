@@ -24,7 +24,9 @@ export function plannedFile(view: View, file: FileRequest, options: Options): Pl
   const { kind, name, entry: { content } } = file;
   const { stack, person, contents, from } = options;
   const data = contents?.[`${kind} ${name}`] ??
-    (content === undefined ? keptData(view, file, from) : new TextEncoder().encode(content).toBase64());
+    (content === undefined
+      ? keptData(view, file, from)
+      : new TextEncoder().encode(content).toBase64());
   const withData = data === undefined ? file : { ...file, data };
   const current = view.byName(kind, name);
   if (!current) return { ...withData, step: "create" };

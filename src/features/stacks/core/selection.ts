@@ -1,10 +1,10 @@
 /** Applies the arguments of `fleet up` to a plan. */
-import { FleetError } from "../../../base/errors.ts";
 import { withSpec } from "../../../core/stack/plan.ts";
 import type { ObservedStack, StackPlan } from "../../../core/stack/plan.ts";
 import { awaitedServices } from "../../../model/dependencies.ts";
 import { stackService } from "../../../model/compose_labels.ts";
 import type { Selection } from "../model/request.ts";
+import { unknownService } from "../model/request.ts";
 
 /** @throws FleetError invalid for a service that the file lacks */
 export function selected(
@@ -18,10 +18,7 @@ export function selected(
   const fullName = (key: string) => {
     if (specs.has(stackService(stack, key))) return stackService(stack, key);
     const keys = [...specs.keys()].map((name) => name.slice(stack.length + 1));
-    throw new FleetError(
-      "invalid",
-      `the project has no service ${key}: choose from ${keys.join(", ")}`,
-    );
+    throw unknownService(key, keys);
   };
   const named = services.length > 0 ? services.map(fullName) : [...specs.keys()];
   const replicas = new Map(Object.entries(Scale).map(([key, count]) => [fullName(key), count]));

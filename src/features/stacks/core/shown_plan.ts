@@ -21,7 +21,9 @@ export function shownPlan(plan: StackPlan, prune: boolean): ShownPlan {
           After: after,
         })),
       })),
-      ...gone.map(({ Spec }) => ({ Name: Spec.Name ?? "", Step: prune ? "remove" : "stay" } as const)),
+      ...gone.map((
+        { Spec },
+      ) => ({ Name: Spec.Name ?? "", Step: prune ? "remove" : "stay" } as const)),
     ],
     Mounts: Object.fromEntries(services.map(({ name, spec }) => [
       name,

@@ -1,4 +1,5 @@
 /** What clients send to deploy a stack, and what they get back. */
+import { FleetError } from "../../../base/errors.ts";
 import { bool, int, list, map, obj, oneOf, opt, str, uint } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
 import { StackProject } from "../../../model/stack_project.ts";
@@ -16,6 +17,12 @@ const FoundPath = obj({
   hasDatabase: opt(bool),
 });
 
+const BuiltImages = map(obj({
+  Descriptor: obj({ digest: str }),
+  Platforms: opt(list(obj({ os: opt(str), architecture: opt(str) }))),
+}));
+export type BuiltImages = Infer<typeof BuiltImages>;
+
 /** What only the machine with the project's files knows. */
 const Folder = obj({
   Path: str,
@@ -32,10 +39,7 @@ const Folder = obj({
   /** The data of secrets and configs in base64, by `secret NAME` or `config NAME`. */
   Contents: opt(map(str)),
   /** The images that were just built, by the name of the service or the image. */
-  Built: opt(map(obj({
-    Descriptor: obj({ digest: str }),
-    Platforms: opt(list(obj({ os: opt(str), architecture: opt(str) }))),
-  }))),
+  Built: opt(BuiltImages),
   /** The person's value of `X-Registry-Auth` for each image. */
   Logins: opt(map(str)),
 });
@@ -55,8 +59,9 @@ export type Selection = Infer<typeof Selection>;
 /** What Docker Compose has of the project, on the node that gets the request. */
 const Takeover = obj({
   Containers: list(obj({ Service: str, Image: str, ImageID: str })),
-  /** The networks that the client removes before it deploys. */
+  /** The networks that the client removes before it deploys, and their subnets. */
   Networks: list(str),
+  Subnets: list(str),
   /** For each service, the names of its anonymous volumes by their paths. */
   Volumes: map(map(str)),
 });
@@ -160,3 +165,10 @@ export interface StackDetails extends ListedStack, Pick<Stack, "Rules" | "Data">
   /** The node that answers. */
   readonly NodeID: string;
 }
+
+/** A file without services is more likely a mistake than a request to remove everything. */
+export const wholeStackPruned = (stack: string): string =>
+  `no service of the file runs, so --prune would remove the whole stack: for that, use fleet stack rm ${stack}`;
+
+export const unknownService = (key: string, keys: readonly string[]): FleetError =>
+  new FleetError("invalid", `the project has no service ${key}: choose from ${keys.join(", ")}`);

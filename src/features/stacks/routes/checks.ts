@@ -5,14 +5,13 @@ import { withAuth } from "../../../api/routes/services/services.ts";
 import { checkNoneHidden } from "../../../api/sight/restore.ts";
 import { FleetError } from "../../../base/errors.ts";
 import { applicantsOf } from "../../../core/stack/applicants.ts";
-import { pruneProblem } from "../../../core/stack/plan.ts";
 import type { ServicePlan, StackPlan } from "../../../core/stack/plan.ts";
 import { withRestarts } from "../../../core/stack/plan_restarts.ts";
 import { rulesOf, rulesOfServices } from "../../../core/stack/rules.ts";
 import { hasOneReplica, mountsOf } from "../../../core/stack/unnamed_volumes.ts";
 import { stackWarnings } from "../../../core/stack/warnings.ts";
 import { missingFlags, policyRefusal } from "../../../model/host_access.ts";
-import { EXTERNAL_DRIVER } from "../../../model/network.ts";
+import { EXTERNAL_DRIVER } from "../../../model/node_networks.ts";
 import { isPaused } from "../../../model/service.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import { commonMounts } from "../../../model/task_data.ts";
@@ -33,6 +32,7 @@ import { writesOf } from "../core/writes.ts";
 import type { Draft, Wish } from "./draft.ts";
 import { rehearse } from "./rehearsal.ts";
 import type { Rehearsal } from "./rehearsal.ts";
+import { wholeStackPruned } from "../model/request.ts";
 
 export interface CheckedPlan extends Pick<Rehearsal, "writes" | "warnings" | "doubted"> {
   readonly plan: StackPlan;
@@ -78,8 +78,12 @@ export function checkPlan(view: View, wish: Wish, draft: Draft, found: Findings)
   };
   const { after, writes, impossible, doubted, ...rehearsal } = rehearsed(plan.services);
   // The version keeps the whole file, and somebody with more rights may deploy it later.
-  const others = draft.whole.services.filter(({ name }) => !services.some((one) => one.name === name));
-  const { forbidden } = person && others.length > 0 ? rehearsed([...services, ...others]) : rehearsal;
+  const others = draft.whole.services.filter(({ name }) =>
+    !services.some((one) => one.name === name)
+  );
+  const { forbidden } = person && others.length > 0
+    ? rehearsed([...services, ...others])
+    : rehearsal;
   const policy = clusterOf(view)?.Policy;
   // One command must allow the whole stack, so it also has the policy's missing switches.
   const allow = [ALLOW_DEPLOYERS, ...missingFlags(applicantsOf(plan), policy)].join(" ");
@@ -95,12 +99,17 @@ export function checkPlan(view: View, wish: Wish, draft: Draft, found: Findings)
       // A dry run of the command line comes before its builds.
       ...fromFiles && DryRun ? [] : missingImages(plan, observed),
       ...found.lacking,
-      Prune ? pruneProblem(stack, plan) : undefined,
+      plan.services.length === 0 && applied.gone.length > 0 ? wholeStackPruned(stack) : undefined,
       ...plan.services.map((one) => mountOfCheckout(one, Folder?.Checkout)),
     ]),
-    ...as("conflict", plan.createNetworks
-      .filter(({ Name }) => wish.localNetworks.includes(Name) && !Takeover?.Networks.includes(Name))
-      .map(({ Name }) => `network with name ${Name} already exists`)),
+    ...as(
+      "conflict",
+      plan.createNetworks
+        .filter(({ Name }) =>
+          wish.localNetworks.includes(Name) && !Takeover?.Networks.includes(Name)
+        )
+        .map(({ Name }) => `network with name ${Name} already exists`),
+    ),
   ];
   const refusals = [
     ...as("forbidden", forbidden.map(({ message }) => message.replace(ALLOW_DEPLOYERS, allow))),
@@ -167,7 +176,10 @@ function asSent(service: ServicePlan, { request }: Wish, held: string | undefine
 }
 
 /** The files of a Git repository exist only on one manager, and only until the next commit. */
-function mountOfCheckout({ name, spec }: ServicePlan, root: string | undefined): string | undefined {
+function mountOfCheckout(
+  { name, spec }: ServicePlan,
+  root: string | undefined,
+): string | undefined {
   const own = root && mountsOf(spec).find(({ Source }) => `${Source}/`.startsWith(`${root}/`));
   if (!own) return undefined;
   const path = own.Source!.slice(root.length + 1) || "the repository";

@@ -3,7 +3,6 @@ import type { Backend } from "../../../api/backend.ts";
 import type { ComposeReader } from "../../../api/compose_reader.ts";
 import { answerOfNode } from "../../../api/node_answer.ts";
 import type { RouteParts } from "../../../api/routes/parts.ts";
-import { inCidr } from "../../../base/cidr.ts";
 import { FleetError, kindOf } from "../../../base/errors.ts";
 import type { SubnetOnNode } from "../../../core/allocator/subnets.ts";
 import type { ControlArgs } from "../../../core/control/methods.ts";
@@ -18,7 +17,7 @@ import { currentVersion, findVersion } from "../core/history.ts";
 import { bounded, bytesOf, MAX_VERSION_BYTES } from "../core/keep_version.ts";
 import { checkManagersDeploy } from "../core/methods.ts";
 import type { FreedSubnet } from "../core/methods.ts";
-import { wholeProject } from "../core/project.ts";
+import { wholeProject } from "../model/project.ts";
 import { shownPlan } from "../core/shown_plan.ts";
 import { withCurrentIds } from "../core/writes.ts";
 import type { Write } from "../core/writes.ts";
@@ -28,7 +27,8 @@ import { checkPlan } from "./checks.ts";
 import { draftPlan } from "./draft.ts";
 import type { Wish } from "./draft.ts";
 import { missingVolumes } from "./external_volumes.ts";
-import { Images, pinned } from "./images.ts";
+import { Images } from "./images.ts";
+import { resultOf } from "../../../base/http/result_lines.ts";
 
 /** The maximum length of a compose file, in characters. Compose files are handwritten and small. */
 const MAX_FILE_CHARS = 1024 * 1024;
@@ -59,7 +59,7 @@ export async function deployStack(
   request: DeployRequest,
   signal: AbortSignal,
 ): Promise<DeployAnswer> {
-  const plan = await planner(parts, stack, request, signal, true);
+  const plan = await planner(parts, stack, request, signal);
   for (let attempt = 1;; attempt++) {
     try {
       const { answer, refusals, args } = await plan();
@@ -84,7 +84,7 @@ export async function quickPlan(
   request: DeployRequest,
   signal: AbortSignal,
 ): Promise<Omit<Planned, "args">> {
-  return await (await planner(parts, stack, request, signal, false))();
+  return await (await planner(parts, stack, request, signal, true))();
 }
 
 /** One error with all refusals of the first kind. */
@@ -100,7 +100,7 @@ async function planner(
   stack: string,
   request: DeployRequest,
   signal: AbortSignal,
-  asksRegistries: boolean,
+  isQuick = false,
 ): Promise<() => Promise<Planned>> {
   const { own, person, actor: author, reader = IN_PROCESS } = parts;
   const { File, Folder, From, Takeover } = request;
@@ -111,12 +111,16 @@ async function planner(
   const base = await look((view) => {
     checkManagersDeploy(view);
     if (Folder) return undefined;
-    return From === undefined ? currentVersion(view, stack) : findVersion(view, stack, From).version;
+    return From === undefined
+      ? currentVersion(view, stack)
+      : findVersion(view, stack, From).version;
   });
   const Project = wholeProject(request.Project, base);
   const Overrides = Folder ? Folder.Overrides : base?.Overrides;
   const Paths = Folder?.Paths?.map(({ source }) => ({ Source: source, IsShort: true, Parts: [] }));
-  const place = Folder ? { Path: Folder.Path, Home: Folder.Home, ...(Paths && { Paths }) } : base?.Folder;
+  const place = Folder
+    ? { Path: Folder.Path, Home: Folder.Home, ...(Paths && { Paths }) }
+    : base?.Folder;
   const source: Source = {
     File,
     ...(Project && { Project }),
@@ -130,7 +134,7 @@ async function planner(
   const from = From === undefined ? undefined : base;
   const { nodeId } = own.localState();
   const wish: Wish = { stack, request, person, read, base, from, nodeId, localNetworks };
-  const images = new Images(parts, request, signal);
+  const images = new Images(parts, isQuick ? { ...request, Pull: false } : request, signal);
   const freed: FreedSubnet[] = [];
   return async () => {
     const draft = await look((view) => draftPlan(view, wish));
@@ -138,22 +142,28 @@ async function planner(
     checkNewest(request, current);
     const isNew = ({ service, name }: { service: string; name: string }) =>
       draft.plan.services.some((one) =>
-        one.name === service && !mountsOf(one.current?.Spec ?? {}).some(({ Source }) => Source === name)
+        one.name === service &&
+        !mountsOf(one.current?.Spec ?? {}).some(({ Source }) => Source === name)
       );
     const external = [...new Set(desired.externalVolumes.filter(isNew).map(({ name }) => name))];
     const [lacking, services] = await Promise.all([
       external.length > 0 ? missingVolumes(own, external, signal) : [],
-      Promise.all(draft.plan.services.map((one) =>
-        asksRegistries ? images.resolve(one, observed, from) : pinned(one, observed, request, from) ?? one
-      )),
+      Promise.all(
+        draft.plan.services.map((one) =>
+          images.resolve(isQuick ? { ...one, resolveImage: false } : one, observed, from)
+        ),
+      ),
     ]);
     const check = () =>
-      look((view) => checkPlan(view, wish, draft, { services, lacking, freed, imagePaths: images.volumePaths }));
+      look((view) =>
+        checkPlan(view, wish, draft, { services, lacking, freed, imagePaths: images.volumePaths })
+      );
     let checked = await check();
     while (checked.doubted[0] && freed.length < MAX_FREED) {
       const [{ nodeId, subnet }] = checked.doubted;
       // The dry run of a takeover comes before the removal of Compose's networks.
-      const isGoing = request.DryRun && nodeId === wish.nodeId && Takeover?.Subnets.includes(subnet);
+      const isGoing = request.DryRun && nodeId === wish.nodeId &&
+        Takeover?.Subnets.includes(subnet);
       if (!isGoing && await isStillOn(own, checked.doubted[0], signal)) break;
       freed.push({ nodeId, subnet });
       checked = await check();
@@ -171,7 +181,10 @@ async function planner(
       Output: request.Output ?? "",
     });
     if (bytesOf(version) > MAX_VERSION_BYTES) {
-      throw new FleetError("invalid", `the files of ${stack} are too large to keep: split the stack`);
+      throw new FleetError(
+        "invalid",
+        `the files of ${stack} are too large to keep: split the stack`,
+      );
     }
     const applied = { ...plan, gone: request.Prune ? plan.gone : [] };
     const { Goal, TimeoutMs } = request;
@@ -183,7 +196,11 @@ async function planner(
       )),
       others: desired.services.map(({ Name = "" }) => Name)
         .filter((name) => !plan.services.some((one) => one.name === name)),
-      job: { ...(Goal && { Goal }), ...(TimeoutMs && { TimeoutMs }), ...(Takeover && { FailsFast: true }) },
+      job: {
+        ...(Goal && { Goal }),
+        ...(TimeoutMs && { TimeoutMs }),
+        ...(Takeover && { FailsFast: true }),
+      },
       ...(!Folder && { edits: current ? editsOf(applied) : {} }),
     };
     const Plan = shownPlan(plan, request.Prune === true);
@@ -231,9 +248,9 @@ async function engineNetworks({ ownEngine }: RouteParts, given: AbortSignal): Pr
 async function isStillOn(backend: Backend, { nodeId, subnet }: SubnetOnNode, given: AbortSignal) {
   const signal = AbortSignal.any([given, AbortSignal.timeout(ASK_TIMEOUT_MS)]);
   try {
-    const answer = await answerOfNode(backend, { taskId: "", nodeId, path: "/health" }, signal);
-    const { DataPath } = await new Response(ReadableStream.from(answer.body)).json();
-    return (DataPath.Own as string[]).some((address) => inCidr(address, subnet));
+    const answer = await answerOfNode(backend, { taskId: "", nodeId, path: "health" }, signal);
+    const { Subnets } = await resultOf(answer) as { Subnets?: string[] };
+    return Subnets?.includes(subnet) ?? true;
   } catch {
     return true;
   }
@@ -246,7 +263,8 @@ async function isStillOn(backend: Backend, { nodeId, subnet }: SubnetOnNode, giv
 async function commit(backend: Backend, args: Planned["args"], signal: AbortSignal) {
   const writes = [...args.writes ?? []];
   // An update also stores the old spec or data, and every write has its entry in the audit log.
-  const sizeOf = (write: Write) => bytesOf(write) * (write.method.endsWith("create") ? 1 : 2) + 1024;
+  const sizeOf = (write: Write) =>
+    bytesOf(write) * (write.method.endsWith("create") ? 1 : 2) + 1024;
   let excess = writes.reduce((sum, one) => sum + sizeOf(one), bytesOf(args.version) - ROOM_BYTES);
   signal.throwIfAborted();
   while (excess > 0 && writes.length > 0) {

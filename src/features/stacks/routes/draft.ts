@@ -71,7 +71,12 @@ export function draftPlan(view: View, wish: Wish): Draft {
 }
 
 /** A file of 0.2.0 names the secrets with the project's files, and somebody may have replaced one. */
-function checkOldFiles(view: View, base: Version, specs: readonly ServiceSpec[], paths: PlacedPaths) {
+function checkOldFiles(
+  view: View,
+  base: Version,
+  specs: readonly ServiceSpec[],
+  paths: PlacedPaths,
+) {
   const placed = paths.kept.flatMap(({ Parts }) => Parts);
   for (const spec of specs) {
     for (const { SecretName = "", File } of spec.TaskTemplate?.ContainerSpec?.Secrets ?? []) {

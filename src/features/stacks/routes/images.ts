@@ -8,7 +8,7 @@ import { withResolvedImage, withSpec } from "../../../core/stack/plan.ts";
 import type { ObservedStack, ServicePlan } from "../../../core/stack/plan.ts";
 import { lastPush } from "../../../core/stack/pushed_images.ts";
 import { rulesOfServices } from "../../../core/stack/rules.ts";
-import { hasOneReplica } from "../../../core/stack/unnamed_volumes.ts";
+import { hasOneReplica, mountsOf, pathOf } from "../../../core/stack/unnamed_volumes.ts";
 import { clusterImage } from "../../../model/cluster_image.ts";
 import { settingLabels, settingsOf } from "../../../model/container_settings.ts";
 import { isImageReference } from "../../../model/image_reference.ts";
@@ -36,7 +36,7 @@ export class Images {
   readonly warnings: Set<string> = new Set();
   /** The images that only a pull could have shown. */
   readonly lacking: Set<string> = new Set();
-  /** The paths of the volumes that each service's image declares, where they matter. */
+  /** For each service, the paths at which its image has volumes that may be new to it. */
   readonly volumePaths: Map<string, readonly string[]> = new Map();
   readonly #parts: RouteParts;
   readonly #request: DeployRequest;
@@ -49,7 +49,8 @@ export class Images {
 
   /** @param from the version whose digests a rollback restores */
   async resolve(given: ServicePlan, observed: ObservedStack, from?: Version): Promise<ServicePlan> {
-    let service = pinned(given, observed, this.#request, from) ?? await this.#local(given, observed);
+    let service = pinned(given, observed, this.#request, from) ??
+      await this.#local(given, observed);
     const image = imageOf(service.spec);
     if (!isImageReference(image)) return service;
     if (service.resolveImage) {
@@ -80,7 +81,10 @@ export class Images {
 
   #ofRegistry(image: string): Promise<Distribution> {
     const { ownEngine } = this.#parts;
-    return this.#once(image, () => distribution(ownEngine, image, this.#logins(image), this.#signal));
+    return this.#once(
+      image,
+      () => distribution(ownEngine, image, this.#logins(image), this.#signal),
+    );
   }
 
   /** Undefined if the engine lacks the object. @throws FleetError unavailable */
@@ -154,23 +158,27 @@ export class Images {
         !(Date.parse(local.Created ?? "") < Date.parse(before.Created ?? ""));
     }
     // The service runs on other nodes. An image that the registry still names is no step back.
-    return !digest || digest === (await this.#ofRegistry(tag).catch(() => undefined))?.Descriptor?.digest;
+    return !digest ||
+      digest === (await this.#ofRegistry(tag).catch(() => undefined))?.Descriptor?.digest;
   }
 
   /** Docker Compose keeps the volumes of a service's image, so they need names. */
   async #readVolumes({ name, spec, current }: ServicePlan): Promise<void> {
     const [image, container] = [imageOf(spec), spec.TaskTemplate?.ContainerSpec];
     const follows = (one: ServiceSpec) => rulesOfServices([one]) === "compose";
-    const isKnown = current && image === imageOf(current.Spec) && follows(current.Spec) &&
-      spec.TaskTemplate?.ForceUpdate === (current.Spec.TaskTemplate?.ForceUpdate ?? 0);
+    const targets = mountsOf(spec).map(pathOf);
+    const isKnown = current && image === imageOf(current.Spec) &&
+      follows(current.Spec) === follows(spec) &&
+      spec.TaskTemplate?.ForceUpdate === (current.Spec.TaskTemplate?.ForceUpdate ?? 0) &&
+      mountsOf(current.Spec).every((mount) => targets.includes(pathOf(mount)));
     // A volume of its own would hide the one that `volumes_from` brings to the same path.
     const inherits = sharesOf(container).some(({ key }) => key === "volumes_from");
-    if (!hasOneReplica(spec) || !follows(spec) || isKnown || inherits) return;
+    if (!hasOneReplica(spec) || isKnown || inherits) return void this.volumePaths.set(name, []);
     const tag = image.split("@", 1)[0]!;
     let found = await this.#inspect(image) ?? (clusterImage(image) && await this.#inspect(tag));
     const { pull_policy: policy, platform } = settingsOf(container);
     const { DryRun, Pull = !DryRun, Resolve } = this.#request;
-    if (!found && policy !== "never" && Resolve !== "never") {
+    if (!found && follows(spec) && policy !== "never" && Resolve !== "never") {
       if (!Pull) return void this.lacking.add(tag);
       found = await this.#once(`pull ${image}`, () => this.#pull(image, platform));
       if (!found) {
@@ -185,7 +193,10 @@ export class Images {
   /** Undefined if the pull fails. The task's node then tries, and reports. */
   async #pull(image: string, platform = ""): Promise<EngineImage | undefined> {
     const signal = AbortSignal.any([this.#signal, AbortSignal.timeout(PULL_TIMEOUT_MS)]);
-    const path = `/images/create?${new URLSearchParams({ fromImage: taggedImage(image), platform })}`;
+    const path = `/images/create?${new URLSearchParams({
+      fromImage: taggedImage(image),
+      platform,
+    })}`;
     const ask = (headers: Record<string, string>) =>
       this.#parts.ownEngine(path, { method: "POST", negotiated: true, headers, signal });
     try {
@@ -200,7 +211,7 @@ export class Images {
 }
 
 /** The service with the image that was just built, or that it had in the version `from`. */
-export function pinned(
+function pinned(
   service: ServicePlan,
   observed: ObservedStack,
   { Folder }: DeployRequest,
@@ -234,6 +245,9 @@ function withoutPull(spec: ServiceSpec): ServiceSpec {
 /** An image that was built here has no digest, so only a forced update starts it. */
 function withBuild(spec: ServiceSpec, Image: string): ServiceSpec {
   const task = spec.TaskTemplate;
-  const [ContainerSpec, ForceUpdate] = [{ ...task?.ContainerSpec, Image }, (task?.ForceUpdate ?? 0) + 1];
+  const [ContainerSpec, ForceUpdate] = [
+    { ...task?.ContainerSpec, Image },
+    (task?.ForceUpdate ?? 0) + 1,
+  ];
   return { ...spec, TaskTemplate: { ...task, ContainerSpec, ForceUpdate } };
 }

@@ -49,7 +49,9 @@ export function rehearse(
   const writes = given.map((named) => {
     let write = withCurrentIds(after, named);
     attempt(forbidden, () => {
-      if (person) write = { ...write, args: authorised(after, person, write.method, write.args) } as Write;
+      if (person) {
+        write = { ...write, args: authorised(after, person, write.method, write.args) } as Write;
+      }
     });
     const [tx, before] = [new Transaction(after, after.nowMs), impossible.length];
     // What uses a refused network or secret would only repeat that refusal.

@@ -12,10 +12,16 @@ import { bool, int, list, obj, oneOf, opt, str } from "../../../model/json.ts";
 import type { View } from "../../../model/view.ts";
 import { rulesOfStack, servicesOf } from "../core/data_list.ts";
 import { differencesOf } from "../core/edits.ts";
-import { currentVersion, findVersion, recordOf, stacksWithVersions, versionsOf } from "../core/history.ts";
+import {
+  currentVersion,
+  findVersion,
+  recordOf,
+  stacksWithVersions,
+  versionsOf,
+} from "../core/history.ts";
 import { bounded } from "../core/keep_version.ts";
 import { checkManagersDeploy } from "../core/methods.ts";
-import { shownProject } from "../core/project.ts";
+import { shownProject } from "../model/project.ts";
 import { DeployRequest, logFields } from "../model/request.ts";
 import type { ListedStack, StackDetails } from "../model/request.ts";
 import { recordId } from "../model/stack.ts";
@@ -77,8 +83,16 @@ async function keep(
     checkManagersDeploy(view);
     return servicesOf(view, name).map(({ Spec }) => ({ Name: Spec.Name ?? "", Changed: false }));
   });
-  const File = await (reader ?? (await import("./deploy.ts")).IN_PROCESS).withoutSecretValues(name, text);
-  const version = bounded({ File, Warnings, Output, ...(Reason !== undefined && { Aborted: Reason }) });
+  const File = await (reader ?? (await import("./deploy.ts")).IN_PROCESS).withoutSecretValues(
+    name,
+    text,
+  );
+  const version = bounded({
+    File,
+    Warnings,
+    Output,
+    ...(Reason !== undefined && { Aborted: Reason }),
+  });
   const services = given?.filter(({ Name }) => all.some((one) => one.Name === Name)) ?? all;
   return (await own.call("stack.deploy", { name, author, version, services }, signal)).number;
 }
@@ -139,15 +153,19 @@ export const stackRoutes: readonly Route[] = [
       return c.body(null, 204);
     },
   }),
-  route("GET /fleet/stacks/:stack/deployments/:version", "Follow a version's deployment, or `down`", {
-    right: "see",
-    dashboard: "read-only",
-    query: { after: index },
-    async serve(c, { backend, query }) {
-      const id = recordId(stackIn(c), c.req.param("version") === "down" ? "down" : numberIn(c));
-      return c.json(await nextRecord(backend, id, query.after, c.req.raw.signal));
+  route(
+    "GET /fleet/stacks/:stack/deployments/:version",
+    "Follow a version's deployment, or `down`",
+    {
+      right: "see",
+      dashboard: "read-only",
+      query: { after: index },
+      async serve(c, { backend, query }) {
+        const id = recordId(stackIn(c), c.req.param("version") === "down" ? "down" : numberIn(c));
+        return c.json(await nextRecord(backend, id, query.after, c.req.raw.signal));
+      },
     },
-  }),
+  ),
   route("DELETE /fleet/stacks/:stack", "Remove a stack", {
     right: "deploy",
     dashboard: "operator",
@@ -206,7 +224,9 @@ export const stackRoutes: readonly Route[] = [
       if (person) checkStack(person, stack);
       return read(c, backend, (view) =>
         shownProject(
-          wanted === undefined ? currentVersion(view, stack) : findVersion(view, stack, wanted).version,
+          wanted === undefined
+            ? currentVersion(view, stack)
+            : findVersion(view, stack, wanted).version,
         ));
     },
   }),

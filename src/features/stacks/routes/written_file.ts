@@ -32,8 +32,12 @@ export function fileOf(view: View, stack: string, wanted?: number): string {
   if (services.length === 0) throw new FleetError("not-found", `nothing found in stack: ${stack}`);
   return configText(runningFile(stack, {
     services,
-    networks: [...view.all("network")].map((one) => networkResource(one) as unknown as ShownNetwork),
-    configs: [...view.all("config")].filter((one) => stackOf(one) === stack).map(({ Spec }) => Spec),
+    networks: [...view.all("network")].map((one) =>
+      networkResource(one) as unknown as ShownNetwork
+    ),
+    configs: [...view.all("config")].filter((one) => stackOf(one) === stack).map(({ Spec }) =>
+      Spec
+    ),
   }));
 }
 

@@ -2,7 +2,7 @@
 import { FleetError } from "../../../base/errors.ts";
 import { MAX_PROJECT_KIB } from "../../../model/stack_project.ts";
 import type { ProjectEntry, StackProject } from "../../../model/stack_project.ts";
-import type { Version } from "../model/stack.ts";
+import type { Version } from "./stack.ts";
 
 const MAX_ENTRIES = 500;
 const MAX_NAME_CHARS = 200;
@@ -74,4 +74,3 @@ function checkNames({ Variables, Files }: StackProject): void {
 function bad(message: string): never {
   throw new FleetError("invalid", message);
 }
-

@@ -1,0 +1,77 @@
+/** Prints the progress and the verdict of a deployment. The leader judges it. */
+import { ApiError, ConnectError } from "../../src/client/client.ts";
+import type { ApiTask } from "../../src/client/api_types.ts";
+import { follow, hasSucceeded } from "../../src/features/stacks/client/deployments.ts";
+import type { Deployment } from "../../src/features/stacks/model/stack.ts";
+import { EXIT } from "../exit_codes.ts";
+import type { VerbContext } from "../verb.ts";
+import { lastLogLines } from "./last_lines.ts";
+
+/** Number of log lines to show for a failed task. */
+const LOG_LINES = 10;
+
+/**
+ * Ctrl-C ends the wait, not the deployment.
+ * @param takeover set by a takeover, which handles Ctrl-C itself: the wait throws this signal's reason
+ * @returns the exit code
+ */
+export async function followDeployment(
+  context: VerbContext,
+  first: Deployment,
+  { quiet, takeover }: { readonly quiet?: boolean | undefined; readonly takeover?: AbortSignal },
+): Promise<number> {
+  const { client, env, warn } = context;
+  const { Stack: stack } = first;
+  const print = quiet ? () => {} : context.print;
+  const said = new Map<string, string>();
+  const show = ({ Services }: Deployment) => {
+    for (const { Name, State, Trouble } of Services) {
+      const text = State === "ready" ? "converged" : State === "waiting" ? Trouble?.Err : undefined;
+      if (text === undefined || said.get(Name) === text) continue;
+      said.set(Name, text);
+      print(`${Name}: ${text}`);
+    }
+  };
+  const interrupt = new AbortController();
+  const stopListening = takeover ? () => {} : env.onInterrupt(() => interrupt.abort());
+  let record: Deployment;
+  try {
+    record = await follow(first, { client, env, show, signal: takeover ?? interrupt.signal });
+  } catch (error) {
+    if (!interrupt.signal.aborted) throw error;
+    print(`Deployment continues in the background: fleet stack ps ${stack}`);
+    return EXIT.ok;
+  } finally {
+    stopListening();
+  }
+  if (hasSucceeded(record)) {
+    print(`Stack ${stack} converged`);
+    return EXIT.ok;
+  }
+  if (record.Result !== "failed") {
+    warn(
+      `The deployment was ${record.Result} before its verdict: see fleet stack history ${stack}`,
+    );
+    return EXIT.notConverged;
+  }
+  const bad = record.Services.filter(({ Reason }) => Reason);
+  for (const { Name, State, Reason, Trouble } of bad) {
+    warn(`${Name}: ${State === "rolled-back" ? "rolled back" : "failed"}: ${Reason}`);
+    if (!Trouble) continue;
+    warn(`    task ${Trouble.Task}: ${Trouble.Err}`);
+    for (const line of await logOf(context, Trouble.Task)) warn(`    | ${line}`);
+  }
+  warn(`Stack ${stack} did not converge: ${bad.map(({ Name }) => Name).join(", ")}`);
+  return EXIT.notConverged;
+}
+
+/** Empty if the task's node is unreachable or too slow. */
+async function logOf(context: VerbContext, id: string): Promise<string[]> {
+  try {
+    const task = await context.client.get<ApiTask>(`/tasks/${id}`);
+    return await lastLogLines(context, task, LOG_LINES).catch(() => []);
+  } catch (error) {
+    if (error instanceof ApiError || error instanceof ConnectError) return [];
+    throw error;
+  }
+}

@@ -1,0 +1,57 @@
+/** Adds to a request what only the machine with the project's files knows. */
+import { messageOf } from "../../src/base/errors.ts";
+import type { ApiNode, ApiService } from "../../src/client/api_types.ts";
+import { parseHost } from "../../src/client/client.ts";
+import { newFolders } from "../../src/core/stack/project_paths.ts";
+import type { StackInput } from "../../src/features/stacks/client/stack_input.ts";
+import type { FilesRequest } from "../../src/features/stacks/client/stack_input.ts";
+import type { StackDetails } from "../../src/features/stacks/model/request.ts";
+import type { Node } from "../../src/model/node.ts";
+import { registryOf } from "../../src/model/registry_login.ts";
+import { registryAuth } from "../registry_auth.ts";
+import type { VerbContext } from "../verb.ts";
+
+export async function thisMachine(
+  context: VerbContext,
+  input: StackInput,
+  details: StackDetails,
+  { dryRun }: { readonly dryRun?: boolean },
+): Promise<FilesRequest["Folder"]> {
+  const { client, env, via, warn } = context;
+  const { request: { Folder }, desired, file, unsent } = input;
+  const images = desired.services.map((spec) => spec.TaskTemplate?.ContainerSpec?.Image ?? "")
+    .map((image) => image.split("@", 1)[0]!);
+  const Logins: Record<string, string> = {};
+  for (const same of Map.groupBy(images, registryOf).values()) {
+    const login = await registryAuth(env, same[0]!);
+    for (const image of same) Logins[image] = login;
+  }
+  const { Paths = unsent } = Folder;
+  if (Paths.length === 0) return { ...Folder, Logins };
+  // An SSH tunnel ends in a local socket too.
+  const isLocal = via === undefined && parseHost(client.host).socket !== undefined;
+  const here = (await client.get<ApiNode[]>("/nodes")).find(({ ID, Description, Status }) =>
+    isLocal
+      ? ID === details.NodeID
+      : env.isMachine?.(Description?.Hostname ?? "", Status.Addr ?? "")
+  );
+  if (unsent.length > 0 && !here) {
+    const names = unsent.map(({ relative }) => relative).join(", ");
+    warn(`${names}: the nodes need these paths too; "fleet up" sends a project's files`);
+  } else if (unsent.length > 0 && !dryRun) {
+    const running = (await client.get<ApiService[]>("/services")).map(({ Spec }) => Spec);
+    const node = { ...here, Role: here!.Spec.Role } as Node;
+    for (const folder of newFolders(file, unsent, { here: node, running })) {
+      await env.createFolder?.(folder)
+        .catch((error) => warn(`${folder} cannot be created: ${messageOf(error)}`));
+    }
+  }
+  if (!here) return { ...Folder, Logins };
+  const Gone: string[] = [];
+  for (const folder of details.Folders) {
+    if (Paths.some(({ source }) => source === folder)) continue;
+    const found = await env.examinePath?.(folder, true).catch(() => undefined);
+    if (found && found.state !== "filled") Gone.push(folder);
+  }
+  return { ...Folder, Logins, Gone, Node: here.ID };
+}

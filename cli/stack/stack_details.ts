@@ -1,0 +1,20 @@
+import { FleetError } from "../../src/base/errors.ts";
+import type { ApiInfo } from "../../src/client/api_types.ts";
+import { ApiError } from "../../src/client/client.ts";
+import type { ApiClient } from "../../src/client/client.ts";
+import { stackDetails } from "../../src/features/stacks/client/deployments.ts";
+import type { StackDetails } from "../../src/features/stacks/model/request.ts";
+
+/** @throws FleetError unavailable on a node that is not a manager, or an older one */
+export async function managersStack(client: ApiClient, stack: string): Promise<StackDetails> {
+  try {
+    return await stackDetails(client, stack);
+  } catch (error) {
+    if (error instanceof ApiError && error.status < 500) throw error;
+    if ((await client.get<ApiInfo>("/info")).Swarm?.ControlAvailable) throw error;
+    throw new FleetError(
+      "unavailable",
+      `the node at ${client.host} is not a manager: deploy from a manager, or start a cluster with "fleet init"`,
+    );
+  }
+}

@@ -1,0 +1,88 @@
+/** Submits a deployment to the cluster and follows it, for the command line and for Git. */
+import { FleetError, messageOf } from "../../../base/errors.ts";
+import { ApiError, ConnectError } from "../../../client/client.ts";
+import type { ApiClient } from "../../../client/client.ts";
+import { segment } from "../../../client/query.ts";
+import type { DeployAnswer, DeployRequest, StackDetails } from "../model/request.ts";
+import type { Deployment } from "../model/stack.ts";
+
+const RETRY_MS = 300;
+/** Requests in a row that may fail, as during a change of leader or a restart of the agent. */
+const MAX_FAILURES = 200;
+/** A verdict that is this late will not come, because the cluster has no leader. */
+const MAX_LATE_MS = 120_000;
+
+export const stackPath = (stack: string): string => `/fleet/stacks/${segment(stack)}`;
+
+/** @throws FleetError unavailable if the manager is older than 0.3.0 */
+export async function stackDetails(client: ApiClient, stack: string): Promise<StackDetails> {
+  try {
+    return await client.get<StackDetails>(stackPath(stack));
+  } catch (error) {
+    if (!(error instanceof ApiError && error.status === 404)) throw error;
+    throw new FleetError(
+      "unavailable",
+      `the manager at ${client.host} has an older version of fleet, which deploys stacks another way: upgrade the managers first (fleet upgrade --all)`,
+    );
+  }
+}
+
+export const submit = (
+  client: ApiClient,
+  stack: string,
+  body: DeployRequest,
+): Promise<DeployAnswer> => client.post(`${stackPath(stack)}/deploy`, { body });
+
+/** Records why a file was not deployed. The caller reports `error`, even if this fails. */
+export async function recordAborted(
+  client: ApiClient,
+  stack: string,
+  log: Pick<DeployRequest, "File" | "Warnings" | "Output">,
+  error: unknown,
+): Promise<void> {
+  const body = { ...log, Reason: messageOf(error).replace(/, see above$/, "") };
+  await client.post(`${stackPath(stack)}/aborted`, { body }).catch(() => {});
+}
+
+/** Whether the deployment has met its goal. The leader's verdict may still follow. */
+export const hasSucceeded = ({ Result, ReachedAt, Goal }: Deployment): boolean =>
+  Result === "converged" ||
+  ReachedAt !== undefined && Goal !== "stable" && (Result === "deploying" || Goal === "started");
+
+interface Following {
+  readonly client: ApiClient;
+  readonly env: { now(): number; sleep(ms: number, signal?: AbortSignal): Promise<void> };
+  readonly signal: AbortSignal;
+  /** Gets each state of the record, the first one too. */
+  readonly show?: (record: Deployment) => void;
+}
+
+/**
+ * Returns the record once the deployment has met its goal or has ended.
+ * @throws the signal's reason; FleetError timeout
+ */
+export async function follow(
+  first: Deployment,
+  { client, env, signal, show }: Following,
+): Promise<Deployment> {
+  const path = `${stackPath(first.Stack)}/deployments/${first.ID.slice(first.Stack.length + 1)}`;
+  let [record, failures, changedMs] = [first, 0, env.now()];
+  for (;;) {
+    show?.(record);
+    if (record.Result !== "deploying" || hasSucceeded(record)) return record;
+    if (env.now() > changedMs + record.TimeoutMs + MAX_LATE_MS) {
+      throw new FleetError("timeout", `no leader has judged ${first.Stack}: see "fleet doctor"`);
+    }
+    try {
+      const after = record.Version.Index;
+      const next = await client.get<Deployment>(path, { query: { after }, signal });
+      if (next.Version.Index > after) [record, changedMs] = [next, env.now()];
+      failures = 0;
+    } catch (error) {
+      const passes = error instanceof ConnectError ||
+        error instanceof ApiError && error.status >= 500;
+      if (!passes || ++failures > MAX_FAILURES) throw error;
+      await env.sleep(RETRY_MS, signal);
+    }
+  }
+}

@@ -1,0 +1,56 @@
+/** Chooses the form in which the cluster keeps a project: the person's own files, if it can. */
+import { desiredStack } from "../../../core/stack/desired.ts";
+import { meaning, wholeText } from "../../../core/stack/pasted.ts";
+import { readProject } from "../../../core/stack/pasted_project.ts";
+import type { PastedSource } from "../../../core/stack/pasted_project.ts";
+import { rulesOf } from "../../../core/stack/rules.ts";
+import type { StackFile } from "../../../core/stack/stack_file.ts";
+import { parseDotEnv } from "../../../core/stack/env_file.ts";
+import { withComposeRules } from "../../../model/rules_line.ts";
+import { wholeProject } from "../model/project.ts";
+import type { ReadStack } from "./read_compose.ts";
+
+/**
+ * Returns the first file as it is written, with its variables and the other files apart. If these
+ * do not give the same stack again, as with a file outside the folder, returns one merged text.
+ */
+export async function ownSource(
+  stack: string,
+  read: ReadStack,
+  file: StackFile,
+): Promise<Omit<PastedSource, "Folder">> {
+  const { texts: [first, ...more], folder, home, usage, profiles } = read;
+  const hasValues = Object.values(file.secrets).some(({ content }) => content !== undefined);
+  try {
+    const nameOf = (path: string) =>
+      path.startsWith(`${folder}/`) ? path.slice(folder.length + 1) : path;
+    const Overrides = more.map(({ name }) => nameOf(name).split("/").at(-1)!);
+    const files = new Map([...usage.files].map(([path, text]) => [nameOf(path), text]));
+    const variables = new Map([...usage.variables].filter(([name]) => !usage.isHidden(name)));
+    variables.delete("COMPOSE_PROJECT_NAME");
+    // As an `env_file`, `.env` consists of the variables.
+    const rules = rulesOf(file);
+    for (
+      const entry of parseDotEnv(".env", files.get(".env") ?? "", read.lookup, () => {}, { rules })
+    ) {
+      variables.set(...entry);
+    }
+    files.delete(".env");
+    for (const [i, name] of Overrides.entries()) files.set(name, more[i]!.text);
+    if (profiles.length > 0) variables.set("COMPOSE_PROFILES", [...new Set(profiles)].join(","));
+    const entries = (all: Map<string, string>) =>
+      [...all].sort().map(([Name, Value]) => ({ Name, Value }));
+    const Project = { Variables: entries(variables), Files: entries(files) };
+    const own = {
+      File: withComposeRules(first!.text, rules === "compose"),
+      ...(variables.size + files.size > 0 && { Project: wholeProject(Project, undefined)! }),
+      ...(Overrides.length > 0 && { Overrides }),
+    };
+    const again = await readProject(stack, { ...own, Folder: { Path: folder, Home: home } });
+    const isSame = meaning(desiredStack(stack, again.file)) === meaning(desiredStack(stack, file));
+    if (isSame && !(hasValues && own.Project)) return own;
+  } catch {
+    // The merged text needs nothing else.
+  }
+  return { File: wholeText(stack, file) };
+}
