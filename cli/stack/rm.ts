@@ -7,7 +7,7 @@ import type {
 } from "../../src/client/api_types.ts";
 import { parseDuration } from "../../src/base/duration.ts";
 import { FleetError } from "../../src/base/errors.ts";
-import { stackVersionOf } from "../../src/model/stack_version.ts";
+import { isKeptConfig } from "../../src/model/stack_version.ts";
 import { ApiError, ConnectError } from "../../src/client/client.ts";
 import { confirmOnTerminal } from "../confirm.ts";
 import { EXIT } from "../exit_codes.ts";
@@ -68,8 +68,8 @@ async function removeStack(context: VerbContext, stack: string): Promise<boolean
       kind,
       id: ID,
       name: Spec.Name ?? ID,
-      // Whether the object is a stored compose file, which is removed without a message.
-      isKept: stackVersionOf(Spec.Labels) !== undefined,
+      // The stack's history is removed without a message.
+      isKept: isKeptConfig(Spec.Labels),
     }))
       .sort((a, b) => a.name < b.name ? -1 : 1);
   const all = [
@@ -79,6 +79,7 @@ async function removeStack(context: VerbContext, stack: string): Promise<boolean
     ...networks.filter(({ Scope }) => Scope === "swarm")
       .map(({ Id, Name }) => ({ kind: "network", id: Id, name: Name, isKept: false })),
   ];
+  if (all.length === 0) context.warn(`Nothing found in stack: ${stack}`);
   let ok = true;
   for (const { kind, id, name, isKept } of all) {
     if (!isKept) context.print(`Removing ${kind} ${name}`);
@@ -92,15 +93,6 @@ async function removeStack(context: VerbContext, stack: string): Promise<boolean
       ok = false;
     }
   }
-  // This removes the history. What has stayed was reported above.
-  const hadHistory = await client.remove(`/fleet/stacks/${segment(stack)}`).then(
-    () => true,
-    (error) => {
-      if (error instanceof ApiError && (error.status === 404 || !ok)) return false;
-      throw error;
-    },
-  );
-  if (all.length === 0 && !hadHistory) context.warn(`Nothing found in stack: ${stack}`);
   return ok;
 }
 

@@ -5,6 +5,7 @@ import type { View } from "../../model/view.ts";
 import type { Transaction } from "../store/transaction.ts";
 import type { Asker, ControlContext } from "./context.ts";
 import type { ControlArgs, ControlMethod, ControlResult } from "./methods.ts";
+import type { Config } from "../../model/config.ts";
 
 export type Handlers<Names extends ControlMethod = ControlMethod> = {
   readonly [M in Names]: (
@@ -33,6 +34,7 @@ export interface ControlFeature extends StoredFeature {
   settle?(context: Context, spec: ServiceSpec, id: string): Settled;
   /** Runs after `actor` has updated or removed a service with a request of its own. */
   afterEdit?(tx: Transaction, before: Service, actor: string): void;
+  afterConfigRemoval?(tx: Transaction, config: Config): void;
   /** Corrects what may have changed since the backup from which the cluster was restored. */
   afterRestore?(tx: Transaction): void;
   /** Whether some people may change only their own stacks. */

@@ -5,6 +5,7 @@ import type { Config, ConfigSpec } from "../../model/config.ts";
 import type { View } from "../../model/view.ts";
 import type { ControlContext } from "./context.ts";
 import { find, findVersion } from "./lookup.ts";
+import { controlFeatures } from "./feature.ts";
 
 /** SwarmKit's limits: a secret must be smaller than 500 KiB, a config smaller than 1,000 KiB. */
 const MAX_BYTES = { secret: 500 * 1024, config: 1000 * 1024 } as const;
@@ -77,7 +78,9 @@ export function removeFileObject({ tx }: ControlContext, kind: Kind, id: string)
       `${kind} '${object.Spec.Name}' is in use by the following ${noun}: ${users.join(", ")}`,
     );
   }
+  const config = kind === "config" && tx.get(kind, id);
   tx.remove(kind, id);
+  if (config) { for (const one of controlFeatures(tx)) one.afterConfigRemoval?.(tx, config); }
   return null;
 }
 

@@ -1,7 +1,7 @@
 import type { ConfigSpec } from "../../model/config.ts";
 import { SUPERSEDED_LABEL } from "../../model/file_versions.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
-import { stackVersionOf } from "../../model/stack_version.ts";
+import { isKeptConfig } from "../../model/stack_version.ts";
 import { exportStack } from "./export.ts";
 import { STACK_LABEL } from "./naming.ts";
 import type { NetworkEntry, StackFile } from "./stack_file.ts";
@@ -54,7 +54,7 @@ export function runningFile(
       ) => [network.Name, networkEntry(stack, network, fixed.has(network.Id))]),
     ),
     configs: Object.fromEntries(configs.flatMap(({ Name = "", Labels, Data = "", Templating }) => {
-      const content = stackVersionOf(Labels) === undefined ? textOf(Data) : undefined;
+      const content = isKeptConfig(Labels) ? undefined : textOf(Data);
       const { [STACK_LABEL]: _, [SUPERSEDED_LABEL]: _newer, ...labels } = Labels ?? {};
       return content === undefined || Templating
         ? []

@@ -8,6 +8,7 @@ import { keptParts } from "./model/parts.ts";
 import { Deployment, Edit, Stack, Version } from "./model/stack.ts";
 import { stackRoutes } from "./routes/stacks.ts";
 import { PACKED_LABEL } from "../../model/packed_files.ts";
+import { forgetHistory } from "./core/history_config.ts";
 
 export const stacks: Feature = {
   name: "stacks",
@@ -16,6 +17,7 @@ export const stacks: Feature = {
   methods,
   audited: { stack: "name" },
   afterEdit: noteEdit,
+  afterConfigRemoval: forgetHistory,
   // A rollback restores configs and the project's files, but no old password.
   keeps: (view, kind, object) =>
     (kind === "config" || PACKED_LABEL in (object.Spec.Labels ?? {})) &&

@@ -4,7 +4,7 @@ import { FleetError } from "../../../base/errors.ts";
 import { labels, list, obj, opt, str } from "../../../model/json.ts";
 import { ConfigSpec } from "../../../model/config.ts";
 import { SecretSpec } from "../../../model/secret.ts";
-import { stackVersionOf } from "../../../model/stack_version.ts";
+import { isKeptConfig } from "../../../model/stack_version.ts";
 import type { Objects } from "../../../model/objects.ts";
 import type { Backend } from "../../backend.ts";
 import { lookUp } from "../lookup.ts";
@@ -56,10 +56,9 @@ export function fileObjectRoutes(app: Hono, backend: Backend, kind: Kind): void 
   app.get(base, (c) =>
     read(c, backend, (view) => {
       const filters = filtersOf(c, ["id", "name", "names", "label"]);
-      // The compose files of stacks are stored as configs. Hide these configs unless the client
-      // filters by label, as `docker stack rm` does to find what to remove.
+      // `docker stack rm` filters by label, and must find the config of the stack's history.
       const isShown = ({ Spec }: Objects[Kind]) =>
-        filters.has("label") || stackVersionOf(Spec.Labels) === undefined;
+        filters.has("label") || !isKeptConfig(Spec.Labels);
       return [...view.all(kind)].filter((object) =>
         isShown(object) && passes(object, filters, {
           id: (o, value) => o.ID.startsWith(value),

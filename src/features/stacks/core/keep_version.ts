@@ -72,7 +72,7 @@ export function keepVersion(
   return Number;
 }
 
-export function forget(tx: Transaction, { version, deployment, config }: Kept): void {
+function forget(tx: Transaction, { version, deployment, config }: Kept): void {
   if (config !== undefined) return tx.remove("config", config);
   tx.remove("version", version.ID);
   if (deployment) tx.remove("deployment", deployment.ID);

@@ -13,12 +13,13 @@ import type { Deployment, Progress, StackData } from "../model/stack.ts";
 import { servicesOf, storeStack } from "./data_list.ts";
 import { settleEdits } from "./edits.ts";
 import type { FileEdits } from "./edits.ts";
-import { currentVersion, findVersion, historyOf } from "./history.ts";
+import { currentVersion, findVersion } from "./history.ts";
 import { advance } from "./job.ts";
-import { forget, keepVersion, MAX_SENTENCE_CHARS } from "./keep_version.ts";
+import { keepVersion, MAX_SENTENCE_CHARS } from "./keep_version.ts";
 import type { NewVersion } from "./keep_version.ts";
 import { withCurrentIds } from "./writes.ts";
 import type { Write } from "./writes.ts";
+import { newHistoryConfig } from "./history_config.ts";
 
 /** Time for the tasks to stop, in addition to their grace period. */
 const STOP_MARGIN_MS = 120_000;
@@ -63,8 +64,6 @@ interface Methods {
     args: { name: string; number: number; result: "converged" | "failed"; reason: string };
     result: null;
   };
-  /** Removes the history. The list of data stays, as the volumes do. */
-  "stack.forget": { args: { name: string }; result: null };
 }
 
 declare module "../../../core/control/methods.ts" {
@@ -90,6 +89,8 @@ export const methods: Handlers<keyof Methods> = {
     const all = [...names, ...args.others ?? []];
     const number = keepVersion(tx, { stack: name, author, version, services: all, isIdle });
     const ID = recordId(name, number);
+    const Spec = newHistoryConfig(tx, name);
+    if (Spec) tx.create("config", { ID: context.newId(), Spec });
     if (version.Aborted !== undefined) {
       const ended = { ...newJob(tx, name), Step: "done", Result: "aborted" } as const;
       return { number, deployment: tx.create("deployment", { ID, ...ended }) };
@@ -146,17 +147,6 @@ export const methods: Handlers<keyof Methods> = {
     if (!record || !["deploying", "converged", "failed"].includes(record.Result)) return null;
     const Reason = reason.slice(0, MAX_SENTENCE_CHARS);
     tx.update("deployment", { ...record, Step: "done", Result, Reason });
-    return null;
-  },
-  "stack.forget"({ tx }, { name }) {
-    for (const kept of historyOf(tx, name)) forget(tx, kept);
-    for (const table of ["deployment", "edit"] as const) {
-      for (const { ID, Stack } of [...tx.all(table)]) if (Stack === name) tx.remove(table, ID);
-    }
-    const stack = tx.get("stack", name);
-    if (stack?.Data.length === 0) tx.remove("stack", name);
-    // A new stack of this name chooses its own rules.
-    else if (stack) tx.update("stack", { ...stack, Rules: "swarm" });
     return null;
   },
 };

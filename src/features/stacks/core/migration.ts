@@ -10,6 +10,7 @@ import { storeStack, volumeEntries } from "./data_list.ts";
 import { hasRun, historyOf } from "./history.ts";
 import { bounded, bytesOf, MAX_VERSION_BYTES, usedSecrets } from "./keep_version.ts";
 import { oldProjects, textOf } from "./old_versions.ts";
+import { newHistoryConfig } from "./history_config.ts";
 
 const TakeoverRecord = obj({ volumes: map(map(str)) });
 
@@ -29,7 +30,9 @@ export function migrate(tx: Transaction, stack: string): void {
   // Only a config that somebody has made by hand can have the number of a stored version.
   const Number = tx.get("version", version.ID) ? history[0]!.version.Number + 1 : version.Number;
   const ID = recordId(stack, Number);
-  tx.remove("config", config!);
+  const Spec = newHistoryConfig(tx, stack);
+  if (Spec) tx.update("config", { ...tx.get("config", config!)!, Spec });
+  else tx.remove("config", config!);
   tx.create("version", { ...bounded(version, MAX_VERSION_BYTES), ID, Number });
   const isCurrent = kept === history.find(hasRun) && !tx.get("stack", stack)?.Current;
   if (deployment) {

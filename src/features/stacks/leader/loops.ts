@@ -5,6 +5,7 @@ import { STACK_LABEL } from "../../../core/stack/naming.ts";
 import { advance } from "../core/job.ts";
 import { migrate } from "../core/migration.ts";
 import { isOldVersion, stackOf } from "../core/old_versions.ts";
+import { isKeptConfig } from "../../../model/stack_version.ts";
 
 const openJobs = (view: View): string[] =>
   [...view.all("deployment")].filter(({ Step }) => Step !== "done").map(({ ID }) => ID).sort();
@@ -43,7 +44,11 @@ export const stackReconcilers = (): Reconciler[] => [{
   tables: ["config", "cluster"],
   allKeys: oldStacks,
   keysOf: ({ table, object }, view) =>
-    table !== "config" ? oldStacks(view) : isOldVersion(object) ? [stackOf(object)] : [],
+    table !== "config"
+      ? oldStacks(view)
+      : isKeptConfig(object.Spec.Labels)
+      ? [stackOf(object)]
+      : [],
   reconcile(view, stack, nowMs) {
     const tx = new Transaction(view, nowMs);
     migrate(tx, stack);

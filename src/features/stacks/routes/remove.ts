@@ -2,11 +2,9 @@
 import type { RouteParts } from "../../../api/routes/parts.ts";
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import { stackService } from "../../../model/compose_labels.ts";
-import { managerBelow } from "../../../model/levels.ts";
 import { servicesOf } from "../core/data_list.ts";
 import { checkManagersDeploy } from "../core/methods.ts";
 import { stackOf } from "../core/old_versions.ts";
-import { historyOf } from "../core/history.ts";
 import type { Write } from "../core/writes.ts";
 import type { Deployment } from "../model/stack.ts";
 import { readAs, together } from "./deploy.ts";
@@ -56,25 +54,23 @@ export async function takeDown(
  * the stack use them. All others are removed even then.
  */
 export async function removeStack(parts: RouteParts, name: string, signal: AbortSignal) {
-  const { backend, own } = parts;
-  const { found, hasHistory, isStored } = await readAs(parts, (view) => ({
-    found: KINDS.flatMap((kind) =>
-      [...view.all(kind)].filter((one) => stackOf(one) === name)
-        .map(({ ID }) => [kind, ID] as const).sort()
-    ),
-    hasHistory: historyOf(view, name).length > 0,
-    isStored: !managerBelow(view, "stacks", 3),
-  }), signal);
-  if (found.length === 0 && !hasHistory) {
-    throw new FleetError("not-found", `nothing found in stack: ${name}`);
-  }
+  const { backend } = parts;
+  const { value: found } = await backend.read(
+    (view) =>
+      KINDS.flatMap((kind) =>
+        [...view.all(kind)].filter((one) => stackOf(one) === name).map(({ ID }) =>
+          [kind, ID] as const
+        ).sort()
+      ),
+    signal,
+  );
+  if (found.length === 0) throw new FleetError("not-found", `nothing found in stack: ${name}`);
   const refusals: string[] = [];
   for (const [kind, id] of found) {
     await backend.call(`${kind}.remove`, { id }, signal).catch((error) => {
       if (kindOf(error) !== "not-found") refusals.push(messageOf(error));
     });
   }
-  if (isStored) await own.call("stack.forget", { name }, signal);
   if (refusals.length > 0) {
     throw new FleetError("conflict", `some of ${name} stays: ${refusals.join("; ")}`);
   }
