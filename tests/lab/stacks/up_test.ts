@@ -219,10 +219,27 @@ Deno.test("fleet up takes a project over from Docker Compose and keeps its data"
 
     await t.step("a new project's anonymous volumes outlive its tasks", async () => {
       await fleet("up", "-p", "fresh", "db");
-      await fleet("up", "-p", "fresh", "--force-recreate", "db");
-      await until("db answers", async () => await read("word") !== "");
+      await Deno.writeTextFile(`${cwd}/db.env`, "WORD=changed\n");
+      await fleet("up", "-p", "fresh", "db");
+      await until("db answers", async () => await read("word") === "changed\n");
       for (const kind of ["bare", "image"]) {
         assert.match(await read(`${kind}/starts`), /^\w+\n\w+\n$/);
+      }
+    });
+
+    await t.step("a local build of the same tag is deployed", async () => {
+      await h1.docker(["commit", "-c", "VOLUME /d/image", "-c", "ENV V=2", "base", "keeper:1"]);
+      await fleet("up", "-p", "fresh", "db");
+      assert.equal(await fleet("exec", "fresh_db", "sh", "-c", "echo $V"), "2\n");
+      assert.match(await fleet("up", "-p", "fresh", "db"), /fresh_db is unchanged/);
+    });
+
+    await t.step("a rollback after down has the old variables and today's data", async () => {
+      await fleet("down", "-p", "fresh");
+      await fleet("stack", "rollback", "-y", "-d", "--to", "1", "fresh");
+      await until("db answers", async () => await read("word") === "two words\n");
+      for (const kind of ["bare", "image"]) {
+        assert.match(await read(`${kind}/starts`), /^(\w+\n){4}$/);
       }
     });
   });
