@@ -188,9 +188,10 @@ export const stackRoutes: readonly Route[] = [
     async serve(c, parts) {
       const { File, Services } = parts.body;
       if (parts.person && parts.person.role !== "administrator") {
-        // Somebody with more rights may deploy the file later.
+        // Somebody with more rights may deploy the file later, and it keeps no variables.
+        const request = { File, Project: { Variables: [], Files: [] } };
         const { quickPlan, together } = await import("./deploy.ts");
-        const { refusals } = await quickPlan(parts, stackIn(c), { File }, c.req.raw.signal);
+        const { refusals } = await quickPlan(parts, stackIn(c), request, c.req.raw.signal);
         if (refusals[0]?.kind === "forbidden") throw together(refusals);
       }
       return c.json({ Version: await keep(c, parts, parts.body, Services) }, 201);
