@@ -106,7 +106,7 @@ export class Images {
 
   /** Docker Compose runs the image that the engine has. Its tag in the registry may have moved on. */
   async #local(service: ServicePlan, observed: ObservedStack): Promise<ServicePlan> {
-    const { Takeover, Resolve, Selection } = this.#request;
+    const { Folder, Takeover, Resolve, Selection } = this.#request;
     const written = taggedImage(service.spec.Labels?.[IMAGE_LABEL] ?? imageOf(service.spec));
     if (written.includes("@") || !isImageReference(written)) return service;
     const pin = (digest: string): ServicePlan => ({
@@ -123,6 +123,12 @@ export class Images {
       return digest === undefined ? service : pin(digest);
     }
     const { pull_policy: policy } = settingsOf(service.spec.TaskTemplate?.ContainerSpec);
+    const running = imageOf(service.current?.Spec);
+    const wasKept = settingsOf(service.current?.Spec.TaskTemplate?.ContainerSpec).pull_policy;
+    // After an edit, too, no pull may replace an image that was built here.
+    if (!Folder && !policy && wasKept === "missing" && running === written) {
+      return withSpec(service, withoutPull(service.spec), observed);
+    }
     // The engine's digest of a pushed image may be an old one, or one that no registry serves.
     if (
       !Selection || Resolve === "always" || policy === "always" || clusterImage(written) ||
@@ -130,12 +136,10 @@ export class Images {
     ) return service;
     const local = await this.#inspect(written);
     const digest = digestOf(written, local);
-    const running = imageOf(service.current?.Spec);
     if (!local || running.split("@", 1)[0] !== written) return digest ? pin(digest) : service;
     const isNewer = await this.#isNewer(local, service, written);
     if (digest) return isNewer ? pin(digest) : service;
     // A pull would replace an image that was built here under a registry's tag.
-    const wasKept = settingsOf(service.current!.Spec.TaskTemplate?.ContainerSpec).pull_policy;
     const keeps = !policy && (wasKept === "missing" || isNewer && running !== written);
     const spec = keeps ? withoutPull(service.spec) : service.spec;
     if (!isNewer) return withSpec(service, spec, observed);
