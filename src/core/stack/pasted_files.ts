@@ -10,12 +10,11 @@ import type { FoundPath, ProjectPath } from "./project_paths.ts";
 import { rulesOf } from "./rules.ts";
 import type { StackFile } from "./stack_file.ts";
 
-/** The file at a path that the loader has resolved. `.env` consists of the variables. */
+/** The file at a path that the loader has resolved. By default, `.env` consists of the variables. */
 export function fileAt({ Variables, Files }: StackProject, path: string): ProjectEntry | undefined {
   const relative = asWritten(path);
-  if (relative !== "./.env" || Variables.length === 0) {
-    return Files.find(({ Name }) => `./${Name}` === relative);
-  }
+  const found = Files.find(({ Name }) => `./${Name}` === relative);
+  if (found || relative !== "./.env" || Variables.length === 0) return found;
   const lines = Variables.map(({ Name, Value = "" }) => `${Name}=${quoted(Value)}\n`);
   return { Name: ".env", Value: lines.join(""), Secret: Variables.some(({ Secret }) => Secret) };
 }

@@ -116,7 +116,9 @@ async function load(
     profiles: variables.get("COMPOSE_PROFILES")?.Value?.split(/\s*,\s*/) ?? [],
     async readText(path) {
       // A bare name takes the variable's value, whichever rules read the file.
-      if (asWritten(path) === "./.env") return [...variables.keys()].join("\n");
+      const isMade = asWritten(path) === "./.env" &&
+        !project.Files.some(({ Name }) => Name === ".env");
+      if (isMade) return [...variables.keys()].join("\n");
       const found = fileAt(project, path);
       if (found) return found.Value!;
       throw new FleetError("not-found", "add it to the stack's files");

@@ -28,22 +28,21 @@ export async function ownSource(
     const files = new Map([...usage.files].map(([path, text]) => [nameOf(path), text]));
     const variables = new Map([...usage.variables].filter(([name]) => !usage.isHidden(name)));
     variables.delete("COMPOSE_PROJECT_NAME");
-    // As an `env_file`, `.env` consists of the variables.
-    const rules = rulesOf(file);
-    for (
-      const entry of parseDotEnv(".env", files.get(".env") ?? "", read.lookup, () => {}, { rules })
-    ) {
-      variables.set(...entry);
-    }
-    files.delete(".env");
-    for (const [i, name] of Overrides.entries()) files.set(name, more[i]!.text);
     if (profiles.length > 0) variables.set("COMPOSE_PROFILES", [...new Set(profiles)].join(","));
+    const rules = rulesOf(file);
+    const dotEnv = parseDotEnv(".env", files.get(".env") ?? "", read.lookup, () => {}, { rules });
+    // As an `env_file`, `.env` consists of the variables, unless the shell has added or changed one.
+    if ([...variables].every(([name, value]) => dotEnv.get(name) === value)) {
+      for (const entry of dotEnv) variables.set(...entry);
+      files.delete(".env");
+    }
+    for (const [i, name] of Overrides.entries()) files.set(name, more[i]!.text);
     const entries = (all: Map<string, string>) =>
       [...all].sort().map(([Name, Value]) => ({ Name, Value }));
     const Project = { Variables: entries(variables), Files: entries(files) };
     const own = {
       File: withComposeRules(first!.text, rules === "compose"),
-      ...(variables.size + files.size > 0 && { Project: wholeProject(Project, undefined)! }),
+      ...(variables.size + files.size > 0 && { Project: wholeProject(Project, undefined, true)! }),
       ...(Overrides.length > 0 && { Overrides }),
     };
     const again = await readProject(stack, { ...own, Folder: { Path: folder, Home: home } });

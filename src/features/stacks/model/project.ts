@@ -25,15 +25,17 @@ export function shownProject(version: Version | undefined): StackProject {
 
 /**
  * The project of a deployment with all values. `base` has those that the request leaves out.
+ * @param allowsDotEnv whether `.env` may be a file. Usually it consists of the variables.
  * @throws FleetError invalid, not-found
  */
 export function wholeProject(
   project: StackProject | undefined,
   base: Version | undefined,
+  allowsDotEnv: boolean = base?.Project?.Files.some(({ Name }) => Name === ".env") ?? false,
 ): StackProject | undefined {
   const given = project ?? keptProject(base);
   if (!given) return undefined;
-  checkNames(given);
+  checkNames(given, allowsDotEnv);
   const isWhole = [...given.Variables, ...given.Files].every(({ Value }) => Value !== undefined);
   const kept = isWhole ? undefined : keptProject(base);
   const filled = (kind: keyof StackProject) =>
@@ -50,7 +52,7 @@ export function wholeProject(
   return whole;
 }
 
-function checkNames({ Variables, Files }: StackProject): void {
+function checkNames({ Variables, Files }: StackProject, allowsDotEnv: boolean): void {
   if (Variables.length + Files.length > MAX_ENTRIES) {
     bad(`a stack has at most ${MAX_ENTRIES} variables and files: use fleet up or Git`);
   }
@@ -58,7 +60,9 @@ function checkNames({ Variables, Files }: StackProject): void {
     if (!/^[\w.-]+$/.test(Name)) bad(`"${Name}" is no variable name: use letters, digits and _`);
   }
   for (const { Name } of Files) {
-    if (Name === ".env") bad("the file .env is made of the variables: paste it there");
+    if (Name === ".env" && !allowsDotEnv) {
+      bad("the file .env is made of the variables: paste it there");
+    }
     if (Name.length > MAX_NAME_CHARS || /(^|\/)\.{0,2}(\/|$)|[\\\p{Cc}]/u.test(Name)) {
       bad(`"${Name}" is no path beside the compose file: write it like conf/site.conf`);
     }

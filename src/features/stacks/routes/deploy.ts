@@ -115,7 +115,7 @@ async function planner(
       ? currentVersion(view, stack)
       : findVersion(view, stack, From).version;
   });
-  const Project = wholeProject(request.Project, base);
+  const Project = wholeProject(request.Project, base, Folder && true);
   const Overrides = Folder ? Folder.Overrides : base?.Overrides;
   const Paths = Folder?.Paths?.map(({ source }) => ({ Source: source, IsShort: true, Parts: [] }));
   const place = Folder
