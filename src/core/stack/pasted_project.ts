@@ -82,11 +82,14 @@ async function loadProject(stack: string, source: PastedSource & { Project: Stac
   const whole = !hasSecrets ? open : await load(stack, source, project).catch((error) => {
     throw error instanceof FleetError ? invalid(withoutValues(error.message)) : error;
   });
+  // A client keeps only the variables that are in use, so they do not make up its `.env`.
+  const fileOf = (path: string) =>
+    fileAt(source.Folder ? { ...project, Variables: [] } : project, path);
   const file = {
     ...whole.file,
     services: withSecretMarks(whole.file, open.file),
-    secrets: withContents("secret", whole.file, project),
-    configs: withContents("config", whole.file, project),
+    secrets: withContents("secret", whole.file, project, fileOf),
+    configs: withContents("config", whole.file, project, fileOf),
   };
   const known = new Set(notesOf(open.remarks));
   return {
@@ -197,13 +200,14 @@ function withContents(
   kind: "secret" | "config",
   file: StackFile,
   project: StackProject,
+  fileOf: (path: string) => ProjectEntry | undefined,
 ): Record<string, FileEntry> {
   return Object.fromEntries(
     Object.entries(file[`${kind}s`]).map(([key, entry]) => {
       const { file: path, environment, ...rest } = entry;
       const source = path === undefined
         ? project.Variables.find(({ Name }) => Name === environment)
-        : fileAt(project, path);
+        : fileOf(path);
       if (!source || entry.external) return [key, entry];
       if (!source.Value) throw invalid(`${kind} ${key}: ${source.Name} is empty: give it a value`);
       if (kind === "config" && source.Secret) {

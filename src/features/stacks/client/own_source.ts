@@ -46,7 +46,11 @@ export async function ownSource(
       ...(Overrides.length > 0 && { Overrides }),
     };
     const again = await readProject(stack, { ...own, Folder: { Path: folder, Home: home } });
-    const isSame = meaning(desiredStack(stack, again.file)) === meaning(desiredStack(stack, file));
+    // A config whose variable or file is kept has its data as content when it is read again.
+    const unwritten = Object.entries(file.configs).filter(([, one]) => one.content === undefined);
+    const configs = { ...again.file.configs, ...Object.fromEntries(unwritten) };
+    const isSame = meaning(desiredStack(stack, { ...again.file, configs })) ===
+      meaning(desiredStack(stack, file));
     if (isSame && !(hasValues && own.Project)) return own;
   } catch {
     // The merged text needs nothing else.
