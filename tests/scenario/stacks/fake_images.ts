@@ -1,0 +1,74 @@
+import { taggedImage } from "../../../src/model/tagged_image.ts";
+
+interface Image {
+  readonly Id: string;
+  readonly Created: string;
+  readonly RepoDigests: readonly string[];
+  readonly Config: { readonly Volumes: Readonly<Record<string, object>> };
+}
+
+/** An engine and its registry. The registry has every image, and `postgres` has a `VOLUME`. */
+export class FakeImages {
+  readonly #registry = new Map<string, Image>();
+  /** By tags, digests and ids. */
+  readonly #engine = new Map<string, Image>();
+  readonly #all: Image[] = [];
+  /** The id of the image of each service's container. */
+  running: string | undefined;
+
+  /** Moves a tag in the registry, and returns the reference with the new digest. */
+  push(tag: string): string {
+    this.#registry.set(tag, this.#make(tag, true));
+    return `${tag}@${this.#registry.get(tag)!.Id}`;
+  }
+
+  pull(name: string): void {
+    const [tag = "", digest] = name.split("@");
+    const image = this.#all.find(({ Id }) => Id === digest) ?? this.#served(tag);
+    for (const key of [name, image.Id, `${tag}@${image.Id}`]) this.#engine.set(key, image);
+  }
+
+  /** Moves a tag in the engine, and returns the image's id. */
+  build(tag: string): string {
+    const image = this.#make(tag, false);
+    this.#engine.set(tag, image).set(image.Id, image);
+    return image.Id;
+  }
+
+  answer(target: string): Response | undefined {
+    const { pathname, searchParams } = new URL(target, "http://engine");
+    const [, kind, name = ""] = /\/(images|distribution)\/(.+)\/json$/.exec(pathname) ?? [];
+    if (kind === "distribution") {
+      return Response.json({ Descriptor: { digest: this.#served(name).Id } });
+    }
+    if (kind === "images") {
+      const image = this.#engine.get(name) ?? this.#engine.get(taggedImage(name));
+      return Response.json(image ?? { message: "no such image" }, { status: image ? 200 : 404 });
+    }
+    if (pathname.endsWith("/images/create")) this.pull(searchParams.get("fromImage")!);
+    if (!pathname.endsWith("/containers/json")) return undefined;
+    const isOfService = searchParams.get("filters")?.includes("service.id");
+    return Response.json(isOfService && this.running ? [{ ImageID: this.running }] : []);
+  }
+
+  #served(name: string): Image {
+    const tag = taggedImage(name);
+    if (!this.#registry.has(tag)) this.push(tag);
+    return this.#registry.get(tag)!;
+  }
+
+  /** An image's digest is its id, and depends only on its tag and its number under that tag. */
+  #make(tag: string, isPushed: boolean): Image {
+    const word = new TextEncoder().encode(tag).toHex();
+    const number = this.#all.filter(({ Id }) => Id.endsWith(word)).length + 1;
+    const Id = `sha256:${number}${word.padStart(63, "0")}`;
+    const image = {
+      Id,
+      Created: new Date(Date.UTC(2025, 0, number)).toISOString(),
+      RepoDigests: isPushed ? [`${tag.split(":")[0]}@${Id}`] : [],
+      Config: { Volumes: tag.startsWith("postgres") ? { "/var/lib/pg": {} } : {} },
+    };
+    this.#all.push(image);
+    return image;
+  }
+}

@@ -1,0 +1,262 @@
+/** A cluster of one node in memory, with the command line, the dashboard's requests and Git. */
+import assert from "node:assert/strict";
+import { dirname } from "node:path";
+import { runCli } from "../../../cli/main.ts";
+import { FakeEnvironment } from "../../../cli/testing/fake_environment.ts";
+import { examinePath } from "../../../src/adapters/host/project_files.ts";
+import type { Backend } from "../../../src/api/backend.ts";
+import { FleetError } from "../../../src/base/errors.ts";
+import { answerConnection } from "../../../src/base/http/answer.ts";
+import { performAudited } from "../../../src/core/control/audit.ts";
+import type { ControlContext } from "../../../src/core/control/context.ts";
+import { mountsOf } from "../../../src/core/stack/unnamed_volumes.ts";
+import { Transaction } from "../../../src/core/store/transaction.ts";
+import type { Host } from "../../../src/features/node_part.ts";
+import { OwnRepos } from "../../../src/features/repos/wiring/tools.ts";
+import { advance } from "../../../src/features/stacks/core/job.ts";
+import { historyOf } from "../../../src/features/stacks/core/history.ts";
+import type { DeployAnswer, DeployRequest } from "../../../src/features/stacks/model/request.ts";
+import { levelsOf } from "../../../src/model/levels.ts";
+import { timeText } from "../../../src/model/meta.ts";
+import type { Person } from "../../../src/model/person.ts";
+import type { ServiceSpec } from "../../../src/model/service_spec.ts";
+import type { StackProject } from "../../../src/model/stack_project.ts";
+import { FEATURES } from "../../../src/wiring/features.ts";
+import { decodeChanges, encodeChanges } from "../../support/codec.ts";
+import { api } from "../cluster_api.ts";
+import { FakeImages } from "./fake_images.ts";
+
+export type Files = Readonly<Record<string, string>>;
+
+export const STACK = "/fleet/stacks/shop";
+
+/** The people who have accounts. Any other name has all rights. */
+const PEOPLE: Readonly<Record<string, Person>> = {
+  dora: { id: "dora", name: "dora", role: "deployer", stacks: ["shop*"] },
+};
+
+interface Place {
+  /** The working directory, below the world's folder. */
+  readonly at?: string;
+  readonly as?: string;
+  /** Whether the project is on a machine outside the cluster. */
+  readonly remote?: boolean;
+  readonly variables?: Files;
+  readonly edit?: (text: string) => string;
+}
+
+/** The command line's environment with real files. */
+class InFolder extends FakeEnvironment {
+  folder = "";
+  override cwd = () => this.folder;
+  override readFile = (path: string) =>
+    Deno.readFile(path.startsWith("/") ? path : `${this.folder}/${path}`).catch(() => {
+      throw new FleetError("not-found", `no such file: ${path}`);
+    });
+  override exists = (path: string) => Deno.stat(path).then(() => true, () => false);
+  examinePath = (path: string, packs: boolean) =>
+    examinePath(path, packs ? Deno.readFile : undefined);
+  createFolder = (path: string) => Deno.mkdir(path, { recursive: true });
+}
+
+/** No task runs here. Every deployment converges at once, and its data counts as used. */
+export class World implements AsyncDisposable {
+  readonly root = Deno.realPathSync(Deno.makeTempDirSync());
+  readonly images = new FakeImages();
+  /** The volumes that the node's engine has, and that no task has used. */
+  readonly volumes: string[] = [];
+  /** Runs before each control call. It may throw, as the loss of the leader would. */
+  beforeCall: (method: string) => void | Promise<void> = () => {};
+  #nowMs = Date.UTC(2026, 0, 1);
+  #ids = 0;
+  readonly #servers = new Map<string, Deno.HttpServer>();
+  readonly #api = api({
+    answer: (target) => this.images.answer(target),
+    backend: {
+      call: (...given) => this.#call(...given),
+      exchange: () => {
+        const Result = this.volumes.map((name) => ({ name, isShared: false, isEmpty: true }));
+        const body = new Response(`${JSON.stringify({ Result })}\n`).body!;
+        return Promise.resolve(answerConnection({ status: 200, contentType: "text/plain", body }));
+      },
+    },
+  });
+  readonly store = this.#api.store;
+
+  constructor() {
+    this.change((tx) => {
+      const node = tx.get("node", "node1")!;
+      const Description = { Hostname: "h1", Levels: levelsOf(FEATURES) };
+      tx.update("node", { ...node, Description, Status: { State: "ready", Addr: "10.0.0.1" } });
+    });
+  }
+
+  /** Makes one entry of the log, within its real limit. */
+  change<T>(write: (tx: Transaction) => T): T {
+    const tx = new Transaction(this.store, this.#nowMs += 1_000);
+    const result = write(tx);
+    const changes = tx.changes();
+    if (changes.length > 0) {
+      this.store.apply(this.store.index + 1, decodeChanges(encodeChanges(changes)));
+    }
+    return result;
+  }
+
+  #call: Backend["call"] = async (method, args, _signal, actor = "") => {
+    await this.beforeCall(method);
+    const newId = () => `of${String(++this.#ids).padStart(23, "0")}`;
+    const result = this.change((tx) => {
+      const context = { tx, nowMs: tx.nowMs, newId, managers: [] } as unknown as ControlContext;
+      return performAudited(context, method, args, { actor, via: "node1" });
+    });
+    this.change(settle);
+    return result;
+  };
+
+  /** Writes files into a folder below the world's. */
+  write(files: Files, at = "shop"): void {
+    for (const [name, text] of Object.entries(files)) {
+      const path = `${this.root}/${at}/${name}`;
+      Deno.mkdirSync(dirname(path), { recursive: true });
+      Deno.writeTextFileSync(path, text);
+    }
+  }
+
+  /** Runs a command line. `text` has all its output. */
+  async run(line: string, { at = "shop", as = "root", remote, ...more }: Place = {}) {
+    const TUNNEL = `unix://${this.#socket(as)}`;
+    const variables = { FLEET_HOST: remote ? "ssh://h1" : TUNNEL, TUNNEL, ...more.variables };
+    const env = new InFolder({ ...more, variables });
+    env.folder = `${this.root}/${at}`;
+    const code = await runCli(line.split(" "), env);
+    return { code, text: env.out.text + env.err.text };
+  }
+
+  /** Returns the output of a command line that must succeed. */
+  async fleet(line: string, place?: Place): Promise<string> {
+    const { code, text } = await this.run(line, place);
+    assert.equal(code, 0, `fleet ${line}: ${text}`);
+    return text;
+  }
+
+  /** Returns the output of a command line that must fail and store nothing. */
+  async refused(line: string, place?: Place): Promise<string> {
+    const before = this.state();
+    const { code, text } = await this.run(line, place);
+    assert.notEqual(code, 0, `fleet ${line}: ${text}`);
+    assert.deepEqual(this.state(), before, text);
+    return text;
+  }
+
+  /** @throws the message of a refusal */
+  // deno-lint-ignore no-explicit-any
+  async ask<T = any>(method: string, path: string, body?: unknown, as = "root"): Promise<T> {
+    const headers = { "content-type": "application/json" };
+    const init = { method, ...(body !== undefined && { headers, body: JSON.stringify(body) }) };
+    const response = await this.#api.appOf(as, PEOPLE[as])(new Request(`http://h1${path}`, init));
+    const answer = JSON.parse(await response.text() || "null");
+    if (!response.ok) throw new Error(answer.message);
+    return answer;
+  }
+
+  deploy(request: DeployRequest, as?: string): Promise<DeployAnswer> {
+    return this.ask("POST", `${STACK}/deploy`, request, as);
+  }
+
+  /** What the dashboard's editor shows of a version, and sends back. */
+  async editor(From?: number, as?: string): Promise<DeployRequest & { Project: StackProject }> {
+    const path = `${STACK}/versions/${From ?? "latest"}`;
+    const { File } = await this.ask("GET", path, undefined, as);
+    const Project = await this.ask("GET", `${path}/project`, undefined, as);
+    return { File, Project, ...(From && { From }) };
+  }
+
+  /** Deploys a new checkout with these files, as the leader does for a commit. */
+  async commit(files: Files): Promise<void> {
+    await Deno.remove(`${this.root}/repos/r`, { recursive: true }).catch(() => {});
+    this.write(files, "repos/r");
+    const host = {
+      options: { dataDir: this.root, socket: this.#socket("root") },
+      env: {},
+      api: (user: string) => this.#api.appOf(user),
+    };
+    const { signal: leading } = new AbortController();
+    const job = {
+      ...{ access: { id: "r", url: "", secrets: {} }, stack: { name: "shop", folder: "" } },
+      ...{ leading, repo: "home", commit: "c1", prune: false, all: false },
+    };
+    const tools = new OwnRepos(host as unknown as Host);
+    assert.equal(await tools.deploy(job, leading, () => {}), undefined);
+  }
+
+  /** Changes a service without its stack's file, as the dashboard's forms do. */
+  async update(key: string, change: (spec: ServiceSpec) => ServiceSpec, as: string, query = "") {
+    const { Spec, Version } = await this.ask("GET", `/services/shop_${key}`);
+    const path = `/services/shop_${key}/update?version=${Version.Index}${query}`;
+    await this.ask("POST", path, change(Spec), as);
+  }
+
+  async rotate(kind: "secret" | "config", name: string, text: string, as: string): Promise<void> {
+    const { Version } = this.store.byName(kind, name)!;
+    const path = `/fleet/${kind}s/${name}/rotate?version=${Version.Index}`;
+    await this.ask("POST", path, { Data: btoa(text) }, as);
+  }
+
+  spec(key: string): ServiceSpec {
+    return this.store.byName("service", `shop_${key}`)!.Spec;
+  }
+
+  container(key: string) {
+    return this.spec(key).TaskTemplate!.ContainerSpec!;
+  }
+
+  mount(key: string, target: string) {
+    return mountsOf(this.spec(key)).find(({ Target }) => Target === target);
+  }
+
+  /** Oldest first. */
+  versions() {
+    return historyOf(this.store, "shop").map(({ version }) => version).reverse();
+  }
+
+  services() {
+    return [...this.store.all("service")];
+  }
+
+  /** All objects that a deployment can change. */
+  state() {
+    const tables = ["service", "network", "secret", "config", "stack", "version"] as const;
+    return tables.map((table) => [...this.store.all(table)]);
+  }
+
+  #socket(user: string): string {
+    const path = `${this.root}/${user}.sock`;
+    if (!this.#servers.has(user)) {
+      const app = this.#api.appOf(user, PEOPLE[user]);
+      this.#servers.set(user, Deno.serve({ path, onListen() {} }, app));
+    }
+    return path;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const server of this.#servers.values()) await server.shutdown();
+    await Deno.remove(this.root, { recursive: true });
+  }
+}
+
+function settle(tx: Transaction): void {
+  for (const job of [...tx.all("deployment")]) {
+    if (job.Step === "stop") advance(tx, job.ID);
+    if (job.Step !== "judge") continue;
+    const Services = job.Services.map((one) => ({ ...one, State: "ready" as const }));
+    tx.update("deployment", { ...job, Services, Step: "done", Result: "converged" });
+  }
+  const At = timeText(tx.nowMs);
+  for (const { Spec } of tx.all("service")) {
+    for (const { Source: ID, ReadOnly } of mountsOf(Spec)) {
+      if (!ID || ReadOnly || tx.get("volume", ID)) continue;
+      const Users = [{ Slot: `${Spec.Name}.1`, At, Stack: "shop" }];
+      tx.create("volume", { ID, Places: [{ NodeID: "node1", UsedAt: At, Filled: true, Users }] });
+    }
+  }
+}
