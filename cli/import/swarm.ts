@@ -13,6 +13,9 @@ import { segment } from "../../src/client/query.ts";
 import { resolveReferences } from "../service/references.ts";
 import { referencesOf, withIds } from "../../src/core/stack/references.ts";
 import type { Verb, VerbContext } from "../verb.ts";
+import { stackDetails, stackPath } from "../../src/features/stacks/client/deployments.ts";
+import { batchOf, KINDS, stacksOf } from "./batches.ts";
+import type { Batch } from "./batches.ts";
 import { importLines, planImport } from "./plan.ts";
 import type { ClusterPicture, FullNetwork, ImportPlan } from "./plan.ts";
 import { commonMounts } from "../../src/model/task_data.ts";
@@ -63,8 +66,7 @@ export const verb: Verb<Flags> = {
       for (const line of lines) context.print(line);
       if (lines.length === 0) context.print("nothing to import: everything already exists");
       await warnOfData(context, plan);
-      if (flags.dryRun) return EXIT.ok;
-      return await apply(context, plan, secretData);
+      return await apply(context, plan, secretData, flags.dryRun === true);
     } finally {
       source.close();
     }
@@ -154,56 +156,75 @@ async function readSecrets(
   return out;
 }
 
-/**
- * Applies the plan. Continues if an object is rejected, so that one bad service does not block the
- * others.
- */
+/** Checks the stacks, and then applies the plan. A refused stack or object blocks no other. */
 async function apply(
-  context: VerbContext,
+  { client, print, warn }: VerbContext,
   plan: ImportPlan,
   secretData: ReadonlyMap<string, string>,
+  dryRun: boolean,
 ): Promise<number> {
-  const { client } = context;
+  const all: Batch = {
+    Networks: plan.networks,
+    Secrets: plan.secrets.map(({ Spec }) => ({ ...Spec, Data: secretData.get(Spec.Name ?? "") })),
+    Configs: plan.configs.map(({ Spec }) => Spec),
+    Services: plan.services,
+  };
   const failures: string[] = [];
-  const attempt = async (what: string, act: () => Promise<unknown>) => {
+  const attempt = async (what: string, act: () => Promise<unknown>, parts: string[] = []) => {
     try {
       await act();
-      context.print(`done: ${what}`);
+      for (const part of [...parts, what]) print(`done: ${part}`);
     } catch (error) {
       if (!(error instanceof FleetError)) throw error;
       failures.push(`${what}: ${messageOf(error)}`);
     }
   };
-  for (const body of plan.networks) {
-    await attempt(`network ${body["Name"]}`, () => client.post("/networks/create", { body }));
+  const deploy = (stack: string, body: object) =>
+    client.post(`${stackPath(stack)}/import`, { body });
+  const stacks: string[] = [];
+  for (const stack of stacksOf(all)) {
+    await stackDetails(client, stack);
+    await deploy(stack, { ...batchOf(all, stack, true), DryRun: true })
+      .then(() => stacks.push(stack), (error) => {
+        // An older manager refuses every stack, so the import does not begin.
+        if (!(error instanceof FleetError) || error.kind === "unavailable") throw error;
+        failures.push(`stack ${stack}: ${error.message}`);
+      });
   }
-  for (const { Spec } of plan.secrets) {
-    const Data = secretData.get(Spec.Name ?? "");
-    const body = { ...Spec, ...(Data === undefined ? {} : { Data }) };
-    await attempt(`secret ${Spec.Name}`, () => client.post("/secrets/create", { body }));
+  if (!dryRun) {
+    const title = (kind: string, name = "") => `${kind.toLowerCase().slice(0, -1)} ${name}`;
+    const rest = batchOf(all, "");
+    for (const kind of ["Networks", "Secrets", "Configs"] as const) {
+      const path = `/${kind.toLowerCase()}/create`;
+      for (const body of rest[kind]) {
+        await attempt(title(kind, body.Name), () => client.post(path, { body }));
+      }
+    }
+    for (const { id, hostname, labels } of plan.nodes) {
+      await attempt(`labels of node ${hostname}`, async () => {
+        const node = await client.get<ApiNode>(`/nodes/${segment(id)}`);
+        await putNode(client, node, { ...node.Spec, Labels: { ...node.Spec.Labels, ...labels } });
+      });
+    }
+    for (const stack of stacks) {
+      const batch = batchOf(all, stack);
+      const parts = KINDS.flatMap((kind) => batch[kind].map(({ Name }) => title(kind, Name)));
+      await attempt(`stack ${stack}`, () => deploy(stack, batch), parts);
+    }
+    for (const spec of rest.Services) {
+      await attempt(`service ${spec.Name}`, async () => {
+        // Look up the secrets and configs by name, and replace their Swarm ids with this cluster's.
+        const held = spec.TaskTemplate?.ContainerSpec?.Privileges?.CredentialSpec?.Config;
+        const ids = await resolveReferences(client, { ...referencesOf(spec), networks: [] });
+        const body = withIds(
+          spec,
+          ids,
+          ({ ConfigID }) => ConfigID !== undefined && ConfigID === held,
+        );
+        await client.post("/services/create", { body });
+      });
+    }
   }
-  for (const { Spec } of plan.configs) {
-    await attempt(`config ${Spec.Name}`, () => client.post("/configs/create", { body: Spec }));
-  }
-  for (const { id, hostname, labels } of plan.nodes) {
-    await attempt(`labels of node ${hostname}`, async () => {
-      const node = await client.get<ApiNode>(`/nodes/${segment(id)}`);
-      await putNode(client, node, { ...node.Spec, Labels: { ...node.Spec.Labels, ...labels } });
-    });
-  }
-  for (const spec of plan.services) {
-    await attempt(`service ${spec.Name}`, async () => {
-      // Look up the secrets and configs by name, and replace their Swarm ids with this cluster's.
-      const held = spec.TaskTemplate?.ContainerSpec?.Privileges?.CredentialSpec?.Config;
-      const ids = await resolveReferences(client, { ...referencesOf(spec), networks: [] });
-      const body = withIds(
-        spec,
-        ids,
-        ({ ConfigID }) => ConfigID !== undefined && ConfigID === held,
-      );
-      await client.post("/services/create", { body });
-    });
-  }
-  for (const failure of failures) context.warn(`failed: ${failure}`);
+  for (const failure of failures) warn(`${dryRun ? "would fail" : "failed"}: ${failure}`);
   return failures.length > 0 ? EXIT.failed : EXIT.ok;
 }

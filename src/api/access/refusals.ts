@@ -54,7 +54,7 @@ export function noteRefusedRequest(
   error: unknown,
 ): void {
   if (method === "GET" || method === "HEAD") return;
-  const [, stack] = /^\/fleet\/stacks\/([^/]+)\/deploy$/.exec(path) ?? [];
+  const [, stack] = /^\/fleet\/stacks\/([^/]+)\/(?:deploy|import)$/.exec(path) ?? [];
   const what = stack === undefined
     ? { method: "request.send", about: { spec: { Name: `${method} ${path}` } } } as const
     : { method: "stack.deploy", about: { spec: { Name: stack } } } as const;

@@ -37,9 +37,11 @@ export function runsBuiltImage({ build, image }: ServiceEntry, { services }: Sta
       Object.values(services).some((one) => one.build && taggedImage(one.image ?? "") === named);
 }
 
+export const isStackName = (name: string): boolean => /^[a-zA-Z0-9][\w-]{0,62}$/.test(name);
+
 /** @throws FleetError invalid */
 export function checkStackName(name: string): void {
-  if (!/^[a-zA-Z0-9][\w-]{0,62}$/.test(name)) {
+  if (!isStackName(name)) {
     throw new FleetError(
       "invalid",
       `invalid stack name: "${name}": it becomes part of the services' names, so letters, digits, - and _ only`,

@@ -138,6 +138,21 @@ Deno.test("fleet imports the services, networks and configs of a Docker Swarm", 
         assert.equal(diff, "service shop_safe: no change\nservice shop_web: no change\n");
       });
 
+      await t.step(
+        "each import is a version with a verdict, and the first can come back",
+        async () => {
+          const history = () =>
+            lab.fleet("h1", "stack", "history", "--format", "{{.Version}} {{.Result}}", "shop");
+          await until(
+            "the leader has judged",
+            async () => /^2 converged\n1 /.test(await history()),
+          );
+          await lab.fleet("h1", "stack", "rollback", "--to", "1", "--prune", "--yes", "shop");
+          assert.match(await lab.fleet("h1", "stack", "ls"), /^shop\s+1$/m);
+          await runs("shop_web", 2);
+        },
+      );
+
       await t.step("the import has not changed the Swarm", async () => {
         assert.equal(await swarm("service", "inspect", "shop_web", "shop_safe"), before);
         await until(

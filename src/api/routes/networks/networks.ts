@@ -22,7 +22,7 @@ import type { Route } from "../route.ts";
 import { EXTERNAL_DRIVER } from "../../../model/node_networks.ts";
 
 /** The body of `POST /networks/create`. */
-const CreateRequest = obj({
+export const CreateRequest = obj({
   Name: opt(str),
   Driver: opt(str),
   Scope: opt(str),

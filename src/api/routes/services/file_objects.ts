@@ -41,7 +41,7 @@ const CompareBody = obj({ Data: str });
  * sees that message.
  * @throws FleetError invalid
  */
-function withPlainData<T extends { readonly Data?: string | undefined }>(spec: T): T {
+export function withPlainData<T extends { readonly Data?: string | undefined }>(spec: T): T {
   const fault = base64Fault(spec.Data ?? "");
   if (fault !== undefined) {
     throw new FleetError("invalid", `illegal base64 data at input byte ${fault}`);

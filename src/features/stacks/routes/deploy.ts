@@ -260,7 +260,7 @@ async function isStillOn(backend: Backend, { nodeId, subnet }: SubnetOnNode, giv
  * Sends the deployment as one call. Writes that do not fit in its entry of the log go ahead:
  * secrets and configs first, because the stack's services do not use them yet.
  */
-async function commit(backend: Backend, args: Planned["args"], signal: AbortSignal) {
+export async function commit(backend: Backend, args: Planned["args"], signal: AbortSignal) {
   const writes = [...args.writes ?? []];
   // An update also stores the old spec or data, and every write has its entry in the audit log.
   const sizeOf = (write: Write) =>

@@ -1,5 +1,6 @@
 import type { Context } from "hono";
 import { checkStack } from "../../../api/access/changes.ts";
+import { CreateRequest } from "../../../api/routes/networks/networks.ts";
 import type { RouteParts } from "../../../api/routes/parts.ts";
 import { looseBoolean } from "../../../api/routes/query.ts";
 import { read } from "../../../api/routes/read.ts";
@@ -8,7 +9,10 @@ import type { Route } from "../../../api/routes/route.ts";
 import { FleetError } from "../../../base/errors.ts";
 import { checkStackName } from "../../../core/stack/naming.ts";
 import { mountsOf } from "../../../core/stack/unnamed_volumes.ts";
+import { ConfigSpec } from "../../../model/config.ts";
 import { bool, int, list, obj, oneOf, opt, str } from "../../../model/json.ts";
+import { SecretSpec } from "../../../model/secret.ts";
+import { ServiceSpec } from "../../../model/service_spec.ts";
 import type { View } from "../../../model/view.ts";
 import { rulesOfStack, servicesOf } from "../core/data_list.ts";
 import { differencesOf } from "../core/edits.ts";
@@ -38,6 +42,13 @@ const AbortedBody = obj({ File: str, Reason: str, ...logFields });
 const VerdictBody = obj({ Result: oneOf(["converged", "failed"]), Reason: opt(str) });
 /** The keys of services in the compose file. None means all, with the stack's networks. */
 const DownBody = obj({ Services: opt(list(str)) });
+const ImportBody = obj({
+  Networks: list(CreateRequest),
+  Secrets: list(SecretSpec),
+  Configs: list(ConfigSpec),
+  Services: list(ServiceSpec),
+  DryRun: opt(bool),
+});
 
 const stackIn = (c: Context) => {
   const stack = c.req.param("stack") ?? "";
@@ -132,6 +143,16 @@ export const stackRoutes: readonly Route[] = [
     async serve(c, parts) {
       const { deployStack } = await import("./deploy.ts");
       return c.json(await deployStack(parts, stackIn(c), parts.body, c.req.raw.signal));
+    },
+  }),
+  route("POST /fleet/stacks/:stack/import", "Deploy a stack from the specs of its objects", {
+    right: "deploy",
+    body: [ImportBody, "stack"],
+    async serve(c, parts) {
+      const { importStack } = await import("./import.ts");
+      return c.json({
+        Version: await importStack(parts, stackIn(c), parts.body, c.req.raw.signal),
+      });
     },
   }),
   route("POST /fleet/stacks/:stack/down", "Remove a stack's services, and keep its history", {

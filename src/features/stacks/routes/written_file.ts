@@ -26,8 +26,11 @@ export function fileOf(view: View, stack: string, wanted?: number): string {
       `the file of version ${wanted} could not be read, and was not kept: see fleet stack history --log ${stack} ${wanted}`,
     );
   }
-  const kept = currentVersion(view, stack)?.File;
-  if (kept !== undefined) return kept;
+  return currentVersion(view, stack)?.File ?? writtenFile(view, stack);
+}
+
+/** A file made from a stack's services, with the content of `configs`. @throws FleetError not-found */
+export function writtenFile(view: View, stack: string, configs = [...view.all("config")]): string {
   const services = servicesOf(view, stack).map(({ Spec }) => shownSpec(Spec));
   if (services.length === 0) throw new FleetError("not-found", `nothing found in stack: ${stack}`);
   return configText(runningFile(stack, {
@@ -35,9 +38,7 @@ export function fileOf(view: View, stack: string, wanted?: number): string {
     networks: [...view.all("network")].map((one) =>
       networkResource(one) as unknown as ShownNetwork
     ),
-    configs: [...view.all("config")].filter((one) => stackOf(one) === stack).map(({ Spec }) =>
-      Spec
-    ),
+    configs: configs.filter((one) => stackOf(one) === stack).map(({ Spec }) => Spec),
   }));
 }
 
