@@ -20,7 +20,7 @@ export function advance(tx: Transaction, id: string): number | undefined {
   const text = (one: Deployment) => JSON.stringify(canonical(Deployment, one));
   if (text(next) !== text(before)) tx.update("deployment", next);
   if (next.Result === "converged") release(tx, next);
-  return next.Step === "done" ? undefined : wakeAtMs;
+  return next.Step === "done" || wakeAtMs === Infinity ? undefined : wakeAtMs;
 }
 
 export function withConstraints(spec: ServiceSpec, Constraints: readonly string[]): ServiceSpec {

@@ -28,6 +28,8 @@ interface Look {
   /** From when on the service meets the goal, and is stable. Infinity while it does not run. */
   readonly readyMs: number;
   readonly stableMs: number;
+  /** Whether all its tasks run and are healthy, so that it only needs time. */
+  readonly runsWell: boolean;
   readonly tasks: readonly Task[];
 }
 
@@ -51,7 +53,7 @@ export function judge(
   const failed = looks.some(hasFailed);
   const [readyMs, stableMs] = [last((one) => one.readyMs), last((one) => one.stableMs)];
   const times = [...looks.flatMap((one) => [one.readyMs, one.stableMs]), stableMs + RECOVERED_MS];
-  const wakeAtMs = Math.min(untilMs, ...times.filter((time) => time > nowMs));
+  const wakeAtMs = Math.min(...[untilMs, ...times].filter((time) => time > nowMs));
   const open = {
     ...before,
     Services: looks.map(({ progress }) => progress),
@@ -70,8 +72,8 @@ export function judge(
   const isDecided = failed && (open.ReachedAt || before.FailsFast ||
     looks.every((one) => hasFailed(one) || one.readyMs <= nowMs));
   // A deployment that has met its goal gets the time to become stable.
-  const isLate = nowMs >= untilMs && !(open.ReachedAt && stableMs < Infinity);
-  if (!isDecided && !isLate) return { next: open, wakeAtMs: Math.max(wakeAtMs, nowMs + 1) };
+  const isLate = nowMs >= untilMs && !(open.ReachedAt && looks.every((one) => one.runsWell));
+  if (!isDecided && !isLate) return end(open);
   const Reason = `did not converge within ${Math.round(before.TimeoutMs / 1000)} s`;
   const Services = looks.map(({ progress, stableMs }): Progress =>
     isDecided || progress.Reason || stableMs <= nowMs ||
@@ -93,7 +95,7 @@ function lookAt(view: View, job: Deployment, before: Progress, nowMs: number): L
   const service = view.get("service", before.ID);
   if (!service) {
     const progress = { ...kept, State: "failed", Reason: "the service was removed" } as const;
-    return { progress, readyMs: Infinity, stableMs: Infinity, tasks: [] };
+    return { progress, readyMs: Infinity, stableMs: Infinity, runsWell: false, tasks: [] };
   }
   const state = stateOf(view, service, before.Changed);
   const { tasks, sinceMs = Infinity, isHealthy } = state;
@@ -127,7 +129,7 @@ function lookAt(view: View, job: Deployment, before: Progress, nowMs: number): L
     ...(Reason && { Reason }),
     ...(Trouble && { Trouble }),
   };
-  return { progress, readyMs, stableMs, tasks };
+  return { progress, readyMs, stableMs, runsWell: isHealthy && sinceMs < Infinity, tasks };
 }
 
 /**
