@@ -47,7 +47,7 @@ export async function recordAborted(
 /** Whether the deployment has met its goal. The leader's verdict may still follow. */
 export const hasSucceeded = ({ Result, ReachedAt, Goal }: Deployment): boolean =>
   Result === "converged" ||
-  ReachedAt !== undefined && Goal !== "stable" && (Result === "deploying" || Goal === "started");
+  ReachedAt !== undefined && (Result === "deploying" || Goal === "started");
 
 interface Following {
   readonly client: ApiClient;

@@ -104,12 +104,13 @@ function lookAt(view: View, job: Deployment, before: Progress, nowMs: number): L
   const Reason = failure ?? state.sickness;
   const monitorMs = (service.Spec.UpdateConfig?.Monitor ?? 0) / 1e6 || STABLE_MS;
   const isStable = isHealthy && !failure && !(before.Changed && isRollingOut(service));
-  const stableMs = isStable ? sinceMs + (update === "completed" ? 0 : monitorMs) : Infinity;
+  const monitoredMs = sinceMs + (update === "completed" ? 0 : monitorMs);
+  const stableMs = isStable ? monitoredMs : Infinity;
   const needsHealth = job.Goal !== "started" || isAwaited(view, job, before.Name);
   const readyMs = failure || update === "rollback_started" || needsHealth && !isHealthy
     ? Infinity
     : job.Goal === "stable" || before.Changed && service.Spec.UpdateConfig
-    ? (isHealthy ? stableMs : sinceMs + monitorMs)
+    ? (before.Changed && state.hasOldTasks ? Infinity : monitoredMs)
     : sinceMs + (before.Changed ? QUICK_MS : 0);
   const State = update === "rollback_completed"
     ? "rolled-back"

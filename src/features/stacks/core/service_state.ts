@@ -17,6 +17,8 @@ export interface ServiceState {
   /** Since when all its tasks run, or have done their work. */
   readonly sinceMs: number | undefined;
   readonly isHealthy: boolean;
+  /** Whether its update has yet to replace some tasks. */
+  readonly hasOldTasks: boolean;
   /** Why waiting longer would not help. `sickness` counts only for a client that waits for health. */
   readonly failure: string | undefined;
   readonly sickness: string | undefined;
@@ -25,18 +27,21 @@ export interface ServiceState {
 /** @param isChanged an unchanged service has the update status of an earlier deployment */
 export function stateOf(view: View, service: Service, isChanged: boolean): ServiceState {
   const run = service.JobStatus?.JobIteration.Index ?? 0;
-  const tasks = [...view.tasksOfService(service.ID)].filter((task) => {
-    const node = view.get("node", task.NodeID ?? "");
-    const isLost = node?.Status.State === "down" && task.Status.State !== "complete";
-    return !isLost && (task.JobIteration?.Index ?? 0) === run && !isDirty(service, task, node);
+  const nodeOf = ({ NodeID = "" }: Task) => view.get("node", NodeID);
+  const all = [...view.tasksOfService(service.ID)].filter((task) => {
+    const isLost = nodeOf(task)?.Status.State === "down" && task.Status.State !== "complete";
+    return !isLost && (task.JobIteration?.Index ?? 0) === run;
   });
-  const wanted = tasks.filter(({ DesiredState }) => ["ready", "running"].includes(DesiredState));
+  const tasks = all.filter((task) => !isDirty(service, task, nodeOf(task)));
+  const isWanted = ({ DesiredState }: Task) => ["ready", "running"].includes(DesiredState);
+  const wanted = tasks.filter(isWanted);
   return {
     tasks,
     sinceMs: isJobMode(modeOf(service.Spec))
       ? (hasCompleted(service, tasks) ? 0 : undefined)
       : runsSince(service, tasks, wanted),
     isHealthy: !wanted.some(({ Status }) => poorHealth(Status)),
+    hasOldTasks: isRollingOut(service) && all.filter(isWanted).length > wanted.length,
     failure: (isChanged ? updateFailure(service) : undefined) ?? taskFailure(view, service, tasks),
     sickness: healthFailure(tasks),
   };
