@@ -101,12 +101,12 @@ function lookAt(view: View, job: Deployment, before: Progress, nowMs: number): L
   const { tasks, sinceMs = Infinity, isHealthy } = state;
   const update = before.Changed ? service.UpdateStatus?.State : undefined;
   const failure = state.failure ?? crashOf(job, before, service, state, nowMs);
-  const Reason = failure ?? state.sickness;
+  const needsHealth = job.Goal !== "started" || isAwaited(view, job, before.Name);
+  const Reason = failure ?? (needsHealth || job.ReachedAt ? state.sickness : undefined);
   const monitorMs = (service.Spec.UpdateConfig?.Monitor ?? 0) / 1e6 || STABLE_MS;
   const isStable = isHealthy && !failure && !(before.Changed && isRollingOut(service));
   const monitoredMs = sinceMs + (update === "completed" ? 0 : monitorMs);
   const stableMs = isStable ? monitoredMs : Infinity;
-  const needsHealth = job.Goal !== "started" || isAwaited(view, job, before.Name);
   const readyMs = failure || update === "rollback_started" || needsHealth && !isHealthy
     ? Infinity
     : job.Goal === "stable" || before.Changed && service.Spec.UpdateConfig
