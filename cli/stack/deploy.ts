@@ -109,7 +109,7 @@ export async function deployFiles(
     ...{ ...input.request, ...log, Folder: { ...Folder, Built }, Prune: prune },
     Resolve: flags.resolveImage ?? "always",
     SendLogins: flags.withRegistryAuth === true,
-    Goal: takeover ? "stable" : flags.until ?? "stable",
+    Goal: flags.until ?? "stable",
     ...(timeout && { TimeoutMs: Math.ceil(timeout / 1e6) }),
     ...(selection && { Selection: selection }),
     ...(takeover && { Takeover: takeoverRequest(takeover) }),

@@ -19,7 +19,7 @@ export function advance(tx: Transaction, id: string): number | undefined {
     : judge(tx, before, tx.nowMs);
   const text = (one: Deployment) => JSON.stringify(canonical(Deployment, one));
   if (text(next) !== text(before)) tx.update("deployment", next);
-  if (next.Result === "converged") release(tx, next);
+  if (next.ReachedAt) release(tx, next);
   return next.Step === "done" || wakeAtMs === Infinity ? undefined : wakeAtMs;
 }
 

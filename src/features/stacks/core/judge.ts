@@ -109,7 +109,7 @@ function lookAt(view: View, job: Deployment, before: Progress, nowMs: number): L
   const stableMs = isStable ? monitoredMs : Infinity;
   const readyMs = failure || update === "rollback_started" || needsHealth && !isHealthy
     ? Infinity
-    : job.Goal === "stable" || before.Changed && service.Spec.UpdateConfig
+    : job.Goal === "stable" || job.FailsFast || before.Changed && service.Spec.UpdateConfig
     ? (before.Changed && state.hasOldTasks ? Infinity : monitoredMs)
     : sinceMs + (before.Changed ? QUICK_MS : 0);
   const State = update === "rollback_completed"

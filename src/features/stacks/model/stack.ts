@@ -94,7 +94,7 @@ const Progress = obj({
   Changed: bool,
   /** The version of the spec that the deployment has left. */
   Spec: int,
-  /** A constraint that lasts until the takeover has converged. */
+  /** A constraint that lasts until the takeover has met its goal. */
   Held: opt(str),
   /** `ready` meets the deployment's goal. */
   State: oneOf(["waiting", "ready", "failed", "rolled-back"]),
