@@ -44,7 +44,7 @@ export async function followDeployment(
   } finally {
     stopListening();
   }
-  if (hasSucceeded(record)) {
+  if (hasSucceeded(record, first.Goal)) {
     print(`Stack ${stack} converged`);
     return EXIT.ok;
   }

@@ -44,10 +44,16 @@ export async function recordAborted(
   await client.post(`${stackPath(stack)}/aborted`, { body }).catch(() => {});
 }
 
-/** Whether the deployment has met its goal. The leader's verdict may still follow. */
-export const hasSucceeded = ({ Result, ReachedAt, Goal }: Deployment): boolean =>
+const GOALS: readonly Deployment["Goal"][] = ["started", "healthy", "stable"];
+
+/**
+ * Whether the deployment has met a client's goal. The leader's verdict may still follow.
+ * @param goal differs from the record's if another client has joined the deployment
+ */
+export const hasSucceeded = ({ Result, ReachedAt, Goal }: Deployment, goal = Goal): boolean =>
   Result === "converged" ||
-  ReachedAt !== undefined && (Result === "deploying" || Goal === "started");
+  ReachedAt !== undefined && GOALS.indexOf(Goal) >= GOALS.indexOf(goal) &&
+    (Result === "deploying" || goal === "started");
 
 interface Following {
   readonly client: ApiClient;
@@ -69,7 +75,7 @@ export async function follow(
   let [record, failures, changedMs] = [first, 0, env.now()];
   for (;;) {
     show?.(record);
-    if (record.Result !== "deploying" || hasSucceeded(record)) return record;
+    if (record.Result !== "deploying" || hasSucceeded(record, first.Goal)) return record;
     if (env.now() > changedMs + record.TimeoutMs + MAX_LATE_MS) {
       throw new FleetError("timeout", `no leader has judged ${first.Stack}: see "fleet doctor"`);
     }
