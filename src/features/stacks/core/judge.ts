@@ -138,7 +138,7 @@ function lookAt(view: View, job: Deployment, before: Progress, nowMs: number): L
  * Afterwards it counts until the task that followed has run for a while.
  */
 function crashOf(
-  { ReachedAt, FailsFast }: Deployment,
+  { ReachedAt, FailsFast, Services }: Deployment,
   { Changed }: Progress,
   { Spec, Schedule }: Service,
   { tasks, sinceMs = Infinity }: ServiceState,
@@ -154,7 +154,9 @@ function crashOf(
       ? "its tasks keep failing"
       : undefined;
   }
-  if (!Changed || Schedule || sinceMs + RECOVERED_MS <= nowMs) return undefined;
+  // A deployment that changes nothing must not clear the record of a version that crashes.
+  const counts = Changed || !Services.some((one) => one.Changed);
+  if (!counts || Schedule || sinceMs + RECOVERED_MS <= nowMs) return undefined;
   const crash = ended.find((task) =>
     task.RunningAt && timeMs(task.Status.Timestamp) >= timeMs(ReachedAt)
   );

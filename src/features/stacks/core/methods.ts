@@ -102,8 +102,8 @@ export const methods: Handlers<keyof Methods> = {
       const service = tx.byName("service", one.Name);
       if (!service) return [];
       const Spec = service.SpecVersion?.Index ?? 0;
-      const was = open?.Step !== "done" &&
-        open?.Services.find((old) => old.ID === service.ID && old.Spec === Spec);
+      const was = open?.Result === "deploying" &&
+        open.Services.find((old) => old.ID === service.ID && old.Spec === Spec);
       return [{ ...one, ID: service.ID, Spec, ...was, State: "waiting" }];
     });
     const job = { ...newJob(tx, name, args.job), Services };
