@@ -45,12 +45,17 @@ function stop(tx: Transaction, job: Deployment): Deployment {
   const busy = Services.flatMap(({ ID }) => [...tx.tasksOfService(ID)])
     .filter(({ Status }) => !isTerminal(Status.State))
     .flatMap(({ NodeID = "" }) => tx.get("node", NodeID) ?? []);
-  if (busy.some(({ Status }) => Status.State !== "down")) {
+  // The store soon forgets the tasks of a node that is down, so the record keeps the warning.
+  const lost = busy.filter(({ Status }) => Status.State === "down")
+    .map((node) => `node ${nodeName(node)} is down: it stops its tasks when it is back`);
+  const Warnings = [...new Set([...job.Warnings ?? [], ...lost])];
+  if (lost.length < busy.length) {
+    const open = { ...job, ...(Warnings.length > 0 && { Warnings }) };
     const Reason = `tasks of ${Stack} have not stopped: see "fleet stack ps ${Stack}"`;
-    return tx.nowMs < timeMs(job.Until) ? job : { ...job, Step: "done", Result: "failed", Reason };
+    return tx.nowMs < timeMs(job.Until)
+      ? open
+      : { ...open, Step: "done", Result: "failed", Reason };
   }
-  const Warnings = [...new Set(busy.map(nodeName))]
-    .map((name) => `node ${name} is down: it stops its tasks when it is back`);
   for (const id of Networks) {
     const name = tx.get("network", id)?.Spec.Name;
     try {

@@ -120,7 +120,14 @@ export const methods: Handlers<keyof Methods> = {
     const Services = going.map(({ ID, Spec: { Name = "" } }): Progress => (
       { ID, Name, Changed: true, Spec: 0, State: "waiting" }
     ));
-    const job = { ...newJob(tx, name, { TimeoutMs }), Services, Networks: networks };
+    // A second `fleet down` also waits for the tasks that the first one stops.
+    const last = currentDeployment(tx, name);
+    const open = last?.Step === "stop" ? last : undefined;
+    const job = {
+      ...newJob(tx, name, { TimeoutMs: Math.max(TimeoutMs, open?.TimeoutMs ?? 0) }),
+      Services: [...open?.Services ?? [], ...Services],
+      Networks: [...new Set([...open?.Networks ?? [], ...networks])],
+    };
     return { deployment: start(tx, { ID: recordId(name, "down"), ...job, Step: "stop" }) };
   },
   "stack.cancel"({ tx }, { name }) {
