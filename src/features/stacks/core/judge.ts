@@ -16,6 +16,8 @@ import type { ServiceState } from "./service_state.ts";
 const STABLE_MS = 5_000;
 /** What `fleet up` waits: long enough to notice a program that refuses its settings. */
 const QUICK_MS = 1_000;
+/** An update ends within this time after its last monitor time, unless its delay is longer. */
+const UPDATE_END_MS = 1_000;
 /** For this long after the verdict, a crash or a recovery still changes it. */
 const WATCH_MS = 300_000;
 /** A failed deployment has recovered once all tasks have run for this long. */
@@ -104,13 +106,14 @@ function lookAt(view: View, job: Deployment, before: Progress, nowMs: number): L
   const needsHealth = job.Goal !== "started" || isAwaited(view, job, before.Name);
   const Reason = failure ?? (needsHealth || job.ReachedAt ? state.sickness : undefined);
   const monitorMs = (service.Spec.UpdateConfig?.Monitor ?? 0) / 1e6 || STABLE_MS;
-  const isStable = isHealthy && !failure && !(before.Changed && isRollingOut(service));
+  const isUpdating = before.Changed && isRollingOut(service);
+  const isStable = isHealthy && !failure && !isUpdating;
   const monitoredMs = sinceMs + (update === "completed" ? 0 : monitorMs);
   const stableMs = isStable ? monitoredMs : Infinity;
   const readyMs = failure || update === "rollback_started" || needsHealth && !isHealthy
     ? Infinity
     : job.Goal === "stable" || job.FailsFast || before.Changed && service.Spec.UpdateConfig
-    ? (before.Changed && state.hasOldTasks ? Infinity : monitoredMs)
+    ? (isUpdating ? (state.hasOldTasks ? Infinity : monitoredMs + UPDATE_END_MS) : monitoredMs)
     : sinceMs + (before.Changed ? QUICK_MS : 0);
   const State = update === "rollback_completed"
     ? "rolled-back"
