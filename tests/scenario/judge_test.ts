@@ -332,7 +332,7 @@ Deno.test("judge: a takeover gives up on a crash loop, without waiting for other
 Deno.test("judge: a cancelled update stands still, and the same file continues it", async () => {
   await using world = await StackWorld.start();
   const deploy = { replicas: 3, update_config: { delay: "20s" } };
-  const cancel = () => world.client.ask("POST", "/fleet/stacks/shop/cancel");
+  const cancel = () => world.client.cancel("shop");
   await run(world, web("app:1", deploy));
   await assert.rejects(cancel(), /409 .*no deployment of shop is under way/);
   const first = await world.deploy(web("app:2", deploy));

@@ -16,8 +16,9 @@ const QUICK_SEEDS = 2;
 
 Deno.test("control plane: after the faults end, the cluster reaches its desired state", async () => {
   for (let seed = 1; seed <= QUICK_SEEDS; seed++) {
-    const { failure } = await simulateControl(drawControlOptions(seed, 10));
+    const { failure, deployments } = await simulateControl(drawControlOptions(seed, 10));
     assert.equal(failure, undefined, `deno task sim-control --nodes 10 --seed ${seed}`);
+    assert.ok(deployments > 0);
   }
 });
 

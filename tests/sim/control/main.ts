@@ -42,9 +42,11 @@ async function playOne(seed: number): Promise<void> {
 async function playMany(from: number, count: number): Promise<void> {
   const started = performance.now();
   const sum = { failed: 0, tasks: 0, entries: 0, elections: 0, faults: 0, virtualMs: 0, healMs: 0 };
+  let deployments = 0;
   for (let seed = from; seed < from + count; seed++) {
     const result = await simulateControl(drawControlOptions(seed, nodes));
     sum.tasks += result.tasks;
+    deployments += result.deployments;
     sum.entries += result.entries;
     sum.elections += result.elections;
     sum.virtualMs += result.virtualMs;
@@ -63,7 +65,7 @@ async function playMany(from: number, count: number): Promise<void> {
       `${
         (sum.virtualMs / 3_600_000).toFixed(1)
       } virtual hours, ${sum.tasks} tasks, ${sum.entries} entries, ` +
-      `${sum.elections} elections, ${sum.faults} faults, all as wanted within ${
+      `${deployments} deployments, ${sum.elections} elections, ${sum.faults} faults, all as wanted within ${
         sum.healMs / 1000
       } s`,
   );

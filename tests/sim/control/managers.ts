@@ -47,6 +47,9 @@ export class Managers {
   /** The control methods that have succeeded, whether a person or the leader called them. */
   readonly performed = new Set<ControlMethod>();
 
+  /** Called when the leader proposes an entry. */
+  onPropose: () => void = () => {};
+
   readonly newStore: () => MemoryStore;
   /** Tells a leader with volumes whether a machine is up, with or without its agent. */
   machineAnswers: (address: string) => boolean = () => false;
@@ -92,12 +95,13 @@ export class Managers {
 
   /**
    * Deposes the current leader and elects another member. With `crashed`, the old leader crashes.
+   * @param survive whether its uncommitted entries are committed; by default, chance decides
    */
-  async elect(crashed: boolean): Promise<void> {
+  async elect(crashed: boolean, survive?: boolean): Promise<void> {
     const old = this.leader;
     const others = this.#members.filter((member) => member !== old);
     const next = others[Math.floor(this.#random.float() * others.length)]!;
-    if (old) await old.lose(crashed);
+    if (old) await old.lose(crashed, survive);
     this.elections++;
     next.lead();
   }
@@ -234,7 +238,7 @@ class Member implements Proposer {
   }
 
   /** Makes this manager step down as leader. With `crashed`, it also loses its store. */
-  async lose(crashed: boolean): Promise<void> {
+  async lose(crashed: boolean, survive?: boolean): Promise<void> {
     const group = this.#group;
     if (!group) return;
     this.#group = undefined;
@@ -243,8 +247,9 @@ class Member implements Proposer {
     const waiting = this.#waiting;
     this.#waiting = [];
     // Any prefix of the uncommitted entries may survive in the new leader's log.
-    const survive = Math.floor(this.#all.random.float() * (waiting.length + 1));
-    for (const { data } of waiting.slice(0, survive)) this.#all.append(data);
+    const share = survive === undefined ? this.#all.random.float() : Number(survive);
+    const kept = Math.floor(share * (waiting.length + 1));
+    for (const { data } of waiting.slice(0, kept)) this.#all.append(data);
     for (const { reject } of waiting) {
       reject(new FleetError("unavailable", "the lead was lost before the change was committed"));
     }
@@ -259,6 +264,7 @@ class Member implements Proposer {
       return Promise.reject(new FleetError("unavailable", "this manager does not lead"));
     }
     const term = this.#term;
+    this.#all.onPropose();
     return new Promise((resolve, reject) => {
       const entry = { data, reject };
       this.#waiting.push(entry);

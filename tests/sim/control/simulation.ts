@@ -1,14 +1,19 @@
-import { FleetError, messageOf } from "../../../src/base/errors.ts";
+import { FleetError, kindOf, messageOf } from "../../../src/base/errors.ts";
 import { randomInt, SeededRandom } from "../../../src/base/random.ts";
 import { initialClusterSpec } from "../../../src/core/control/cluster.ts";
 import { CLUSTER_DEFAULTS } from "../../../src/model/cluster.ts";
+import { levelsOf } from "../../../src/model/levels.ts";
 import { isTerminal } from "../../../src/model/task_state.ts";
+import { FEATURES } from "../../../src/wiring/features.ts";
 import { deviations, OrchestrationChecker } from "../../support/orchestration_checker.ts";
 import { AsyncTime } from "./async_time.ts";
 import { Managers } from "./managers.ts";
 import { SimNode } from "./node.ts";
 import type { Weather } from "./node.ts";
 import type { ControlFault, ControlOptions } from "./options.ts";
+import { StackChecker } from "./stacks/checker.ts";
+import { StackClient } from "./stacks/client.ts";
+import { changeStack } from "./stacks/workload.ts";
 import { change, drawService, heal } from "./workload.ts";
 
 /**
@@ -35,6 +40,7 @@ export interface ControlResult {
   readonly entries: number;
   readonly elections: number;
   readonly tasks: number;
+  readonly deployments: number;
   readonly faults: ReadonlyMap<ControlFault, number>;
   /** Digest of all changes to the store; the same seed always gives the same digest. */
   readonly digest: number;
@@ -54,6 +60,8 @@ class Run {
   readonly #time = new AsyncTime();
   readonly #managers: Managers;
   readonly #nodes: SimNode[];
+  readonly #client: StackClient;
+  readonly #stacks: StackChecker;
   readonly #weather: Weather = { calm: false };
   readonly #counts = new Map<ControlFault, number>();
   /** Machines that never come back. */
@@ -62,15 +70,19 @@ class Run {
   #storm = false;
   #digest = 0;
   #tasks = 0;
+  #deployments = 0;
 
   constructor(options: ControlOptions) {
     this.#options = options;
     this.#random = new SeededRandom(options.seed);
     this.#managers = new Managers(this.#time, this.#random, options.managers);
     new OrchestrationChecker(this.#managers.truth);
+    this.#stacks = new StackChecker(this.#managers.truth);
+    this.#client = new StackClient(this.#managers, "n001", (call) => this.#passDuringCall(call));
     this.#managers.truth.onApply((changes) => {
       for (const { op, table, object } of changes) {
         if (op === "create" && table === "task") this.#tasks++;
+        if (op === "create" && table === "deployment") this.#deployments++;
         for (const char of object.ID + op) {
           this.#digest = (this.#digest * 31 + char.charCodeAt(0)) | 0;
         }
@@ -84,6 +96,7 @@ class Run {
           random: new SeededRandom(this.#random.uint32()),
           managers: this.#managers,
           weather: this.#weather,
+          levels: levelsOf(FEATURES),
         }),
     );
   }
@@ -102,12 +115,13 @@ class Run {
       await this.#end();
     }
     return {
-      failure: this.#failure ?? this.#managers.failure,
+      failure: this.#stacks.failure ?? this.#failure ?? this.#managers.failure,
       healMs,
       virtualMs: this.#time.monotonic(),
       entries: this.#managers.entries,
       elections: this.#managers.elections,
       tasks: this.#tasks,
+      deployments: this.#deployments,
       faults: this.#counts,
       digest: this.#digest,
     };
@@ -171,12 +185,32 @@ class Run {
     throw new Error("a change was refused for want of a leader again and again");
   }
 
+  /** If leaders crash in this run, some do so while they have a call for a stack. */
+  async #passDuringCall<T>(call: Promise<T>): Promise<T> {
+    call.catch(() => {});
+    if (this.#options.faults.includes("leader crash") && this.#random.float() < 0.25) {
+      await this.#time.pass(randomInt(this.#random, 20));
+      await this.#fault("leader crash");
+    }
+    return await this.#passWhile("a call for a stack", call);
+  }
+
+  /** Nobody repeats a request that has lost its leader: it must be whole or absent. */
+  async #changeStack(): Promise<void> {
+    await changeStack(this.#client, this.#managers.truth, this.#random).catch((error) => {
+      // A verdict can come just before the request to cancel.
+      const isLate = messageOf(error).includes("is under way");
+      if (kindOf(error) !== "unavailable" && !isLate) throw error;
+    });
+  }
+
   async #weatherTheStorm(): Promise<void> {
-    const { stormMs, faultEveryMs, changeEveryMs, faults, nodes } = this.#options;
+    const { stormMs, faultEveryMs, changeEveryMs, deployEveryMs, faults, nodes } = this.#options;
     this.#storm = true;
     const end = this.#time.monotonic() + stormMs;
     let nextFault = this.#time.monotonic();
     let nextChange = nextFault;
+    let nextDeployment = nextFault;
     const soon = (everyMs: number) => this.#time.monotonic() + this.#random.float() * 2 * everyMs;
     while (this.#time.monotonic() < end) {
       if (faults.length > 0 && this.#time.monotonic() >= nextFault) {
@@ -187,7 +221,11 @@ class Run {
         await this.#ask(() => change(this.#managers, this.#random, nodes));
         nextChange = soon(changeEveryMs);
       }
-      const until = Math.min(end, nextFault, nextChange);
+      if (this.#time.monotonic() >= nextDeployment) {
+        await this.#changeStack();
+        nextDeployment = soon(deployEveryMs);
+      }
+      const until = Math.min(end, nextFault, nextChange, nextDeployment);
       await this.#time.pass(Math.max(1, until - this.#time.monotonic()));
       if (this.#managers.failure) throw new Error(this.#managers.failure);
     }
@@ -299,7 +337,7 @@ class Run {
     const { truth } = this.#managers;
     const wrong = [...truth.all("service")].flatMap((service) =>
       deviations(truth, service, this.#dead)
-    );
+    ).concat(this.#stacks.open());
     for (const { id, executor } of this.#nodes) {
       if (this.#dead.has(id)) continue;
       const wanted = [...truth.tasksOfNode(id)]

@@ -1,5 +1,6 @@
 import { randomInt } from "../../../src/base/random.ts";
 import type { SeededRandom } from "../../../src/base/random.ts";
+import { STACK_LABEL } from "../../../src/core/stack/naming.ts";
 import type { Service } from "../../../src/model/service.ts";
 import { modeOf } from "../../../src/model/service.ts";
 import type { ServiceSpec, UpdateConfig } from "../../../src/model/service_spec.ts";
@@ -10,8 +11,14 @@ const SECOND_NS = 1e9;
 const CPU = 1e9;
 const IMAGES = ["good:1", "good:2", "good:3", "good:4", "bad:1", "crash:1"];
 
-const pick = <T>(random: SeededRandom, items: readonly T[]): T =>
+export const pick = <T>(random: SeededRandom, items: readonly T[]): T =>
   items[randomInt(random, items.length)]!;
+
+export const stackOf = ({ Spec }: Service): string | undefined => Spec.Labels?.[STACK_LABEL];
+
+/** The services outside of stacks, which only deployments change. */
+const singleServices = (view: View): Service[] =>
+  [...view.all("service")].filter((service) => stackOf(service) === undefined);
 
 /** A random service with plausible settings. */
 export function drawService(random: SeededRandom, name: string, nodes: number): ServiceSpec {
@@ -74,7 +81,7 @@ export async function change(
   nodes: number,
 ): Promise<void> {
   const { truth } = managers;
-  const services = [...truth.all("service")].sort((a, b) => a.ID < b.ID ? -1 : 1);
+  const services = singleServices(truth).sort((a, b) => a.ID < b.ID ? -1 : 1);
   const service = services.length > 0 ? pick(random, services) : undefined;
   const at = random.float();
   const number = randomInt(random, 1_000_000);
@@ -126,7 +133,7 @@ function forced(spec: ServiceSpec): ServiceSpec {
  * reservations, because the cluster may not be able to satisfy these requirements.
  */
 export async function heal(managers: Managers, view: View): Promise<void> {
-  for (const { ID } of [...view.all("service")]) {
+  for (const { ID } of singleServices(view)) {
     const service = view.get("service", ID);
     if (!service) continue;
     await update(managers, service, ({ EndpointSpec: _, ...spec }) => ({

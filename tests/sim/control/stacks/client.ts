@@ -47,7 +47,11 @@ export class StackClient {
   async rollBack(stack: string, From: number): Promise<DeployAnswer> {
     const path = `/fleet/stacks/${stack}/versions/${From}`;
     const { File } = await this.ask<{ File: string }>("GET", path);
-    return await this.deploy(stack, { File, From, Prune: true });
+    return await this.deploy(stack, { File, From, Prune: true, TimeoutMs: 60_000 });
+  }
+
+  cancel(stack: string): Promise<void> {
+    return this.ask("POST", `/fleet/stacks/${stack}/cancel`);
   }
 
   /** Undefined if nothing of the stack is up. */

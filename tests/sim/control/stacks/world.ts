@@ -35,8 +35,8 @@ export class StackWorld {
   /** The programs of images, asked for each task. */
   readonly programs: Record<string, (task: Task) => Program> = {};
 
-  private constructor(nodes: number, seed: number) {
-    const random = new SeededRandom(seed);
+  private constructor(nodes: number) {
+    const random = new SeededRandom(1);
     const managers = this.managers = new Managers(this.time, random, 3);
     const weather = { calm: true, instant: true };
     const options = { clock: this.time, random, managers, weather, levels: levelsOf(FEATURES) };
@@ -48,8 +48,8 @@ export class StackWorld {
     this.client = new StackClient(managers, "n1", (work) => this.passWhile(work));
   }
 
-  static async start(nodes = 1, seed = 1): Promise<StackWorld> {
-    const world = new StackWorld(nodes, seed);
+  static async start(nodes = 1): Promise<StackWorld> {
+    const world = new StackWorld(nodes);
     world.managers.start();
     await world.passWhile(world.managers.write((tx) => {
       tx.create("cluster", {
