@@ -16,6 +16,8 @@ import type { ServiceState } from "./service_state.ts";
 const STABLE_MS = 5_000;
 /** What `fleet up` waits: long enough to notice a program that refuses its settings. */
 const QUICK_MS = 1_000;
+/** An update ends within this time after its last monitor time, unless its delay is longer. */
+const UPDATE_END_MS = 1_000;
 /** For this long after the verdict, a crash or a recovery still changes it. */
 const WATCH_MS = 300_000;
 /** A failed deployment has recovered once all tasks have run for this long. */
@@ -28,6 +30,8 @@ interface Look {
   /** From when on the service meets the goal, and is stable. Infinity while it does not run. */
   readonly readyMs: number;
   readonly stableMs: number;
+  /** Whether all its tasks run and are healthy, so that it only needs time. */
+  readonly runsWell: boolean;
   readonly tasks: readonly Task[];
 }
 
@@ -51,7 +55,7 @@ export function judge(
   const failed = looks.some(hasFailed);
   const [readyMs, stableMs] = [last((one) => one.readyMs), last((one) => one.stableMs)];
   const times = [...looks.flatMap((one) => [one.readyMs, one.stableMs]), stableMs + RECOVERED_MS];
-  const wakeAtMs = Math.min(untilMs, ...times.filter((time) => time > nowMs));
+  const wakeAtMs = Math.min(...[untilMs, ...times].filter((time) => time > nowMs));
   const open = {
     ...before,
     Services: looks.map(({ progress }) => progress),
@@ -70,8 +74,8 @@ export function judge(
   const isDecided = failed && (open.ReachedAt || before.FailsFast ||
     looks.every((one) => hasFailed(one) || one.readyMs <= nowMs));
   // A deployment that has met its goal gets the time to become stable.
-  const isLate = nowMs >= untilMs && !(open.ReachedAt && stableMs < Infinity);
-  if (!isDecided && !isLate) return { next: open, wakeAtMs: Math.max(wakeAtMs, nowMs + 1) };
+  const isLate = nowMs >= untilMs && !(open.ReachedAt && looks.every((one) => one.runsWell));
+  if (!isDecided && !isLate) return end(open);
   const Reason = `did not converge within ${Math.round(before.TimeoutMs / 1000)} s`;
   const Services = looks.map(({ progress, stableMs }): Progress =>
     isDecided || progress.Reason || stableMs <= nowMs ||
@@ -93,21 +97,23 @@ function lookAt(view: View, job: Deployment, before: Progress, nowMs: number): L
   const service = view.get("service", before.ID);
   if (!service) {
     const progress = { ...kept, State: "failed", Reason: "the service was removed" } as const;
-    return { progress, readyMs: Infinity, stableMs: Infinity, tasks: [] };
+    return { progress, readyMs: Infinity, stableMs: Infinity, runsWell: false, tasks: [] };
   }
   const state = stateOf(view, service, before.Changed);
   const { tasks, sinceMs = Infinity, isHealthy } = state;
   const update = before.Changed ? service.UpdateStatus?.State : undefined;
   const failure = state.failure ?? crashOf(job, before, service, state, nowMs);
-  const Reason = failure ?? state.sickness;
-  const monitorMs = (service.Spec.UpdateConfig?.Monitor ?? 0) / 1e6 || STABLE_MS;
-  const isStable = isHealthy && !failure && !(before.Changed && isRollingOut(service));
-  const stableMs = isStable ? sinceMs + (update === "completed" ? 0 : monitorMs) : Infinity;
   const needsHealth = job.Goal !== "started" || isAwaited(view, job, before.Name);
+  const Reason = failure ?? (needsHealth || job.ReachedAt ? state.sickness : undefined);
+  const monitorMs = (service.Spec.UpdateConfig?.Monitor ?? 0) / 1e6 || STABLE_MS;
+  const isUpdating = before.Changed && isRollingOut(service);
+  const isStable = isHealthy && !failure && !isUpdating;
+  const monitoredMs = sinceMs + (update === "completed" ? 0 : monitorMs);
+  const stableMs = isStable ? monitoredMs : Infinity;
   const readyMs = failure || update === "rollback_started" || needsHealth && !isHealthy
     ? Infinity
-    : job.Goal === "stable" || before.Changed && service.Spec.UpdateConfig
-    ? (isHealthy ? stableMs : sinceMs + monitorMs)
+    : job.Goal === "stable" || job.FailsFast || before.Changed && service.Spec.UpdateConfig
+    ? (isUpdating ? (state.hasOldTasks ? Infinity : monitoredMs + UPDATE_END_MS) : monitoredMs)
     : sinceMs + (before.Changed ? QUICK_MS : 0);
   const State = update === "rollback_completed"
     ? "rolled-back"
@@ -127,7 +133,7 @@ function lookAt(view: View, job: Deployment, before: Progress, nowMs: number): L
     ...(Reason && { Reason }),
     ...(Trouble && { Trouble }),
   };
-  return { progress, readyMs, stableMs, tasks };
+  return { progress, readyMs, stableMs, runsWell: isHealthy && sinceMs < Infinity, tasks };
 }
 
 /**
@@ -135,7 +141,7 @@ function lookAt(view: View, job: Deployment, before: Progress, nowMs: number): L
  * Afterwards it counts until the task that followed has run for a while.
  */
 function crashOf(
-  { ReachedAt, FailsFast }: Deployment,
+  { ReachedAt, FailsFast, Services }: Deployment,
   { Changed }: Progress,
   { Spec, Schedule }: Service,
   { tasks, sinceMs = Infinity }: ServiceState,
@@ -151,7 +157,9 @@ function crashOf(
       ? "its tasks keep failing"
       : undefined;
   }
-  if (!Changed || Schedule || sinceMs + RECOVERED_MS <= nowMs) return undefined;
+  // A deployment that changes nothing must not clear the record of a version that crashes.
+  const counts = Changed || !Services.some((one) => one.Changed);
+  if (!counts || Schedule || sinceMs + RECOVERED_MS <= nowMs) return undefined;
   const crash = ended.find((task) =>
     task.RunningAt && timeMs(task.Status.Timestamp) >= timeMs(ReachedAt)
   );

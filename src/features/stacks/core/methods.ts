@@ -102,8 +102,8 @@ export const methods: Handlers<keyof Methods> = {
       const service = tx.byName("service", one.Name);
       if (!service) return [];
       const Spec = service.SpecVersion?.Index ?? 0;
-      const was = open?.Step !== "done" &&
-        open?.Services.find((old) => old.ID === service.ID && old.Spec === Spec);
+      const was = open?.Result === "deploying" &&
+        open.Services.find((old) => old.ID === service.ID && old.Spec === Spec);
       return [{ ...one, ID: service.ID, Spec, ...was, State: "waiting" }];
     });
     const job = { ...newJob(tx, name, args.job), Services };
@@ -120,7 +120,14 @@ export const methods: Handlers<keyof Methods> = {
     const Services = going.map(({ ID, Spec: { Name = "" } }): Progress => (
       { ID, Name, Changed: true, Spec: 0, State: "waiting" }
     ));
-    const job = { ...newJob(tx, name, { TimeoutMs }), Services, Networks: networks };
+    // A second `fleet down` also waits for the tasks that the first one stops.
+    const last = currentDeployment(tx, name);
+    const open = last?.Step === "stop" ? last : undefined;
+    const job = {
+      ...newJob(tx, name, { TimeoutMs: Math.max(TimeoutMs, open?.TimeoutMs ?? 0) }),
+      Services: [...open?.Services ?? [], ...Services],
+      Networks: [...new Set([...open?.Networks ?? [], ...networks])],
+    };
     return { deployment: start(tx, { ID: recordId(name, "down"), ...job, Step: "stop" }) };
   },
   "stack.cancel"({ tx }, { name }) {
