@@ -5,7 +5,6 @@ import { portUrl } from "../src/model/port_url.ts";
 import type { Problem } from "../src/model/problem.ts";
 import { PROXY_NAME } from "../src/model/proxy_folder.ts";
 import { ago } from "./format.ts";
-import { stackRows } from "./stack_rows.ts";
 import type { StackRow } from "./stack_rows.ts";
 import { isAbout, serviceState, state } from "./states.ts";
 import type { State } from "./states.ts";
@@ -21,12 +20,13 @@ export interface App extends StackRow {
 
 export function listApps(
   store: Store,
+  allStacks: readonly StackRow[],
   allProblems: readonly Problem[],
   allVolumes: readonly ListedVolume[],
 ): App[] {
-  const stacks = stackRows(store).map((stack) => ({ ...stack, path: `stack/${stack.name}` }));
+  const stacks = allStacks.map((stack) => ({ ...stack, path: `stack/${stack.name}` }));
   const single = store.list("service").filter(({ stack, name }) => !stack && name !== PROXY_NAME)
-    .map((one) => ({ name: one.name, services: [one], files: [], path: `service/${one.id}` }));
+    .map((one) => ({ name: one.name, services: [one], path: `service/${one.id}` }));
   const serious = allProblems.filter(({ Severity }) => Severity !== "notice");
   const uses = Map.groupBy(
     allVolumes.flatMap((volume) =>

@@ -1,5 +1,5 @@
 import type { Store } from "./store.ts";
-import { stackRows } from "./stack_rows.ts";
+import type { StackRow } from "./stack_rows.ts";
 
 export interface Found {
   readonly kind: string;
@@ -13,7 +13,7 @@ const MAX_FOUND = 12;
  * Searches services, stacks, nodes, networks and secrets. An object matches if every word of `text`
  * occurs in its kind or its name. Names that begin with the first word are listed first.
  */
-export function findAll(store: Store, text: string): readonly Found[] {
+export function findAll(store: Store, stacks: readonly StackRow[], text: string): readonly Found[] {
   const words = text.toLowerCase().split(/\s+/).filter(Boolean);
   if (words.length === 0) return [];
   const list = (kind: string, path: string, rows: readonly { id: string; name: string }[]) =>
@@ -21,7 +21,7 @@ export function findAll(store: Store, text: string): readonly Found[] {
   const on = (page: string) => ({ name }: { name: string }) => ({ id: page, name });
   const all = [
     ...list("service", "service/", store.list("service")),
-    ...list("stack", "stack/", stackRows(store).map(({ name }) => ({ id: name, name }))),
+    ...list("stack", "stack/", stacks.map(({ name }) => ({ id: name, name }))),
     ...list("node", "node/", store.list("node")),
     ...list("network", "", store.list("network").map(on("networks"))),
     ...list("secret", "", store.list("secret").map(on("files"))),

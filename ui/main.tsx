@@ -29,14 +29,18 @@ import { Icon } from "./parts/icon.tsx";
 import { Menu, pageName } from "./parts/menu.tsx";
 import { Overview } from "./pages/overview.tsx";
 import { Topology } from "./pages/topology.tsx";
-import { Badge, Empty, Failure, Skeleton } from "./parts/basics.tsx";
+import { Badge, Empty, Failure, Skeleton, WhenLoaded } from "./parts/basics.tsx";
 import { Finder } from "./parts/finder.tsx";
 import { Lazy, preload } from "./parts/lazy.tsx";
 import { span } from "./format.ts";
+import { KeptStacks, stacksKey } from "./stack_rows.ts";
+import type { ListedStack } from "../src/features/stacks/model/request.ts";
 import { store } from "./store.ts";
 
 /** Time alone begins and ends some problems, so the feed cannot announce them. */
 const PROBLEMS_EVERY_MS = 2_000;
+/** These pages would take a stack whose versions are not loaded for one that has none. */
+const NEED_STACKS = ["stacks", "stack", "domains"];
 
 /** Maps each subpage to the menu entry that it belongs to. */
 const BELONGS: Readonly<Record<string, string>> = {
@@ -93,6 +97,10 @@ function Shell() {
       isOver ? { Problems: [], Fine: [] } : await getJson("/api/fleet/problems", signal),
     PROBLEMS_EVERY_MS,
   );
+  const stacks = useLoaded<ListedStack[]>(
+    `${stacksKey(store)} ${isOver}`,
+    async (signal) => isOver ? [] : await getJson("/api/fleet/stacks", signal),
+  );
   const session = currentSession();
   useEffect(() => {
     store.start();
@@ -112,7 +120,7 @@ function Shell() {
     scrollTo(0, 0);
   }, [page]);
   if (isOver) return <LoggedOut message="Your session has ended." />;
-  return (
+  const shell = (
     <div class={link.kind === "lost" || link.kind === "refused" ? "shell stale" : "shell"}>
       <a class="skip" href="#main" onClick={focusMain}>To the content</a>
       <header class="top">
@@ -121,7 +129,8 @@ function Shell() {
           class="quiet fold"
           aria-controls="menu"
           aria-expanded={isMenuOpen}
-          onClick={() => setMenuOpen(!isMenuOpen)}
+          onClick={() =>
+            setMenuOpen(!isMenuOpen)}
         >
           <Icon of={Bars} />Menu
         </button>
@@ -167,6 +176,8 @@ function Shell() {
                   ? <Overview />
                   : page === "topology"
                   ? <Topology />
+                  : NEED_STACKS.includes(page) && stacks.kind !== "there"
+                  ? <WhenLoaded of={stacks} rows={8}>{() => null}</WhenLoaded>
                   : <Lazy load={loadPages} route={route} />}
               </KnownProblems.Provider>
             </Guarded>
@@ -174,6 +185,8 @@ function Shell() {
       </main>
     </div>
   );
+  const kept = stacks.kind === "there" ? stacks.value : [];
+  return <KeptStacks.Provider value={kept}>{shell}</KeptStacks.Provider>;
 }
 
 function focusMain(event: Event): void {

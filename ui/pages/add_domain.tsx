@@ -9,7 +9,7 @@ import { draftKeyOf, keepDraft, readDraft } from "../draft.ts";
 import { useStore } from "../hooks.ts";
 import { Dialog } from "../parts/basics.tsx";
 import { Field, useForm } from "../parts/field.tsx";
-import { currentFile, stackRows } from "../stack_rows.ts";
+import { currentFile, useStacks } from "../stack_rows.ts";
 
 const DOMAIN_LABEL = "fleet.domain";
 
@@ -25,7 +25,7 @@ export function AddDomain(
   const service = services.find(({ id }) => id === form.id);
   const name = form.name.trim().replace(/^https?:\/\/|\/$/g, "");
   const domain = [name, form.port.trim()].filter(Boolean).join(":");
-  const kept = currentFile(stackRows(store).find((one) => one.name === service?.stack));
+  const kept = currentFile(useStacks().find((one) => one.name === service?.stack));
   return (
     <Dialog
       title="Add a domain"
@@ -37,7 +37,7 @@ export function AddDomain(
         : obstacle(service, domain, domains)}
       onClose={onClose}
       onConfirm={() =>
-        kept ? addToFile(service!, domain, kept.version) : changeService(form.id, (spec) => {
+        kept ? addToFile(service!, domain, kept.Version) : changeService(form.id, (spec) => {
           const all = `${ownLabel(spec.Labels, DOMAIN_LABEL) ?? ""} ${domain}`.trim();
           return { ...spec, Labels: withOwnLabel(spec.Labels, DOMAIN_LABEL, all) };
         })}

@@ -1,13 +1,12 @@
-import type { DeploymentRecord } from "../../src/model/stack_version.ts";
+import type { DeploymentRecord, StackVersion } from "../../src/features/stacks/model/request.ts";
 import { getJson } from "../api.ts";
 import { useLoaded } from "../hooks.ts";
 import { Failure, Skeleton } from "../parts/basics.tsx";
-import type { KeptFile } from "../stack_rows.ts";
 
 /** The record of one deployment: its result, warnings and build output. */
-export function Deployment({ stack, file }: { stack: string; file: KeptFile }) {
-  const path = `/api/fleet/stacks/${stack}/versions/${file.version}/record`;
-  const loaded = useLoaded(path + file.result, (signal) => getJson<DeploymentRecord>(path, signal));
+export function Deployment({ stack, file }: { stack: string; file: StackVersion }) {
+  const path = `/api/fleet/stacks/${stack}/versions/${file.Version}/record`;
+  const loaded = useLoaded(path + file.Result, (signal) => getJson<DeploymentRecord>(path, signal));
   if (loaded.kind === "loading") return <Skeleton rows={2} />;
   if (loaded.kind === "failed") return <Failure message={loaded.message} />;
   const { Version, Result, Reason, Warnings, Output } = loaded.value;

@@ -2,9 +2,8 @@ import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { hasComposeRules, withComposeRules } from "../../src/model/rules_line.ts";
 import { getJson, send } from "../api.ts";
 import { draftKeyOf, dropDraft, keepDraft, readDraft } from "../draft.ts";
-import { useStore } from "../hooks.ts";
 import { Failure, forgetFile, Skeleton, unreadable, VERBATIM } from "../parts/basics.tsx";
-import { currentFile, stackRows } from "../stack_rows.ts";
+import { currentFile, useStacks } from "../stack_rows.ts";
 import type { StackProject } from "../../src/model/stack_project.ts";
 import type { Mirror } from "../editor/code_mirror.ts";
 import { mapProject } from "../editor/entries.ts";
@@ -33,10 +32,10 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
   const [name, setName] = useState(stack ?? "");
   // Store the typed text in the browser, so that it is still there if the user has to log in again.
   const draftKey = draftKeyOf(stack ?? "", version);
-  const newest = currentFile(stackRows(useStore()).find((each) => each.name === stack));
-  const [draft] = useState(() => readDraft(sessionStorage, draftKey, newest?.version ?? 0));
+  const newest = currentFile(useStacks().find((each) => each.name === stack));
+  const [draft] = useState(() => readDraft(sessionStorage, draftKey, newest?.Version ?? 0));
   /** The newest version of the stack that the user has seen; 0 if there was none. */
-  const openedAt = useRef(draft?.after ?? newest?.version ?? 0);
+  const openedAt = useRef(draft?.after ?? newest?.Version ?? 0);
   const [text, setText] = useState<string | undefined>(
     draft?.text ?? (stack === undefined ? "" : undefined),
   );
@@ -92,7 +91,7 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
       over = true;
       clearTimeout(timer);
     };
-  }, [name, text, project, prune, newest?.version]);
+  }, [name, text, project, prune, newest?.Version]);
   const deploy = async () => {
     setBusy(true);
     setError("");
@@ -101,7 +100,7 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
       // The agent refuses this deployment if someone else has deployed a version later than
       // `After`. Update `openedAt` so that a second attempt may overwrite that version. This is
       // safe because by then the page shows the user the changes relative to that version.
-      openedAt.current = newest?.version ?? 0;
+      openedAt.current = newest?.Version ?? 0;
       await send("POST", `/api/fleet/stacks/${name}/deploy`, {
         ...body,
         ...(stack === undefined ? {} : { After }),
@@ -179,9 +178,9 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
         </section>
         <section aria-live="polite">
           <h2>What will change</h2>
-          {newest && newest.version !== openedAt.current && !busy && (
+          {newest && newest.Version !== openedAt.current && !busy && (
             <Failure
-              message={`${newest.author} has deployed version ${newest.version} since you opened this: your file replaces it.`}
+              message={`${newest.Author} has deployed version ${newest.Version} since you opened this: your file replaces it.`}
             />
           )}
           {error

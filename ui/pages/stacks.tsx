@@ -55,8 +55,8 @@ export function Stacks({ asked, name }: { asked: string; name: string }) {
                     <Addresses of={stack.services} most={2} />
                   </td>
                   <td class="number">{stack.services.length}</td>
-                  <td class="number">{file ? `${ago(file.time)} ago` : ""}</td>
-                  <td class="wide">{file?.author}</td>
+                  <td class="number">{file ? `${ago(Date.parse(file.Time))} ago` : ""}</td>
+                  <td class="wide">{file?.Author}</td>
                 </tr>
               );
             })}
@@ -87,7 +87,8 @@ export function Stack(
   if (asked === "edit" && mayDeploy(name)) {
     return <StackEditor key={version} stack={name} version={version} />;
   }
-  const shown = stack.files.find((file) => String(file.version) === version) ?? stack.files[0];
+  const files = stack.kept?.Versions ?? [];
+  const shown = files.find((file) => String(file.Version) === version) ?? files[0];
   return (
     <>
       <div class="page-head">
@@ -129,7 +130,7 @@ export function Stack(
       {shown && mayDeploy(name) && <Deployment stack={name} file={shown} />}
       <section class="card">
         <h2>History</h2>
-        {stack.files.length === 0
+        {files.length === 0
           ? (
             <p class="soft">
               Another client has deployed this stack, so the cluster has no file of it yet. Editing
@@ -147,27 +148,27 @@ export function Stack(
 }
 
 function History({ stack }: { stack: StackRow }) {
-  const { name, files } = stack;
-  const now = currentFile(stack)?.version;
+  const { name, kept } = stack;
+  const now = currentFile(stack)?.Version;
   return (
     <Table
       caption={`Compose files of ${name}, newest first`}
       head={["Version", "Deployed", "By", "Result", ""]}
     >
-      {files.map(({ version, author, time, result, warnings }, i) => (
-        <tr key={version}>
-          <td class="number">{version}{version === now && " (now)"}</td>
-          <td class="number">{dateTime(time)}</td>
-          <td class="wide">{author}</td>
-          <td class={result === "failed" || result === "aborted" ? "tone-bad" : ""}>
-            {result && mayDeploy(name)
-              ? <a href={`#/stack/${name}/record/${version}`}>{result}</a>
-              : result}
-            {warnings > 0 && ", with warnings"}
+      {kept?.Versions.map(({ Version, Author, Time, Result, WarningCount = 0 }, i) => (
+        <tr key={Version}>
+          <td class="number">{Version}{Version === now && " (now)"}</td>
+          <td class="number">{dateTime(Date.parse(Time))}</td>
+          <td class="wide">{Author}</td>
+          <td class={Result === "failed" || Result === "aborted" ? "tone-bad" : ""}>
+            {Result && mayDeploy(name)
+              ? <a href={`#/stack/${name}/record/${Version}`}>{Result}</a>
+              : Result}
+            {WarningCount > 0 && ", with warnings"}
           </td>
           <td class="actions">
-            {mayDeploy(name) && i > 0 && result !== "aborted" && (
-              <a class="button" href={`#/stack/${name}/edit/${version}`}>Roll back to this…</a>
+            {mayDeploy(name) && i > 0 && Result !== "aborted" && (
+              <a class="button" href={`#/stack/${name}/edit/${Version}`}>Roll back to this…</a>
             )}
           </td>
         </tr>

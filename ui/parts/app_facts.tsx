@@ -5,8 +5,9 @@ import { getJson, mayMaintain } from "../api.ts";
 import { appAddresses, backupState, isLocal, listApps, withoutScheme } from "../apps.ts";
 import type { App } from "../apps.ts";
 import { ago } from "../format.ts";
-import { useLoaded, useStore } from "../hooks.ts";
+import { useLoaded } from "../hooks.ts";
 import { useProblems } from "../problems.ts";
+import { useStacks } from "../stack_rows.ts";
 import { UPKEEP, whySpared } from "../stack_upkeep.ts";
 import type { Upkeep } from "../stack_upkeep.ts";
 import { store } from "../store.ts";
@@ -24,7 +25,7 @@ export function useApps(): { apps: readonly App[]; knowsData: boolean } {
   const data = useLoaded("", load, VOLUMES_EVERY_MS);
   const knowsData = data.kind === "there";
   return {
-    apps: listApps(useStore(), useProblems(), knowsData ? data.value.Volumes : []),
+    apps: listApps(store, useStacks(), useProblems(), knowsData ? data.value.Volumes : []),
     knowsData,
   };
 }
@@ -51,18 +52,19 @@ export function Addresses({ of, most = 12 }: { of: readonly ServiceRow[]; most?:
 }
 
 /** The last deployment and the last backup, as rows for `Facts`. */
-export function appFacts({ files: [file], services, volumes, path }: App, knowsData: boolean) {
+export function appFacts({ kept, services, volumes, path }: App, knowsData: boolean) {
+  const file = kept?.Versions[0];
   const backup = backupState(volumes, Date.now());
-  const result = file?.result && file.result !== "converged" ? `: ${file.result}` : "";
+  const result = file?.Result && file.Result !== "converged" ? `: ${file.Result}` : "";
   return {
     ...(file
       ? {
         Deployed: (
           <a
-            href={`#/${path}/record/${file.version}`}
+            href={`#/${path}/record/${file.Version}`}
             class={/failed|aborted/.test(result) ? "wrong" : ""}
           >
-            {`${ago(file.time)} ago, version ${file.version}${result}`}
+            {`${ago(Date.parse(file.Time))} ago, version ${file.Version}${result}`}
           </a>
         ),
       }

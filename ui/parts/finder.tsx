@@ -1,6 +1,7 @@
 import { Search } from "lucide";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { findAll } from "../found.ts";
+import { useStacks } from "../stack_rows.ts";
 import { store } from "../store.ts";
 import { Icon } from "./icon.tsx";
 
@@ -29,7 +30,7 @@ export function Finder() {
     addEventListener("keydown", onKey);
     return () => removeEventListener("keydown", onKey);
   }, []);
-  const found = findAll(store, text);
+  const found = findAll(store, useStacks(), text);
   const go = (page: string) => {
     element.current?.close();
     location.hash = page;

@@ -9,7 +9,7 @@ import { getJson, isOperator, send } from "../api.ts";
 import { backTo, showPage, useLoaded, useStore } from "../hooks.ts";
 import { Dialog, Name, Table } from "../parts/basics.tsx";
 import { AddRepo, ChangeRepo, PauseRepo, RemoveRepo } from "./repo_changes.tsx";
-import { stackRows } from "../stack_rows.ts";
+import { useStacks } from "../stack_rows.ts";
 
 const PAGE = "#/stacks";
 const close = () => backTo(PAGE);
@@ -35,7 +35,7 @@ function actionsOf(repo: ListedRepo): (keyof typeof ACTIONS)[] {
 export function Repos({ asked, name }: { asked: string; name: string }) {
   const store = useStore();
   const rows = store.list("repo");
-  const known = new Set(stackRows(store).map((stack) => stack.name));
+  const known = new Set(useStacks().map((stack) => stack.name));
   const loaded = useLoaded(
     rows.map(({ v }) => v).join(),
     (signal) => getJson<ListedRepo[]>("/api/fleet/repos", signal),

@@ -1,5 +1,4 @@
 /** Sample apps for an in-memory cluster, and faults that hit them. */
-import { stackVersionOf, withVerdict } from "../../../src/model/stack_version.ts";
 import type { PageWorld } from "./page_world.ts";
 
 const site = (image: string, domain: string, replicas = 1) => ({
@@ -40,16 +39,12 @@ export async function deploySamples(world: PageWorld): Promise<void> {
     );
     await world.send("POST", `/fleet/stacks/${name}/deploy`, { File });
   }
-  const { store } = world;
-  [...store.all("config")].filter(({ Spec }) => stackVersionOf(Spec.Labels)).forEach((file, i) => {
-    const object = {
-      ...file,
-      CreatedAt: hoursAgo(3 + i * 19),
-      Spec: withVerdict(file.Spec, { Result: "converged" }),
-    };
-    store.apply(store.index + 1, [{ op: "update", table: "config", object }]);
-  });
   world.write((tx) => {
+    for (const [i, version] of [...tx.all("version")].entries()) {
+      tx.update("version", { ...version, Time: hoursAgo(3 + i * 19) });
+      const job = tx.get("deployment", version.ID)!;
+      tx.update("deployment", { ...job, Step: "done", Result: "converged" });
+    }
     for (const { ID, Spec: { Name = "" }, Domains = [] } of [...tx.all("service")]) {
       for (const { Host } of Domains) {
         tx.create("certificate", {
