@@ -129,11 +129,21 @@ export function undoneChanges(
   return [...services, ...rotated];
 }
 
+const directChanges = (view: View, service: string) =>
+  (view.get("edit", service)?.Changes ?? []).filter(({ Version }) => !Version);
+
+/** The ids of the services that a version has changed or failed on, and nobody has changed since. */
+export const deployedBy = (view: View, { ID }: Version): string[] =>
+  (view.get("deployment", ID)?.Services ?? [])
+    .filter(({ Name, Changed, State }) =>
+      (Changed || State === "failed") && directChanges(view, Name).length === 0
+    ).map(({ ID }) => ID);
+
 /** One sentence for each service that is not as the stack's newest version has left it. */
 export function differencesOf(view: View, { Stack, Parts }: Version): string[] {
   if (servicesOf(view, Stack).length === 0) return [];
   return (Parts?.Services ?? []).flatMap(({ Name }) => {
-    const direct = (view.get("edit", Name)?.Changes ?? []).filter(({ Version }) => !Version);
+    const direct = directChanges(view, Name);
     const service = view.byName("service", Name);
     if (!service) return direct.length > 0 ? `${direct[0]!.Author} has removed ${Name}` : [];
     const changes = [...Map.groupBy(direct.filter(({ Field }) => Field), (one) => one.Author)];

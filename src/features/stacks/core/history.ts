@@ -78,9 +78,10 @@ export function runsTheSame(earlier: Content, later: Content): boolean {
 }
 
 function summaryOf({ version, deployment }: Kept): StackVersion {
-  const { Number: Version, Time, Author, Warnings } = version;
+  const { Number: Version, Time, Author, Warnings, Overrides } = version;
   const Result = deployment?.Result;
-  return { Version, Time, Author, ...(Result && { Result, WarningCount: Warnings.length }) };
+  const record = Result && { Result, WarningCount: Warnings.length };
+  return { Version, Time, Author, ...record, ...(Overrides && { Overrides }) };
 }
 
 /** The record of a deployment, by default of the newest. @throws FleetError not-found */

@@ -138,6 +138,8 @@ export interface StackVersion {
   /** Absent if fleet 0.1.0 has stored the version. */
   readonly Result?: DeploymentResult;
   readonly WarningCount?: number;
+  /** The project's files that are merged over the compose file. */
+  readonly Overrides?: readonly string[];
   /** Marks the version that a rollback restores by default. */
   readonly Previous?: boolean;
 }
@@ -156,6 +158,8 @@ export interface ListedStack {
   readonly Versions: readonly StackVersion[];
   /** One sentence for each service that is not as the newest version has left it. */
   readonly Differences: readonly string[];
+  /** The ids of the services whose trouble, if they have any, is due to the last deployment. */
+  readonly Deployed: readonly string[];
 }
 
 export interface StackDetails extends ListedStack, Pick<Stack, "Rules" | "Data"> {

@@ -11,7 +11,7 @@ import { mountsOf } from "../../../core/stack/unnamed_volumes.ts";
 import { bool, int, list, obj, oneOf, opt, str } from "../../../model/json.ts";
 import type { View } from "../../../model/view.ts";
 import { rulesOfStack, servicesOf } from "../core/data_list.ts";
-import { differencesOf } from "../core/edits.ts";
+import { deployedBy, differencesOf } from "../core/edits.ts";
 import {
   currentVersion,
   findVersion,
@@ -56,7 +56,8 @@ const index = (c: Context, name: string): number | undefined =>
 function listed(view: View, Name: string): ListedStack {
   const current = currentVersion(view, Name);
   const Differences = current ? differencesOf(view, current) : [];
-  return { Name, Versions: versionsOf(view, Name, true), Differences };
+  const Deployed = current ? deployedBy(view, current) : [];
+  return { Name, Versions: versionsOf(view, Name, true), Differences, Deployed };
 }
 
 function details(view: View, name: string, NodeID: string): StackDetails {
