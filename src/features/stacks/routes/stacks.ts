@@ -15,7 +15,7 @@ import { SecretSpec } from "../../../model/secret.ts";
 import { ServiceSpec } from "../../../model/service_spec.ts";
 import type { View } from "../../../model/view.ts";
 import { rulesOfStack, servicesOf } from "../core/data_list.ts";
-import { differencesOf } from "../core/edits.ts";
+import { deployedBy, differencesOf } from "../core/edits.ts";
 import {
   currentVersion,
   findVersion,
@@ -67,7 +67,8 @@ const index = (c: Context, name: string): number | undefined =>
 function listed(view: View, Name: string): ListedStack {
   const current = currentVersion(view, Name);
   const Differences = current ? differencesOf(view, current) : [];
-  return { Name, Versions: versionsOf(view, Name, true), Differences };
+  const Deployed = current ? deployedBy(view, current) : [];
+  return { Name, Versions: versionsOf(view, Name, true), Differences, Deployed };
 }
 
 function details(view: View, name: string, NodeID: string): StackDetails {
