@@ -2,6 +2,7 @@ import { messageOf } from "../../src/base/errors.ts";
 import type { Verb, VerbContext } from "../verb.ts";
 import { addKeptFlags, deployKept, keptFile } from "./kept_file.ts";
 import type { KeptFlags } from "./kept_file.ts";
+import { managersStack } from "./stack_details.ts";
 
 export const verb: Verb<KeptFlags> = {
   define(command) {
@@ -10,11 +11,12 @@ export const verb: Verb<KeptFlags> = {
       .examples("fleet stack edit shop", "fleet stack edit --prune shop");
   },
   async run(context, [stack = ""], flags) {
+    const opened = await managersStack(context.client, stack);
     const before = await keptFile(context, stack, "latest");
     const after = await context.env.edit("compose.yaml", before);
     if (after === before) return context.print("The file is unchanged.");
     try {
-      return await deployKept(context, stack, after, flags);
+      return await deployKept(context, stack, after, flags, opened);
     } catch (error) {
       await keepText(context, stack, after);
       throw error;

@@ -6,9 +6,8 @@ import { segment } from "../../src/client/query.ts";
 import type { VerbContext } from "../verb.ts";
 import { warningOnce } from "../warning_once.ts";
 import { submit } from "../../src/features/stacks/client/deployments.ts";
-import type { StackVersion } from "../../src/features/stacks/model/request.ts";
+import type { StackDetails, StackVersion } from "../../src/features/stacks/model/request.ts";
 import { followDeployment } from "./follow.ts";
-import { managersStack } from "./stack_details.ts";
 
 export interface KeptFlags {
   readonly detach?: boolean;
@@ -52,12 +51,14 @@ export async function deployKept(
   stack: string,
   text: string,
   flags: KeptFlags,
+  { Versions }: StackDetails,
   from?: number,
 ): Promise<number | void> {
   const { client, env, print, warn } = warningOnce(context);
   const path = `/fleet/stacks/${segment(stack)}`;
-  await managersStack(client, stack);
   const body = {
+    // Somebody may deploy while the editor or the question is open.
+    After: Versions[0]?.Version ?? 0,
     ...{ File: text, Prune: flags.prune === true, ...(from && { From: from }) },
     ...(flags.timeout && { TimeoutMs: Math.ceil(flags.timeout / 1e6) }),
   };

@@ -16,12 +16,12 @@ export const verb: Verb<Flags> = {
       .examples("fleet stack rollback shop", "fleet stack rollback --to 3 shop");
   },
   async run(context, [stack = ""], flags) {
-    const { Versions: versions } = await managersStack(context.client, stack);
-    const version = flags.to ?? versions.find(({ Previous }) => Previous)?.Version;
+    const details = await managersStack(context.client, stack);
+    const version = flags.to ?? details.Versions.find(({ Previous }) => Previous)?.Version;
     if (version === undefined) {
       throw new FleetError("not-found", `the cluster keeps no earlier file of the stack ${stack}`);
     }
     const text = await keptFile(context, stack, version);
-    return await deployKept(context, stack, text, flags, version);
+    return await deployKept(context, stack, text, flags, details, version);
   },
 };

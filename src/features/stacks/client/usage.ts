@@ -33,6 +33,12 @@ export class Usage {
     };
   }
 
+  /** Whether the services have values from variables or from other files. */
+  hasShown(): boolean {
+    const names = [...this.variables.keys()].filter((name) => name !== "COMPOSE_PROJECT_NAME");
+    return this.files.size > 0 || names.some((name) => !this.isHidden(name));
+  }
+
   /** A value that only a build or a secret uses must not be stored for deployers to read. */
   isHidden(name: string): boolean {
     return this.#isShown.get(name) === false;

@@ -31,14 +31,20 @@ export interface FreedSubnet {
   readonly subnet: string;
 }
 
+interface Writes {
+  readonly name: string;
+  readonly writes?: readonly Write[];
+  readonly freed?: readonly FreedSubnet[];
+  /** The newest version that has run, as the plan has seen it. */
+  readonly basedOn?: number;
+}
+
 interface Methods {
   /** Makes the writes, stores the version and starts its deployment: all of that, or nothing. */
   "stack.deploy": {
-    args: {
-      name: string;
+    args: Writes & {
       author: string;
       version: NewVersion;
-      writes?: readonly Write[];
       /** The services to wait for. */
       services: readonly Pick<Progress, "Name" | "Changed" | "Held">[];
       /** The services of the file that the deployment leaves out. */
@@ -46,12 +52,11 @@ interface Methods {
       job?: Partial<Pick<Deployment, "Goal" | "TimeoutMs" | "FailsFast">>;
       data?: readonly StackData[];
       edits?: FileEdits;
-      freed?: readonly FreedSubnet[];
-      /** The newest version that has run, as the plan has seen it. */
-      basedOn?: number;
     };
     result: { number: number; deployment: Deployment };
   };
+  /** Makes the writes of a deployment that do not fit in its entry of the log. */
+  "stack.write": { args: Writes; result: null };
   /** Removes services, and their networks once the tasks have stopped. */
   "stack.down": {
     args: { name: string; services: readonly string[]; networks: readonly string[] };
@@ -77,13 +82,8 @@ export const checkManagersDeploy = (view: View): void =>
 export const methods: Handlers<keyof Methods> = {
   "stack.deploy"(context, args, asker) {
     const { tx } = context;
-    const { name, author, version, services, writes = [], basedOn } = args;
-    checkManagersDeploy(tx);
-    if (basedOn !== undefined && basedOn !== (currentVersion(tx, name)?.Number ?? 0)) {
-      throw new FleetError("out-of-sequence", `${name} was deployed meanwhile: deploy it again`);
-    }
-    for (const { nodeId, subnet } of args.freed ?? []) withoutSubnets(tx, nodeId, [subnet]);
-    write(context, name, writes, asker);
+    const { name, author, version, services, writes = [] } = args;
+    write(context, args, asker);
     const names = services.map(({ Name }) => Name);
     const isIdle = writes.length === 0 && !services.some(({ Changed }) => Changed);
     const all = [...names, ...args.others ?? []];
@@ -109,14 +109,14 @@ export const methods: Handlers<keyof Methods> = {
     const job = { ...newJob(tx, name, args.job), Services };
     return { number, deployment: start(tx, { ID, ...job }, args.data) };
   },
+  "stack.write": write,
   "stack.down"(context, { name, services, networks }, asker) {
     const { tx } = context;
-    checkManagersDeploy(tx);
     const going = servicesOf(tx, name).filter(({ ID }) => services.includes(ID));
     const graces = going.map(({ Spec }) => Spec.TaskTemplate?.ContainerSpec?.StopGracePeriod ?? 0);
     const TimeoutMs = Math.round(Math.max(0, ...graces) / 1e6) + STOP_MARGIN_MS;
     const removals = going.map(({ ID: id }): Write => ({ method: "service.remove", args: { id } }));
-    write(context, name, removals, asker);
+    write(context, { name, writes: removals }, asker);
     const Services = going.map(({ ID, Spec: { Name = "" } }): Progress => (
       { ID, Name, Changed: true, Spec: 0, State: "waiting" }
     ));
@@ -132,7 +132,7 @@ export const methods: Handlers<keyof Methods> = {
   },
   "stack.cancel"({ tx }, { name }) {
     const open = currentDeployment(tx, name);
-    if (open?.Result !== "deploying") {
+    if (open?.Step !== "judge") {
       throw new FleetError(
         "conflict",
         `no deployment of ${name} is under way: "fleet stack rollback ${name}" undoes the last one`,
@@ -162,12 +162,20 @@ export const currentDeployment = (view: View, stack: string): Deployment | undef
   view.get("deployment", view.get("stack", stack)?.Current ?? "");
 
 /** Notes the data of the services first, because the writes may remove them. */
-function write(context: ControlContext, stack: string, writes: readonly Write[], asker?: Asker) {
-  if (writes.length > 0) storeStack(context.tx, stack);
+function write(context: ControlContext, args: Writes, asker?: Asker): null {
+  const { tx } = context;
+  const { name, writes = [], freed = [], basedOn } = args;
+  checkManagersDeploy(tx);
+  if (basedOn !== undefined && basedOn !== (currentVersion(tx, name)?.Number ?? 0)) {
+    throw new FleetError("out-of-sequence", `${name} was deployed meanwhile: deploy it again`);
+  }
+  for (const { nodeId, subnet } of freed) withoutSubnets(tx, nodeId, [subnet]);
+  if (writes.length > 0) storeStack(tx, name);
   for (const one of writes) {
-    const { method, args } = withCurrentIds(context.tx, one);
+    const { method, args } = withCurrentIds(tx, one);
     performNoted(context, method, args, asker);
   }
+  return null;
 }
 
 type Job = Omit<Deployment, "Version" | "CreatedAt" | "UpdatedAt">;

@@ -3,7 +3,7 @@ import type { Backend } from "../../../api/backend.ts";
 import type { ComposeReader } from "../../../api/compose_reader.ts";
 import { answerOfNode } from "../../../api/node_answer.ts";
 import type { RouteParts } from "../../../api/routes/parts.ts";
-import { FleetError, kindOf } from "../../../base/errors.ts";
+import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import type { SubnetOnNode } from "../../../core/allocator/subnets.ts";
 import type { ControlArgs } from "../../../core/control/methods.ts";
 import { withoutSecretValues } from "../../../core/stack/pasted.ts";
@@ -19,7 +19,6 @@ import { checkManagersDeploy } from "../core/methods.ts";
 import type { FreedSubnet } from "../core/methods.ts";
 import { wholeProject } from "../model/project.ts";
 import { shownPlan } from "../core/shown_plan.ts";
-import { withCurrentIds } from "../core/writes.ts";
 import type { Write } from "../core/writes.ts";
 import type { DeployAnswer, DeployRequest } from "../model/request.ts";
 import type { Source } from "../model/stack.ts";
@@ -267,12 +266,22 @@ export async function commit(backend: Backend, args: Planned["args"], signal: Ab
     bytesOf(write) * (write.method.endsWith("create") ? 1 : 2) + 1024;
   let excess = writes.reduce((sum, one) => sum + sizeOf(one), bytesOf(args.version) - ROOM_BYTES);
   signal.throwIfAborted();
-  while (excess > 0 && writes.length > 0) {
-    const file = writes.findIndex(({ method }) => /^(secret|config)/.test(method));
-    const [early] = writes.splice(Math.max(0, file), 1) as [Write];
-    const { value } = await backend.read((view) => withCurrentIds(view, early));
-    await backend.call(value.method, value.args);
-    excess -= sizeOf(early);
+  if (excess <= 0) return await backend.call("stack.deploy", args);
+  const { name, author, version, freed = [], basedOn = 0 } = args;
+  try {
+    while (excess > 0 && writes.length > 0) {
+      const file = writes.findIndex(({ method }) => /^(secret|config)/.test(method));
+      const early = writes.splice(Math.max(0, file), 1);
+      await backend.call("stack.write", { name, writes: early, freed, basedOn });
+      excess -= sizeOf(early[0]!);
+    }
+    return await backend.call("stack.deploy", { ...args, writes });
+  } catch (error) {
+    if (kindOf(error) === "out-of-sequence") throw error;
+    const aborted = bounded({ ...version, Aborted: `it was made in part: ${messageOf(error)}` });
+    await backend.call("stack.deploy", { name, author, version: aborted, services: [] }).catch(
+      () => {},
+    );
+    throw error;
   }
-  return await backend.call("stack.deploy", { ...args, writes });
 }
