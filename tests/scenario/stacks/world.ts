@@ -70,6 +70,7 @@ export class World implements AsyncDisposable {
   #nowMs = Date.UTC(2026, 0, 1);
   #ids = 0;
   readonly #servers = new Map<string, Deno.HttpServer>();
+  readonly #apps = new Map<string, (request: Request) => Promise<Response>>();
   readonly #api = api({
     answer: (target) => this.images.answer(target),
     backend: {
@@ -153,7 +154,7 @@ export class World implements AsyncDisposable {
   async ask<T = any>(method: string, path: string, body?: unknown, as = "root"): Promise<T> {
     const headers = { "content-type": "application/json" };
     const init = { method, ...(body !== undefined && { headers, body: JSON.stringify(body) }) };
-    const response = await this.#api.appOf(as, PEOPLE[as])(new Request(`http://h1${path}`, init));
+    const response = await this.#app(as)(new Request(`http://h1${path}`, init));
     const answer = JSON.parse(await response.text() || "null");
     if (!response.ok) throw new Error(answer.message);
     return answer;
@@ -178,7 +179,7 @@ export class World implements AsyncDisposable {
     const host = {
       options: { dataDir: this.root, socket: this.#socket("root") },
       env: {},
-      api: (user: string) => this.#api.appOf(user),
+      api: (user: string) => this.#app(user),
     };
     const { signal: leading } = new AbortController();
     const job = {
@@ -229,10 +230,15 @@ export class World implements AsyncDisposable {
     return tables.map((table) => [...this.store.all(table)]);
   }
 
+  #app(user: string) {
+    if (!this.#apps.has(user)) this.#apps.set(user, this.#api.appOf(user, PEOPLE[user]));
+    return this.#apps.get(user)!;
+  }
+
   #socket(user: string): string {
     const path = `${this.root}/${user}.sock`;
     if (!this.#servers.has(user)) {
-      const app = this.#api.appOf(user, PEOPLE[user]);
+      const app = this.#app(user);
       this.#servers.set(user, Deno.serve({ path, onListen() {} }, app));
     }
     return path;
