@@ -66,3 +66,31 @@ export class Sleeper {
     });
   }
 }
+
+/** The rest of a loop between two passes, which other code can end early. */
+export class Rest {
+  #end: () => void = () => {};
+
+  /**
+   * Resolves after `ms`, at {@link wake}, or when the signal is aborted. `Infinity` sets no timer.
+   */
+  take(clock: Clock, ms: number, signal?: AbortSignal): Promise<void> {
+    return new Promise((resolve) => {
+      if (signal?.aborted) return resolve();
+      const end = () => {
+        cancel();
+        signal?.removeEventListener("abort", end);
+        this.#end = () => {};
+        resolve();
+      };
+      const cancel = ms === Infinity ? () => {} : clock.after(ms, end);
+      signal?.addEventListener("abort", end, { once: true });
+      this.#end = end;
+    });
+  }
+
+  /** Ends the current rest. Has no effect on a later one. */
+  wake(): void {
+    this.#end();
+  }
+}

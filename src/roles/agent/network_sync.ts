@@ -1,4 +1,4 @@
-import { untilBeat } from "../../base/clock.ts";
+import { Rest, untilBeat } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { MeshKind } from "../../core/network/balancing/balancer.ts";
 import type { Balancing } from "../../core/network/balancing/balancing.ts";
@@ -100,7 +100,7 @@ export class NetworkSync {
    * one with each pass that finds such ports, and is reset when the managers send new assignments.
    */
   #passingLooks = 0;
-  #wake: () => void = () => {};
+  readonly #rest = new Rest();
   #reweigh: () => void = () => {};
 
   constructor(options: NetworkSyncOptions) {
@@ -138,7 +138,7 @@ export class NetworkSync {
     this.#tellNames();
     this.#reweigh();
     this.#changed = this.#isUrgent = true;
-    this.#wake();
+    this.#rest.wake();
     this.#onSilence(this.#silent);
   }
 
@@ -170,7 +170,7 @@ export class NetworkSync {
     this.#tellNames();
     if (assignments.kind === "complete") this.#told = true;
     if (this.#picture !== before || assignments.kind === "complete") this.#changed = true;
-    this.#wake();
+    this.#rest.wake();
   }
 
   /**
@@ -193,7 +193,7 @@ export class NetworkSync {
   /** Starts an audit at once, because the data path's address or MTU has changed. */
   lookAgain(): void {
     this.#changed = this.#isOutdated = true;
-    this.#wake();
+    this.#rest.wake();
   }
 
   sharedWith(nodeId: string): SharedNetwork[] {
@@ -252,7 +252,7 @@ export class NetworkSync {
       hardware?.run(signal),
       bridgePorts?.run(signal, () => {
         this.#changed = true;
-        this.#wake();
+        this.#rest.wake();
       }),
     ]);
     this.#need.reset();
@@ -276,7 +276,7 @@ export class NetworkSync {
 
   async #run(signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#options;
-    signal.addEventListener("abort", () => this.#wake(), { once: true });
+    signal.addEventListener("abort", () => this.#rest.wake(), { once: true });
     let nextAudit = clock.monotonic();
     let failures = 0;
     for (;;) {
@@ -329,7 +329,7 @@ export class NetworkSync {
       // An abort only interrupts a `#rest` that has already begun. So check here whether the signal
       // was aborted during the pass.
       if (signal.aborted) return;
-      await this.#rest(this.#isUsed() || retry ? restMs : Infinity);
+      await this.#rest.take(this.#options.clock, this.#isUsed() || retry ? restMs : Infinity);
       if (retry || isPassing) this.#changed = true;
     }
   }
@@ -356,17 +356,5 @@ export class NetworkSync {
   #isUsed(): boolean {
     return this.#picture.networks.size > 0 ||
       (this.#passes.observed?.engineNetworks.length ?? 0) > 0;
-  }
-
-  #rest(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      const cancel = ms === Infinity ? () => {} : this.#options.clock.after(ms, () => done());
-      const done = () => {
-        cancel();
-        this.#wake = () => {};
-        resolve();
-      };
-      this.#wake = done;
-    });
   }
 }

@@ -1,4 +1,5 @@
 import type { Clock } from "../../base/clock.ts";
+import { Rest } from "../../base/clock.ts";
 import { kindOf, messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import type { Meter } from "../../base/meter.ts";
@@ -107,8 +108,8 @@ class ControlLoop {
   readonly #deadlines = new Map<string, number>();
   readonly #pace = new LoopPace();
   readonly #unsubscribe: () => void;
-  readonly #onAbort = () => this.#wake();
-  #wake: () => void = () => {};
+  readonly #onAbort = () => this.#idle.wake();
+  readonly #idle = new Rest();
   #passBeganMs = 0;
   #refusals = 0;
 
@@ -153,7 +154,7 @@ class ControlLoop {
   #mark(keys: Iterable<string>): void {
     const before = this.#dirty.size;
     for (const key of keys) this.#dirty.add(key);
-    if (this.#dirty.size > before) this.#wake();
+    if (this.#dirty.size > before) this.#idle.wake();
   }
 
   /**
@@ -165,22 +166,9 @@ class ControlLoop {
     const fullPassAt = clock.now() + FULL_PASS_MS;
     let next = fullPassAt;
     for (const at of this.#deadlines.values()) next = Math.min(next, at);
-    await this.#sleep(next - clock.now());
+    if (!this.#signal.aborted) await this.#idle.take(clock, Math.max(0, next - clock.now()));
     if (clock.now() >= fullPassAt) this.#mark(reconciler.allKeys(store));
     if (this.#dirty.size > 0) await this.#pause();
-  }
-
-  #sleep(ms: number): Promise<void> {
-    return new Promise<void>((resolve) => {
-      const done = () => {
-        cancel();
-        this.#wake = () => {};
-        resolve();
-      };
-      const cancel = this.#options.clock.after(Math.max(0, ms), done);
-      this.#wake = done;
-      if (this.#signal.aborted) done();
-    });
   }
 
   /**

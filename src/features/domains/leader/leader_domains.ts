@@ -1,3 +1,4 @@
+import { Rest } from "../../../base/clock.ts";
 import { messageOf } from "../../../base/errors.ts";
 import type { Group } from "../../../base/group.ts";
 import { planCertificates, renewalMs, retryDelayMs } from "../core/certificate_plan.ts";
@@ -64,7 +65,7 @@ class LeaderDomains {
   /** When the certificate authority was last asked for each certificate's renewal time, by id. */
   readonly #planned = new Map<string, number>();
   readonly #account: AuthorityAccount;
-  #wake: () => void = () => {};
+  readonly #rest = new Rest();
 
   constructor(options: LeaderDomainsOptions) {
     this.#options = options;
@@ -76,7 +77,7 @@ class LeaderDomains {
     let isChanged = false;
     const onChange = () => {
       isChanged = true;
-      this.#wake();
+      this.#rest.wake();
     };
     const unsubscribe = store.onApply(onChange, ["service", "certificate", "cluster"]);
     const unsubscribeNodes = store.onApply(() => {
@@ -92,7 +93,9 @@ class LeaderDomains {
           }
           return LOOK_EVERY_MS;
         });
-        if (!isChanged) await this.#rest(restMs, signal);
+        if (!isChanged) {
+          await this.#rest.take(this.#options.clock, Math.min(restMs, MAX_REST_MS), signal);
+        }
       }
     } finally {
       unsubscribe();
@@ -143,7 +146,9 @@ class LeaderDomains {
     const sign = async () => {
       while (!ended.signal.aborted) {
         const names = planCertificates(store, clock.now()).sign.filter((name) => name !== ordered);
-        if (names.length === 0) await this.#rest(MAX_REST_MS, ended.signal);
+        if (names.length === 0) {
+          await this.#rest.take(this.#options.clock, MAX_REST_MS, ended.signal);
+        }
         for (const name of names) await signDomain(this.#options, name);
         await signDashboards(this.#options);
       }
@@ -323,20 +328,5 @@ class LeaderDomains {
       if (!renewMs || renewMs >= timeMs(RenewAt)) continue;
       await perform("certificate.plan", { name: Spec.Name, renewAt: timeText(renewMs) });
     }
-  }
-
-  #rest(ms: number, signal: AbortSignal): Promise<void> {
-    if (signal.aborted) return Promise.resolve();
-    return new Promise((resolve) => {
-      const done = () => {
-        cancel();
-        signal.removeEventListener("abort", done);
-        this.#wake = () => {};
-        resolve();
-      };
-      const cancel = this.#options.clock.after(Math.min(ms, MAX_REST_MS), done);
-      signal.addEventListener("abort", done, { once: true });
-      this.#wake = done;
-    });
   }
 }

@@ -1,4 +1,5 @@
 import type { Clock } from "../../../base/clock.ts";
+import { Rest } from "../../../base/clock.ts";
 import { FleetError, messageOf } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log.ts";
 import { avoiding } from "../../../core/network/peers/avoidance.ts";
@@ -59,7 +60,7 @@ export class WebProxy {
   #wanted = 0;
   #applied = 0;
   #waiting: (() => void)[] = [];
-  #wake: () => void = () => {};
+  readonly #rest = new Rest();
   #serversDue = Promise.withResolvers<void>();
   #problem: string | undefined;
 
@@ -110,7 +111,7 @@ export class WebProxy {
     this.#wanted++;
     if (!this.#web) return;
     this.#serversDue.resolve();
-    this.#wake();
+    this.#rest.wake();
   }
 
   /**
@@ -189,14 +190,16 @@ export class WebProxy {
   }
 
   async #followState(signal: AbortSignal): Promise<void> {
-    signal.addEventListener("abort", () => this.#wake(), { once: true });
+    signal.addEventListener("abort", () => this.#rest.wake(), { once: true });
     while (!signal.aborted) {
       const before = this.#wanted;
       if (this.#web) await this.#sync(signal);
       this.#applied = before;
       if (this.#wanted !== before) continue;
       for (const done of this.#waiting.splice(0)) done();
-      if (!signal.aborted) await this.#rest();
+      // A node without a proxy has nothing to audit, so set no timer and avoid waking the process.
+      const restMs = this.#web ? AUDIT_EVERY_MS : Infinity;
+      if (!signal.aborted) await this.#rest.take(this.#options.clock, restMs);
     }
   }
 
@@ -238,18 +241,5 @@ export class WebProxy {
       servers.set(serviceId, of);
     }
     return { web: this.#web, certificates: this.#certificates, servers };
-  }
-
-  #rest(): Promise<void> {
-    return new Promise((resolve) => {
-      // A node without a proxy has nothing to audit, so set no timer and avoid waking the process.
-      const cancel = this.#web ? this.#options.clock.after(AUDIT_EVERY_MS, () => done()) : () => {};
-      const done = () => {
-        cancel();
-        this.#wake = () => {};
-        resolve();
-      };
-      this.#wake = done;
-    });
   }
 }
