@@ -1,5 +1,5 @@
 import { timeMs } from "../../model/meta.ts";
-import { EngineError, engineJson, filtersQuery, jsonLines } from "./engine.ts";
+import { engineFind, filtersQuery, jsonLines } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 import type { EngineEvent } from "./event_stream.ts";
 import type { Inspection } from "./inspection.ts";
@@ -65,11 +65,6 @@ export async function endedBy(
  * every start, so this function uses that network's creation time.
  */
 async function engineBegan(engine: EngineApi, signal: AbortSignal): Promise<number | undefined> {
-  try {
-    const path = "/networks/bridge";
-    return timeMs((await engineJson<{ Created: string }>(engine, "GET", path, { signal })).Created);
-  } catch (error) {
-    if (error instanceof EngineError && error.status === 404) return undefined;
-    throw error;
-  }
+  const bridge = await engineFind<{ Created: string }>(engine, "/networks/bridge", signal);
+  return bridge && timeMs(bridge.Created);
 }

@@ -258,6 +258,23 @@ export async function engineJson<T>(
   }
 }
 
+/**
+ * Reads the object at `path`; undefined if the engine has none.
+ * @throws as {@link EngineApi.request}
+ */
+export async function engineFind<T>(
+  engine: EngineApi,
+  path: string,
+  signal: AbortSignal,
+): Promise<T | undefined> {
+  try {
+    return await engineJson<T>(engine, "GET", path, { signal });
+  } catch (error) {
+    if (error instanceof EngineError && error.status === 404) return undefined;
+    throw error;
+  }
+}
+
 /** Sends a request whose answer has no useful content. @throws as {@link EngineApi.request} */
 export async function engineCall(
   engine: EngineApi,

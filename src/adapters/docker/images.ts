@@ -6,7 +6,7 @@ import { registryOf } from "../../model/registry_login.ts";
 import { taggedImage } from "../../model/tagged_image.ts";
 import { limiter } from "./limiter.ts";
 import { runsHere } from "./emulation.ts";
-import { engineCall, EngineError, engineJson, isDiskFull, jsonLines } from "./engine.ts";
+import { engineCall, EngineError, engineFind, isDiskFull, jsonLines } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 import {
   clusterImage,
@@ -354,13 +354,8 @@ export class Images {
     );
   }
 
-  async #find(image: string, signal: AbortSignal): Promise<ImageJson | undefined> {
-    try {
-      return await engineJson<ImageJson>(this.#engine, "GET", `/images/${image}/json`, { signal });
-    } catch (error) {
-      if (error instanceof EngineError && error.status === 404) return undefined;
-      throw error;
-    }
+  #find(image: string, signal: AbortSignal): Promise<ImageJson | undefined> {
+    return engineFind(this.#engine, `/images/${image}/json`, signal);
   }
 
   async #pull(image: string, registryAuth: string | undefined, pull: Pull) {

@@ -2,7 +2,7 @@
 import { sharesOf } from "../../model/sharing.ts";
 import type { Share } from "../../model/sharing.ts";
 import type { Task } from "../../model/task.ts";
-import { EngineError, engineJson } from "./engine.ts";
+import { engineFind } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 import type { Inspection } from "./inspection.ts";
 import { LABEL } from "./labels.ts";
@@ -43,12 +43,14 @@ async function containerOf(
   { key, kind, name }: Share,
   signal: AbortSignal,
 ): Promise<string> {
+  const find = (reference: string) =>
+    engineFind<Inspection>(engine, `/containers/${encodeURIComponent(reference)}/json`, signal);
   if (kind === "service") {
     const id = task.Joins?.find(({ Service }) => Service === name)?.ContainerID;
-    if (id && await maybeInspect(engine, id, signal)) return id;
+    if (id && await find(id)) return id;
     throw new Error(`${key}: the container of ${name} is gone: fleet restart ${name}`);
   }
-  const found = await maybeInspect(engine, name, signal);
+  const found = await find(name);
   if (!found) {
     throw new Error(
       `${key}: this node has no container ${name}: constrain the service to the node that has it, or put both services in one file`,
@@ -56,18 +58,4 @@ async function containerOf(
   }
   if (found.Config.Labels?.[LABEL.owner] === undefined) return found.Id;
   throw new Error(`${key}: container ${name} belongs to fleet: put both services in one file`);
-}
-
-async function maybeInspect(
-  engine: EngineApi,
-  name: string,
-  signal: AbortSignal,
-): Promise<Inspection | undefined> {
-  try {
-    const path = `/containers/${encodeURIComponent(name)}/json`;
-    return await engineJson<Inspection>(engine, "GET", path, { signal });
-  } catch (error) {
-    if (error instanceof EngineError && error.status === 404) return undefined;
-    throw error;
-  }
 }

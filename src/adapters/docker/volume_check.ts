@@ -1,6 +1,6 @@
 import { PLAIN_VOLUMES_LABEL, plainVolumes } from "../../model/plain_volumes.ts";
 import type { Task } from "../../model/task.ts";
-import { EngineError, engineJson } from "./engine.ts";
+import { engineFind } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 
 /** The fields of a mount in the create request that this check reads. */
@@ -47,7 +47,7 @@ export async function checkVolumes(
     const wanted = mount.VolumeOptions?.DriverConfig;
     const mustBePlain = plain.includes(name) && isPlain(wanted?.Name, wanted?.Options);
     if (!mustBePlain && !wanted && !stackOf(mount.VolumeOptions)) continue;
-    const volume = await findVolume(engine, name, signal);
+    const volume = await engineFind<Volume>(engine, `/volumes/${encodeURIComponent(name)}`, signal);
     if (volume && mustBePlain && !isPlain(volume.Driver, volume.Options)) {
       throw new Error(
         `volume ${name} on node ${hostname} has a driver or options, which only administrators may use: give the volume a new name, or ask for "fleet service update --label-rm ${PLAIN_VOLUMES_LABEL} ${service}"`,
@@ -72,20 +72,6 @@ export async function checkBirths(births: Readonly<Record<string, string>>): Pro
 
 const isPlain = (driver: string | undefined, options: Volume["Options"]): boolean =>
   (driver || LOCAL) === LOCAL && Object.keys(options ?? {}).length === 0;
-
-async function findVolume(
-  engine: EngineApi,
-  name: string,
-  signal: AbortSignal,
-): Promise<Volume | undefined> {
-  try {
-    const path = `/volumes/${encodeURIComponent(name)}`;
-    return await engineJson<Volume>(engine, "GET", path, { signal });
-  } catch (error) {
-    if (error instanceof EngineError && error.status === 404) return undefined;
-    throw error;
-  }
-}
 
 /**
  * Describes how the existing volume's driver or options differ from those of the mount. Returns

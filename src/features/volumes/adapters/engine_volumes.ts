@@ -5,6 +5,7 @@ import { isAnonymous, isVolumeName } from "../../../model/volume.ts";
 import {
   engineCall,
   EngineError,
+  engineFind,
   engineJson,
   filtersQuery,
 } from "../../../adapters/docker/engine.ts";
@@ -93,14 +94,10 @@ export class EngineVolumes {
    * @throws FleetError invalid if the volume's data is not in a folder
    */
   async find(name: string, signal: AbortSignal): Promise<LocalVolume | undefined> {
-    try {
-      const path = `/volumes/${encodeURIComponent(name)}`;
-      const volume = await engineJson<EngineVolume>(this.#engine, "GET", path, { signal });
-      if (isLocal(volume)) return localVolume(volume);
-    } catch (error) {
-      if (error instanceof EngineError && error.status === 404) return undefined;
-      throw error;
-    }
+    const path = `/volumes/${encodeURIComponent(name)}`;
+    const volume = await engineFind<EngineVolume>(this.#engine, path, signal);
+    if (volume === undefined) return undefined;
+    if (isLocal(volume)) return localVolume(volume);
     throw new FleetError("invalid", `volume ${name} has its data elsewhere, so every node has it`);
   }
 
