@@ -1,5 +1,5 @@
 import type { ApiNode } from "../../src/client/api_types.ts";
-import { ApiError } from "../../src/client/client.ts";
+import { ignoreMissing } from "../../src/client/client.ts";
 import type { ApiClient } from "../../src/client/client.ts";
 import { formatHostPort } from "../../src/base/addresses.ts";
 import { messageOf } from "../../src/base/errors.ts";
@@ -104,10 +104,8 @@ async function testPair(client: ApiClient, pair: Pair): Promise<Tested> {
   const [asker, peer] = from.DataPath ? [from, to] : [to, from];
   const path = asker.DataPath &&
     await client.get<OverlayPath>(`/fleet/nodes/${asker.id}/overlay`, { query: { peer: peer.id } })
-      .catch((error: unknown) => {
-        // An older manager lacks the route.
-        if (!(error instanceof ApiError) || error.status !== 404) throw error;
-      });
+      // An older manager lacks the route.
+      .catch(ignoreMissing);
   if (!path || path.Networks.length === 0) {
     return { pair, finding: await testDatagrams(client, pair) };
   }

@@ -1,5 +1,5 @@
 import type { ListedFloating, ListedNode } from "../../src/features/floating/model/floating.ts";
-import { ApiError } from "../../src/client/client.ts";
+import { ignoreMissing } from "../../src/client/client.ts";
 import type { ApiClient } from "../../src/client/client.ts";
 
 export const listFloating = (client: ApiClient): Promise<ListedFloating[]> =>
@@ -10,12 +10,6 @@ export const namesOf = (nodes: readonly ListedNode[]): string =>
 
 /** The floating addresses that a node holds. An older manager knows none. */
 export async function heldBy(client: ApiClient, nodeId: string): Promise<ListedFloating[]> {
-  try {
-    return (await listFloating(client)).filter(({ Holders }) =>
-      Holders.some(({ ID }) => ID === nodeId)
-    );
-  } catch (error) {
-    if (error instanceof ApiError && error.status === 404) return [];
-    throw error;
-  }
+  const all = await listFloating(client).catch(ignoreMissing) ?? [];
+  return all.filter(({ Holders }) => Holders.some(({ ID }) => ID === nodeId));
 }

@@ -2,7 +2,7 @@ import { FleetError } from "../../src/base/errors.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
 import type { ApiNode } from "../../src/client/api_types.ts";
 import { ownNodeId } from "../../src/client/fleet_info.ts";
-import { ApiError, ConnectError } from "../../src/client/client.ts";
+import { ApiError, isPassing } from "../../src/client/client.ts";
 import type { ApiClient } from "../../src/client/client.ts";
 import { confirm } from "../confirm.ts";
 import { getNode, hostname } from "../../src/client/nodes.ts";
@@ -141,7 +141,7 @@ async function demote({ client, env, warn }: VerbContext, { ID }: ApiNode): Prom
     getNode(client, ID).then(({ ManagerStatus }) => ManagerStatus !== undefined, (error) => {
       // If the demoted node was the leader, requests fail until a new leader is elected. Keep
       // waiting in that case.
-      if (error instanceof ConnectError || (error instanceof ApiError && error.status >= 500)) {
+      if (isPassing(error)) {
         return true;
       }
       throw error;

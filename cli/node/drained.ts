@@ -1,7 +1,7 @@
 import { compareText } from "../../src/base/compare_text.ts";
 import { readsProxyFolder } from "../../src/model/proxy_folder.ts";
 import type { ApiNode, ApiTask } from "../../src/client/api_types.ts";
-import { ApiError, ConnectError } from "../../src/client/client.ts";
+import { isPassing } from "../../src/client/client.ts";
 import type { ApiClient } from "../../src/client/client.ts";
 import { NotConvergedError } from "../exit_codes.ts";
 import type { FleetCommand } from "../fleet_command.ts";
@@ -220,9 +220,7 @@ async function patiently<T>(
     try {
       return await look();
     } catch (error) {
-      const passing = error instanceof ConnectError ||
-        (error instanceof ApiError && error.status >= 500);
-      if (!passing || failures >= MAX_FAILURES) throw error;
+      if (!isPassing(error) || failures >= MAX_FAILURES) throw error;
       await env.sleep(POLL_MS, signal);
     }
   }

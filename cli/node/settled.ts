@@ -1,5 +1,5 @@
 import type { ApiNode } from "../../src/client/api_types.ts";
-import { ApiError, ConnectError } from "../../src/client/client.ts";
+import { isPassing } from "../../src/client/client.ts";
 import { hostname } from "../../src/client/nodes.ts";
 import type { VerbContext } from "../verb.ts";
 
@@ -32,7 +32,7 @@ export async function settledNodes(
     await env.sleep(POLL_MS);
     nodes = await client.get<ApiNode[]>("/nodes").catch((error) => {
       // Keep the last list and poll again: the managers may be without a leader for a moment.
-      if (error instanceof ConnectError || (error instanceof ApiError && error.status >= 500)) {
+      if (isPassing(error)) {
         return nodes;
       }
       throw error;

@@ -2,7 +2,7 @@ import { concatBytes } from "../../src/base/concat_bytes.ts";
 import { printable, printableLine } from "../../src/base/printable.ts";
 import { FleetError } from "../../src/base/errors.ts";
 import type { ApiService, ApiTask } from "../../src/client/api_types.ts";
-import { ApiError } from "../../src/client/client.ts";
+import { ApiError, ignoreMissing } from "../../src/client/client.ts";
 import type { ApiClient } from "../../src/client/client.ts";
 import { EXIT } from "../exit_codes.ts";
 import type { OutputStream } from "../environment.ts";
@@ -124,22 +124,16 @@ export async function findSource(
   client: ApiClient,
   reference: string,
 ): Promise<LogSource | undefined> {
-  try {
-    return sourceOf(await client.get<ApiService>(`/services/${segment(reference)}`));
-  } catch (error) {
-    if (!(error instanceof ApiError) || error.status !== 404) throw error;
-  }
-  try {
-    const task = await client.get<ApiTask>(`/tasks/${segment(reference)}`);
-    return {
-      path: `/tasks/${segment(task.ID)}`,
-      tty: task.Spec.ContainerSpec?.TTY ?? false,
-      serviceId: task.ServiceID ?? "",
-    };
-  } catch (error) {
-    if (!(error instanceof ApiError) || error.status !== 404) throw error;
-    return undefined;
-  }
+  const service = await client.get<ApiService>(`/services/${segment(reference)}`).catch(
+    ignoreMissing,
+  );
+  if (service) return sourceOf(service);
+  const task = await client.get<ApiTask>(`/tasks/${segment(reference)}`).catch(ignoreMissing);
+  return task && {
+    path: `/tasks/${segment(task.ID)}`,
+    tty: task.Spec.ContainerSpec?.TTY ?? false,
+    serviceId: task.ServiceID ?? "",
+  };
 }
 
 /**

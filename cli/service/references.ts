@@ -1,7 +1,7 @@
 import { FleetError } from "../../src/base/errors.ts";
 import type { ApiConfig, ApiNetwork, ApiSecret } from "../../src/client/api_types.ts";
 import type { ApiClient } from "../../src/client/client.ts";
-import { ApiError } from "../../src/client/client.ts";
+import { ignoreMissing } from "../../src/client/client.ts";
 import { filtersText, segment } from "../../src/client/query.ts";
 import type { References, ResolvedReferences } from "../../src/core/stack/references.ts";
 
@@ -28,12 +28,9 @@ async function networkIds(
 ): Promise<Record<string, string>> {
   const unique = [...new Set(names)];
   const ids = await Promise.all(unique.map(async (name) => {
-    try {
-      return (await client.get<ApiNetwork>(`/networks/${segment(name)}`)).Id;
-    } catch (error) {
-      if (!(error instanceof ApiError) || error.status !== 404) throw error;
-      throw new FleetError("not-found", `network not found: ${name}`);
-    }
+    const network = await client.get<ApiNetwork>(`/networks/${segment(name)}`).catch(ignoreMissing);
+    if (!network) throw new FleetError("not-found", `network not found: ${name}`);
+    return network.Id;
   }));
   return Object.fromEntries(unique.map((name, index) => [name, ids[index] ?? name]));
 }

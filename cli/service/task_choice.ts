@@ -1,6 +1,6 @@
 import { FleetError } from "../../src/base/errors.ts";
 import type { ApiNode, ApiService, ApiTask } from "../../src/client/api_types.ts";
-import { ApiError } from "../../src/client/client.ts";
+import { ignoreMissing } from "../../src/client/client.ts";
 import type { ApiClient } from "../../src/client/client.ts";
 import { orDidYouMean } from "../nearest.ts";
 import { segment } from "../../src/client/query.ts";
@@ -99,11 +99,6 @@ function inContainer(task: ApiTask): RunningTask | undefined {
   return task.Status?.State === "running" && container ? { task, container } : undefined;
 }
 
-async function find<T>(client: ApiClient, kind: string, reference: string): Promise<T | undefined> {
-  try {
-    return await client.get<T>(`/${kind}/${segment(reference)}`);
-  } catch (error) {
-    if (error instanceof ApiError && error.status === 404) return undefined;
-    throw error;
-  }
+function find<T>(client: ApiClient, kind: string, reference: string): Promise<T | undefined> {
+  return client.get<T>(`/${kind}/${segment(reference)}`).catch(ignoreMissing);
 }

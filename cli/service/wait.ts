@@ -1,5 +1,5 @@
 import type { ApiNode, ApiService, ApiTask } from "../../src/client/api_types.ts";
-import { ApiError, ConnectError } from "../../src/client/client.ts";
+import { isPassing } from "../../src/client/client.ts";
 import type { ApiClient } from "../../src/client/client.ts";
 import { NotConvergedError } from "../exit_codes.ts";
 import { filtersText, segment } from "../../src/client/query.ts";
@@ -78,9 +78,7 @@ async function lookPatiently(
     try {
       return await look(client, id, signal);
     } catch (error) {
-      const passing = error instanceof ConnectError ||
-        (error instanceof ApiError && error.status >= 500);
-      if (!passing || failures >= MAX_FAILURES) throw error;
+      if (!isPassing(error) || failures >= MAX_FAILURES) throw error;
       await env.sleep(POLL_MS, signal);
     }
   }

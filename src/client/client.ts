@@ -28,6 +28,11 @@ export class ApiError extends FleetError {
   }
 }
 
+/** For the `catch` of a request: turns a 404 into undefined, and throws every other error again. */
+export function ignoreMissing(error: unknown): undefined {
+  if (!(error instanceof ApiError && error.status === 404)) throw error;
+}
+
 /**
  * Thrown when the agent cannot be reached or sends no response. If the agent refuses a request, the
  * error is an {@link ApiError}.
@@ -37,6 +42,10 @@ export class ConnectError extends FleetError {
     super("unavailable", message, options);
   }
 }
+
+/** Whether a request can succeed later, for example after a restart or an election. */
+export const isPassing = (error: unknown): boolean =>
+  error instanceof ConnectError || (error instanceof ApiError && error.status >= 500);
 
 export type Query = Readonly<Record<string, string | number | boolean | undefined>>;
 
