@@ -1,4 +1,4 @@
-import { FleetError } from "../../src/base/errors.ts";
+import { bad } from "../../src/base/errors.ts";
 import { PROPAGATIONS } from "./mount.ts";
 
 /** A value of `run -v`. */
@@ -57,8 +57,4 @@ export function mountText(
 export function isContainersV(word: string, next: string): boolean {
   const [, rest] = /^(?:-v|--volume(?==|$))(.*)$/s.exec(word) ?? [];
   return rest !== undefined && !/^[^-:][^:]*:\/(?!\/)/.test(rest || next);
-}
-
-function bad(message: string): never {
-  throw new FleetError("invalid", message);
 }

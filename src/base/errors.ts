@@ -59,3 +59,8 @@ export function messageOf(error: unknown): string {
   }
   return error instanceof Error ? error.message : String(error);
 }
+
+/** Refuses a user's input. @throws FleetError invalid */
+export function bad(message: string): never {
+  throw new FleetError("invalid", message);
+}

@@ -1,4 +1,4 @@
-import { FleetError } from "../base/errors.ts";
+import { bad } from "../base/errors.ts";
 import { bool, int, list, obj, oneOf, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
 import { checkLogins } from "./domain_logins.ts";
@@ -156,7 +156,3 @@ export function withoutLastSlashes(path: string): string {
 /** The domain as users write it, without its port. */
 export const domainName = ({ Host, Path = "" }: Pick<Domain, "Host" | "Path">): string =>
   Host + Path;
-
-function bad(message: string): never {
-  throw new FleetError("invalid", message);
-}

@@ -1,4 +1,4 @@
-import { FleetError } from "../base/errors.ts";
+import { bad } from "../base/errors.ts";
 
 /** Matches `name:hash`, with a crypt(3) hash that the proxy can check and that is not too slow. */
 const LOGIN = new RegExp(
@@ -52,8 +52,4 @@ export function checkLogin(login: string): void {
       ? `the password of ${name} has Apache's own form ($apr1$): ${again}`
       : `login "${name}": ${form}`,
   );
-}
-
-function bad(message: string): never {
-  throw new FleetError("invalid", message);
 }

@@ -1,5 +1,5 @@
 import { formatDuration, NS_PER_MS, parseDuration } from "../base/duration.ts";
-import { FleetError } from "../base/errors.ts";
+import { bad, FleetError } from "../base/errors.ts";
 import { modeOf, replicasOf } from "./service.ts";
 import type { ServiceSpec } from "./service_spec.ts";
 import { MAX_REPLICAS } from "./validate_service.ts";
@@ -149,8 +149,4 @@ function cooldownOf(text: string | undefined): number {
     bad(`${COOLDOWN_LABEL}: at least ${formatDuration(MIN_COOLDOWN_MS * NS_PER_MS)}`);
   }
   return ms;
-}
-
-function bad(message: string): never {
-  throw new FleetError("invalid", message);
 }

@@ -1,5 +1,5 @@
 import { NS_PER_MS, parseDuration } from "../base/duration.ts";
-import { FleetError } from "../base/errors.ts";
+import { bad, FleetError } from "../base/errors.ts";
 import { cronRule } from "./cron_rule.ts";
 import type { CronRule } from "./cron_rule.ts";
 import { CRONJOB, isCronjob, isTrue, SCHEDULE_LABEL } from "./schedule_labels.ts";
@@ -150,8 +150,4 @@ function count(
   const number = /^\d+$/.test(text) ? Number(text) : NaN;
   if (number >= 1 && number <= most) return number;
   bad(`${label}: "${text}" is not a number from 1${most === Infinity ? "" : ` to ${most}`}`);
-}
-
-function bad(message: string): never {
-  throw new FleetError("invalid", message);
 }

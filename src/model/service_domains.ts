@@ -1,4 +1,4 @@
-import { FleetError } from "../base/errors.ts";
+import { bad, FleetError } from "../base/errors.ts";
 import { checkServiceDomains, DEFAULT_PORT, domainName, parseDomain } from "./domain.ts";
 import type { Domain, Domains } from "./domain.ts";
 import type { Service } from "./service.ts";
@@ -153,7 +153,3 @@ export const isOnHost = (view: View, { TaskTemplate }: ServiceSpec): boolean =>
   );
 
 const words = (text: string): string[] => text.split(/\s+/).filter(Boolean);
-
-function bad(message: string): never {
-  throw new FleetError("invalid", message);
-}

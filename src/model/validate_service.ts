@@ -1,4 +1,4 @@
-import { FleetError } from "../base/errors.ts";
+import { bad, FleetError } from "../base/errors.ts";
 import { checkBindSettings } from "./bind_settings.ts";
 import { NS_PER_MS } from "../base/duration.ts";
 import type { ContainerSpec, HealthConfig, Mount } from "./container_spec.ts";
@@ -43,10 +43,6 @@ export function validateServiceSpec(spec: ServiceSpec): void {
   checkPortAddresses(spec);
   checkEndpointOptions(spec);
   checkLinks(spec.TaskTemplate);
-}
-
-function bad(message: string): never {
-  throw new FleetError("invalid", message);
 }
 
 function validateMode(spec: ServiceSpec): void {

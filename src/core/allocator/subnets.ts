@@ -1,6 +1,6 @@
 import { cidrText, contains, ipv4ToInt, overlap, parseCidr } from "../../base/cidr.ts";
 import type { Cidr } from "../../base/cidr.ts";
-import { FleetError } from "../../base/errors.ts";
+import { bad, FleetError } from "../../base/errors.ts";
 import { CLUSTER_DEFAULTS } from "../../model/cluster.ts";
 import { OPTION, subnetOf } from "../../model/network.ts";
 import type { IPAMConfig, Network, NetworkSpec } from "../../model/network.ts";
@@ -298,8 +298,4 @@ function firstFree(
     if (first + size - 1 <= pool.last) return { first, last: first + size - 1, length };
   }
   return undefined;
-}
-
-function bad(message: string): never {
-  throw new FleetError("invalid", message);
 }
