@@ -1,5 +1,5 @@
 import { FleetError } from "../../src/base/errors.ts";
-import { parseRange, within } from "../../src/base/address_range.ts";
+import { inRange } from "../../src/base/address_range.ts";
 import { isIP, isIPv4 } from "../../src/base/addresses.ts";
 import { compact } from "./parts.ts";
 import { parsePair, toRecord } from "./pairs.ts";
@@ -62,7 +62,7 @@ function ipamConfig(flags: NetworkFlags): IpamConfig[] {
     return { Subnet: subnet } as IpamConfig;
   });
   const find = (flag: string, address: string): IpamConfig => {
-    const found = configs.find((config) => contains(config.Subnet ?? "", address));
+    const found = configs.find((config) => inRange(address, config.Subnet ?? ""));
     if (!found) {
       throw new FleetError("invalid", `${flag} ${address} is not in any of the given subnets`);
     }
@@ -86,9 +86,4 @@ function cidr(flag: string, text: string): void {
   if (more.length > 0 || !isIP(address) || !/^\d+$/.test(bits) || Number(bits) > most) {
     throw new FleetError("invalid", `${flag} "${text}" is not a subnet: write it like 10.9.0.0/24`);
   }
-}
-
-function contains(subnet: string, address: string): boolean {
-  const range = parseRange(subnet);
-  return range !== undefined && within(range, address);
 }

@@ -3,6 +3,7 @@
  * because projects contain private keys. A service refers to each part with a target that begins
  * with {@link PACKED_PREFIX}.
  */
+import { concatBytes } from "../base/concat_bytes.ts";
 import { FleetError } from "../base/errors.ts";
 import type { ContainerSpec } from "./container_spec.ts";
 
@@ -55,14 +56,7 @@ export function pack(entries: readonly PackedEntry[]): Uint8Array {
     { path, kind, mode, uid, gid, bytes },
   ): Row => [path, kind, mode, uid, gid, bytes.length]);
   const head = new TextEncoder().encode(`${JSON.stringify(rows)}\n`);
-  const pieces = [head, ...entries.map(({ bytes }) => bytes)];
-  const all = new Uint8Array(pieces.reduce((sum, { length }) => sum + length, 0));
-  let at = 0;
-  for (const piece of pieces) {
-    all.set(piece, at);
-    at += piece.length;
-  }
-  return all;
+  return concatBytes([head, ...entries.map(({ bytes }) => bytes)]);
 }
 
 const damaged = () =>

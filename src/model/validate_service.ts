@@ -4,6 +4,7 @@ import { NS_PER_MS } from "../base/duration.ts";
 import type { ContainerSpec, HealthConfig, Mount } from "./container_spec.ts";
 import { devicesOf, isPrivileged } from "./host_access.ts";
 import { isImageReference } from "./image_reference.ts";
+import { cleanPath } from "./task_data.ts";
 import { checkTemplates } from "./task_template.ts";
 import { checkSharing } from "./sharing.ts";
 import { checkSources } from "./port_source.ts";
@@ -168,21 +169,11 @@ function validateMounts(mounts: readonly Mount[]): void {
     ) {
       bad(`ContainerSpec.Mounts: invalid ${type} source ${JSON.stringify(mount.Source)}`);
     }
-    const target = withoutDots(mount.Target);
+    const target = cleanPath(mount.Target);
     if (target === "/") bad("ContainerSpec.Mounts: a mount cannot replace the container's /");
     if (targets.has(target)) bad(`ContainerSpec.Mounts: duplicate mount point: ${mount.Target}`);
     targets.add(target);
   }
-}
-
-/** Normalizes a path by resolving `.` and `..`. For example, `/a/../..` becomes `/`. */
-function withoutDots(path: string): string {
-  const parts: string[] = [];
-  for (const part of path.split("/")) {
-    if (part === "..") parts.pop();
-    else if (part !== "" && part !== ".") parts.push(part);
-  }
-  return `/${parts.join("/")}`;
 }
 
 function validateHealth(health: HealthConfig | undefined): void {

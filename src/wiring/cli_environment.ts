@@ -1,3 +1,5 @@
+import { realClock } from "../adapters/host/real_clock.ts";
+import { sleep } from "../base/clock.ts";
 import { writeAll } from "../base/duplex.ts";
 import { printable } from "../base/printable.ts";
 import { outputStream } from "../../cli/output_stream.ts";
@@ -50,7 +52,7 @@ export function cliEnvironment(build: BuildInfo): CliEnvironment {
       Deno.networkInterfaces().some((one) => one.address === address),
     replaceFile,
     now: () => Date.now(),
-    sleep,
+    sleep: (ms, signal) => sleep(realClock, ms, signal),
     onInterrupt,
     exit: (code) => Deno.exit(code),
     onResize,
@@ -187,21 +189,6 @@ function text(bytes: readonly number[]): string {
   return new TextDecoder().decode(new Uint8Array(bytes)).replace(/\r$/, "");
 }
 
-function sleep(ms: number, signal?: AbortSignal): Promise<void> {
-  return new Promise((resolve, reject) => {
-    if (signal?.aborted) return reject(signal.reason);
-    const onAbort = () => {
-      clearTimeout(timer);
-      reject(signal?.reason);
-    };
-    const timer = setTimeout(() => {
-      signal?.removeEventListener("abort", onAbort);
-      resolve();
-    }, ms);
-    signal?.addEventListener("abort", onAbort, { once: true });
-  });
-}
-
 function onResize(handler: () => void): () => void {
   if (Deno.build.os === "windows") return () => {};
   Deno.addSignalListener("SIGWINCH", handler);
@@ -314,7 +301,7 @@ async function startAgentInBackground(options: AgentOptions): Promise<Background
     stderr: "null",
     detached: true,
   }).spawn();
-  const early = await Promise.race([child.status, sleep(50).then(() => undefined)]);
+  const early = await Promise.race([child.status, sleep(realClock, 50).then(() => undefined)]);
   if (early) {
     throw new FleetError("unavailable", `the agent did not start; see ${logFile}`);
   }

@@ -1,5 +1,6 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import type * as tls from "node:tls";
+import { close } from "../../base/duplex.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
@@ -252,13 +253,5 @@ function readPem(flag: string, path: string): string {
   } catch (error) {
     if (error instanceof FleetError) throw error;
     throw new FleetError("invalid", `${flag} ${path}: ${messageOf(error)}`, { cause: error });
-  }
-}
-
-function close(conn: Deno.Conn): void {
-  try {
-    conn.close();
-  } catch {
-    // The client has already closed the connection.
   }
 }

@@ -1,8 +1,7 @@
-import { FleetError } from "../../base/errors.ts";
 import { macOf, withoutLength } from "../../model/network.ts";
 import { EngineError, engineJson } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
-import { runTool } from "./run_tool.ts";
+import { mustRun, runTool } from "./run_tool.ts";
 
 interface NetworkJson {
   readonly Containers?: Readonly<
@@ -52,7 +51,7 @@ export async function cablesOf(
     { signal },
   );
   const here = new Map(
-    parse(await must(["ip", "-j", "link", "show"], signal)).map((link) => [link.ifindex, link]),
+    parse(await mustRun(["ip", "-j", "link", "show"], signal)).map((link) => [link.ifindex, link]),
   );
   const found = new Map<string, ContainerCable>();
   for (const [id, { MacAddress: mac, IPv4Address: address = "" }] of Object.entries(Containers)) {
@@ -108,10 +107,4 @@ async function farEnd(
 
 function parse(text: string): LinkRow[] {
   return JSON.parse(text || "[]") as LinkRow[];
-}
-
-async function must(argv: readonly string[], signal: AbortSignal): Promise<string> {
-  const { success, stdout, stderr } = await runTool(argv, signal);
-  if (!success) throw new FleetError("internal", `${argv.join(" ")}: ${stderr.trim()}`);
-  return stdout;
 }

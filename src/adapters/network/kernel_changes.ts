@@ -3,6 +3,7 @@
  * to the kernel's notifications (netlink(7)). It reads the notifications only when a caller asks
  * for changes, so they never wake the process.
  */
+import { textOrEmpty } from "../host/maybe_file.ts";
 
 const AF_NETLINK = 16;
 /** SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC */
@@ -81,7 +82,7 @@ export class KernelChanges {
   /** Starts watching. Returns undefined if this machine cannot report all changes. */
   static watch(): KernelChanges | undefined {
     // The legacy iptables sends no notifications.
-    if (/^filter$/m.test(readOrEmpty("/proc/net/ip_tables_names"))) return undefined;
+    if (/^filter$/m.test(textOrEmpty("/proc/net/ip_tables_names"))) return undefined;
     let changes: KernelChanges;
     try {
       changes = new KernelChanges(openLibc());
@@ -160,14 +161,6 @@ export class KernelChanges {
 
 /** IPVS sends no notifications, so its table is compared, without the counts of connections. */
 function ipvsServices(): string {
-  return readOrEmpty("/proc/net/ip_vs").replace(/^( +-> \S+ +\S+ +\d+) .*$/gm, "$1");
-}
-
-function readOrEmpty(path: string): string {
-  try {
-    return Deno.readTextFileSync(path);
-  } catch {
-    // The file exists only while its kernel module is loaded.
-    return "";
-  }
+  // The file exists only while its kernel module is loaded.
+  return textOrEmpty("/proc/net/ip_vs").replace(/^( +-> \S+ +\S+ +\d+) .*$/gm, "$1");
 }

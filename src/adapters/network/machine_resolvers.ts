@@ -1,4 +1,5 @@
 import { parseNameservers } from "../dns/host_resolvers.ts";
+import { textOrEmpty } from "../host/maybe_file.ts";
 
 /**
  * The machine's resolver configuration, and the files in which systemd-resolved and NetworkManager
@@ -17,14 +18,8 @@ const FILES = [
 export function machineResolvers(files: readonly string[] = FILES): string[] {
   const found = new Set<string>();
   for (const file of files) {
-    let text: string;
-    try {
-      text = Deno.readTextFileSync(file);
-    } catch {
-      // Most machines lack some of these files.
-      continue;
-    }
-    for (const address of parseNameservers(text)) {
+    // Most machines lack some of these files.
+    for (const address of parseNameservers(textOrEmpty(file))) {
       if (!address.includes(":") && !address.startsWith("127.")) found.add(address);
     }
   }

@@ -1,8 +1,7 @@
-import { FleetError } from "../../base/errors.ts";
 import type { DesiredNetwork } from "../../core/network/desired_network.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { cablesOf } from "./cables.ts";
-import { runTool } from "./run_tool.ts";
+import { mustRun, runTool } from "./run_tool.ts";
 
 /**
  * Recreates the deleted bridge of an engine network and attaches the containers' devices to it. The
@@ -15,19 +14,14 @@ export async function restoreBridge(
   engineId: string,
   signal: AbortSignal,
 ): Promise<void> {
-  await must(["ip", "link", "add", network.bridge, "type", "bridge"], signal);
+  await mustRun(["ip", "link", "add", network.bridge, "type", "bridge"], signal);
   try {
-    await must(["ip", "link", "set", network.bridge, "mtu", String(network.mtu), "up"], signal);
+    await mustRun(["ip", "link", "set", network.bridge, "mtu", String(network.mtu), "up"], signal);
     for (const { device } of (await cablesOf(engine, engineId, signal)).values()) {
-      await must(["ip", "link", "set", device, "master", network.bridge, "up"], signal);
+      await mustRun(["ip", "link", "set", device, "master", network.bridge, "up"], signal);
     }
   } catch (error) {
     if (!signal.aborted) await runTool(["ip", "link", "del", network.bridge], signal);
     throw error;
   }
-}
-
-async function must(argv: readonly string[], signal: AbortSignal): Promise<void> {
-  const { success, stderr } = await runTool(argv, signal);
-  if (!success) throw new FleetError("internal", `${argv.join(" ")}: ${stderr.trim()}`);
 }

@@ -1,3 +1,4 @@
+import { concatBytes } from "../../base/concat_bytes.ts";
 import { FleetError } from "../../base/errors.ts";
 import type { Duplex } from "../../base/duplex.ts";
 import { header } from "./request_head.ts";
@@ -131,10 +132,7 @@ export class BodyReader {
     const chunk = new Uint8Array(MAX_CHUNK_LINE);
     const n = await this.#from.read(chunk);
     if (n === null) throw new FleetError("invalid", "bad HTTP request: the body was cut off");
-    const grown = new Uint8Array(this.#buffer.length + n);
-    grown.set(this.#buffer);
-    grown.set(chunk.subarray(0, n), this.#buffer.length);
-    this.#buffer = grown;
+    this.#buffer = concatBytes([this.#buffer, chunk.subarray(0, n)]);
   }
 
   #tooLarge(): never {
