@@ -5,6 +5,7 @@ import type { Group } from "../../base/group.ts";
 import { newId } from "../../base/ids.ts";
 import type { Meter } from "../../base/meter.ts";
 import type { Random } from "../../base/random.ts";
+import { Turns } from "../../base/turns.ts";
 import { ensureIngress } from "../../core/control/networks.ts";
 import { findReach } from "../../core/dispatcher/reach.ts";
 import type { Part } from "../../core/dispatcher/assignments.ts";
@@ -31,7 +32,6 @@ import type { MachineAnswers } from "./lost_agents.ts";
 import type { LeaderWork } from "./leader_work.ts";
 import { isLostRace } from "./control_loop.ts";
 import { inParts } from "./in_parts.ts";
-import { WriteTurns } from "./write_turns.ts";
 import type { Writer } from "./writer.ts";
 import { assignedTables } from "../../core/dispatcher/assignments.ts";
 import { tunnelAddressOf } from "../../model/tunnel_plan.ts";
@@ -90,7 +90,13 @@ export class DispatcherServer implements LeaderWork {
   readonly #connected = new Map<string, AgentSession>();
   /** The sessions with changed assignments. One timer serves them all. */
   readonly #outdated = new Set<AgentSession>();
-  readonly #turns = new WriteTurns(MAX_WRITES);
+  /**
+   * Limits the number of writes that the agents' sessions have in the writer's queue. After a
+   * change of leader, all sessions write at once. Without the limit, they would fill the queue, and
+   * the writer would refuse the writes of users and control loops. A session has at most one write
+   * that waits for a turn, and no new session is admitted while too many wait.
+   */
+  readonly #turns = new Turns(MAX_WRITES);
   readonly #drains = new Drains((taskId, owner) => this.#connected.get(owner)?.drained(taskId));
   readonly #lost: LostAgents;
   #lookAtDeadlines: () => void = () => {};

@@ -1,6 +1,7 @@
 import { Buffer } from "node:buffer";
 import { randomBytes, scrypt, timingSafeEqual } from "node:crypto";
 import { FleetError } from "../../../base/errors.ts";
+import { Turns } from "../../../base/turns.ts";
 
 /** The cost of scrypt (RFC 7914): N is `2 ** logN`. */
 interface Cost {
@@ -23,8 +24,7 @@ const MAX_WAITING = 16;
 /** Hashes passwords with scrypt, as `scrypt:LOGN:R:P:SALT:HASH`. */
 export class ScryptHasher {
   readonly #cost: Cost;
-  #running = 0;
-  readonly #waiting: (() => void)[] = [];
+  readonly #turns = new Turns(MAX_RUNNING);
 
   constructor(cost: Cost = COST) {
     this.#cost = cost;
@@ -57,9 +57,11 @@ export class ScryptHasher {
   }
 
   async #derive(password: string, salt: Uint8Array, { logN, r, p }: Cost): Promise<Buffer> {
-    await this.#turn();
-    try {
-      return await new Promise((resolve, reject) =>
+    if (this.#turns.waiting >= MAX_WAITING) {
+      throw new FleetError("unavailable", "too many people log in at once: try again in a moment");
+    }
+    return await this.#turns.run(() =>
+      new Promise<Buffer>((resolve, reject) =>
         scrypt(
           password.normalize("NFKC"),
           salt,
@@ -67,23 +69,7 @@ export class ScryptHasher {
           { N: 2 ** logN, r, p, maxmem: 2 * MAX_MEMORY_BYTES },
           (error, key) => error ? reject(error) : resolve(key),
         )
-      );
-    } finally {
-      const next = this.#waiting.shift();
-      if (next) next();
-      else this.#running--;
-    }
-  }
-
-  /** Waits until fewer than `MAX_RUNNING` other hashes are being computed. */
-  async #turn(): Promise<void> {
-    if (this.#running < MAX_RUNNING) {
-      this.#running++;
-      return;
-    }
-    if (this.#waiting.length >= MAX_WAITING) {
-      throw new FleetError("unavailable", "too many people log in at once: try again in a moment");
-    }
-    await new Promise<void>((resolve) => this.#waiting.push(resolve));
+      )
+    );
   }
 }
