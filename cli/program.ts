@@ -65,7 +65,6 @@ export async function runProgram(argv: readonly string[], env: CliEnvironment): 
     const context: VerbContext = {
       env,
       client,
-      hostGiven: Boolean(given),
       commands: COMMANDS,
       ...(tunnel ? { via: sshDestination(given ?? "")! } : {}),
       print: (line) => env.stdout.write(`${line}\n`),

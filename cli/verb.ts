@@ -6,11 +6,6 @@ export interface VerbContext {
   readonly env: CliEnvironment;
   /** The client for the selected agent. It connects on the first request. */
   readonly client: ApiClient;
-  /**
-   * Whether the user selected an agent with `--host`, FLEET_HOST or a context. If so, the CLI does
-   * not start a local agent.
-   */
-  readonly hostGiven: boolean;
   /** SSH destination `user@machine[:port]` when the agent is reached over SSH. */
   readonly via?: string;
   /** The full command table, used to generate the manual. */
