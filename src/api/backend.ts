@@ -3,7 +3,10 @@ import type { HttpAnswer } from "../base/http/answer.ts";
 import type { LogLevel } from "../base/log.ts";
 import type { ControlArgs, ControlMethod, ControlResult } from "../core/control/methods.ts";
 import type { BackupFacts } from "../model/backup.ts";
+import { ClusterSpec } from "../model/cluster.ts";
 import type { ExchangeRequest } from "../model/exchange.ts";
+import { bool, list, obj, opt, str, uint } from "../model/json.ts";
+import type { Infer } from "../model/json.ts";
 import type { Applied, View } from "../model/view.ts";
 import type { FoundPerson, Proof } from "../model/person.ts";
 
@@ -44,27 +47,29 @@ export interface ManagerState {
   readonly silentNodes?: readonly string[];
 }
 
-export interface InitRequest {
-  readonly ListenAddr?: string;
-  readonly AdvertiseAddr?: string;
-  readonly DataPathAddr?: string;
-  readonly DataPathPort?: number;
-  readonly ForceNewCluster?: boolean;
-  readonly Spec?: ControlArgs<"cluster.update">["spec"];
-  readonly AutoLockManagers?: boolean;
-  readonly Availability?: string;
-  readonly DefaultAddrPool?: readonly string[];
-  readonly SubnetSize?: number;
-}
+export const InitRequest = obj({
+  ListenAddr: opt(str),
+  AdvertiseAddr: opt(str),
+  DataPathAddr: opt(str),
+  DataPathPort: opt(uint),
+  ForceNewCluster: opt(bool),
+  Spec: opt(ClusterSpec),
+  AutoLockManagers: opt(bool),
+  Availability: opt(str),
+  DefaultAddrPool: opt(list(str)),
+  SubnetSize: opt(uint),
+});
+export type InitRequest = Infer<typeof InitRequest>;
 
-export interface JoinRequest {
-  readonly ListenAddr?: string;
-  readonly AdvertiseAddr?: string;
-  readonly DataPathAddr?: string;
-  readonly RemoteAddrs?: readonly string[];
-  readonly JoinToken?: string;
-  readonly Availability?: string;
-}
+export const JoinRequest = obj({
+  ListenAddr: opt(str),
+  AdvertiseAddr: opt(str),
+  DataPathAddr: opt(str),
+  RemoteAddrs: opt(list(str)),
+  JoinToken: opt(str),
+  Availability: opt(str),
+});
+export type JoinRequest = Infer<typeof JoinRequest>;
 
 export interface RestoreRequest {
   readonly passphrase: string;
@@ -73,18 +78,19 @@ export interface RestoreRequest {
   readonly dataPathAddr?: string | undefined;
 }
 
-/** A request for an address on a cluster network, for a standalone container. */
-export interface AttachRequest {
-  readonly networkId: string;
-  readonly aliases: readonly string[];
-  /** The container's name, if it has one already. */
-  readonly name?: string;
-  /** Only set for a container that exists already. */
-  readonly containerId?: string;
-  readonly address?: string;
+/** A request to attach a standalone container (not part of a service) to a cluster network. */
+export const AttachRequest = obj({
+  networkId: str,
+  aliases: list(str),
+  /** The container's name, if it is already known. */
+  name: opt(str),
+  /** Set if the container exists already. */
+  containerId: opt(str),
+  address: opt(str),
   /** The container's own name servers. */
-  readonly nameservers?: readonly string[];
-}
+  nameservers: opt(list(str)),
+});
+export type AttachRequest = Infer<typeof AttachRequest>;
 
 /**
  * A container's attachment to a network. `taskId` is the attachment's id. `gateway` is this node's

@@ -1,3 +1,5 @@
+import { AttachRequest } from "../../api/backend.ts";
+import type { AttachedPlace } from "../../api/backend.ts";
 import { FleetError } from "../../base/errors.ts";
 import { findNetwork } from "../../core/control/networks.ts";
 import { rolesOf } from "../../core/pki/route_roles.ts";
@@ -30,20 +32,6 @@ const FULL_TIMEOUT_MS = 2_000;
  */
 const ANSWER_MARGIN_MS = 5_000;
 
-/** A request to attach a standalone container (not part of a service) to a cluster network. */
-const AttachRequest = obj({
-  networkId: str,
-  aliases: list(str),
-  /** The container's name, if it is already known. */
-  name: opt(str),
-  /** Set if the container exists already. */
-  containerId: opt(str),
-  address: opt(str),
-  /** The container's own name servers. */
-  nameservers: opt(list(str)),
-});
-type AttachRequest = Infer<typeof AttachRequest>;
-
 /** The attachments to release: by their ids, or by container and network. */
 const ReleaseRequest = obj({
   networkId: opt(str),
@@ -60,19 +48,8 @@ type StartedRequest = Infer<typeof StartedRequest>;
 const StoppedRequest = obj({ taskId: str, keepAddress: bool });
 type StoppedRequest = Infer<typeof StoppedRequest>;
 
-/**
- * A container's attachment to a network. `gateway` is the node's address on the network, which is
- * also the address of the name server.
- */
-export interface Place {
-  readonly taskId: string;
-  readonly address: string;
-  readonly mac: string | undefined;
-  readonly gateway: string;
-}
-
 /** An existing attachment, with its network. */
-export interface PlaceAgain extends Place {
+export interface PlaceAgain extends AttachedPlace {
   readonly networkId: string;
   readonly network: string;
 }
@@ -112,11 +89,11 @@ export class Attachments {
    * Resolves when the container has an address and this node has the network.
    * @throws FleetError that says why the container cannot be attached
    */
-  async attach(request: AttachRequest, signal: AbortSignal): Promise<Place> {
+  async attach(request: AttachRequest, signal: AbortSignal): Promise<AttachedPlace> {
     const { manager, identity } = this.#running();
     if (!manager) {
       const limits = { timeoutMs: READY_TIMEOUT_MS + ANSWER_MARGIN_MS, signal };
-      return await this.#ask("attachments.attach", request, limits) as Place;
+      return await this.#ask("attachments.attach", request, limits) as AttachedPlace;
     }
     return await attach(manager, identity.nodeId, request, signal);
   }
@@ -235,7 +212,7 @@ async function attach(
   nodeId: string,
   { address, name, containerId, nameservers, ...request }: AttachRequest,
   signal: AbortSignal,
-): Promise<Place> {
+): Promise<AttachedPlace> {
   const { taskId } = await manager.control.call("network.attach", {
     ...request,
     nodeId,
@@ -267,7 +244,7 @@ async function placeOf(
     readonly timeoutMs: number;
   },
   caller: AbortSignal,
-): Promise<Place> {
+): Promise<AttachedPlace> {
   const late = AbortSignal.any([caller, AbortSignal.timeout(timeoutMs)]);
   /** A shorter time limit, set while the network has no free address. */
   let full: AbortSignal | undefined;

@@ -1,33 +1,14 @@
 import type { Hono } from "hono";
 import { FleetError } from "../../../base/errors.ts";
 import { ClusterSpec } from "../../../model/cluster.ts";
-import { bool, list, obj, opt, str, uint } from "../../../model/json.ts";
+import { obj, opt, str } from "../../../model/json.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { Backend } from "../../backend.ts";
+import { InitRequest, JoinRequest } from "../../backend.ts";
 import { swarmJson } from "../../projection/cluster.ts";
 import { bodyOf, looseBoolean, strictBoolean, versionOf } from "../query.ts";
 import { read } from "../read.ts";
 
-const InitBody = obj({
-  ListenAddr: opt(str),
-  AdvertiseAddr: opt(str),
-  DataPathAddr: opt(str),
-  DataPathPort: opt(uint),
-  ForceNewCluster: opt(bool),
-  Spec: opt(ClusterSpec),
-  AutoLockManagers: opt(bool),
-  Availability: opt(str),
-  DefaultAddrPool: opt(list(str)),
-  SubnetSize: opt(uint),
-});
-const JoinBody = obj({
-  ListenAddr: opt(str),
-  AdvertiseAddr: opt(str),
-  DataPathAddr: opt(str),
-  RemoteAddrs: opt(list(str)),
-  JoinToken: opt(str),
-  Availability: opt(str),
-});
 const UnlockBody = obj({ UnlockKey: opt(str) });
 
 export function swarmRoutes(app: Hono, backend: Backend): void {
@@ -41,10 +22,10 @@ export function swarmRoutes(app: Hono, backend: Backend): void {
     }));
   app.post(
     "/swarm/init",
-    async (c) => c.json(await backend.init(await bodyOf(c, InitBody, "init request"))),
+    async (c) => c.json(await backend.init(await bodyOf(c, InitRequest, "init request"))),
   );
   app.post("/swarm/join", async (c) => {
-    const Warnings = await backend.join(await bodyOf(c, JoinBody, "join request"));
+    const Warnings = await backend.join(await bodyOf(c, JoinRequest, "join request"));
     return Warnings.length > 0 ? c.json({ Warnings }) : c.body(null, 200);
   });
   app.post("/swarm/leave", async (c) => {
