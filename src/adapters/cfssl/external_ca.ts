@@ -1,5 +1,6 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { readText } from "../../base/read_text.ts";
+import type { ExternalSignRequest } from "../../core/pki/certificates.ts";
 import { unpemAll } from "../crypto/pem.ts";
 
 /** One signing server, as given by `--external-ca`. */
@@ -7,22 +8,10 @@ export interface ExternalCaSpec {
   readonly URL?: string;
   /**
    * The `profile` and `label` options to send with each signing request. A profile set in
-   * {@link SignRequest} takes precedence.
+   * {@link ExternalSignRequest} takes precedence.
    */
   readonly Options?: Readonly<Record<string, string>>;
   readonly CACert?: string;
-}
-
-export interface SignRequest {
-  readonly csrPem: string;
-  readonly hosts: readonly string[];
-  /** By default, the CA uses the subject in `csrPem`. */
-  readonly subject?: {
-    readonly commonName: string;
-    readonly organization: string;
-    readonly organizationalUnit: string;
-  };
-  readonly profile?: string;
 }
 
 /** The time limit for one CA's answer, as in SwarmKit; after it, the next CA is tried. */
@@ -45,7 +34,7 @@ export async function signExternally(
   cas: readonly ExternalCaSpec[],
   trustPem: string,
   credentials: ClientCredentials,
-  request: SignRequest,
+  request: ExternalSignRequest,
 ): Promise<string> {
   const failures: string[] = [];
   for (const ca of cas) {
@@ -87,7 +76,7 @@ async function post(
   ca: ExternalCaSpec,
   trustPem: string,
   credentials: ClientCredentials,
-  { csrPem, hosts, subject, profile }: SignRequest,
+  { csrPem, hosts, subject, profile }: ExternalSignRequest,
 ): Promise<string> {
   const { profile: configured, label } = ca.Options ?? {};
   const body = JSON.stringify({

@@ -1,8 +1,12 @@
 import { Buffer } from "node:buffer";
 import type { X509Certificate } from "node:crypto";
 import { FleetError, messageOf } from "../../base/errors.ts";
+import type {
+  CertificateFacts,
+  IssuedCertificate,
+  IssueOptions,
+} from "../../core/pki/certificates.ts";
 import { nodeCertificatePolicy, roleOfUnit } from "../../core/pki/node_certificate.ts";
-import type { Role } from "../../model/node.ts";
 import { parseCsr } from "./certificate_request.ts";
 import { bits, context, oid, sequence, toDer } from "./der.ts";
 import {
@@ -23,20 +27,6 @@ import {
   spkiOf,
 } from "./x509.ts";
 
-export interface CertificateFacts {
-  readonly nodeId: string;
-  readonly role: Role;
-  readonly clusterId: string;
-  readonly notBeforeMs: number;
-  readonly notAfterMs: number;
-  /** The issuer's subject as DER in base64, for Docker's TLSInfo. */
-  readonly issuerDerBase64: string;
-  /** The issuer's public key as DER in base64; empty unless the chain was verified. */
-  readonly issuerKeyDerBase64: string;
-  /** Identifies the public key: SHA-256 of the SubjectPublicKeyInfo in base64. */
-  readonly keyId: string;
-}
-
 /** The tag of the type dNSName in GeneralName (RFC 5280, 4.2.1.6). */
 const DNS_NAME = 2;
 /**
@@ -53,24 +43,7 @@ const CLIENT_AUTH = "1.3.6.1.5.5.7.3.2";
  * @throws FleetError invalid for a bad request or id, or an expired root; corrupt when the root's
  * certificate and key do not match
  */
-export function issue(options: {
-  caCertPem: string;
-  caKeyPem: string;
-  /** The cross-signed CA certificate during a root rotation; it is appended to `certPem`. */
-  chainPem?: string;
-  csrPem: string;
-  nodeId: string;
-  role: Role;
-  clusterId: string;
-  nowMs: number;
-  validityMs: number;
-}): {
-  certPem: string;
-  notBeforeMs: number;
-  notAfterMs: number;
-  keyId: string;
-  issuerKeyDerBase64: string;
-} {
+export function issue(options: IssueOptions): IssuedCertificate {
   const publicKeyDer = parseCsr(options.csrPem);
   const ca = parseCertificates(options.caCertPem)[0]!;
   const caKey = parsePrivateKey(options.caKeyPem, "the root CA's key");

@@ -1,5 +1,6 @@
 import { Counter, Gauge } from "prom-client";
 import type { Registry } from "prom-client";
+import type { Balancing } from "../../core/network/balancing/balancing.ts";
 import { PREFIX } from "./registry.ts";
 
 /** The data that an agent supplies for its metrics. */
@@ -11,16 +12,9 @@ export interface AgentFacts {
     readonly problems: Readonly<Record<string, string>>;
     /** The load balancer in use; missing until the first check. */
     readonly mesh?: string;
-    readonly balancing: Readonly<Record<"services" | "ports", Balanced>>;
+    readonly balancing: Balancing;
   };
   readonly dns: Readonly<Record<string, number>>;
-}
-
-interface Balanced {
-  readonly servers: number;
-  readonly serving: number;
-  readonly draining: number;
-  readonly empty: number;
 }
 
 /**

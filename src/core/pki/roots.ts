@@ -19,7 +19,7 @@ export interface RootTools {
    * @throws FleetError invalid
    */
   checkHostChain(chain: string, key: string, host: string): { readonly untilMs: number };
-  /** The root certificate's digest, as it appears in join tokens. */
+  /** The root certificate's digest, as it appears in join tokens: 50 base-36 characters. */
   caDigest(caPem: string): string;
 }
 

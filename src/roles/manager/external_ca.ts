@@ -1,6 +1,7 @@
 import { FleetError } from "../../base/errors.ts";
 import { findCluster } from "../../core/control/lookup.ts";
 import type { ControlArgs } from "../../core/control/methods.ts";
+import type { ExternalSignRequest } from "../../core/pki/certificates.ts";
 import { askedRootChange, needsExternalCrossSignature } from "../../core/pki/root_change.ts";
 import type { PreparedRoot } from "../../core/pki/root_change.ts";
 import { externalCasFor, trustBundle } from "../../core/pki/roots.ts";
@@ -9,19 +10,6 @@ import type { View } from "../../model/view.ts";
 import type { Trust } from "../node/ports.ts";
 
 type ExternalCaSpec = NonNullable<NonNullable<ClusterSpec["CAConfig"]>["ExternalCAs"]>[number];
-
-export interface ExternalSignRequest {
-  readonly csrPem: string;
-  readonly hosts: readonly string[];
-  /** Subject of the certificate; by default, the one in the CSR. */
-  readonly subject?: {
-    readonly commonName: string;
-    readonly organization: string;
-    readonly organizationalUnit: string;
-  };
-  /** Name of a signing profile at the CA; by default, the CA's default profile. */
-  readonly profile?: string;
-}
 
 /** CAs outside the cluster. This manager authenticates to them with its own certificate. */
 export interface ExternalCa {

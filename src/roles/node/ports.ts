@@ -1,4 +1,9 @@
-import type { Role } from "../../model/node.ts";
+import type {
+  CertificateFacts,
+  IssuedCertificate,
+  IssueOptions,
+} from "../../core/pki/certificates.ts";
+import type { RootTools } from "../../core/pki/roots.ts";
 import type {
   CredentialsSource,
   Peer,
@@ -35,19 +40,7 @@ export interface StateFiles {
 }
 
 /** Operations on certificates, keys and signatures. Inputs and outputs are PEM strings. */
-export interface Trust {
-  createRootCa(nowMs: number): { certPem: string; keyPem: string };
-  /**
-   * Checks that a certificate, and its key if given, can serve as the cluster's root CA.
-   * @throws FleetError invalid; the message says which check failed
-   */
-  checkRootCa(certPem: string, keyPem: string | undefined, nowMs: number): {
-    readonly subjectDerBase64: string;
-    readonly keyDerBase64: string;
-  };
-  /** @throws FleetError invalid unless the certificate is for `host` and belongs to `key` */
-  checkHostChain(chain: string, key: string, host: string): { readonly untilMs: number };
-  crossSign(options: { newRootPem: string; oldRootPem: string; oldKeyPem: string }): string;
+export interface Trust extends RootTools {
   /**
    * Checks a cross-signed certificate: `answerPem` must have the new root's key and subject, and
    * must be signed by the old root.
@@ -63,24 +56,7 @@ export interface Trust {
    */
   requestKeyId(csrPem: string): string;
   /** @throws FleetError invalid when the CSR is malformed or not signed by its own key */
-  issue(options: {
-    caCertPem: string;
-    caKeyPem: string;
-    /** Intermediate certificates, appended to the new certificate. */
-    chainPem?: string;
-    csrPem: string;
-    nodeId: string;
-    role: Role;
-    clusterId: string;
-    nowMs: number;
-    validityMs: number;
-  }): {
-    certPem: string;
-    notBeforeMs: number;
-    notAfterMs: number;
-    keyId: string;
-    issuerKeyDerBase64: string;
-  };
+  issue(options: IssueOptions): IssuedCertificate;
   /**
    * Verifies a certificate and returns its contents. The certificate must be signed by `rootPem`.
    * It must also be valid now, or have expired at most `graceMs` ago.
@@ -88,8 +64,6 @@ export interface Trust {
    */
   verify(certPem: string, rootPem: string, nowMs: number, graceMs?: number): CertificateFacts;
   inspect(certPem: string): CertificateFacts;
-  /** Digest of a root certificate in the form that join tokens contain: 50 base-36 characters. */
-  caDigest(caPem: string): string;
   /** Whether the certificate is for this key. */
   belongTogether(certPem: string, keyPem: string): boolean;
   /** Signs a text to prove that the sender holds a key; returns base64. */
@@ -98,18 +72,6 @@ export interface Trust {
   signedText(certPem: string, text: string, signature: string): boolean;
   /** Compares two texts in constant time. */
   equal(a: string, b: string): boolean;
-}
-
-export interface CertificateFacts {
-  readonly nodeId: string;
-  readonly role: Role;
-  readonly clusterId: string;
-  readonly notBeforeMs: number;
-  readonly notAfterMs: number;
-  readonly issuerDerBase64: string;
-  readonly issuerKeyDerBase64: string;
-  /** Identifies the public key. */
-  readonly keyId: string;
 }
 
 /** Addresses of this machine. */

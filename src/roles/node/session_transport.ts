@@ -1,20 +1,8 @@
 import type { RpcCaller, RpcDialer, RpcStream } from "../../model/rpc.ts";
-import type { FromAgent, FromDispatcher } from "../../model/session.ts";
-import type { BulkStream, BulkStreams } from "../bulk_streams.ts";
+import type { FromDispatcher } from "../../model/session.ts";
+import type { OpenSession } from "../agent/agent.ts";
+import type { BulkStreams } from "../bulk_streams.ts";
 import { findLeader } from "./leader_dial.ts";
-
-/** The agent's side of an open session. */
-export interface OpenSession {
-  send(message: FromAgent): Promise<void>;
-  readonly messages: AsyncIterable<FromDispatcher>;
-  /**
-   * Opens the stream on which this node answers a request from the leader, for example for a task's
-   * logs.
-   * @throws FleetError when the leader cannot be reached
-   */
-  openExchange(requestId: string): Promise<BulkStream>;
-  close(): void;
-}
 
 /** Timeout for each step of connecting to the leader. On a timeout, the next manager is tried. */
 const DIAL_TIMEOUT_MS = 3_000;
