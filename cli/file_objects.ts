@@ -224,9 +224,7 @@ function prettyFileObject(kind: FileKind, object: FileObject): string {
     .line("Created at", timeText(object.CreatedAt))
     .line("Updated at", timeText(object.UpdatedAt));
   if (kind !== "config") return out.toString();
-  const data = new TextDecoder().decode(
-    Uint8Array.from(atob(object.Spec.Data ?? ""), (c) => c.charCodeAt(0)),
-  );
+  const data = new TextDecoder().decode(Uint8Array.fromBase64(object.Spec.Data ?? ""));
   return `${out}Data:\n${data}${data.endsWith("\n") ? "" : "\n"}`;
 }
 
@@ -249,15 +247,4 @@ export function removeVerb(kind: FileKind): Verb<{ readonly yes?: boolean }> {
   };
 }
 
-/**
- * Encodes bytes as base64. Works in chunks, because each byte is passed as a function argument and
- * the number of arguments per call is limited.
- */
-export function toBase64(bytes: Uint8Array): string {
-  const PIECE = 8192;
-  let binary = "";
-  for (let i = 0; i < bytes.length; i += PIECE) {
-    binary += String.fromCharCode(...bytes.subarray(i, i + PIECE));
-  }
-  return btoa(binary);
-}
+export const toBase64 = (bytes: Uint8Array): string => bytes.toBase64();

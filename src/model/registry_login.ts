@@ -54,15 +54,13 @@ export interface PullLogin {
 /** The X-Registry-Auth header for a login. */
 export function registryAuthHeader(registry: string, login: PullLogin): string {
   const text = JSON.stringify({ ...login, serveraddress: loginKey(registry) });
-  const binary = String.fromCharCode(...new TextEncoder().encode(text));
-  return btoa(binary).replaceAll("+", "-").replaceAll("/", "_");
+  return new TextEncoder().encode(text).toBase64({ alphabet: "base64url" });
 }
 
 /** The login in an X-Registry-Auth header; undefined if there is none. */
 export function loginInHeader(header: string | undefined): PullLogin | undefined {
   try {
-    const binary = atob((header ?? "").replaceAll("-", "+").replaceAll("_", "/"));
-    const bytes = Uint8Array.from(binary, (character) => character.charCodeAt(0));
+    const bytes = Uint8Array.fromBase64((header ?? "").replaceAll("-", "+").replaceAll("_", "/"));
     const login = JSON.parse(new TextDecoder().decode(bytes)) as PullLogin;
     return login.username || login.identitytoken ? login : undefined;
   } catch {

@@ -113,11 +113,5 @@ async function compress(content: Uint8Array): Promise<Uint8Array> {
 }
 
 async function decompress(packed: Uint8Array): Promise<Uint8Array> {
-  return await new Promise((resolve, reject) =>
-    gunzip(
-      packed,
-      { maxOutputLength: MAX_CONTENT_BYTES },
-      (error, out) => error ? reject(error) : resolve(new Uint8Array(out)),
-    )
-  );
+  return new Uint8Array(await promisify(gunzip)(packed, { maxOutputLength: MAX_CONTENT_BYTES }));
 }
