@@ -4,6 +4,7 @@
  */
 import * as v from "valibot";
 import { FleetError } from "../base/errors.ts";
+import { maybeJson } from "../base/parse_json.ts";
 import type { ContainerSpec } from "./container_spec.ts";
 import { bool, int, labels, list, oneOf, opt, str, uint } from "./json.ts";
 import type { Infer } from "./json.ts";
@@ -126,14 +127,6 @@ function settingProblem(key: string, value: unknown): string | undefined {
 function entriesOf(container: ContainerSpec | undefined): [string, unknown][] {
   return Object.entries(container?.Labels ?? {}).filter(([name]) => isSettingLabel(name))
     .map(([name, text]) => [name.slice(SETTING_PREFIX.length), maybeJson(text)]);
-}
-
-function maybeJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }
 
 /** The valid settings. An older manager can have stored others, which must not stop a loop. */

@@ -1,4 +1,5 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
+import { maybeJson } from "../../base/parse_json.ts";
 import { readText } from "../../base/read_text.ts";
 import type { ExternalSignRequest } from "../../core/pki/certificates.ts";
 import { unpemAll } from "../crypto/pem.ts";
@@ -95,7 +96,7 @@ async function post(
       maxBytes: MAX_ANSWER_BYTES,
       tooLong: () => new Error(`its answer is longer than ${MAX_ANSWER_BYTES}`),
     });
-    const answer = parsed(text);
+    const answer = maybeJson(text) as Answer | undefined;
     if (response.status !== 200 || answer?.success !== true) {
       const reason = answer?.errors?.map(({ message }) => message).join(", ");
       throw new Error(`it answers ${response.status}${reason ? `: ${reason}` : ""}`);
@@ -141,12 +142,4 @@ interface Answer {
   readonly success?: boolean;
   readonly result?: { readonly certificate?: unknown } | null;
   readonly errors?: readonly { readonly message?: string }[] | null;
-}
-
-function parsed(text: string): Answer | undefined {
-  try {
-    return JSON.parse(text) as Answer;
-  } catch {
-    return undefined;
-  }
 }

@@ -1,4 +1,5 @@
 import { FleetError, kindOf, messageOf } from "../../base/errors.ts";
+import { maybeJson } from "../../base/parse_json.ts";
 import { retireKey } from "../../core/control/admission.ts";
 import { RENEWAL_GRACE_MS } from "../../core/pki/renewal_schedule.ts";
 import { trustBundle } from "../../core/pki/roots.ts";
@@ -115,13 +116,9 @@ export class KeyRetirement {
 
 function readOpen(files: StateFiles): readonly string[] {
   const text = files.read(OPEN) ?? "[]";
-  try {
-    const open = JSON.parse(text) as unknown;
-    return Array.isArray(open) ? open.filter((item) => typeof item === "string") : [];
-  } catch {
-    // The file is only a to-do list, so treat a damaged file as empty.
-    return [];
-  }
+  // The file is only a to-do list, so treat a damaged file as empty.
+  const open = maybeJson(text);
+  return Array.isArray(open) ? open.filter((item) => typeof item === "string") : [];
 }
 
 export function forgetOpenKeys(files: StateFiles): void {

@@ -1,4 +1,5 @@
 import type { Hono } from "hono";
+import { maybeJson } from "../../../base/parse_json.ts";
 import { passOn, targetOf } from "../../engine_fetch.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
 import { listWithClusterIds } from "./network_ids.ts";
@@ -53,14 +54,10 @@ export function taskContainerRoute(app: Hono, engine: EngineFetch): void {
 }
 
 function parsed(text: string | null): Record<string, unknown> | undefined {
-  try {
-    const value = JSON.parse(text ?? "") as unknown;
-    return typeof value === "object" && value !== null && !Array.isArray(value)
-      ? value as Record<string, unknown>
-      : undefined;
-  } catch {
-    return undefined;
-  }
+  const value = maybeJson(text ?? "");
+  return typeof value === "object" && value !== null && !Array.isArray(value)
+    ? value as Record<string, unknown>
+    : undefined;
 }
 
 /** The values of a filter, written as `["a"]` or `{"a":true}`. */
