@@ -33,6 +33,11 @@ import type { Draft, Wish } from "./draft.ts";
 import { rehearse } from "./rehearsal.ts";
 import type { Rehearsal } from "./rehearsal.ts";
 import { wholeStackPruned } from "../model/request.ts";
+import { deployersReachHosts, hostAccessOf } from "../../../api/access/host_access.ts";
+import { controlFeatures } from "../../../core/control/feature.ts";
+import { fileIds } from "../../../model/file_versions.ts";
+import { referencesOf } from "../../../core/stack/references.ts";
+import type { PlannedFile } from "../core/writes.ts";
 
 export interface CheckedPlan extends Pick<Rehearsal, "writes" | "warnings" | "doubted"> {
   readonly plan: StackPlan;
@@ -93,6 +98,7 @@ export function checkPlan(view: View, wish: Wish, draft: Draft, found: Findings)
     sentences.flatMap((sentence) => sentence === undefined ? [] : new FleetError(kind, sentence));
   const missing = [
     ...as("forbidden", [policyRefusal(applicantsOf(plan), policy)]),
+    ...as("conflict", plan.services.flatMap((one) => untrustedFiles(view, one, files, wish.base))),
     ...as("invalid", [
       ...files.flatMap((file) => missingData(file, request.Project !== undefined)),
       ...missingObjects(view, desired, plan, observed),
@@ -137,6 +143,32 @@ export function checkPlan(view: View, wish: Wish, draft: Draft, found: Findings)
     ...unplaced,
   ];
   return { plan, held, writes, refusals, warnings, doubted };
+}
+
+/**
+ * While no service with host access reads a secret or config, a deployer may replace it. So an edit
+ * or a rollback gives such a service only what its version had, or what it already has.
+ */
+function untrustedFiles(
+  view: View,
+  { name, spec, step, current }: ServicePlan,
+  files: readonly PlannedFile[],
+  base: Wish["base"],
+): string[] {
+  const hasDeployers = controlFeatures(view).some((one) => one.separatesStacks?.(view));
+  if (!base?.Parts || step === "none" || !hasDeployers || deployersReachHosts(view)) return [];
+  const access = hostAccessOf(view, spec);
+  if (access === undefined) return [];
+  const trusted = current && hostAccessOf(view, current.Spec) ? current.Spec : {};
+  return base.Parts.Files.flatMap(({ Kind, Name, ID }) => {
+    const now = view.byName(Kind, Name)?.ID ?? ID;
+    const isSafe = now === ID || !referencesOf(spec)[`${Kind}s`].includes(Name) ||
+      fileIds(trusted.TaskTemplate?.ContainerSpec, Kind).includes(now) ||
+      files.some((file) => file.kind === Kind && file.name === Name && file.data !== undefined);
+    return isSafe
+      ? []
+      : `service ${name} has ${access}, and its ${Kind} ${Name} was replaced after version ${base.Number}: check it, and deploy the stack from its files`;
+  });
 }
 
 /** Sending a service as it is continues the update that a cancelled deployment has paused. */

@@ -27,7 +27,6 @@ import { draftPlan } from "./draft.ts";
 import type { Wish } from "./draft.ts";
 import { missingVolumes } from "./external_volumes.ts";
 import { Images } from "./images.ts";
-import { resultOf } from "../../../base/http/result_lines.ts";
 
 /** The maximum length of a compose file, in characters. Compose files are handwritten and small. */
 const MAX_FILE_CHARS = 1024 * 1024;
@@ -248,7 +247,7 @@ async function isStillOn(backend: Backend, { nodeId, subnet }: SubnetOnNode, giv
   const signal = AbortSignal.any([given, AbortSignal.timeout(ASK_TIMEOUT_MS)]);
   try {
     const answer = await answerOfNode(backend, { taskId: "", nodeId, path: "health" }, signal);
-    const { Subnets } = await resultOf(answer) as { Subnets?: string[] };
+    const { Subnets } = await new Response(ReadableStream.from(answer.body)).json();
     return Subnets?.includes(subnet) ?? true;
   } catch {
     return true;
