@@ -65,7 +65,7 @@ export function createVerb(kind: FileKind): Verb<CreateFlags> {
         body: {
           Name: name,
           Labels: toRecord(flags.label),
-          ...(data ? { Data: toBase64(data) } : {}),
+          ...(data ? { Data: data.toBase64() } : {}),
           ...(flags.driver ? { Driver: { Name: flags.driver } } : {}),
           ...(flags.templateDriver ? { Templating: { Name: flags.templateDriver } } : {}),
         },
@@ -116,7 +116,7 @@ export function updateVerb(kind: FileKind): Verb<UpdateFlags> {
       }
       const { Services, ID } = await client.post<{ ID: string; Services: readonly string[] }>(
         `/fleet/${kind}s/${segment(object.ID)}/rotate`,
-        { query, body: { Data: toBase64(await readData(context.env, file)), Labels: labels } },
+        { query, body: { Data: (await readData(context.env, file)).toBase64(), Labels: labels } },
       );
       print(ID);
       const { waitForService } = await import("./service/wait.ts");
@@ -246,5 +246,3 @@ export function removeVerb(kind: FileKind): Verb<{ readonly yes?: boolean }> {
     },
   };
 }
-
-export const toBase64 = (bytes: Uint8Array): string => bytes.toBase64();

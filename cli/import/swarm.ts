@@ -7,7 +7,6 @@ import type { ApiClient } from "../../src/client/client.ts";
 import { clientTls } from "../../src/client/client_tls.ts";
 import type { CliEnvironment } from "../environment.ts";
 import { EXIT } from "../exit_codes.ts";
-import { toBase64 } from "../file_objects.ts";
 import { putNode } from "../node/shared.ts";
 import { segment } from "../../src/client/query.ts";
 import { resolveReferences } from "../service/references.ts";
@@ -147,7 +146,7 @@ async function readSecrets(
       // Validate the name, because it comes from the source cluster. With a slash, it could point
       // to a file outside the folder.
       checkFileObjectName("secret", Name);
-      out.set(Name, toBase64(await env.readFile(`${folder}/${Name}`)));
+      out.set(Name, (await env.readFile(`${folder}/${Name}`)).toBase64());
     } catch (error) {
       // Ignore a secret that has no file: the plan reports it as missing.
       if (!["invalid", "not-found"].includes(kindOf(error))) throw error;

@@ -6,7 +6,6 @@ import type { VolumesByPath } from "../../src/core/stack/unnamed_volumes.ts";
 import { TAKEOVER_LABEL } from "../../src/model/compose_labels.ts";
 import type { ApiConfig } from "../../src/client/api_types.ts";
 import type { ApiClient } from "../../src/client/client.ts";
-import { toBase64 } from "../file_objects.ts";
 import { labelled } from "./compose_project.ts";
 import type { OldContainer, OldNetwork } from "./compose_project.ts";
 
@@ -47,7 +46,7 @@ export async function writeTakeover(
       body: {
         Name: `takeover.${crypto.randomUUID().slice(0, 8)}`,
         Labels: { [TAKEOVER_LABEL]: stack },
-        Data: toBase64(new TextEncoder().encode(JSON.stringify(takeover))),
+        Data: new TextEncoder().encode(JSON.stringify(takeover)).toBase64(),
       },
     });
   }

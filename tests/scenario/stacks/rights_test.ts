@@ -67,13 +67,16 @@ Deno.test("an edit after fleet down has the file that was sent, whoever has rota
   assert.equal(scripts(world), "own,own,own");
 });
 
-Deno.test("an edit after fleet down names a config that a deployer has changed", async () => {
+Deno.test("an edit after fleet down is refused if a deployer has changed a config for the host", async () => {
   await using world = await withHistory();
   await world.fleet("stack rollback -y --to 1 shop");
   await world.fleet("down");
+  await world.ask("POST", "/fleet/users", { Name: "dora", Role: "deployer", Stacks: ["shop"] });
   await world.rotate("config", "shop_script", "dora", "dora");
-  const { Notes } = await world.ask("POST", `${STACK}/plan`, await world.editor());
-  assert.match(Notes.join(), /config shop_script: dora has changed its data since version 3/);
+  const { Missing } = await world.ask("POST", `${STACK}/plan`, await world.editor());
+  assert.match(Missing.join(), /its config shop_script was replaced after version 3/);
+  await world.fleet("up");
+  assert.equal(scripts(world), "own,own,own");
 });
 
 Deno.test("a deployer cannot roll back to a version with access to the host", async () => {

@@ -1,7 +1,6 @@
 /** Remembers who has changed a stack's service other than with the person's own files. */
 import { specDifferences } from "../../../core/stack/differences.ts";
 import type { StackPlan } from "../../../core/stack/plan.ts";
-import { referencesOf } from "../../../core/stack/references.ts";
 import type { Transaction } from "../../../core/store/transaction.ts";
 import type { Service } from "../../../model/service.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
@@ -120,36 +119,14 @@ export function undoneChanges(
   const rotated = files.flatMap(({ kind, name, step, current: now }) => {
     const was = current.Parts?.Files.find(({ Kind, Name }) => Kind === kind && Name === name)?.ID;
     if (step !== "rotate" || was === undefined || was === now?.ID) return [];
-    const author = replacerOf(view, was);
+    const entry = [...view.all("audit")]
+      .find(({ ObjectID, Action, Refusal }) =>
+        ObjectID === was && Action === `${kind}.rotate` && !Refusal
+      );
+    const author = entry?.Actor ?? "somebody";
     return `${kind} ${name}: ${author} has changed its data, and this deployment undoes that`;
   });
   return [...services, ...rotated];
-}
-
-/** Who has rotated or removed a secret or config, while the audit log still knows. */
-const replacerOf = (view: View, id: string): string =>
-  [...view.all("audit")].find(({ ObjectID, Action, Refusal }) =>
-    ObjectID === id && /\.(rotate|remove)$/.test(Action) && !Refusal
-  )?.Actor ?? "somebody";
-
-/**
- * An edit has no data of the project's secrets and configs, so it takes the cluster's. One warning
- * for each that has changed since `base`, and that a new or changed service gets.
- */
-export function adoptedChanges(
-  view: View,
-  { services }: StackPlan,
-  files: readonly PlannedFile[],
-  { Number, Parts }: Version,
-): string[] {
-  const uses = services.filter(({ step }) => step !== "none").map(({ spec }) => referencesOf(spec));
-  return files.flatMap(({ kind, name, data, current }) => {
-    const was = Parts?.Files.find(({ Kind, Name }) => Kind === kind && Name === name)?.ID;
-    if (data !== undefined || !current || was === undefined || was === current.ID) return [];
-    if (!uses.some((one) => one[`${kind}s`].includes(name))) return [];
-    const author = replacerOf(view, was);
-    return `${kind} ${name}: ${author} has changed its data since version ${Number}, and the services get the new data`;
-  });
 }
 
 const directChanges = (view: View, service: string) =>

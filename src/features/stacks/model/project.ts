@@ -1,5 +1,5 @@
 /** The variables and files beside a version's compose file. */
-import { FleetError } from "../../../base/errors.ts";
+import { bad, FleetError } from "../../../base/errors.ts";
 import { MAX_PROJECT_KIB } from "../../../model/stack_project.ts";
 import type { ProjectEntry, StackProject } from "../../../model/stack_project.ts";
 import type { Version } from "./stack.ts";
@@ -73,8 +73,4 @@ function checkNames({ Variables, Files }: StackProject, allowsDotEnv: boolean): 
     );
     if (twice !== undefined) bad(`the name ${twice} is used twice: change or remove one`);
   }
-}
-
-function bad(message: string): never {
-  throw new FleetError("invalid", message);
 }

@@ -19,7 +19,7 @@ import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
 import { changedNetworks } from "../core/changed_networks.ts";
 import { volumeEntries } from "../core/data_list.ts";
-import { adoptedChanges, undoneChanges } from "../core/edits.ts";
+import { undoneChanges } from "../core/edits.ts";
 import { withConstraints } from "../core/job.ts";
 import { currentDeployment } from "../core/methods.ts";
 import type { FreedSubnet } from "../core/methods.ts";
@@ -136,7 +136,6 @@ export function checkPlan(view: View, wish: Wish, draft: Draft, found: Findings)
     ...changedNetworks(view, desired),
     ...stackWarnings(desired, plan, policy),
     ...from ? notRestored(view, files, from) : [],
-    ...wish.base && !from ? adoptedChanges(view, plan, files, wish.base) : [],
     ...undoneChanges(view, { plan: applied, files, current, fromFiles }),
     ...plan.services.flatMap(dataChanges),
     ...rehearsal.warnings,
