@@ -136,6 +136,7 @@ export class OwnRepos implements RepoTools {
     const Warnings: string[] = [];
     // A text that does not parse gets no place in the record, because it may have secrets.
     let File = "";
+    let isQuoting = false;
     try {
       const rules = job.rules ?? (await stackDetails(client, stack.name)).Rules;
       const place = { root, stack, rules, ageKey: access.secrets.AgeKey };
@@ -157,9 +158,8 @@ export class OwnRepos implements RepoTools {
         ...{ ...read.request, Folder: { ...read.request.Folder, Built }, Prune, Repo, DryRun },
         ...{ Resolve: all ? "always" : "changed", Warnings, Output: log.text() },
       }).catch((error) => {
-        // The managers quote the values that they refuse, and every viewer sees this error.
-        if (kindOf(error) !== "invalid") throw error;
-        throw new FleetError("invalid", withoutValues(messageOf(error)).replaceAll(`${root}/`, ""));
+        isQuoting = kindOf(error) === "invalid";
+        throw error;
       });
       return { answer, built };
     } catch (error) {
@@ -167,7 +167,10 @@ export class OwnRepos implements RepoTools {
       if (!DryRun && !signal.aborted && !passes(error)) {
         await recordAborted(client, stack.name, { File, Warnings, Output: log.text() }, error);
       }
-      throw output.explained(error);
+      if (!isQuoting) throw output.explained(error);
+      // The managers quote the values that they refuse. Viewers see this error, but not the record.
+      const message = withoutValues(messageOf(error)).replaceAll(`${root}/`, "");
+      throw output.explained(new FleetError("invalid", message));
     }
   }
 
