@@ -12,6 +12,7 @@ import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
 import { isStopped } from "../../../model/stopped.ts";
 import { REPO_LABEL } from "../../../model/repo_names.ts";
 import { STACK_LABEL } from "../../../core/stack/naming.ts";
+import { newestVersion } from "../../stacks/model/parts.ts";
 
 const DEFAULT_EVERY_MS = 2 * 60_000;
 const HOOK_BYTES = 24;
@@ -125,8 +126,7 @@ function shown(view: View, { HostKeys: _, ...repo }: Repo) {
     .filter(({ Spec }) => isStopped(Spec) && Spec.Labels?.[REPO_LABEL] === repo.Spec.Name)
     .map(({ Spec }) => ({ Stack: Spec.Labels?.[STACK_LABEL] ?? "", Service: Spec.Name ?? "" }));
   const Warned = repo.Stacks.flatMap(({ Name: Stack }) => {
-    const newest = [...view.all("version")].filter((one) => one.Stack === Stack)
-      .sort((a, b) => b.Number - a.Number)[0];
+    const newest = newestVersion(view, Stack);
     return newest?.Warnings.length ? [{ Stack, Version: newest.Number }] : [];
   });
   return {

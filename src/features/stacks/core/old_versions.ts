@@ -12,7 +12,7 @@ import type { View } from "../../../model/view.ts";
 import { DEFAULT_TIMEOUT_MS, recordId, RESULTS } from "../model/stack.ts";
 import type { Deployment, Version } from "../model/stack.ts";
 import { timeMs, timeText } from "../../../model/meta.ts";
-import { oldParts } from "../model/parts.ts";
+import { OLD_LABELS, oldParts } from "../model/parts.ts";
 
 const MARK = "\n# fleet-deployment-log: ";
 const Log = obj({ Warnings: list(str), Output: str, Reason: opt(str) });
@@ -40,17 +40,17 @@ export function oldVersion(
   const [Stack, Number] = [stackOf(config), stackVersionOf(Labels)!];
   const meta = { ID: recordId(Stack, Number), Version: config.Version, CreatedAt, UpdatedAt };
   const { File, Reason: why = "", ...log } = withLog(textOf(Data));
-  const Result = RESULTS.find((result) => result === Labels["io.fleet.stack-result"]);
+  const Result = RESULTS.find((result) => result === Labels[OLD_LABELS.result]);
   const { changed, Parts } = oldParts(Labels);
   const version: Version = {
     ...{ ...meta, Stack, Number, Time: CreatedAt, File, ...log },
-    Author: Labels["io.fleet.stack-author"] ?? "",
+    Author: Labels[OLD_LABELS.author] ?? "",
     ...projectOf(view, config),
     ...(Parts && { Parts }),
     ...(Result === "aborted" && { Aborted: why }),
   };
   if (!Result) return { version };
-  const Reason = Labels["io.fleet.stack-reason"];
+  const Reason = Labels[OLD_LABELS.reason];
   const Services = (Parts?.Services ?? []).map(({ Name }) => {
     const { ID = "", SpecVersion } = view.byName("service", Name) ?? {};
     const Spec = SpecVersion?.Index ?? 0;

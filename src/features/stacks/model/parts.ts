@@ -4,11 +4,20 @@ import type { Version } from "./stack.ts";
 
 type Parts = NonNullable<Version["Parts"]>;
 
+/** The labels of the config in which 0.2.0 has stored a version. */
+export const OLD_LABELS = {
+  author: "io.fleet.stack-author",
+  result: "io.fleet.stack-result",
+  reason: "io.fleet.stack-reason",
+  warnings: "io.fleet.stack-warnings",
+  parts: "io.fleet.stack-parts",
+} as const;
+
 /** Reads the label of a version of 0.2.0. Each line is `KIND NAME VALUE [PLATFORMS]`. */
 export function oldParts(
   labels: Readonly<Record<string, string>> | undefined,
 ): { changed: string[]; Parts?: Parts } {
-  const text = labels?.["io.fleet.stack-parts"];
+  const text = labels?.[OLD_LABELS.parts];
   if (text === undefined) return { changed: [] };
   const lines = text.split("\n").map((line) => line.split(" "));
   const Services = lines.filter(([kind]) => kind === "image")
@@ -23,6 +32,11 @@ export function oldParts(
   const changed = lines.flatMap(([kind, name = ""]) => kind === "changed" ? [name] : []);
   return { changed, Parts: { Services, Files } };
 }
+
+/** The stored version of a stack with the highest number. */
+export const newestVersion = (view: View, stack: string): Version | undefined =>
+  [...view.all("version")].filter(({ Stack }) => Stack === stack)
+    .sort((a, b) => b.Number - a.Number)[0];
 
 /** The parts of all versions of all stacks, also of those that still wait for their migration. */
 export function* keptParts(view: View): Iterable<Parts & { readonly Stack: string }> {
