@@ -58,6 +58,7 @@ const CASES: readonly (readonly string[])[] = [
   ["stack", "edit", "shop"],
   ["stack", "rollback", "shop"],
   ["stack", "rollback", "-d", "-y", "shop"],
+  ["stack", "cancel", "shop"],
   ["stack", "rm", "-d", "shop"],
   ["up", "--dry-run", "--pull", "never", "-f", "/work/compose.yaml", "-p", "new"],
   ["down", "-p", "none"],

@@ -1,6 +1,6 @@
 /** Commands must not take something that they cannot read for something that is absent. */
 import assert from "node:assert/strict";
-import { emptyCluster } from "../tests/support/stack_recorder.ts";
+import { CliCluster } from "../tests/support/cli_cluster.ts";
 import { runCli } from "./main.ts";
 import { FakeAgent, refusal } from "./testing/fake_agent.ts";
 import type { Answer } from "./testing/fake_agent.ts";
@@ -13,10 +13,11 @@ const FILE = "services: {db: {image: postgres}}";
 async function withUnreadable(
   path: string,
   command: string,
-  answer: Answer = emptyCluster,
+  answer: Answer = () => undefined,
   error: Error = new Deno.errors.PermissionDenied("Permission denied"),
 ) {
-  await using agent = new FakeAgent(answer);
+  await using cluster = new CliCluster({ answer });
+  const { agent } = cluster;
   const env = new FakeEnvironment({
     variables: { FLEET_HOST: agent.host },
     files: { "compose.yaml": FILE, "/compose.yaml": `name: above\n${FILE}` },
@@ -50,7 +51,7 @@ for (
 
 Deno.test("a folder named .env, such as Python's, stops nothing", async () => {
   const error = new Deno.errors.IsADirectory("Is a directory");
-  assert.equal((await withUnreadable("/work/.env", "up --dry-run", emptyCluster, error)).code, 0);
+  assert.equal((await withUnreadable("/work/.env", "up --dry-run", undefined, error)).code, 0);
 });
 
 Deno.test("machine add installs nothing unchecked because the release key is unreadable", async () => {

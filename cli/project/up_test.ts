@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
-import { emptyCluster } from "../../tests/support/stack_recorder.ts";
-import { FakeAgent, refusal } from "../testing/fake_agent.ts";
-import { runFleet } from "../testing/fake_environment.ts";
+import { CliCluster } from "../../tests/support/cli_cluster.ts";
+import { refusal } from "../testing/fake_agent.ts";
 
 const FILE = `services:
   db: {image: postgres}
@@ -9,18 +8,20 @@ const FILE = `services:
   tool: {image: x, profiles: [tools]}
 `;
 
+const digest = (pair: number) => `sha256:${String(pair).repeat(32)}`;
+
+/** @param answers what the engine answers to each path */
 async function up(
   args: string,
   files: Record<string, string> = {},
   answers: Record<string, unknown> = {},
 ) {
   const all: typeof answers = { "/images/create": {}, ...answers };
-  await using agent = new FakeAgent((request) => all[request.path] ?? emptyCluster(request));
-  const result = await runFleet(`up ${args}`.trim().split(" "), {
-    host: agent.host,
-    files: { "compose.yaml": FILE, ...files },
-  });
-  return { ...result, writes: JSON.stringify(agent.writes.map(({ path, body }) => [path, body])) };
+  await using cluster = new CliCluster({ engine: (path) => all[path] });
+  const result = await cluster.fleet(`up ${args}`, { files: { "compose.yaml": FILE, ...files } });
+  const toEngine = cluster.agent.writes.map(({ path }) => path)
+    .filter((path) => !path.startsWith("/fleet/"));
+  return { ...result, writes: JSON.stringify([...toEngine, ...cluster.writes]) };
 }
 
 Deno.test("up finds name, files and services as Compose does", async () => {
@@ -44,15 +45,20 @@ Deno.test("up finds name, files and services as Compose does", async () => {
 });
 
 Deno.test("a service of another profile is no orphan", async () => {
-  const services = ["work_tool", "work_old"].map((Name) => ({ ID: Name, Spec: { Name } }));
-  const { out } = await up("--dry-run --remove-orphans", {}, { "/services": services });
+  await using cluster = new CliCluster();
+  const before = { "compose.yaml": "services: {tool: {image: x}, old: {image: x}}" };
+  await cluster.fleet("up", { files: before });
+  const files = { "compose.yaml": FILE };
+  const { out } = await cluster.fleet("up --dry-run --remove-orphans", { files });
   assert.deepEqual(out.match(/\w+(?=: is removed)/g), ["work_old"]);
 });
 
 Deno.test("up runs the engine's version of an image, unless it must pull", async () => {
   const answers = {
-    "/images/postgres:latest/json": { RepoDigests: ["other@sha256:00", "postgres@sha256:16"] },
-    "/distribution/postgres:latest/json": { Descriptor: { digest: "sha256:18" } },
+    "/images/postgres:latest/json": {
+      RepoDigests: [`other@${digest(10)}`, `postgres@${digest(16)}`],
+    },
+    "/distribution/postgres:latest/json": { Descriptor: { digest: digest(18) } },
   };
   assert.match((await up("db", {}, answers)).writes, /postgres:latest@sha256:16/);
   assert.match((await up("db --pull always", {}, answers)).writes, /postgres:latest@sha256:18/);
@@ -66,7 +72,7 @@ Deno.test("a takeover keeps the container's image, and leaves no running contain
     }));
     return {
       "/containers/json": all,
-      "/images/old/json": { RepoDigests: ["postgres@sha256:15"] },
+      "/images/old/json": { RepoDigests: [`postgres@${digest(15)}`] },
       ...Object.fromEntries(all.flatMap(({ Id, Labels }) => [
         ...["update", "stop", "start"].map((verb) => [`/containers/${Id}/${verb}`, {}]),
         [`/containers/${Id}/json`, {

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
-import { meaning, recordDeploy } from "../../tests/support/stack_recorder.ts";
+import { specOf } from "../../src/api/routes/networks/networks.ts";
+import { withCurrentIds } from "../../src/features/stacks/core/writes.ts";
+import { CliCluster } from "../../tests/support/cli_cluster.ts";
+import { meaning } from "../../tests/support/stack_recorder.ts";
 import type { Written } from "../../tests/support/stack_recorder.ts";
-import { runFleet } from "../testing/fake_environment.ts";
 
 const FOLDER = new URL("../testdata/stack/", import.meta.url);
 
@@ -19,15 +21,28 @@ function files(): Record<string, string> {
   return out;
 }
 
+/** Creates the objects that `full.yaml` declares as external. */
+const EXTERNAL = ["secret create real_s2 -", "config create real_c2 -"];
+
+/** The writes of a deployment, in the form of the requests that Docker's client would send. */
 async function deployed(...composeFiles: string[]): Promise<Written[]> {
-  return await recordDeploy(async (host) => {
-    const flags = composeFiles.flatMap((file) => ["-c", file]);
-    const { code, err } = await runFleet(
-      ["stack", "deploy", "--resolve-image", "never", "--detach", ...flags, "shop"],
-      { host, files: files(), variables: { HOSTVAR: "hv", HOME: "/root" } },
-    );
-    assert.equal(code, 0, err);
-  });
+  await using cluster = new CliCluster({ networks: [{ Name: "host", Scope: "host" }] });
+  for (const command of EXTERNAL) await cluster.fleet(command, { stdin: "x" });
+  const flags = composeFiles.flatMap((file) => ["-c", file]);
+  const { code, err } = await cluster.fleet(
+    ["stack", "deploy", "--resolve-image", "never", "--detach", ...flags, "shop"],
+    { files: files(), variables: { HOSTVAR: "hv", HOME: "/root" } },
+  );
+  assert.equal(code, 0, err);
+  const recordedId = (kind: "secret" | "config", id: string) =>
+    `id-${cluster.api.store.get(kind, id)!.Spec.Name}`;
+  return cluster.writes.map((write) => {
+    const { method, args } = withCurrentIds(cluster.api.store, write);
+    const text = JSON.stringify((args as { spec: unknown }).spec)
+      .replace(/(?<="SecretID":")\w+/g, (id) => recordedId("secret", id))
+      .replace(/(?<="ConfigID":")\w+/g, (id) => recordedId("config", id));
+    return { path: `/${method.replace(".", "s/")}`, body: JSON.parse(text) as Written["body"] };
+  }).sort((a, b) => `${a.path} ${a.body.Name}` < `${b.path} ${b.body.Name}` ? -1 : 1);
 }
 
 /**
@@ -80,6 +95,10 @@ const CASES: Readonly<Record<string, string[]>> = {
 for (const [name, composeFiles] of Object.entries(CASES)) {
   Deno.test(`stack deploy sends what Docker's client sends: ${name}`, async () => {
     const recorded = JSON.parse(Deno.readTextFileSync(new URL(`${name}.docker.json`, FOLDER)));
+    // The API turns Docker's request for a network into a spec.
+    for (const one of recorded) {
+      if (one.path === "/networks/create") one.body = meaning(specOf(one.body));
+    }
     assert.deepEqual(withoutIntended(await deployed(...composeFiles)), recorded);
   });
 }

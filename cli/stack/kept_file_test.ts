@@ -1,84 +1,64 @@
 import assert from "node:assert/strict";
-import { FakeAgent, refusal } from "../testing/fake_agent.ts";
-import type { SeenRequest } from "../testing/fake_agent.ts";
-import { runFleet } from "../testing/fake_environment.ts";
+import { CliCluster } from "../../tests/support/cli_cluster.ts";
 
-const FILE = "services: {web: {image: nginx:1}}\n";
-const VERSIONS = [3, 2, 1].map((Version) => ({
-  Version,
-  Time: "2026-11-20T11:00:00Z",
-  Author: "root (uid 0)",
-}));
+const file = (version: number) => `# ${version}\nservices: {web: {image: "nginx:${version}"}}\n`;
 
-function answer({ path }: SeenRequest): unknown {
-  if (path === "/fleet/stacks/shop/versions") return VERSIONS;
-  if (path.startsWith("/fleet/stacks/shop/versions/")) return { File: `# ${path.at(-1)}\n${FILE}` };
-  if (path === "/fleet/stacks/shop/plan") {
-    return { Lines: ["service shop_web: changes"], Notes: [], Missing: [] };
+/** A cluster with the versions 1 to 3 of the stack shop. */
+async function withVersions(): Promise<CliCluster> {
+  const cluster = new CliCluster();
+  for (const version of [1, 2, 3]) {
+    const { code, err } = await cluster.fleet("stack deploy -c - shop", { stdin: file(version) });
+    assert.equal(code, 0, err);
   }
-  if (path === "/fleet/stacks/shop/deploy") return { Version: 4, Services: [], Warnings: [] };
-  return new Response('{"message":"page not found"}', { status: 404 });
+  cluster.writes.length = 0;
+  return cluster;
 }
 
-async function stack(args: readonly string[], edit?: (text: string) => string) {
-  await using agent = new FakeAgent(answer);
-  const result = await runFleet(["stack", ...args], {
-    host: agent.host,
-    ...(edit ? { edit } : {}),
-  });
-  const sent = agent.writes.map(({ path, body }) => [path, (body as { File: string }).File]);
-  return { ...result, sent };
-}
+const imageOf = (cluster: CliCluster) =>
+  cluster.service("shop_web")?.Spec.TaskTemplate?.ContainerSpec?.Image;
 
 Deno.test("the history lists versions with their authors, and prints one", async () => {
-  const { out } = await stack(["history", "shop"]);
-  assert.match(out, /^VERSION +DEPLOYED +BY +RESULT +WARNINGS\n3 +\S.* ago +root \(uid 0\) *\n/);
-  assert.equal((await stack(["history", "shop", "2"])).out, `# 2\n${FILE}`);
-  assert.equal((await stack(["history", "shop", "x"])).code, 2);
+  await using cluster = await withVersions();
+  const { out } = await cluster.fleet("stack history shop");
+  assert.match(out, /^VERSION +DEPLOYED +BY +RESULT +WARNINGS\n3 +\S.* ago +test +converged/);
+  assert.equal((await cluster.fleet("stack history shop 2")).out, file(2));
+  assert.equal((await cluster.fleet("stack history shop x")).code, 2);
 });
 
 Deno.test("an edited file is planned, then deployed", async () => {
-  const flags = ["--yes", "--detach", "shop"];
-  const { out, sent, code } = await stack(
-    ["edit", ...flags],
-    (text) => text.replace("nginx:1", "nginx:2"),
-  );
-  assert.equal(code, 0);
-  assert.equal(out, "service shop_web: changes\nDeployed shop, version 4\n");
-  const changed = `# t\n${FILE.replace("nginx:1", "nginx:2")}`;
-  assert.deepEqual(sent, [
-    ["/fleet/stacks/shop/plan", changed],
-    ["/fleet/stacks/shop/deploy", changed],
-  ]);
-  const same = await stack(["edit", ...flags]);
+  await using cluster = await withVersions();
+  const command = "stack edit --yes --detach shop";
+  const same = await cluster.fleet(command);
   assert.equal(same.out, "The file is unchanged.\n");
-  assert.deepEqual(same.sent, []);
+  assert.deepEqual(cluster.writes, []);
+  const { out, code } = await cluster.fleet(command, { edit: () => file(4) });
+  assert.equal(code, 0);
+  assert.match(out, /^service shop_web: replaces 1 task.*nginx:4\n.*Deployed shop, version 4\n$/s);
+  assert.equal(imageOf(cluster), "nginx:4");
+  assert.equal((await cluster.fleet("stack history shop 4")).out, file(4));
 });
 
 Deno.test("an edited file that is not deployed stays in the working directory", async () => {
-  await using agent = new FakeAgent((request) =>
-    request.path === "/fleet/stacks/shop/plan"
-      ? refusal(400, "compose.yaml:2:1: unknown key")
-      : answer(request)
-  );
+  await using cluster = await withVersions();
   const edit = (text: string) => `${text}x: 1\n`;
-  const options = { host: agent.host, edit };
-  const { code, err, env } = await runFleet(["stack", "edit", "shop"], options);
+  const { code, err, env } = await cluster.fleet("stack edit shop", { edit });
   assert.equal(code, 1);
-  assert.match(err, /unknown key/);
+  assert.match(err, /compose\.yaml:3/);
   assert.match(err, /Your text is in \/work\/shop\.edited\.yaml/);
   // The suggested command omits the folder, because a shell would split a path that contains
   // spaces.
   assert.match(err, /fleet stack deploy -c shop\.edited\.yaml shop$/m);
   const kept = new TextDecoder().decode(env.written["/work/shop.edited.yaml"]);
-  assert.equal(kept, edit(`# t\n${FILE}`));
+  assert.equal(kept, edit(file(3)));
   const files = { "/work/shop.edited.yaml": kept };
-  const second = await runFleet(["stack", "edit", "shop"], { ...options, files });
+  const second = await cluster.fleet("stack edit shop", { edit, files });
   assert.deepEqual(Object.keys(second.env.written), ["/work/shop.edited-2.yaml"]);
 });
 
 Deno.test("a rollback deploys the version before, or the one that is named", async () => {
-  const flags = ["--yes", "--detach", "shop"];
-  assert.equal((await stack(["rollback", ...flags])).sent[1]![1], `# 2\n${FILE}`);
-  assert.equal((await stack(["rollback", "--to", "1", ...flags])).sent[1]![1], `# 1\n${FILE}`);
+  await using cluster = await withVersions();
+  await cluster.fleet("stack rollback --yes --detach shop");
+  assert.equal(imageOf(cluster), "nginx:2");
+  await cluster.fleet("stack rollback --to 1 --yes --detach shop");
+  assert.equal(imageOf(cluster), "nginx:1");
 });

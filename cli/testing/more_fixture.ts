@@ -1,3 +1,8 @@
+import type {
+  DeployAnswer,
+  StackDetails,
+  StackVersion,
+} from "../../src/features/stacks/model/request.ts";
 import { type Answer, refusal } from "./fake_agent.ts";
 import { answerFixture, NETWORKS, NODES, SERVICES, TASKS } from "./fixture.ts";
 
@@ -141,6 +146,37 @@ const AUDIT = {
   Result: "ok",
 };
 
+const VERSIONS: readonly StackVersion[] = [
+  {
+    Version: 2,
+    Time: "2026-11-20T11:00:00Z",
+    Author: "dashboard (operator of ann (uid 1000))",
+    Result: "failed",
+    WarningCount: 1,
+    Previous: false,
+  },
+  { Version: 1, Time: "2026-11-18T12:00:00Z", Author: "root (uid 0)", Previous: true },
+];
+
+const stackDetails = (Name: string, Versions: readonly StackVersion[] = []): StackDetails => ({
+  ...{ Name, Versions, Differences: [], Rules: "swarm", Data: [] },
+  ...{ Services: [], Folders: [], NodeID: "n1" },
+});
+
+/** The answer for a new stack with the service `web`. */
+function firstDeployment(stack: string): DeployAnswer {
+  const [network, service] = [`${stack}_default`, `${stack}_web`];
+  const Lines = [`network ${network}: is created`, `service ${service}: is created`];
+  return {
+    ...{ Version: 1, Services: [], Warnings: [], Pulls: [] },
+    Plan: {
+      ...{ Files: [], Mounts: {}, Lines, Changes: Lines },
+      Networks: [{ Name: network, Step: "create" }],
+      Services: [{ Name: service, Step: "create" }],
+    },
+  };
+}
+
 const ROUTES: Readonly<Record<string, unknown>> = {
   "GET /fleet/audit": [AUDIT],
   "GET /fleet/volumes": { Volumes: [VOLUME, LOST], Aside: [ASIDE], Problems: ["h3: no answer"] },
@@ -230,17 +266,8 @@ const ROUTES: Readonly<Record<string, unknown>> = {
   "POST /fleet/ui/links": { URL: "http://127.0.0.1:2380/#link=once", SecondsLeft: 300 },
   "POST /fleet/backup/inspect": FACTS,
   "POST /fleet/backup/restore": FACTS,
-  "GET /fleet/stacks/shop/versions": [
-    {
-      Version: 2,
-      Time: "2026-11-20T11:00:00Z",
-      Author: "dashboard (operator of ann (uid 1000))",
-      Result: "failed",
-      WarningCount: 1,
-      Previous: false,
-    },
-    { Version: 1, Time: "2026-11-18T12:00:00Z", Author: "root (uid 0)", Previous: true },
-  ],
+  "GET /fleet/stacks/shop": stackDetails("shop", VERSIONS),
+  "GET /fleet/stacks/shop/versions": VERSIONS,
   "GET /fleet/stacks/shop/versions/1": { File: "services: { web: { image: nginx:1.26 } }\n" },
   "GET /fleet/stacks/shop/versions/latest": { File: "services: { web: { image: nginx:1.27 } }\n" },
   "POST /fleet/stacks/shop/plan": {
@@ -249,7 +276,12 @@ const ROUTES: Readonly<Record<string, unknown>> = {
     Missing: [],
   },
   "POST /fleet/stacks/shop/deploy": { Version: 3, Services: [], Warnings: [] },
-  "POST /fleet/stacks/none/versions": { Version: 1 },
+  "POST /fleet/stacks/shop/cancel": {},
+  "GET /fleet/stacks/new": stackDetails("new"),
+  "POST /fleet/stacks/new/deploy": firstDeployment("new"),
+  "GET /fleet/stacks/none": stackDetails("none"),
+  "POST /fleet/stacks/none/deploy": firstDeployment("none"),
+  "POST /fleet/stacks/none/down": {},
   "GET /fleet/rebalance": [],
   "GET /fleet/rebalance/plan": [MOVE],
   "POST /fleet/rebalance": { ID: "r1", Plan: [MOVE], MovesPerMinute: 5 },

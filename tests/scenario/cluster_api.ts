@@ -9,6 +9,8 @@ import { bootstrap } from "../../src/core/control/bootstrap.ts";
 import type { ControlContext } from "../../src/core/control/context.ts";
 import { findPerson } from "../../src/features/accounts/core/users.ts";
 import { fakePasswords } from "../support/fake_access.ts";
+import type { ControlMethod } from "../../src/core/control/methods.ts";
+import { performAudited } from "../../src/core/control/audit.ts";
 import { perform } from "../../src/core/control/perform.ts";
 import { MemoryStore } from "../../src/core/store/memory_store.ts";
 import { Transaction } from "../../src/core/store/transaction.ts";
@@ -83,6 +85,16 @@ export function api(
       } as unknown as Parameters<typeof bootstrap>[2],
     )
   );
+  const control = async <T>(run: (context: ControlContext) => T): Promise<T> =>
+    write((tx) =>
+      run({
+        tx,
+        nowMs: leaderNow(),
+        newId,
+        randomBytes: (n: number) => new Uint8Array(n),
+        managers: [],
+      } as unknown as ControlContext)
+    );
   const backend = {
     localState: () => ({
       state: "active",
@@ -96,20 +108,12 @@ export function api(
     managersHeard: () => Promise.resolve({ leaderId: "node1", managers: [] }),
     read: (look: (view: MemoryStore) => unknown) =>
       Promise.resolve({ value: look(store), stale: false }),
-    // deno-lint-ignore require-await
-    call: async (method: Parameters<typeof perform>[1], args: never) =>
-      write((tx) =>
-        perform(
-          {
-            tx,
-            nowMs: leaderNow(),
-            newId,
-            randomBytes: (n: number) => new Uint8Array(n),
-            managers: [],
-          } as unknown as ControlContext,
-          method,
-          args,
-        )
+    // Refusals get no entry in the audit log, so a refused request leaves the store's index alone.
+    call: (method: ControlMethod, args: never, _signal?: AbortSignal, actor?: string) =>
+      control((context) =>
+        actor === undefined || method === "access.refuse"
+          ? perform(context, method, args)
+          : performAudited(context, method, args, { actor, via: "node1" })
       ),
     watch: (listener: Parameters<MemoryStore["onApply"]>[0]) => store.onApply(listener),
     log: () => {},
@@ -160,5 +164,5 @@ export function api(
   /** Returns the API for one user. Without `person`, the user has all rights. */
   const appOf = (actor: string, person?: Person) =>
     createApp(backend, engine, { ...options, actor, person });
-  return { app: appOf("test"), appOf, store, asked, routes, backend, passwords };
+  return { app: appOf("test"), appOf, store, write, asked, routes, backend, passwords };
 }

@@ -5,7 +5,7 @@ import type { SeenRequest } from "../../cli/testing/fake_agent.ts";
  * Simulates an empty cluster for a client that deploys a stack. Only the network `host` exists, but
  * looking up a secret or config by name always succeeds. Ids are `id-NAME`.
  */
-export function emptyCluster(request: SeenRequest): Response | unknown {
+function emptyCluster(request: SeenRequest): Response | unknown {
   const { method, path, body, query } = request;
   if (path === "/_ping") {
     return new Response("OK", {
