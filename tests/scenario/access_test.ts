@@ -498,7 +498,7 @@ Deno.test("a deployer cannot keep a compose file in another person's name", asyn
   assert.equal(await keep("deployer2 (dashboard)"), 403);
   const File = "services: {web: {image: 'nginx:1'}}";
   await root("POST", "/fleet/stacks/shop/versions", { File });
-  const rotated = await deployer("POST", "/fleet/configs/shop.compose.1/rotate?version=1", {
+  const rotated = await deployer("POST", "/fleet/configs/shop.history/rotate?version=1", {
     Data: btoa("services: {}"),
   });
   assert.equal(rotated.status, 403, rotated.text);

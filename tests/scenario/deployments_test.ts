@@ -1,11 +1,10 @@
 /** Tests the records of deployments and rollbacks to them, through the real API routes. */
 import assert from "node:assert/strict";
-import { deploymentVerdict } from "../../src/core/orchestrator/deployment_verdict.ts";
 import { forgetSuperseded } from "../../src/core/orchestrator/superseded.ts";
-import { Transaction } from "../../src/core/store/transaction.ts";
+import { judge } from "../../src/features/stacks/core/judge.ts";
 import { timeMs } from "../../src/model/meta.ts";
-import { MAX_ABORTED_VERSIONS, MAX_STACK_VERSIONS } from "../../src/model/stack_version.ts";
-import type { StackVersion } from "../../src/model/stack_version.ts";
+import { MAX_ABORTED_VERSIONS, MAX_STACK_VERSIONS } from "../../src/features/stacks/model/stack.ts";
+import type { StackVersion } from "../../src/features/stacks/model/request.ts";
 import type { Task } from "../../src/model/task.ts";
 import { makeTask } from "../support/make_task.ts";
 import { withContainer, world } from "./accounts_world.ts";
@@ -22,12 +21,12 @@ const pinned = (letter: string) => `nginx:1@sha256:${letter.repeat(64)}`;
 
 async function cluster() {
   const made = await world();
-  const { root, update, store } = made;
+  const { root, update } = made;
   const deploy = (File: string) => root("POST", `${SHOP}/deploy`, { File });
   return {
     ...made,
     deploy,
-    /** Leaves the cluster as the command line does, with `letter` in each file and in the digest. */
+    /** Leaves the cluster as a client of 0.2.0 does, with `letter` in each file and in the digest. */
     async deployFiles(letter: string): Promise<number> {
       await deploy(withFiles(`content: ${letter}`));
       const image = { Image: pinned(letter) };
@@ -35,11 +34,6 @@ async function cluster() {
       return (await root("POST", `${SHOP}/versions`, { File })).Version;
     },
     versions: (): Promise<StackVersion[]> => root("GET", `${SHOP}/versions?all=1`),
-    write(change: (tx: Transaction) => void) {
-      const tx = new Transaction(store, 0);
-      change(tx);
-      store.apply(store.index + 1, tx.changes());
-    },
   };
 }
 
@@ -87,8 +81,12 @@ Deno.test("a viewer sees a deployment's result, but neither warnings nor output"
   await root("POST", `${SHOP}/aborted`, { File, ...log });
   const { text } = await as("viewer")("GET", `${SHOP}/versions?all=1`);
   assert.match(text, /"Result":"aborted","WarningCount":1/);
-  const { Spec } = await root("GET", "/configs/shop.compose.1");
-  assert.doesNotMatch(text + JSON.stringify(Spec.Labels), /hunter2/);
+  assert.doesNotMatch(text + JSON.stringify(await root("GET", "/configs/shop.history")), /hunter2/);
+  for (const path of ["/fleet/stacks", SHOP, `${SHOP}/deployments/1`]) {
+    const answer = await as("viewer")("GET", path);
+    assert.equal(answer.status, 200, path);
+    assert.doesNotMatch(answer.text, /hunter2/, path);
+  }
   assert.equal((await as("viewer")("GET", `${SHOP}/versions/1/record`)).status, 403);
   assert.match((await as("deployer")("GET", `${SHOP}/versions/1/record`)).text, /hunter2/);
 });
@@ -97,7 +95,7 @@ Deno.test("a deployer records results only for their own stacks", async () => {
   const { as, root } = await cluster();
   for (const [stack, result] of [["shop", "failed"], ["blog", "deploying"]]) {
     const path = `/fleet/stacks/${stack}/versions`;
-    await root("POST", path, { File });
+    await root("POST", `/fleet/stacks/${stack}/deploy`, { File: PLAIN });
     await as("deployer")("POST", `${path}/1/result`, { Result: "failed" });
     assert.equal((await root("GET", path))[0].Result, result);
   }
@@ -114,9 +112,11 @@ Deno.test("an output that does not fit loses its middle, and the file stays whol
 Deno.test("the leader's verdict follows the tasks and the update", async () => {
   const { deploy, service, store, write } = await cluster();
   await deploy(PLAIN);
-  const kept = store.byName("config", "shop.compose.1")!;
-  const after = (seconds: number) =>
-    deploymentVerdict(store, kept, timeMs(kept.CreatedAt) + seconds * 1000);
+  const kept = store.get("deployment", "shop.1")!;
+  const after = (seconds: number) => {
+    const { Result, Reason } = judge(store, kept, timeMs(kept.CreatedAt) + seconds * 1000).next;
+    return Result === "deploying" ? undefined : { Result, ...(Reason && { Reason }) };
+  };
   const { ID: ServiceID, Spec } = service("shop_web");
   const setTask = (status: Omit<Task["Status"], "Timestamp">) =>
     write((tx) =>
@@ -138,5 +138,5 @@ Deno.test("the leader's verdict follows the tasks and the update", async () => {
   write((tx) => tx.update("service", { ...service("shop_web"), UpdateStatus }));
   assert.deepEqual(after(10), { Result: "failed", Reason: "shop_web: rollback completed" });
   await deploy(`${PLAIN} # next`);
-  assert.deepEqual(after(10), { Result: "replaced" });
+  assert.equal(store.get("deployment", "shop.1")!.Result, "replaced");
 });

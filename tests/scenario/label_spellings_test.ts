@@ -135,7 +135,7 @@ Deno.test("container settings that reach the host need an administrator and a ch
 });
 
 Deno.test("a deployer's stack is refused with one command that allows all of it", async () => {
-  const { as } = await cluster();
+  const { as } = await world();
   const File = "services: {a: {image: x, uts: host, gpus: all}, b: {image: x, privileged: true}}";
   const { text } = await as("deployer")("POST", "/fleet/stacks/shop/deploy", { File });
   assert.match(

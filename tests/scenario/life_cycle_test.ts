@@ -1,13 +1,12 @@
 /** Services that end or are unhealthy, from the compose file to the verdict of a deployment. */
 import assert from "node:assert/strict";
-import type { ApiService } from "../../src/client/api_types.ts";
-import { stepProgress } from "../../cli/render/progress.ts";
-import { INITIAL_PROGRESS } from "../../cli/render/progress_state.ts";
-import { applyKnownOutcomes } from "../../cli/stack/known_outcomes.ts";
-import { isDirty } from "../../src/core/orchestrator/dirty.ts";
 import { serviceChecks } from "../../src/core/problems/services.ts";
 import { desiredStack } from "../../src/core/stack/desired.ts";
 import { load } from "../../src/core/stack/test_support.ts";
+import { judge } from "../../src/features/stacks/core/judge.ts";
+import { DEFAULT_TIMEOUT_MS } from "../../src/features/stacks/model/stack.ts";
+import type { Deployment } from "../../src/features/stacks/model/stack.ts";
+import { timeText } from "../../src/model/meta.ts";
 import type { Task } from "../../src/model/task.ts";
 import { HEALTH_MESSAGES } from "../../src/model/task_health.ts";
 import { levelsOf } from "../../src/model/levels.ts";
@@ -33,28 +32,24 @@ async function deployed(services: string, rules = "swarm") {
 
 /** What a deployment says of each service within 30 s. */
 async function verdicts(cluster: TestCluster, work: (task: Task) => Work = () => "runs") {
-  const ids = [...cluster.store.all("service")].map(({ ID }) => ID);
-  const states = new Map(ids.map((id) => [id, INITIAL_PROGRESS]));
-  const activeNodes = new Set(["n1", "n2"]);
+  const now = timeText(cluster.nowMs);
+  let record: Deployment = {
+    ...{ ID: "s.1", Stack: "s", Version: { Index: 1 }, CreatedAt: now, UpdatedAt: now },
+    ...{ Step: "judge", Result: "deploying", Goal: "stable", TimeoutMs: DEFAULT_TIMEOUT_MS },
+    Until: timeText(cluster.nowMs + DEFAULT_TIMEOUT_MS),
+    Services: [...cluster.store.all("service")].map(({ ID, Spec, SpecVersion }) => (
+      { ID, Name: Spec.Name!, Changed: true, Spec: SpecVersion?.Index ?? 0, State: "waiting" }
+    )),
+  };
   for (let second = 0; second < 30; second++) {
     await cluster.advance(1_000, () => cluster.settleWithAgents(work));
     for (const task of cluster.tasks().filter(({ Status }) => Status.State === "running")) {
       if (work(task) === "fails") cluster.report(task.ID, { State: "failed" });
     }
-    const services = new Map(ids.map((id) => [id, cluster.service(id) as unknown as ApiService]));
-    const all = cluster.tasks().filter((task) =>
-      !isDirty(cluster.service(task.ServiceID!), task, undefined)
-    );
-    for (const [id, state] of states) {
-      const tasks = all.filter(({ ServiceID }) => ServiceID === id);
-      const seen = { service: services.get(id)!, tasks, activeNodes };
-      if (!state.outcome) states.set(id, stepProgress(state, seen, cluster.nowMs));
-    }
-    applyKnownOutcomes(states, { services, tasks: all, activeNodes });
+    if (record.Result === "deploying") record = judge(cluster.store, record, cluster.nowMs).next;
   }
-  return [...states.values()].map(({ outcome }) =>
-    outcome?.kind === "paused" ? outcome.message : outcome?.kind
-  ).join("\n");
+  return record.Services.map(({ State, Reason }) => State === "ready" ? "converged" : Reason)
+    .join("\n");
 }
 
 const states = (cluster: TestCluster, id: string) =>

@@ -66,14 +66,18 @@ Deno.test("secret values reach the tasks, and no answer to another role", async 
 });
 
 Deno.test("an edit keeps the stored values, and a rollback has those of its version", async () => {
-  const { deploy, root, container, as } = await cluster();
+  const { deploy, root, container, as, write } = await cluster();
   await deploy(withPassword("first"));
   await deploy(withPassword("second"));
   assert.equal((await deploy({ File, Project: await root("GET", PROJECT) })).Version, 2);
   assert.equal((await deploy({ File })).Version, 2);
   await deploy({ File, From: 1 });
   assert.ok(container().Env!.includes("PW=first"));
-  await root("DELETE", "/secrets/shop.env.1");
+  // The migration leaves a version like this if the secret of 0.2.0 with its project was gone.
+  write((tx) => {
+    const { Project: _, ...version } = tx.get("version", "shop.3")!;
+    tx.update("version", { ...version, LostProject: "shop.env.1" });
+  });
   assert.match((await as("deployer")("POST", `${SHOP}/deploy`, { File })).text, /was removed/);
   await deploy(withPassword("third"));
 });
@@ -83,7 +87,7 @@ Deno.test("a project goes with its last version", async () => {
   for (let i = 0; i < MAX_STACK_VERSIONS + 3; i++) {
     await deploy(request(web(""), [open("A", String(i))]));
   }
-  assert.equal(store.count("secret"), MAX_STACK_VERSIONS);
+  assert.deepEqual([store.count("version"), store.count("secret")], [MAX_STACK_VERSIONS, 0]);
 });
 
 Deno.test("files become configs and mounts, and a data folder keeps its place", async () => {
@@ -139,13 +143,14 @@ Deno.test("a mistake is refused with its place, before anything is stored", asyn
   await deploy(request(mount("${ROOT:-}/db")));
 });
 
-Deno.test("variables wait for the upgrade of an older manager", async () => {
+Deno.test("deployments wait for the upgrade of an older manager", async () => {
   const { store, deploy } = await cluster();
   const tx = new Transaction(store, 0);
   tx.update("node", { ...store.get("node", "node1")!, Description: { Hostname: "old" } });
   store.apply(store.index + 1, tx.changes());
   await assert.rejects(deploy(withPassword("a")), /upgrade it first/);
-  await deploy(request(web("")));
+  await assert.rejects(deploy(request(web(""))), /upgrade it first/);
+  assert.equal(store.count("service") + store.count("version"), 0);
 });
 
 Deno.test("the file of a stack without versions hides secret values, and deploys them again", async () => {

@@ -133,9 +133,9 @@ Deno.test("kept compose files are not listed as configs, and are removed with th
   assert.deepEqual((await ask("GET", "/configs")).body, []);
   const filters = encodeURIComponent('{"label":["com.docker.stack.namespace=shop"]}');
   const { body: all } = await ask("GET", `/configs?filters=${filters}`);
-  assert.equal(all.length, MAX_STACK_VERSIONS, "docker stack rm removes them");
+  assert.equal(all.length, 1, "docker stack rm removes the history with this config");
   assert.equal((await ask("DELETE", "/fleet/stacks/shop")).status, 204);
-  for (const table of ["service", "config", "secret"] as const) {
+  for (const table of ["service", "config", "secret", "version", "deployment"] as const) {
     assert.deepEqual([...store.all(table)], []);
   }
   assert.equal(store.byName("network", "shop_default"), undefined);

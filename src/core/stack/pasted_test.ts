@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { loadStack } from "./load.ts";
-import { keptText, readPasted, withoutSecretValues } from "./pasted.ts";
+import { wholeText, withoutSecretValues } from "./pasted.ts";
+import { readPasted } from "./test_support.ts";
 
 const PLAIN = "# the shop\nservices:\n  web:\n    image: nginx\n";
 
-/** Returns the compose text that `fleet stack deploy` would store for a file in /srv/shop. */
+/** Returns the merged text that is stored for a file in /srv/shop, if its own text cannot be. */
 async function kept(text: string, variables: Record<string, string> = {}) {
   const texts = [{ name: "compose.yaml", text }];
   const { file } = await loadStack(texts, {
@@ -13,14 +14,8 @@ async function kept(text: string, variables: Record<string, string> = {}) {
     lookup: (name) => variables[name],
     readText: () => Promise.resolve("A=1\n"),
   });
-  return await keptText("shop", texts, file);
+  return wholeText("shop", file);
 }
-
-Deno.test("a pasted compose file is kept as typed if it needs no files beside it", async () => {
-  assert.equal(await kept(PLAIN), PLAIN);
-  const secret = `${PLAIN}    secrets: [pw]\nsecrets:\n  pw:\n    file: ./pw\n`;
-  assert.equal(await kept(secret), secret, "the secret's data stays in the cluster");
-});
 
 Deno.test("variables, relative paths and other files are resolved in the kept text", async () => {
   const image = await kept("services:\n  web:\n    image: nginx:${TAG}\n", { TAG: "1.27" });
@@ -36,7 +31,6 @@ Deno.test("variables in the labels and the content of a config are resolved in t
   for (const entry of ["content: x, labels: {team: '${A:-a}'}", "content: '${A:-a}'"]) {
     const text = `${PLAIN}    configs: [page]\nconfigs:\n  page: {${entry}}\n`;
     assert.match(await kept(text, { A: "blue" }), /: blue/);
-    assert.equal(await kept(text), text);
   }
 });
 

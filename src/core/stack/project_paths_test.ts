@@ -3,11 +3,10 @@ import type { Node } from "../../model/node.ts";
 import { configText } from "./config_text.ts";
 import { desiredStack } from "./desired.ts";
 import { exportStack } from "./export.ts";
-import { readPasted } from "./pasted.ts";
 import { placedFile } from "./placed_file.ts";
 import { planPaths } from "./project_paths.ts";
 import type { FoundPath, Surroundings } from "./project_paths.ts";
-import { load, web } from "./test_support.ts";
+import { load, readPasted, web } from "./test_support.ts";
 
 const nodes = ["h1", "h2"].map((ID) =>
   ({ ID, Spec: {}, Status: { State: "ready" }, Description: { Hostname: ID } }) as Node
@@ -73,8 +72,15 @@ Deno.test("a stack keeps its data when another machine deploys it, also after it
   const { running } = await plan(["/srv/shop/d:/d"], BIG, ON_NODE);
   assert.equal(await after(SMALL, { running }), "/srv/shop/d h1");
   assert.equal(await after(SMALL, { running, here: nodes[1] }), "/srv/shop/d h1");
-  assert.equal(await after(MISSING, { running, ...ON_NODE }), "/srv/shop/d h1");
-  assert.equal(await after(BIG, { running, ...ON_NODE }), "/work/d h1", "the project was moved");
+  // A second folder on the same node may be a copy of the project.
+  for (const found of [MISSING, BIG]) {
+    await assert.rejects(
+      after(found, { running, ...ON_NODE }),
+      /in \/srv\/shop\/d, but .* \/work\/d/,
+    );
+  }
+  const gone = ["/srv/shop/d"];
+  assert.equal(await after(BIG, { running, gone, ...ON_NODE }), "/work/d h1", "it was moved");
   const used = (...names: string[]) =>
     names.map((Name) => ({ Name, Node: "h2", UsedBy: ["shop_s0.1"] }));
   assert.equal(await after(MISSING, { used: used("/a/b/d", "/a/d") }), "/a/d created");

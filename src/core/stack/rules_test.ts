@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { hasComposeRules, withComposeRules } from "../../model/rules_line.ts";
 import { desiredStack } from "./desired.ts";
-import { keptText, readPasted, withoutSecretValues } from "./pasted.ts";
+import { wholeText, withoutSecretValues } from "./pasted.ts";
 import { rulesOfServices } from "./rules.ts";
-import { load, web } from "./test_support.ts";
+import { load, readPasted, web } from "./test_support.ts";
 import { unnamedVolumes, withVolumeNames } from "./unnamed_volumes.ts";
 
 const COMPOSE = "x-fleet-rules: compose\n";
@@ -64,9 +64,13 @@ Deno.test("a kept file has its rules, whatever its form", async () => {
     ]
   ) {
     const { file } = await load([text, COMPOSE]);
-    const kept = await withoutSecretValues("s", await keptText("s", [{ name: "a", text }], file));
-    assert.equal(rulesOfServices((await readPasted("s", kept)).desired.services), "compose");
-    assert.ok(hasComposeRules(kept) && !hasComposeRules(withComposeRules(kept, false)));
+    // A line cannot be added to JSON, so only its merged text is kept.
+    const own = text.startsWith("{") ? [] : [withComposeRules(text, true)];
+    for (const form of [...own, wholeText("s", file)]) {
+      const kept = await withoutSecretValues("s", form);
+      assert.equal(rulesOfServices((await readPasted("s", kept)).desired.services), "compose");
+      assert.ok(hasComposeRules(kept) && !hasComposeRules(withComposeRules(kept, false)));
+    }
   }
 });
 

@@ -8,9 +8,9 @@ import { desiredStack } from "./desired.ts";
 import { specDifferences } from "./differences.ts";
 import { exportStack } from "./export.ts";
 import { newKeyLines } from "./new_keys.ts";
-import { keptText, readPasted } from "./pasted.ts";
+import { wholeText } from "./pasted.ts";
 import { planStack } from "./plan.ts";
-import { load, web } from "./test_support.ts";
+import { load, readPasted, web } from "./test_support.ts";
 
 const files = {
   "/work/calls.json": '{ "defaultAction": "SCMP_ACT_ALLOW", "a b": 18446744073709551615 }',
@@ -72,7 +72,7 @@ Deno.test("a setting takes a field of the spec if there is one, and otherwise a 
 Deno.test("settings survive stack config, the kept file and stack export", async () => {
   const [{ file }, spec] = [await load(ALL, { files }), await specOf(ALL)];
   const running = { services: [spec], networks: { s_default: {} }, configs: {} };
-  const kept = await keptText("s", [{ name: "a.yml", text: ALL }], file);
+  const kept = wholeText("s", file);
   for (const text of [configText(file), kept, configText(exportStack("s", running))]) {
     assert.deepEqual(specDifferences(spec, (await readPasted("s", text)).desired.services[0]!), []);
   }

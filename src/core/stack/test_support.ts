@@ -1,7 +1,10 @@
 import { FleetError } from "../../base/errors.ts";
 import { ownValue } from "../../base/own_value.ts";
+import { desiredStack } from "./desired.ts";
+import type { DesiredStack } from "./desired.ts";
 import { loadStack } from "./load.ts";
 import type { LoadedStack } from "./load.ts";
+import { readProject } from "./pasted_project.ts";
 
 const PLACES = { folder: "/work", home: "/root" };
 
@@ -29,6 +32,11 @@ export async function load(
       ...(options.profiles ? { profiles: options.profiles } : {}),
     },
   );
+}
+
+/** Reads a text as a manager does if it gets no variables and no other files. */
+export async function readPasted(stack: string, File: string): Promise<{ desired: DesiredStack }> {
+  return { desired: desiredStack(stack, (await readProject(stack, { File })).file) };
 }
 
 /**

@@ -10,7 +10,6 @@ import { createService } from "../../../core/control/services.ts";
 import { earlyPlaces, mayHave, nextCopy } from "./catalogue.ts";
 import { listImages, lookUpImage, supersededImages, unneededImages } from "./listing.ts";
 import { clusterReference, IMAGE_REGISTRY } from "../../../model/cluster_image.ts";
-import { PARTS_LABEL, partsText } from "../../../model/stack_parts.ts";
 
 const digest = (letter: string) => `sha256:${letter.repeat(64)}`;
 
@@ -259,10 +258,21 @@ Deno.test("a built image is not pruned while a version of a stack needs it", () 
   const id = push("a");
   push("b");
   const Image = `${IMAGE_REGISTRY}/shop/web:latest@${digest("a")}`;
-  const parts = partsText([{ Name: "shop_web", TaskTemplate: { ContainerSpec: { Image } } }], []);
-  tx.create("config", { ID: "v1", Spec: { Name: "v1", Labels: { [PARTS_LABEL]: parts } } });
-  deepStrictEqual(unneededImages(tx, false, Infinity), []);
-  throws(() => removeImage(context, { id, force: false }), /is needed by shop_web/);
+  const isNeeded = () => {
+    deepStrictEqual(unneededImages(tx, false, Infinity), []);
+    throws(() => removeImage(context, { id, force: false }), /is needed by shop_web/);
+  };
+  tx.create("version", {
+    ...{ ID: "shop.1", Stack: "shop", Number: 1, Time: "", Author: "", File: "" },
+    ...{ Warnings: [], Output: "" },
+    Parts: { Services: [{ Name: "shop_web", Image, Platforms: [] }], Files: [] },
+  });
+  isNeeded();
+  tx.remove("version", "shop.1");
+  // A version of 0.2.0 is a config until its migration.
+  const Labels = { "io.fleet.stack-parts": `image shop_web ${Image}` };
+  tx.create("config", { ID: "v1", Spec: { Name: "v1", Labels } });
+  isNeeded();
   tx.remove("config", "v1");
   deepStrictEqual(unneededImages(tx, false, Infinity).map(({ ID }) => ID), [id]);
 });

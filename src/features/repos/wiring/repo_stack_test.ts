@@ -3,6 +3,7 @@ import { AGE_KEY, sopsText } from "../../../../tests/support/repos/sops_files.ts
 import { BuildOutput } from "../adapters/builds.ts";
 import { RepoFiles } from "../adapters/repo_files.ts";
 import { messageOf } from "../../../base/errors.ts";
+import { desiredStack } from "../../../core/stack/desired.ts";
 import { composeReaderOf, fileReader } from "../../../wiring/file_reader.ts";
 import { runRepoBuild } from "./repo_build.ts";
 
@@ -35,11 +36,12 @@ Deno.test("the reader's process reads the stacks of repositories", async (t) => 
   const { root, outside, read } = repo;
 
   await t.step("files are decrypted, and pasted files are read too", async () => {
-    const { desired } = await read(sopsText("anchors.yaml"));
+    const desiredOf = async (File: string) =>
+      desiredStack("shop", (await composeReaderOf("ann").readProject("shop", { File })).file);
+    const desired = await desiredOf((await read(sopsText("anchors.yaml"))).request.File);
     const images = desired.services.map((spec) => spec.TaskTemplate?.ContainerSpec?.Image);
     assert.deepEqual(images, ["postgres:latest", "nginx:latest"]);
-    const pasted = await composeReaderOf("ann").readPasted("shop", sopsText("anchors.yaml.plain"));
-    assert.deepEqual(pasted.desired, desired);
+    assert.deepEqual(await desiredOf(sopsText("anchors.yaml.plain")), desired);
   });
 
   await t.step("a repository's problem names the place, and no value", async () => {
@@ -55,7 +57,10 @@ Deno.test("the reader's process reads the stacks of repositories", async (t) => 
   await t.step("a file counts each time that a config uses it", async () => {
     const configs = Array.from({ length: 40 }, (_, i) => `c${i}: {file: big}`);
     const more = { big: "x".repeat(1_000_000) };
-    await assert.rejects(read(`${web("")}configs: {${configs}}`, more), /too much data/);
+    await assert.rejects(
+      read(`${web("")}configs: {${configs}}`, more),
+      /configs of shop are too large/,
+    );
   });
 
   await t.step("no key of a build leads out of the repository", async () => {
