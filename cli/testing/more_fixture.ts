@@ -160,7 +160,7 @@ const VERSIONS: readonly StackVersion[] = [
 
 const stackDetails = (Name: string, Versions: readonly StackVersion[] = []): StackDetails => ({
   ...{ Name, Versions, Differences: [], Rules: "swarm", Data: [] },
-  ...{ Services: [], Folders: [], NodeID: "n1" },
+  ...{ Services: [], Deployed: [], Folders: [], NodeID: "n1" },
 });
 
 /** The answer for a new stack with the service `web`. */
