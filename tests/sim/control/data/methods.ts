@@ -71,5 +71,11 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
     "repo.look",
     "repo.looked",
   ],
+  "changes services with their own methods; tests/sim/control/stacks simulates the rest": [
+    "stack.deploy",
+    "stack.down",
+    "stack.cancel",
+    "stack.conclude",
+  ],
   "stores only the time of the weekly prune": ["repository.pruned"],
 };

@@ -85,9 +85,9 @@ export class StackWorld {
     executor.controller = (task) => {
       const controller = controllerOf(task);
       const facts = controller.facts.bind(controller);
-      controller.facts = async (signal) => {
+      controller.facts = async () => {
         const state = executor.programs.get(task.ID)?.state === "running" && of(task).health;
-        return { ...await facts(signal), ...(state && { health: { state } }) };
+        return { ...await facts(), ...(state && { health: { state } }) };
       };
       return controller;
     };
