@@ -1,5 +1,7 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
+import { maybeJson } from "../../base/parse_json.ts";
 import { readText } from "../../base/read_text.ts";
+import type { ExternalSignRequest } from "../../core/pki/certificates.ts";
 import { unpemAll } from "../crypto/pem.ts";
 
 /** One signing server, as given by `--external-ca`. */
@@ -7,22 +9,10 @@ export interface ExternalCaSpec {
   readonly URL?: string;
   /**
    * The `profile` and `label` options to send with each signing request. A profile set in
-   * {@link SignRequest} takes precedence.
+   * {@link ExternalSignRequest} takes precedence.
    */
   readonly Options?: Readonly<Record<string, string>>;
   readonly CACert?: string;
-}
-
-export interface SignRequest {
-  readonly csrPem: string;
-  readonly hosts: readonly string[];
-  /** By default, the CA uses the subject in `csrPem`. */
-  readonly subject?: {
-    readonly commonName: string;
-    readonly organization: string;
-    readonly organizationalUnit: string;
-  };
-  readonly profile?: string;
 }
 
 /** The time limit for one CA's answer, as in SwarmKit; after it, the next CA is tried. */
@@ -45,7 +35,7 @@ export async function signExternally(
   cas: readonly ExternalCaSpec[],
   trustPem: string,
   credentials: ClientCredentials,
-  request: SignRequest,
+  request: ExternalSignRequest,
 ): Promise<string> {
   const failures: string[] = [];
   for (const ca of cas) {
@@ -87,7 +77,7 @@ async function post(
   ca: ExternalCaSpec,
   trustPem: string,
   credentials: ClientCredentials,
-  { csrPem, hosts, subject, profile }: SignRequest,
+  { csrPem, hosts, subject, profile }: ExternalSignRequest,
 ): Promise<string> {
   const { profile: configured, label } = ca.Options ?? {};
   const body = JSON.stringify({
@@ -106,7 +96,7 @@ async function post(
       maxBytes: MAX_ANSWER_BYTES,
       tooLong: () => new Error(`its answer is longer than ${MAX_ANSWER_BYTES}`),
     });
-    const answer = parsed(text);
+    const answer = maybeJson(text) as Answer | undefined;
     if (response.status !== 200 || answer?.success !== true) {
       const reason = answer?.errors?.map(({ message }) => message).join(", ");
       throw new Error(`it answers ${response.status}${reason ? `: ${reason}` : ""}`);
@@ -152,12 +142,4 @@ interface Answer {
   readonly success?: boolean;
   readonly result?: { readonly certificate?: unknown } | null;
   readonly errors?: readonly { readonly message?: string }[] | null;
-}
-
-function parsed(text: string): Answer | undefined {
-  try {
-    return JSON.parse(text) as Answer;
-  } catch {
-    return undefined;
-  }
 }
