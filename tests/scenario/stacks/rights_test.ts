@@ -76,7 +76,7 @@ Deno.test("an edit after fleet down is refused if a deployer has changed a confi
   const { Missing } = await world.ask("POST", `${STACK}/plan`, await world.editor());
   assert.match(Missing.join(), /its config shop_script was replaced after version 3/);
   await world.fleet("up");
-  assert.equal(scripts(world), "own,own,own");
+  assert.equal(scripts(world), "own,newer,own");
 });
 
 Deno.test("a deployer cannot roll back to a version with access to the host", async () => {
