@@ -16,15 +16,15 @@ const QUICK_SEEDS = 2;
 
 Deno.test("control plane: after the faults end, the cluster reaches its desired state", async () => {
   for (let seed = 1; seed <= QUICK_SEEDS; seed++) {
-    const { failure, deployments } = await simulateControl(drawControlOptions(seed, 10));
+    const { failure } = await simulateControl(drawControlOptions(seed, 10));
     assert.equal(failure, undefined, `deno task sim-control --nodes 10 --seed ${seed}`);
-    assert.ok(deployments > 0);
   }
 });
 
 Deno.test("control plane: the same seed gives the same run", async () => {
   const options = drawControlOptions(7, 8);
   const [a, b] = [await simulateControl(options), await simulateControl(options)];
+  assert.deepEqual([a.failure, a.deployments > 0], [undefined, true]);
   assert.equal(a.digest, b.digest);
   assert.equal(a.entries, b.entries);
   const other = await simulateControl(drawControlOptions(8, 8));

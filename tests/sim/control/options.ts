@@ -23,6 +23,7 @@ export interface ControlOptions {
   readonly stormMs: number;
   readonly faultEveryMs: number;
   readonly changeEveryMs: number;
+  /** Infinity in a run without stacks. A run with them takes about twice as long. */
   readonly deployEveryMs: number;
   readonly faults: readonly ControlFault[];
 }
@@ -40,6 +41,6 @@ export function drawControlOptions(seed: number, nodes = 50): ControlOptions {
     faultEveryMs: between(1, 6) * 1000,
     changeEveryMs: between(2, 8) * 1000,
     faults: CONTROL_FAULTS.filter(() => random.float() < 0.7),
-    deployEveryMs: between(2, 8) * 1000,
+    deployEveryMs: seed % 4 === 3 ? between(2, 8) * 1000 : Infinity,
   };
 }

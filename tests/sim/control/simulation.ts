@@ -210,7 +210,7 @@ class Run {
     const end = this.#time.monotonic() + stormMs;
     let nextFault = this.#time.monotonic();
     let nextChange = nextFault;
-    let nextDeployment = nextFault;
+    let nextDeployment = deployEveryMs < Infinity ? nextFault : Infinity;
     const soon = (everyMs: number) => this.#time.monotonic() + this.#random.float() * 2 * everyMs;
     while (this.#time.monotonic() < end) {
       if (faults.length > 0 && this.#time.monotonic() >= nextFault) {
