@@ -74,6 +74,7 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
   "changes services with their own methods; tests/sim/control/stacks simulates the rest": [
     "stack.deploy",
     "stack.down",
+    "stack.write",
     "stack.cancel",
     "stack.conclude",
   ],
