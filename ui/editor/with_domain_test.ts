@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { withDomain } from "./with_domain.ts";
+import { fileWithDomains, withDomain } from "./with_domain.ts";
 
 const WEB =
   `services:\n  web:\n    user: 0440 # mine\n    networks:\n      back:\n    ports: ["1:2"]\n`;
@@ -11,6 +11,28 @@ Deno.test("a domain joins the labels in each form, and the rest of the file stay
     const text = `${WEB}    deploy: {labels: ${labels}}\n`;
     assert.equal(added(text), text.replace("a.lan", "a.lan b.lan:81"));
   }
+});
+
+Deno.test("a domain joins x-domains, which a label would replace", () => {
+  for (const names of ["a.lan", "[a.lan]"]) {
+    assert.equal(
+      added(`${WEB}    x-domains: ${names}\n`),
+      `${WEB}    x-domains: [a.lan, b.lan:81]\n`,
+    );
+  }
+});
+
+Deno.test("a file keeps its indentation and its variables", () => {
+  const text = "services:\n    web:\n        x-domains:\n            - ${HOST:-a.lan}\n";
+  assert.equal(added(text), `${text}            - b.lan:81\n`);
+});
+
+Deno.test("of several files, the one whose domains count is changed", () => {
+  const listed = `${WEB}    x-domains: a.lan\n`;
+  assert.equal(fileWithDomains([WEB, WEB], "web"), 0);
+  assert.equal(fileWithDomains(["services: {db: {}}", WEB], "web"), 1);
+  assert.equal(fileWithDomains([listed, listed, WEB], "web"), 1);
+  assert.equal(fileWithDomains([added(WEB), listed], "web"), 0);
 });
 
 Deno.test("shared and inherited settings are left to the person", () => {

@@ -1,8 +1,10 @@
 import type { ServiceRow } from "../../src/api/ui/rows.ts";
 import type { ListedDomain } from "../../src/features/domains/model/listed_domain.ts";
+import type { StackVersion } from "../../src/features/stacks/model/request.ts";
 import { ownLabel, withOwnLabel } from "../../src/model/own_labels.ts";
 import { PROXY_NAME } from "../../src/model/proxy_folder.ts";
 import { REPO_LABEL } from "../../src/model/repo_names.ts";
+import type { StackProject } from "../../src/model/stack_project.ts";
 import { getJson, mayDeploy } from "../api.ts";
 import { changeService } from "../change_service.ts";
 import { draftKeyOf, keepDraft, readDraft } from "../draft.ts";
@@ -37,7 +39,7 @@ export function AddDomain(
         : obstacle(service, domain, domains)}
       onClose={onClose}
       onConfirm={() =>
-        kept ? addToFile(service!, domain, kept.Version) : changeService(form.id, (spec) => {
+        kept ? addToFile(service!, domain, kept) : changeService(form.id, (spec) => {
           const all = `${ownLabel(spec.Labels, DOMAIN_LABEL) ?? ""} ${domain}`.trim();
           return { ...spec, Labels: withOwnLabel(spec.Labels, DOMAIN_LABEL, all) };
         })}
@@ -76,12 +78,23 @@ function obstacle({ id, name, labels }: ServiceRow, domain: string, all: readonl
     : "";
 }
 
-async function addToFile({ name, stack }: ServiceRow, domain: string, after: number) {
-  const { withDomain } = await import("../editor/with_domain.ts");
-  const key = draftKeyOf(stack, "");
-  const { File } = await getJson<{ File: string }>(`/api/fleet/stacks/${stack}/versions/${after}`);
-  const draft = readDraft(sessionStorage, key, after) ?? { text: File, after };
-  const text = withDomain(draft.text, name.slice(stack.length + 1), domain);
-  keepDraft(sessionStorage, key, { ...draft, text });
+async function addToFile({ name, stack }: ServiceRow, domain: string, kept: StackVersion) {
+  const { fileWithDomains, withDomain } = await import("../editor/with_domain.ts");
+  const { Version: after, Overrides = [] } = kept;
+  const [key, service] = [draftKeyOf(stack, ""), name.slice(stack.length + 1)];
+  const path = `/api/fleet/stacks/${stack}/versions/${after}`;
+  const draft = readDraft(sessionStorage, key, after) ??
+    { text: (await getJson<{ File: string }>(path)).File, after };
+  const project = draft.project ??
+    (Overrides.length > 0 ? await getJson<StackProject>(`${path}/project`) : undefined);
+  const files = Overrides.map((file) => project?.Files.find(({ Name }) => Name === file));
+  const texts = [draft.text, ...files.map((file) => file?.Value ?? "")];
+  const index = fileWithDomains(texts, service);
+  const text = withDomain(texts[index]!, service, domain);
+  const Files = project?.Files.map((one) =>
+    one === files[index - 1] ? { ...one, Value: text } : one
+  );
+  const change = index === 0 ? { text } : { project: { ...project!, Files: Files! } };
+  keepDraft(sessionStorage, key, { ...draft, ...change });
   location.hash = `#/stack/${stack}/edit`;
 }
