@@ -29,6 +29,17 @@ export const stacksKey = (store: Store): string =>
 export const currentFile = (stack: StackRow | undefined): StackVersion | undefined =>
   stack?.kept?.Versions.find(({ Result }) => Result !== "aborted");
 
+/**
+ * The page that rolls back the whole stack, if `page` rolls back a service whose trouble is due to
+ * the stack's last deployment. Otherwise the stack's file would stay broken.
+ */
+export function stackRollback(stack: ListedStack | undefined, page: string): string | undefined {
+  if (!stack?.Deployed.some((id) => page === `#/service/${id}/rollback`)) return undefined;
+  const earlier = stack.Versions.filter(({ Result }) => Result !== "aborted").slice(1);
+  const target = earlier.find(({ Previous }) => Previous) ?? earlier[0];
+  return target && `#/stack/${stack.Name}/edit/${target.Version}`;
+}
+
 /** All stacks, sorted by name. */
 export function useStacks(): readonly StackRow[] {
   const services = Map.groupBy(useStore().list("service"), ({ stack }) => stack);

@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import type { Page } from "playwright-core";
 import { bundleUi } from "../../scripts/bundle_ui.ts";
 import { fromRoot } from "../../scripts/run.ts";
+import { noteEdit } from "../../src/features/stacks/core/edits.ts";
+import { advance } from "../../src/features/stacks/core/job.ts";
 import { violations } from "./support/accessibility.ts";
 import { launchBrowser, newPage } from "./support/browser.ts";
 import { openLoaded, pageWorld } from "./support/page_world.ts";
@@ -76,6 +78,76 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
       await see(".log-line:has-text('shop_web'):has-text('basket')");
       world.say("shop_db", "checkpoint");
       await see(".log-line:last-child:has-text('shop_db'):has-text('checkpoint')");
+    });
+
+    const deploy = () => page.click("button:text-is('Deploy')");
+    const notes = () => world.store.byName("service", "notes_web")!;
+    const override = "services:\n  web:\n    x-domains: [notes.lan:80]\n";
+    const up = (tag: string) =>
+      world.send("POST", "/fleet/stacks/notes/deploy", {
+        File: `services:\n  web: # mine\n    image: notes:${tag}\n    env_file: web.env\n` +
+          "    environment: [PASSWORD=$PASSWORD]\n",
+        Project: {
+          Variables: [{ Name: "PASSWORD", Value: "tulip" }],
+          Files: [{ Name: "web.env", Value: "MODE=fast" }, { Name: "more.yaml", Value: override }],
+        },
+        Folder: { Path: "/srv/notes", Home: "/root", Paths: [], Overrides: ["more.yaml"] },
+      });
+
+    await t.step("a domain is added to the files of fleet up, which stay apart", async () => {
+      await up("1");
+      await openLoaded(page, world, "#/stack/notes");
+      await see("tr:has-text('1 (now)')");
+      await openLoaded(page, world, "#/domains");
+      await page.click("text=Add a domain…");
+      await page.selectOption("dialog select", { label: "notes_web" });
+      await page.fill("dialog input >> nth=0", "more.lan:80");
+      await confirm();
+      await see("[data-plan]:has-text('more.lan')");
+      await see(".cm-content:has-text('# mine'):has-text('=$PASSWORD')");
+      await see("p:has-text('more.yaml below is merged over this text')");
+      await deploy();
+      await see("tr:has-text('2 (now)')");
+      const { Labels, TaskTemplate } = notes().Spec;
+      assert.equal(Labels?.["fleet.domain"], "notes.lan:80 more.lan:80");
+      assert.deepEqual(TaskTemplate?.ContainerSpec?.Env, ["MODE=fast", "PASSWORD=tulip"]);
+    });
+
+    await t.step("a deployment shows its trouble, and is cancelled", async () => {
+      world.behave("notes_web", () => ({ State: "failed", Err: "task: non-zero exit (1)" }));
+      await up("broken");
+      world.write((tx) => void advance(tx, "notes.3"));
+      await see("[data-record]:has-text('3: deploying') tr:has-text('non-zero exit')");
+      await see("[data-record] p:has-text('this deployment undoes that')");
+      assert.deepEqual(await violations(page), []);
+      await page.click("text=Cancel the deployment…");
+      await confirm();
+      await see("[data-record] h2:has-text('3: cancelled')");
+    });
+
+    await t.step("the overview rolls back the stack whose deployment has failed", async () => {
+      await openLoaded(page, world, "#/");
+      await page.click(".problems a[href^='#/stack/']:text('Roll back…')");
+      await see("[data-plan]:has-text('notes:1')");
+      world.behave("notes_web", () => ({}));
+      await deploy();
+      await see("tr:has-text('4 (now)')");
+      assert.equal(notes().Spec.TaskTemplate?.ContainerSpec?.Image, "notes:1");
+    });
+
+    await t.step("a stack says that it differs from its file, and so does the plan", async () => {
+      const before = notes();
+      const { ID, Version, Spec } = before;
+      const scaled = { ...Spec, Mode: { Replicated: { Replicas: 2 } } };
+      await world.send("POST", `/services/${ID}/update?version=${Version.Index}`, scaled);
+      // This cluster does not know who sends a request.
+      world.write((tx) => noteEdit(tx, before, "ann"));
+      await see("[data-differences]:has-text('ann has changed')");
+      world.behave("notes_web", () => ({ State: "failed", Err: "task: non-zero exit (1)" }));
+      await see(`.problems a[href='#/service/${ID}/rollback']`);
+      await page.click("text=Edit…");
+      await see("[aria-label=Warnings]:has-text('this deployment undoes that')");
+      await world.send("DELETE", "/fleet/stacks/notes", undefined);
     });
 
     await t.step("a dead node changes the header, the counts and the topology", async () => {

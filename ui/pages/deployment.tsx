@@ -1,19 +1,77 @@
 import type { DeploymentRecord, StackVersion } from "../../src/features/stacks/model/request.ts";
-import { getJson } from "../api.ts";
-import { useLoaded } from "../hooks.ts";
-import { Failure, Skeleton } from "../parts/basics.tsx";
+import type { Deployment as Job, Progress } from "../../src/features/stacks/model/stack.ts";
+import { getJson, mayDeploy, send } from "../api.ts";
+import { backTo, useLoaded, useStore } from "../hooks.ts";
+import { Badge, Dialog, Name, Table, WhenLoaded } from "../parts/basics.tsx";
 
-/** The record of one deployment: its result, warnings and build output. */
+const TONES = { waiting: "busy", ready: "ok", failed: "bad", "rolled-back": "bad" } as const;
+
+/** One deployment: how far each service is, and for deployers its warnings and build output. */
 export function Deployment({ stack, file }: { stack: string; file: StackVersion }) {
-  const path = `/api/fleet/stacks/${stack}/versions/${file.Version}/record`;
-  const loaded = useLoaded(path + file.Result, (signal) => getJson<DeploymentRecord>(path, signal));
-  if (loaded.kind === "loading") return <Skeleton rows={2} />;
-  if (loaded.kind === "failed") return <Failure message={loaded.message} />;
-  const { Version, Result, Reason, Warnings, Output } = loaded.value;
+  const { Version, Result } = file;
+  const path = `/api/fleet/stacks/${stack}`;
+  const row = useStore().list("deployment").find(({ id }) => id === `${stack}.${Version}`);
+  const hasProgress = row && (Result === "deploying" || Result === "failed");
+  const loaded = useLoaded(`${Version} ${Result} ${row?.v}`, (signal) =>
+    Promise.all([
+      hasProgress ? getJson<Job>(`${path}/deployments/${Version}`, signal) : undefined,
+      mayDeploy(stack)
+        ? getJson<DeploymentRecord>(`${path}/versions/${Version}/record`, signal)
+        : undefined,
+    ]));
   return (
     <section class="card" data-record>
-      <h2>Version {Version}{Result && `: ${Result}`}</h2>
-      {Reason && <pre class="plan tone-bad" tabIndex={0}>{Reason}</pre>}
+      <div class="page-head">
+        <h2>Version {Version}{Result && `: ${Result}`}</h2>
+        {Result === "deploying" && mayDeploy(stack) && (
+          <a class="button" href={`#/stack/${stack}/cancel`}>Cancel the deployment…</a>
+        )}
+      </div>
+      {Result === "cancelled" && (
+        <p>
+          Some tasks may have this version, and others an earlier one.
+        </p>
+      )}
+      <WhenLoaded of={loaded} rows={2}>
+        {([job, record]) => (
+          <>
+            {job && <Services of={job.Services} />}
+            {record && <Record of={record} isExplained={job?.Services.some((one) => one.Reason)} />}
+          </>
+        )}
+      </WhenLoaded>
+    </section>
+  );
+}
+
+function Services({ of }: { of: readonly Progress[] }) {
+  return (
+    <Table caption="Progress of the deployment" head={["Service", "Progress", "Trouble"]}>
+      {of.map(({ ID, Name: name, State, Reason, Trouble }) => (
+        <tr key={ID}>
+          <td>
+            <a href={`#/service/${ID}`}>
+              <Name of={name} />
+            </a>
+          </td>
+          <td>
+            <Badge tone={TONES[State]} label={State.replace("-", " ")} />
+          </td>
+          <td class="reason">
+            {[Reason, !Reason?.includes(Trouble?.Err ?? "") && Trouble?.Err].filter(Boolean)
+              .join(": ")}
+          </td>
+        </tr>
+      ))}
+    </Table>
+  );
+}
+
+function Record({ of, isExplained }: { of: DeploymentRecord; isExplained: boolean | undefined }) {
+  const { Result, Reason, Warnings, Output } = of;
+  return (
+    <>
+      {Reason && !isExplained && <pre class="plan tone-bad" tabIndex={0}>{Reason}</pre>}
       {Warnings.length === 0 && <p class="soft">No warnings were recorded.</p>}
       {Warnings.map((warning) => <p key={warning}>Warning: {warning}</p>)}
       {Output && (
@@ -22,6 +80,23 @@ export function Deployment({ stack, file }: { stack: string; file: StackVersion 
           <pre class="plan" tabIndex={0}>{Output}</pre>
         </details>
       )}
-    </section>
+    </>
+  );
+}
+
+export function CancelDeployment({ stack }: { stack: string }) {
+  return (
+    <Dialog
+      title={`Cancel the deployment of ${stack}`}
+      confirm="Stop deploying"
+      danger
+      onClose={() => backTo(`#/stack/${stack}`)}
+      onConfirm={() => send("POST", `/api/fleet/stacks/${stack}/cancel`)}
+    >
+      <p class="plan">
+        Updates that are under way are paused. What has changed already stays, until you deploy
+        again or roll back.
+      </p>
+    </Dialog>
   );
 }

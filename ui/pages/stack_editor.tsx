@@ -32,7 +32,9 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
   const [name, setName] = useState(stack ?? "");
   // Store the typed text in the browser, so that it is still there if the user has to log in again.
   const draftKey = draftKeyOf(stack ?? "", version);
-  const newest = currentFile(useStacks().find((each) => each.name === stack));
+  const row = useStacks().find((each) => each.name === stack);
+  const newest = currentFile(row);
+  const base = row?.kept?.Versions.find(({ Version }) => String(Version) === version) ?? newest;
   const [draft] = useState(() => readDraft(sessionStorage, draftKey, newest?.Version ?? 0));
   /** The newest version of the stack that the user has seen; 0 if there was none. */
   const openedAt = useRef(draft?.after ?? newest?.Version ?? 0);
@@ -91,7 +93,7 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
       over = true;
       clearTimeout(timer);
     };
-  }, [name, text, project, prune, newest?.Version]);
+  }, [name, text, project, prune, newest?.Version, row?.kept?.Differences.join()]);
   const deploy = async () => {
     setBusy(true);
     setError("");
@@ -172,6 +174,11 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
           {text === undefined || !project ? !loadError && <Skeleton rows={8} /> : (
             <>
               <Source text={text} error={error} onChange={type} onOpen={setMirror} />
+              {base?.Overrides?.map((file) => (
+                <p class="soft" key={file}>
+                  The file <code>{file}</code> below is merged over this text.
+                </p>
+              ))}
               <Project project={project} onChange={changeProject} />
             </>
           )}
@@ -223,10 +230,14 @@ function Changes({ plan: { Lines: lines, Notes: notes, Missing: missing } }: { p
   return (
     <>
       {missing.map((sentence) => <Failure key={sentence} message={sentence} />)}
+      {notes.length > 0 && (
+        <div class="banner" role="group" aria-label="Warnings">
+          {notes.map((note) => <div key={note}>Warning: {note}</div>)}
+        </div>
+      )}
       <pre class="plan" data-plan>
         {lines.length === 0 ? "Nothing would change." : lines.join("\n")}
       </pre>
-      {notes.map((note) => <p class="soft" key={note}>{note}</p>)}
     </>
   );
 }

@@ -10,7 +10,7 @@ import { Problems } from "../parts/attention.tsx";
 import { StackChange } from "./stack_changes.tsx";
 import { ServiceCells } from "./services.tsx";
 import { StackEditor } from "./stack_editor.tsx";
-import { Deployment } from "./deployment.tsx";
+import { CancelDeployment, Deployment } from "./deployment.tsx";
 
 /**
  * The page that lists all stacks. If the `asked` prop is `new`, the page shows the editor for a new
@@ -87,8 +87,10 @@ export function Stack(
   if (asked === "edit" && mayDeploy(name)) {
     return <StackEditor key={version} stack={name} version={version} />;
   }
-  const files = stack.kept?.Versions ?? [];
+  const { Versions: files = [], Differences = [] } = stack.kept ?? {};
   const shown = files.find((file) => String(file.Version) === version) ?? files[0];
+  const record = shown && <Deployment key={shown.Version} stack={name} file={shown} />;
+  const isUrgent = shown === files[0] && shown?.Result && shown.Result !== "converged";
   return (
     <>
       <div class="page-head">
@@ -106,6 +108,13 @@ export function Stack(
         </div>
       </div>
       <Problems of={stack.problems} />
+      {Differences.length > 0 && (
+        <p class="banner" data-differences>
+          <strong>This stack differs from its file:</strong>{" "}
+          {Differences.join("; ")}. The next deployment undoes that, unless you change the file too.
+        </p>
+      )}
+      {isUrgent && record}
       <section class="card">
         <Facts
           rows={{ Addresses: <Addresses of={stack.services} />, ...appFacts(stack, knowsData) }}
@@ -127,7 +136,7 @@ export function Stack(
           ))}
         </Table>
       </section>
-      {shown && mayDeploy(name) && <Deployment stack={name} file={shown} />}
+      {!isUrgent && mayDeploy(name) && record}
       <section class="card">
         <h2>History</h2>
         {files.length === 0
@@ -142,6 +151,7 @@ export function Stack(
       {(asked === "stop" || asked === "start" || asked === "restart") && mayMaintain(name) && (
         <StackChange key={asked} stack={stack} action={asked} />
       )}
+      {asked === "cancel" && mayDeploy(name) && <CancelDeployment stack={name} />}
       {asked === "remove" && mayDeploy(name) && <Remove stack={stack} />}
     </>
   );

@@ -69,6 +69,7 @@ export function appFacts({ kept, services, volumes, path }: App, knowsData: bool
         ),
       }
       : { Changed: `${ago(Math.max(...services.map(({ updated }) => updated)))} ago` }),
+    ...(kept?.Differences[0] && { File: <a href={`#/${path}`}>differs from what runs</a> }),
     "Last backup": volumes.length > 0
       ? (
         <a href="#/volumes">

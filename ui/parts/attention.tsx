@@ -8,6 +8,7 @@ import { useLoaded } from "../hooks.ts";
 import { readLogLines } from "../log_frames.ts";
 import type { Problem } from "../../src/model/problem.ts";
 import { KnownProblems } from "../problems.ts";
+import { KeptStacks, stackRollback } from "../stack_rows.ts";
 import { toneOfProblems } from "../states.ts";
 import { Icon } from "./icon.tsx";
 import { useContext, useEffect, useState } from "preact/hooks";
@@ -76,7 +77,11 @@ function Item({ problem: { problems, tasks, actions }, log }: { problem: Cause; 
   const { Title, Sentence, Cause = Sentence, LogOf = "" } = problems[0]!;
   const places = [...new Map(problems.map((one) => [`${one.Page} ${one.Subject}`, one]))];
   const ways = [...new Set(problems.map(({ WayOut }) => WayOut))].slice(0, MAX_WAYS);
-  const usable = actions.filter(({ Role, Stack = "" }) => MAY[Role](Stack));
+  const stacks = useContext(KeptStacks).filter(({ Name }) => mayDeploy(Name));
+  const usable = actions.filter(({ Role, Stack = "" }) => MAY[Role](Stack))
+    .map(({ Label, Page, Stack }) => (
+      { Label, Page: stackRollback(stacks.find(({ Name }) => Name === Stack), Page) ?? Page }
+    ));
   return (
     <li>
       <p class="problem-head">
