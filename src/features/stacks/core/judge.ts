@@ -15,7 +15,7 @@ import type { ServiceState } from "./service_state.ts";
 /** Tasks must run for this long, unless the service has a monitor time. */
 const STABLE_MS = 5_000;
 /** What `fleet up` waits: long enough to notice a program that refuses its settings. */
-const QUICK_MS = 1_000;
+const QUICK_MS = 500;
 /** An update ends within this time after its last monitor time, unless its delay is longer. */
 const UPDATE_END_MS = 1_000;
 /** For this long after the verdict, a crash or a recovery still changes it. */
