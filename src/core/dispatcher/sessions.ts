@@ -220,6 +220,10 @@ export class Sessions {
     return change.table === "task" && this.#sessions.has(change.object.NodeID ?? "");
   }
 
+  isCurrent(nodeId: string, sessionId: string): boolean {
+    return this.#sessions.get(nodeId)?.id === sessionId;
+  }
+
   /** The ids of nodes that have no session but have not been marked as down yet. */
   get silent(): readonly string[] {
     return [...this.#waiting.keys()];

@@ -192,7 +192,7 @@ Deno.test("the end of a replaced session has no effect", () => {
   state.open(sessions, "a", "s1", at(0));
   state.open(sessions, "a", "s2", at(10));
   assert.equal(sessions.closed("a", "s1", at(20)), false);
-  assert.equal(sessions.closed("a", "s2", at(30)), true);
+  assert.equal(sessions.isCurrent("a", "s2"), true);
 });
 
 Deno.test("a new leader marks all nodes unknown and gives them six heartbeat periods", () => {

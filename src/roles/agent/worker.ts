@@ -260,6 +260,15 @@ export class Worker {
     await Promise.all(this.#removals.values());
     this.#journal.close();
   }
+
+  /** Removes all tasks when this node leaves the cluster. */
+  async removeAll(signal: AbortSignal): Promise<void> {
+    const managers = [...this.#managers.values()];
+    this.#managers.clear();
+    await Promise.all(managers.map((manager) => manager.remove(signal)));
+    this.#options.store.replace([], managers.map(({ task }) => task.ID));
+    await this.sweep(signal);
+  }
 }
 
 /**

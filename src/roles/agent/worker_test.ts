@@ -282,6 +282,9 @@ Deno.test("sweep removes containers without a task", async () => {
   assert.deepEqual(bench.executor.running(), ["t1", "t2"]);
   await bench.worker.sweep(AbortSignal.timeout(60_000));
   assert.deepEqual(bench.executor.running(), ["t1"]);
+  await bench.worker.removeAll(AbortSignal.timeout(60_000));
+  assert.equal(bench.executor.programs.size, 0);
+  assert.deepEqual(await bench.store.list(), []);
   await bench.worker.close();
 });
 

@@ -68,4 +68,6 @@ export interface StoredFiles {
   put(digest: string, bytes: AsyncIterable<Uint8Array>): Promise<void>;
   /** Streams an upload from its first byte, waiting for bytes that have not arrived yet. */
   follow(upload: string): AsyncIterable<Uint8Array>;
+  /** Removes files older than `minAgeMs` that are not in `keep`. Returns the freed bytes. */
+  sweep(keep: ReadonlySet<string>, minAgeMs: number): Promise<number>;
 }
