@@ -302,9 +302,9 @@ const SUBNET = "10.214.3.0/24";
 async function deploySubnet(Subnets: readonly string[] | undefined) {
   const exchange = async () => {
     if (!Subnets) throw new Error("the node does not answer");
-    const line = new TextEncoder().encode(`${JSON.stringify({ Result: { Subnets } })}\n`);
+    const line = new TextEncoder().encode(JSON.stringify({ Subnets }));
     const body = ReadableStream.from([line]);
-    return answerConnection({ status: 200, contentType: "application/x-ndjson", body });
+    return answerConnection({ status: 200, contentType: "application/json", body });
   };
   await using cluster = new CliCluster({ backend: { exchange } });
   cluster.describe({ Overlay: { Addr: "192.168.1.5", Subnets: [SUBNET] } });

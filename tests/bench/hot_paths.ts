@@ -39,7 +39,7 @@ export async function hotPaths(): Promise<Record<string, () => unknown>> {
     }],
   });
 
-  const { app, store } = api();
+  const { app, store } = api({ audits: false });
   const listed = changes.length + 100;
   store.apply(
     store.index + 1,

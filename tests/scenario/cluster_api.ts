@@ -33,6 +33,7 @@ const MEMBER = () => Promise.reject(new FleetError("unavailable", "this node is 
 export function api(
   {
     worker = false,
+    audits = true,
     networks = [],
     backend: others = {},
     now = () => 0,
@@ -40,6 +41,7 @@ export function api(
     answer,
   }: {
     readonly worker?: boolean;
+    readonly audits?: boolean;
     readonly networks?: readonly unknown[];
     readonly backend?: Partial<Backend>;
     /** This manager's clock, which timestamps events. */
@@ -111,7 +113,7 @@ export function api(
     // Refusals get no entry in the audit log, so a refused request leaves the store's index alone.
     call: (method: ControlMethod, args: never, _signal?: AbortSignal, actor?: string) =>
       control((context) =>
-        actor === undefined || method === "access.refuse"
+        !audits || actor === undefined || method === "access.refuse"
           ? perform(context, method, args)
           : performAudited(context, method, args, { actor, via: "node1" })
       ),
