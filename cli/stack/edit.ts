@@ -41,7 +41,10 @@ async function keepText({ env, warn }: VerbContext, stack: string, text: string)
   const path = `${folder}/${name}`;
   try {
     await env.replaceFile(path, new TextEncoder().encode(text));
-    warn(`Your text is in ${path}: correct it, and use fleet stack deploy -c ${name} ${stack}`);
+    // The text needs the variables and files of the stored version, which only an edit has.
+    warn(
+      `Your text is in ${path}: correct it, and use VISUAL="cp ${name}" fleet stack edit ${stack}`,
+    );
   } catch (error) {
     warn(`Your text could not be saved as ${path}: ${messageOf(error)}`);
   }

@@ -47,7 +47,7 @@ Deno.test("an edited file that is not deployed stays in the working directory", 
   assert.match(err, /Your text is in \/work\/shop\.edited\.yaml/);
   // The suggested command omits the folder, because a shell would split a path that contains
   // spaces.
-  assert.match(err, /fleet stack deploy -c shop\.edited\.yaml shop$/m);
+  assert.match(err, /VISUAL="cp shop\.edited\.yaml" fleet stack edit shop$/m);
   const kept = new TextDecoder().decode(env.written["/work/shop.edited.yaml"]);
   assert.equal(kept, edit(file(3)));
   const files = { "/work/shop.edited.yaml": kept };

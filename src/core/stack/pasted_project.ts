@@ -12,6 +12,7 @@ import type { ProjectPath } from "./project_paths.ts";
 import type { FileEntry, StackFile } from "./stack_file.ts";
 import { withoutValues } from "./without_values.ts";
 import type { Path } from "./yaml_source.ts";
+import { isSpecialPath } from "./project_paths.ts";
 
 /** A compose file with what lies beside it. */
 export interface PastedSource {
@@ -59,8 +60,12 @@ export async function readProject(stack: string, source: PastedSource): Promise<
     });
     return [name, volumes ? { ...entry, volumes } : entry];
   });
+  // A client examines no sockets and no paths with templates.
   const isNew = (path: string) =>
-    Folder ? Folder.Paths?.every(({ Source }) => Source !== real(path)) ?? false : !!project;
+    Folder
+      ? !isSpecialPath(path) && !path.includes("{{") &&
+        (Folder.Paths?.every(({ Source }) => Source !== real(path)) ?? false)
+      : !!project;
   return {
     file: { ...file, services: Object.fromEntries(services) },
     notes,

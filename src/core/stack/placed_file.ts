@@ -42,7 +42,7 @@ function placedService(entry: ServiceEntry, binds: PlannedBind[], parts: Parts):
   );
   const tied = binds.flatMap(({ source, node }) => node ? [[source, node]] : []).sort();
   // Under the policy `anywhere`, another node would create the folder again.
-  const stays = (tied.length > 0 || binds.some(({ creates }) => creates)) &&
+  const stays = (tied.length > 0 || binds.some(({ creates, stays }) => creates || stays)) &&
     !ownLabel(entry.deploy?.labels, VOLUMES_LABEL);
   const labels = {
     ...entry.deploy?.labels,

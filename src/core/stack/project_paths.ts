@@ -76,6 +76,8 @@ export interface PlannedBind extends Bind {
   readonly source?: string;
   readonly travels: boolean;
   readonly creates?: boolean;
+  /** Whether the running service has the label `stay` for a folder that it no longer creates. */
+  readonly stays?: boolean;
   /** The name of the node on which the folder begins. */
   readonly node?: string | undefined;
   readonly note?: string | undefined;
@@ -171,6 +173,8 @@ function planGroup(group: Bind[], all: Bind[], around: Surroundings): PlannedBin
       source,
       travels,
       creates: isMoved || creates(bind, { source, isNew }, around),
+      stays: isNew && mayCreate(bind) && mountBefore(bind, around)?.Source === source &&
+        ownLabel(specBefore(bind, around)?.Labels, VOLUMES_LABEL) === "stay",
       note,
       earlier: left && left + inner,
       node: isFree(bind) ? undefined : node,

@@ -93,3 +93,14 @@ Deno.test("fleet up names a removed service and a rotated config", async () => {
   assert.match(text, /shop_api: ann has removed it/);
   assert.match(text, /config shop_motd: dora has changed its data/);
 });
+
+Deno.test("a rollback passes over a version that only has the own files of a merged one", async () => {
+  await using world = new World();
+  const text = (word: string) =>
+    `services: {web: {image: "app:1", command: [${word}]}}\nx-fleet-rules: compose\n`;
+  for (const word of ["first", "second"]) await world.deploy({ File: text(word) });
+  world.write({ "compose.yaml": text('"$WORD"'), ".env": "WORD=second" });
+  assert.match(await world.fleet("up"), /is unchanged/);
+  await world.fleet("stack rollback -y shop");
+  assert.deepEqual(world.container("web").Args, ["first"]);
+});

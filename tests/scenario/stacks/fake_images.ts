@@ -15,6 +15,9 @@ export class FakeImages {
   readonly #all: Image[] = [];
   /** The id of the image of each service's container. */
   running: string | undefined;
+  isStopped = false;
+  /** Reproducible builds all have one date. */
+  hasOneDate = false;
 
   /** Moves a tag in the registry, and returns the reference with the new digest. */
   push(tag: string): string {
@@ -48,7 +51,10 @@ export class FakeImages {
     if (pathname.endsWith("/images/create")) this.pull(searchParams.get("fromImage")!);
     if (!pathname.endsWith("/containers/json")) return undefined;
     const isOfService = searchParams.get("filters")?.includes("service.id");
-    return Response.json(isOfService && this.running ? [{ ImageID: this.running }] : []);
+    const isListed = !this.isStopped || searchParams.get("all") !== "false";
+    return Response.json(
+      isOfService && isListed && this.running ? [{ ImageID: this.running }] : [],
+    );
   }
 
   #served(name: string): Image {
@@ -64,7 +70,7 @@ export class FakeImages {
     const Id = `sha256:${number}${word.padStart(63, "0")}`;
     const image = {
       Id,
-      Created: new Date(Date.UTC(2025, 0, number)).toISOString(),
+      Created: new Date(Date.UTC(2025, 0, this.hasOneDate ? 1 : number)).toISOString(),
       RepoDigests: isPushed ? [`${tag.split(":")[0]}@${Id}`] : [],
       Config: { Volumes: tag.startsWith("postgres") ? { "/var/lib/pg": {} } : {} },
     };

@@ -1,6 +1,7 @@
 /** Like Docker Compose, `fleet up` runs the image that the engine has under the file's tag. */
 import assert from "node:assert/strict";
 import { World } from "./world.ts";
+import { makeTask } from "../../support/make_task.ts";
 
 const TAG = "app:1";
 const FILES = { "compose.yaml": `services: {web: {image: "${TAG}"}}` };
@@ -58,4 +59,37 @@ Deno.test("an unchanged edit keeps an image that was built on the node", async (
   await world.fleet("up");
   world.images.running = id;
   assert.deepEqual((await world.deploy(await world.editor())).Plan.Changes, []);
+});
+
+Deno.test("fleet up does not go back to an older image that has the same date", async () => {
+  await using world = new World();
+  world.images.hasOneDate = true;
+  world.write(FILES);
+  await world.fleet("up");
+  world.images.pull(TAG);
+  world.images.push(TAG);
+  await world.fleet("up --pull always");
+  await assertUnchanged(world);
+});
+
+Deno.test("the first fleet up runs a local build, although a registry has its tag", async () => {
+  await using world = new World();
+  world.write(FILES);
+  world.images.running = world.images.build(TAG);
+  await world.fleet("up");
+  assert.equal(world.container("web").Image, TAG);
+  await assertUnchanged(world);
+});
+
+Deno.test("a stopped container does not stand for a service that runs on another node", async () => {
+  await using world = new World();
+  world.write(FILES);
+  world.images.running = world.images.build(TAG);
+  await world.fleet("up");
+  const ServiceID = world.store.byName("service", "shop_web")!.ID;
+  const object = makeTask("t", { ServiceID, NodeID: "node2", DesiredState: "running" });
+  world.store.apply(world.store.index + 1, [{ op: "create", table: "task", object }]);
+  world.images.isStopped = true;
+  world.images.build(TAG);
+  await assertUnchanged(world);
 });

@@ -222,3 +222,34 @@ Deno.test("only the stack's own deployers read its variables", async () => {
   assert.doesNotMatch((await world.ask("GET", path, undefined, "dora")).File, /hunter2/);
   await assert.rejects(world.ask("GET", `${path}/project`, undefined, "dora"), /may only change/);
 });
+
+const SECRET = "secrets: {s: {environment: TOKEN}}";
+const WEB = 'web: {image: app, secrets: [s], environment: {MODE: "${MODE}"}}';
+const UNSHOWN: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  "a secret of an included file": {
+    "compose.yaml": "include: [web.yaml]",
+    "web.yaml": `services: {${WEB}}\n${SECRET}`,
+  },
+  "an included project's .env": {
+    "compose.yaml": "include: [db/compose.yaml]",
+    "db/compose.yaml": 'services: {db: {image: app, environment: {A: "${A}"}}}',
+    "db/.env": "A=first\nUNUSED=tulip\n",
+  },
+  "a service of an inactive profile": {
+    "compose.yaml":
+      `services: {${WEB}, tool: {image: app, profiles: [x], command: "\${TOKEN}", env_file: tool.env}}\n${SECRET}`,
+    "tool.env": "KEY=tulip\n",
+  },
+};
+
+for (const [name, files] of Object.entries(UNSHOWN)) {
+  Deno.test(`a version has no value from ${name}`, async () => {
+    await using world = new World();
+    world.write({ ...files, ".env": "MODE=plain\nTOKEN=tulip\n" });
+    await world.fleet("up");
+    const request = await world.editor();
+    assert.ok(request.File.startsWith(files["compose.yaml"]!), request.File);
+    assert.doesNotMatch(JSON.stringify([...world.store.all("version")]), /tulip/);
+    assert.deepEqual((await world.deploy(request)).Plan.Changes, []);
+  });
+}

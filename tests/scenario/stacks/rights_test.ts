@@ -99,3 +99,15 @@ Deno.test("a file that is only stored is checked without the variables of earlie
   await world.deploy({ File, Project }, "dora");
   await assert.rejects(world.ask("POST", `${STACK}/versions`, { File }, "dora"), /\/etc/);
 });
+
+Deno.test("a deployer cannot pass a path of the host off as a file of the project", async () => {
+  await using world = new World();
+  const File = 'services: {job: {image: app, volumes: ["/home/ann:/host:ro"]}}';
+  const withPath = (path: object) => {
+    const Paths = [{ source: "/home/ann", isShort: true, state: "filled", ...path } as const];
+    return { File, Folder: { Path: "/p", Home: "/p", Paths } };
+  };
+  await assert.rejects(world.deploy(withPath({ packed: "" }), "dora"), /\/home\/ann/);
+  await world.deploy(withPath({ relative: "./x", packed: btoa(FOREIGN) }), "dora");
+  await assert.rejects(world.ask("POST", `${STACK}/versions`, { File }, "dora"), /\/home\/ann/);
+});

@@ -18,16 +18,17 @@ export async function ownSource(
   stack: string,
   read: ReadStack,
   file: StackFile,
+  warn: (line: string) => void,
 ): Promise<Omit<PastedSource, "Folder">> {
   const { texts: [first, ...more], folder, home, usage, profiles } = read;
+  const shown = usage.shown(file, read.inactive ?? []);
   const hasValues = Object.values(file.secrets).some(({ content }) => content !== undefined);
   try {
     const nameOf = (path: string) =>
       path.startsWith(`${folder}/`) ? path.slice(folder.length + 1) : path;
     const Overrides = more.map(({ name }) => nameOf(name).split("/").at(-1)!);
-    const files = new Map([...usage.files].map(([path, text]) => [nameOf(path), text]));
-    const variables = new Map([...usage.variables].filter(([name]) => !usage.isHidden(name)));
-    variables.delete("COMPOSE_PROJECT_NAME");
+    const files = new Map([...shown.files].map(([path, text]) => [nameOf(path), text]));
+    const variables = new Map(shown.variables);
     if (profiles.length > 0) variables.set("COMPOSE_PROFILES", [...new Set(profiles)].join(","));
     const rules = rulesOf(file);
     const dotEnv = parseDotEnv(".env", files.get(".env") ?? "", read.lookup, () => {}, { rules });
@@ -54,6 +55,11 @@ export async function ownSource(
     if (isSame && !(hasValues && own.Project)) return own;
   } catch {
     // The merged text needs nothing else.
+  }
+  if (shown.variables.size + shown.files.size > 0) {
+    warn(
+      "The cluster keeps the merged file with its variables filled in, because a secret has its value in the file, a build requires a variable, or a file is outside the project's folder.",
+    );
   }
   return { File: wholeText(stack, file) };
 }

@@ -72,12 +72,7 @@ export async function readStackInput(
   const { checkout } = context.env;
   const paths = await readPaths(context.env, file, read);
   const isSent = checkout !== undefined || rulesOf(file) === "compose";
-  const { Overrides, ...source } = await ownSource(stack, read, file);
-  if (!source.Project && read.usage.hasShown()) {
-    warn(
-      "The cluster keeps the merged file with its variables filled in, because a secret has its value in the file, a build requires a variable, or a file is outside the project's folder.",
-    );
-  }
+  const { Overrides, ...source } = await ownSource(stack, read, file, warn);
   const Folder = {
     ...{ Path: folder, Home: home, Contents },
     ...(Overrides && { Overrides }),

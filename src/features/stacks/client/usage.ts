@@ -1,46 +1,83 @@
+import { parseDotEnv } from "../../../core/stack/env_file.ts";
 import { substitute } from "../../../core/stack/interpolate.ts";
 import type { Lookup } from "../../../core/stack/interpolate.ts";
 import type { LoadOptions } from "../../../core/stack/load.ts";
+import type { StackFile } from "../../../core/stack/stack_file.ts";
 
 /** Notes the variables and files that reading a project uses. */
 export class Usage {
-  readonly variables: Map<string, string> = new Map();
-  readonly files: Map<string, string> = new Map();
-  /** For each variable of the compose files, whether a running service shows its value anyway. */
-  readonly #isShown = new Map<string, boolean>();
+  readonly #variables = new Map<string, string>();
+  readonly #files = new Map<string, string>();
+  /** The variables of the compose files outside builds and secrets, with the service that has each. */
+  readonly #uses: { readonly name: string; readonly service: string | undefined }[] = [];
 
   watch(options: LoadOptions): LoadOptions {
     const lookup: Lookup = (name) => {
       const value = options.lookup(name);
-      if (value !== undefined) this.variables.set(name, value);
+      if (value !== undefined && name !== "COMPOSE_PROJECT_NAME") this.#variables.set(name, value);
       return value;
     };
     return {
       ...options,
       lookup,
       readText: async (path) => {
-        this.files.set(path, await options.readText(path));
-        return this.files.get(path)!;
+        this.#files.set(path, await options.readText(path));
+        return this.#files.get(path)!;
       },
-      onText: (_source, [section, , key], template) => {
-        if (!template.includes("$")) return;
-        const isShown = section !== "secrets" && key !== "build" && !`${section}`.startsWith("x-");
+      onText: (_source, [section, entry, key], template) => {
+        if (!template.includes("$") || section === "secrets" || key === "build") return;
+        if (`${section}`.startsWith("x-")) return;
         substitute(template, (name) => {
-          this.#isShown.set(name, isShown || this.#isShown.get(name) === true);
+          this.#uses.push({ name, service: section === "services" ? `${entry}` : undefined });
           return options.lookup(name);
         }, () => {});
       },
     };
   }
 
-  /** Whether the services have values from variables or from other files. */
-  hasShown(): boolean {
-    const names = [...this.variables.keys()].filter((name) => name !== "COMPOSE_PROJECT_NAME");
-    return this.files.size > 0 || names.some((name) => !this.isHidden(name));
+  /**
+   * The variables and files, with only the values that the deployed services show anyway. Deployers
+   * can read them, so what only a secret, a build or an inactive service has is left out.
+   */
+  shown(
+    { services }: StackFile,
+    inactive: readonly string[],
+  ): { variables: Map<string, string>; files: Map<string, string> } {
+    const used = this.#uses.filter(({ service }) => !inactive.includes(service!)).map(({ name }) =>
+      name
+    );
+    const environments = Object.values(services).flatMap((
+      { environment = {}, labels = {} },
+    ) => [environment, labels]);
+    const values = JSON.stringify(environments.map(Object.values));
+    const isShown = ([name, value]: [string, string]) =>
+      used.includes(name) || environments.some((all) => name in all && value === "") ||
+      value !== "" && values.includes(JSON.stringify(value).slice(1, -1));
+    const withoutOthers = (path: string, text: string): string => {
+      const entries = /\.(ya?ml|json)$/.test(path) ? [] : this.#entries(path, text);
+      const hidden = entries.filter((entry) => !isShown(entry)).map(([name]) => name);
+      if (hidden.length === 0) return text;
+      const names = entries.map(([name]) => name).filter((name) => !hidden.includes(name));
+      return text.split(/(?<=\n)/)
+        .filter((line) => names.includes(/^\s*(?:export\s+)?([^\s=:]+)/.exec(line)?.[1] ?? ""))
+        .join("");
+    };
+    return {
+      variables: new Map([...this.#variables].filter(isShown)),
+      files: new Map([...this.#files].map(([path, text]) => [path, withoutOthers(path, text)])),
+    };
   }
 
-  /** A value that only a build or a secret uses must not be stored for deployers to read. */
-  isHidden(name: string): boolean {
-    return this.#isShown.get(name) === false;
+  /** None if the text is no file of variables. */
+  #entries(path: string, text: string): [string, string][] {
+    try {
+      return [
+        ...parseDotEnv(path, text, (name) => this.#variables.get(name), () => {}, {
+          rules: "compose",
+        }),
+      ];
+    } catch {
+      return [];
+    }
   }
 }

@@ -17,11 +17,11 @@ export const servicesOf = (view: View, stack: string): Service[] =>
 
 export const isFolderEntry = ({ Source }: StackData): boolean => Source.startsWith("/");
 
-/** The volumes that the stack has chosen for a service. */
+/** The volumes that the stack has chosen for a service. The first entry for a path counts. */
 export const listedVolumes = (data: readonly StackData[], service: string): VolumesByPath =>
   Object.fromEntries(
     data.filter((one) => one.Service === service && !isFolderEntry(one))
-      .map(({ Target, Source }) => [Target, Source]),
+      .map(({ Target, Source }) => [Target, Source]).reverse(),
   );
 
 export const volumeEntries = (Service: string, volumes: VolumesByPath): StackData[] =>

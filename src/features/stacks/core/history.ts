@@ -54,7 +54,7 @@ export function findVersion(view: View, stack: string, wanted?: number): Kept {
 /** Newest first. `all` includes the aborted deployments. */
 export function versionsOf(view: View, stack: string, all = false): StackVersion[] {
   const history = historyOf(view, stack);
-  const [newest, ...earlier] = history;
+  const [newest, ...earlier] = history[0]?.version.Repeats ? history.slice(1) : history;
   const previous = earlier.filter(hasRun)
     .find((one) => !hasRun(newest!) || !runsTheSame(one.version, newest!.version));
   return history.filter((one) => all || hasRun(one))

@@ -65,7 +65,8 @@ export function keepVersion(
   ) return newest.Number;
   const Number = (newest?.Number ?? 0) + 1;
   const about = { Stack: stack, Number, Time: timeText(tx.nowMs), Author: author };
-  tx.create("version", { ID: recordId(stack, Number), ...about, ...content });
+  const repeats = isIdle && version.Folder && newest?.Parts && !newest.Folder && { Repeats: true };
+  tx.create("version", { ID: recordId(stack, Number), ...about, ...content, ...repeats });
   const limit = ran ? MAX_STACK_VERSIONS : MAX_ABORTED_VERSIONS;
   for (const old of history.filter((one) => hasRun(one) === ran).slice(limit - 1)) forget(tx, old);
   if (ran) removeOldPacked(tx, stack);

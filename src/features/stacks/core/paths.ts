@@ -19,6 +19,9 @@ import { hasRun, historyOf } from "./history.ts";
 import { stackOf } from "./old_versions.ts";
 import type { PlannedFile } from "./writes.ts";
 import { PACKED_LABEL } from "../../../model/packed_files.ts";
+import { STACKS_FOLDER } from "../../../model/bind_settings.ts";
+import { nodeName } from "../../../model/node.ts";
+import { mountsOf } from "../../../core/stack/unnamed_volumes.ts";
 
 type KeptPaths = NonNullable<NonNullable<Source["Folder"]>["Paths"]>;
 
@@ -50,7 +53,12 @@ export function placePaths(
     .map(({ source }) => source);
   const earlier = (base?.Folder?.Paths ?? []).filter(({ Source }) => sources.includes(Source))
     .map((path) => keptPath(view, base!, path));
-  const paths = [...Folder?.Paths ?? earlier, ...read.paths];
+  // Only the project's own files travel. For any other path, a copy would hide what it mounts.
+  const examined =
+    Folder?.Paths?.map(({ packed, ...path }) =>
+      packed && path.relative ? { ...path, packed } : path
+    ) ?? earlier;
+  const paths = [...examined, ...read.paths];
   if (paths.length === 0) return { file: read.file, packed: [], kept: [], data: [], notes: [] };
   const around = surroundings(view, stack, Folder);
   const binds = planPaths(read.file, paths, around);
@@ -62,8 +70,8 @@ export function placePaths(
   return {
     file: placedFile(read.file, binds, parts),
     packed: packed.map((part) => ({ ...part, step: "create" })),
-    kept: paths.map(({ source: Source, relative: Relative, isShort: IsShort }) => (
-      { Source, IsShort, Parts: parts.get(Source) ?? [], ...(Relative && { Relative }) }
+    kept: examined.map(({ source: Source, relative: Relative, isShort: IsShort, state: State }) => (
+      { Source, IsShort, State, Parts: parts.get(Source) ?? [], ...(Relative && { Relative }) }
     )),
     data: binds.flatMap(({ service, use, path, source: Source, node, earlier }) =>
       Source === undefined || !(path.relative || node) ? [] : {
@@ -90,13 +98,13 @@ function contentOf(view: View, { Parts }: Version, names: readonly string[]): st
 }
 
 function keptPath(view: View, version: Version, path: KeptPaths[number]): ProjectPath {
-  const { Source: source, Relative: relative, IsShort: isShort, Parts } = path;
+  const { Source: source, Relative: relative, IsShort: isShort, State: state, Parts } = path;
   const packed = contentOf(view, version, Parts);
   if (packed === undefined) throw lostFile(version, relative ?? source);
   return {
     source,
     isShort,
-    state: "filled",
+    state,
     ...(relative && { relative }),
     ...(packed && { packed }),
   };
@@ -150,10 +158,13 @@ function surroundings(view: View, stack: string, folder: DeployRequest["Folder"]
       UsedBy: slotsAtHome(volume, place.NodeID),
     }))
   ).sort((a, b) => a.UsedAt > b.UsedAt ? -1 : 1);
-  return {
-    ...{ stack, used, gone: folder?.Gone, nodes: [...view.all("node")] },
-    here: view.get("node", folder?.Node ?? ""),
-    running: [...view.all("service")].map(({ Spec }) => Spec),
-    folders: view.get("stack", stack)?.Data.filter(isFolderEntry) ?? [],
-  };
+  const here = view.get("node", folder?.Node ?? "");
+  const running = [...view.all("service")].map(({ Spec }) => Spec);
+  // A person with the files need not go back to another node's folder that the cluster has forgotten.
+  const counts = ({ Source, Node }: StackData) =>
+    !folder || Source.startsWith(`${STACKS_FOLDER}/`) || here && Node === nodeName(here) ||
+    used.some(({ Name }) => Name === Source) ||
+    running.flatMap(mountsOf).some((mount) => mount.Source === Source);
+  const folders = view.get("stack", stack)?.Data.filter(isFolderEntry).filter(counts) ?? [];
+  return { stack, used, here, running, folders, gone: folder?.Gone, nodes: [...view.all("node")] };
 }

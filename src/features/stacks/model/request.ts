@@ -3,7 +3,7 @@ import { FleetError } from "../../../base/errors.ts";
 import { bool, int, list, map, obj, oneOf, opt, str, uint } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
 import { StackProject } from "../../../model/stack_project.ts";
-import { Goal } from "./stack.ts";
+import { Goal, PathState } from "./stack.ts";
 import type { Deployment, DeploymentResult, Stack } from "./stack.ts";
 
 /** The source of a bind mount, as `ProjectPath` describes it. */
@@ -11,7 +11,7 @@ const FoundPath = obj({
   source: str,
   relative: opt(str),
   isShort: bool,
-  state: oneOf(["missing", "empty", "filled"]),
+  state: PathState,
   packed: opt(str),
   obstacle: opt(str),
   hasDatabase: opt(bool),

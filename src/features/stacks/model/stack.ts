@@ -32,8 +32,16 @@ export const Stack = obj({
 });
 export type Stack = Infer<typeof Stack>;
 
+export const PathState = oneOf(["missing", "empty", "filled"]);
+
 /** The source of a bind mount. `Parts` names the secrets with its content, if that travels. */
-const KeptPath = obj({ Source: str, Relative: opt(str), IsShort: bool, Parts: list(str) });
+const KeptPath = obj({
+  Source: str,
+  Relative: opt(str),
+  IsShort: bool,
+  State: PathState,
+  Parts: list(str),
+});
 
 /** What the person has written. An edit or a rollback reads it again. */
 const sourceFields = {
@@ -57,6 +65,8 @@ export const Version = obj({
   ...sourceFields,
   /** The secret in which 0.2.0 had the project, if it was gone at the migration. */
   LostProject: opt(str),
+  /** Set if it only has the own files of a version that 0.2.0 has stored as one merged text. */
+  Repeats: opt(bool),
   /** The images, configs and secrets that ran. 0.1.0 did not keep them. */
   Parts: opt(obj({
     Services: list(obj({ Name: str, Image: str, Platforms: list(str) })),

@@ -115,7 +115,12 @@ async function planner(
   });
   const Project = wholeProject(request.Project, base, Folder && true);
   const Overrides = Folder ? Folder.Overrides : base?.Overrides;
-  const Paths = Folder?.Paths?.map(({ source }) => ({ Source: source, IsShort: true, Parts: [] }));
+  const Paths = Folder?.Paths?.map(({ source: Source, isShort: IsShort, state: State }) => ({
+    Source,
+    IsShort,
+    State,
+    Parts: [],
+  }));
   const place = Folder
     ? { Path: Folder.Path, Home: Folder.Home, ...(Paths && { Paths }) }
     : base?.Folder;

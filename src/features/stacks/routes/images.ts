@@ -136,7 +136,12 @@ export class Images {
     ) return service;
     const local = await this.#inspect(written);
     const digest = digestOf(written, local);
-    if (!local || running.split("@", 1)[0] !== written) return digest ? pin(digest) : service;
+    if (!local) return service;
+    if (running.split("@", 1)[0] !== written) {
+      if (digest) return pin(digest);
+      if (policy || !await this.#ofRegistry(written).catch(() => undefined)) return service;
+      return { ...withSpec(service, withoutPull(service.spec), observed), resolveImage: false };
+    }
     const isNewer = await this.#isNewer(local, service, written);
     if (digest) return isNewer ? pin(digest) : service;
     // A pull would replace an image that was built here under a registry's tag.
@@ -152,16 +157,18 @@ export class Images {
     const digest = digestOf(tag, local);
     if (local.RepoDigests?.some((one) => one.split("@")[1] === running.split("@")[1])) return false;
     const filters = JSON.stringify({ label: [`com.docker.swarm.service.id=${current!.ID}`] });
+    // A stopped container tells nothing while the service's tasks run on other nodes.
+    const all = current!.tasks === 0;
     const [container] = running !== tag ? [] : await this.#get<{ ImageID: string }[]>(
-      `/containers/json?all=1&limit=1&filters=${encodeURIComponent(filters)}`,
+      `/containers/json?all=${all}&filters=${encodeURIComponent(filters)}`,
     ).catch(() => []) ?? [];
     if (running === tag && (!container || container.ImageID === local.Id)) return false;
     const before = await this.#inspect(container?.ImageID ?? running);
-    if (before) {
-      return before.Id !== local.Id &&
-        !(Date.parse(local.Created ?? "") < Date.parse(before.Created ?? ""));
-    }
-    // The service runs on other nodes. An image that the registry still names is no step back.
+    if (before?.Id === local.Id) return false;
+    const laterMs = Date.parse(local.Created ?? "") - Date.parse(before?.Created ?? "");
+    if (laterMs) return laterMs > 0;
+    // Some builds have a fixed date, and the service may run on other nodes. An image that the
+    // registry still names is no step back.
     return !digest ||
       digest === (await this.#ofRegistry(tag).catch(() => undefined))?.Descriptor?.digest;
   }
@@ -177,7 +184,8 @@ export class Images {
       mountsOf(current.Spec).every((mount) => targets.includes(pathOf(mount)));
     // A volume of its own would hide the one that `volumes_from` brings to the same path.
     const inherits = sharesOf(container).some(({ key }) => key === "volumes_from");
-    if (!hasOneReplica(spec) || isKnown || inherits) return void this.volumePaths.set(name, []);
+    if (isKnown) this.volumePaths.set(name, []);
+    if (!hasOneReplica(spec) || isKnown || inherits) return;
     const tag = image.split("@", 1)[0]!;
     let found = await this.#inspect(image) ?? (clusterImage(image) && await this.#inspect(tag));
     const { pull_policy: policy, platform } = settingsOf(container);

@@ -210,8 +210,8 @@ export const stackRoutes: readonly Route[] = [
     async serve(c, parts) {
       const { File, Services } = parts.body;
       if (parts.person && parts.person.role !== "administrator") {
-        // Somebody with more rights may deploy the file later, and it keeps no variables.
-        const request = { File, Project: { Variables: [], Files: [] } };
+        // Somebody with more rights may deploy the file later, and it keeps no variables or folder.
+        const request = { File, Folder: { Path: "/", Home: "/" } };
         const { quickPlan, together } = await import("./deploy.ts");
         const { refusals } = await quickPlan(parts, stackIn(c), request, c.req.raw.signal);
         if (refusals[0]?.kind === "forbidden") throw together(refusals);
