@@ -221,7 +221,7 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
         );
         await page.waitForSelector("[data-record]:has-text('2: converged'):has-text('UNSET')");
         await page.click("a:text('Roll back to this')");
-        await page.waitForSelector("p:has-text('version 1 has no digest of busybox')");
+        await page.waitForSelector(".banner:has-text('version 1 has no digest of busybox')");
         await open(page, "#/stack/shop");
         await lab.fleet("h1", "stack", "rollback", "--yes", "--quiet", "shop");
         await page.waitForSelector("tr:has-text('shop_db'):has-text('1 of 1')");
