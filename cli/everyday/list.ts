@@ -1,4 +1,3 @@
-import { RESTART_WAIT } from "../../src/model/restart_wait.ts";
 import { isTerminal } from "../../src/model/task_state.ts";
 import type { ApiNode, ApiService, ApiTask } from "../../src/client/api_types.ts";
 import { ownNodeId } from "../../src/client/fleet_info.ts";
@@ -92,7 +91,7 @@ function rowOf(
   const nodeName = node?.Spec.Name || node?.Description?.Hostname || "";
   const state = task.Status?.State ?? "";
   const message = task.Status?.Message ?? "";
-  const waits = state === "pending" || message.startsWith(RESTART_WAIT);
+  const waits = state === "pending" || task.RestartsAt !== undefined;
   return {
     ID: flags.quiet ? task.ID : shortId(task.ID),
     Name: `${service?.Spec.Name ?? task.ServiceID}.${task.Slot || nodeName || shortId(task.ID)}`,

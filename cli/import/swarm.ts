@@ -2,7 +2,7 @@ import { FleetError, kindOf, messageOf } from "../../src/base/errors.ts";
 import { checkFileObjectName } from "../../src/model/names.ts";
 import type { ApiInfo, ApiNode } from "../../src/client/api_types.ts";
 import type { ApiConfig, ApiSecret, ApiService } from "../../src/client/api_types.ts";
-import { connect, ConnectError } from "../../src/client/client.ts";
+import { connect, ConnectError, isPermission } from "../../src/client/client.ts";
 import type { ApiClient } from "../../src/client/client.ts";
 import { clientTls } from "../../src/client/client_tls.ts";
 import type { CliEnvironment } from "../environment.ts";
@@ -105,8 +105,7 @@ export function isPlain(host: string, certPath: string | undefined): boolean {
 /** @throws FleetError unavailable when no manager answers */
 async function pictureOf(client: ApiClient, foreign: boolean): Promise<ClusterPicture> {
   const { Swarm } = await client.get<ApiInfo>("/info").catch((error: unknown) => {
-    const denied = messageOf(error).startsWith("permission denied");
-    if (!foreign || denied || !(error instanceof ConnectError)) throw error;
+    if (!foreign || !(error instanceof ConnectError) || isPermission(error.cause)) throw error;
     // The original error message mentions fleet's agent. Replace the message, because this client
     // connects to a Docker Engine.
     throw new FleetError(

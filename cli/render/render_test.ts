@@ -38,16 +38,16 @@ Deno.test("a list renders as table, ids, json, template or table template", () =
 });
 
 Deno.test("a task that waits for its restart shows the time", () => {
-  const row = (Status: ApiTask["Status"]) =>
+  const row = (Status: ApiTask["Status"], RestartsAt?: string) =>
     renderTasks(
-      [{ ...({} as ApiTask), ID: "t", Slot: 1, Status }],
+      [{ ...({} as ApiTask), ID: "t", Slot: 1, Status, RestartsAt }],
       { service: () => "web", node: (id) => id },
       0,
       { format: "{{.Error}}" },
     );
   const Message = "restarts at 15:04:05 UTC: failed 6 times in a row";
   assert.equal(
-    row({ State: "ready", Message } as ApiTask["Status"]),
+    row({ State: "ready", Message } as ApiTask["Status"], "2026-01-01T15:04:05Z"),
     '"restarts at 15:04:05 UTC: fai…"\n',
   );
   assert.equal(row({ State: "ready", Message: "prepared" } as ApiTask["Status"]), "\n");

@@ -1,5 +1,4 @@
-import { PULLING } from "../../src/model/pull_progress.ts";
-import { RESTART_WAIT } from "../../src/model/restart_wait.ts";
+import { progressOf } from "../../src/model/pull_progress.ts";
 import type { ApiTask } from "../../src/client/api_types.ts";
 import type { ListShape } from "./list.ts";
 import { renderList } from "./list.ts";
@@ -80,8 +79,8 @@ function taskRow(
   const fullId = full || options.quiet === true;
   const { Err, Message = "" } = task.Status ?? {};
   // Never truncate the progress message of an image pull, because the percentage is at its end.
-  const isPull = !Err && Message.startsWith(PULLING);
-  const error = Err || (isPull || Message.startsWith(RESTART_WAIT) ? Message : "");
+  const isPull = !Err && progressOf(task.Status ?? {}) !== undefined;
+  const error = Err || (isPull || task.RestartsAt ? Message : "");
   const image = task.Spec?.ContainerSpec?.Image ?? "";
   const since = ago(task.Status?.Timestamp, nowMs);
   return {

@@ -1,6 +1,5 @@
 import { FleetError } from "../../src/base/errors.ts";
 import type { ApiSwarm } from "../../src/client/api_types.ts";
-import { ApiError } from "../../src/client/client.ts";
 import { confirm } from "../confirm.ts";
 import { ensureAgent } from "../ensure_agent.ts";
 import { choice, parseUint } from "../spec/values.ts";
@@ -66,7 +65,7 @@ export const verb: Verb<Flags> = {
     }
     await ensureAgent(context);
     const { autolock, ...settings } = flags;
-    const id = await initialise(client.post<string>("/swarm/init", {
+    const id = await client.post<string>("/swarm/init", {
       body: {
         ListenAddr: flags.listenAddr ?? "",
         AdvertiseAddr: flags.advertiseAddr ?? "",
@@ -79,7 +78,7 @@ export const verb: Verb<Flags> = {
         SubnetSize: flags.defaultAddrPoolMaskLength ?? (flags.defaultAddrPool ? 24 : 0),
         Spec: changedSettings({}, settings),
       },
-    }));
+    });
     context.print(`Swarm initialized: current node (${id}) is now a manager.`);
     const [swarm, { address }] = await Promise.all([
       client.get<ApiSwarm>("/swarm"),
@@ -100,19 +99,6 @@ export const verb: Verb<Flags> = {
     if (flags.wireguard) await turnWireguardOn(context);
   },
 };
-
-/** If the agent could not choose an address, adds a hint about `--advertise-addr` to its error. */
-async function initialise(answer: Promise<string>): Promise<string> {
-  try {
-    return await answer;
-  } catch (error) {
-    const noAddress = error instanceof ApiError &&
-      /could not choose an IP address to advertise|could not find the system's IP address/
-        .test(error.message);
-    if (!noAddress || error.message.includes("--advertise-addr")) throw error;
-    throw new ApiError(error.status, `${error.message} - specify one with --advertise-addr`);
-  }
-}
 
 /** The agent cannot tell the outer address of NAT from a mistyped address. */
 async function noteNat({ client, warn }: VerbContext, address: string): Promise<void> {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { FakeAgent, refusal } from "../testing/fake_agent.ts";
+import { FakeAgent } from "../testing/fake_agent.ts";
 import { runFleet } from "../testing/fake_environment.ts";
 import { answerFixture, SWARM } from "../testing/fixture.ts";
 import { rotatedConfig } from "./ca.ts";
@@ -85,17 +85,6 @@ Deno.test("init sends its flags", async () => {
       CAConfig: { NodeCertExpiry: 172_800_000_000_000 },
     },
   });
-});
-
-Deno.test("a refusal because of several addresses names the flag to use", async () => {
-  await using agent = new FakeAgent(({ path }) =>
-    path === "/_ping"
-      ? new Response("OK")
-      : refusal(400, "could not choose an IP address to advertise: 10.0.0.1, 10.1.0.1")
-  );
-  const { code, err } = await runFleet(["init"], { host: agent.host });
-  assert.equal(code, 1);
-  assert.match(err, /10\.1\.0\.1 - specify one with --advertise-addr\n$/);
 });
 
 Deno.test("join-token --rotate sends the version that it read", async () => {

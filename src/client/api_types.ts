@@ -36,7 +36,8 @@ export type ApiNode = Omit<Node, "Role"> & {
   readonly CertificateDaysLeft?: number;
 };
 
-export type ApiTask = Task;
+/** `RestartsAt` is set while the task waits out the delay of a restart. */
+export type ApiTask = Task & { readonly RestartsAt?: string };
 export type ApiSecret = Secret;
 export type ApiConfig = Config;
 

@@ -25,9 +25,3 @@ export function runsArchitecture(machine: string | undefined, image: string | un
   const [own, wanted] = [usualArchitecture(machine), usualArchitecture(image)];
   return wanted === "" || wanted === own || wanted === ALSO_RUNS[own];
 }
-
-/**
- * Text that appears in a task's error if the task's image does not support the node's platform. The
- * scheduler recognises such errors by this text.
- */
-export const NO_VARIANT = "has no variant for";

@@ -3,11 +3,11 @@
  * `io.fleet.setting.KEY`, with the key of a compose file and its long form as JSON.
  */
 import * as v from "valibot";
-import { FleetError } from "../base/errors.ts";
 import { maybeJson } from "../base/parse_json.ts";
 import type { ContainerSpec } from "./container_spec.ts";
 import { bool, int, labels, list, oneOf, opt, str, uint } from "./json.ts";
 import type { Infer } from "./json.ts";
+import { badField } from "./field_error.ts";
 
 export const SETTING_PREFIX = "io.fleet.setting.";
 
@@ -138,7 +138,7 @@ export function settingsOf(container: ContainerSpec | undefined): ContainerSetti
 export function checkSettingLabels(container: ContainerSpec): void {
   for (const [key, value] of entriesOf(container)) {
     const problem = settingProblem(key, value);
-    if (problem) throw new FleetError("invalid", `${SETTING_PREFIX}${key}: ${problem}`);
+    if (problem) badField(SETTING_PREFIX + key, problem);
   }
 }
 

@@ -2,9 +2,6 @@ import { timeMs, timeText } from "./meta.ts";
 import { isTerminal } from "./task_state.ts";
 import type { Task } from "./task.ts";
 
-/** Prefix of the message from {@link restartWait}. The CLI uses it to recognise waiting tasks. */
-export const RESTART_WAIT = "restarts at ";
-
 /**
  * A message that says when a task restarts and why; undefined if the task is not waiting for a
  * restart. The message is computed rather than stored, so waiting causes no writes.
@@ -20,5 +17,5 @@ export function restartWait(task: Task): string | undefined {
   const why = RestartCount > 1
     ? `failed ${RestartCount} times in a row`
     : "the one before it ended";
-  return `${RESTART_WAIT}${time} UTC: ${why}`;
+  return `restarts at ${time} UTC: ${why}`;
 }

@@ -2,9 +2,9 @@
  * Compose's `network_mode`, `pid`, `ipc` and `volumes_from`. A *member* joins the namespaces or
  * volumes of an *owner*. Docker's service spec has no fields for them, so they are labels.
  */
-import { FleetError } from "../base/errors.ts";
 import type { ContainerSpec } from "./container_spec.ts";
 import type { ServiceSpec, TaskSpec } from "./service_spec.ts";
+import { badField } from "./field_error.ts";
 
 /** Container labels, by their key in a compose file. Services have their full names in them. */
 export const SHARING_LABELS = {
@@ -90,9 +90,7 @@ export const hostShares = (container: ContainerSpec): string[] =>
 export function checkSharing({ Name, TaskTemplate, EndpointSpec }: ServiceSpec): void {
   const container = TaskTemplate?.ContainerSpec ?? {};
   for (const [i, { key, kind, name }] of sharesOf(container).entries()) {
-    const bad = (message: string): never => {
-      throw new FleetError("invalid", `${key}: ${message}`);
-    };
+    const bad = (message: string): never => badField(key, message);
     if (i >= MAX_SHARING) bad(`at most ${MAX_SHARING} entries`);
     if (kind === "mode" && !MODES[key].includes(name)) {
       bad(`${[...MODES[key], "service:NAME"].join(", ")} or container:NAME, not "${name}"`);

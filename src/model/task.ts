@@ -12,12 +12,27 @@ const State = oneOf(TASK_STATES);
 export const ContainerStatus = obj({ ContainerID: opt(str), PID: opt(int), ExitCode: opt(int) });
 export type ContainerStatus = Infer<typeof ContainerStatus>;
 
+/** What the node knows about the cause of a failed start, beside the sentence in `Err`. */
+export const Fault = obj({
+  /** The cause is on this node only: a taken port, a full disk, a missing device. */
+  NodeOnly: opt(bool),
+  /** The image cannot be pulled. */
+  Pull: opt(bool),
+  /** The image has no variant for the node's platform. */
+  Variant: opt(bool),
+  /** The path of a bind mount that the node lacks. */
+  Path: opt(str),
+});
+export type Fault = Infer<typeof Fault>;
+
 export const TaskStatus = obj({
   /** When the agent observed this state, or when a manager set the state. */
   Timestamp: opt(str),
   State,
   Message: opt(str),
   Err: opt(str),
+  /** Internal. Absent while the node or a manager lacks level 3. */
+  Fault: opt(Fault),
   ContainerStatus: opt(ContainerStatus),
   PortStatus: opt(obj({ Ports: opt(list(PortConfig)) })),
   /** Internal: when the leader stored the status, by the leader's clock. */

@@ -1,4 +1,4 @@
-import { FleetError, messageOf } from "../base/errors.ts";
+import { FleetError } from "../base/errors.ts";
 import type { TemplateFunction } from "../base/template/functions.ts";
 import { TemplateMap, TemplateRow } from "../base/template/row.ts";
 import { compileTemplate } from "../base/template/template.ts";
@@ -6,6 +6,7 @@ import type { ServiceSpec } from "./service_spec.ts";
 import { taskName } from "./task.ts";
 import type { Task } from "./task.ts";
 import { settingsOf } from "./container_settings.ts";
+import { TemplateError } from "../base/template/error.ts";
 
 /** The values of `{{.Node.…}}`. */
 export interface TemplateNode {
@@ -145,12 +146,10 @@ function withoutTexts(text: string): string {
 
 /** Explains why the template cannot be expanded, without quoting its literal text. */
 function reasonOf(error: FleetError, text: string): string {
-  const sentence = messageOf(error);
-  const known = !sentence.startsWith(BAD) || sentence === `${BAD}"{{" without "}}"` ||
+  const isSafe = !(error instanceof TemplateError && error.mayQuote) ||
     !text.split(PLACEHOLDER).some((part, i) => i % 2 === 0 && part.includes("{{"));
-  return known ? sentence : `${BAD}the text between {{ and }} cannot be replaced`;
+  return isSafe ? error.message : "bad template: the text between {{ and }} cannot be replaced";
 }
-const BAD = "bad template: ";
 
 const DUMMY_NODE: TemplateNode = {
   id: "nodeID",

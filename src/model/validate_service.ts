@@ -1,4 +1,4 @@
-import { bad, FleetError } from "../base/errors.ts";
+import { FleetError } from "../base/errors.ts";
 import { checkBindSettings } from "./bind_settings.ts";
 import { NS_PER_MS } from "../base/duration.ts";
 import type { ContainerSpec, HealthConfig, Mount } from "./container_spec.ts";
@@ -15,6 +15,7 @@ import { checkPortAddresses } from "./port_addresses.ts";
 import { checkEndpointOptions } from "./endpoint_options.ts";
 import { checkLinks } from "./links.ts";
 import { validateSettings } from "./validate_settings.ts";
+import { badField, FieldError } from "./field_error.ts";
 
 const MIN_NANO_CPUS = 1_000_000;
 const MIN_MEMORY = 4 * 1024 * 1024;
@@ -50,7 +51,7 @@ function validateMode(spec: ServiceSpec): void {
   const mode = spec.Mode ?? {};
   const set = [mode.Replicated, mode.Global, mode.ReplicatedJob, mode.GlobalJob].filter(Boolean);
   if (set.length > 1) {
-    bad("Mode: only one of Replicated, Global, ReplicatedJob and GlobalJob may be set");
+    badField("Mode", "only one of Replicated, Global, ReplicatedJob and GlobalJob may be set");
   }
   for (
     const [name, value] of [
@@ -60,11 +61,11 @@ function validateMode(spec: ServiceSpec): void {
     ] as const
   ) {
     if (value !== undefined && value > MAX_REPLICAS) {
-      bad(`${name}: ${value} are too many; a service has at most ${MAX_REPLICAS} tasks`);
+      badField(name, `${value} are too many; a service has at most ${MAX_REPLICAS} tasks`);
     }
   }
   if ((mode.ReplicatedJob || mode.GlobalJob) && spec.UpdateConfig) {
-    bad("UpdateConfig: jobs cannot have one, since their tasks are never replaced in place");
+    badField("UpdateConfig", "jobs cannot have one, since their tasks are never replaced in place");
   }
 }
 
@@ -76,34 +77,40 @@ function validateTaskTemplate(task: TaskSpec): void {
     );
   }
   if (!task.ContainerSpec) {
-    bad("TaskTemplate.ContainerSpec: missing container spec in service spec");
+    badField("TaskTemplate.ContainerSpec", "missing container spec in service spec");
   }
   validateContainer(task.ContainerSpec);
   validateResources(task);
   validateSettings(task);
   const restart = task.RestartPolicy;
   if (restart) {
-    if ((restart.Delay ?? 0) < 0) bad("TaskTemplate.RestartPolicy.Delay: cannot be negative");
-    if ((restart.Window ?? 0) < 0) bad("TaskTemplate.RestartPolicy.Window: cannot be negative");
+    if ((restart.Delay ?? 0) < 0) {
+      badField("TaskTemplate.RestartPolicy.Delay", "cannot be negative");
+    }
+    if ((restart.Window ?? 0) < 0) {
+      badField("TaskTemplate.RestartPolicy.Window", "cannot be negative");
+    }
     if (restart.Condition && !["none", "on-failure", "any"].includes(restart.Condition)) {
-      bad(
-        `TaskTemplate.RestartPolicy.Condition: invalid condition "${restart.Condition}"; use none, on-failure or any`,
+      badField(
+        "TaskTemplate.RestartPolicy.Condition",
+        `invalid condition "${restart.Condition}"; use none, on-failure or any`,
       );
     }
   }
 }
 
 function validateContainer(container: ContainerSpec): void {
-  if (!container.Image) bad("ContainerSpec: image reference must be provided");
+  if (!container.Image) badField("ContainerSpec", "image reference must be provided");
   if (!isImageReference(container.Image)) {
-    bad(`ContainerSpec: "${container.Image}" is not a valid repository/tag`);
+    badField("ContainerSpec", `"${container.Image}" is not a valid repository/tag`);
   }
   if ((container.StopGracePeriod ?? 0) < 0) {
-    bad("ContainerSpec.StopGracePeriod: cannot be negative");
+    badField("ContainerSpec.StopGracePeriod", "cannot be negative");
   }
   if (container.Privileges?.CredentialSpec) {
-    bad(
-      "ContainerSpec.Privileges.CredentialSpec: credential specs are for Windows containers; fleet runs Linux ones",
+    badField(
+      "ContainerSpec.Privileges.CredentialSpec",
+      "credential specs are for Windows containers; fleet runs Linux ones",
     );
   }
   checkUnhealthyLabel(container);
@@ -125,53 +132,58 @@ function validateMounts(mounts: readonly Mount[]): void {
   for (const mount of mounts) {
     const type = mount.Type ?? "bind";
     if (type === "npipe" || type === "cluster") {
-      bad(
-        `ContainerSpec.Mounts: mount type "${type}" is not supported on Linux; use ${
-          MOUNT_TYPES.join(", ")
-        }`,
+      badField(
+        "ContainerSpec.Mounts",
+        `mount type "${type}" is not supported on Linux; use ${MOUNT_TYPES.join(", ")}`,
       );
     }
     if (!MOUNT_TYPES.includes(type)) {
-      bad(`ContainerSpec.Mounts: unknown mount type "${type}"; use ${MOUNT_TYPES.join(", ")}`);
+      badField(
+        "ContainerSpec.Mounts",
+        `unknown mount type "${type}"; use ${MOUNT_TYPES.join(", ")}`,
+      );
     }
-    if (!mount.Target) bad("ContainerSpec.Mounts: a mount needs a Target");
+    if (!mount.Target) badField("ContainerSpec.Mounts", "a mount needs a Target");
     if (type === "bind" && !mount.Source) {
-      bad(`ContainerSpec.Mounts: the bind mount at ${mount.Target} needs a Source`);
+      badField("ContainerSpec.Mounts", `the bind mount at ${mount.Target} needs a Source`);
     }
     if (type === "bind" && !mount.Source?.startsWith("/") && !mount.Source?.startsWith("{{")) {
-      bad(
-        `ContainerSpec.Mounts: invalid bind mount source, must be an absolute path: ${mount.Source}`,
+      badField(
+        "ContainerSpec.Mounts",
+        `invalid bind mount source, must be an absolute path: ${mount.Source}`,
       );
     }
     const propagation = mount.BindOptions?.Propagation;
     if (propagation && !PROPAGATIONS.includes(propagation)) {
-      bad(
-        `ContainerSpec.Mounts: invalid MountPropagation: "${propagation}"; use ${
-          PROPAGATIONS.join(", ")
-        }`,
+      badField(
+        "ContainerSpec.Mounts",
+        `invalid MountPropagation: "${propagation}"; use ${PROPAGATIONS.join(", ")}`,
       );
     }
     if (type === "tmpfs" && mount.Source) {
-      bad(`ContainerSpec.Mounts: the tmpfs mount at ${mount.Target} cannot have a Source`);
+      badField("ContainerSpec.Mounts", `the tmpfs mount at ${mount.Target} cannot have a Source`);
     }
     // Docker's managers accept a volume mount with a relative target, although engines refuse it
     // later. fleet accepts such a mount too.
     if (!isContainerPath(type === "volume" ? `/${mount.Target}` : mount.Target)) {
-      bad(
-        `ContainerSpec.Mounts: invalid mount target, must be an absolute path: ${
-          JSON.stringify(mount.Target)
-        }`,
+      badField(
+        "ContainerSpec.Mounts",
+        `invalid mount target, must be an absolute path: ${JSON.stringify(mount.Target)}`,
       );
     }
     if (
       mount.Source &&
       (type === "volume" ? !isVolumeName(mount.Source) : hasControlCharacters(mount.Source))
     ) {
-      bad(`ContainerSpec.Mounts: invalid ${type} source ${JSON.stringify(mount.Source)}`);
+      badField("ContainerSpec.Mounts", `invalid ${type} source ${JSON.stringify(mount.Source)}`);
     }
     const target = cleanPath(mount.Target);
-    if (target === "/") bad("ContainerSpec.Mounts: a mount cannot replace the container's /");
-    if (targets.has(target)) bad(`ContainerSpec.Mounts: duplicate mount point: ${mount.Target}`);
+    if (target === "/") {
+      badField("ContainerSpec.Mounts", "a mount cannot replace the container's /");
+    }
+    if (targets.has(target)) {
+      badField("ContainerSpec.Mounts", `duplicate mount point: ${mount.Target}`);
+    }
     targets.add(target);
   }
 }
@@ -181,10 +193,12 @@ function validateHealth(health: HealthConfig | undefined): void {
   for (const field of ["Interval", "Timeout", "StartPeriod", "StartInterval"] as const) {
     const value = health[field] ?? 0;
     if (value !== 0 && value < NS_PER_MS) {
-      bad(`ContainerSpec.Healthcheck.${field}: must be 0 or at least 1ms`);
+      badField(`ContainerSpec.Healthcheck.${field}`, "must be 0 or at least 1ms");
     }
   }
-  if ((health.Retries ?? 0) < 0) bad("ContainerSpec.Healthcheck.Retries: cannot be negative");
+  if ((health.Retries ?? 0) < 0) {
+    badField("ContainerSpec.Healthcheck.Retries", "cannot be negative");
+  }
 }
 
 function validateFiles<R extends { readonly File?: { readonly Name?: string } }>(
@@ -193,17 +207,20 @@ function validateFiles<R extends { readonly File?: { readonly Name?: string } }>
   nameOf: (reference: R) => string | undefined,
 ): void {
   const targets = new Map<string, string>();
+  const refusal = (message: string) => new FieldError(kind, message, message);
   for (const reference of references) {
     const name = nameOf(reference) ?? "";
     const target = reference.File?.Name;
-    if (!target) bad(`malformed ${kind} reference "${name}": no target file given`);
+    if (!target) throw refusal(`malformed ${kind} reference "${name}": no target file given`);
     const parts = target.split("/");
     if (target === "." || parts.includes("..") || hasControlCharacters(target)) {
-      bad(`malformed ${kind} reference "${name}": invalid target path "${target}"`);
+      throw refusal(`malformed ${kind} reference "${name}": invalid target path "${target}"`);
     }
     const other = targets.get(target);
     if (other !== undefined) {
-      bad(`${kind} references "${other}" and "${name}" have a conflicting target: "${target}"`);
+      throw refusal(
+        `${kind} references "${other}" and "${name}" have a conflicting target: "${target}"`,
+      );
     }
     targets.set(target, name);
   }
@@ -214,15 +231,17 @@ function validateResources(task: TaskSpec): void {
     const resources = task.Resources?.[part];
     const cpus = resources?.NanoCPUs ?? 0;
     if (cpus !== 0 && cpus < MIN_NANO_CPUS) {
-      bad(
-        `TaskTemplate.Resources.${part}: invalid cpu value ${cpus / 1e9}: Must be at least ${
-          MIN_NANO_CPUS / 1e9
-        }`,
+      badField(
+        `TaskTemplate.Resources.${part}`,
+        `invalid cpu value ${cpus / 1e9}: Must be at least ${MIN_NANO_CPUS / 1e9}`,
       );
     }
     const memory = resources?.MemoryBytes ?? 0;
     if (memory !== 0 && memory < MIN_MEMORY) {
-      bad(`TaskTemplate.Resources.${part}: invalid memory value ${memory}: Must be at least 4MiB`);
+      badField(
+        `TaskTemplate.Resources.${part}`,
+        `invalid memory value ${memory}: Must be at least 4MiB`,
+      );
     }
   }
   for (const generic of task.Resources?.Reservations?.GenericResources ?? []) {
@@ -230,31 +249,33 @@ function validateResources(task: TaskSpec): void {
     // too. The scheduler later refuses the task and tells the user to request a count instead.
     if (generic.NamedResourceSpec) continue;
     if ((generic.DiscreteResourceSpec?.Value ?? 0) <= 0) {
-      bad("GenericResources: the count must be above 0");
+      badField("GenericResources", "the count must be above 0");
     }
   }
 }
 
 function validateUpdate(field: string, config: UpdateConfig | undefined): void {
   if (!config) return;
-  if ((config.Delay ?? 0) < 0) bad(`${field}.Delay: cannot be negative`);
-  if ((config.Monitor ?? 0) < 0) bad(`${field}.Monitor: cannot be negative`);
+  if ((config.Delay ?? 0) < 0) badField(`${field}.Delay`, "cannot be negative");
+  if ((config.Monitor ?? 0) < 0) badField(`${field}.Monitor`, "cannot be negative");
   const ratio = config.MaxFailureRatio ?? 0;
   if (ratio < 0 || ratio > 1) {
-    bad(`${field}.MaxFailureRatio: must be between 0 and 1, not ${ratio}`);
+    badField(`${field}.MaxFailureRatio`, `must be between 0 and 1, not ${ratio}`);
   }
-  // In `RollbackConfig`, the action `rollback` has the same effect as `pause`. As in Swarm, a
+  // In "RollbackConfig", the action `rollback` has the same effect as `pause`. As in Swarm, a
   // failed rollback does not trigger another rollback.
   const actions = ["pause", "continue", "rollback"];
   if (config.FailureAction && !actions.includes(config.FailureAction)) {
-    bad(
-      `${field}.FailureAction: unrecognized action "${config.FailureAction}"; use ${
-        actions.join(", ")
-      }`,
+    badField(
+      `${field}.FailureAction`,
+      `unrecognized action "${config.FailureAction}"; use ${actions.join(", ")}`,
     );
   }
   if (config.Order && !["stop-first", "start-first"].includes(config.Order)) {
-    bad(`${field}.Order: unrecognized order "${config.Order}"; use stop-first or start-first`);
+    badField(
+      `${field}.Order`,
+      `unrecognized order "${config.Order}"; use stop-first or start-first`,
+    );
   }
 }
 
@@ -263,18 +284,18 @@ function validateEndpoint(spec: ServiceSpec): void {
   if (!endpoint) return;
   const mode = endpoint.Mode ?? "vip";
   if (mode !== "vip" && mode !== "dnsrr") {
-    bad(`EndpointSpec.Mode: invalid mode "${mode}"; use vip or dnsrr`);
+    badField("EndpointSpec.Mode", `invalid mode "${mode}"; use vip or dnsrr`);
   }
   const seen = new Set<string>();
   for (const port of endpoint.Ports ?? []) {
     validatePort(port);
     const publish = port.PublishMode ?? "ingress";
     if (mode === "dnsrr" && publish === "ingress") {
-      bad("EndpointSpec: port published with ingress mode can't be used with dnsrr mode");
+      badField("EndpointSpec", "port published with ingress mode can't be used with dnsrr mode");
     }
     if (!port.PublishedPort) continue;
     const key = `${port.PublishedPort}/${port.Protocol ?? "tcp"}`;
-    if (seen.has(key)) bad(`EndpointSpec: duplicate published ports provided: ${key}`);
+    if (seen.has(key)) badField("EndpointSpec", `duplicate published ports provided: ${key}`);
     seen.add(key);
   }
 }
@@ -282,19 +303,24 @@ function validateEndpoint(spec: ServiceSpec): void {
 function validatePort(port: PortConfig): void {
   const protocol = port.Protocol ?? "tcp";
   if (!["tcp", "udp", "sctp"].includes(protocol)) {
-    bad(`EndpointSpec.Ports: invalid protocol "${protocol}"; use tcp, udp or sctp`);
+    badField("EndpointSpec.Ports", `invalid protocol "${protocol}"; use tcp, udp or sctp`);
   }
   if (!["ingress", "host"].includes(port.PublishMode ?? "ingress")) {
-    bad(`EndpointSpec.Ports: invalid publish mode "${port.PublishMode}"; use ingress or host`);
+    badField(
+      "EndpointSpec.Ports",
+      `invalid publish mode "${port.PublishMode}"; use ingress or host`,
+    );
   }
   if (!port.TargetPort || port.TargetPort > 65535) {
-    bad(
-      `EndpointSpec.Ports: the target port must be between 1 and 65535, not ${
-        port.TargetPort ?? 0
-      }`,
+    badField(
+      "EndpointSpec.Ports",
+      `the target port must be between 1 and 65535, not ${port.TargetPort ?? 0}`,
     );
   }
   if ((port.PublishedPort ?? 0) > 65535) {
-    bad(`EndpointSpec.Ports: the published port must be at most 65535, not ${port.PublishedPort}`);
+    badField(
+      "EndpointSpec.Ports",
+      `the published port must be at most 65535, not ${port.PublishedPort}`,
+    );
   }
 }

@@ -1,4 +1,3 @@
-import { FleetError } from "../base/errors.ts";
 import {
   checkSettingLabels,
   exposedRange,
@@ -8,13 +7,14 @@ import {
 } from "./container_settings.ts";
 import type { SettingKey } from "./container_settings.ts";
 import type { TaskSpec } from "./service_spec.ts";
+import { badField } from "./field_error.ts";
 
 const MAX_PORT = 65_535;
 /** The engine's minimum. */
 const MIN_RESERVATION_BYTES = 6 * 1024 * 1024;
 
 function bad(key: SettingKey, message: string): never {
-  throw new FleetError("invalid", `${SETTING_PREFIX}${key}: ${message}`);
+  badField(SETTING_PREFIX + key, message);
 }
 
 /**

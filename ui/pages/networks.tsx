@@ -7,7 +7,6 @@ import { ServiceLinks } from "../parts/service_links.tsx";
 import { nodeLabel } from "../parts/task_table.tsx";
 import type { Store } from "../store.ts";
 import { addressesOf } from "../task_counts.ts";
-import { isHostPort } from "./services.tsx";
 
 const PAGE = "#/networks";
 
@@ -18,8 +17,8 @@ function capacity(subnet: string): number {
 }
 
 function usersOf(store: Store, network: NetworkRow): readonly ServiceRow[] {
-  return store.list("service").filter(({ ports, networks }) =>
-    network.ingress ? ports.some((port) => !isHostPort(port)) : networks.includes(network.id)
+  return store.list("service").filter(({ ports, hostPorts = [], networks }) =>
+    network.ingress ? ports.length > hostPorts.length : networks.includes(network.id)
   );
 }
 

@@ -13,7 +13,7 @@ import { useProblems } from "../problems.ts";
 import { isAbout, serviceState } from "../states.ts";
 import { SERVICE_ACTIONS, ServiceChange } from "./service_changes.tsx";
 import type { FullService, ServiceAction } from "./service_changes.tsx";
-import { isHostPort, Running, UpdateWord } from "./services.tsx";
+import { Running, UpdateWord } from "./services.tsx";
 import type { ServiceRow } from "../../src/api/ui/rows.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import { STOPPED } from "../../src/model/stopped.ts";
@@ -128,8 +128,10 @@ export function Service({ id, asked }: { id: string; asked: string }) {
                   <code>{port}</code>
                 </p>
                 <p class="soft">
-                  {isHostPort(port) ? "answered where a task runs: " : "answered by: "}
-                  {(isHostPort(port)
+                  {service.hostPorts?.includes(port)
+                    ? "answered where a task runs: "
+                    : "answered by: "}
+                  {(service.hostPorts?.includes(port)
                     ? ready.filter((node) =>
                       tasks.some((task) => task.node === node.id && task.state === "running")
                     )

@@ -9,14 +9,6 @@ import { store } from "../store.ts";
 
 const MAX_PORTS = 4;
 
-/**
- * Whether a port is published in host mode: only on the nodes that run the service's tasks, rather
- * than through the routing mesh.
- */
-export function isHostPort(port: string): boolean {
-  return port.endsWith("on its node");
-}
-
 export function Services() {
   const store = useStore();
   const services = store.list("service");

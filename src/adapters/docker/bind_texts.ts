@@ -1,4 +1,4 @@
-import { FleetError } from "../../base/errors.ts";
+import { StartError } from "../../core/task/controller.ts";
 import { labelEntries, RELABEL_LABEL } from "../../model/bind_settings.ts";
 import type { Mount } from "../../model/container_spec.ts";
 import type { Task } from "../../model/task.ts";
@@ -8,7 +8,7 @@ type Json = Record<string, unknown>;
 /**
  * Moves bind mounts from a request's `Mounts` to its `Binds`. Only these take an SELinux option,
  * and only these create a missing folder on an old engine.
- * @throws FleetError not-found for a missing path that must not be created
+ * @throws StartError for a missing path that must not be created
  */
 export async function withBindTexts(body: Json, task: Task, isOldEngine: boolean): Promise<Json> {
   const host = body["HostConfig"] as { Mounts?: Mount[]; Binds?: string[] };
@@ -21,8 +21,7 @@ export async function withBindTexts(body: Json, task: Task, isOldEngine: boolean
   const Binds = [...host.Binds ?? []];
   for (const { Source = "", Target = "", ReadOnly, BindOptions } of moved) {
     if (!BindOptions?.CreateMountpoint && !await Deno.stat(Source).catch(() => undefined)) {
-      // The scheduler knows these words of the engine, and tries another node.
-      throw new FleetError("not-found", `bind source path does not exist: ${Source}`);
+      throw new StartError(`bind source path does not exist: ${Source}`, { Path: Source });
     }
     const options = [ReadOnly ? "ro" : "rw", relabel?.get(Target), BindOptions?.Propagation];
     Binds.push(`${Source}:${Target}:${options.filter(Boolean).join(",")}`);

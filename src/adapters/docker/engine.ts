@@ -3,6 +3,8 @@ import { FleetError, messageOf } from "../../base/errors.ts";
 import { LineSplitter } from "../../base/lines.ts";
 import { unixHttpClient } from "../../base/outgoing.ts";
 import { isPlainPath } from "../../base/plain_path.ts";
+import { StartError } from "../../core/task/controller.ts";
+import type { Fault } from "../../model/task.ts";
 
 /**
  * The oldest supported API version, that of Engine 20.10. Older engines lack calls that fleet
@@ -32,11 +34,23 @@ const MAX_CAUSES = 5;
 const MAX_LINE = 16 * 1024 * 1024;
 
 /** An error response of the engine, with the engine's own message. */
-export class EngineError extends Error {
+export class EngineError extends StartError {
   override readonly name = "EngineError";
   constructor(readonly status: number, message: string) {
-    super(message);
+    super(message, engineFault(message));
   }
+}
+
+/** The engine's words for a taken port, a full disk and a missing device. */
+const OF_NODE_ONLY =
+  /port is already allocated|address already in use|no space left on device|error gathering device information|CDI device|could not select device driver/;
+
+/** Reads the cause from a message of the engine, whose status is 500 for nearly every cause. */
+export function engineFault(message: string): Fault | undefined {
+  const Path = /bind source path does not exist: (\/.*)/.exec(message)?.[1]?.trim();
+  if (Path !== undefined) return { Path };
+  if (message.includes("No such image")) return { Pull: true };
+  return OF_NODE_ONLY.test(message) ? { NodeOnly: true } : undefined;
 }
 
 /** Whether a call failed because the engine's disk is full. */

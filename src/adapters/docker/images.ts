@@ -1,12 +1,19 @@
 import { abortable } from "../../base/abortable.ts";
-import { NO_VARIANT, usualArchitecture } from "../../model/architecture.ts";
+import { usualArchitecture } from "../../model/architecture.ts";
 import { messageOf } from "../../base/errors.ts";
 import { pullSentence } from "../../model/pull_progress.ts";
 import { registryOf } from "../../model/registry_login.ts";
 import { taggedImage } from "../../model/tagged_image.ts";
 import { limiter } from "./limiter.ts";
 import { runsHere } from "./emulation.ts";
-import { engineCall, EngineError, engineFind, isDiskFull, jsonLines } from "./engine.ts";
+import {
+  engineCall,
+  EngineError,
+  engineFault,
+  engineFind,
+  isDiskFull,
+  jsonLines,
+} from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 import {
   clusterImage,
@@ -15,6 +22,7 @@ import {
   storedAs,
 } from "../../model/cluster_image.ts";
 import type { ContainerSettings } from "../../model/container_settings.ts";
+import { StartError } from "../../core/task/controller.ts";
 
 /**
  * After a pull, the image is not pulled again for this long, because a service's replicas tend to
@@ -23,16 +31,27 @@ import type { ContainerSettings } from "../../model/container_settings.ts";
 const FRESH_MS = 10_000;
 const MAX_REMEMBERED = 200;
 
-export type PullProblem = "not-found" | "unauthorized" | "unreachable" | "platform" | "other";
+export type PullProblem =
+  | "not-found"
+  | "unauthorized"
+  | "unreachable"
+  | "platform"
+  | "never"
+  | "other";
 
 /** The pull of an image failed, and this node has no copy of the image. */
-export class PullError extends Error {
+export class PullError extends StartError {
   override readonly name = "PullError";
   /** `login` describes the credentials that the pull used; undefined for an anonymous pull. */
   constructor(readonly problem: PullProblem, image: string, sentence: string, login?: string) {
     const meaning = meaningOf(problem, registryOf(image), login);
     // Begin with the same words as Docker's own message, because scripts search for them.
-    super(`No such image: ${image}: cannot pull it: ${meaning}${sentence}`);
+    super(`No such image: ${image}: cannot pull it: ${meaning}${sentence}`, {
+      ...engineFault(sentence),
+      Pull: true,
+      ...(problem === "platform" ? { Variant: true } : {}),
+      ...(problem === "never" ? { NodeOnly: true } : {}),
+    });
   }
 }
 
@@ -47,8 +66,8 @@ function meaningOf(problem: PullProblem, registry: string, login: string | undef
     case "unreachable":
       return "the registry cannot be reached: ";
     case "platform":
-      // The scheduler looks for the text `NO_VARIANT` in the error, and then chooses another node.
-      return `it ${NO_VARIANT} this machine: `;
+      return "it has no variant for this machine: ";
+    case "never":
     case "other":
       return "";
   }
@@ -230,7 +249,7 @@ export class Images {
     if (policy === "never" && !clusterImage(image)) {
       const pushed = await this.#pushed(image, pull);
       if (pushed !== undefined) return pushed;
-      throw new PullError("other", image, "pull_policy is never; run fleet image push where it is");
+      throw new PullError("never", image, "pull_policy is never; run fleet image push where it is");
     }
     try {
       await this.#pullWithLogin(image, registryAuth, pull);
@@ -349,8 +368,9 @@ export class Images {
   async #checked(image: string, { Architecture }: ImageJson): Promise<string> {
     const machine = this.#machine();
     if (await runsHere(machine, Architecture)) return image;
-    throw new Error(
-      `image ${image} ${NO_VARIANT} ${usualArchitecture(machine)}, only for ${Architecture}`,
+    throw new StartError(
+      `image ${image} has no variant for ${usualArchitecture(machine)}, only for ${Architecture}`,
+      { Variant: true },
     );
   }
 

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { FakeEngine } from "../../../tests/support/fake_engine.ts";
-import { NO_VARIANT } from "../../model/architecture.ts";
 import { EngineError } from "./engine.ts";
 import { Images, PullError, pullProblem, splitTag } from "./images.ts";
 
@@ -152,7 +151,8 @@ Deno.test("an image for another architecture is refused in words that the schedu
   const images = (machine: string) => new Images(engine, undefined, () => machine);
   for (const image of ["own:1", "theirs:1"]) {
     await assert.rejects(images("x86_64").ensure(image, undefined, never), {
-      message: `image ${image} ${NO_VARIANT} amd64, only for s390x`,
+      message: `image ${image} has no variant for amd64, only for s390x`,
+      fault: { Variant: true },
     });
     await images("s390x").ensure(image, undefined, never);
   }

@@ -6,6 +6,7 @@ import { engineFind } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 import type { Inspection } from "./inspection.ts";
 import { LABEL } from "./labels.ts";
+import { StartError } from "../../core/task/controller.ts";
 
 type Json = Record<string, unknown>;
 
@@ -52,8 +53,9 @@ async function containerOf(
   }
   const found = await find(name);
   if (!found) {
-    throw new Error(
+    throw new StartError(
       `${key}: this node has no container ${name}: constrain the service to the node that has it, or put both services in one file`,
+      { NodeOnly: true },
     );
   }
   if (found.Config.Labels?.[LABEL.owner] === undefined) return found.Id;

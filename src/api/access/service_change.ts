@@ -15,7 +15,8 @@ import { checkUses, stackOf } from "./uses.ts";
 import type { Person } from "../../model/person.ts";
 import { accessFeatures } from "./feature.ts";
 
-export const ALLOW_DEPLOYERS = "fleet policy set --host-access deployers";
+/** Its message ends with the command that allows the access, so a caller can add flags. */
+export class HostAccessError extends FleetError {}
 
 const reachesHosts = (view: View, { role }: Person): boolean =>
   role === "deployer" && deployersReachHosts(view);
@@ -46,10 +47,10 @@ function effectiveSpec(service: Service): ServiceSpec {
 
 function refuseAccess({ Name = "the service" }: ServiceSpec, access: string | undefined): void {
   if (access === undefined) return;
-  throw new FleetError(
+  throw new HostAccessError(
     "forbidden",
     `${Name} has ${access}, which amounts to root: only administrators may ` +
-      `deploy it, unless they run ${ALLOW_DEPLOYERS}`,
+      "deploy it, unless they run fleet policy set --host-access deployers",
   );
 }
 

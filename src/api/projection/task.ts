@@ -26,7 +26,7 @@ function meshFirst(view: View, attachments: readonly NetworkAttachment[]) {
 export function taskJson(view: View, task: Task): Record<string, unknown> {
   const wait = restartWait(task);
   const note = task.Status.Err === undefined ? dataNote(view, task) : undefined;
-  const { AppliedAt: _, ContainerStatus: container, ...status } = task.Status;
+  const { AppliedAt: _, Fault: __, ContainerStatus: container, ...status } = task.Status;
   return {
     ID: task.ID,
     Version: task.Version,
@@ -54,6 +54,7 @@ export function taskJson(view: View, task: Task): Record<string, unknown> {
       PortStatus: status.PortStatus ?? {},
     },
     DesiredState: task.DesiredState,
+    ...(wait === undefined ? {} : { RestartsAt: task.NotBefore }),
     ...(task.Wait && waitOf(task) ? { Wait: task.Wait } : {}),
     ...(task.NetworksAttachments
       ? {

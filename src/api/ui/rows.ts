@@ -59,6 +59,8 @@ export interface ServiceRow {
   readonly image: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly ports: readonly string[];
+  /** Those of `ports` that bypass the routing mesh, and answer only where a task runs. */
+  readonly hostPorts?: readonly string[];
   /** The first of the ports. `hosts` is set if a port answers only at these addresses. */
   readonly published: readonly (PortConfig & { readonly hosts?: readonly string[] | undefined })[];
   /** The URLs of its domains, without those that only redirect. */
@@ -240,6 +242,12 @@ function serviceRow(service: Service): ServiceRow {
   const [rollbackWarning] = startFirstWarnings(service.PreviousSpec ?? {}, ["rollback"]);
   const hostOf = portHosts(spec);
   const boundTo = portAddresses(spec);
+  const ports = service.Endpoint?.Ports ?? [];
+  const portText = (port: PortConfig) =>
+    `${port.PublishedPort ?? "?"}:${port.TargetPort}/${port.Protocol ?? "tcp"}${
+      hostOf(port) === "*" ? "" : ` at ${hostOf(port)}`
+    }${port.PublishMode === "host" ? " on its node" : ""}`;
+  const hostPorts = ports.filter(({ PublishMode }) => PublishMode === "host").map(portText);
   return {
     id: service.ID,
     v: service.Version.Index,
@@ -251,12 +259,9 @@ function serviceRow(service: Service): ServiceRow {
       : spec.Mode?.ReplicatedJob?.TotalCompletions ?? 0,
     image: imageName(template?.ContainerSpec?.Image),
     labels,
-    ports: (service.Endpoint?.Ports ?? []).map((port) =>
-      `${port.PublishedPort ?? "?"}:${port.TargetPort}/${port.Protocol ?? "tcp"}${
-        hostOf(port) === "*" ? "" : ` at ${hostOf(port)}`
-      }${port.PublishMode === "host" ? " on its node" : ""}`
-    ),
-    published: (service.Endpoint?.Ports ?? []).slice(0, MAX_PORTS).map((port) => ({
+    ports: ports.map(portText),
+    ...(hostPorts.length > 0 ? { hostPorts } : {}),
+    published: ports.slice(0, MAX_PORTS).map((port) => ({
       ...port,
       hosts: boundTo(port),
     })),

@@ -1,4 +1,4 @@
-import { FleetError } from "../errors.ts";
+import { TemplateError } from "./error.ts";
 import { ownValue } from "../own_value.ts";
 import { jsonText } from "../printable.ts";
 import { goText } from "./go_text.ts";
@@ -51,7 +51,7 @@ export function truth(value: unknown): boolean {
 
 function strings(list: unknown): string[] {
   if (list === undefined || list === null) return [];
-  if (!Array.isArray(list)) throw bad(`join needs a list, not ${goText(list)}`);
+  if (!Array.isArray(list)) throw new TemplateError(`join needs a list, not ${goText(list)}`);
   return list.map(goText);
 }
 
@@ -71,14 +71,14 @@ function length(value: unknown): number {
   if (Array.isArray(value)) return value.length;
   if (typeof value === "object" && value !== null) return Object.keys(value).length;
   if (value === undefined || value === null) return 0;
-  throw bad(`len of ${goText(value)}`);
+  throw new TemplateError(`len of ${goText(value)}`);
 }
 
 function member(value: unknown, key: unknown): unknown {
   if (value === undefined || value === null) return undefined;
   if (Array.isArray(value)) {
     if (typeof key !== "number" || key < 0 || key >= value.length) {
-      throw bad(`index ${goText(key)} of a list of ${value.length}`);
+      throw new TemplateError(`index ${goText(key)} of a list of ${value.length}`);
     }
     return value[key];
   }
@@ -87,7 +87,7 @@ function member(value: unknown, key: unknown): unknown {
   if (typeof value === "object") {
     return Object.hasOwn(value, name) ? (value as Record<string, unknown>)[name] : undefined;
   }
-  throw bad(`index of ${goText(value)}`);
+  throw new TemplateError(`index of ${goText(value)}`);
 }
 
 function compare(a: unknown, b: unknown): number {
@@ -113,8 +113,4 @@ function printf(format: string, args: readonly unknown[]): string {
     const size = Math.min(Number(width) || 0, 1000);
     return pad === "-" ? text.padEnd(size) : text.padStart(size, pad === "0" ? "0" : " ");
   });
-}
-
-function bad(message: string): FleetError {
-  return new FleetError("invalid", `bad template: ${message}`);
 }

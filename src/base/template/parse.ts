@@ -1,4 +1,4 @@
-import { FleetError } from "../errors.ts";
+import { TemplateError } from "./error.ts";
 
 export type TemplateNode =
   | { kind: "text"; text: string }
@@ -36,12 +36,8 @@ const MAX_DEPTH = 32;
 export function parseTemplate(source: string): TemplateNode[] {
   const parser = new Parser(cut(source));
   const nodes = parser.nodes(0);
-  if (parser.peek() !== undefined) throw bad(`unexpected {{${parser.action()}}}`);
+  if (parser.peek() !== undefined) throw new TemplateError(`unexpected {{${parser.action()}}}`);
   return nodes;
-}
-
-function bad(message: string): FleetError {
-  return new FleetError("invalid", `bad template: ${message}`);
 }
 
 type Piece = { text: string } | { action: string };
@@ -88,7 +84,7 @@ function endOfAction(text: string, from: number): number {
     } else if (c === '"' || c === "`") quote = c;
     else if (c === "}" && text[i + 1] === "}") return i;
   }
-  throw bad(`"{{" without "}}"`);
+  throw new TemplateError(`"{{" without "}}"`, false);
 }
 
 class Parser {
@@ -105,7 +101,7 @@ class Parser {
   }
 
   nodes(depth: number): TemplateNode[] {
-    if (depth > MAX_DEPTH) throw bad(`nested deeper than ${MAX_DEPTH}`);
+    if (depth > MAX_DEPTH) throw new TemplateError(`nested deeper than ${MAX_DEPTH}`);
     const out: TemplateNode[] = [];
     for (let piece = this.peek(); piece !== undefined; piece = this.peek()) {
       if ("text" in piece) {
@@ -135,7 +131,7 @@ class Parser {
       const next = this.#branch(chained[1] as "if" | "with", chained[2] ?? "", depth + 1);
       return { kind, pipeline, then, otherwise: [next] };
     }
-    if (word !== "else") throw bad(`{{${kind}}} without {{end}}`);
+    if (word !== "else") throw new TemplateError(`{{${kind}}} without {{end}}`);
     return { kind, pipeline, then, otherwise: this.#untilEnd(kind, depth) };
   }
 
@@ -146,7 +142,7 @@ class Parser {
     const word = this.action();
     this.#at++;
     const otherwise = word === "else" ? this.#untilEnd("range", depth) : [];
-    if (word !== "else" && word !== "end") throw bad("{{range}} without {{end}}");
+    if (word !== "else" && word !== "end") throw new TemplateError("{{range}} without {{end}}");
     const node = { kind: "range" as const, pipeline, then, otherwise };
     if (!names) return node;
     return names[2] === undefined
@@ -156,7 +152,7 @@ class Parser {
 
   #untilEnd(kind: string, depth: number): TemplateNode[] {
     const nodes = this.nodes(depth + 1);
-    if (this.action() !== "end") throw bad(`{{${kind}}} without {{end}}`);
+    if (this.action() !== "end") throw new TemplateError(`{{${kind}}} without {{end}}`);
     this.#at++;
     return nodes;
   }
@@ -171,7 +167,7 @@ function tokens(action: string): string[] {
   while (TOKEN.lastIndex < action.length) {
     const from = TOKEN.lastIndex;
     const match = TOKEN.exec(action);
-    if (!match) throw bad(`unexpected "${action[from]}" in {{${action}}}`);
+    if (!match) throw new TemplateError(`unexpected "${action[from]}" in {{${action}}}`);
     // Spaces matter: `.A .B` is two operands, `(f).B` is one.
     out.push(/^\s/.test(match[0]) ? " " : match[0]);
   }
@@ -193,7 +189,7 @@ function parsePipeline(all: readonly string[]): Pipeline {
  * pipeline ends at the closing bracket or, at depth 0, at the end of `list`.
  */
 function readPipeline(list: string[], depth: number): Pipeline {
-  if (depth > MAX_DEPTH) throw bad(`nested deeper than ${MAX_DEPTH}`);
+  if (depth > MAX_DEPTH) throw new TemplateError(`nested deeper than ${MAX_DEPTH}`);
   const inGroup = depth > 0;
   const commands: Operand[][] = [];
   let command: Operand[] = [];
@@ -201,11 +197,13 @@ function readPipeline(list: string[], depth: number): Pipeline {
     const token = list.shift();
     if (token === " ") continue;
     if (token === undefined || token === ")" || token === "|") {
-      if (command.length === 0) throw bad("empty command");
+      if (command.length === 0) throw new TemplateError("empty command");
       commands.push(command);
       command = [];
       if (token === "|") continue;
-      if ((token === ")") !== inGroup) throw bad(inGroup ? `"(" without ")"` : `")" without "("`);
+      if ((token === ")") !== inGroup) {
+        throw new TemplateError(inGroup ? `"(" without ")"` : `")" without "("`);
+      }
       return { commands };
     }
     command.push(readOperand(token, list, depth));
@@ -230,13 +228,13 @@ function readOperand(token: string, list: string[], depth: number): Operand {
     return { kind: "variable", name: name ?? "", fields };
   }
   if (/^\w/.test(token)) return { kind: "function", name: token };
-  throw bad(`unexpected "${token}"`);
+  throw new TemplateError(`unexpected "${token}"`);
 }
 
 function unquote(token: string): string {
   try {
     return JSON.parse(token) as string;
   } catch {
-    throw bad(`bad string ${token}`);
+    throw new TemplateError(`bad string ${token}`);
   }
 }

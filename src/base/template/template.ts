@@ -1,5 +1,5 @@
 import { ownValue } from "../own_value.ts";
-import { FleetError } from "../errors.ts";
+import { TemplateError } from "./error.ts";
 import { goText } from "./go_text.ts";
 import { TEMPLATE_FUNCTIONS, truth } from "./functions.ts";
 import type { TemplateFunction } from "./functions.ts";
@@ -77,7 +77,7 @@ function loop(
   scope: Scope,
 ): string {
   const items = itemsOf(evaluate(node.pipeline, dot, scope));
-  if (items.length > MAX_ITEMS) throw bad(`range over more than ${MAX_ITEMS} items`);
+  if (items.length > MAX_ITEMS) throw new TemplateError(`range over more than ${MAX_ITEMS} items`);
   if (items.length === 0) return run(node.otherwise, dot, block(scope));
   let out = "";
   for (const [key, value] of items) {
@@ -96,7 +96,7 @@ function itemsOf(value: unknown): [unknown, unknown][] {
   if (typeof value === "object") {
     return Object.entries(value).sort(([a], [b]) => a < b ? -1 : 1);
   }
-  throw bad(`range needs a list or a map, not ${goText(value)}`);
+  throw new TemplateError(`range needs a list or a map, not ${goText(value)}`);
 }
 
 function evaluate(pipeline: Pipeline, dot: unknown, scope: Scope): unknown {
@@ -118,14 +118,14 @@ function runCommand(
     const fn = ownValue(scope.functions, first.name);
     if (!fn) {
       const known = Object.keys(scope.functions).sort().join(", ");
-      throw bad(`unknown function "${first.name}"; known functions: ${known}`);
+      throw new TemplateError(`unknown function "${first.name}"; known functions: ${known}`);
     }
     return fn([...rest.map((operand) => operandValue(operand, dot, scope)), ...piped]);
   }
   const value = operandValue(first!, dot, scope);
   const given = [...rest.map((operand) => operandValue(operand, dot, scope)), ...piped];
   if (typeof value === "function") return value(...given);
-  if (given.length > 0) throw bad("only functions take arguments");
+  if (given.length > 0) throw new TemplateError("only functions take arguments");
   return value;
 }
 
@@ -137,7 +137,7 @@ function operandValue(operand: Operand, dot: unknown, scope: Scope): unknown {
       return walk(dot, operand.fields);
     case "variable": {
       const variable = ownValue(scope.variables, operand.name);
-      if (!variable) throw bad(`undefined variable $${operand.name}`);
+      if (!variable) throw new TemplateError(`undefined variable $${operand.name}`);
       return walk(variable.value, operand.fields);
     }
     case "group":
@@ -152,7 +152,7 @@ function walk(value: unknown, fields: readonly string[]): unknown {
   for (const field of fields) {
     if (at instanceof TemplateRow) {
       if (!Object.hasOwn(at.fields, field)) {
-        throw bad(
+        throw new TemplateError(
           `no field .${field}; there are ${
             Object.keys(at.fields).map((name) => `.${name}`).join(" ")
           }`,
@@ -160,15 +160,12 @@ function walk(value: unknown, fields: readonly string[]): unknown {
       }
       at = at.fields[field];
     } else if (at instanceof TemplateMap) {
-      if (!Object.hasOwn(at.values, field)) throw bad(`no key "${field}"`);
+      if (!Object.hasOwn(at.values, field)) throw new TemplateError(`no key "${field}"`);
       at = at.values[field];
     } else if (at === null || at === undefined) return undefined;
-    else if (typeof at !== "object") throw bad(`.${field} of "${goText(at)}", which has no fields`);
-    else at = Object.hasOwn(at, field) ? (at as Record<string, unknown>)[field] : undefined;
+    else if (typeof at !== "object") {
+      throw new TemplateError(`.${field} of "${goText(at)}", which has no fields`);
+    } else at = Object.hasOwn(at, field) ? (at as Record<string, unknown>)[field] : undefined;
   }
   return at;
-}
-
-function bad(message: string): FleetError {
-  return new FleetError("invalid", `bad template: ${message}`);
 }

@@ -1,5 +1,6 @@
 import { timeText } from "../../model/meta.ts";
-import { PULLING } from "../../model/pull_progress.ts";
+import { managerBelow } from "../../model/levels.ts";
+import { progressOf } from "../../model/pull_progress.ts";
 import type { TaskStatusUpdate } from "../../model/session.ts";
 import { containerKey } from "../../model/task.ts";
 import type { Task, TaskStatus } from "../../model/task.ts";
@@ -56,7 +57,7 @@ export function applyStatusUpdates(
     if (isKnown(status, task.Status)) continue;
     changed.set(taskId, {
       ...task,
-      Status: { ...trimmed(status), AppliedAt: now },
+      Status: { ...trimmed(view, status), AppliedAt: now },
       ...(status.State === "running" && task.RunningAt === undefined ? { RunningAt: now } : {}),
     });
   }
@@ -73,10 +74,13 @@ function withoutClaim(said: TaskStatus, before: TaskStatus): TaskStatus {
   return { ...said, ContainerStatus: { ...rest, ...(id ? { ContainerID: id } : {}) } };
 }
 
-function trimmed(status: TaskStatus): TaskStatus {
+function trimmed(view: View, { Fault, ...status }: TaskStatus): TaskStatus {
   const { Message, Err } = status;
+  const isStored = Fault && (Fault.Path?.length ?? 0) <= MAX_SENTENCE &&
+    managerBelow(view, "kernel", 3) === undefined;
   return {
     ...status,
+    ...(isStored ? { Fault } : {}),
     ...(Message === undefined ? {} : { Message: Message.slice(0, MAX_SENTENCE) }),
     ...(Err === undefined ? {} : { Err: Err.slice(0, MAX_SENTENCE) }),
   };
@@ -84,7 +88,7 @@ function trimmed(status: TaskStatus): TaskStatus {
 
 /** Whether the reported status `a` adds nothing to the stored status `b`. */
 export function isKnown(a: TaskStatus, b: TaskStatus): boolean {
-  const isSameMessage = a.Message === b.Message || !a.Message?.startsWith(PULLING);
+  const isSameMessage = a.Message === b.Message || progressOf(a) === undefined;
   return a.State === b.State && isSameMessage && a.Err === b.Err &&
     poorHealth(a) === poorHealth(b) &&
     a.ContainerStatus?.ContainerID === b.ContainerStatus?.ContainerID &&

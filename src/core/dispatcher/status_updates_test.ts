@@ -119,3 +119,15 @@ Deno.test("two tasks in one message cannot claim the same container", () => {
   assert.deepEqual(store.get("task", "t2")?.Status.State, "running");
   assert.equal(store.get("task", "t2")?.Status.ContainerStatus?.ContainerID, undefined);
 });
+
+Deno.test("the cause of a failure is stored once all managers know it, unless it is long", () => {
+  const stored = (kernel, Fault) => {
+    const manager = { Spec: { Role: "manager" }, Description: { Levels: { kernel } } };
+    const view = { get: () => taskIn("starting"), all: () => [manager] };
+    const status = { State: "failed", Fault };
+    return applyStatusUpdates(view, "a", [{ taskId: "t", status }], NOW)[0].object.Status.Fault;
+  };
+  assert.deepEqual(stored(3, { Path: "/srv" }), { Path: "/srv" });
+  assert.equal(stored(2, { Path: "/srv" }), undefined);
+  assert.equal(stored(3, { Path: "/".repeat(2_001) }), undefined);
+});

@@ -115,3 +115,12 @@ Deno.test("a global service misses tasks that wait for a restart, on nodes that 
   });
   assert.equal(problems.at(-1)?.Tasks, 1);
 });
+
+Deno.test("an image is called missing only if the node says so, whatever a task prints", () => {
+  const Err = "hook failed: No such image";
+  assert.match(web([task("failed", { Err })]).said.join(), /tasks-fail/);
+  assert.match(
+    web([task("rejected", { Err, Fault: { Pull: true } })]).said.join(),
+    /image-missing/,
+  );
+});

@@ -69,7 +69,7 @@ export function* serviceChecks(view: View, service: Service, nowMs: number): Ite
     const said = { ...own, Sentence, Cause: reasonsOf(failed), Tasks: failed.length };
     const LogOf = logOf(last);
     const logs = LogOf ? [action("Logs", `#/logs/service/${ID}`, "viewer")] : [];
-    return yield /No such image|cannot pull/i.test(said.Cause)
+    return yield failed.some(({ Status }) => Status.Fault?.Pull)
       ? {
         ...said,
         Kind: "image-missing",

@@ -1,4 +1,3 @@
-import { NO_VARIANT } from "../../model/architecture.ts";
 import { timeMs } from "../../model/meta.ts";
 import type { Node } from "../../model/node.ts";
 import type { GenericResource, PortConfig } from "../../model/service_spec.ts";
@@ -184,7 +183,7 @@ export class NodeInfo {
 
   noteFailure(task: Task): void {
     const atMs = timeMs(task.Status.AppliedAt ?? task.Status.Timestamp);
-    for (const missing of [...missingPaths(task), ...missingVariants(task)]) {
+    for (const missing of missingOf(task)) {
       this.#missing ??= new Map();
       if (this.#missing.size >= MAX_MISSING) this.#missing.clear();
       const before = this.#missing.get(missing) ?? 0;
@@ -195,7 +194,9 @@ export class NodeInfo {
     const times = this.#failures.get(key) ?? [];
     // If only this node is at fault, record the failure `MANY_FAILURES` times, so that the
     // scheduler prefers other nodes at once.
-    for (let left = isOfNodeAlone(task) ? MANY_FAILURES : 1; left > 0; left--) times.push(atMs);
+    for (let left = task.Status.Fault?.NodeOnly ? MANY_FAILURES : 1; left > 0; left--) {
+      times.push(atMs);
+    }
     while (times.length > MAX_FAILURES_KEPT) times.shift();
     this.#failures.set(key, times);
   }
@@ -240,17 +241,6 @@ export function isNodeFailure(task: Task): boolean {
 }
 
 /**
- * Errors whose cause is on this node only: a port in use by another program, a full disk, a missing
- * device. The task may well run on another node.
- */
-const OF_NODE_ALONE =
-  /this node has no container|port is already allocated|address already in use|is in use by .* on this node|no space left on device|error gathering device information|CDI device|could not select device driver|pull_policy is never/;
-
-function isOfNodeAlone({ Status }: Task): boolean {
-  return OF_NODE_ALONE.test(Status.Err ?? "");
-}
-
-/**
  * Host paths that must exist for a task's bind mounts, as written in the spec (templates are not
  * expanded).
  */
@@ -262,22 +252,12 @@ export function bindSources(task: Task): string[] {
   );
 }
 
-/** The paths of bind mounts that the node lacks, according to the engine's error. */
-function missingPaths(task: Task): string[] {
-  const path = /bind source path does not exist: (\/.*)/.exec(task.Status.Err ?? "")?.[1]?.trim();
-  if (path === undefined) return [];
-  return bindSources(task).filter((source) => source === path || templateMatches(source, path));
-}
-
-/**
- * If the task failed because its image has no variant for the node's platform, returns the key that
- * records this in `#missing`. Otherwise returns an empty list.
- */
-function missingVariants(task: Task): string[] {
-  const image = task.Spec.ContainerSpec?.Image;
-  return image !== undefined && (task.Status.Err ?? "").includes(NO_VARIANT)
-    ? [`image ${image}`]
-    : [];
+/** The keys of `#missing` for what a failed task did not find on its node. */
+function missingOf(task: Task): string[] {
+  const { Path, Variant } = task.Status.Fault ?? {};
+  if (Variant) return [`image ${task.Spec.ContainerSpec?.Image}`];
+  if (Path === undefined) return [];
+  return bindSources(task).filter((source) => source === Path || templateMatches(source, Path));
 }
 
 /**

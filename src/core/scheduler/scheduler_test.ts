@@ -158,7 +158,7 @@ Deno.test("a node that lacks a bound path is avoided for a while, with the reaso
       Status: {
         State: "rejected",
         AppliedAt: timeText(NOW - 1_000),
-        Err: 'invalid mount config for type "bind": bind source path does not exist: /srv/a',
+        Fault: { Path: "/srv/a" },
       },
     });
   const two = storeOf(node("a"), node("b"), refused("t1", "a"), task("new", bound));
@@ -178,16 +178,16 @@ Deno.test("a node that lacks a bound path is avoided for a while, with the reaso
 Deno.test("a node's long reason for a failure does not hold up the leader", () => {
   const Source = "/data" + "/{{.Service.Name}}".repeat(4) + "/x";
   const bound = { ContainerSpec: { Mounts: [{ Type: "bind", Source, Target: "/x" }] } };
-  const Err = `bind source path does not exist: /data${"/".repeat(400)}`;
+  const Fault = { Path: `/data${"/".repeat(400)}` };
   const failed = {
     NodeID: "a",
-    Status: { State: "failed" as const, Err, AppliedAt: timeText(NOW) },
+    Status: { State: "failed" as const, Fault, AppliedAt: timeText(NOW) },
   };
   const store = storeOf(node("a"), task("t1", bound, failed), task("t2", bound));
   const startedMs = performance.now();
   assert.deepEqual(decisions(schedule(store, NOW).changes), ["t2>a"]);
   assert(performance.now() - startedMs < 2_000);
-  const lacks = { ...failed, Status: { ...failed.Status, Err: Err.replace(/\/+$/, "/a/b/c/d/x") } };
+  const lacks = { ...failed, Status: { ...failed.Status, Fault: { Path: "/data/a/b/c/d/x" } } };
   const lacking = storeOf(node("a"), task("t1", bound, lacks), task("t2", bound));
   assert.match(
     decisions(schedule(lacking, NOW).changes)[0]!,
@@ -238,7 +238,7 @@ Deno.test("a task only goes to platforms that its image has a variant for", () =
       Status: {
         State: "rejected",
         AppliedAt: timeText(NOW - 1_000),
-        Err: "image local:1 has no variant for amd64, only for arm64",
+        Fault: { Variant: true },
       },
     });
   assert.deepEqual(place(refused("a"), task("t", local)), ["t>b"]);
@@ -451,8 +451,8 @@ Deno.test("the progress of a dependency triggers a new pass", () => {
 });
 
 Deno.test("a port in use by another program sends the task elsewhere at once", () => {
-  const choose = (Err: string) => {
-    const failed = { State: "failed" as const, Err, Timestamp: timeText(NOW) };
+  const choose = (Fault) => {
+    const failed = { State: "failed" as const, Fault, Timestamp: timeText(NOW) };
     const store = storeOf(
       node("a"),
       node("b"),
@@ -462,14 +462,8 @@ Deno.test("a port in use by another program sends the task elsewhere at once", (
     );
     return decisions(schedule(store, NOW + 1_000).changes);
   };
-  assert.deepEqual(choose("task: non-zero exit (1)"), ["second>a"]);
-  for (
-    const taken of [
-      "Bind for 0.0.0.0:80 failed: port is already allocated",
-      "listen tcp4 0.0.0.0:80: bind: address already in use",
-      "port 80/tcp of service web is in use by nginx (pid 7) on this node: end that, or publish another port",
-    ]
-  ) assert.deepEqual(choose(taken), ["second>b"], taken);
+  assert.deepEqual(choose({}), ["second>a"]);
+  assert.deepEqual(choose({ NodeOnly: true }), ["second>b"]);
 });
 
 /** Stores the changes of one pass, and returns the task `t1`. */

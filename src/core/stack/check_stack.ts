@@ -2,12 +2,13 @@ import { messageOf } from "../../base/errors.ts";
 import { parseConstraints } from "../../model/constraint.ts";
 import { validateServiceSpec } from "../../model/validate_service.ts";
 import { convertService } from "./convert_service.ts";
-import { SHARING_KEYS } from "../../model/sharing.ts";
 import { checkShares } from "./check_sharing.ts";
 import { predecessorsOf } from "./sharing.ts";
 import { nearest } from "./keys.ts";
 import type { ServiceEntry, StackFile } from "./stack_file.ts";
 import { stackService } from "../../model/compose_labels.ts";
+import { SETTING_PREFIX } from "../../model/container_settings.ts";
+import { FieldError } from "../../model/field_error.ts";
 
 /**
  * Throws FleetError invalid with the source location of `path`, or of its nearest ancestor that
@@ -88,51 +89,42 @@ export function checkSpecs(stack: string | undefined, file: StackFile, fail: Fai
     if (!entry.image && !entry.build) {
       fail([...path, "image"], "a service of a cluster needs an image, or build: with its sources");
     }
+    let at = path;
     try {
       const spec = convertService(stack ?? UNNAMED, service, entry, file);
       validateServiceSpec(spec);
+      at = [...path, "deploy", "placement", "constraints"];
       parseConstraints(spec.TaskTemplate?.Placement?.Constraints ?? []);
     } catch (error) {
-      const message = messageOf(error);
-      const [, setting, problem = ""] = SETTING.exec(message) ?? [];
-      if (setting) fail([...path, setting], problem);
-      const [, ...key] = KEYS.find(([pattern]) => pattern.test(message)) ?? [/^/];
-      fail([...path, ...key], message.replace(FIELD, ""));
+      if (!(error instanceof FieldError)) fail(at, messageOf(error));
+      fail([...path, ...keyOf(error.field)], error.problem);
     }
   }
 }
 
-/**
- * Matches the API field name at the start of an error message from `src/model`. The name is
- * stripped from the message, because compose files use different names.
- */
-const FIELD =
-  /^(ContainerSpec|EndpointSpec|TaskTemplate|network_mode|pid|ipc|volumes_from)[\w.]*: /;
+/** The compose keys of the API's fields. The first one that starts a field's name wins. */
+const KEYS: Readonly<Record<string, string>> = {
+  "ContainerSpec.Mounts": "volumes",
+  "ContainerSpec.Privileges.CredentialSpec": "credential_spec",
+  "ContainerSpec.StopGracePeriod": "stop_grace_period",
+  "ContainerSpec.Healthcheck": "healthcheck",
+  ContainerSpec: "image",
+  EndpointSpec: "ports",
+  "TaskTemplate.Resources": "deploy.resources",
+  GenericResources: "deploy.resources",
+  "TaskTemplate.RestartPolicy": "deploy.restart_policy",
+  UpdateConfig: "deploy.update_config",
+  RollbackConfig: "deploy.rollback_config",
+  Mode: "deploy.replicas",
+  secret: "secrets",
+  config: "configs",
+};
 
-/** Matches a message about the label of a container setting, which is named after its key. */
-const SETTING = /^io\.fleet\.setting\.(\w+): (.*)/;
-
-/**
- * Patterns for messages from `src/model`, each with the compose key that the message is about. The
- * first match wins.
- */
-const KEYS: readonly (readonly [RegExp, ...string[]])[] = [
-  ...SHARING_KEYS.map((key) => [new RegExp(`^${key}: `), key] as const),
-  [/^ContainerSpec\.Mounts/, "volumes"],
-  [/^ContainerSpec\.Privileges\.CredentialSpec/, "credential_spec"],
-  [/^ContainerSpec\.StopGracePeriod/, "stop_grace_period"],
-  [/^ContainerSpec\.Healthcheck/, "healthcheck"],
-  [/^ContainerSpec: /, "image"],
-  [/^EndpointSpec/, "ports"],
-  [/^TaskTemplate\.Resources|^GenericResources/, "deploy", "resources"],
-  [/^TaskTemplate\.RestartPolicy/, "deploy", "restart_policy"],
-  [/^UpdateConfig/, "deploy", "update_config"],
-  [/^RollbackConfig/, "deploy", "rollback_config"],
-  [/^Mode/, "deploy", "replicas"],
-  [/^(malformed )?secret /, "secrets"],
-  [/^(malformed )?config /, "configs"],
-  [/constraint/, "deploy", "placement", "constraints"],
-];
+/** Container settings and shared name spaces are named after their keys. */
+function keyOf(field: string): string[] {
+  const known = Object.keys(KEYS).find((start) => field.startsWith(start));
+  return known ? KEYS[known]!.split(".") : [field.replace(SETTING_PREFIX, "")];
+}
 
 /** Finds a cycle of services that wait for each other. */
 function circleOf(services: Readonly<Record<string, ServiceEntry>>): string[] | undefined {

@@ -1,4 +1,4 @@
-import type { ContainerStatus, Task } from "../../model/task.ts";
+import type { ContainerStatus, Fault, Task } from "../../model/task.ts";
 import type { NodeDescription } from "../../model/node.ts";
 import type { PortConfig } from "../../model/service_spec.ts";
 import type { PoorHealth } from "../../model/task_health.ts";
@@ -97,4 +97,11 @@ export class TemporaryError extends Error {
 /** A start that the node has ended through no fault of the task. */
 export class InterruptedError extends Error {
   override readonly name = "InterruptedError";
+}
+
+/** A failed preparation or start whose cause the managers can act on. */
+export class StartError extends Error {
+  constructor(message: string, readonly fault: Fault | undefined) {
+    super(message);
+  }
 }

@@ -4,7 +4,7 @@ import { timeText } from "../../model/meta.ts";
 import { INTERRUPTED } from "../../model/task.ts";
 import type { Task, TaskStatus } from "../../model/task.ts";
 import type { Controller, TaskFacts } from "./controller.ts";
-import { exitSentence, InterruptedError, TemporaryError } from "./controller.ts";
+import { exitSentence, InterruptedError, StartError, TemporaryError } from "./controller.ts";
 import { HEALTH_MESSAGES, poorHealth } from "../../model/task_health.ts";
 
 /**
@@ -66,7 +66,7 @@ export async function step(
     case "preparing":
       return await attempt(() => controller.prepare(signal, options.report), signal, {
         done: () => next("ready", "prepared"),
-        failed: (sentence) => next("rejected", "preparing", { Err: sentence }),
+        failed: (error) => next("rejected", "preparing", failure(error)),
       });
     case "ready":
       if (compareStates(task.DesiredState, "running") < 0) return undefined;
@@ -75,10 +75,10 @@ export async function step(
     case "starting":
       return await attempt(() => controller.start(signal, runs), signal, {
         done: async () => next("running", "started", await factsOf(controller)),
-        failed: async (sentence, error) =>
+        failed: async (error) =>
           next("failed", error instanceof InterruptedError ? INTERRUPTED : "starting", {
             ...await factsOf(controller),
-            Err: sentence,
+            ...failure(error),
           }),
       });
     case "running":
@@ -103,7 +103,7 @@ async function attempt<T>(
   signal: AbortSignal,
   outcome: {
     done: () => T | Promise<T>;
-    failed: (sentence: string, error: unknown) => T | Promise<T>;
+    failed: (error: unknown) => T | Promise<T>;
   },
 ): Promise<T> {
   try {
@@ -111,10 +111,15 @@ async function attempt<T>(
   } catch (error) {
     signal.throwIfAborted();
     if (error instanceof TemporaryError) throw error;
-    return await outcome.failed(error instanceof Error ? error.message : String(error), error);
+    return await outcome.failed(error);
   }
   return await outcome.done();
 }
+
+const failure = (error: unknown): Partial<TaskStatus> => ({
+  Err: error instanceof Error ? error.message : String(error),
+  ...(error instanceof StartError && error.fault ? { Fault: error.fault } : {}),
+});
 
 async function factsOf(controller: Controller): Promise<Partial<TaskStatus>> {
   try {

@@ -2,6 +2,7 @@ import type { Clock } from "../../base/clock.ts";
 import { FleetError } from "../../base/errors.ts";
 import type { Picture } from "../../core/network/picture.ts";
 import type { PublishedPort } from "../../model/session.ts";
+import { StartError } from "../../core/task/controller.ts";
 
 /**
  * How long a task waits for a network, as in Docker. Time that the network spends queued behind
@@ -119,7 +120,7 @@ export class NetworkWaiters {
       const key = `${protocol}/${published}`;
       const problem = takenPorts.get(key);
       if (passingPorts.has(key)) continue;
-      if (problem !== undefined) throw new FleetError("unavailable", problem);
+      if (problem !== undefined) throw new StartError(problem, { NodeOnly: true });
     }
   }
 

@@ -199,6 +199,7 @@ export class Worker {
       Timestamp: timeText(this.#options.clock.now()),
       Message: "preparing",
       Err: sentence,
+      Fault: { NodeOnly: true },
     });
   }
 

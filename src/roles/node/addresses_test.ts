@@ -34,7 +34,7 @@ Deno.test("several candidates are listed, in the words that Docker's client reco
   assert.throws(() => advertise(machine(["eth0", "10.0.0.5"], ["eth1", "10.1.0.5"])), {
     kind: "invalid",
     message:
-      /could not choose an IP address to advertise .*10\.0\.0\.5 on eth0 and 10\.1\.0\.5 on eth1/,
+      /could not choose an IP address to advertise .*10\.0\.0\.5 on eth0 and 10\.1\.0\.5 on eth1.* --advertise-addr$/,
   });
   assert.throws(() => advertise(machine(["eth0", "10.0.0.5"], ["eth0", "10.0.0.6"])), {
     message: /multiple addresses on interface eth0 \(10\.0\.0\.5 and 10\.0\.0\.6\)/,

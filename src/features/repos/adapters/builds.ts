@@ -1,11 +1,11 @@
 import { isAbsolute } from "node:path";
-import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
+import { FleetError } from "../../../base/errors.ts";
 import { BuildLog } from "../../../core/stack/build_log.ts";
+import { BuildError } from "../../stacks/client/build_error.ts";
 
 const MAX_BUILD_MS = 60 * 60_000;
 const MAX_OUTPUT = 4_000;
 const LAST_LINES = 3;
-const SEE_ABOVE = ", see above";
 /** The agent's variables that docker gets: its own settings and logins, proxies, CA certificates. */
 const PASSED = /^((https?|no|all)_proxy|SSL_CERT_(FILE|DIR)|PATH|HOME|TMPDIR|DOCKER_CONFIG)$/i;
 
@@ -73,16 +73,12 @@ export class BuildOutput {
     return code;
   }
 
-  /**
-   * Replaces "see above" at the end of the error's message with the last lines of the build's
-   * output. The deployment's record has the whole output.
-   */
+  /** Adds the last lines of a failed build's output. The deployment's record has all of it. */
   explained(error: unknown): unknown {
-    const message = messageOf(error);
     const shown = this.#errors.text().slice(-MAX_OUTPUT);
     const lines = shown.trim().split("\n").slice(-LAST_LINES).join("; ");
-    if (!message.endsWith(SEE_ABOVE) || lines === "") return error;
-    return new FleetError(kindOf(error), `${message.slice(0, -SEE_ABOVE.length)}: ${lines}`);
+    if (!(error instanceof BuildError) || lines === "") return error;
+    return new FleetError(error.kind, `${error.reason}: ${lines}`);
   }
 }
 

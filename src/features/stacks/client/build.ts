@@ -19,6 +19,7 @@ import { filtersText } from "../../../client/query.ts";
 import { stackFilter } from "./stack_filter.ts";
 import { stackService } from "../../../model/compose_labels.ts";
 import type { BuiltImages } from "../model/request.ts";
+import { BuildError } from "./build_error.ts";
 
 /**
  * Removes `build:` from services whose image must be pulled instead. With `--build=false`, all
@@ -202,7 +203,7 @@ async function build(
     );
   }
   if (code !== 0) {
-    throw new FleetError("invalid", `service ${job.name}: its image was not built, see above`);
+    throw new BuildError(`service ${job.name}: its image was not built`);
   }
 }
 

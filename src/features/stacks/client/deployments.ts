@@ -5,6 +5,7 @@ import type { ApiClient } from "../../../client/client.ts";
 import { segment } from "../../../client/query.ts";
 import type { DeployAnswer, DeployRequest, StackDetails } from "../model/request.ts";
 import type { Deployment } from "../model/stack.ts";
+import { BuildError } from "./build_error.ts";
 
 const RETRY_MS = 300;
 /** Requests in a row that may fail, as during a change of leader or a restart of the agent. */
@@ -40,7 +41,7 @@ export async function recordAborted(
   log: Pick<DeployRequest, "File" | "Warnings" | "Output">,
   error: unknown,
 ): Promise<void> {
-  const body = { ...log, Reason: messageOf(error).replace(/, see above$/, "") };
+  const body = { ...log, Reason: error instanceof BuildError ? error.reason : messageOf(error) };
   await client.post(`${stackPath(stack)}/aborted`, { body }).catch(() => {});
 }
 

@@ -1,5 +1,5 @@
 /** The second half of a plan: its writes, and all that speaks against them. */
-import { ALLOW_DEPLOYERS } from "../../../api/access/service_change.ts";
+import { HostAccessError } from "../../../api/access/service_change.ts";
 import { specOf } from "../../../api/routes/networks/networks.ts";
 import { withAuth } from "../../../api/routes/services/services.ts";
 import { checkNoneHidden } from "../../../api/sight/restore.ts";
@@ -91,7 +91,9 @@ export function checkPlan(view: View, wish: Wish, draft: Draft, found: Findings)
     : rehearsal;
   const policy = clusterOf(view)?.Policy;
   // One command must allow the whole stack, so it also has the policy's missing switches.
-  const allow = [ALLOW_DEPLOYERS, ...missingFlags(applicantsOf(plan), policy)].join(" ");
+  const flags = missingFlags(applicantsOf(plan), policy);
+  const withFlags = (error: FleetError) =>
+    [error.message, ...error instanceof HostAccessError ? flags : []].join(" ");
   const unplaced = impossible.length > 0 ? [] : plan.services.filter(({ step }) => step !== "none")
     .flatMap(({ name }) => placementProblem(after, after.byName("service", name)!) ?? []);
   const as = (kind: FleetError["kind"], sentences: readonly (string | undefined)[]) =>
@@ -118,7 +120,7 @@ export function checkPlan(view: View, wish: Wish, draft: Draft, found: Findings)
     ),
   ];
   const refusals = [
-    ...as("forbidden", forbidden.map(({ message }) => message.replace(ALLOW_DEPLOYERS, allow))),
+    ...as("forbidden", forbidden.map(withFlags)),
     ...missing.length > 0 ? missing : impossible,
     // A service may wait for its node, but a takeover has stopped the app by then.
     ...as("conflict", Takeover?.Containers.length ? unplaced : []),

@@ -1,0 +1,36 @@
+import assert from "node:assert/strict";
+import { makeTask } from "../../../tests/support/make_task.ts";
+import { step } from "../../core/task/step.ts";
+import { EngineError } from "./engine.ts";
+import { PullError } from "./images.ts";
+
+async function faultOf(State, error) {
+  const fail = () => Promise.reject(error);
+  const controller = { prepare: fail, start: fail, facts: () => Promise.resolve({}) };
+  const options = { now: () => 0, signal: new AbortController().signal };
+  return (await step(makeTask("t"), { State }, controller, options)).Fault;
+}
+
+Deno.test("the engine's refusal of a container becomes the cause in the task's status", async () => {
+  const cases = {
+    "Bind for 0.0.0.0:80 failed: port is already allocated": { NodeOnly: true },
+    "listen tcp4 0.0.0.0:80: bind: address already in use": { NodeOnly: true },
+    'invalid mount config for type "bind": bind source path does not exist: /srv/a': {
+      Path: "/srv/a",
+    },
+    "exec: no such file or directory": undefined,
+  };
+  for (const [message, fault] of Object.entries(cases)) {
+    for (const state of ["preparing", "starting"]) {
+      assert.deepEqual(await faultOf(state, new EngineError(500, message)), fault, message);
+    }
+  }
+});
+
+Deno.test("a failed pull says whether another node may do better", async () => {
+  const pull = (problem, said = "") => faultOf("preparing", new PullError(problem, "app", said));
+  assert.deepEqual(await pull("not-found"), { Pull: true });
+  assert.deepEqual(await pull("platform"), { Pull: true, Variant: true });
+  assert.deepEqual(await pull("never"), { Pull: true, NodeOnly: true });
+  assert.deepEqual(await pull("other", "no space left on device"), { Pull: true, NodeOnly: true });
+});
