@@ -46,11 +46,10 @@ export function seal(key: Uint8Array, plain: Uint8Array, context: string): Uint8
  */
 export function open(key: Uint8Array, record: Uint8Array, context: string): Uint8Array {
   if (record.length < HEAD_BYTES) {
-    throw new FleetError("corrupt", `${context} is damaged: it is too short for a sealed record`);
+    throw new BrokenSeal(`${context} is damaged: it is too short for a sealed record`);
   }
   if (record[0] !== VERSION) {
-    throw new FleetError(
-      "corrupt",
+    throw new BrokenSeal(
       `${context} is damaged, or a newer fleet wrote it: its format is ${
         record[0]
       }, this fleet knows ${VERSION}`,
@@ -65,6 +64,13 @@ export function open(key: Uint8Array, record: Uint8Array, context: string): Uint
     decipher.final();
     return new Uint8Array(body.buffer, body.byteOffset, body.byteLength);
   } catch {
-    throw new FleetError("corrupt", `${context} is damaged or was written with another key`);
+    throw new BrokenSeal(`${context} is damaged or was written with another key`);
+  }
+}
+
+/** A record does not open. The message names the record, but not the file that holds it. */
+export class BrokenSeal extends FleetError {
+  constructor(message: string) {
+    super("corrupt", message);
   }
 }

@@ -1,5 +1,5 @@
 import { assert, must } from "../../base/assert.ts";
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { FleetError } from "../../base/errors.ts";
 import { entryBytes } from "../../core/raft/size.ts";
 import type {
   ConfState,
@@ -10,6 +10,7 @@ import type {
 } from "../../core/raft/types.ts";
 import { recordKeys } from "../crypto/record_keys.ts";
 import type { RecordKeys } from "../crypto/record_keys.ts";
+import { BrokenSeal } from "../crypto/sealing.ts";
 import { Database, removeDatabase } from "./database.ts";
 import { EMPTY_LOG, MissingParts, partsOf, RaftRows } from "./raft_rows.ts";
 import type { LogState } from "./raft_rows.ts";
@@ -124,9 +125,8 @@ export class RaftLogStore implements RaftLogStorage {
       this.#database.read(() => this.#load());
     } catch (error) {
       this.#mark.close();
-      if (error instanceof MissingParts) throw this.#damaged(error.message);
-      if (error instanceof FleetError && !error.message.startsWith(path)) {
-        throw this.#damaged(messageOf(error), error);
+      if (error instanceof MissingParts || error instanceof BrokenSeal) {
+        throw this.#damaged(error.message, error);
       }
       throw error;
     }
