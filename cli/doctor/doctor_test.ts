@@ -57,6 +57,7 @@ Deno.test("each problem is named with its fix", () => {
     { Engine: { Version: "20.10", Problem: "the engine's own swarm mode is active" } },
     /error: the engine's own swarm mode .*docker swarm leave --force/,
   );
+  expect({ Engine: { Version: "", Problem: "no swarm mode" } }, /-> start the engine on n1/);
   expect({ Overlay: "the kernel has no vxlan" }, /error: no overlay networks/);
   expect({ Kernel: { ...WELL.Kernel, overlayfs: false } }, /warning: .* no overlayfs.*modprobe/);
   const networks = (Drift: number, Problems = {}) => ({
@@ -72,7 +73,7 @@ Deno.test("each problem is named with its fix", () => {
 });
 
 Deno.test("missing programs are reported once per node, not once per network", () => {
-  const nft = "the program nft is not installed (apt-get install nftables): without it …";
+  const nft = "any sentence";
   const lacks = {
     Names: ["bridge", "nft"],
     Without: ["there are no overlay networks or published ports"],
@@ -85,6 +86,7 @@ Deno.test("missing programs are reported once per node, not once per network", (
         Mesh: "",
         Drift: 0,
         Problems: { back: `network back: ${nft}`, "this node": nft },
+        Missing: { back: "nft", "this node": "nft" },
       },
       Programs: { Required: lacks },
     }),

@@ -1,6 +1,7 @@
 import { humanDuration } from "../../src/base/duration.ts";
+import type { Suspect } from "../../src/base/errors.ts";
 import { gigabytes } from "../../src/base/quantities.ts";
-import { isInstallCommand, notInstalled } from "../../src/base/programs.ts";
+import { isInstallCommand } from "../../src/base/programs.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
 import { FULL_DISK, LOW_DISK } from "../../src/model/disk_limits.ts";
 import type { TunnelState } from "../../src/model/tunnel.ts";
@@ -59,6 +60,8 @@ export interface Health {
      */
     readonly Drift: number;
     readonly Problems: Readonly<Record<string, string>>;
+    /** The missing programs that cause `Problems`, by the same keys; absent before 0.3.0. */
+    readonly Missing?: Readonly<Record<string, string>>;
   };
   readonly Disks: readonly Disk[];
   readonly Mtu: number;
@@ -75,6 +78,8 @@ export interface Health {
   readonly Tunnel?: Pick<TunnelState, "Port" | "Routes" | "Addr">;
   /** Why the agent has no session with the leader; empty if it has one. */
   readonly SessionProblem?: string;
+  /** Absent if no special cause is known, and from agents before 0.3.0. */
+  readonly SessionSuspect?: Suspect;
   /**
    * The node's advertised address, if it is no longer assigned to the machine; otherwise empty.
    * Older agents omit this field.
@@ -125,7 +130,8 @@ export function examine(name: string, health: Health, askedMs: number): Finding[
 
 function engine(name: string, { Engine }: Health): Finding {
   if (Engine.Problem === "") return ok(name, `engine ${Engine.Version} answers`);
-  return /swarm mode/.test(Engine.Problem)
+  // An engine that tells its version answers, so its problem is its own swarm mode.
+  return Engine.Version !== ""
     ? trouble(name, Engine.Problem, `docker swarm leave --force on ${name}`)
     : trouble(name, Engine.Problem, `start the engine on ${name}: systemctl start docker`);
 }
@@ -151,20 +157,15 @@ const lackingText = ({ Names, Without }: Lacking) =>
     Without.join("; ")
   }`;
 
-/**
- * Whether `problem` is caused by a missing program. The node's missing programs are reported
- * separately, so the problem needs no finding of its own.
- */
-const isToldOnce = ({ Programs }: Health, problem: string) =>
-  [Programs?.Required, Programs?.Optional].some((lacking) =>
-    lacking?.Names.some((name) => problem.includes(notInstalled(name)))
-  );
+/** Whether `program` is reported as missing. Its consequences then need no findings. */
+const lacks = ({ Programs }: Health, program = "") =>
+  [Programs?.Required, Programs?.Optional].some((lacking) => lacking?.Names.includes(program));
 
 function overlay(name: string, health: Health): Finding[] {
   const { Overlay, Kernel, Mtu } = health;
   const found: Finding[] = [];
-  if (Overlay !== "" && isToldOnce(health, Overlay)) {
-    // Already reported as a missing program.
+  if (Overlay !== "" && (lacks(health, "nft") || lacks(health, "ip"))) {
+    // The node's check needs these programs.
   } else if (Overlay !== "") {
     found.push(
       trouble(
@@ -199,9 +200,9 @@ function networks(name: string, health: Health): Finding[] {
     );
   }
   if (!Networks) return found;
-  const { Mesh, Drift, Problems } = Networks;
+  const { Mesh, Drift, Problems, Missing } = Networks;
   for (const [subject, why] of Object.entries(Problems)) {
-    if (isToldOnce(health, why)) continue;
+    if (lacks(health, Missing?.[subject])) continue;
     found.push(
       trouble(name, `${subject}: ${why}`, `fleet keeps trying; see the log of ${name}'s agent`),
     );

@@ -23,6 +23,8 @@ export interface Report {
     /** True unless `State` is `failed`, so untested ports count as working. */
     readonly OK: boolean;
     readonly Reason: string;
+    /** Set if `Reason` adds nothing to the table; absent from managers before 0.3.0. */
+    readonly Routine?: true;
   }[];
 }
 
@@ -63,18 +65,15 @@ export function matrix({ Nodes, Results }: Report): string {
   return renderTable([["NODE", "ADDRESS", "MESH", ...ports], ...rows]);
 }
 
-/**
- * Lists the reasons behind the results, one per line, with failures first. Skips the reason
- * `not tried`, which the table already shows.
- */
+/** Lists the reasons behind the results, one per line, with failures first. */
 export function reasons({ Nodes, Results }: Report): string[] {
   const names = new Map(Nodes.map(({ ID, Name }) => [ID, Name]));
   const text = (result: Report["Results"][number]) =>
     `${names.get(result.NodeID)} ${portText(result)}: ${result.Reason}`;
   return [
     ...Results.filter(({ State }) => State === "failed"),
-    ...Results.filter(({ State, Reason }) =>
-      State !== "failed" && Reason !== "" && !(State === "untried" && Reason.endsWith("not tried"))
+    ...Results.filter(({ State, Reason, Routine }) =>
+      State !== "failed" && Reason !== "" && !Routine
     ),
   ].map(text);
 }

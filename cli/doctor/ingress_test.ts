@@ -25,7 +25,7 @@ Deno.test("doctor ingress: only tested ports are ok or FAILED, and idle ports ha
       result("a", "open"),
       result("b", "failed", "refused"),
       result("c", "idle", "no task of c should run"),
-      result("d", "untried", "udp: not tried"),
+      { ...result("d", "untried", "udp: nothing to add"), Routine: true },
     ],
   };
   const [, first, second] = matrix(report).split("\n");

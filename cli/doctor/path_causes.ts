@@ -1,6 +1,7 @@
 /** Turns the test of the path between two nodes into its state, its cause and the cure. */
 import { isIP, isIPv4, parseHostPort } from "../../src/base/addresses.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
+import { saysChanged } from "../../src/model/old_sentences.ts";
 import type { NetworkPath, OverlayPath } from "../../src/model/overlay_path.ts";
 import { ok, trouble, warning } from "./findings.ts";
 import type { Finding } from "./findings.ts";
@@ -25,6 +26,8 @@ export interface Pair {
 export interface Probed {
   readonly ok: boolean;
   readonly why: string;
+  /** Whether it came back damaged; absent from agents before 0.3.0. */
+  readonly changed?: boolean;
 }
 
 const WIREGUARD = "fleet network wireguard on";
@@ -143,7 +146,9 @@ export function datagramVerdict(
     const where = isSure ? `UDP port ${port}` : `another UDP port than ${pair.dataPort}`;
     return works(pair, `full-size datagrams pass at ${where}; no overlay network was tested`);
   }
-  const changed = [small, large].find((result) => result && /changed/.test(result.why));
+  const changed = [small, large].find((result) =>
+    result && (result.changed ?? saysChanged(result.why))
+  );
   if (changed) return broken(pair, changed.why, `turn checksum offload off: ${NO_OFFLOAD}`);
   if (small?.ok) {
     return broken(

@@ -50,6 +50,14 @@ Deno.test("lost datagrams are an error only at the data path's own port", () => 
   }
 });
 
+Deno.test("a damaged datagram is blamed on checksum offload, also if an older agent sent it", () => {
+  const fix = (result: { why: string; changed?: boolean }) =>
+    datagramVerdict(PAIR, { port: 5789, mtu: 1500 }, [{ ok: false, ...result }]).fix!;
+  assert.match(fix({ why: "damaged", changed: true }), /checksum offload/);
+  assert.match(fix({ why: "the datagram came back changed" }), /checksum offload/);
+  assert.match(fix({ why: "the address changed", changed: false }), /allow UDP port/);
+});
+
 Deno.test("an unreachable manager needs WireGuard if it is behind NAT, and else an open port", () => {
   const fix = (seenAt: string) =>
     managerVerdict(PAIR.from, { ...PAIR.to, seenAt }, "192.0.2.2:2377", "no answer").fix!;

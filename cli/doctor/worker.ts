@@ -36,7 +36,7 @@ export async function managerContact(
     return trouble(
       name,
       text,
-      /clock/.test(health.SessionProblem)
+      health.SessionSuspect === "clock"
         ? `timedatectl set-ntp true on ${name} and on the managers; if their clocks are right, run fleet doctor on a manager`
         : "run fleet doctor on a manager",
     );

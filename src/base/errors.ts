@@ -29,13 +29,22 @@ export type ErrorKind =
   /** Anything else: 500. */
   | "internal";
 
+/** A likely cause of an error that its kind does not tell. `fleet doctor` gives advice on it. */
+export type Suspect = "clock";
+
 /** An expected failure; its message is one sentence for the user. */
 export class FleetError extends Error {
   override readonly name = "FleetError";
   readonly kind: ErrorKind;
-  constructor(kind: ErrorKind, message: string, options?: { cause?: unknown }) {
+  readonly suspect: Suspect | undefined;
+  constructor(
+    kind: ErrorKind,
+    message: string,
+    options?: { cause?: unknown; suspect?: Suspect | undefined },
+  ) {
     super(message, options);
     this.kind = kind;
+    this.suspect = options?.suspect;
   }
 }
 
@@ -48,6 +57,9 @@ export function kindOf(error: unknown): ErrorKind {
   if (error instanceof DOMException && error.name === "TimeoutError") return "timeout";
   return "internal";
 }
+
+export const suspectOf = (error: unknown): Suspect | undefined =>
+  error instanceof FleetError ? error.suspect : undefined;
 
 /** Text that Deno puts before the reason of a failed request. A URL can contain secrets. */
 const REQUEST_PREFIXES = /(error sending request .*?\)|client error \(\w+\)): /g;

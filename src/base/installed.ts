@@ -43,7 +43,13 @@ function isIn(name: string, folders: readonly string[]): boolean {
 export function requireProgram(name: string, folders?: readonly string[]): void {
   if (Deno.build.os !== "linux") return;
   if (missingOf(PROGRAMS.filter((program) => program.name === name), folders).length === 0) return;
-  throw new FleetError("unavailable", missingSentence(name, machineFamily()));
+  throw new MissingProgram(name);
+}
+
+export class MissingProgram extends FleetError {
+  constructor(readonly program: string) {
+    super("unavailable", missingSentence(program, machineFamily()));
+  }
 }
 
 /** Whether the program is on the PATH, so that this process can start it by its name alone. */

@@ -310,12 +310,6 @@ export function familyOf(osRelease: string): Family {
   return ids.includes("alpine") ? "alpine" : "debian";
 }
 
-/**
- * The beginning of every message about a missing program. {@link distinctProblems} matches this
- * text to find duplicates.
- */
-export const notInstalled = (name: string): string => `the program ${name} is not installed`;
-
 /** Formats a program and its package for a list of things to install: `nft (package nftables)`. */
 export function withPackage({ name, packages }: Program, family: Family): string {
   const known = packages[family];
@@ -345,16 +339,8 @@ export function isInstallCommand(text: string): boolean {
  */
 export function missingSentence(name: string, family: Family): string {
   const program = PROGRAMS.find((program) => program.name === name);
-  if (!program) return notInstalled(name);
+  const notInstalled = `the program ${name} is not installed`;
+  if (!program) return notInstalled;
   const ways = program.packages[family]?.map((each) => `${INSTALL[family]} ${each}`) ?? [];
-  return `${notInstalled(name)} (${ways.join(", or ")}): without it ${program.without}`;
-}
-
-/**
- * Deduplicates the problems of one machine. When a program is missing, every network reports the
- * same error. That error is returned only once, without the network names.
- */
-export function distinctProblems(problems: readonly string[]): string[] {
-  const missing = /the program \S+ is not installed.*/s;
-  return [...new Set(problems.map((problem) => missing.exec(problem)?.[0] ?? problem))];
+  return `${notInstalled} (${ways.join(", or ")}): without it ${program.without}`;
 }

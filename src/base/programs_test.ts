@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { machineFamily, missingOf, requireProgram } from "./installed.ts";
 import {
-  distinctProblems,
   familyOf,
   installCommand,
   missingSentence,
@@ -51,14 +50,6 @@ Deno.test("a command that needs a program names its package", () => {
     kind: "unavailable",
     message: /^the program ssh is not installed \(.* openssh\S*\): without it fleet ssh, /,
   });
-});
-
-Deno.test("a missing program that breaks several networks is one problem", () => {
-  const nft = missingSentence("nft", "debian");
-  assert.deepEqual(
-    distinctProblems([nft, `network a: ${nft}`, `network b: ${nft}`, "network c: no address"]),
-    [nft, "network c: no address"],
-  );
 });
 
 Deno.test("a worker needs all of the agent's programs except git", () => {

@@ -5,6 +5,7 @@ import { FleetError } from "../base/errors.ts";
 import { printableLine, printableSentence, withTexts } from "../base/printable.ts";
 import { decode, int, list, obj, str } from "./json.ts";
 import type { Infer } from "./json.ts";
+import { MAX_PROBLEMS } from "./network_problem.ts";
 import { NodeDescription } from "./node.ts";
 import type { NodeDescription as Description } from "./node.ts";
 import type { FromAgent, TaskStatusUpdate } from "./session.ts";
@@ -21,8 +22,6 @@ const MAX_DESCRIPTION = 64 * 1024;
 const MAX_HOSTNAME = 253;
 const MAX_SUBNETS = 256;
 const MAX_RESOLVERS = 16;
-/** Maximum number of network problems that a node can report. */
-const MAX_PROBLEMS = 16;
 /** Maximum number of ports stored per task. The list is informational, so the rest are dropped. */
 const MAX_PORTS = 1_000;
 /**

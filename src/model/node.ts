@@ -5,6 +5,7 @@ import { annotationFields, metaFields } from "./meta.ts";
 import { Platform, Resources } from "./service_spec.ts";
 import { Equipment } from "./equipment.ts";
 import { TunnelSeat } from "./tunnel.ts";
+import { ProblemScope } from "./network_problem.ts";
 
 export const ROLES = ["worker", "manager"] as const;
 export const Role = oneOf(ROLES);
@@ -37,6 +38,8 @@ export const OverlaySupport = obj({
   Mesh: opt(oneOf(["ipvs", "nftables"])),
   /** Messages that describe problems with the node's networks and published ports. */
   Problems: opt(list(str)),
+  /** The scope of each of `Problems`; absent if the node or the leader is older than 0.3.0. */
+  Scopes: opt(list(ProblemScope)),
   /** Why the node cannot encrypt traffic to other nodes; absent when it can. */
   EncryptionProblem: opt(str),
   /** Networks that the machine itself is on, as CIDR; container networks must not overlap them. */

@@ -122,7 +122,7 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
     overlaySupport: () => local.support,
     tunnel: () => node.tunnelState(),
     sharedWith: (nodeId) => local.networks?.sharedWith(nodeId) ?? [],
-    sessionProblem: () => local.sessionProblem?.() ?? "",
+    sessionError: () => local.sessionError?.(),
     imageSupport: features.ports.imageSupport,
     networks: () => local.networks?.state(),
     uiLinks: () => clusterUi.links ?? ui?.links,

@@ -138,7 +138,7 @@ export async function startAgent(
   };
   await agent.start();
   local.announceRestart = () => agent.announceRestart();
-  local.sessionProblem = () => agent.sessionProblem;
+  local.sessionError = () => agent.sessionError;
   let open = true;
   const stop = async () => {
     if (!open) return;

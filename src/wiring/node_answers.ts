@@ -1,7 +1,7 @@
 import type { AgentOptions } from "../model/agent_options.ts";
 import type { BuildInfo } from "../../cli/environment.ts";
 import { parseHostPort } from "../base/addresses.ts";
-import { FleetError, messageOf } from "../base/errors.ts";
+import { FleetError, messageOf, suspectOf } from "../base/errors.ts";
 import { machineFamily, missingOf } from "../base/installed.ts";
 import { installCommand, programsOfNode } from "../base/programs.ts";
 import type { Program } from "../base/programs.ts";
@@ -55,7 +55,7 @@ interface Parts {
   readonly tunnel: () => TunnelState | undefined;
   readonly waitingTasks: () => readonly WaitingTask[];
   readonly sharedWith: (nodeId: string) => readonly SharedNetwork[];
-  readonly sessionProblem: () => string;
+  readonly sessionError: () => unknown;
   readonly day: DayRecorder;
   readonly imageSupport: (() => ImageSupport) | undefined;
   /**
@@ -114,7 +114,8 @@ export function kernelCalls(parts: Parts): NodeCalls {
           IsChosen: dataAddr !== address(),
           Own: ownAddresses(),
         },
-        SessionProblem: parts.sessionProblem(),
+        SessionProblem: messageOf(parts.sessionError() ?? ""),
+        SessionSuspect: suspectOf(parts.sessionError()),
         LostAddress: isUnspecified(address()) || hasAddress(address()) ? "" : address(),
         ...certificateLife(`${options.dataDir}/node.crt`),
         Trial: upgrader.state().trial,
@@ -248,8 +249,15 @@ async function engineHealth(engine: Engine, signal: AbortSignal) {
 
 function networksOf(state: NetworkState | undefined) {
   if (!state) return undefined;
-  const { mesh = "", drift, audits, networks, problems } = state;
-  return { Mesh: mesh, Drift: drift, Audits: audits, Count: networks, Problems: problems };
+  const { mesh = "", drift, audits, networks, problems, missing } = state;
+  return {
+    Mesh: mesh,
+    Drift: drift,
+    Audits: audits,
+    Count: networks,
+    Problems: problems,
+    Missing: missing,
+  };
 }
 
 function diskOr(path: string) {

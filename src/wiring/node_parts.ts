@@ -25,7 +25,7 @@ export interface Local {
   readonly figures: Figures;
   networks?: NetworkSync;
   support?: (signal: AbortSignal) => Promise<OverlaySupport>;
-  sessionProblem?: () => string;
+  sessionError?: () => unknown;
   announceRestart?: () => Promise<void>;
 }
 

@@ -1,6 +1,5 @@
 import type { AgentOptions } from "../model/agent_options.ts";
 import type { Logger } from "../base/log.ts";
-import { distinctProblems } from "../base/programs.ts";
 import type { AgentHost } from "../roles/node/node_options.ts";
 import { DnsServer } from "../adapters/dns/server.ts";
 import { HostResolvers } from "../adapters/dns/host_resolvers.ts";
@@ -87,14 +86,12 @@ export function overlayNetworks(
     logger,
   });
   const withProblems = (support: OverlaySupport): OverlaySupport => {
-    const { mesh, problems } = sync.state();
-    const Problems = distinctProblems(Object.values(problems).concat(sync.lostPeerProblem() ?? []))
-      .filter((problem) => problem !== support.Problem);
+    const { mesh } = sync.state();
     return {
       ...support,
       ...(host.publicDataAddr ? { PublicAddr: host.publicDataAddr } : {}),
       ...(mesh ? { Mesh: mesh } : {}),
-      ...(Problems.length > 0 ? { Problems } : {}),
+      ...sync.described(support.Problem),
     };
   };
   return {

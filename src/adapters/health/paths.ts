@@ -95,7 +95,14 @@ export async function probe(
   to: string,
   port: number,
   mtu: number,
-): Promise<{ readonly bytes: number; readonly ok: boolean; readonly why: string }[]> {
+): Promise<
+  {
+    readonly bytes: number;
+    readonly ok: boolean;
+    readonly why: string;
+    readonly changed: boolean;
+  }[]
+> {
   const results = [];
   for (const size of [100, mtu - HEADER_BYTES]) {
     results.push(await probeOne(from, to, port, size));
@@ -116,11 +123,11 @@ async function probeOne(from: string, hostname: string, port: number, bytes: num
       clearTimeout(timer);
       if (!answer) continue;
       const same = answer[0].length === bytes && answer[0].every((byte, i) => byte === payload[i]);
-      return { bytes, ok: same, why: same ? "" : "the datagram came back changed" };
+      return { bytes, ok: same, changed: !same, why: same ? "" : "the datagram came back changed" };
     }
-    return { bytes, ok: false, why: `${PROBE_ATTEMPTS} datagrams were lost` };
+    return { bytes, ok: false, changed: false, why: `${PROBE_ATTEMPTS} datagrams were lost` };
   } catch (error) {
-    return { bytes, ok: false, why: messageOf(error) };
+    return { bytes, ok: false, changed: false, why: messageOf(error) };
   } finally {
     socket.close();
   }

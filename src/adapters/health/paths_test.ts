@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { echo } from "./paths.ts";
+import { echo, probe } from "./paths.ts";
 
 Deno.test("an echo continues after an answer that could not be sent", async () => {
   const { listenDatagram } = Deno;
@@ -33,4 +33,15 @@ Deno.test("an echo continues after an answer that could not be sent", async () =
     Deno.listenDatagram = listenDatagram;
     globalThis.setTimeout = setTimeout;
   }
+});
+
+Deno.test("a probe tells a damaged datagram from an intact one", async () => {
+  const socket = Deno.listenDatagram({ transport: "udp", hostname: "127.0.0.1", port: 0 });
+  const probing = probe("127.0.0.1", "127.0.0.1", (socket.addr as Deno.NetAddr).port, 1500);
+  for (const lost of [0, 1]) {
+    const [bytes, from] = await socket.receive();
+    await socket.send(bytes.subarray(lost), from);
+  }
+  assert.deepEqual((await probing).map(({ changed }) => changed), [false, true]);
+  socket.close();
 });

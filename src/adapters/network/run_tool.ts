@@ -1,6 +1,5 @@
 import { FleetError } from "../../base/errors.ts";
-import { machineFamily } from "../../base/installed.ts";
-import { missingSentence } from "../../base/programs.ts";
+import { MissingProgram } from "../../base/installed.ts";
 
 /** A tool that runs longer than this is killed. */
 const TOOL_TIMEOUT_MS = 20_000;
@@ -14,7 +13,7 @@ export interface ToolOutput {
 /**
  * Runs an installed program, with `stdin` if given. A program that times out is killed, and a note
  * about the timeout is appended to the returned `stderr`.
- * @throws FleetError unavailable when the program is not installed
+ * @throws MissingProgram
  */
 export async function runTool(
   argv: readonly string[],
@@ -35,7 +34,7 @@ export async function runTool(
     }).spawn();
   } catch (error) {
     if (!(error instanceof Deno.errors.NotFound)) throw error;
-    throw new FleetError("unavailable", missingSentence(command, machineFamily()));
+    throw new MissingProgram(command);
   }
   const output = child.output();
   if (stdin !== undefined) {

@@ -7,6 +7,7 @@ Deno.test("a program that is not installed is named with the command that instal
   try {
     await assert.rejects(runTool(["nft", "list", "tables"], AbortSignal.timeout(5_000)), {
       kind: "unavailable",
+      program: "nft",
       message: /^the program nft is not installed \(.* install nftables\): without it .*networks/,
     });
   } finally {

@@ -91,6 +91,8 @@ test("certificates: foreign, self-signed, expired and malformed ones are refused
   for (const [name, { certPem, keyPem }, sentence] of cases) {
     const attempt = lab.dialer({ caPem: ca.pem, certPem, keyPem }).connect(lab.address);
     await assert.rejects(attempt, failure("forbidden", sentence), name);
+    const mayBeClock = ["foreign CA", "self-signed", "expired"].includes(name);
+    await assert.rejects(attempt, { suspect: mayBeClock ? "clock" : undefined }, name);
   }
   const client = await lab.dialer(worker).connect(lab.address);
   assert.equal(await client.call("worker", {}), "ok");
@@ -118,10 +120,10 @@ test("callers only trust a manager of their own cluster", async () => {
     ] as const
   ) {
     lab.credentials.swap(await issue(ca, wish));
-    await assert.rejects(
-      lab.dialer(worker).connect(lab.address),
-      failure("unauthorized", sentence),
-    );
+    const attempt = lab.dialer(worker).connect(lab.address);
+    await assert.rejects(attempt, failure("unauthorized", sentence));
+    if (wish.ou === "swarm-worker") continue;
+    await assert.rejects(attempt, { suspect: "expired" in wish ? "clock" : undefined });
   }
   const unverified = await lab.anonymous("unverified");
   assert.equal(await unverified.call("open", {}), "ok");

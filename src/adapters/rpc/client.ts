@@ -15,7 +15,7 @@ import type {
 import { parseAddress } from "./address.ts";
 import { Connection } from "./connection.ts";
 import * as bound from "./limits.ts";
-import { identify, pemOf } from "./peer.ts";
+import { identify, isUntimely, pemOf } from "./peer.ts";
 import { OneBufferReader, socketChannel } from "./socket_channel.ts";
 
 export interface DialerOptions {
@@ -157,7 +157,10 @@ function serverIdentity(socket: tls.TLSSocket, address: string, options: Connect
   const identity = identify(certificate, options.clock.now());
   const fault = options.check(identity, pemOf(certificate.raw));
   if (fault !== undefined) {
-    throw new FleetError("unauthorized", `manager ${address} cannot be trusted: ${fault}`);
+    const suspect = isUntimely(certificate, options.clock.now()) ? "clock" : undefined;
+    throw new FleetError("unauthorized", `manager ${address} cannot be trusted: ${fault}`, {
+      suspect,
+    });
   }
   return typeof identity === "string" ? { role: "anonymous" } : identity;
 }
@@ -192,7 +195,7 @@ function dialError(address: string, error: Error & { code?: string }): FleetErro
       "unauthorized",
       // Deno gives a certificate that is not valid yet the code of an unknown issuer.
       `manager ${address} cannot be trusted: ${error.message}; its clock or this machine's is wrong (compare date -u), or it has another root CA`,
-      { cause: error },
+      { cause: error, suspect: "clock" },
     );
   }
   const why = REASONS[code] ?? error.message;

@@ -4,7 +4,7 @@
  * handles TLS, and `routes.ts` serves the streams.
  */
 import { type Clock, untilBeat } from "../../base/clock.ts";
-import { type ErrorKind, FleetError } from "../../base/errors.ts";
+import { type ErrorKind, FleetError, type Suspect } from "../../base/errors.ts";
 import { parseJson } from "../../base/parse_json.ts";
 import type { Peer } from "../../model/rpc.ts";
 import { appendFrame, FrameDecoder, FrameKind, type FrameSink, getU32, putU32 } from "./frame.ts";
@@ -116,7 +116,7 @@ export class Connection implements StreamHost, FrameSink, ChannelEvents {
    */
   open(route: string, meta?: unknown): MuxStream {
     const reason = this.#overReason();
-    if (reason) throw new FleetError(reason.kind, reason.message);
+    if (reason) throw new FleetError(reason.kind, reason.message, { suspect: reason.suspect });
     const payload = encoder.encode(JSON.stringify({ r: route, m: meta }));
     if (payload.length > this.limits.maxOpenBytes || route.length > bound.MAX_ROUTE_CHARS) {
       throw new FleetError("invalid", `the opening of stream ${route.slice(0, 40)} is too long`);
@@ -156,9 +156,9 @@ export class Connection implements StreamHost, FrameSink, ChannelEvents {
   }
 
   /** Sends the reason to the peer, fails all streams at once, and then closes the connection. */
-  close(kind: ErrorKind, message: string): void {
+  close(kind: ErrorKind, message: string, suspect?: Suspect): void {
     if (this.#overReason()) return;
-    const error = new FleetError(kind, message);
+    const error = new FleetError(kind, message, { suspect });
     appendFrame(this.#out, FrameKind.GoAway, 0, encodeError(error));
     this.#blocked = false; // the reason is written even if the socket is full
     this.flush();

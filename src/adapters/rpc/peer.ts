@@ -41,6 +41,10 @@ export function identify(
   return { role, nodeId, clusterId };
 }
 
+/** Whether `nowMs` lies outside the certificate's validity period. False without a certificate. */
+export const isUntimely = ({ valid_from, valid_to }: PeerCertificate, nowMs: number): boolean =>
+  nowMs < Date.parse(valid_from) || nowMs > Date.parse(valid_to);
+
 /** A short name for logs and messages. */
 export function describePeer(peer: Peer): string {
   return peer.role === "anonymous" ? "a caller without certificate" : `${peer.role} ${peer.nodeId}`;

@@ -17,7 +17,7 @@ import { BoundedBySource } from "./bounded_by_source.ts";
 import { Connection } from "./connection.ts";
 import * as bound from "./limits.ts";
 import { limitedLogger } from "./log_limiter.ts";
-import { describePeer, identify, pemOf } from "./peer.ts";
+import { describePeer, identify, isUntimely, pemOf } from "./peer.ts";
 import type { Routes } from "./routes.ts";
 import { socketChannel } from "./socket_channel.ts";
 
@@ -247,6 +247,9 @@ class RpcServer implements RpcListener {
 
   #refuse(socket: tls.TLSSocket, name: string, reason: string): void {
     this.#logger.log("warn", `connection refused: ${reason}`, { address: name });
+    const certificate = socket.getPeerCertificate();
+    const mayBeClock = certificate?.subject &&
+      (!socket.authorized || isUntimely(certificate, this.#clock.now()));
     new Connection({
       channel: socketChannel(socket),
       dialler: false,
@@ -254,7 +257,11 @@ class RpcServer implements RpcListener {
       peerLabel: name,
       limits: bound.LIMITS.anonymous,
       clock: this.#clock,
-    }).close("forbidden", `manager ${this.#address} refused the connection: ${reason}`);
+    }).close(
+      "forbidden",
+      `manager ${this.#address} refused the connection: ${reason}`,
+      mayBeClock ? "clock" : undefined,
+    );
   }
 
   #serve(socket: tls.TLSSocket, remoteAddress: string, peer: Peer): void {

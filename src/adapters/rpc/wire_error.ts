@@ -1,4 +1,4 @@
-/** Encodes errors for Error and GoAway frames as JSON: `{k: kind, m: message}`. */
+/** Encodes errors for Error and GoAway frames as JSON: `{k: kind, m: message, s?: suspect}`. */
 import { type ErrorKind, FleetError } from "../../base/errors.ts";
 import { parseJson } from "../../base/parse_json.ts";
 import { MAX_CONTROL_BYTES } from "./frame.ts";
@@ -24,7 +24,7 @@ const decoder = new TextDecoder();
 
 export function encodeError(error: FleetError): Uint8Array {
   const m = error.message.slice(0, MAX_SENTENCE_CHARS);
-  return encoder.encode(JSON.stringify({ k: error.kind, m }));
+  return encoder.encode(JSON.stringify({ k: error.kind, m, s: error.suspect }));
 }
 
 /** Decodes an error from a peer. Never throws: a malformed payload yields an `internal` error. */
@@ -34,7 +34,8 @@ export function decodeError(payload: Uint8Array): FleetError {
     if (typeof value === "object" && value !== null && "k" in value && "m" in value) {
       const { k, m } = value;
       if (typeof k === "string" && Object.hasOwn(KINDS, k) && typeof m === "string") {
-        return new FleetError(k as ErrorKind, m.slice(0, MAX_SENTENCE_CHARS));
+        const suspect = "s" in value && value.s === "clock" ? value.s : undefined;
+        return new FleetError(k as ErrorKind, m.slice(0, MAX_SENTENCE_CHARS), { suspect });
       }
     }
   } catch { /* The payload is not JSON: return the error below. */ }

@@ -228,7 +228,7 @@ Deno.test("two services with one port: the older one gets it, and the clash is r
   const { clashes } = portOwners({ ...base, services });
   deepStrictEqual([...clashes.keys()], ["tcp/8080 of young"]);
   match(
-    [...clashes.values()][0]!,
+    [...clashes.values()][0]!.sentence,
     /^port 8080\/tcp of service young is not answered: service old, which is older/,
   );
   // The same port number with another protocol is no clash.

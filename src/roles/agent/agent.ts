@@ -156,7 +156,7 @@ export class Agent {
   #session: OpenSession | undefined;
   #news: DescriptionNews | undefined;
   #group: Group | undefined;
-  #sessionProblem = "";
+  #sessionError: unknown;
 
   constructor(options: AgentOptions) {
     this.#options = options;
@@ -259,9 +259,9 @@ export class Agent {
     return this.#leases?.isRemoved ? "removed" : this.#session ? "session" : "none";
   }
 
-  /** Why the last session ended or did not open; empty during a session. */
-  get sessionProblem(): string {
-    return this.#sessionProblem;
+  /** Why the last session ended or did not open; undefined during a session. */
+  get sessionError(): unknown {
+    return this.#sessionError;
   }
 
   /** Tells the managers, if possible, that the agent is about to restart. */
@@ -313,7 +313,7 @@ export class Agent {
         await this.#oneSession(signal, () => failures = 0);
       } catch (error) {
         if (signal.aborted) return;
-        this.#sessionProblem = messageOf(error);
+        this.#sessionError = error;
         this.#leases?.sessionFailed(error);
         this.#options.networks?.setAlone?.(true);
         const level = failures >= QUIET_FAILURES ? "warn" : "info";
@@ -345,7 +345,7 @@ export class Agent {
       const opened = Promise.withResolvers<number>();
       group.go("messages", (inner) =>
         this.#receive(session, group, inner, (periodMs) => {
-          this.#sessionProblem = "";
+          this.#sessionError = undefined;
           onOpen();
           opened.resolve(periodMs);
         }));

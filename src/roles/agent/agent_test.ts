@@ -3,6 +3,7 @@ import { FakeExecutor } from "../../../tests/support/fake_executor.ts";
 import { FakeDispatcher } from "../../../tests/support/fake_session.ts";
 import { makeTask } from "../../../tests/support/make_task.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
+import { kindOf } from "../../base/errors.ts";
 import { silentLogger } from "../../base/log.ts";
 import type { LogLevel } from "../../base/log.ts";
 import { SeededRandom } from "../../base/random.ts";
@@ -188,8 +189,10 @@ Deno.test("reconnecting starts at once and slows down, while tasks keep running"
   await clock.advance(600_000);
   assert.ok(opens >= 75 && opens <= 160, `${opens} attempts in ten minutes`);
   assert.deepEqual(executor.running(), ["t1"]);
+  assert.equal(kindOf(bench.agent.sessionError), "unavailable");
   dispatcher.refusal = undefined;
   await clock.advance(8_000);
+  assert.equal(bench.agent.sessionError, undefined);
   assert.equal(bench.dispatcher.sessions.length, 2);
   await bench.agent.stop();
 });

@@ -1,5 +1,6 @@
 import type { Clock } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
+import { MissingProgram } from "../../base/installed.ts";
 import type { Logger } from "../../base/log.ts";
 import { desiredState } from "../../core/network/desired.ts";
 import { isKernels } from "../../core/network/relay/relayed_ports.ts";
@@ -16,6 +17,7 @@ import { assume, planOperations } from "../../core/network/operations.ts";
 import type { Plan } from "../../core/network/operations.ts";
 import { portionOf, subjectsOf } from "../../core/network/portion.ts";
 import type { Picture } from "../../core/network/picture.ts";
+import type { NetworkProblem } from "../../model/network_problem.ts";
 import { Encryption } from "./encryption.ts";
 import { MeshRules, NOT_LISTED } from "./mesh_rules.ts";
 import type { BridgePorts } from "./bridge_ports.ts";
@@ -57,14 +59,12 @@ interface Loop {
   onWorkLeft(): void;
 }
 
-/** Counters and port problems from the passes so far, for display to users. */
+/** Counters from the passes so far, for display to users. */
 interface PassReport {
   readonly mesh: MeshKind | undefined;
   readonly drift: number;
   readonly audits: number;
   readonly balancing: Balancing;
-  /** Problems with published ports, as pairs of a port and a message. */
-  readonly portProblems: readonly (readonly [string, string])[];
 }
 
 const TASK_PORTS_TIMEOUT_MS = 5_000;
@@ -117,12 +117,14 @@ export class NetworkPasses {
    */
   #passingPorts: ReadonlySet<string> = new Set();
   /** Messages about published ports that are in use already, by `protocol/port`. */
-  #portProblems: ReadonlyMap<string, string> = new Map();
-  #relayProblems: ReadonlyMap<string, string> = new Map();
-  #portClashes: ReadonlyMap<string, string> = new Map();
+  #portProblems: ReadonlyMap<string, NetworkProblem> = new Map();
+  #relayProblems: ReadonlyMap<string, NetworkProblem> = new Map();
+  #portClashes: ReadonlyMap<string, NetworkProblem> = new Map();
   #mtuKnown: number | undefined;
   /** The ingress network's bridge, as last passed to `openMesh` to allow outside connections. */
   #mesh: string | undefined;
+  /** The program for lack of which the last pass could not open the mesh. */
+  #meshLacks: MissingProgram | undefined;
   /** The probe of the paths to other nodes, while one runs. */
   #looking: Promise<void> | undefined;
 
@@ -167,13 +169,25 @@ export class NetworkPasses {
       drift: this.#drift + this.#encryption.drift,
       audits: this.#audits,
       balancing: this.#balancing,
-      portProblems: [
-        ...this.#portProblems,
-        ...this.#relayProblems,
-        ...this.#portClashes,
-        ...this.#rules.problems,
-      ],
     };
+  }
+
+  /** The problems of networks and ports, each with the name of what it concerns. */
+  *problems(): Iterable<readonly [string, NetworkProblem]> {
+    for (const [id, sentence] of this.#problems) {
+      const { name = id, ingress } = this.#loop.wanted().networks.get(id) ?? {};
+      const missing = ingress && this.#meshLacks;
+      yield [name, { sentence, scope: { Kind: ingress ? "mesh" : "none" }, missing }];
+    }
+    yield* [...this.#portProblems, ...this.#relayProblems, ...this.#portClashes];
+    for (
+      const [subject, sentence] of [
+        ...this.#rules.problems,
+        ...this.#options.hardware?.problems ?? [],
+      ]
+    ) {
+      yield [subject, { sentence, scope: { Kind: "node" } }];
+    }
   }
 
   /**
@@ -345,6 +359,7 @@ export class NetworkPasses {
     signal: AbortSignal,
   ): Promise<void> {
     const ingress = networks.find((network) => network.ingress && !problems.has(network.id));
+    this.#meshLacks = undefined;
     if (!look && ingress?.bridge === this.#mesh) return;
     try {
       await this.#options.host.openMesh(ingress?.bridge, signal);
@@ -352,7 +367,9 @@ export class NetworkPasses {
       this.#mesh = ingress?.bridge;
     } catch (error) {
       signal.throwIfAborted();
-      if (ingress) problems.set(ingress.id, `network ${ingress.name}: ${messageOf(error)}`);
+      if (!ingress) return;
+      problems.set(ingress.id, `network ${ingress.name}: ${messageOf(error)}`);
+      if (error instanceof MissingProgram) this.#meshLacks = error;
     }
   }
 

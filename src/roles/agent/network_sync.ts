@@ -1,5 +1,6 @@
 import { Rest, untilBeat } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
+import { MissingProgram } from "../../base/installed.ts";
 import type { MeshKind } from "../../core/network/balancing/balancer.ts";
 import type { Balancing } from "../../core/network/balancing/balancing.ts";
 import { nameTable } from "../../core/network/names/name_table.ts";
@@ -10,6 +11,9 @@ import { sharedNetworks } from "../../core/network/peers/shared_networks.ts";
 import type { SharedNetwork } from "../../core/network/peers/shared_networks.ts";
 import { applyToPicture, EMPTY_PICTURE } from "../../core/network/picture.ts";
 import type { Picture } from "../../core/network/picture.ts";
+import { MAX_PROBLEMS } from "../../model/network_problem.ts";
+import type { NetworkProblem, ProblemScope } from "../../model/network_problem.ts";
+import type { OverlaySupport } from "../../model/node.ts";
 import type { Assignments } from "../../model/session.ts";
 import { AuditNeed } from "./audit_need.ts";
 import type { ChangeWatch } from "./audit_need.ts";
@@ -48,6 +52,8 @@ export interface NetworkState {
   readonly audits: number;
   /** Problems on this node, keyed by what they concern, such as a network name or a port. */
   readonly problems: Readonly<Record<string, string>>;
+  /** The missing program behind each of the problems that has this cause, by the same keys. */
+  readonly missing: Readonly<Record<string, string>>;
   readonly balancing: Balancing;
 }
 
@@ -86,7 +92,7 @@ export class NetworkSync {
    */
   #told = false;
   /** Why the last pass failed. */
-  #trouble: string | undefined;
+  #trouble: NetworkProblem | undefined;
   #changed = false;
   /** Relays and UDP flows use a silent peer until the next pass, so an audit that is due must wait. */
   #isUrgent = false;
@@ -117,7 +123,7 @@ export class NetworkSync {
     this.#waiters = new NetworkWaiters(options.clock, () => ({
       ...this.#passes.results(),
       picture: this.#picture,
-      trouble: this.#trouble,
+      trouble: this.#trouble?.sentence,
     }));
     options.peers?.onChange((silent) => {
       this.#silentNodes = silent;
@@ -200,17 +206,37 @@ export class NetworkSync {
     return sharedNetworks(this.#assigned, this.#passes.usable, nodeId);
   }
 
-  /** Names the first lost peer. The managers still count on it, or it would not be watched. */
-  lostPeerProblem(): string | undefined {
+  /** The problems for the node's description, each once, and without the one in `told`. */
+  described(told?: string): Pick<OverlaySupport, "Problems" | "Scopes"> {
+    const scopes = new Map<string, ProblemScope>();
+    for (const { sentence, scope, missing } of this.#problems().values()) {
+      scopes.set(missing?.message ?? sentence, scope);
+    }
+    // The managers still count on a lost peer, or it would not be watched.
     const [nodeId = ""] = [...this.#silentNodes].find(([, silence]) => silence === "lost") ?? [];
     const [shared] = this.sharedWith(nodeId);
-    return shared &&
-      `network traffic to the node at ${shared.peer.addr} gets no answer: fleet doctor finds the cause`;
+    if (shared) {
+      scopes.set(
+        `network traffic to the node at ${shared.peer.addr} gets no answer: fleet doctor finds the cause`,
+        { Kind: "none" },
+      );
+    }
+    const Problems = [...scopes.keys()].filter((one) => one !== told).slice(0, MAX_PROBLEMS);
+    return Problems.length > 0 ? { Problems, Scopes: Problems.map((one) => scopes.get(one)!) } : {};
+  }
+
+  #problems(): ReadonlyMap<string, NetworkProblem> {
+    const found = new Map(this.#passes.problems());
+    const scope = { Kind: "node" } as const;
+    for (const [subject, sentence] of this.#options.others?.() ?? []) {
+      found.set(subject, { sentence, scope });
+    }
+    return this.#trouble ? found.set("this node", this.#trouble) : found;
   }
 
   state(): NetworkState {
-    const nameOf = (id: string) => this.#picture.networks.get(id)?.name ?? id;
-    const { mesh, portProblems, ...figures } = this.#passes.report();
+    const { mesh, ...figures } = this.#passes.report();
+    const problems = [...this.#problems()];
     return {
       ...(mesh ? { mesh } : {}),
       networks: this.#picture.networks.size,
@@ -219,14 +245,9 @@ export class NetworkSync {
       ),
       ...figures,
       audits: figures.audits + this.#skippedAudits,
-      problems: Object.fromEntries(
-        [
-          ...[...this.#passes.results().problems].map(([id, problem]) => [nameOf(id), problem]),
-          ...portProblems,
-          ...this.#options.hardware?.problems ?? [],
-          ...this.#options.others?.() ?? [],
-          ...(this.#trouble === undefined ? [] : [["this node", this.#trouble] as const]),
-        ],
+      problems: Object.fromEntries(problems.map(([subject, { sentence }]) => [subject, sentence])),
+      missing: Object.fromEntries(
+        problems.flatMap(([subject, { missing }]) => missing ? [[subject, missing.program]] : []),
       ),
     };
   }
@@ -301,7 +322,7 @@ export class NetworkSync {
           const trouble = messageOf(error);
           // Log a problem once, not at each attempt, because it may last until an administrator
           // solves it.
-          if (trouble !== this.#trouble) {
+          if (trouble !== this.#trouble?.sentence) {
             logger.log(
               "warn",
               "the overlay networks of this node could not be brought up to date",
@@ -310,7 +331,8 @@ export class NetworkSync {
               },
             );
           }
-          this.#trouble = trouble;
+          const missing = error instanceof MissingProgram ? error : undefined;
+          this.#trouble = { sentence: trouble, scope: { Kind: "node" }, missing };
         }
         this.#waiters.look();
         this.#watchPeers();
@@ -336,8 +358,7 @@ export class NetworkSync {
 
   /** Whether the pass that is due is only an audit, and one that can find nothing. */
   #skipsAudit(): boolean {
-    const hasProblems = () => Object.keys(this.state().problems).length > 0;
-    if (this.#changed || this.#passes.observed === undefined || hasProblems()) {
+    if (this.#changed || this.#passes.observed === undefined || this.#problems().size > 0) {
       this.#need.reset();
       return false;
     }

@@ -1,5 +1,6 @@
 import { deepStrictEqual, match, rejects, strictEqual } from "node:assert/strict";
 import { sleep } from "../../base/clock.ts";
+import { MissingProgram } from "../../base/installed.ts";
 import { assume } from "../../core/network/operations.ts";
 import { desiredState } from "../../core/network/desired.ts";
 import { applyToPicture, EMPTY_PICTURE } from "../../core/network/picture.ts";
@@ -370,6 +371,7 @@ Deno.test("network sync: port 53 stays with the name server, and the part that i
     sync.state().problems["tcp/53"]!,
     /^port 53\/tcp of service pihole is not answered over IPv6 on this node: the name server/,
   );
+  deepStrictEqual(sync.described().Scopes, [{ Kind: "ipv6", Port: "53/tcp", Service: "pihole" }]);
   await end();
 });
 
@@ -382,8 +384,28 @@ Deno.test("network sync: if two services publish the same port, the newer one is
   }));
   await clock.settle();
   deepStrictEqual(Object.keys(sync.state().problems), ["tcp/8080 of young", "udp/8080 of young"]);
+  deepStrictEqual(sync.described().Scopes?.[0], {
+    Kind: "port",
+    Port: "8080/tcp",
+    Service: "young",
+  });
   // One service's port conflict does not prevent another service's tasks from running on this node.
   strictEqual(await sync.ready("net", "back", new AbortController().signal, "s1"), "10.0.0.2");
+  await end();
+});
+
+Deno.test("network sync: a missing program is named, and is one problem however much it breaks", async () => {
+  const { sync, clock, host, end } = setUp();
+  const error = new MissingProgram("iptables");
+  host.openMesh = () => Promise.reject(error);
+  sync.apply(publishing());
+  await clock.settle();
+  deepStrictEqual(sync.described(), { Problems: [error.message], Scopes: [{ Kind: "mesh" }] });
+  host.observe = () => Promise.reject(error);
+  await clock.advance(10_000);
+  deepStrictEqual(sync.state().missing, { back: "iptables", "this node": "iptables" });
+  deepStrictEqual(sync.described(), { Problems: [error.message], Scopes: [{ Kind: "node" }] });
+  deepStrictEqual(sync.described(error.message), {});
   await end();
 });
 
@@ -406,6 +428,7 @@ Deno.test("network sync: the problem of the last network ends with it, also if n
   sync.apply(ASSIGNED);
   await clock.settle();
   deepStrictEqual(Object.keys(sync.state().problems), ["back"]);
+  deepStrictEqual(sync.described().Scopes, [{ Kind: "none" }]);
   // A reload of the firewall deletes the rules.
   host.change({ ...host.state(), ruleset: "" });
   sync.apply({ ...ASSIGNED, update: [] });

@@ -1,6 +1,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { FleetError } from "../../base/errors.ts";
 import type { Picture } from "../../core/network/picture.ts";
+import type { NetworkProblem } from "../../model/network_problem.ts";
 import type { PublishedPort } from "../../model/session.ts";
 
 /**
@@ -29,7 +30,7 @@ export interface PassState {
   /** True if the last network sync pass checked this port for a conflict with another program. */
   readonly hasLooked: (port: PublishedPort) => boolean;
   /** Messages about published ports that are in use already, by `protocol/port`. */
-  readonly takenPorts: ReadonlyMap<string, string>;
+  readonly takenPorts: ReadonlyMap<string, NetworkProblem>;
   /** Ports that are still in use by tasks which are being replaced. */
   readonly passingPorts: ReadonlySet<string>;
 }
@@ -117,7 +118,7 @@ export class NetworkWaiters {
     const { takenPorts, passingPorts } = this.#state();
     for (const { protocol, published } of ports) {
       const key = `${protocol}/${published}`;
-      const problem = takenPorts.get(key);
+      const problem = takenPorts.get(key)?.sentence;
       if (passingPorts.has(key)) continue;
       if (problem !== undefined) throw new FleetError("unavailable", problem);
     }

@@ -10,7 +10,7 @@ import { renewEveryMs } from "../../core/data/lease.ts";
 import { decode } from "../../model/json.ts";
 import { LeaseTerms } from "../../model/lease.ts";
 import type { LeaseState } from "../../model/lease.ts";
-import { saysRemoved } from "../../model/node_removal.ts";
+import { saysRemoved } from "../../model/old_sentences.ts";
 import type { Task } from "../../model/task.ts";
 import { dataNames, dataTitle, overlaps } from "../../model/task_data.ts";
 import { HeldLease } from "./held_lease.ts";

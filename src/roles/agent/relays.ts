@@ -1,5 +1,6 @@
 import { NAME_PORT, relayedKey, relayedPorts } from "../../core/network/relay/relayed_ports.ts";
 import type { RelayedPort } from "../../core/network/relay/relayed_ports.ts";
+import { type NetworkProblem, portProblem } from "../../model/network_problem.ts";
 import type { TakenLook } from "./taken_ports.ts";
 
 /**
@@ -18,33 +19,32 @@ export interface PortRelay {
 export type PortRelays = Readonly<Record<RelayedPort["protocol"], PortRelay>>;
 
 /**
- * Serves the published ports that the agent relays in userspace. Returns an error message for each
+ * Serves the published ports that the agent relays in userspace. Returns a problem for each
  * port that cannot be served, keyed by `protocol/port`. The node should still accept tasks despite
  * these errors, because other nodes would run into the same errors.
  */
 export function relayAll(
   relays: PortRelays,
   { free, problems }: TakenLook,
-): ReadonlyMap<string, string> {
+): ReadonlyMap<string, NetworkProblem> {
   const ports = relayedPorts(free);
   const failures = new Map<string, string>();
   for (const protocol of Object.keys(relays) as (keyof PortRelays)[]) {
     const served = ports.filter((port) => port.protocol === protocol && !isNames(port));
     for (const [key, reason] of relays[protocol].serve(served)) failures.set(key, reason);
   }
-  const found = new Map<string, string>();
+  const found = new Map<string, NetworkProblem>();
   for (const port of ports) {
     const key = relayedKey(port);
     const reason = isNames(port)
       ? "the name server of the node's networks listens there"
       : failures.get(key);
     if (reason === undefined || problems.has(key)) continue;
-    const { protocol, published, service, header } = port;
-    const how = header ? "with the PROXY protocol" : "over IPv6";
-    found.set(
-      key,
-      `port ${published}/${protocol} of service ${service} is not answered ${how} on this node: ${reason}`,
-    );
+    const [how, kind] = port.header
+      ? ["with the PROXY protocol", "port"] as const
+      : ["over IPv6", "ipv6"] as const;
+    const what = `is not answered ${how} on this node: ${reason}`;
+    found.set(key, portProblem(port, port.service, what, kind));
   }
   return found;
 }

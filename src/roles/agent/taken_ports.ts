@@ -1,4 +1,5 @@
 import type { PublishedServer } from "../../core/network/balancing/balancer.ts";
+import { type NetworkProblem, portProblem } from "../../model/network_problem.ts";
 
 type Port = {
   readonly protocol: "tcp" | "udp" | "sctp";
@@ -10,8 +11,8 @@ type Port = {
 export interface TakenLook {
   /** Ports that the mesh may serve. */
   readonly free: readonly PublishedServer[];
-  /** Messages about the ports on which another program listens, by `protocol/port`. */
-  readonly problems: ReadonlyMap<string, string>;
+  /** The ports on which another program listens, by `protocol/port`. */
+  readonly problems: ReadonlyMap<string, NetworkProblem>;
   /**
    * The keys of {@link problems} whose port is held by a task on this node, in host mode. That task
    * is being replaced, so the port will be free soon.
@@ -71,23 +72,18 @@ export class TakenPorts {
       this.#known = asked;
     }
     this.#looked = new Set(published.map(keyOf));
-    const problems = new Map<string, string>();
+    const problems = new Map<string, NetworkProblem>();
     const free = published.filter((server) => {
       const key = keyOf(server);
       const user = this.#found.get(key);
       if (user === undefined) return true;
-      const what = `port ${server.published}/${server.protocol} of service ${server.name}`;
       const held = this.#held.has(key);
-      if (this.#passing.has(key) && !held) {
-        problems.set(key, `${what} is still published by another task on this node (mode=host)`);
-        return false;
-      }
-      problems.set(
-        key,
-        held
-          ? `${what} is answered by the mesh, so ${user} on this node, which listens there, is not reached`
-          : `${what} is in use by ${user} on this node: end that, or publish another port`,
-      );
+      const what = held
+        ? `is answered by the mesh, so ${user} on this node, which listens there, is not reached`
+        : this.#passing.has(key)
+        ? "is still published by another task on this node (mode=host)"
+        : `is in use by ${user} on this node: end that, or publish another port`;
+      problems.set(key, portProblem(server, server.name, what));
       return held;
     });
     this.#held = new Set(free.map(keyOf));

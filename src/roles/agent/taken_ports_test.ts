@@ -14,7 +14,11 @@ Deno.test("a port that a program listens at is left to the program, which is nam
   const taken = new TakenPorts(() => Promise.resolve(new Map([["tcp/22", "sshd (pid 7)"]])));
   const { free, problems } = await taken.look([port(22), port(8080)], false);
   assert.deepEqual(free.map(({ published }) => published), [8080]);
-  assert.match(problems.get("tcp/22")!, /port 22\/tcp of service web is in use by sshd \(pid 7\)/);
+  assert.deepEqual(problems.get("tcp/22")!.scope, { Kind: "port", Port: "22/tcp", Service: "web" });
+  assert.match(
+    problems.get("tcp/22")!.sentence,
+    /port 22\/tcp of service web is in use by sshd \(pid 7\)/,
+  );
 });
 
 Deno.test("a port that the mesh already serves stays with the mesh when a program starts to listen there", async () => {
@@ -24,7 +28,7 @@ Deno.test("a port that the mesh already serves stays with the mesh when a progra
   users.set("tcp/8080", "nginx (pid 9)");
   const { free, problems } = await taken.look([port(8080)], true);
   assert.equal(free.length, 1);
-  assert.match(problems.get("tcp/8080")!, /answered by the mesh, so nginx \(pid 9\)/);
+  assert.match(problems.get("tcp/8080")!.sentence, /answered by the mesh, so nginx \(pid 9\)/);
 });
 
 Deno.test("a port becomes free at the next audit after the program has ended", async () => {

@@ -1,4 +1,4 @@
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { FleetError, messageOf, suspectOf } from "../../base/errors.ts";
 import { isTemporary } from "../../base/retry.ts";
 import type { RpcCaller, RpcDialer } from "../../model/rpc.ts";
 
@@ -27,7 +27,7 @@ export async function findLeader<T>(
   { throwsRefusal = false, ...limits }: LeaderSearch,
   use: (leader: RpcCaller) => T | Promise<T>,
 ): Promise<T> {
-  const failures: string[] = [];
+  const failures: unknown[] = [];
   /** Managers that are skipped, because an attempt to connect to or through them has failed. */
   const failed = new Set<string>();
   let refusal: FleetError | undefined;
@@ -47,11 +47,13 @@ export async function findLeader<T>(
         // because it now belongs to another cluster.
         refusal ??= error;
       }
-      failures.push(messageOf(error));
+      failures.push(error);
     }
   }
   if (throwsRefusal && refusal) throw refusal;
-  throw new FleetError("unavailable", failures.join("; ") || "no manager is known");
+  throw new FleetError("unavailable", failures.map(messageOf).join("; ") || "no manager is known", {
+    suspect: failures.map(suspectOf).find(Boolean),
+  });
 }
 
 /**

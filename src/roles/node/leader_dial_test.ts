@@ -33,6 +33,15 @@ Deno.test("if no manager can be trusted, the error says so", async () => {
   await assert.rejects(callLeader(managers, ["m2:2377", "m1:2377"], "node.leave", {}), FOREIGN);
 });
 
+Deno.test("a failed search keeps the suspect of a manager's failure", async () => {
+  const early = new FleetError("forbidden", "refused", { suspect: "clock" });
+  const managers = dialer({ "m2:2377": FOREIGN, "m1:2377": early }, () => Promise.resolve());
+  await assert.rejects(findLeader(managers, ["m2:2377", "m1:2377"], {}, () => {}), {
+    kind: "unavailable",
+    suspect: "clock",
+  });
+});
+
 Deno.test("a refusal by the leader is final", async () => {
   let asked = 0;
   const managers = dialer({}, () => {

@@ -1,6 +1,7 @@
 import type { Context } from "hono";
 import { nodeName } from "../../../model/node.ts";
 import type { Node } from "../../../model/node.ts";
+import { scopeOfSentence } from "../../../model/old_sentences.ts";
 import { sourceOf } from "../../../model/port_source.ts";
 import { modeOf, replicasOf } from "../../../model/service.ts";
 import type { Service } from "../../../model/service.ts";
@@ -140,6 +141,8 @@ interface Verdict {
   /** False if the user needs to fix something. */
   readonly OK: boolean;
   readonly Reason: string;
+  /** Set if `Reason` says no more than `State` and the protocol do. */
+  readonly Routine?: true;
 }
 
 function verdict(State: Outcome, Reason = ""): Verdict {
@@ -155,7 +158,7 @@ async function look(
   const { published, protocol, service } = port;
   const address = node.Status.Addr ?? "";
   if (node.Status.State !== "ready") return verdict("failed", `the node is ${node.Status.State}`);
-  const { ofPort, ofNode } = toldBy(node, port, ingress);
+  const { ofPort, isIpv6Only, ofNode } = toldBy(node, port, ingress);
   if (port.servedBy.size === 0) {
     return port.wanted
       ? verdict("failed", `no task of ${service} runs`)
@@ -176,8 +179,9 @@ async function look(
   // Only TCP ports are probed, because a missing reply to a datagram does not prove that a port is
   // broken. For other protocols, rely on the problems that the node itself reports.
   if (protocol !== "tcp") {
-    if (told && (told !== ofPort || !isIpv6Only(told))) return verdict("failed", told);
-    return verdict("untried", told ?? `${protocol}: no problem is known; not tried`);
+    if (told && !isIpv6Only) return verdict("failed", told);
+    if (told) return verdict("untried", told);
+    return { ...verdict("untried", `${protocol}: no problem is known; not tried`), Routine: true };
   }
   const result = await probe(
     !port.addresses && tunnelAddressOf(node) || address,
@@ -186,9 +190,7 @@ async function look(
   );
   if (result === "open") {
     // This test uses IPv4, so a problem that only affects IPv6 does not make it fail.
-    return ofPort === undefined || isIpv6Only(ofPort)
-      ? verdict("open", ofPort)
-      : verdict("failed", ofPort);
+    return ofPort === undefined || isIpv6Only ? verdict("open", ofPort) : verdict("failed", ofPort);
   }
   if (told) return verdict("failed", told);
   if (result === "silent") {
@@ -204,8 +206,6 @@ async function look(
   );
 }
 
-const isIpv6Only = (told: string) => told.includes(" over IPv6 ");
-
 /**
  * Returns the problems that the node reports for a published port. `ofPort` is a problem with this
  * port alone. `ofNode` is a problem with the routing mesh's network or with the whole node, and so
@@ -216,15 +216,18 @@ function toldBy(
   { published, protocol, service }: PublishedPort,
   ingress: string,
 ) {
-  const problems = Description?.Overlay?.Problems ?? [];
-  const ofNetwork = problems.find((problem) =>
-    problem.startsWith(`network ${ingress}:`) || problem.startsWith(`network ${ingress} `)
+  const { Problem, Problems = [], Scopes } = Description?.Overlay ?? {};
+  const problems = Problems.map((sentence, i) => ({
+    sentence,
+    ...Scopes?.[i] ?? scopeOfSentence(sentence, ingress),
+  }));
+  const own = problems.find(({ Port, Service }) =>
+    Port === `${published}/${protocol}` && Service === service
   );
+  const of = (kind: "mesh" | "node") => problems.find(({ Kind }) => Kind === kind)?.sentence;
   return {
-    ofPort: problems.find((problem) =>
-      problem.startsWith(`port ${published}/${protocol} of service ${service} `)
-    ),
-    ofNode: ofNetwork ?? problems.find((problem) => !/^(port \d|network )/.test(problem)) ??
-      Description?.Overlay?.Problem,
+    ofPort: own?.sentence,
+    isIpv6Only: own?.Kind === "ipv6",
+    ofNode: of("mesh") ?? of("node") ?? Problem,
   };
 }

@@ -1,26 +1,29 @@
 import assert from "node:assert/strict";
 import { Hono } from "hono";
+import type { ProblemScope } from "../../../model/network_problem.ts";
 import type { View } from "../../../model/view.ts";
 import { doctorRoutes } from "./doctor.ts";
 import type { RouteParts } from "../parts.ts";
 
-type Row = { Service: string; State: string; OK: boolean; Reason: string };
+type Row = { Service: string; State: string; OK: boolean; Reason: string; Routine?: true };
 
 /**
  * Runs the port check on a cluster of one node. The node reports `problems`, and the cluster has
- * `services`. `probed` sets the result of every connection attempt.
+ * `services`. `probed` sets the result of every connection attempt. Without `Scopes`, the node is
+ * older than 0.3.0.
  */
 async function ask(
   problems: string[],
   services: readonly { name: string; port: object; replicas?: number; tasksOn?: string[] }[],
   probed: "open" | "refused" = "refused",
+  Scopes?: readonly ProblemScope[],
 ): Promise<Record<string, Row>> {
   const tables: Record<string, readonly object[]> = {
     node: [{
       ID: "n1",
       Spec: {},
       Status: { State: "ready", Addr: "10.0.0.1" },
-      Description: { Hostname: "h1", Overlay: { Problems: problems } },
+      Description: { Hostname: "h1", Overlay: { Problems: problems, Scopes } },
     }],
     network: [{ ID: "mesh", Spec: { Name: "my-mesh", Ingress: true } }],
     service: services.map(({ name, port, replicas = 1 }) => ({
@@ -106,4 +109,18 @@ Deno.test("doctor ingress: an idle port needs no action, and UDP is not tried", 
     ["local", "idle", true],
     ["udp", "untried", true],
   ]);
+  assert.deepEqual([found.udp!.Routine, found.none!.Routine], [true, undefined]);
+});
+
+Deno.test("doctor ingress: the scope of a problem decides, whatever its sentence", async () => {
+  const said = async (probed: "open" | "refused", ...scopes: ProblemScope[]) => {
+    const found = await ask(scopes.map(({ Kind }) => Kind), [web], probed, scopes);
+    return `${found.web!.State} ${found.web!.Reason}`;
+  };
+  const own = { Port: "8080/tcp", Service: "web" };
+  assert.equal(await said("open", { Kind: "port", ...own }), "failed port");
+  assert.equal(await said("open", { Kind: "ipv6", ...own }), "open ipv6");
+  assert.equal(await said("open", { Kind: "port", ...own, Service: "web2" }), "open ");
+  assert.equal(await said("refused", { Kind: "node" }, { Kind: "mesh" }), "failed mesh");
+  assert.equal(await said("refused", { Kind: "none" }, { Kind: "node" }), "failed node");
 });

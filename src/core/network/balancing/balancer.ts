@@ -1,4 +1,5 @@
 import { compareText } from "../../../base/compare_text.ts";
+import { type NetworkProblem, portProblem } from "../../../model/network_problem.ts";
 import type { DesiredNetwork } from "../desired_network.ts";
 import type { Picture } from "../picture.ts";
 
@@ -104,7 +105,7 @@ interface PortOwners {
    * Messages that explain why a service did not get its port. Keys have the form
    * `<protocol>/<port> of <name>`.
    */
-  readonly clashes: ReadonlyMap<string, string>;
+  readonly clashes: ReadonlyMap<string, NetworkProblem>;
 }
 
 /**
@@ -114,7 +115,7 @@ interface PortOwners {
  */
 export function portOwners({ services }: Picture): PortOwners {
   const owners = new Map<string, string>();
-  const clashes = new Map<string, string>();
+  const clashes = new Map<string, NetworkProblem>();
   const byAge = [...services].filter(([, { ports = [] }]) => ports.length > 0).sort((a, b) =>
     compareText(a[1].since ?? "", b[1].since ?? "") || compareText(a[0], b[0])
   );
@@ -126,9 +127,13 @@ export function portOwners({ services }: Picture): PortOwners {
       else if (owner !== id) {
         clashes.set(
           `${key} of ${name}`,
-          `port ${published}/${protocol} of service ${name} is not answered: service ${
-            services.get(owner)!.name
-          }, which is older, publishes it too; publish another one`,
+          portProblem(
+            { protocol, published },
+            name,
+            `is not answered: service ${
+              services.get(owner)!.name
+            }, which is older, publishes it too; publish another one`,
+          ),
         );
       }
     }

@@ -1,0 +1,32 @@
+import { obj, oneOf, opt, str } from "./json.ts";
+import type { Infer } from "./json.ts";
+
+/** Maximum number of network problems that a node can report. */
+export const MAX_PROBLEMS = 16;
+
+/** Which published ports a problem of a node's networks affects. */
+export const ProblemScope = obj({
+  /** `mesh` and `node` affect all ports, `port` affects one, and `ipv6` affects one over IPv6. */
+  Kind: oneOf(["mesh", "node", "port", "ipv6", "none"]),
+  /** As in `8080/tcp`. */
+  Port: opt(str),
+  Service: opt(str),
+});
+export type ProblemScope = Infer<typeof ProblemScope>;
+
+export interface NetworkProblem {
+  readonly sentence: string;
+  readonly scope: ProblemScope;
+  /** The cause, if it is a program that is not installed. */
+  readonly missing?: { readonly program: string; readonly message: string } | undefined;
+}
+
+export function portProblem(
+  { protocol, published }: { readonly protocol: string; readonly published: number },
+  Service: string,
+  what: string,
+  Kind: "port" | "ipv6" = "port",
+): NetworkProblem {
+  const Port = `${published}/${protocol}`;
+  return { sentence: `port ${Port} of service ${Service} ${what}`, scope: { Kind, Port, Service } };
+}
