@@ -29,15 +29,30 @@ export type ErrorKind =
   /** Anything else: 500. */
   | "internal";
 
+/** What code needs to know beyond a failure's kind. Nodes of 0.2.0 and older send no facts. */
+export interface ErrorFacts {
+  /** This manager's disk has no space for the log. */
+  readonly isLogFull?: boolean;
+  /** The last pass of a copy took longer than containers may stay frozen. */
+  readonly isFrozenTooLong?: boolean;
+  /** The host name of the machine that has locked the backup repository. */
+  readonly lockHolder?: string | undefined;
+}
+
 /** An expected failure; its message is one sentence for the user. */
 export class FleetError extends Error {
   override readonly name = "FleetError";
   readonly kind: ErrorKind;
-  constructor(kind: ErrorKind, message: string, options?: { cause?: unknown }) {
+  readonly facts: ErrorFacts;
+  constructor(kind: ErrorKind, message: string, options?: { cause?: unknown; facts?: ErrorFacts }) {
     super(message, options);
     this.kind = kind;
+    this.facts = options?.facts ?? {};
   }
 }
+
+export const factsOf = (error: unknown): ErrorFacts =>
+  error instanceof FleetError ? error.facts : {};
 
 /**
  * The kind of a caught value; `internal` for anything but a `FleetError`, an abort or a timeout.

@@ -198,9 +198,6 @@ export type NodeData = Infer<typeof NodeData>;
 /** How long the source of a move keeps its old data aside. */
 export const MOVED_KEPT_MS = 7 * 24 * 60 * 60_000;
 
-/** A node's error if the last pass of a copy takes longer than containers may stay frozen. */
-export const FROZEN_TOO_LONG = "the containers were frozen for the longest time allowed";
-
 /** How often a node tells the leader the fingerprint of its volumes. */
 export const VOLUME_NEWS_MS = 60_000;
 

@@ -1,5 +1,5 @@
-import { FleetError, kindOf, messageOf } from "../errors.ts";
-import type { ErrorKind } from "../errors.ts";
+import { factsOf, FleetError, kindOf, messageOf } from "../errors.ts";
+import type { ErrorFacts, ErrorKind } from "../errors.ts";
 import { LineSplitter } from "../lines.ts";
 import type { HttpAnswer } from "./answer.ts";
 
@@ -11,6 +11,7 @@ interface Line {
   readonly Result?: unknown;
   readonly Problem?: string;
   readonly Kind?: ErrorKind;
+  readonly Facts?: ErrorFacts;
 }
 
 /**
@@ -36,7 +37,8 @@ export function resultLines(
       };
       await work((Progress) => send({ Progress }), reader.signal).then(
         (result) => send({ Result: result ?? null }),
-        (error: unknown) => send({ Problem: messageOf(error), Kind: kindOf(error) }),
+        (error: unknown) =>
+          send({ Problem: messageOf(error), Kind: kindOf(error), Facts: factsOf(error) }),
       );
       if (isOpen && !reader.signal.aborted) controller.close();
     },
@@ -59,10 +61,10 @@ export async function resultOf<T>(
   });
   for await (const bytes of body) {
     for (const line of lines.take(bytes)) {
-      const { Progress, Problem, Kind, Result } = JSON.parse(line) as Line;
+      const { Progress, Problem, Kind, Facts = {}, Result } = JSON.parse(line) as Line;
       if (Progress !== undefined) onProgress(Progress);
       else if (Problem === undefined) return Result as T;
-      else throw new FleetError(Kind ?? "unavailable", Problem);
+      else throw new FleetError(Kind ?? "unavailable", Problem, { facts: Facts });
     }
   }
   throw new FleetError("unavailable", "the node ended before it answered");

@@ -59,12 +59,12 @@ export class LeaderCalls {
       return await connection.caller.call(route, body, signal ? { signal } : {});
     } catch (error) {
       if (connection.lost || error === connection.caller.closed.reason) {
-        throw unknownOutcome(LEADER_GONE, error);
+        throw unknownOutcome(LEADER_GONE, { cause: error });
       }
       // If `signal` is aborted, the caller's own time limit has expired. Otherwise the leader
       // failed to respond in time.
       if (kindOf(error) === "timeout" && !signal?.aborted) {
-        throw unknownOutcome(LEADER_SILENT, error);
+        throw unknownOutcome(LEADER_SILENT, { cause: error });
       }
       throw error;
     }

@@ -110,6 +110,7 @@ interface Pending {
 const MAX_PENDING = 4_096;
 /** Interval between retries of a write while the disk is full. */
 const DISK_RETRY_MS = 1_000;
+const LOG_FULL = { facts: { isLogFull: true } };
 
 /**
  * Runs one raft node: feeds it ticks and messages, persists its log entries and hard state, sends
@@ -265,6 +266,7 @@ export class RaftRunner implements Proposer {
         new FleetError(
           "unavailable",
           "no space left for the log: free some space; the change was not made",
+          LOG_FULL,
         ),
       );
     }
@@ -400,7 +402,7 @@ export class RaftRunner implements Proposer {
       this.#ticker.enabled = false;
       // Fail the pending proposals, although they may still be committed: other members may already
       // have the entries, and this log will store them once there is room.
-      this.#failAll("this manager's disk has no space left for the log: free some space");
+      this.#failAll("this manager's disk has no space left for the log: free some space", LOG_FULL);
       this.#options.clock.after(DISK_RETRY_MS, () => this.#work());
       return false;
     }
@@ -444,8 +446,8 @@ export class RaftRunner implements Proposer {
     else pending.reject(lostLeadership());
   }
 
-  #failAll(why: string): void {
-    const error = unknownOutcome(why);
+  #failAll(...why: Parameters<typeof unknownOutcome>): void {
+    const error = unknownOutcome(...why);
     for (const pending of this.#pending.values()) pending.reject(error);
     this.#pending.clear();
     this.#reads.failAll(error);

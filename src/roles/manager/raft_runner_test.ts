@@ -124,8 +124,10 @@ Deno.test("on a full disk proposals are refused, decided ones are kept, and writ
   await assert.rejects(runner.propose(bytes("two")), {
     kind: "unavailable",
     message: /no space left .*; nobody knows yet whether the change was made: "fleet audit"/,
+    facts: { isLogFull: true },
   });
   await assert.rejects(runner.propose(bytes("three")), {
+    facts: { isLogFull: true },
     kind: "unavailable",
     message: /no space left .* the change was not made/,
   });

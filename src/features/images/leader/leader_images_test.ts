@@ -129,10 +129,11 @@ Deno.test("a layer that a node has does not wait for an image from elsewhere tha
 });
 
 Deno.test("a push names the leader if the leader's disk is full", async () => {
-  const { ask } = world(["m2"], new FleetError("unavailable", "no space left for the log"));
+  const facts = { isLogFull: true };
+  const { ask } = world(["m2"], new FleetError("unavailable", "the log is full", { facts }));
   await assert.rejects(ask("m2", { ask: "put", image: IMAGE }), {
     kind: "unavailable",
-    message: "the disk of m1 is full: no space left for the log",
+    message: "the disk of m1 is full: the log is full",
   });
 });
 

@@ -298,7 +298,10 @@ test("locks of killed runs are removed, and those of living ones stay", () =>
     const tidying = { keep: { Last: 1 }, prune: false, hosts: [] };
     await assert.rejects(
       backups.tidy(backup, tidying, signal),
-      /another run uses the repository: .*lost-node/,
+      {
+        message: /another run uses the repository: .*lost-node/,
+        facts: { lockHolder: "lost-node" },
+      },
     );
     const later = Date.now() + HOUR_MS / 4;
     await backups.clearLocks(access, ["lost-node"], later, signal);

@@ -3,7 +3,6 @@ import { close } from "../../../base/duplex.ts";
 import { FleetError } from "../../../base/errors.ts";
 import { decode } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
-import { FROZEN_TOO_LONG } from "../../../model/volume.ts";
 import type { Channel } from "./channel.ts";
 import { connectWithTicket } from "./door.ts";
 import { exists, removeTree } from "./folders.ts";
@@ -122,6 +121,8 @@ function check(message: unknown): void {
   if (!(message as { problem?: unknown } | null)?.problem) return;
   const { problem, isTooLong } = decode(Verdict, message, "the source's verdict");
   throw isTooLong
-    ? new FleetError("timeout", FROZEN_TOO_LONG)
+    ? new FleetError("timeout", "the containers were frozen for the longest time allowed", {
+      facts: { isFrozenTooLong: true },
+    })
     : new FleetError("unavailable", problem);
 }

@@ -1,7 +1,7 @@
 import { FleetError } from "../../../base/errors.ts";
 import { readLines } from "../../../base/lines.ts";
 import type { LineLimit } from "../../../base/lines.ts";
-import { LOCKED_WORDS, shownUrl } from "../model/backup_repository.ts";
+import { shownUrl } from "../model/backup_repository.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import { exposeToOomKiller } from "../../../adapters/host/oom_score.ts";
 import { ResticErrors } from "./restic_errors.ts";
@@ -132,7 +132,11 @@ export class Restic {
     const lines = text.split("\n").map((line) => line.trim()).filter((line) => line !== "");
     if (code === LOCKED || /already locked/.test(text)) {
       const holder = lines.find((line) => line.includes("locked")) ?? "";
-      return new LockedError("unavailable", `${LOCKED_WORDS}: ${holder}`);
+      // restic says `… locked by PID 12 on h1 by root …`.
+      const facts = { lockHolder: / on (\S+) by /.exec(holder)?.[1] };
+      return new LockedError("unavailable", `another run uses the repository: ${holder}`, {
+        facts,
+      });
     }
     const fatal = lines.filter((line) => line.startsWith("Fatal:"));
     const shown = (fatal.length > 0 ? fatal : lines.slice(-2)).join("; ");

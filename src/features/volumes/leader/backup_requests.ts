@@ -1,11 +1,10 @@
 import { sleep } from "../../../base/clock.ts";
 import { NS_PER_MS } from "../../../base/duration.ts";
-import { kindOf, messageOf } from "../../../base/errors.ts";
+import { factsOf, kindOf } from "../../../base/errors.ts";
 import { isTemporary, retry } from "../../../base/retry.ts";
 import { nodesForBackups } from "../core/backups.ts";
 import { dataNames } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
-import { LOCKED_WORDS } from "../model/backup_repository.ts";
 import type { KeepRules, VolumeJob } from "../../../model/volume_backup.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import { noteFailure } from "./work.ts";
@@ -54,9 +53,6 @@ export interface BackupRequest {
   readonly hosts?: readonly string[];
 }
 
-/** Extracts the host name from a lock error: `… locked by PID 12 on h1 by root …`. */
-const LOCK_HOLDER = new RegExp(`^${LOCKED_WORDS}: .* on (\\S+) by `);
-
 export const hostsOf = (view: View): string[] =>
   [...view.all("node")].flatMap(({ Description }) => Description?.Hostname ?? []);
 
@@ -99,7 +95,7 @@ export class BackupRequests {
       signal,
       () => this.#work.ask<unknown>(nodeId, what, query, signal, onBytes),
       async (error) => {
-        const [, host] = LOCK_HOLDER.exec(messageOf(error)) ?? [];
+        const host = factsOf(error).lockHolder;
         if (host !== undefined) await this.#unlock(nodeId, host, request.access, signal);
       },
     );

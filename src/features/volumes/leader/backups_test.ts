@@ -78,7 +78,7 @@ function world(Volumes: { Level?: number } = {}) {
     const body = (async function* () {
       const result = await promise;
       const line = result instanceof FleetError
-        ? { Problem: result.message, Kind: result.kind }
+        ? { Problem: result.message, Kind: result.kind, Facts: result.facts }
         : { Result: result ?? null };
       yield new TextEncoder().encode(`${JSON.stringify(line)}\n`);
     })();
@@ -172,9 +172,8 @@ Deno.test("the lock of a killed run is removed on the machine of that run, and t
   const { lead, answer, begin, volume, clock } = world();
   lead();
   await begin("a");
-  const words =
-    "another run uses the repository: repository is already locked by PID 7 on node1 by root (UID 0)";
-  await answer("backup-read", new FleetError("unavailable", words));
+  const facts = { lockHolder: "node1" };
+  await answer("backup-read", new FleetError("unavailable", "it is locked", { facts }));
   assert.deepEqual((await answer("backup-unlock")).hosts, ["node1"]);
   await clock.advance(10_000);
   await answer("backup-read", "11111111");

@@ -1,11 +1,10 @@
 import { untilBeat } from "../../../base/clock.ts";
-import { FleetError, messageOf } from "../../../base/errors.ts";
+import { factsOf, FleetError, messageOf } from "../../../base/errors.ts";
 import { dueCopies, unwantedCopies } from "../core/copies.ts";
 import type { DueCopy, UnwantedCopy } from "../core/copies.ts";
 import { nodeName } from "../../../model/node.ts";
 import { timeText } from "../../../model/meta.ts";
 import { dataTitle, isFolder } from "../../../model/task_data.ts";
-import { FROZEN_TOO_LONG } from "../../../model/volume.ts";
 import type { VolumeWork } from "./work.ts";
 
 const LOOK_EVERY_MS = 5_000;
@@ -88,7 +87,7 @@ export class VolumeCopies {
       if (signal.aborted) return;
       if (this.#failed.size >= MAX_FAILURES) this.#failed.clear();
       // Wait before the next attempt, because each attempt can freeze containers for a while.
-      const isStall = messageOf(error) === FROZEN_TOO_LONG;
+      const isStall = factsOf(error).isFrozenTooLong;
       const [leastMs, mostMs] = isStall
         ? [FIRST_STALL_RETRY_MS, STALL_RETRY_MS]
         : [FIRST_RETRY_MS, Math.max(RETRY_MS, everyMs)];

@@ -10,7 +10,8 @@ import { VolumeCopies } from "./copies.ts";
 import { VolumeWork } from "./work.ts";
 import { FEATURES } from "../../../wiring/features.ts";
 
-Deno.test("a failed copy is tried again soon, and then ever more rarely", async () => {
+/** The seconds between the attempts of a copy that always fails with `error`. */
+async function pausesAfter(error: FleetError): Promise<number[]> {
   const clock = new ManualClock();
   const store = new MemoryStore(FEATURES);
   const tx = new Transaction(store, clock.now());
@@ -25,16 +26,26 @@ Deno.test("a failed copy is tried again soon, and then ever more rarely", async 
   const attempts: number[] = [];
   const ask = () => {
     attempts.push(clock.monotonic() - beganMs);
-    return Promise.reject(new FleetError("unavailable", "the node is busy"));
+    return Promise.reject(error);
   };
   const perform = () => Promise.resolve(null as never);
   const { signal } = new AbortController();
   const work = new VolumeWork({ store, clock, logger: silentLogger, ask, perform });
   new VolumeCopies(work).start(signal);
   for (let second = 0; second < 900; second++) await clock.advance(1_000);
-  const pauses = attempts.slice(1).map((at, i) => Math.round((at - attempts[i]!) / 1_000));
+  return attempts.slice(1).map((at, i) => Math.round((at - attempts[i]!) / 1_000));
+}
+
+Deno.test("a failed copy is tried again soon, and then ever more rarely", async () => {
+  const pauses = await pausesAfter(new FleetError("unavailable", "the node is busy"));
   assert.deepEqual(pauses.slice(0, 3), [10, 20, 40]);
   assert.ok(pauses.every((pause) => pause <= 305), pauses.join());
+});
+
+Deno.test("a copy that has frozen containers for too long is not tried again soon", async () => {
+  const facts = { isFrozenTooLong: true };
+  const pauses = await pausesAfter(new FleetError("timeout", "too long", { facts }));
+  assert.ok(pauses.every((pause) => pause >= 60), pauses.join());
 });
 
 Deno.test("a node learns whether its copy of another replica's data can be replaced", async () => {

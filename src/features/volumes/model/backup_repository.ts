@@ -22,12 +22,6 @@ export const accessOf = (
   env: Env,
 });
 
-/**
- * The start of the error message for a locked repository. The rest of the message names the process
- * that holds the lock and the machine that the process runs on.
- */
-export const LOCKED_WORDS = "another run uses the repository";
-
 const MAX_VARIABLES = 50;
 /**
  * The environment variables that users may set for restic: storage credentials and proxy settings.
