@@ -35,6 +35,10 @@ export interface ErrorFacts {
   readonly isLogFull?: boolean;
   /** The last pass of a copy took longer than containers may stay frozen. */
   readonly isFrozenTooLong?: boolean;
+  /** A check could not read its snapshot. */
+  readonly isUnread?: boolean;
+  /** The node's data may not be the data of the earlier backups. */
+  readonly isOtherData?: boolean;
   /** The host name of the machine that has locked the backup repository. */
   readonly lockHolder?: string | undefined;
 }

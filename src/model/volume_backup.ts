@@ -116,6 +116,13 @@ export const JobResult = obj({
    * snapshots.
    */
   Note: opt(str),
+  /**
+   * Set for a `Problem` or `Note` that has its own advice. Needs level 3.
+   * - `unread`: a check could not read the snapshot.
+   * - `other-data`: a scheduled backup refused data that may not be what was backed up before.
+   * - `snapshots-stay`: only the removal of old snapshots failed, as in an append-only repository.
+   */
+  Reason: opt(oneOf(["unread", "other-data", "snapshots-stay"])),
 });
 export type JobResult = Infer<typeof JobResult>;
 

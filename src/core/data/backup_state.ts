@@ -45,13 +45,18 @@ export function nextBackupMs({ BackupPlan: plan }: Volume, afterMs: number): num
   return cronRule(plan.Schedule, plan.Zone ?? "UTC").next(afterMs);
 }
 
+/**
+ * The volume's last backup if it has failed, or else a failed last backup of one node's data.
+ * `LastBackup` is the most recent across all nodes, so its success can hide another node's failure.
+ */
+export const failedBackup = ({ LastBackup, Places }: Volume): JobResult | undefined =>
+  [LastBackup, ...Places.map(({ Backup }) => Backup)].find((one) => one?.Problem !== undefined);
+
 /** Why the volume's backup has failed or is overdue; undefined if there is no problem. */
 export function backupTrouble(volume: Volume, nowMs: number): string | undefined {
-  const { BackupPlan: plan, LastBackup, Job, Places } = volume;
+  const { BackupPlan: plan, LastBackup, Job } = volume;
   if (LastBackup?.Problem !== undefined) return `the last backup failed: ${LastBackup.Problem}`;
-  // `LastBackup` is only the most recent backup across all nodes. Its success can hide an earlier
-  // failure on another node.
-  const failed = Places.find(({ Backup }) => Backup?.Problem !== undefined)?.Backup;
+  const failed = failedBackup(volume);
   if (failed) return `the last backup of one node's data failed: ${failed.Problem}`;
   if (!plan || (Job?.Kind === "backup" && Job.Phase !== "wait")) return undefined;
   const due = nextBackupMs(volume, timeMs(goodBackup(volume)?.At ?? plan.Since));

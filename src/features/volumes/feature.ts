@@ -15,7 +15,7 @@ import { restoreRoutes } from "./routes/restores.ts";
 
 export const volumes: Feature<OwnVolumes> = {
   name: "volumes",
-  level: 2,
+  level: 3,
   problems,
   figures,
   tables: { volume: Volume },

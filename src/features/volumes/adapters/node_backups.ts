@@ -381,6 +381,7 @@ export class NodeBackups {
       throw new FleetError(
         kindOf(error),
         `snapshot ${snapshot} cannot be read: ${messageOf(error)}`,
+        { facts: { isUnread: true } },
       );
     }
   }

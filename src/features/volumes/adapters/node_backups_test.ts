@@ -155,6 +155,11 @@ test("a volume is restored as it was at the moment of the backup", () =>
     let read = 0;
     await backups.check(access, found[0]!.ID, (count) => read += count, signal);
     assert.ok(read > 1_000);
+    await assert.rejects(backups.check(access, "00000000", () => {}, signal), {
+      // A manager of 0.2.0, and `reasonBeforeLevel3`, recognise this sentence.
+      message: /^snapshot 00000000 cannot be read/,
+      facts: { isUnread: true },
+    });
 
     await backups.fetch(access, "db_data", found[0]!.ID, signal);
     await assert.rejects(

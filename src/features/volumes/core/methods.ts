@@ -142,7 +142,12 @@ interface Methods {
     result: boolean;
   };
   "volume.job-ended": {
-    args: { name: string; id: string; result: Partial<JobResult> };
+    args: {
+      name: string;
+      id: string;
+      result: Partial<Omit<JobResult, "Reason">>;
+      reason?: JobResult["Reason"];
+    };
     result: null;
   };
   "volume.cancel-job": { args: { name: string }; result: null };

@@ -1,5 +1,6 @@
 import type { Volume } from "../../../model/volume.ts";
 import type { ListedVolume } from "../model/volume_list.ts";
+import { reasonOf } from "./job_reasons.ts";
 import { listVolumes, tasksWith } from "./listing.ts";
 import { dataFlaw } from "../../../core/data/reasons.ts";
 import { shellWord } from "../../../base/shell_words.ts";
@@ -9,7 +10,7 @@ import { timeMs } from "../../../model/meta.ts";
 import type { View } from "../../../model/view.ts";
 import { clusterOf } from "../../../model/view.ts";
 import { dataTitle } from "../../../model/task_data.ts";
-import { backupTrouble, goodBackup } from "../../../core/data/backup_state.ts";
+import { backupTrouble, failedBackup, goodBackup } from "../../../core/data/backup_state.ts";
 import type { Figure } from "../../../model/figure.ts";
 import { action, fine } from "../../../model/problem.ts";
 import type { Check, Problem } from "../../../model/problem.ts";
@@ -18,8 +19,6 @@ import type { Check, Problem } from "../../../model/problem.ts";
 const LATE = 2;
 /** Limit for the number of volumes with their own time series. */
 const MAX_SERIES = 2_000;
-/** Begins the one note of a backup that can be intended: the repository may be append-only. */
-export const SNAPSHOTS_STAY = "old snapshots stay";
 
 export function* problems(view: View, nowMs: number): Iterable<Check> {
   const rows = listVolumes(view, nowMs);
@@ -91,13 +90,12 @@ function* ofLease(view: View, { Name, Node, NodeID, CopyPlan }: ListedVolume): I
 
 /** Only a good check ends this problem, because newer snapshots can share the damaged data. */
 function ofCheck(view: View, { ID, LastCheck }: Volume): Problem | undefined {
-  const why = LastCheck?.Problem ?? "";
-  if (!/^snapshot \w+ cannot be read/.test(why) || !clusterOf(view)?.BackupRepository) return;
+  if (reasonOf(LastCheck) !== "unread" || !clusterOf(view)?.BackupRepository) return;
   return {
     ...about(ID, "check"),
     Kind: "volume-backup",
     Title: "A backup cannot be read",
-    Sentence: `the last check failed: ${why}`,
+    Sentence: `the last check failed: ${LastCheck!.Problem}`,
   };
 }
 
@@ -108,12 +106,15 @@ function ofBackup(view: View, volume: Volume, nowMs: number): Problem | undefine
   const Sentence = trouble ?? volume.LastBackup?.Note;
   if (Sentence === undefined) return undefined;
   // A backup by hand would make data that began empty the newest snapshot.
-  const own = about(volume.ID, Sentence.includes("fleet volume restore") ? "snapshots" : "backup");
+  const own = about(
+    volume.ID,
+    reasonOf(failedBackup(volume)) === "other-data" ? "snapshots" : "backup",
+  );
   return {
     ...own,
     ...(trouble ? {} : { Title: "A step of a backup failed" }),
     Kind: "volume-backup",
-    Severity: Sentence.startsWith(SNAPSHOTS_STAY) ? "notice" : "warning",
+    Severity: !trouble && volume.LastBackup?.Reason === "snapshots-stay" ? "notice" : "warning",
     Sentence,
   };
 }

@@ -58,13 +58,24 @@ Deno.test("a backup that a check could not read is a problem, even after a newer
     "warning volume-backup: the last check failed: snapshot 1a cannot be read: damaged",
   ]);
   assert.deepEqual([after().said, after("it was cancelled").said], [[], []]);
+  const LastCheck = { At: ago(600), Problem: "in other words", Reason: "unread" };
+  assert.deepEqual(withBackup({ LastCheck }).ways, ["fleet volume check db"]);
+});
+
+Deno.test("nobody is told to back up data that may have begun empty", () => {
+  const refused = { ...SAVED, Problem: "in other words", Reason: "other-data" };
+  const before = { ...SAVED, Problem: "the data may be other: fleet volume restore db restores" };
+  const Places = [{ NodeID: "2", Backup: refused }];
+  for (const state of [{ LastBackup: refused }, { LastBackup: before }, { Places }]) {
+    assert.deepEqual(withBackup(state).ways, ["fleet volume snapshots db"]);
+  }
 });
 
 Deno.test("a failed command after a backup is a warning, and snapshots that stay are a notice", () => {
-  const severity = (Note: string) =>
-    withBackup({ LastBackup: { ...SAVED, Note } }).problems[0]!.Severity;
+  const severity = (Note: string, Reason?: string) =>
+    withBackup({ LastBackup: { ...SAVED, Note, Reason } }).problems[0]!.Severity;
   assert.equal(severity('the command "occ" in container app ended with code 1'), "warning");
-  assert.equal(severity("old snapshots stay: 403"), "notice");
+  assert.equal(severity("403", "snapshots-stay"), "notice");
 });
 
 Deno.test("a copy that cannot take over as planned is a problem, unless a witness is just off", () => {

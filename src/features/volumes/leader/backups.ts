@@ -1,5 +1,5 @@
 import { sleep, untilBeat } from "../../../base/clock.ts";
-import { FleetError, messageOf } from "../../../base/errors.ts";
+import { factsOf, FleetError, messageOf } from "../../../base/errors.ts";
 import {
   dueBackups,
   hasToStop,
@@ -31,7 +31,6 @@ import type { BackupRequest } from "./backup_requests.ts";
 import { restore } from "./restores.ts";
 import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
-import { SNAPSHOTS_STAY } from "../core/problems.ts";
 
 const LOOK_EVERY_MS = 10_000;
 /**
@@ -172,7 +171,8 @@ export class VolumeBackups {
       if (signal.aborted) return;
       const Problem = messageOf(error);
       logger.log("warn", `a ${kind} of a volume failed`, { volume: name, error: Problem });
-      await perform("volume.job-ended", { name, id, result: { Problem } });
+      const reason = factsOf(error).isUnread ? "unread" : undefined;
+      await perform("volume.job-ended", { name, id, result: { Problem }, reason });
     }
   }
 
@@ -234,6 +234,7 @@ export class VolumeBackups {
       throw new FleetError("unavailable", [...reasons].join("; afterwards, "));
     }
     notes.push(...await afterwards());
+    let reason: "snapshots-stay" | undefined;
     if (this.#running.size === 1) {
       const tidying = this.#tidying = new AbortController();
       const limit = AbortSignal.any([signal, tidying.signal]);
@@ -241,7 +242,9 @@ export class VolumeBackups {
       const wish = { ...request, keep: keepRulesOf(store, names), ownHistory };
       await this.#tidy(nodeId, wish, repository, limit)
         .catch((error: unknown) => {
-          if (!tidying.signal.aborted) notes.push(`${SNAPSHOTS_STAY}: ${messageOf(error)}`);
+          if (tidying.signal.aborted) return;
+          if (notes.length === 0) reason = "snapshots-stay";
+          notes.push(`old snapshots stay: ${messageOf(error)}`);
         });
     }
     signal.throwIfAborted();
@@ -253,7 +256,7 @@ export class VolumeBackups {
       PauseMs: pauseMs,
       ...(notes.length > 0 ? { Note: notes.join("; ") } : {}),
     };
-    await perform("volume.job-ended", { name, id, result });
+    await perform("volume.job-ended", { name, id, result, reason });
   }
 
   /**

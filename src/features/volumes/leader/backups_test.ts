@@ -146,6 +146,7 @@ Deno.test("backups run one after the other, and old snapshots are removed while 
   assert.deepEqual(hosts, ["node1"]);
   assert.equal(volume("a").LastBackup?.Snapshot, "12345678");
   assert.equal(volume("a").LastBackup?.Note, "old snapshots stay: no");
+  assert.equal(volume("a").LastBackup?.Reason, "snapshots-stay");
   await answer("backup-read", "22222222");
   assert.deepEqual(seen.at(-1), "backup-save b");
   stop();
@@ -179,6 +180,23 @@ Deno.test("the lock of a killed run is removed on the machine of that run, and t
   await answer("backup-read", "11111111");
   await answer("backup-save", SAVED);
   assert.equal(volume("a").Job?.Phase, "run");
+});
+
+Deno.test("a check records that its snapshot is unread, once all managers know the field", async () => {
+  for (const [volumes, reason] of [[2, undefined], [3, "unread"]] as const) {
+    const { lead, answer, volume, write } = world();
+    lead();
+    write((tx) => {
+      const Description = { Levels: { volumes } as Record<string, number> };
+      const manager = { ID: "m", Role: "manager", Spec: {}, Status: { State: "ready" } };
+      tx.create("node", { ...manager, Description } as Node);
+      const Job = { ID: "j", Kind: "check", NodeID: "node1", StartedAt: "", Phase: "run" } as const;
+      tx.update("volume", { ...volume("a"), Job });
+    });
+    await answer("backup-check", new FleetError("invalid", "no", { facts: { isUnread: true } }));
+    const { Problem, Reason } = volume("a").LastCheck!;
+    assert.deepEqual([Problem, Reason], ["no", reason]);
+  }
 });
 
 Deno.test("the commands for the time after a backup run even after a failure", async () => {

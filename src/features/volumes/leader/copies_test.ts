@@ -45,7 +45,7 @@ Deno.test("a failed copy is tried again soon, and then ever more rarely", async 
 Deno.test("a copy that has frozen containers for too long is not tried again soon", async () => {
   const facts = { isFrozenTooLong: true };
   const pauses = await pausesAfter(new FleetError("timeout", "too long", { facts }));
-  assert.ok(pauses.every((pause) => pause >= 60), pauses.join());
+  assert.deepEqual(pauses, [600]);
 });
 
 Deno.test("a node learns whether its copy of another replica's data can be replaced", async () => {

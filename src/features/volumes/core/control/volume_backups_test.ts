@@ -88,6 +88,7 @@ Deno.test("scheduled backups never save an empty volume in place of lost data", 
   tx.update("volume", { ...lost, Places: [...lost.Places, { NodeID: "node2" }] });
   backUp(context);
   assert.match(volume().LastBackup!.Problem!, /node2 may not be what was backed up/);
+  assert.equal(volume().LastBackup!.Reason, "other-data");
   // After one manual backup of the new volume, scheduled backups work again.
   const { id } = startJob(context, { name: "db_data", kind: "backup" });
   endJob(context, { name: "db_data", id, result: { Snapshot: "87654321" } });

@@ -11,6 +11,7 @@ import { isReplica } from "../../../../model/volume_backup.ts";
 import type { JobResult } from "../../../../model/volume_backup.ts";
 import { goodBackup, restoredSlots } from "../../../../core/data/backup_state.ts";
 import { nodesInUse } from "../backups.ts";
+import { reasonField } from "../job_reasons.ts";
 import { homeOf, placeOn, slotsAtHome, timeOfUse } from "../../../../core/data/home.ts";
 import { nameOfNode } from "../../../../core/data/reasons.ts";
 import { checkNobodyElse } from "../restore_nodes.ts";
@@ -57,7 +58,7 @@ export function progressJob(
 /** Records the result of a backup, a restore or a check for all its data, and ends the job. */
 export function endJob(
   { tx, nowMs }: ControlContext,
-  { name, id, result }: ControlArgs<"volume.job-ended">,
+  { name, id, result, reason }: ControlArgs<"volume.job-ended">,
 ): null {
   const volumes = volumesOf(tx, name, id);
   const problem = result.Problem ??
@@ -72,6 +73,7 @@ export function endJob(
       ...(Snapshot === undefined ? {} : { Snapshot }),
       ...(Names === undefined ? {} : { Names }),
       ...result,
+      ...reasonField(tx, reason),
       ...(problem === undefined ? {} : { Problem: sentence(problem) }),
       ...(result.Note === undefined ? {} : { Note: sentence(result.Note) }),
     };

@@ -1,5 +1,5 @@
 /** Starts the jobs that back up, restore and check data. */
-import { FleetError, messageOf } from "../../../../base/errors.ts";
+import { factsOf, FleetError, messageOf } from "../../../../base/errors.ts";
 import { shellWord } from "../../../../base/shell_words.ts";
 import { timeMs, timeText } from "../../../../model/meta.ts";
 import { nodeName } from "../../../../model/node.ts";
@@ -25,6 +25,7 @@ import { isReady } from "../holdings.ts";
 import { placeOn } from "../../../../core/data/home.ts";
 import { hasDataLevel } from "../../../../core/data/looks.ts";
 import { nameOfNode } from "../../../../core/data/reasons.ts";
+import { reasonField } from "../job_reasons.ts";
 import { checkNobodyElse } from "../restore_nodes.ts";
 import { planRestores } from "../restore_plan.ts";
 import type { ControlContext } from "../../../../core/control/context.ts";
@@ -96,7 +97,8 @@ function startBackup(context: ControlContext, wish: Wish, job: NewJob): void {
   } catch (error) {
     if (!scheduled) throw error;
     // A scheduled backup could not start. Record this as a failed backup, so that users find out.
-    const result = { ID: job.ID, NodeID: chosen ?? "", At: job.StartedAt };
+    const reason = reasonField(tx, factsOf(error).isOtherData ? "other-data" : undefined);
+    const result = { ID: job.ID, NodeID: chosen ?? "", At: job.StartedAt, ...reason };
     tx.update(
       "volume",
       withBackupResult(tx, begun(volume), { ...result, Problem: messageOf(error) }),
@@ -152,6 +154,7 @@ function checkSameData(view: View, volume: Volume, nodeId: string): void {
   throw new FleetError(
     "conflict",
     `the data on ${node} may not be what was backed up before: fleet volume restore ${words} restores the backup, fleet volume backup ${words} continues with the present data`,
+    { facts: { isOtherData: true } },
   );
 }
 
