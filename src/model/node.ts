@@ -158,7 +158,7 @@ export const Node = obj({
   /**
    * Internal: set on workers, together with `HostnameReleased`, when a user recovers the cluster
    * from one manager's data. Such a worker has not left the cluster, so it may reconnect with its
-   * existing certificate.
+   * existing certificate. False only if the node has left by itself, and removes its tasks.
    */
   MayReturn: opt(bool),
   /**

@@ -74,6 +74,3 @@ export const removedSentence = (nodeId: string): string =>
 /** Whether the failure of a session tells the node `nodeId` that it was removed. */
 export const saysRemoved = (failure: string, nodeId: string): boolean =>
   failure.includes(SESSION_OF_REMOVED) || failure.includes(removedSentence(nodeId));
-
-/** The status message of a node that has left the cluster by itself, and removes its tasks. */
-export const LEFT_CLUSTER = "left the cluster";

@@ -5,7 +5,7 @@ import { copiedSetOf } from "../../src/core/data/copied_sets.ts";
 import { mayStillRun, takeOverNote } from "../../src/core/data/lease_notes.ts";
 import { hasCurrentLease } from "../../src/core/data/lease_terms.ts";
 import { waitsForData } from "../../src/core/data/reasons.ts";
-import { LEFT_CLUSTER, removedSentence } from "../../src/model/node_removal.ts";
+import { removedSentence } from "../../src/model/node_removal.ts";
 import { isEvicted } from "../../src/model/task.ts";
 import { sentenceOf } from "../../src/model/wait.ts";
 import { LeaseWorld } from "../support/lease_world.ts";
@@ -219,7 +219,7 @@ Deno.test("a node that has left the cluster needs no lease, because it has remov
   const w = await started(2);
   await w.stopAgent("n1");
   await w.pass(0);
-  w.change("n1", { Status: { State: "down", Message: LEFT_CLUSTER } });
+  w.change("n1", { Status: { State: "down" }, MayReturn: false });
   await w.pass(50_000);
   assert(!w.hasTakenOver && warning(w) === "" && !reason(w).includes("by itself"));
   await w.pass(20_000);

@@ -2,7 +2,6 @@
 import type { Lapse, LeasedData, NodeLease } from "../../model/lease.ts";
 import { timeMs } from "../../model/meta.ts";
 import type { Node } from "../../model/node.ts";
-import { LEFT_CLUSTER } from "../../model/node_removal.ts";
 import type { View } from "../../model/view.ts";
 import { copiedSets } from "./copied_sets.ts";
 import type { CopiedSet } from "./copied_sets.ts";
@@ -132,7 +131,7 @@ export function hasCurrentLease(view: View, set: CopiedSet, nowMs: number): bool
 }
 
 export const hasLeft = (node: Node | undefined): boolean =>
-  node?.Status.State === "down" && node.Status.Message === LEFT_CLUSTER;
+  node?.Status.State === "down" && node.MayReturn === false;
 
 /** Whether the node itself has said that it runs no tasks any more. */
 export const hasSignedOff = (node: Node): boolean => node.Away === true || hasLeft(node);

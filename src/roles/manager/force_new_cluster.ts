@@ -58,7 +58,7 @@ export function dropOtherManagers(tx: Transaction, nodeId: string): void {
     tx.update("node", {
       ...(isWorker ? node : { ...rest, Role: "worker", Spec: { ...node.Spec, Role: "worker" } }),
       HostnameReleased: true,
-      ...(isWorker ? { MayReturn: true } : {}),
+      ...(isWorker ? { MayReturn: node.MayReturn ?? true } : {}),
     });
   }
 }

@@ -60,3 +60,12 @@ Deno.test("a forced new cluster has one member and keeps every entry, committed 
   strictEqual(store.get("node", "m2")!.Role, "worker");
   ok(!("ManagerAddr" in store.get("node", "m2")!));
 });
+
+Deno.test("a worker that has left does not count as returning to a forced new cluster", () => {
+  const cluster = new TestCluster();
+  cluster.addNode("left", { MayReturn: false });
+  cluster.addNode("away");
+  cluster.write((tx) => dropOtherManagers(tx, "m1"));
+  const mayReturn = (id: string) => cluster.store.get("node", id)!.MayReturn;
+  deepStrictEqual([mayReturn("left"), mayReturn("away")], [false, true]);
+});

@@ -5,7 +5,7 @@ import type { ControlArgs, ControlMethod } from "../../core/control/methods.ts";
 import { rolesOf } from "../../core/pki/route_roles.ts";
 import type { Transaction } from "../../core/store/transaction.ts";
 import type { Node } from "../../model/node.ts";
-import { LEFT_CLUSTER, nodeRemoval } from "../../model/node_removal.ts";
+import { nodeRemoval } from "../../model/node_removal.ts";
 import type { RouteTable, RpcContext } from "../../model/rpc.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { Logger } from "../../base/log.ts";
@@ -218,7 +218,7 @@ function forgetFailedJoin(tx: Transaction, node: Node, nowMs: number): boolean {
 const left = ({ Status }: Node) => ({
   HostnameReleased: true,
   MayReturn: false,
-  Status: { ...Status, State: "down" as const, Message: LEFT_CLUSTER },
+  Status: { ...Status, State: "down" as const, Message: "left the cluster" },
 });
 
 async function leaveRaft(manager: Manager, nodeId: string): Promise<void> {
