@@ -142,15 +142,15 @@ export function bringCertificate(
 /** Records why a certificate could not be obtained, and when to retry. */
 export function recordFailure(
   context: ControlContext,
-  { name, problem, retryAt, counts }: ControlArgs<"certificate.failed">,
+  { name, problem, pause }: ControlArgs<"certificate.failed">,
 ): null {
-  const record = recordOf(context, name);
-  const Failures = (record.Failures ?? 0) + (counts ? 1 : 0);
+  const { Failures: before = 0, RetryAt: _, ...record } = recordOf(context, name);
+  const Failures = pause?.after === "registration" ? 0 : before + (pause ? 1 : 0);
   store(context, {
     ...record,
     ...(Failures > 0 ? { Failures } : {}),
     Problem: printableSentence(problem).slice(0, MAX_SENTENCE),
-    RetryAt: retryAt,
+    ...(pause ? { RetryAt: pause.until } : {}),
   });
   return null;
 }

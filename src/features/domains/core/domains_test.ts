@@ -190,9 +190,10 @@ Deno.test("a host gets the cluster's certificate until it has a public one, and 
   for (const name of ["a.lan", "b.example.com"]) put(name, "cluster", now + 1e9);
   assert.deepEqual(plan(), { sign: [], order: ["b.example.com"] });
   assert.equal(planCertificates(cluster.store, now - 9e9).sign.length, 2, "the clock was ahead");
-  const retryAt = new Date(now).toISOString();
-  const failure = { name: "b.example.com", problem: "nobody\nanswers", retryAt, counts: true };
-  cluster.perform("certificate.failed", failure);
+  const reason = () => listDomains(cluster.store, now)[1]!.Reason;
+  assert.equal(reason(), "certificate-pending");
+  cluster.perform("certificate.failed", { name: "b.example.com", problem: "nobody\nanswers" });
+  assert.equal(reason(), undefined);
   assert.match(problems()[1]!, /^nobody.answers$/);
   put("b.example.com", "public", now + 1e9);
   assert.deepEqual(plan(), { sign: [], order: [] });

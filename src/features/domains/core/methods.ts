@@ -63,8 +63,12 @@ interface Methods {
   /** Stores a user-supplied certificate. Only another user-supplied certificate can replace it. */
   "certificate.bring": { args: { name: string; chain: string; key: string }; result: null };
   "certificate.failed": {
-    /** If `counts` is true, the failure increases the retry backoff. */
-    args: { name: string; problem: string; retryAt: string; counts: boolean };
+    /** Without `pause`, nothing was sent to the authority. */
+    args: {
+      name: string;
+      problem: string;
+      pause?: { after: "order" | "registration"; until: string };
+    };
     result: null;
   };
   "certificate.plan": { args: { name: string; renewAt: string }; result: null };

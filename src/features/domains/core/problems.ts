@@ -1,4 +1,4 @@
-import { listDomains, portProblem, secureHosts } from "../model/listed_domain.ts";
+import { listDomains, secureHosts } from "../model/listed_domain.ts";
 import { shellWord } from "../../../base/shell_words.ts";
 import { authorityOf } from "../model/certificate.ts";
 import { nodeLevel } from "../../../model/levels.ts";
@@ -29,9 +29,8 @@ export function* problems(view: View, nowMs: number): Iterable<Check> {
   yield* olderProxies(view);
   const told = new Set(failed.map((certificate) => certificate.Problem));
   let named = 0;
-  for (const { Name, Problem, To, Service, ServiceID, Port, Until } of listDomains(view, nowMs)) {
-    const service = view.get("service", ServiceID);
-    if (Problem && service && Problem === portProblem(view, service, Port)) {
+  for (const { Name, Problem, Reason, To, Service, Port, Until } of listDomains(view, nowMs)) {
+    if (Problem && Reason === "closed-port") {
       yield {
         ...problemOf(Name, Problem),
         Kind: "domain-port",
@@ -39,7 +38,11 @@ export function* problems(view: View, nowMs: number): Iterable<Check> {
         WayOut:
           `give the domain the program's port (${Name}:PORT), or let the program listen on 0.0.0.0:${Port}`,
       };
-    } else if (Problem && !told.has(Problem)) yield problemOf(Name, Problem);
+    } else if (Problem && !told.has(Problem)) {
+      // A service without tasks was stopped, or has a problem of its own.
+      const isNotice = Reason === "no-task" || Reason === "certificate-pending";
+      yield { ...problemOf(Name, Problem), Severity: isNotice ? "notice" : "warning" };
+    }
     if (Problem || named++ >= MAX_NAMED) continue;
     const until = Until === undefined ? "" : `, certificate until ${Until.slice(0, 10)}`;
     yield fine(`domain ${Name}`, `leads to ${To ?? `${Service}:${Port}`}${until}`);
@@ -48,8 +51,7 @@ export function* problems(view: View, nowMs: number): Iterable<Check> {
 
 const problemOf = (name: string, Sentence: string): Problem => ({
   Kind: "domain-unserved",
-  // A service without tasks was stopped, or has a problem of its own.
-  Severity: /^no task of|is being (made|ordered)$/.test(Sentence) ? "notice" : "warning",
+  Severity: "warning",
   Subject: `domain ${name}`,
   Title: "A domain has a problem",
   Sentence,

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { checked, service } from "../../../../tests/support/problem_state.ts";
+import { checked, service, task } from "../../../../tests/support/problem_state.ts";
 import { TestCluster } from "../../../../tests/support/test_cluster.ts";
 import { problems } from "./problems.ts";
 
@@ -12,6 +12,22 @@ Deno.test("the command for a wildcard domain can be pasted into a shell", () => 
     "after fixing it: fleet domain retry '*.example.com'",
   );
   assert.deepEqual(checked({ certificate }).ways, [], "a removed domain has no problem");
+});
+
+Deno.test("a domain that waits for a task or a certificate is a notice, and a closed port is not", () => {
+  const found = (Plain: boolean, ...tasks: object[]) => {
+    const Domains = [{ Host: "a.example.com", Port: 80, Plain }];
+    const { problems } = checked({
+      cluster: [{ ID: "c", Spec: {}, Web: { ServiceID: "proxy" } }],
+      service: [service("proxy"), service("web", {}, { Domains, SeenPorts: { Closed: [80] } })],
+      task: [task("running", {}, { ServiceID: "proxy" }), ...tasks],
+    });
+    return problems.filter(({ Subject }) => Subject === "domain a.example.com")
+      .map(({ Severity, Kind }) => `${Severity} ${Kind}`);
+  };
+  assert.deepEqual(found(true), ["notice domain-unserved"]);
+  assert.deepEqual(found(false), ["notice domain-unserved"]);
+  assert.deepEqual(found(true, task("running")), ["warning domain-port"]);
 });
 
 Deno.test("an older node whose proxy ignores a setting is named", () => {

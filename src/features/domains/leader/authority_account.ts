@@ -13,11 +13,10 @@ import type { LeaderDomainsOptions } from "./tools.ts";
 const FIRST_RETRY_MS = 60_000;
 const LAST_RETRY_MS = 15 * 60_000;
 const MAX_REASON_CHARS = 300;
-const NO_ACCOUNT = "the cluster has no account at the authority yet";
 
 /** Whether the record's `Problem` and `RetryAt` are about the registration, not about an order. */
 export const awaitsAccount = (record: Certificate | undefined): boolean =>
-  record?.Problem?.startsWith(NO_ACCOUNT) ?? false;
+  record?.RetryAt !== undefined && !record.Failures;
 
 /** An e-mail address that could not be set on the certificate authority account at `url`. */
 interface UnsentEmail {
@@ -68,7 +67,8 @@ export class AuthorityAccount {
       const wayOut = /Contact$|^invalidEmail$/.test(String(reasonOf(error)))
         ? "change the address with fleet domain set --email"
         : `the next try is at ${retryAt.slice(0, 16).replace("T", " ")} UTC`;
-      const problem = `${NO_ACCOUNT} (${shownReason(error, Web?.Email)}): ${wayOut}`;
+      const why = shownReason(error, Web?.Email);
+      const problem = `the cluster has no account at the authority yet (${why}): ${wayOut}`;
       return await this.#record(host, problem, retryAt);
     }
   }
@@ -76,7 +76,11 @@ export class AuthorityAccount {
   async #record(name: string, problem: string, retryAt: string): Promise<undefined> {
     const { store, perform } = this.#options;
     if (store.byName("certificate", name)?.RetryAt === retryAt) return;
-    await perform("certificate.failed", { name, problem, retryAt, counts: false });
+    await perform("certificate.failed", {
+      name,
+      problem,
+      pause: { after: "registration", until: retryAt },
+    });
   }
 
   /**

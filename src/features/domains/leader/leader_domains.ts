@@ -258,10 +258,9 @@ class LeaderDomains {
    * attempt, because no order was sent to the authority.
    */
   async #wait(host: string, problem: string): Promise<number> {
-    const { store, clock, perform } = this.#options;
+    const { store, perform } = this.#options;
     if (store.byName("certificate", host)?.Problem !== problem) {
-      const retryAt = timeText(clock.now());
-      await perform("certificate.failed", { name: host, problem, retryAt, counts: false });
+      await perform("certificate.failed", { name: host, problem });
     }
     return LOOK_EVERY_MS;
   }
@@ -285,8 +284,7 @@ class LeaderDomains {
     await perform("certificate.failed", {
       name: host,
       problem,
-      retryAt: timeText(clock.now() + delayMs),
-      counts: true,
+      pause: { after: "order", until: timeText(clock.now() + delayMs) },
     });
     return LOOK_EVERY_MS;
   }

@@ -190,6 +190,21 @@ Deno.test("failed registrations delay no order, and a person can retry at once",
   await group.stop();
 });
 
+Deno.test("after the loss of the account, only a failed registration delays the next one", async () => {
+  const lost = Object.assign(new FleetError("invalid", "who?"), { reason: "accountDoesNotExist" });
+  const { cluster, clock, group, serve, tools } = world(() => Promise.reject(lost));
+  const { register } = tools;
+  let tries = 0;
+  tools.register = (...args) => ++tries === 1 ? register(...args) : refusal(HOUR_MS);
+  serve("shop.example.com");
+  await clock.advance(2 * 60_000);
+  assert.equal(tries, 2, "the pause of the order does not hold");
+  await clock.advance(HOUR_MS / 2);
+  assert.equal(tries, 2, "the pause of the registration holds");
+  assert.match(cluster.store.byName("certificate", "shop.example.com")!.Problem!, /no account/);
+  await group.stop();
+});
+
 Deno.test("a mail address that the authority refuses is in the list of problems", async () => {
   const { cluster, clock, group, serve, authority, setEmail } = world(signAtOnce);
   const isListed = () =>

@@ -27,8 +27,9 @@ export const Certificate = obj({
   RenewAt: opt(str),
   /** Why there is no new certificate yet. */
   Problem: opt(str),
-  /** Attempts that failed since the last success. */
+  /** Orders that failed since the last success, or since the cluster last lacked an account. */
   Failures: opt(int),
+  /** The end of the pause after a failed order; without `Failures`, after a failed registration. */
   RetryAt: opt(str),
 });
 export type Certificate = Infer<typeof Certificate>;

@@ -22,7 +22,14 @@ export interface ListedDomain {
   readonly Until?: string;
   /** What is wrong with the domain, and how to solve it. */
   readonly Problem?: string;
+  /** Set for some kinds of `Problem`. */
+  readonly Reason?: "closed-port" | "no-task" | "certificate-pending";
 }
+
+type Trouble = Pick<ListedDomain, "Problem" | "Reason"> | undefined;
+
+const plain = (Problem: string | undefined): Trouble => Problem ? { Problem } : undefined;
+const pending = (Problem: string): Trouble => ({ Problem, Reason: "certificate-pending" });
 
 /** A certificate that expires within this time is overdue for renewal. */
 const LATE_MS = 5 * 24 * 3_600_000;
@@ -35,7 +42,7 @@ export function listDomains(view: View, nowMs: number): ListedDomain[] {
     const invalid = hostProblems(service.Domains ?? []);
     return (service.Domains ?? []).map((domain): ListedDomain => {
       const certificate = domain.Plain ? undefined : certificateFor(view, domain.Host);
-      const problem = invalid.get(domain.Host) ?? silence ??
+      const problem = plain(invalid.get(domain.Host)) ?? silence ??
         (domain.To === undefined ? portProblem(view, service, domain.Port) : undefined) ??
         certificateProblem(view, domain.Host, { certificate, isPlain: domain.Plain, nowMs }) ??
         (domain.To === undefined ? taskProblem(view, service) : undefined);
@@ -47,7 +54,7 @@ export function listDomains(view: View, nowMs: number): ListedDomain[] {
         ...(domain.To === undefined ? {} : { To: domain.To }),
         ...(certificate?.Signer ? { Signer: certificate.Signer } : {}),
         ...(certificate?.Until ? { Until: certificate.Until } : {}),
-        ...(problem === undefined ? {} : { Problem: problem }),
+        ...problem,
       };
     });
   });
@@ -59,43 +66,48 @@ export function dashboardDomain(view: View, nowMs: number): ListedDomain | undef
   if (!Dashboard?.Domain) return undefined;
   const { Domain: Name, Port } = Dashboard;
   const certificate = certificateFor(view, Name);
-  const Problem = view.get("service", proxy)
+  const problem = view.get("service", proxy)
     ? proxyProblem(view, proxy) ??
       certificateProblem(view, Name, { certificate, isPlain: false, nowMs })
-    : "the cluster's proxy was removed: fleet ui enable brings it back";
+    : plain("the cluster's proxy was removed: fleet ui enable brings it back");
   return {
     ...{ Name, ServiceID: "", Service: "dashboard", Port },
     ...(certificate?.Signer ? { Signer: certificate.Signer } : {}),
     ...(certificate?.Until ? { Until: certificate.Until } : {}),
-    ...(Problem ? { Problem } : {}),
+    ...problem,
   };
 }
 
-function proxyProblem(view: View, id: string): string | undefined {
+function proxyProblem(view: View, id: string): Trouble {
   const proxy = view.get("service", id);
-  if (!proxy) return "the cluster's proxy was removed: any update of the service brings it back";
+  if (!proxy) {
+    return plain("the cluster's proxy was removed: any update of the service brings it back");
+  }
   for (const { Status } of view.tasksOfService(id)) {
     if (Status.State === "running") return undefined;
   }
-  return `no node answers: fleet service ps ${proxy.Spec.Name}`;
+  return plain(`no node answers: fleet service ps ${proxy.Spec.Name}`);
 }
 
-function taskProblem(view: View, { ID, Spec }: Service): string | undefined {
+function taskProblem(view: View, { ID, Spec }: Service): Trouble {
   for (const { Status } of view.tasksOfService(ID)) {
     if (Status.State === "running") return undefined;
   }
-  return `no task of service ${Spec.Name} runs: fleet service ps ${Spec.Name}`;
+  const Problem = `no task of service ${Spec.Name} runs: fleet service ps ${Spec.Name}`;
+  return { Problem, Reason: "no-task" };
 }
 
 /** Says that the running tasks of a service do not listen on `port`, and where they do listen. */
-export function portProblem(view: View, service: Service, port: number): string | undefined {
+function portProblem(view: View, service: Service, port: number): Trouble {
   const { Closed = [], Listening = [] } = service.SeenPorts ?? {};
   if (!Closed.includes(port) || taskProblem(view, service)) return undefined;
   const { Name } = service.Spec;
   const bound = Listening.find((socket) => socket.endsWith(`:${port}`));
-  if (bound) return `service ${Name} listens on ${bound}, which the proxy cannot reach`;
   const others = Listening.length > 0 ? `only on ${Listening.join(", ")}` : "or on any other";
-  return `nothing in service ${Name} listens on port ${port}, ${others}`;
+  const Problem = bound
+    ? `service ${Name} listens on ${bound}, which the proxy cannot reach`
+    : `nothing in service ${Name} listens on port ${port}, ${others}`;
+  return { Problem, Reason: "closed-port" };
 }
 
 function certificateProblem(
@@ -106,23 +118,24 @@ function certificateProblem(
     readonly isPlain: boolean | undefined;
     readonly nowMs: number;
   },
-): string | undefined {
+): Trouble {
   if (isPlain) return undefined;
-  if (!certificate?.Chain) return certificate?.Problem ?? "its certificate is being made";
+  if (!certificate?.Chain) {
+    return plain(certificate?.Problem) ?? pending("its certificate is being made");
+  }
   const { Signer, Until, Problem } = certificate;
   const leftMs = timeMs(Until) - nowMs;
   if (Signer === "own") {
     const word = leftMs < 0 ? "ended" : "ends";
+    const end = `its certificate ${word} on ${Until?.slice(0, 10)}`;
     return leftMs > LATE_MS
       ? undefined
-      : `its certificate ${word} on ${
-        Until?.slice(0, 10)
-      }: set a new one with fleet domain certificate`;
+      : plain(`${end}: set a new one with fleet domain certificate`);
   }
   if (Signer === "cluster" && !isSignedHere(view, host)) {
-    return Problem ?? "its public certificate is being ordered";
+    return plain(Problem) ?? pending("its public certificate is being ordered");
   }
-  return leftMs > LATE_MS ? undefined : Problem;
+  return leftMs > LATE_MS ? undefined : plain(Problem);
 }
 
 /** The certificate served for a host: the host's own certificate, or a wildcard certificate. */
