@@ -47,16 +47,16 @@ export interface ErrorFacts {
 export class FleetError extends Error {
   override readonly name = "FleetError";
   readonly kind: ErrorKind;
-  readonly facts: ErrorFacts;
+  readonly facts: ErrorFacts | undefined;
   constructor(kind: ErrorKind, message: string, options?: { cause?: unknown; facts?: ErrorFacts }) {
     super(message, options);
     this.kind = kind;
-    this.facts = options?.facts ?? {};
+    this.facts = options?.facts;
   }
 }
 
-export const factsOf = (error: unknown): ErrorFacts =>
-  error instanceof FleetError ? error.facts : {};
+export const factsOf = (error: unknown): ErrorFacts | undefined =>
+  error instanceof FleetError ? error.facts : undefined;
 
 /**
  * The kind of a caught value; `internal` for anything but a `FleetError`, an abort or a timeout.

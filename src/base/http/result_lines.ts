@@ -11,7 +11,7 @@ interface Line {
   readonly Result?: unknown;
   readonly Problem?: string;
   readonly Kind?: ErrorKind;
-  readonly Facts?: ErrorFacts;
+  readonly Facts?: ErrorFacts | undefined;
 }
 
 /**
@@ -61,10 +61,10 @@ export async function resultOf<T>(
   });
   for await (const bytes of body) {
     for (const line of lines.take(bytes)) {
-      const { Progress, Problem, Kind, Facts = {}, Result } = JSON.parse(line) as Line;
+      const { Progress, Problem, Kind, Facts, Result } = JSON.parse(line) as Line;
       if (Progress !== undefined) onProgress(Progress);
       else if (Problem === undefined) return Result as T;
-      else throw new FleetError(Kind ?? "unavailable", Problem, { facts: Facts });
+      else throw new FleetError(Kind ?? "unavailable", Problem, Facts && { facts: Facts });
     }
   }
   throw new FleetError("unavailable", "the node ended before it answered");

@@ -10,5 +10,9 @@ Deno.test("a failure arrives with its kind, its sentence and its facts", async (
 
 Deno.test("the failure of an older node has no facts", async () => {
   const { body } = new Response('{"Problem":"no","Kind":"conflict"}\n');
-  await assert.rejects(resultOf({ body: body! }), { kind: "conflict", message: "no", facts: {} });
+  await assert.rejects(resultOf({ body: body! }), {
+    kind: "conflict",
+    message: "no",
+    facts: undefined,
+  });
 });

@@ -325,7 +325,7 @@ export class LeaderImages {
     const { perform, store, nodeId: ownId } = this.#options;
     const { id } = await perform("image.put", { image, nodeId }).catch((error: unknown) => {
       const own = store.get("node", ownId);
-      if (!own || !factsOf(error).isLogFull) throw error;
+      if (!own || !factsOf(error)?.isLogFull) throw error;
       // Name the leader as the node whose disk is full, because the user may be pushing the image
       // to a different node.
       const message = `the disk of ${nodeName(own)} is full: ${messageOf(error)}`;

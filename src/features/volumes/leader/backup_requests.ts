@@ -95,7 +95,7 @@ export class BackupRequests {
       signal,
       () => this.#work.ask<unknown>(nodeId, what, query, signal, onBytes),
       async (error) => {
-        const host = factsOf(error).lockHolder;
+        const host = factsOf(error)?.lockHolder;
         if (host !== undefined) await this.#unlock(nodeId, host, request.access, signal);
       },
     );

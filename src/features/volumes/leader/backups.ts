@@ -171,7 +171,7 @@ export class VolumeBackups {
       if (signal.aborted) return;
       const Problem = messageOf(error);
       logger.log("warn", `a ${kind} of a volume failed`, { volume: name, error: Problem });
-      const reason = factsOf(error).isUnread ? "unread" : undefined;
+      const reason = factsOf(error)?.isUnread ? "unread" : undefined;
       await perform("volume.job-ended", { name, id, result: { Problem }, reason });
     }
   }

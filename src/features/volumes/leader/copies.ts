@@ -87,7 +87,7 @@ export class VolumeCopies {
       if (signal.aborted) return;
       if (this.#failed.size >= MAX_FAILURES) this.#failed.clear();
       // Wait before the next attempt, because each attempt can freeze containers for a while.
-      const isStall = factsOf(error).isFrozenTooLong;
+      const isStall = factsOf(error)?.isFrozenTooLong;
       const [leastMs, mostMs] = isStall
         ? [FIRST_STALL_RETRY_MS, STALL_RETRY_MS]
         : [FIRST_RETRY_MS, Math.max(RETRY_MS, everyMs)];

@@ -97,7 +97,7 @@ function startBackup(context: ControlContext, wish: Wish, job: NewJob): void {
   } catch (error) {
     if (!scheduled) throw error;
     // A scheduled backup could not start. Record this as a failed backup, so that users find out.
-    const reason = reasonField(tx, factsOf(error).isOtherData ? "other-data" : undefined);
+    const reason = reasonField(tx, factsOf(error)?.isOtherData ? "other-data" : undefined);
     const result = { ID: job.ID, NodeID: chosen ?? "", At: job.StartedAt, ...reason };
     tx.update(
       "volume",
