@@ -32,21 +32,39 @@ export type ErrorKind =
 /** A likely cause of an error that its kind does not tell. `fleet doctor` gives advice on it. */
 export type Suspect = "clock";
 
+/** What code needs to know beyond a failure's kind. Nodes of 0.2.0 and older send no facts. */
+export interface ErrorFacts {
+  readonly suspect?: Suspect | undefined;
+  /** This manager's disk has no space for the log. */
+  readonly isLogFull?: boolean;
+  /** The last pass of a copy took longer than containers may stay frozen. */
+  readonly isFrozenTooLong?: boolean;
+  /** A check could not read its snapshot. */
+  readonly isUnread?: boolean;
+  /** The node's data may not be the data of the earlier backups. */
+  readonly isOtherData?: boolean;
+  /** The host name of the machine that has locked the backup repository. */
+  readonly lockHolder?: string | undefined;
+}
+
 /** An expected failure; its message is one sentence for the user. */
 export class FleetError extends Error {
   override readonly name = "FleetError";
   readonly kind: ErrorKind;
-  readonly suspect: Suspect | undefined;
+  readonly facts: ErrorFacts | undefined;
   constructor(
     kind: ErrorKind,
     message: string,
-    options?: { cause?: unknown; suspect?: Suspect | undefined },
+    options?: { cause?: unknown; facts?: ErrorFacts | undefined },
   ) {
     super(message, options);
     this.kind = kind;
-    this.suspect = options?.suspect;
+    this.facts = options?.facts;
   }
 }
+
+export const factsOf = (error: unknown): ErrorFacts | undefined =>
+  error instanceof FleetError ? error.facts : undefined;
 
 /**
  * The kind of a caught value; `internal` for anything but a `FleetError`, an abort or a timeout.
@@ -57,9 +75,6 @@ export function kindOf(error: unknown): ErrorKind {
   if (error instanceof DOMException && error.name === "TimeoutError") return "timeout";
   return "internal";
 }
-
-export const suspectOf = (error: unknown): Suspect | undefined =>
-  error instanceof FleetError ? error.suspect : undefined;
 
 /** Text that Deno puts before the reason of a failed request. A URL can contain secrets. */
 const REQUEST_PREFIXES = /(error sending request .*?\)|client error \(\w+\)): /g;

@@ -70,6 +70,3 @@ export const SESSION_OF_REMOVED = "the node was removed from the cluster";
 /** The reason with which managers refuse a removed node. */
 export const removedSentence = (nodeId: string): string =>
   `node ${nodeId} was removed from the cluster`;
-
-/** The status message of a node that has left the cluster by itself, and removes its tasks. */
-export const LEFT_CLUSTER = "left the cluster";

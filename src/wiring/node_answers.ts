@@ -1,7 +1,7 @@
 import type { AgentOptions } from "../model/agent_options.ts";
 import type { BuildInfo } from "../../cli/environment.ts";
 import { parseHostPort } from "../base/addresses.ts";
-import { FleetError, messageOf, suspectOf } from "../base/errors.ts";
+import { factsOf, FleetError, messageOf } from "../base/errors.ts";
 import { machineFamily, missingOf } from "../base/installed.ts";
 import { installCommand, programsOfNode } from "../base/programs.ts";
 import type { Program } from "../base/programs.ts";
@@ -115,7 +115,7 @@ export function kernelCalls(parts: Parts): NodeCalls {
           Own: ownAddresses(),
         },
         SessionProblem: messageOf(parts.sessionError() ?? ""),
-        SessionSuspect: suspectOf(parts.sessionError()),
+        SessionSuspect: factsOf(parts.sessionError())?.suspect,
         LostAddress: isUnspecified(address()) || hasAddress(address()) ? "" : address(),
         ...certificateLife(`${options.dataDir}/node.crt`),
         Trial: upgrader.state().trial,

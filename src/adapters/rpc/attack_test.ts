@@ -15,6 +15,8 @@ import { Routes } from "./routes.ts";
 import { eventually, fixtures, issue, makeCa, startLab } from "./test_support.ts";
 import { needing } from "../../../tests/support/needs.ts";
 
+const suspectOf = (attempt) => attempt.catch((error) => error.facts?.suspect);
+
 const { test } = needing("openssl");
 
 function failure(kind: string, sentence: RegExp) {
@@ -92,7 +94,7 @@ test("certificates: foreign, self-signed, expired and malformed ones are refused
     const attempt = lab.dialer({ caPem: ca.pem, certPem, keyPem }).connect(lab.address);
     await assert.rejects(attempt, failure("forbidden", sentence), name);
     const mayBeClock = ["foreign CA", "self-signed", "expired"].includes(name);
-    await assert.rejects(attempt, { suspect: mayBeClock ? "clock" : undefined }, name);
+    assert.equal(await suspectOf(attempt), mayBeClock ? "clock" : undefined, name);
   }
   const client = await lab.dialer(worker).connect(lab.address);
   assert.equal(await client.call("worker", {}), "ok");
@@ -123,7 +125,7 @@ test("callers only trust a manager of their own cluster", async () => {
     const attempt = lab.dialer(worker).connect(lab.address);
     await assert.rejects(attempt, failure("unauthorized", sentence));
     if (wish.ou === "swarm-worker") continue;
-    await assert.rejects(attempt, { suspect: "expired" in wish ? "clock" : undefined });
+    assert.equal(await suspectOf(attempt), "expired" in wish ? "clock" : undefined);
   }
   const unverified = await lab.anonymous("unverified");
   assert.equal(await unverified.call("open", {}), "ok");

@@ -159,7 +159,7 @@ function serverIdentity(socket: tls.TLSSocket, address: string, options: Connect
   if (fault !== undefined) {
     const suspect = isUntimely(certificate, options.clock.now()) ? "clock" : undefined;
     throw new FleetError("unauthorized", `manager ${address} cannot be trusted: ${fault}`, {
-      suspect,
+      facts: { suspect },
     });
   }
   return typeof identity === "string" ? { role: "anonymous" } : identity;
@@ -195,7 +195,7 @@ function dialError(address: string, error: Error & { code?: string }): FleetErro
       "unauthorized",
       // Deno gives a certificate that is not valid yet the code of an unknown issuer.
       `manager ${address} cannot be trusted: ${error.message}; its clock or this machine's is wrong (compare date -u), or it has another root CA`,
-      { cause: error, suspect: "clock" },
+      { cause: error, facts: { suspect: "clock" } },
     );
   }
   const why = REASONS[code] ?? error.message;

@@ -24,7 +24,7 @@ const decoder = new TextDecoder();
 
 export function encodeError(error: FleetError): Uint8Array {
   const m = error.message.slice(0, MAX_SENTENCE_CHARS);
-  return encoder.encode(JSON.stringify({ k: error.kind, m, s: error.suspect }));
+  return encoder.encode(JSON.stringify({ k: error.kind, m, s: error.facts?.suspect }));
 }
 
 /** Decodes an error from a peer. Never throws: a malformed payload yields an `internal` error. */
@@ -35,7 +35,9 @@ export function decodeError(payload: Uint8Array): FleetError {
       const { k, m } = value;
       if (typeof k === "string" && Object.hasOwn(KINDS, k) && typeof m === "string") {
         const suspect = "s" in value && value.s === "clock" ? value.s : undefined;
-        return new FleetError(k as ErrorKind, m.slice(0, MAX_SENTENCE_CHARS), { suspect });
+        return new FleetError(k as ErrorKind, m.slice(0, MAX_SENTENCE_CHARS), {
+          facts: { suspect },
+        });
       }
     }
   } catch { /* The payload is not JSON: return the error below. */ }

@@ -1,4 +1,4 @@
-import { FleetError, messageOf, suspectOf } from "../../base/errors.ts";
+import { factsOf, FleetError, messageOf } from "../../base/errors.ts";
 import { isTemporary } from "../../base/retry.ts";
 import type { RpcCaller, RpcDialer } from "../../model/rpc.ts";
 
@@ -52,7 +52,7 @@ export async function findLeader<T>(
   }
   if (throwsRefusal && refusal) throw refusal;
   throw new FleetError("unavailable", failures.map(messageOf).join("; ") || "no manager is known", {
-    suspect: failures.map(suspectOf).find(Boolean),
+    facts: failures.map(factsOf).find((facts) => facts?.suspect),
   });
 }
 

@@ -34,11 +34,11 @@ Deno.test("if no manager can be trusted, the error says so", async () => {
 });
 
 Deno.test("a failed search keeps the suspect of a manager's failure", async () => {
-  const early = new FleetError("forbidden", "refused", { suspect: "clock" });
+  const early = new FleetError("forbidden", "refused", { facts: { suspect: "clock" } });
   const managers = dialer({ "m2:2377": FOREIGN, "m1:2377": early }, () => Promise.resolve());
   await assert.rejects(findLeader(managers, ["m2:2377", "m1:2377"], {}, () => {}), {
     kind: "unavailable",
-    suspect: "clock",
+    facts: { suspect: "clock" },
   });
 });
 
