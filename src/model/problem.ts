@@ -20,6 +20,9 @@ export interface Problem extends Statement {
   readonly Actions?: readonly Action[];
   /** The part of the sentence that several subjects can share. */
   readonly Cause?: string;
+  /** Names of the nodes whose loss, and of the services whose failure, would explain it. */
+  readonly Nodes?: readonly string[];
+  readonly Services?: readonly string[];
   /** The number of tasks that do not run because of this problem. */
   readonly Tasks?: number;
   /** Id of a failed task whose last log lines may explain the problem. */

@@ -117,6 +117,20 @@ Deno.test("a dead node's floating address, copies and skipped runs join its mess
   assert.deepEqual(await c.titles(10 * MINUTE), [LOST]);
 });
 
+Deno.test("a problem joins a dead node by its facts, not by a word in its sentence", async () => {
+  const c = await cluster("webhook");
+  const LastBackup = (NodeID) => ({ ID: "b", NodeID, At: ago(9), Problem: "cannot reach h2" });
+  const volume = ["1", "2"].map((id) => ({
+    ID: `on${id}`,
+    Places: [],
+    LastBackup: LastBackup(id),
+  }));
+  storeWith({ volume }, c.store);
+  c.setNode("down");
+  const subjects = (await c.titles(10 * MINUTE)).map((title) => title.split(":")[0]);
+  assert.deepEqual(subjects.sort(), ["h2", "volume on1"]);
+});
+
 Deno.test("one crash is no news, and a crash loop is one message", async () => {
   const c = await cluster("slack");
   storeWith(

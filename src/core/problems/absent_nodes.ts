@@ -1,12 +1,20 @@
 import { nodeName } from "../../model/node.ts";
 import type { View } from "../../model/view.ts";
+import type { Task } from "../../model/task.ts";
 
-/**
- * The end of a sentence that names the absent ones among these nodes, such as `; h2 is down`.
- * Notifications join a problem to the message of a lost node that it names.
- */
+/** The end of a sentence that names the absent ones among these nodes, such as `; h2 is down`. */
 export function absentNodes(view: View, among: readonly { readonly NodeID: string }[]): string {
   return among.flatMap(({ NodeID }) => view.get("node", NodeID) ?? [])
     .filter(({ Status }) => Status.State !== "ready")
     .map((node) => `; ${nodeName(node)} is ${node.Status.State}`).sort().join("");
 }
+
+/** The names of the nodes that these are on. */
+export const nodesOf = (view: View, among: Iterable<{ readonly NodeID?: string }>): string[] =>
+  [...new Set([...among].map(({ NodeID = "" }) => NodeID))]
+    .flatMap((id) => view.get("node", id) ?? []).map(nodeName);
+
+/** The names of the nodes whose data these tasks wait for. */
+export const awaitedNodes = (
+  tasks: Iterable<Task>,
+): string[] => [...new Set([...tasks].flatMap(({ Wait }) => Wait?.Node ?? []))];

@@ -13,6 +13,7 @@ import { STACK_LABEL } from "../data/task_data.ts";
 import { action, fine } from "../../model/problem.ts";
 import type { Action, Check, Problem } from "../../model/problem.ts";
 import { poorHealth } from "../../model/task_health.ts";
+import { awaitedNodes, nodesOf } from "./absent_nodes.ts";
 
 /** A longer wait for a node is an error. */
 const PENDING_MS = 5_000;
@@ -40,9 +41,10 @@ export function* serviceChecks(view: View, service: Service, nowMs: number): Ite
     (isLate(task) || (task.Status.Err && task.DesiredState !== "ready"))
   );
   const late = pending.filter(isLate);
-  if (late.length > 0) yield { ...own, ...waiting(late, change), Severity: "error" };
+  const waits = (some: readonly Task[]) => waiting(some, change, nodesOf(view, tasks));
+  if (late.length > 0) yield { ...own, ...waits(late), Severity: "error" };
   // A short wait gets no advice that may cost data.
-  else if (pending.length > 0) yield { ...waiting(pending, change), ...own };
+  else if (pending.length > 0) yield { ...waits(pending), ...own };
   const failed = failures(view, service, nowMs);
   if (update?.State?.endsWith("paused")) {
     const task = failed[0] ?? tasks.filter(isFailed).sort(newestFirst)
@@ -110,7 +112,12 @@ export function* serviceChecks(view: View, service: Service, nowMs: number): Ite
     : fine(Subject, wanted === 0 && Spec.Mode?.ReplicatedJob ? "its job is complete" : count);
 }
 
-function waiting(tasks: readonly Task[], change: Action): Omit<Problem, "Subject" | "Severity"> {
+/** @param usedNodes where the service has or had tasks */
+function waiting(
+  tasks: readonly Task[],
+  change: Action,
+  usedNodes: readonly string[],
+): Omit<Problem, "Subject" | "Severity"> {
   const [waits] = tasks.flatMap((task) => dataAdvice(task) ?? []);
   const [awaited] = tasks.flatMap(awaitedBy).sort();
   return waits
@@ -119,6 +126,7 @@ function waiting(tasks: readonly Task[], change: Action): Omit<Problem, "Subject
       Title: "Tasks wait for their data",
       Sentence: waits.problem,
       WayOut: waits.advice,
+      Nodes: awaitedNodes(tasks),
       Tasks: tasks.length,
       Actions: [action("Volumes", "#/volumes", "viewer")],
     }
@@ -127,6 +135,7 @@ function waiting(tasks: readonly Task[], change: Action): Omit<Problem, "Subject
       Title: "Tasks wait for a node",
       Sentence: `${tasks.length} of its tasks fit no node: ${reasonsOf(tasks)}`,
       Cause: reasonsOf(tasks),
+      Nodes: [...new Set([...awaitedNodes(tasks), ...usedNodes])],
       WayOut: awaited
         ? `fleet diagnose ${shellWord(awaited)}`
         : "change its constraints or reservations, or add a node that fits",

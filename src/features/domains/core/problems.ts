@@ -41,7 +41,8 @@ export function* problems(view: View, nowMs: number): Iterable<Check> {
     } else if (Problem && !told.has(Problem)) {
       // A service without tasks was stopped, or has a problem of its own.
       const isNotice = Reason === "no-task" || Reason === "certificate-pending";
-      yield { ...problemOf(Name, Problem), Severity: isNotice ? "notice" : "warning" };
+      const Services = Service ? [Service] : [];
+      yield { ...problemOf(Name, Problem), Severity: isNotice ? "notice" : "warning", Services };
     }
     if (Problem || named++ >= MAX_NAMED) continue;
     const until = Until === undefined ? "" : `, certificate until ${Until.slice(0, 10)}`;

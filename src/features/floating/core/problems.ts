@@ -1,5 +1,5 @@
 import { compareText } from "../../../base/compare_text.ts";
-import { absentNodes } from "../../../core/problems/absent_nodes.ts";
+import { absentNodes, nodesOf } from "../../../core/problems/absent_nodes.ts";
 import { timeMs } from "../../../model/meta.ts";
 import { nodeName } from "../../../model/node.ts";
 import { fine } from "../../../model/problem.ts";
@@ -63,12 +63,15 @@ function* troubles(view: View, floating: Floating, nowMs: number): Iterable<Prob
       `in a cloud, use the provider's floating address; otherwise name nodes of one LAN: ${limit}`,
     );
   } else if (Holders.length === 0) {
-    yield problem(
-      "floating-unheld",
-      severity,
-      `no node that the managers reach holds it${absentNodes(view, floating.Members)}`,
-      `start a node on its LAN, or give it up: fleet floating rm ${ID}`,
-    );
+    yield {
+      ...problem(
+        "floating-unheld",
+        severity,
+        `no node that the managers reach holds it${absentNodes(view, floating.Members)}`,
+        `start a node on its LAN, or give it up: fleet floating rm ${ID}`,
+      ),
+      Nodes: nodesOf(view, floating.Members),
+    };
   } else if (Standby.length === 0) {
     yield problem(
       "floating-alone",

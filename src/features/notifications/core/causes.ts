@@ -16,15 +16,6 @@ const RUNS = ["run-failed", "run-missed", "run-skipped"];
 const DEPLOYMENTS = ["deployment-failed", "repo-stack"];
 /** One cause can pass through the kinds of a family. */
 const FAMILIES = [LOST, FAILING, WAITING, RUNS, DEPLOYMENTS];
-/** These follow from a lost node if their sentence names it. */
-const AFTER_LOSS = [
-  ...WAITING,
-  ...RUNS,
-  "volume-copy",
-  "volume-backup",
-  "node-network",
-  "floating-unheld",
-];
 
 export type Described = Cause & Pick<News, "Text" | "WayOut">;
 
@@ -44,15 +35,12 @@ export function findCauses(view: View, problems: readonly Problem[]): Findings {
   const lost = problems.filter(({ Kind }) => LOST.includes(Kind));
   const failing = serious.filter(({ Kind }) => FAILING.includes(Kind) || WAITING.includes(Kind));
   const effects = Map.groupBy(serious, (problem) => {
-    if (AFTER_LOSS.includes(problem.Kind)) {
-      // A run is skipped while the run before it waits.
-      const wait = problem.Kind === "run-skipped" &&
-        failing.find(({ Kind, Subject }) => WAITING.includes(Kind) && Subject === problem.Subject);
-      const effect = wait || problem;
-      return lost.find((node) => names(effect, node) || ranOn(view, effect, node));
-    }
-    const mayFollow = [...DEPLOYMENTS, "domain-unserved"].includes(problem.Kind);
-    return mayFollow ? failing.find((service) => names(problem, service)) : undefined;
+    // A run is skipped while the run before it waits.
+    const wait = problem.Kind === "run-skipped" &&
+      failing.find(({ Kind, Subject }) => WAITING.includes(Kind) && Subject === problem.Subject);
+    const { Nodes, Services } = wait || problem;
+    return lost.find(({ Subject }) => Nodes?.includes(Subject)) ??
+      failing.find(({ Subject }) => Services?.includes(Subject));
   });
   const roots = [...Map.groupBy(effects.get(undefined) ?? [], keyOf).values()];
   const listed = new Set([...serious, ...problems.filter(({ Kind }) => familyOf(Kind))].map(keyOf));
@@ -65,17 +53,6 @@ export function findCauses(view: View, problems: readonly Problem[]): Findings {
       (RUNS.includes(Kind) &&
         view.byName("service", Subject)?.Schedule?.Runs.at(-1)?.State === "running"),
   };
-}
-
-const names = ({ Sentence }: Problem, { Subject }: Problem): boolean =>
-  Sentence.split(/[\s,;:()]+/).includes(Subject);
-
-/** Whether a service that waits for a node had a task on the lost node. */
-function ranOn(view: View, { Kind, Subject }: Problem, lost: Problem): boolean {
-  const service = Kind === "node-wait" && view.byName("service", Subject);
-  if (!service) return false;
-  const ids = [...view.nodesNamed(lost.Subject)].map(({ ID }) => ID);
-  return [...view.tasksOfService(service.ID)].some(({ NodeID = "" }) => ids.includes(NodeID));
 }
 
 function described(problem: Problem, effects: readonly Problem[]): Described {

@@ -6,11 +6,12 @@ import type { View } from "../../../model/view.ts";
 import type { Figure } from "../../../model/figure.ts";
 import { action, fine } from "../../../model/problem.ts";
 import type { Check, Problem } from "../../../model/problem.ts";
+import { failedServices } from "../../stacks/model/parts.ts";
 
 export function problems(view: View, nowMs: number): Check[] {
   const all = [...view.all("repo")];
   const found = all.flatMap((repo) =>
-    repoTroubles(repo, nowMs).map((trouble) => problemOf(repo.Spec.Name, trouble))
+    repoTroubles(repo, nowMs).map((trouble) => problemOf(view, repo.Spec.Name, trouble))
   );
   found.push(...all.filter(({ Spec }) => Spec.Paused).map(({ Spec }) => paused(Spec.Name)));
   found.push(...all.filter(({ Spec }) => !Spec.Paused).flatMap(changedByHand));
@@ -38,7 +39,11 @@ function paused(name: string): Problem {
   };
 }
 
-function problemOf(name: string, { stack, text, waits, unreported }: RepoTrouble): Problem {
+function problemOf(
+  view: View,
+  name: string,
+  { stack, text, waits, unreported }: RepoTrouble,
+): Problem {
   if (unreported) {
     return {
       Kind: "repo-status",
@@ -62,6 +67,7 @@ function problemOf(name: string, { stack, text, waits, unreported }: RepoTrouble
     Severity: "warning",
     Subject: stack ? `stack ${stack} of repo ${name}` : `repo ${name}`,
     Sentence: text,
+    ...(stack && !waits ? { Services: failedServices(view, stack) } : {}),
     Cause: waits ? `repo ${name} has a new commit` : text,
     WayOut: `${waits ? "" : "after fixing it: "}fleet repo ${verb} ${shellWord(name)}`,
     Page: stack ? `#/stack/${stack}` : "#/stacks",

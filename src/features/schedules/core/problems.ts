@@ -7,6 +7,7 @@ import { isStopped } from "../../../model/stopped.ts";
 import { fine } from "../../../model/problem.ts";
 import type { Check } from "../../../model/problem.ts";
 import { workingScaling } from "../../../model/scaling.ts";
+import { awaitedNodes } from "../../../core/problems/absent_nodes.ts";
 
 /** `running` is not listed: if a run hangs, the next run is skipped. */
 const BAD_RUNS: Readonly<Record<string, string>> = {
@@ -64,6 +65,7 @@ function ofRuns(view: View, nowMs: number): Check[] {
       Sentence: `its last run ${what}: ${last.Err} (${ago} ago)`,
       WayOut: `fleet service ps ${shellWord(name)}`,
       Page: `#/service/${ID}`,
+      Nodes: awaitedNodes(view.tasksOfService(ID)),
       LogOf: logOf(failed.sort(newestFirst)[0]),
     };
   });

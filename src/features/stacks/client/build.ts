@@ -19,7 +19,7 @@ import { filtersText } from "../../../client/query.ts";
 import { stackFilter } from "./stack_filter.ts";
 import { stackService } from "../../../model/compose_labels.ts";
 import type { BuiltImages } from "../model/request.ts";
-import { BuildError } from "./build_error.ts";
+import { BuildError } from "../../../core/stack/build_error.ts";
 
 /**
  * Removes `build:` from services whose image must be pulled instead. With `--build=false`, all

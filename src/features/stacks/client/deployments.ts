@@ -5,7 +5,7 @@ import type { ApiClient } from "../../../client/client.ts";
 import { segment } from "../../../client/query.ts";
 import type { DeployAnswer, DeployRequest, StackDetails } from "../model/request.ts";
 import type { Deployment } from "../model/stack.ts";
-import { BuildError } from "./build_error.ts";
+import { BuildError } from "../../../core/stack/build_error.ts";
 
 const RETRY_MS = 300;
 /** Requests in a row that may fail, as during a change of leader or a restart of the agent. */

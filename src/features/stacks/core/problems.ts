@@ -3,6 +3,7 @@ import type { Problem } from "../../../model/problem.ts";
 import type { View } from "../../../model/view.ts";
 import { hasRun, historyOf, stacksWithVersions } from "./history.ts";
 import type { Kept } from "./history.ts";
+import { failedServices } from "../model/parts.ts";
 
 /** The stacks whose last deployment has failed in a way that none of `others` tells. */
 export function* failedDeployments(view: View, others: readonly Problem[]): Iterable<Problem> {
@@ -19,6 +20,7 @@ export function* failedDeployments(view: View, others: readonly Problem[]): Iter
       Sentence: `version ${last.version.Number} ${what}`,
       WayOut: `deploy a version that works; fleet stack history ${shellWord(stack)} lists them`,
       Page,
+      Services: failedServices(view, stack),
     };
   }
 }

@@ -28,3 +28,13 @@ Deno.test("a failed deployment is not listed once it is mended, or beside its cr
   assert.equal(said(["failed"], undefined, ROLLBACK), "", "a person has rolled it back");
   assert.equal(said(["failed"], [task("failed")]), "");
 });
+
+Deno.test("a failed deployment names the services that made it fail", () => {
+  const Services = [{ Name: "web", ID: "web", Changed: true, Reason: "late" }, { Name: "db" }];
+  const { problems } = checked({
+    version: [{ ID: "shop.1", Stack: "shop", Number: 1 }],
+    deployment: [{ ID: "shop.1", Result: "failed", Services }],
+    service: [service("web")],
+  });
+  assert.deepEqual(problems.find(({ Kind }) => Kind === "deployment-failed")?.Services, ["web"]);
+});

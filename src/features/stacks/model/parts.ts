@@ -46,3 +46,10 @@ export function* keptParts(view: View): Iterable<Parts & { readonly Stack: strin
     if (Parts) yield { ...Parts, Stack: Labels!["com.docker.stack.namespace"] ?? "" };
   }
 }
+
+/** The services that made the stack's last deployment fail. */
+export function failedServices(view: View, stack: string): string[] {
+  const id = newestVersion(view, stack)?.ID ?? "";
+  const { Result, Services = [] } = view.get("deployment", id) ?? {};
+  return Result === "failed" ? Services.filter(({ Reason }) => Reason).map(({ Name }) => Name) : [];
+}

@@ -5,7 +5,7 @@ import { listVolumes, tasksWith } from "./listing.ts";
 import { dataFlaw } from "../../../core/data/reasons.ts";
 import { shellWord } from "../../../base/shell_words.ts";
 import { humanDuration } from "../../../base/duration.ts";
-import { absentNodes } from "../../../core/problems/absent_nodes.ts";
+import { absentNodes, nodesOf } from "../../../core/problems/absent_nodes.ts";
 import { timeMs } from "../../../model/meta.ts";
 import type { View } from "../../../model/view.ts";
 import { clusterOf } from "../../../model/view.ts";
@@ -72,7 +72,7 @@ function* ofPlace(view: View, row: ListedVolume, nowMs: number): Iterable<Proble
     : "there is no copy yet";
   const copies = view.get("volume", Name)?.Copies?.filter(({ From }) => From === NodeID) ?? [];
   const Sentence = `${Cause}; ${age}${absentNodes(view, copies)}`;
-  yield { ...own, Kind: "volume-copy", Sentence, Cause };
+  yield { ...own, Kind: "volume-copy", Sentence, Cause, Nodes: nodesOf(view, [row, ...copies]) };
 }
 
 /** A witness that is off is a problem of its own. */
@@ -116,6 +116,7 @@ function ofBackup(view: View, volume: Volume, nowMs: number): Problem | undefine
     Kind: "volume-backup",
     Severity: !trouble && volume.LastBackup?.Reason === "snapshots-stay" ? "notice" : "warning",
     Sentence,
+    Nodes: nodesOf(view, [failedBackup(volume) ?? {}]),
   };
 }
 

@@ -1,4 +1,4 @@
-import { FleetError } from "../../../base/errors.ts";
+import { FleetError } from "../../base/errors.ts";
 
 /** A build has failed, and its output says why. `reason` is for readers without that output. */
 export class BuildError extends FleetError {
