@@ -38,7 +38,7 @@ Deno.test("a list renders as table, ids, json, template or table template", () =
 });
 
 Deno.test("a task that waits for its restart shows the time", () => {
-  const row = (Status: ApiTask["Status"], RestartsAt?: string) =>
+  const row = (Status: ApiTask["Status"], RestartsAt = "") =>
     renderTasks(
       [{ ...({} as ApiTask), ID: "t", Slot: 1, Status, RestartsAt }],
       { service: () => "web", node: (id) => id },

@@ -119,7 +119,12 @@ Deno.test("a dead node's floating address, copies and skipped runs join its mess
 
 Deno.test("a problem joins a dead node by its facts, not by a word in its sentence", async () => {
   const c = await cluster("webhook");
-  const LastBackup = (NodeID) => ({ ID: "b", NodeID, At: ago(9), Problem: "cannot reach h2" });
+  const LastBackup = (NodeID: string) => ({
+    ID: "b",
+    NodeID,
+    At: ago(9),
+    Problem: "cannot reach h2",
+  });
   const volume = ["1", "2"].map((id) => ({
     ID: `on${id}`,
     Places: [],

@@ -4,11 +4,11 @@ import { step } from "../../core/task/step.ts";
 import { EngineError } from "./engine.ts";
 import { PullError } from "./images.ts";
 
-async function faultOf(State, error) {
+async function faultOf(State: "preparing" | "starting", error: Error) {
   const fail = () => Promise.reject(error);
   const controller = { prepare: fail, start: fail, facts: () => Promise.resolve({}) };
   const options = { now: () => 0, signal: new AbortController().signal };
-  return (await step(makeTask("t"), { State }, controller, options)).Fault;
+  return (await step(makeTask("t"), { State }, controller as never, options))?.Fault;
 }
 
 Deno.test("the engine's refusal of a container becomes the cause in the task's status", async () => {
@@ -21,14 +21,15 @@ Deno.test("the engine's refusal of a container becomes the cause in the task's s
     "exec: no such file or directory": undefined,
   };
   for (const [message, fault] of Object.entries(cases)) {
-    for (const state of ["preparing", "starting"]) {
+    for (const state of ["preparing", "starting"] as const) {
       assert.deepEqual(await faultOf(state, new EngineError(500, message)), fault, message);
     }
   }
 });
 
 Deno.test("a failed pull says whether another node may do better", async () => {
-  const pull = (problem, said = "") => faultOf("preparing", new PullError(problem, "app", said));
+  const pull = (problem: PullError["problem"], said = "") =>
+    faultOf("preparing", new PullError(problem, "app", said));
   assert.deepEqual(await pull("not-found"), { Pull: true });
   assert.deepEqual(await pull("platform"), { Pull: true, Variant: true });
   assert.deepEqual(await pull("never"), { Pull: true, NodeOnly: true });

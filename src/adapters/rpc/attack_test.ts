@@ -15,7 +15,7 @@ import { Routes } from "./routes.ts";
 import { eventually, fixtures, issue, makeCa, startLab } from "./test_support.ts";
 import { needing } from "../../../tests/support/needs.ts";
 
-const suspectOf = (attempt) => attempt.catch((error) => error.facts?.suspect);
+const suspectOf = (attempt: Promise<unknown>) => attempt.catch((error) => error.facts?.suspect);
 
 const { test } = needing("openssl");
 

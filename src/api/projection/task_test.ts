@@ -4,7 +4,7 @@ import { MemoryStore } from "../../core/store/memory_store.ts";
 import { FEATURES } from "../../wiring/features.ts";
 import { taskJson } from "./task.ts";
 
-const shown = (more) => taskJson(new MemoryStore(FEATURES), { ...makeTask("t"), ...more });
+const shown = (more: object) => taskJson(new MemoryStore(FEATURES), { ...makeTask("t"), ...more });
 
 Deno.test("a task shows the time of its restart only while it waits for it", () => {
   const NotBefore = "2026-11-21T15:04:05.678Z";

@@ -451,7 +451,7 @@ Deno.test("the progress of a dependency triggers a new pass", () => {
 });
 
 Deno.test("a port in use by another program sends the task elsewhere at once", () => {
-  const choose = (Fault) => {
+  const choose = (Fault: { NodeOnly?: boolean }) => {
     const failed = { State: "failed" as const, Fault, Timestamp: timeText(NOW) };
     const store = storeOf(
       node("a"),

@@ -6,6 +6,7 @@ import { messageOf } from "../../../base/errors.ts";
 import { desiredStack } from "../../../core/stack/desired.ts";
 import { composeReaderOf, fileReader } from "../../../wiring/file_reader.ts";
 import { runRepoBuild } from "./repo_build.ts";
+import { BuildError } from "../../../core/stack/build_error.ts";
 
 /** A checkout with one stack, beside the folder `outside`. fleet's real reader reads it. */
 async function checkout() {
@@ -134,6 +135,6 @@ Deno.test("the reader's process reads the stacks of repositories", async (t) => 
     assert.match(seen, /mode 700\nmode 600\n/);
     assert.doesNotMatch(seen, /TOKEN|HOME/);
     await assert.rejects(Deno.stat(folder!), Deno.errors.NotFound);
-    assert.equal(messageOf(output.explained(new Error("failed, see above"))), "failed: … …");
+    assert.equal(messageOf(output.explained(new BuildError("failed"))), "failed: … …");
   });
 });

@@ -170,7 +170,7 @@ export class OwnRepos implements RepoTools {
       if (!isQuoting) throw output.explained(error);
       // The managers quote the values that they refuse. Viewers see this error, but not the record.
       const message = withoutValues(messageOf(error)).replaceAll(`${root}/`, "");
-      throw output.explained(new FleetError("invalid", message));
+      throw new FleetError("invalid", message);
     }
   }
 
