@@ -1,7 +1,15 @@
 /** Compares the tables of docs/compose-keys.md with what the reader does with each key. */
 import assert from "node:assert/strict";
 import { messageOf } from "../../src/base/errors.ts";
-import * as KEYS from "../../src/core/stack/keys.ts";
+import { FILE_KEYS } from "../../src/core/stack/keys.ts";
+import type { Keys } from "../../src/core/stack/keys.ts";
+import { DEPLOY_READERS } from "../../src/core/stack/read_deploy.ts";
+import { OTHER_SERVICE_KEYS, serviceReaders } from "../../src/core/stack/read_service.ts";
+import {
+  fileReaders,
+  NETWORK_READERS,
+  VOLUME_READERS,
+} from "../../src/core/stack/read_top_level.ts";
 import { load } from "../../src/core/stack/test_support.ts";
 import { fromRoot } from "./source_files.ts";
 
@@ -65,14 +73,16 @@ Deno.test("the reader treats each compose key as the docs say", async () => {
 });
 
 Deno.test("the docs list each key of the reader's tables once", () => {
-  const tables = {
-    "": KEYS.FILE_KEYS,
-    [SERVICE]: KEYS.SERVICE_KEYS,
-    [`${SERVICE}.deploy`]: KEYS.DEPLOY_KEYS,
-    "networks.NAME": KEYS.NETWORK_KEYS,
-    "volumes.NAME": KEYS.VOLUME_KEYS,
-    "secrets.NAME": KEYS.SECRET_KEYS,
-    "configs.NAME": KEYS.CONFIG_KEYS,
+  const places = { folder: "/work", home: "/root" };
+  const entry = (own: object) => ({ known: ["external", "name", ...Object.keys(own)] });
+  const tables: Record<string, Keys> = {
+    "": FILE_KEYS,
+    [SERVICE]: { known: Object.keys(serviceReaders(places)), ...OTHER_SERVICE_KEYS },
+    [`${SERVICE}.deploy`]: { known: Object.keys(DEPLOY_READERS) },
+    "networks.NAME": entry(NETWORK_READERS),
+    "volumes.NAME": entry(VOLUME_READERS),
+    "secrets.NAME": entry(fileReaders("secret", places)),
+    "configs.NAME": entry(fileReaders("config", places)),
   };
   for (const [under, { known, ignored, refused }] of Object.entries(tables)) {
     assert.deepEqual(

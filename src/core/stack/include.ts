@@ -1,5 +1,5 @@
 import type { Cursor } from "./cursor.ts";
-import { checkedEntries } from "./keys.ts";
+import { readFields } from "./keys.ts";
 import { absolutePath, folderOf } from "./paths.ts";
 import type { Places } from "./paths.ts";
 import type { StackFile } from "./stack_file.ts";
@@ -28,22 +28,18 @@ export interface Include {
 /** @throws FleetError invalid, with file and line */
 export function readIncludes(at: Cursor, places: Places): Include[] {
   return at.items().map((entry) => {
-    let paths: string[] = [];
-    let [folder, envFiles] = [undefined as string | undefined, undefined as string[] | undefined];
-    if (entry.isMap) {
-      for (const [key, value] of checkedEntries(entry, KEYS)) {
-        if (key === "path") paths = pathsOf(value, places);
-        else if (key === "env_file") envFiles = pathsOf(value, places);
-        else folder = localPath(value, places);
-      }
-    } else paths = [localPath(entry, places)];
+    const { path: paths = [], project_directory: folder, env_file: envFiles } = entry.isMap
+      ? readFields(entry, {
+        path: (value) => pathsOf(value, places),
+        project_directory: (value) => localPath(value, places),
+        env_file: (value) => pathsOf(value, places),
+      })
+      : { path: [localPath(entry, places)] };
     const [first] = paths;
     if (first === undefined) return entry.fail("names no path");
     return { at: entry, paths, folder: folder ?? folderOf(first), envFiles };
   });
 }
-
-const KEYS = { known: ["path", "project_directory", "env_file"] };
 
 function pathsOf(at: Cursor, places: Places): string[] {
   const items = at.isList ? at.items() : [at];

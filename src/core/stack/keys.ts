@@ -37,6 +37,31 @@ export function checkedEntries(at: Cursor, keys: Keys): [string, Cursor][] {
   return out;
 }
 
+/** A mapping's known keys, each with the reader of its value. A result of undefined sets nothing. */
+export type Readers<T> = { readonly [K in keyof T]-?: (at: Cursor) => T[K] | undefined };
+
+/** Checks all keys of a mapping, and then reads their values in the file's order. */
+export function readFields<T>(
+  at: Cursor,
+  readers: Readers<T>,
+  others: Omit<Keys, "known"> = {},
+): Partial<T> {
+  const out: Partial<T> = {};
+  for (const [name, value] of checkedEntries(at, { ...others, known: Object.keys(readers) })) {
+    const read = readers[name as keyof T](value);
+    if (read !== undefined) out[name as keyof T] = read;
+  }
+  return out;
+}
+
+export const text = (at: Cursor): string => at.text();
+export const flag = (at: Cursor): boolean => at.boolean();
+export const count = (at: Cursor): number => at.integer(0);
+export const bytes = (at: Cursor): number => at.bytes();
+export const duration = (at: Cursor): number => at.duration();
+export const strings = (at: Cursor): string[] => at.strings();
+export const stringOrList = (at: Cursor): string[] => at.stringOrList();
+
 /** Maximum edit distance for a "did you mean" suggestion. */
 const MAX_DISTANCE = 2;
 
@@ -64,173 +89,9 @@ function editDistance(a: string, b: string): number {
   return row[b.length] ?? 0;
 }
 
-const NO_MODELS = "nodes have no Docker Model Runner: run the model's server as a service";
-const WINDOWS_ONLY = "engines apply it only on Windows; set cpus";
+export const NO_MODELS = "nodes have no Docker Model Runner: run the model's server as a service";
 
 export const FILE_KEYS: Keys = {
   known: ["version", "name", "include", "services", "networks", "volumes", "secrets", "configs"],
   refused: { models: NO_MODELS },
-};
-
-/** The keys of `read_settings.ts`. */
-const SETTINGS = [
-  "annotations",
-  "blkio_config",
-  "cgroup",
-  "cgroup_parent",
-  "cgroupns_mode",
-  "cpu_period",
-  "cpu_quota",
-  "cpu_rt_period",
-  "cpu_rt_runtime",
-  "cpu_shares",
-  "cpus",
-  "cpuset",
-  "device_cgroup_rules",
-  "domainname",
-  "expose",
-  "gpus",
-  "label_file",
-  "mem_limit",
-  "mem_reservation",
-  "mem_swappiness",
-  "memswap_limit",
-  "oom_kill_disable",
-  "pids_limit",
-  "post_start",
-  "pre_stop",
-  "pull_policy",
-  "runtime",
-  "security_opt",
-  "shm_size",
-  "storage_opt",
-  "userns_mode",
-  "uts",
-];
-
-export const SERVICE_KEYS: Keys = {
-  known: [
-    ...SETTINGS,
-    "build",
-    "cap_add",
-    "cap_drop",
-    "command",
-    "configs",
-    "container_name",
-    "credential_spec",
-    "depends_on",
-    "deploy",
-    "devices",
-    "dns",
-    "dns_opt",
-    "dns_search",
-    "entrypoint",
-    "env_file",
-    "environment",
-    "extends",
-    "external_links",
-    "extra_hosts",
-    "group_add",
-    "healthcheck",
-    "hostname",
-    "image",
-    "init",
-    "ipc",
-    "isolation",
-    "labels",
-    "links",
-    "logging",
-    "mac_address",
-    "network_mode",
-    "networks",
-    "oom_score_adj",
-    "pid",
-    "platform",
-    "ports",
-    "privileged",
-    "profiles",
-    "read_only",
-    "restart",
-    "scale",
-    "secrets",
-    "stdin_open",
-    "stop_grace_period",
-    "stop_signal",
-    "sysctls",
-    "tmpfs",
-    "tty",
-    "ulimits",
-    "use_api_socket",
-    "user",
-    "volumes",
-    "volumes_from",
-    "working_dir",
-    "x-domains",
-  ],
-  ignored: {
-    attach: "a deployment shows no logs; fleet logs does",
-    cpu_count: WINDOWS_ONLY,
-    cpu_percent: WINDOWS_ONLY,
-    develop: "only docker compose watch reads it",
-    pull_refresh_after: "fleet looks for a newer image at every deployment",
-  },
-  refused: {
-    models: NO_MODELS,
-    pre_start:
-      "make each step a service, and wait for it with depends_on and condition: service_completed_successfully",
-    provider: "a service without an image cannot run on a cluster; take it out of the file",
-    volume_driver: "set the driver of the volume under the top-level volumes",
-  },
-};
-
-export const DEPLOY_KEYS: Keys = {
-  known: [
-    "endpoint_mode",
-    "labels",
-    "mode",
-    "placement",
-    "replicas",
-    "resources",
-    "restart_policy",
-    "rollback_config",
-    "update_config",
-  ],
-};
-
-export const NETWORK_KEYS: Keys = {
-  known: [
-    "attachable",
-    "driver",
-    "driver_opts",
-    "enable_ipv4",
-    "enable_ipv6",
-    "external",
-    "internal",
-    "ipam",
-    "labels",
-    "name",
-  ],
-};
-
-export const VOLUME_KEYS: Keys = {
-  known: ["driver", "driver_opts", "external", "labels", "name"],
-  unsupported: ["x-cluster-spec"],
-};
-
-export const SECRET_KEYS: Keys = {
-  known: [
-    "content",
-    "driver",
-    "driver_opts",
-    "environment",
-    "external",
-    "file",
-    "labels",
-    "name",
-    "template_driver",
-  ],
-};
-
-export const CONFIG_KEYS: Keys = {
-  known: ["content", "environment", "external", "file", "labels", "name", "template_driver"],
 };

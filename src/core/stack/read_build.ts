@@ -1,40 +1,39 @@
 import type { Cursor } from "./cursor.ts";
-import { checkedEntries } from "./keys.ts";
+import { bytes, flag, readFields, stringOrList, strings, text } from "./keys.ts";
+import type { Readers } from "./keys.ts";
 import { absolutePath } from "./paths.ts";
 import type { Places } from "./paths.ts";
 import { readHosts, readPairs, readTexts } from "./read_texts.ts";
 import type { Build } from "./stack_file.ts";
 import { readUlimits } from "./read_ulimits.ts";
 
-const KEYS = {
-  known: [
-    "additional_contexts",
-    "args",
-    "cache_from",
-    "cache_to",
-    "context",
-    "dockerfile",
-    "dockerfile_inline",
-    "entitlements",
-    "extra_hosts",
-    "labels",
-    "network",
-    "no_cache",
-    "no_cache_filter",
-    "platforms",
-    "privileged",
-    "provenance",
-    "pull",
-    "sbom",
-    "secrets",
-    "shm_size",
-    "ssh",
-    "tags",
-    "target",
-    "ulimits",
-  ],
-  ignored: { isolation: "engines apply it only on Windows" },
-};
+const readers = (places: Places): Readers<Build> => ({
+  additional_contexts: (at) => readContexts(at, places),
+  args: (at) => Object.fromEntries(readPairs(at)),
+  cache_from: strings,
+  cache_to: strings,
+  context: (at) => sources(at.text(), places),
+  dockerfile: text,
+  dockerfile_inline: text,
+  entitlements: strings,
+  extra_hosts: readHosts,
+  labels: readTexts,
+  network: text,
+  no_cache: flag,
+  no_cache_filter: stringOrList,
+  platforms: strings,
+  privileged: flag,
+  provenance: unlessFalse,
+  pull: flag,
+  sbom: unlessFalse,
+  secrets: (at) => at.items().map(readSecret),
+  shm_size: bytes,
+  ssh: (at) =>
+    at.isMap ? at.entries().map(([name, path]) => `${name}=${path.text()}`) : at.stringOrList(),
+  tags: strings,
+  target: text,
+  ulimits: readUlimits,
+});
 
 const SET_BY_MOUNT = "set it in the Dockerfile, with RUN --mount=type=secret";
 
@@ -47,82 +46,33 @@ const REMOTE = /^(?:[a-z][a-z0-9+.-]*:\/\/|git@|github\.com\/)/;
  */
 export function readBuild(at: Cursor, places: Places): Build {
   if (!at.isMap) return { context: sources(at.text(), places) };
-  const out: Build = { context: "" };
-  for (const [key, value] of checkedEntries(at, KEYS)) {
-    switch (key) {
-      case "context":
-        out.context = sources(value.text(), places);
-        break;
-      case "args":
-        out.args = Object.fromEntries(readPairs(value));
-        break;
-      case "additional_contexts":
-        out.additional_contexts = Object.fromEntries(
-          Object.entries(readTexts(value)).map(([name, text]) => [
-            name,
-            text.startsWith("service:")
-              ? value.fail(`"${text}" is not supported: write docker-image:// and an image`)
-              : text.includes(":")
-              ? text
-              : sources(text, places),
-          ]),
-        );
-        break;
-      case "labels":
-        out.labels = readTexts(value);
-        break;
-      case "no_cache_filter":
-        out[key] = value.stringOrList();
-        break;
-      case "provenance":
-      case "sbom":
-        if (value.scalar() !== "false") out[key] = value.scalar();
-        break;
-      case "ulimits":
-        out.ulimits = readUlimits(value);
-        break;
-      case "cache_from":
-      case "cache_to":
-      case "entitlements":
-      case "tags":
-      case "platforms":
-        out[key] = value.strings();
-        break;
-      case "extra_hosts":
-        out.extra_hosts = readHosts(value);
-        break;
-      case "no_cache":
-      case "privileged":
-      case "pull":
-        out[key] = value.boolean();
-        break;
-      case "shm_size":
-        out.shm_size = value.bytes();
-        break;
-      case "secrets":
-        out.secrets = value.items().map((item) => {
-          if (!item.isMap) return { source: item.text() };
-          const entries = checkedEntries(item, {
-            known: ["source", "target"],
-            ignored: { gid: SET_BY_MOUNT, mode: SET_BY_MOUNT, uid: SET_BY_MOUNT },
-          });
-          const parts = Object.fromEntries(entries.map(([name, text]) => [name, text.text()]));
-          return parts as { source: string; target?: string };
-        });
-        break;
-      case "ssh":
-        out.ssh = value.isMap
-          ? value.entries().map(([name, path]) => `${name}=${path.text()}`)
-          : value.stringOrList();
-        break;
-      default:
-        out[key as "dockerfile" | "dockerfile_inline" | "network" | "target"] = value.text();
-    }
-  }
+  const ignored = { isolation: "engines apply it only on Windows" };
+  const out = { context: "", ...readFields(at, readers(places), { ignored }) };
   if (out.dockerfile !== undefined && out.dockerfile_inline !== undefined) {
     at.fail("dockerfile and dockerfile_inline exclude each other: leave one of them out");
   }
   return out;
+}
+
+const unlessFalse = (at: Cursor) => at.scalar() === "false" ? undefined : at.scalar();
+
+function readContexts(at: Cursor, places: Places): Record<string, string> {
+  return Object.fromEntries(
+    Object.entries(readTexts(at)).map(([name, text]) => [
+      name,
+      text.startsWith("service:")
+        ? at.fail(`"${text}" is not supported: write docker-image:// and an image`)
+        : text.includes(":")
+        ? text
+        : sources(text, places),
+    ]),
+  );
+}
+
+function readSecret(at: Cursor): { source: string; target?: string } {
+  if (!at.isMap) return { source: at.text() };
+  const ignored = { gid: SET_BY_MOUNT, mode: SET_BY_MOUNT, uid: SET_BY_MOUNT };
+  return readFields(at, { source: text, target: text }, { ignored }) as { source: string };
 }
 
 function sources(text: string, places: Places): string {

@@ -1,7 +1,7 @@
 import type { DeviceRequest } from "../../model/container_settings.ts";
 import { isCdiName } from "../../model/equipment.ts";
 import type { Cursor } from "./cursor.ts";
-import { checkedEntries } from "./keys.ts";
+import { readFields, strings, text } from "./keys.ts";
 import { readTexts } from "./read_texts.ts";
 
 const ALL = -1;
@@ -26,14 +26,13 @@ export function readReservedDevices(at: Cursor): DeviceRequest[] {
 }
 
 function readRequest(at: Cursor): DeviceRequest {
-  let out: DeviceRequest = {};
-  const known = ["capabilities", "count", "device_ids", "driver", "options"];
-  for (const [key, value] of checkedEntries(at, { known })) {
-    if (key === "driver") out = { ...out, driver: value.text() };
-    else if (key === "options") out = { ...out, options: readTexts(value) };
-    else if (key !== "count") out = { ...out, [key]: value.strings() };
-    else out = { ...out, count: value.value === "all" ? ALL : value.integer(ALL) };
-  }
+  const out = readFields<DeviceRequest>(at, {
+    capabilities: strings,
+    count: (value) => value.value === "all" ? ALL : value.integer(ALL),
+    device_ids: strings,
+    driver: text,
+    options: readTexts,
+  });
   const { driver, count, device_ids: ids = [] } = out;
   if (count && ids.length > 0) {
     at.fail("count and device_ids exclude each other: leave one of them out");

@@ -2,64 +2,65 @@
 import { usualArchitecture } from "../../model/architecture.ts";
 import type { ContainerSettings, Hook } from "../../model/container_settings.ts";
 import type { Cursor } from "./cursor.ts";
-import { checkedEntries } from "./keys.ts";
+import { bytes, checkedEntries, count, flag, readFields, strings, text } from "./keys.ts";
+import type { Readers } from "./keys.ts";
 import { absolutePath } from "./paths.ts";
 import type { Places } from "./paths.ts";
 import { readGpus } from "./read_device_requests.ts";
 import { readCommand, readPairs, readTexts } from "./read_texts.ts";
 import type { SettingKeys } from "./stack_file.ts";
 
-type Reader = (at: Cursor, places: Places) => unknown;
-
 const NS_PER_MICROSECOND = 1000;
 
-const text: Reader = (at) => at.text();
-const bytes: Reader = (at) => at.bytes();
-const microseconds: Reader = (at) =>
+const microseconds = (at: Cursor): number =>
   /[a-z]$/.test(at.text()) ? Math.round(at.duration() / NS_PER_MICROSECOND) : at.integer(-1);
 
+/** `cgroupns_mode` is another name for `cgroup`. */
+export type WrittenSettings = SettingKeys & { cgroupns_mode?: string };
+
 /** The managers' own rules check the values later, in `check_stack.ts`. */
-const READERS: Readonly<Record<keyof SettingKeys, Reader>> = {
+const readers = (places: Places): Readers<Record<keyof WrittenSettings, unknown>> => ({
   annotations: readTexts,
   blkio_config: readDiskLimits,
   cgroup: text,
   cgroup_parent: text,
+  cgroupns_mode: text,
   cpu_period: microseconds,
   cpu_quota: microseconds,
   cpu_rt_period: microseconds,
   cpu_rt_runtime: microseconds,
-  cpu_shares: (at) => at.integer(0),
+  cpu_shares: count,
   cpus: (at) => at.nanoCpus() / 1e9,
   cpuset: text,
-  device_cgroup_rules: (at) => at.strings(),
+  device_cgroup_rules: strings,
   domainname: text,
   expose: (at) => at.strings().map((port) => port.toLowerCase()),
   gpus: readGpus,
-  label_file: (at, places) => at.stringOrList().map((path) => absolutePath(path, places)),
+  label_file: (at) => at.stringOrList().map((path) => absolutePath(path, places)),
   mem_limit: bytes,
   mem_reservation: bytes,
   mem_swappiness: (at) => at.integer(-1),
   memswap_limit: (at) => at.text() === "-1" ? -1 : at.bytes(),
-  oom_kill_disable: (at) => at.boolean(),
+  oom_kill_disable: flag,
   pids_limit: (at) => at.integer(-1),
   platform: readPlatform,
   post_start: (at) => at.items().map(readHook),
   pre_stop: (at) => at.items().map(readHook),
   pull_policy: readPullPolicy,
   runtime: text,
-  security_opt: (at, places) => at.strings().map((option) => securityOption(option, places)),
+  security_opt: (at) => at.strings().map((option) => securityOption(option, places)),
   shm_size: bytes,
   storage_opt: readTexts,
   userns_mode: text,
   uts: text,
-};
+});
 
-/** Returns undefined for a key of another kind. @throws FleetError invalid */
-export function readSetting(key: string, at: Cursor, places: Places): SettingKeys | undefined {
-  const name = key === "cgroupns_mode" ? "cgroup" : key;
-  if (!Object.hasOwn(READERS, name)) return undefined;
-  // An unset variable leaves an empty text.
-  return at.value === "" ? {} : { [name]: READERS[name as keyof SettingKeys](at, places) };
+/** The readers of all settings. They skip an empty text, which an unset variable leaves. */
+export function settingReaders(places: Places): Readers<WrittenSettings> {
+  return Object.fromEntries(
+    Object.entries(readers(places))
+      .map(([key, read]) => [key, (at: Cursor) => at.value === "" ? undefined : read(at)]),
+  ) as Readers<WrittenSettings>;
 }
 
 function readPlatform(at: Cursor): string {
@@ -86,41 +87,36 @@ function securityOption(option: string, places: Places): string {
 }
 
 function readHook(at: Cursor): Hook {
-  let hook: Hook = { command: [] };
-  const known = ["command", "environment", "privileged", "user", "working_dir"];
-  for (const [key, value] of checkedEntries(at, { known })) {
-    if (key === "command") hook = { ...hook, command: readCommand(value) };
-    else if (key === "privileged") hook = { ...hook, privileged: value.boolean() };
-    else if (key === "environment") {
-      const pairs = readPairs(value).map((
-        [name, text],
-      ) => [name, text ?? value.fail(`${name} has no value: write ${name}=\${${name}}`)]);
-      hook = { ...hook, environment: Object.fromEntries(pairs) };
-    } else hook = { ...hook, [key]: value.text() };
-  }
-  return hook;
+  const hook = readFields<Hook>(at, {
+    command: readCommand,
+    environment: (value) =>
+      Object.fromEntries(
+        readPairs(value).map((
+          [name, text],
+        ) => [name, text ?? value.fail(`${name} has no value: write ${name}=\${${name}}`)]),
+      ),
+    privileged: flag,
+    user: text,
+    working_dir: text,
+  });
+  return { command: [], ...hook };
 }
 
 function readDiskLimits(at: Cursor): ContainerSettings["blkio_config"] {
-  const known = [
-    "device_read_bps",
-    "device_read_iops",
-    "device_write_bps",
-    "device_write_iops",
-    "weight",
-    "weight_device",
-  ];
-  return Object.fromEntries(
-    checkedEntries(at, { known }).map(([key, value]) => {
-      if (key === "weight") return [key, value.integer(0)];
-      const amount = key === "weight_device" ? "weight" : "rate";
-      const limits = value.items().map((item) => {
-        if (checkedEntries(item, { known: ["path", amount] }).length < 2) {
-          item.fail(`needs path and ${amount}`);
-        }
-        return { path: item.child("path").text(), [amount]: item.child(amount).bytes() };
-      });
-      return [key, limits];
-    }),
-  );
+  const limits = <K extends "rate" | "weight">(amount: K) => (list: Cursor) =>
+    list.items().map((item) => {
+      if (checkedEntries(item, { known: ["path", amount] }).length < 2) {
+        item.fail(`needs path and ${amount}`);
+      }
+      const limit = { path: item.child("path").text(), [amount]: item.child(amount).bytes() };
+      return limit as { path: string } & Record<K, number>;
+    });
+  return readFields<NonNullable<ContainerSettings["blkio_config"]>>(at, {
+    device_read_bps: limits("rate"),
+    device_read_iops: limits("rate"),
+    device_write_bps: limits("rate"),
+    device_write_iops: limits("rate"),
+    weight: count,
+    weight_device: limits("weight"),
+  });
 }

@@ -10,16 +10,16 @@ export function readTexts(at: Cursor): Record<string, string> {
 }
 
 /** Like {@link readTexts}, but a missing value becomes null. */
-export function readPairs(at: Cursor, separator = "="): [string, string | null][] {
+export function readPairs(at: Cursor): [string, string | null][] {
   if (!at.isList) {
     if (typeof at.value === "string") at.fail("must be a mapping or a list, not a single value");
     return at.entries().map(([name, value]) => [name, value.isNull ? null : value.scalar()]);
   }
   return at.items().map((item) => {
     const text = item.scalar();
-    const cut = text.indexOf(separator);
+    const cut = text.indexOf("=");
     const name = cut < 0 ? text : text.slice(0, cut);
-    if (name === "") item.fail(`this entry has no name before ${separator}`);
+    if (name === "") item.fail("this entry has no name before =");
     return [name, cut < 0 ? null : text.slice(cut + 1)];
   });
 }

@@ -1,35 +1,45 @@
 import type { Cursor } from "./cursor.ts";
-import { checkedEntries, CONFIG_KEYS, NETWORK_KEYS, SECRET_KEYS, VOLUME_KEYS } from "./keys.ts";
+import { flag, readFields, text } from "./keys.ts";
+import type { Keys, Readers } from "./keys.ts";
 import { absolutePath } from "./paths.ts";
 import type { Places } from "./paths.ts";
 import { readTexts } from "./read_texts.ts";
 import type { FileEntry, NetworkEntry, VolumeEntry } from "./stack_file.ts";
 
+/** An entry without the keys that all four kinds have. */
+type Own<T> = Omit<T, "external" | "name">;
+
+export const NETWORK_READERS: Readers<Own<NetworkEntry> & { enable_ipv4?: never }> = {
+  attachable: flag,
+  driver: text,
+  driver_opts: readTexts,
+  enable_ipv4: (at) =>
+    at.boolean() ? undefined : at.fail("a cluster network always has IPv4: remove this key"),
+  enable_ipv6: flag,
+  internal: flag,
+  ipam: readIpam,
+  labels: readTexts,
+};
+
+export const VOLUME_READERS: Readers<Own<VolumeEntry>> = {
+  driver: text,
+  driver_opts: readTexts,
+  labels: readTexts,
+};
+
+export function fileReaders(kind: "secret" | "config", places: Places) {
+  return {
+    content: text,
+    ...(kind === "secret" ? { driver: text, driver_opts: readTexts } : {}),
+    environment: text,
+    file: (at) => absolutePath(at.text(), places),
+    labels: readTexts,
+    template_driver: (at) => at.word("golang"),
+  } as Readers<Own<FileEntry>>;
+}
+
 export function readNetwork(at: Cursor): NetworkEntry {
-  const out: NetworkEntry = {};
-  for (const [key, value] of checkedEntries(at, NETWORK_KEYS)) {
-    switch (key) {
-      case "name":
-      case "driver":
-        out[key] = value.text();
-        break;
-      case "driver_opts":
-      case "labels":
-        out[key] = readTexts(value);
-        break;
-      case "external":
-        readExternal(out, at, value);
-        break;
-      case "enable_ipv4":
-        if (!value.boolean()) value.fail("a cluster network always has IPv4: remove this key");
-        break;
-      case "ipam":
-        out.ipam = readIpam(value);
-        break;
-      default:
-        out[key as "attachable" | "internal" | "enable_ipv6"] = value.boolean();
-    }
-  }
+  const out = readEntry(at, NETWORK_READERS);
   return out.external ? existing("network", at, out) : out;
 }
 
@@ -49,64 +59,25 @@ function existing(
   return { ...(name === undefined ? {} : { name }), external: true };
 }
 
-function readIpam(at: Cursor): NonNullable<NetworkEntry["ipam"]> {
-  const out: NonNullable<NetworkEntry["ipam"]> = {};
-  for (
-    const [key, value] of checkedEntries(at, {
-      known: ["config", "driver", "options"],
-    })
-  ) {
-    if (key === "driver") out.driver = value.text();
-    else if (key === "options") out.options = readTexts(value);
-    else {
-      out.config = value.items().map((item) => {
-        const config: NonNullable<typeof out.config>[number] = {};
-        for (
-          const [name, each] of checkedEntries(item, {
-            known: ["aux_addresses", "gateway", "ip_range", "subnet"],
-          })
-        ) {
-          if (name === "aux_addresses") config.aux_addresses = readTexts(each);
-          else config[name as "gateway" | "ip_range" | "subnet"] = each.text();
-        }
-        return config;
-      });
-    }
-  }
-  return out;
+function readIpam(at: Cursor): NetworkEntry["ipam"] {
+  const config = (item: Cursor) =>
+    readFields(item, { aux_addresses: readTexts, gateway: text, ip_range: text, subnet: text });
+  return readFields(at, {
+    config: (list) => list.items().map(config),
+    driver: text,
+    options: readTexts,
+  });
 }
 
 export function readVolume(at: Cursor): VolumeEntry {
-  const out: VolumeEntry = {};
-  for (const [key, value] of checkedEntries(at, VOLUME_KEYS)) {
-    if (key === "driver_opts" || key === "labels") out[key] = readTexts(value);
-    else if (key === "external") readExternal(out, at, value);
-    else out[key as "name" | "driver"] = value.text();
-  }
-  return checkExternal(at, out, ["name", "external"]);
+  const out = readEntry(at, VOLUME_READERS, { unsupported: ["x-cluster-spec"] });
+  const more = out.external && Object.keys(out).find((key) => Object.hasOwn(VOLUME_READERS, key));
+  if (more) at.child(more).fail("does not go with external: true: the object exists already");
+  return out;
 }
 
 export function readFileEntry(kind: "secret" | "config", at: Cursor, places: Places): FileEntry {
-  const out: FileEntry = {};
-  for (const [key, value] of checkedEntries(at, kind === "secret" ? SECRET_KEYS : CONFIG_KEYS)) {
-    switch (key) {
-      case "driver_opts":
-      case "labels":
-        out[key] = readTexts(value);
-        break;
-      case "external":
-        readExternal(out, at, value);
-        break;
-      case "file":
-        out.file = absolutePath(value.text(), places);
-        break;
-      case "template_driver":
-        out.template_driver = value.word("golang");
-        break;
-      default:
-        out[key as "name" | "content" | "environment" | "driver"] = value.text();
-    }
-  }
+  const out = readEntry(at, fileReaders(kind, places));
   if (out.external) return existing(kind, at, out);
   const sources = (["file", "content", "environment", "driver"] as const)
     .filter((key) => out[key]);
@@ -123,34 +94,19 @@ export function readFileEntry(kind: "secret" | "config", at: Cursor, places: Pla
   return out;
 }
 
-/** Reads `external: true`, or the older form `external: { name: … }`. */
-function readExternal(
-  out: { name?: string; external?: boolean },
-  parent: Cursor,
-  at: Cursor,
-): void {
-  if (!at.isMap) {
-    if (at.boolean()) out.external = true;
-    return;
-  }
-  out.external = true;
-  for (const [, name] of checkedEntries(at, { known: ["name"] })) {
-    if (!parent.child("name").isNull) name.fail("conflicts with name; keep name alone");
+/** Reads an entry with its `name` and `external: true`, or the older form `external: { name: … }`. */
+function readEntry<T>(at: Cursor, own: Readers<T>, others?: Omit<Keys, "known">) {
+  type Entry = T & { name?: string; external?: boolean };
+  let older: { name?: string } = {};
+  const olderName = (name: Cursor) => {
+    if (!at.child("name").isNull) name.fail("conflicts with name; keep name alone");
     name.note("deprecated: write external: true and name beside it");
-    out.name = name.text();
-  }
-}
-
-function checkExternal<T extends { external?: boolean }>(
-  at: Cursor,
-  entry: T,
-  allowed: readonly string[],
-): T {
-  const more = entry.external
-    ? Object.keys(entry).find((key) => !allowed.includes(key))
-    : undefined;
-  if (more !== undefined) {
-    at.child(more).fail("does not go with external: true: the object exists already");
-  }
-  return entry;
+    return name.text();
+  };
+  const external = (value: Cursor) => {
+    if (value.isMap) older = readFields(value, { name: olderName });
+    return value.isMap || value.boolean() || undefined;
+  };
+  const entry = readFields(at, { external, ...own, name: text } as Readers<Entry>, others);
+  return { ...entry, ...older };
 }

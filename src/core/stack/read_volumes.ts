@@ -1,6 +1,7 @@
 import type { Cursor } from "./cursor.ts";
 import { readTexts } from "./read_texts.ts";
-import { checkedEntries } from "./keys.ts";
+import { bytes, flag, readFields, text } from "./keys.ts";
+import type { Readers } from "./keys.ts";
 import { absolutePath, DRIVE } from "./paths.ts";
 import type { Places } from "./paths.ts";
 import type { VolumeUse } from "./stack_file.ts";
@@ -41,62 +42,30 @@ function windowsPath(at: Cursor, text: string): never {
 }
 
 function readLong(at: Cursor): VolumeUse {
-  const use: VolumeUse = { type: "" };
-  for (
-    const [key, value] of checkedEntries(at, {
-      known: [
-        "bind",
-        "consistency",
-        "image",
-        "read_only",
-        "source",
-        "target",
-        "tmpfs",
-        "type",
-        "volume",
-      ],
-    })
-  ) {
-    switch (key) {
-      case "type":
-        use.type = value.word(...TYPES);
-        break;
-      case "source":
-      case "target":
-      case "consistency":
-        use[key] = value.text();
-        break;
-      case "read_only":
-        use.read_only = value.boolean();
-        break;
-      default:
-        readOptions(use, key, value);
-    }
-  }
-  if (use.type === "") at.fail(`needs a type: one of ${TYPES.join(", ")}`);
-  return use;
+  const use = readFields<VolumeUse>(at, {
+    bind: options({
+      create_host_path: flag,
+      propagation: (value) => value.word(...PROPAGATIONS),
+      recursive: (value) => value.word(...RECURSIONS),
+      selinux: (value) => value.word("z", "Z"),
+    }),
+    consistency: text,
+    image: options({ subpath: text }),
+    read_only: flag,
+    source: text,
+    target: text,
+    tmpfs: options({ mode: (value) => value.mode(), size: bytes }),
+    type: (value) => value.word(...TYPES),
+    volume: options({ labels: readTexts, nocopy: flag, subpath: text }),
+  });
+  return { type: use.type ?? at.fail(`needs a type: one of ${TYPES.join(", ")}`), ...use };
 }
 
-function readOptions(use: VolumeUse, kind: string, at: Cursor): void {
-  const known = {
-    bind: { known: ["create_host_path", "propagation", "recursive", "selinux"] },
-    volume: { known: ["labels", "nocopy", "subpath"] },
-    tmpfs: { known: ["mode", "size"] },
-    image: { known: ["subpath"] },
-  }[kind]!;
-  const options: Record<string, unknown> = {};
-  for (const [key, value] of checkedEntries(at, known)) {
-    if (key === "propagation") options[key] = value.word(...PROPAGATIONS);
-    else if (key === "recursive") options[key] = value.word(...RECURSIONS);
-    else if (key === "selinux") options[key] = value.word("z", "Z");
-    else if (key === "labels") options[key] = readTexts(value);
-    else if (key === "subpath") options[key] = value.text();
-    else if (key === "size") options[key] = value.bytes();
-    else if (key === "mode") options[key] = value.mode();
-    else options[key] = value.boolean();
-  }
-  if (Object.keys(options).length > 0) Object.assign(use, { [kind]: options });
-}
+/** The reader of the options for one type of mount. An empty mapping sets nothing. */
+const options = <T>(readers: Readers<T>) => (at: Cursor): Partial<T> | undefined => {
+  const read = readFields(at, readers);
+  return Object.keys(read).length > 0 ? read : undefined;
+};
 
 /**
  * Matches Windows paths: `C:\data:/data`, `C:/data:/data`, `data:C:\data`, `\\server\share:/data`.
