@@ -82,30 +82,30 @@ function mapped<T>(
   );
 }
 
+/** A copy of `part` in which each key with a writer has the form of a compose file. */
+function written<T extends object>(
+  part: T,
+  writers: { readonly [K in keyof T]?: (value: NonNullable<T[K]>) => unknown },
+): Record<string, unknown> {
+  return Object.fromEntries(
+    Object.entries(part).map(([key, value]) => {
+      const write = writers[key as keyof T];
+      return [key, write && value !== undefined ? write(value) : value];
+    }),
+  );
+}
+
 function serviceDocument(entry: ServiceEntry): unknown {
-  const { depends_on: depends, deploy, healthcheck, ulimits, env_file: files } = entry;
-  const document: Record<string, unknown> = {
-    ...entry,
-    ...(depends ? { depends_on: dependsDocument(depends) } : {}),
-    ...(deploy ? { deploy: deployDocument(deploy) } : {}),
-    ...(entry.ports ? { ports: entry.ports.map(portDocument) } : {}),
-    ...(files ? { env_file: files.map(envFileDocument) } : {}),
-    ...(healthcheck ? { healthcheck: healthDocument(healthcheck) } : {}),
-    ...(entry.stop_grace_period === undefined
-      ? {}
-      : { stop_grace_period: formatDuration(entry.stop_grace_period) }),
-    ...(ulimits
-      ? {
-        ulimits: mapped(ulimits, ({ soft, hard }) => soft === hard ? soft : { soft, hard }),
-      }
-      : {}),
-    ...(entry.networks
-      ? {
-        networks: mapped(entry.networks, (use) => Object.keys(use).length > 0 ? use : null),
-      }
-      : {}),
-  };
-  return Object.fromEntries(Object.keys(document).sort().map((key) => [key, document[key]]));
+  return mapped(written(entry, {
+    depends_on: dependsDocument,
+    deploy: deployDocument,
+    env_file: (files) => files.map(envFileDocument),
+    healthcheck: healthDocument,
+    networks: (uses) => mapped(uses, (use) => Object.keys(use).length > 0 ? use : null),
+    ports: (ports) => ports.map(portDocument),
+    stop_grace_period: formatDuration,
+    ulimits: (limits) => mapped(limits, ({ soft, hard }) => soft === hard ? soft : { soft, hard }),
+  }));
 }
 
 /** Docker's client accepts an address only in the short form. */
@@ -137,49 +137,29 @@ function healthDocument(healthcheck: Healthcheck): unknown {
 }
 
 function deployDocument(deploy: Deploy): unknown {
-  const { resources, placement, mode } = deploy;
+  // Drop `replicas` from global services, where it is invalid. It can be left over from merging
+  // compose files: one file sets `replicas`, and a later one makes the service global.
   const { replicas: _, ...rest } = deploy;
-  const limits = resources?.limits;
-  const reservations = resources?.reservations;
+  return written(deploy.mode === "global" || deploy.mode === "global-job" ? rest : deploy, {
+    placement: (placement) =>
+      written(placement, { preferences: (list) => list.map((spread) => ({ spread })) }),
+    resources: resourcesDocument,
+    restart_policy: withDurations,
+    rollback_config: withDurations,
+    update_config: withDurations,
+  });
+}
+
+function resourcesDocument({ limits, reservations }: NonNullable<Deploy["resources"]>): unknown {
+  const { devices, generic_resources: generic } = reservations ?? {};
+  const others = {
+    ...(devices && { devices }),
+    ...(generic &&
+      { generic_resources: generic.map((each) => ({ discrete_resource_spec: each })) }),
+  };
   return {
-    // Drop `replicas` from global services, where it is invalid. It can be left over from merging
-    // compose files: one file sets `replicas`, and a later one makes the service global.
-    ...(mode === "global" || mode === "global-job" ? rest : deploy),
-    ...(deploy.update_config ? { update_config: withDurations(deploy.update_config) } : {}),
-    ...(deploy.rollback_config ? { rollback_config: withDurations(deploy.rollback_config) } : {}),
-    ...(deploy.restart_policy ? { restart_policy: withDurations(deploy.restart_policy) } : {}),
-    ...(resources
-      ? {
-        resources: {
-          ...(limits ? { limits: amounts(limits) } : {}),
-          ...(reservations
-            ? {
-              reservations: {
-                ...amounts(reservations),
-                ...(reservations.devices ? { devices: reservations.devices } : {}),
-                ...(reservations.generic_resources
-                  ? {
-                    generic_resources: reservations.generic_resources.map((each) => ({
-                      discrete_resource_spec: each,
-                    })),
-                  }
-                  : {}),
-              },
-            }
-            : {}),
-        },
-      }
-      : {}),
-    ...(placement
-      ? {
-        placement: {
-          ...placement,
-          ...(placement.preferences
-            ? { preferences: placement.preferences.map((spread) => ({ spread })) }
-            : {}),
-        },
-      }
-      : {}),
+    ...(limits && { limits: amounts(limits) }),
+    ...(reservations && { reservations: { ...amounts(reservations), ...others } }),
   };
 }
 

@@ -23,15 +23,24 @@ export function mergeFiles(files: readonly StackFile[]): StackFile {
   }));
 }
 
-type Rule<K extends keyof ServiceEntry> = (
-  base: NonNullable<ServiceEntry[K]>,
-  over: NonNullable<ServiceEntry[K]>,
-) => NonNullable<ServiceEntry[K]>;
+/** For some keys, how the values of two files are merged. Otherwise the later value wins. */
+type Rules<T> = {
+  readonly [K in keyof T]?: (base: NonNullable<T[K]>, over: NonNullable<T[K]>) => T[K];
+};
 
-/**
- * How the keys of a service are merged. Without a rule, the later value replaces the earlier one.
- */
-const RULES: { readonly [K in keyof ServiceEntry]?: Rule<K> } = {
+const mergeDeploy = byRules<Deploy>({
+  labels: spread,
+  placement: byRules<NonNullable<Deploy["placement"]>>({
+    constraints: append,
+    preferences: append,
+  }),
+  resources: byRules<NonNullable<Deploy["resources"]>>({ limits: spread, reservations: spread }),
+  restart_policy: spread,
+  rollback_config: spread,
+  update_config: spread,
+});
+
+export const mergeServices = byRules<ServiceEntry>({
   annotations: spread,
   blkio_config: spread,
   build: ({ dockerfile, dockerfile_inline, ...base }, over) => ({
@@ -46,7 +55,7 @@ const RULES: { readonly [K in keyof ServiceEntry]?: Rule<K> } = {
     ...base,
     ...over,
     context: over.context || base.context,
-    ...pair("args", base.args, over.args),
+    ...(base.args && over.args && { args: spread(base.args, over.args) }),
   }),
   cap_add: append,
   cap_drop: append,
@@ -87,7 +96,7 @@ const RULES: { readonly [K in keyof ServiceEntry]?: Rule<K> } = {
   ulimits: spread,
   volumes: byKey((use: VolumeUse) => use.target ?? ""),
   volumes_from: byKey((text: string) => text.replace(/:r[ow]$/, "")),
-};
+});
 
 /**
  * Merges the definitions of one service from two files. If the `base` definition has mounts, the
@@ -105,16 +114,16 @@ function mergeAcrossFiles(base: ServiceEntry, over: ServiceEntry): ServiceEntry 
   };
 }
 
-export function mergeServices(base: ServiceEntry, over: ServiceEntry): ServiceEntry {
-  const out: Record<string, unknown> = { ...base };
-  for (const [key, value] of Object.entries(over)) {
-    const before = out[key];
-    const rule = RULES[key as keyof ServiceEntry] as
-      | ((a: unknown, b: unknown) => unknown)
-      | undefined;
-    out[key] = before === undefined || rule === undefined ? value : rule(before, value);
-  }
-  return out as ServiceEntry;
+function byRules<T extends object>(rules: Rules<T>): (base: T, over: T) => T {
+  return (base, over) => {
+    const out = { ...base };
+    for (const [name, value] of Object.entries(over)) {
+      const key = name as keyof T;
+      const [before, rule] = [out[key], rules[key]];
+      out[key] = before === undefined || rule === undefined ? value : rule(before!, value);
+    }
+    return out;
+  };
 }
 
 /** The later file's entries for a port replace all earlier ones, whichever addresses they have. */
@@ -125,51 +134,6 @@ function mergePorts(base: Port[], over: Port[]): Port[] {
   return [...merged.values()].flatMap((same) =>
     byKey((port: Port) => port.host_ip ?? "")([], same)
   );
-}
-
-function mergeDeploy(base: Deploy, over: Deploy): Deploy {
-  const { resources, placement } = over;
-  return {
-    ...base,
-    ...over,
-    ...pair("labels", base.labels, over.labels),
-    ...pair("update_config", base.update_config, over.update_config),
-    ...pair("rollback_config", base.rollback_config, over.rollback_config),
-    ...pair("restart_policy", base.restart_policy, over.restart_policy),
-    ...(base.resources && resources
-      ? {
-        resources: {
-          ...base.resources,
-          ...resources,
-          ...pair("limits", base.resources.limits, resources.limits),
-          ...pair("reservations", base.resources.reservations, resources.reservations),
-        },
-      }
-      : {}),
-    ...(base.placement && placement
-      ? {
-        placement: {
-          ...base.placement,
-          ...placement,
-          ...(base.placement.constraints && placement.constraints
-            ? { constraints: append(base.placement.constraints, placement.constraints) }
-            : {}),
-          ...(base.placement.preferences && placement.preferences
-            ? { preferences: append(base.placement.preferences, placement.preferences) }
-            : {}),
-        },
-      }
-      : {}),
-  };
-}
-
-/** Returns `{ [name]: merged }` if both objects exist, otherwise an empty object. */
-function pair<K extends string, T extends object>(
-  name: K,
-  base: T | undefined,
-  over: T | undefined,
-): { [Key in K]?: T } {
-  return (base && over ? { [name]: { ...base, ...over } } : {}) as { [Key in K]?: T };
 }
 
 function append<T>(base: readonly T[], over: readonly T[]): T[] {
