@@ -6,25 +6,13 @@ import type { ListShape } from "./render/list.ts";
 import { ago, shortId } from "./render/text.ts";
 import { sinceText } from "./since.ts";
 import type { Verb } from "./verb.ts";
+import type { ShownAudit } from "../src/model/audit.ts";
 
 interface Flags extends ListFlags {
   readonly since?: string;
   readonly until?: string;
   readonly limit?: string;
   readonly filter?: readonly string[];
-}
-
-/** An entry of GET /fleet/audit. */
-interface Entry {
-  readonly ID: string;
-  readonly Time: string;
-  readonly Actor: string;
-  readonly Via: string;
-  readonly Action: string;
-  readonly Object: { readonly Type: string; readonly ID: string; readonly Name: string };
-  readonly From?: number;
-  readonly To?: number;
-  readonly Result: string;
 }
 
 const SHAPE: ListShape = {
@@ -54,7 +42,7 @@ export const verb: Verb<Flags> = {
     const now = env.now();
     const time = (text: string | undefined) =>
       text === undefined ? undefined : sinceText(text, now);
-    const entries = await client.get<Entry[]>("/fleet/audit", {
+    const entries = await client.get<ShownAudit[]>("/fleet/audit", {
       query: {
         since: time(flags.since),
         until: time(flags.until),

@@ -1,5 +1,6 @@
-import type { FoundPath } from "../src/core/stack/project_paths.ts";
 import type { AgentOptions } from "../src/model/agent_options.ts";
+import type { BuildEnvironment } from "../src/features/stacks/client/build_context.ts";
+import type { FileEnvironment } from "../src/features/stacks/client/file_context.ts";
 
 /** An output stream. A terminal can be resized, so do not cache the result of `columns`. */
 export interface OutputStream {
@@ -139,22 +140,10 @@ export interface SshLogin {
 }
 
 /** The CLI's interface to the outside world, apart from the agent's socket. Tests pass a fake. */
-export interface CliEnvironment {
+export interface CliEnvironment extends FileEnvironment, BuildEnvironment {
   readonly stdout: OutputStream;
   readonly stderr: OutputStream;
   readonly stdin: InputStream;
-  /** Returns the value of an environment variable; undefined if it is not set. */
-  variable(name: string): string | undefined;
-  /** The working directory, absolute. */
-  cwd(): string;
-  /** @throws when the file cannot be read */
-  readFile(path: string): Promise<Uint8Array>;
-  /**
-   * Whether a file or folder exists. Always true for a path that is not absolute, such as a URL.
-   */
-  exists(path: string): Promise<boolean>;
-  /** Examines the source of a bind mount, and packs its content if asked to. */
-  readonly examinePath?: (path: string, packs: boolean) => Promise<FoundPath>;
   readonly createFolder?: (path: string) => Promise<void>;
   /** Whether this machine has both the host name and the address. */
   readonly isMachine?: (hostname: string, address: string) => boolean;
@@ -183,11 +172,6 @@ export interface CliEnvironment {
    * Calls `handler` whenever the terminal is resized. Returns a function that removes the handler.
    */
   onResize(handler: () => void): () => void;
-  /**
-   * Runs a program such as a credential helper. Returns its standard output, or undefined when it
-   * failed.
-   */
-  runHelper(command: string, args: readonly string[], input: string): Promise<string | undefined>;
   /**
    * Runs a program with extra environment variables; it inherits stdout and stderr. Resolves to its
    * exit code, or to undefined if there is no such program.
@@ -222,8 +206,6 @@ export interface CliEnvironment {
   executable(): string | undefined;
   /** The `install.sh` of this build. @throws when it is missing */
   installScript(): Promise<Uint8Array>;
-  /** Opens an SSH tunnel from a local socket to the fleet agent on `user@machine[:port]`. */
-  sshTunnel(destination: string): Promise<{ readonly socket: string; close(): void }>;
   /**
    * Starts an agent that outlives this process. Resolves as soon as the agent's process has
    * started, without waiting for the agent to answer requests.

@@ -1,4 +1,4 @@
-import type { Batch, ClusterRow, Counts, Rows, RowTable, TaskRow } from "../src/api/ui/rows.ts";
+import type { Batch, ClusterRow, Rows, RowTable, Snapshot, TaskRow } from "../src/api/ui/rows.ts";
 import type { ReplicaCount } from "../src/model/service_status.ts";
 import { ApiFailure, getJson, isLoggedOut } from "./api.ts";
 import { logInAgain } from "./elsewhere.ts";
@@ -16,13 +16,6 @@ export type LinkState =
   | { readonly kind: "lost"; readonly since: number }
   | { readonly kind: "refused"; readonly message: string }
   | { readonly kind: "expired" };
-
-interface Snapshot {
-  readonly at: string;
-  readonly rows: { readonly [T in RowTable]: readonly Rows[T][] };
-  readonly cluster: ClusterRow;
-  readonly counts: Counts;
-}
 
 /**
  * Time without an event after which the stream counts as lost, even if the browser reports no

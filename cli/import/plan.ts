@@ -1,32 +1,18 @@
 import { STACK_LABEL } from "../../src/core/stack/naming.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
-import type { ApiConfig, ApiNode, ApiSecret, ApiService } from "../../src/client/api_types.ts";
+import type {
+  ApiConfig,
+  ApiNetwork,
+  ApiNode,
+  ApiSecret,
+  ApiService,
+} from "../../src/client/api_types.ts";
 import { stoppedSpec } from "../../src/model/stopped.ts";
 import { isOwnLabel } from "../../src/model/own_labels.ts";
 
-/** A network from GET /networks, with the fields needed to recreate it. */
-export interface FullNetwork {
-  readonly Name: string;
-  readonly Id: string;
-  readonly Scope?: string;
-  readonly Driver?: string;
-  readonly EnableIPv6?: boolean;
-  readonly Internal?: boolean;
-  readonly Attachable?: boolean;
-  readonly Ingress?: boolean;
-  readonly ConfigOnly?: boolean;
-  readonly ConfigFrom?: { readonly Network?: string };
-  readonly IPAM?: {
-    readonly Driver?: string;
-    readonly Config?: readonly { readonly Subnet?: string }[] | null;
-  };
-  readonly Options?: Readonly<Record<string, string>> | null;
-  readonly Labels?: Readonly<Record<string, string>> | null;
-}
-
 /** A snapshot of the objects in an import's source cluster or target cluster. */
 export interface ClusterPicture {
-  readonly networks: readonly FullNetwork[];
+  readonly networks: readonly ApiNetwork[];
   readonly secrets: readonly ApiSecret[];
   readonly configs: readonly ApiConfig[];
   readonly services: readonly ApiService[];
@@ -145,11 +131,11 @@ export function planImport(
   };
 }
 
-function isClusters(network: FullNetwork): boolean {
+function isClusters(network: ApiNetwork): boolean {
   return network.Scope === "swarm" && !network.Ingress && !OWN_NETWORKS.has(network.Name);
 }
 
-function networkRequest(network: FullNetwork, keepSubnet: boolean): Record<string, unknown> {
+function networkRequest(network: ApiNetwork, keepSubnet: boolean): Record<string, unknown> {
   const { [VNI_OPTION]: _, ...options } = network.Options ?? {};
   const subnets = (network.IPAM?.Config ?? []).flatMap(({ Subnet }) => Subnet ? [{ Subnet }] : []);
   return {

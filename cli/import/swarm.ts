@@ -1,7 +1,7 @@
 import { FleetError, kindOf, messageOf } from "../../src/base/errors.ts";
 import { checkFileObjectName } from "../../src/model/names.ts";
 import type { ApiInfo, ApiNode } from "../../src/client/api_types.ts";
-import type { ApiConfig, ApiSecret, ApiService } from "../../src/client/api_types.ts";
+import type { ApiConfig, ApiNetwork, ApiSecret, ApiService } from "../../src/client/api_types.ts";
 import { connect, ConnectError } from "../../src/client/client.ts";
 import type { ApiClient } from "../../src/client/client.ts";
 import { clientTls } from "../../src/client/client_tls.ts";
@@ -16,7 +16,7 @@ import { stackDetails, stackPath } from "../../src/features/stacks/client/deploy
 import { batchOf, KINDS, stacksOf } from "./batches.ts";
 import type { Batch } from "./batches.ts";
 import { importLines, planImport } from "./plan.ts";
-import type { ClusterPicture, FullNetwork, ImportPlan } from "./plan.ts";
+import type { ClusterPicture, ImportPlan } from "./plan.ts";
 import { commonMounts } from "../../src/model/task_data.ts";
 import type { Policy } from "../../src/model/cluster.ts";
 
@@ -125,7 +125,7 @@ async function pictureOf(client: ApiClient, foreign: boolean): Promise<ClusterPi
     );
   }
   const [networks, secrets, configs, services, nodes] = await Promise.all([
-    client.get<FullNetwork[]>("/networks"),
+    client.get<ApiNetwork[]>("/networks"),
     client.get<ApiSecret[]>("/secrets"),
     client.get<ApiConfig[]>("/configs"),
     client.get<ApiService[]>("/services"),

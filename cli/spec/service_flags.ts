@@ -75,31 +75,14 @@ export interface ServiceFlags {
   readonly noHealthcheck?: boolean;
 }
 
-export interface CreateFlags extends ServiceFlags {
+export interface CreateFlags
+  extends ServiceFlags, Readonly<Partial<Record<UpdateList, readonly string[]>>> {
   readonly name?: string;
   readonly mode?: "replicated" | "global" | "replicated-job" | "global-job";
-  readonly label?: readonly string[];
-  readonly containerLabel?: readonly string[];
-  readonly env?: readonly string[];
   readonly envFile?: readonly string[];
-  readonly mount?: readonly string[];
-  readonly constraint?: readonly string[];
-  readonly placementPref?: readonly string[];
-  readonly network?: readonly string[];
-  readonly secret?: readonly string[];
-  readonly config?: readonly string[];
-  readonly publish?: readonly string[];
-  readonly group?: readonly string[];
-  readonly dns?: readonly string[];
-  readonly dnsOption?: readonly string[];
-  readonly dnsSearch?: readonly string[];
-  readonly host?: readonly string[];
-  readonly sysctl?: readonly string[];
-  readonly ulimit?: readonly string[];
-  readonly genericResource?: readonly string[];
 }
 
-/** The lists that `service update` edits with a pair of flags, `--…-add` and `--…-rm`. */
+/** The lists that `service create` sets, and `service update` edits with `--…-add` and `--…-rm`. */
 export type UpdateList =
   | "env"
   | "label"

@@ -2,7 +2,6 @@ import { FleetError } from "../../src/base/errors.ts";
 import { configText } from "../../src/core/stack/config_text.ts";
 import { runningFile } from "../../src/core/stack/running.ts";
 import type { ApiConfig, ApiService } from "../../src/client/api_types.ts";
-import type { FullNetwork } from "../import/plan.ts";
 import { filtersText } from "../../src/client/query.ts";
 import type { Verb } from "../verb.ts";
 import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
@@ -23,7 +22,7 @@ export const verb: Verb<JsonFlag> = {
     const query = { filters: filtersText([], stackFilter(stack)) };
     const [services, networks, configs] = await Promise.all([
       client.get<ApiService[]>("/services", { query }),
-      client.get<FullNetwork[]>("/networks"),
+      client.get<ApiNetwork[]>("/networks"),
       client.get<ApiConfig[]>("/configs", { query }),
     ]);
     if (services.length === 0) {

@@ -4,6 +4,7 @@ import type { Node, TLSInfo } from "../model/node.ts";
 import type { Secret } from "../model/secret.ts";
 import type { ScheduledRun, Service } from "../model/service.ts";
 import type { Task } from "../model/task.ts";
+import type { ShownNetwork } from "../model/network.ts";
 
 /** Types of API responses: the objects of `src/model`, plus the fields that the API adds. */
 
@@ -39,22 +40,7 @@ export type ApiNode = Omit<Node, "Role"> & {
 export type ApiTask = Task;
 export type ApiSecret = Secret;
 export type ApiConfig = Config;
-
-export interface ApiNetwork {
-  readonly Name: string;
-  readonly Id: string;
-  readonly Created?: string;
-  readonly Scope?: string;
-  readonly Driver?: string;
-  readonly EnableIPv4?: boolean;
-  readonly EnableIPv6?: boolean;
-  readonly Internal?: boolean;
-  readonly Attachable?: boolean;
-  readonly Ingress?: boolean;
-  readonly Options?: Readonly<Record<string, string>> | null;
-  readonly IPAM?: { readonly Config?: readonly { readonly Subnet?: string }[] | null };
-  readonly Labels?: Readonly<Record<string, string>> | null;
-}
+export type ApiNetwork = ShownNetwork;
 
 export interface ClusterInfo {
   readonly ID?: string;

@@ -27,5 +27,18 @@ export const Audit = obj({
 });
 export type Audit = Infer<typeof Audit>;
 
+/** An entry of `GET /fleet/audit`. */
+export interface ShownAudit {
+  readonly ID: string;
+  readonly Time: string;
+  readonly Actor: string;
+  readonly Via: string;
+  readonly Action: string;
+  readonly Object: { readonly Type: string; readonly ID: string; readonly Name: string };
+  readonly From?: number;
+  readonly To?: number;
+  readonly Result: string;
+}
+
 /** Number of entries that are kept; the oldest are removed first. */
 export const MAX_AUDIT_ENTRIES = 2_000;

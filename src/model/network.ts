@@ -104,3 +104,23 @@ export function macOf(address: string): string {
   const bytes = [24, 16, 8, 0].map((shift) => Math.floor(value / 2 ** shift) % 256);
   return ["02", "42", ...bytes.map((byte) => byte.toString(16).padStart(2, "0"))].join(":");
 }
+
+/** A network as Docker's API shows it, from the agent or from an engine. */
+export interface ShownNetwork {
+  readonly Name: string;
+  readonly Id: string;
+  readonly Created?: string;
+  readonly Scope?: string;
+  readonly Driver?: string;
+  readonly EnableIPv4?: boolean;
+  readonly EnableIPv6?: boolean;
+  readonly Internal?: boolean;
+  readonly Attachable?: boolean;
+  readonly Ingress?: boolean;
+  readonly ConfigOnly?: boolean;
+  readonly ConfigFrom?: { readonly Network?: string };
+  readonly Options?: Readonly<Record<string, string>> | null;
+  readonly IPAM?: { readonly Driver?: string; readonly Config?: readonly IPAMConfig[] | null };
+  readonly Labels?: Readonly<Record<string, string>> | null;
+  readonly Containers?: Readonly<Record<string, unknown>> | null;
+}

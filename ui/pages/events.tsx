@@ -8,6 +8,7 @@ import { CutNote, Dot, Empty, Failure, Skeleton, Table, WhenLoaded } from "../pa
 import { nodeLabel } from "../parts/task_table.tsx";
 import { getStream, keepReading } from "../streams.ts";
 import type { Following } from "../streams.ts";
+import type { ShownAudit } from "../../src/model/audit.ts";
 
 /** A message from the agent's /events. */
 interface Message {
@@ -139,25 +140,12 @@ async function* linesOf(body: ReadableStream<Uint8Array>): AsyncGenerator<string
   }
 }
 
-/** An entry of `GET /fleet/audit`. */
-interface AuditEntry {
-  readonly ID: string;
-  readonly Time: string;
-  readonly Actor: string;
-  readonly Via?: string;
-  readonly Action: string;
-  readonly Object: { readonly Type: string; readonly ID: string; readonly Name: string };
-  readonly From?: number;
-  readonly To?: number;
-  readonly Result: string;
-}
-
 const AUDIT_PERIOD_MS = 3_000;
 
 export function Audit() {
   const entries = useLoaded(
     "audit",
-    (signal) => getJson<AuditEntry[]>("/api/fleet/audit?limit=300", signal),
+    (signal) => getJson<ShownAudit[]>("/api/fleet/audit?limit=300", signal),
     AUDIT_PERIOD_MS,
   );
   return (

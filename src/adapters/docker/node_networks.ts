@@ -5,13 +5,7 @@ import { isExternal, LAN_DRIVERS } from "../../model/node_networks.ts";
 import type { Task } from "../../model/task.ts";
 import { engineCall, EngineError, engineJson, filtersQuery } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
-
-interface Listed {
-  readonly Id: string;
-  readonly Name: string;
-  readonly Driver: string;
-  readonly Labels?: Readonly<Record<string, string>> | null;
-}
+import type { ShownNetwork } from "../../model/network.ts";
 
 /** The engine's macvlan and ipvlan networks, which exist while a task's container is on them. */
 export class NodeNetworks {
@@ -71,7 +65,7 @@ export class NodeNetworks {
   }
 
   async #sweep(signal: AbortSignal): Promise<void> {
-    for (const { Id, Name, Driver, Labels } of await this.#list(signal)) {
+    for (const { Id, Name, Driver = "", Labels } of await this.#list(signal)) {
       const id = Labels?.[NETWORK_LABEL];
       if (!id || !LAN_DRIVERS.includes(Driver) || [...this.#needs.values()].flat().includes(id)) {
         continue;
@@ -87,7 +81,7 @@ export class NodeNetworks {
     }
   }
 
-  #list(signal: AbortSignal): Promise<Listed[]> {
+  #list(signal: AbortSignal): Promise<ShownNetwork[]> {
     return engineJson(this.#engine, "GET", "/networks", { signal });
   }
 
@@ -105,7 +99,7 @@ export async function engineNetworkNames(
   signal: AbortSignal,
 ): Promise<string[]> {
   const path = `/networks?${filtersQuery({ type: ["custom"] })}`;
-  return (await engineJson<Listed[]>(engine, "GET", path, { signal })).filter(({ Labels }) =>
+  return (await engineJson<ShownNetwork[]>(engine, "GET", path, { signal })).filter(({ Labels }) =>
     !Labels?.[NETWORK_LABEL]
   ).map(({ Name }) => Name).sort().slice(0, MAX_REPORTED);
 }

@@ -7,6 +7,8 @@ import type { EngineApi } from "../docker/engine.ts";
 import { LABEL } from "../docker/labels.ts";
 import { textOrEmpty } from "../host/maybe_file.ts";
 import { disk } from "./machine.ts";
+import { memoryOf } from "../../model/container_stats.ts";
+import type { ContainerStats } from "../../model/container_stats.ts";
 
 /** The figures of one service take 11.5 KB of memory, so this limit caps the total at 2.3 MB. */
 const MAX_SERVICES = 200;
@@ -24,23 +26,6 @@ interface Counters {
   readonly sent: number;
   /** Bytes that a container has read and written; 0 for the machine. */
   readonly io: number;
-}
-
-/** The engine's statistics of a container. */
-interface Stats {
-  readonly cpu_stats?: { readonly cpu_usage?: { readonly total_usage?: number } };
-  readonly memory_stats?: {
-    readonly usage?: number;
-    readonly stats?: { readonly inactive_file?: number; readonly total_inactive_file?: number };
-  };
-  readonly networks?: Readonly<
-    Record<string, { readonly rx_bytes: number; readonly tx_bytes: number }>
-  >;
-  readonly blkio_stats?: {
-    readonly io_service_bytes_recursive?:
-      | readonly { readonly op: string; readonly value: number }[]
-      | null;
-  };
 }
 
 /** The last day's figures of one node or service, in a ring of fixed size. */
@@ -153,7 +138,7 @@ export class DayRecorder {
     const sums = new Map<string, Record<DayKind, number>>();
     for (const { Id, Created, Labels } of await this.#containers(signal)) {
       const service = Labels?.[LABEL.serviceId] ?? "";
-      const stats = await engineJson<Stats>(
+      const stats = await engineJson<ContainerStats>(
         this.#engine,
         "GET",
         `/containers/${Id}/stats?stream=false&one-shot=true`,
@@ -168,11 +153,9 @@ export class DayRecorder {
       const from = known ?? (isNew ? zero(before.machine.atMs) : undefined);
       if (service === "" || !stats || !now || !from) continue;
       const used = rates(from, now);
-      const file = stats.memory_stats?.stats;
-      const cache = file?.inactive_file ?? file?.total_inactive_file ?? 0;
       const sum = sums.get(service) ?? { Cpu: 0, Memory: 0, Received: 0, Sent: 0, Disk: 0 };
       sums.set(service, sum);
-      sum.Memory += Math.max(0, (stats.memory_stats?.usage ?? 0) - cache);
+      sum.Memory += memoryOf(stats);
       for (const kind of ["Cpu", "Received", "Sent", "Disk"] as const) sum[kind] += used[kind];
     }
     this.#before = { wallMs, machine, card, containers };
@@ -216,7 +199,7 @@ export class DayRecorder {
 
 const zero = (atMs: number): Counters => ({ atMs, cpuNs: 0, received: 0, sent: 0, io: 0 });
 
-function countersOf({ cpu_stats, networks, blkio_stats }: Stats, atMs: number): Counters {
+function countersOf({ cpu_stats, networks, blkio_stats }: ContainerStats, atMs: number): Counters {
   const cards = Object.values(networks ?? {});
   const sum = (numbers: readonly number[]) => numbers.reduce((a, b) => a + b, 0);
   return {

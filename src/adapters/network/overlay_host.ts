@@ -32,6 +32,7 @@ import { BLOCK_LENGTH, ipv6For } from "../../model/ipv6_addresses.ts";
 import type { IPAMConfig } from "../../model/network.ts";
 import { LAN_DRIVERS } from "../../model/node_networks.ts";
 import { NO_IPV6_RULES } from "../../core/network/nftables/ipv6.ts";
+import type { ShownNetwork } from "../../model/network.ts";
 
 const BRIDGE_NAME = "com.docker.network.bridge.name";
 const GATEWAY_MODE = "com.docker.network.bridge.gateway_mode_ipv4";
@@ -72,17 +73,6 @@ const BRIDGE_OF_RULE = new RegExp(`^-A ${USER_CHAIN} -[io] (fl-\\d+) -m conntrac
 export interface Failure {
   readonly operation: Operation;
   readonly reason: string;
-}
-
-interface EngineNetworkJson {
-  readonly Id: string;
-  readonly Name: string;
-  readonly Driver?: string;
-  readonly Labels?: Readonly<Record<string, string>> | null;
-  readonly Options?: Readonly<Record<string, string>> | null;
-  readonly IPAM?: {
-    readonly Config?: readonly { readonly Subnet?: string; readonly Gateway?: string }[] | null;
-  };
 }
 
 /**
@@ -139,7 +129,7 @@ export class OverlayHost {
     const [devices, { ruleset, ipvs, tables }, networks] = await Promise.all([
       readDevices(),
       readRules(),
-      engineJson<EngineNetworkJson[]>(this.#engine, "GET", "/networks", { signal }),
+      engineJson<ShownNetwork[]>(this.#engine, "GET", "/networks", { signal }),
     ]);
     this.#engineFilters = ENGINE_TABLE.test(tables.stdout);
     if (!tables.stdout.split("\n").includes(`table ip6 ${TABLE}`)) this.#ipv6Rules = NO_IPV6_RULES;
@@ -428,7 +418,7 @@ export class OverlayHost {
   }
 }
 
-function engineNetwork({ Id, Name, Labels, Options, IPAM }: EngineNetworkJson): EngineNetwork {
+function engineNetwork({ Id, Name, Labels, Options, IPAM }: ShownNetwork): EngineNetwork {
   const config = IPAM?.Config?.find(({ Subnet }) => !Subnet?.includes(":"));
   return {
     engineId: Id,

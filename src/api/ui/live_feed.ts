@@ -6,7 +6,7 @@ import { toleranceSentence } from "../../model/tolerance.ts";
 import type { ReplicaCount } from "../../model/service_status.ts";
 import { ReplicaCounter } from "./replica_counter.ts";
 import { ROW_TABLES, rowOf } from "./rows.ts";
-import type { Batch, ClusterRow, Counts, Rows, RowTable } from "./rows.ts";
+import type { Batch, ClusterRow, Counts, Rows, RowTable, Snapshot } from "./rows.ts";
 import type { DashboardFeature } from "./dashboard_feature.ts";
 
 /**
@@ -30,14 +30,6 @@ const CLUSTER_LOOK_MS = 500;
  */
 const MAX_POINTS = 720;
 const MAX_HISTORIES = 2_000;
-
-export interface Snapshot {
-  /** The position in the feed that a reader continues from. */
-  readonly at: string;
-  readonly rows: { readonly [T in RowTable]: readonly Rows[T][] };
-  readonly cluster: ClusterRow;
-  readonly counts: Counts;
-}
 
 /**
  * One point in a service's history: `[seconds since 1970, running tasks, desired tasks]`. A point

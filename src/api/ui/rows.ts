@@ -71,7 +71,6 @@ export interface ServiceRow {
   readonly configs: readonly string[];
   readonly update: string;
   readonly updateMessage: string;
-  readonly updateStarted: number;
   /** The spec version; tasks with this version are up to date. */
   readonly spec: number;
   readonly canRollBack: boolean;
@@ -179,6 +178,14 @@ export interface ClusterRow {
 /** By service id. The page shows these figures, and counts no replicas itself. */
 export type Counts = Readonly<Record<string, ReplicaCount>>;
 
+export interface Snapshot {
+  /** The position in the feed that a reader continues from. */
+  readonly at: string;
+  readonly rows: { readonly [T in RowTable]: readonly Rows[T][] };
+  readonly cluster: ClusterRow;
+  readonly counts: Counts;
+}
+
 /** Changed rows, and the ids of removed ones. */
 export interface Batch {
   readonly put: { readonly [T in RowTable]?: readonly Rows[T][] };
@@ -269,7 +276,6 @@ function serviceRow(service: Service): ServiceRow {
     configs: (template?.ContainerSpec?.Configs ?? []).map(({ ConfigID }) => ConfigID ?? ""),
     update: update?.State ?? "",
     updateMessage: cut(update?.Message),
-    updateStarted: timeMs(update?.StartedAt),
     spec: service.SpecVersion?.Index ?? 0,
     canRollBack: service.PreviousSpec !== undefined,
     ...(updateWarning ? { updateWarning } : {}),

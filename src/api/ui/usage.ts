@@ -1,6 +1,8 @@
 import { textOf } from "../../base/http/answer.ts";
 import type { Backend } from "../backend.ts";
 import { answerOfNode } from "../node_answer.ts";
+import { memoryOf } from "../../model/container_stats.ts";
+import type { ContainerStats } from "../../model/container_stats.ts";
 
 /** The resource usage of a node's tasks, measured by the node's engine over one second. */
 export interface Usage {
@@ -21,21 +23,6 @@ const MAX_ASKED = 64;
 const TIMEOUT_MS = 8_000;
 /** Maximum size of one container's statistics, which are usually a few kilobytes. */
 const MAX_STATS_BYTES = 256 * 1024;
-
-/** The fields of the engine's statistics that are used here. */
-interface Stats {
-  readonly cpu_stats?: CpuStats;
-  readonly precpu_stats?: CpuStats;
-  readonly memory_stats?: {
-    readonly usage?: number;
-    readonly stats?: { readonly inactive_file?: number; readonly total_inactive_file?: number };
-  };
-}
-interface CpuStats {
-  readonly cpu_usage?: { readonly total_usage?: number };
-  readonly system_cpu_usage?: number;
-  readonly online_cpus?: number;
-}
 
 export async function usageOf(
   backend: Backend,
@@ -62,20 +49,20 @@ export async function usageOf(
 
 async function measure(backend: Backend, taskId: string, signal: AbortSignal) {
   const answer = await answerOfNode(backend, { taskId, path: "stats?stream=false" }, signal);
-  return numbersOf(JSON.parse(await textOf(answer, MAX_STATS_BYTES)) as Stats);
+  return numbersOf(JSON.parse(await textOf(answer, MAX_STATS_BYTES)) as ContainerStats);
 }
 
 /**
  * Computes usage as `docker stats` does: `cpus` in billionths of a CPU, and `memory` in bytes
  * without reclaimable cache.
  */
-function numbersOf({ cpu_stats: now, precpu_stats: before, memory_stats: memory }: Stats) {
+function numbersOf(stats: ContainerStats) {
+  const { cpu_stats: now, precpu_stats: before } = stats;
   const used = (now?.cpu_usage?.total_usage ?? 0) - (before?.cpu_usage?.total_usage ?? 0);
   const passed = (now?.system_cpu_usage ?? 0) - (before?.system_cpu_usage ?? 0);
   const share = passed > 0 && used > 0 ? used / passed : 0;
-  const file = memory?.stats?.inactive_file ?? memory?.stats?.total_inactive_file ?? 0;
   return {
     cpus: Math.round(share * (now?.online_cpus ?? 1) * 1e9),
-    memory: Math.max(0, (memory?.usage ?? 0) - file),
+    memory: memoryOf(stats),
   };
 }

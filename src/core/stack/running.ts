@@ -7,21 +7,8 @@ import { STACK_LABEL } from "./naming.ts";
 import type { NetworkEntry, StackFile } from "./stack_file.ts";
 import { EXTERNAL_DRIVER, KEPT_FOR, LAN_DRIVERS } from "../../model/node_networks.ts";
 import { hasFixedAddress } from "../../model/endpoint_options.ts";
-import type { IPAMConfig } from "../../model/network.ts";
+import type { ShownNetwork } from "../../model/network.ts";
 import { dropEmpty } from "./convert_service.ts";
-
-/** A network as Docker's API shows it. */
-export interface ShownNetwork {
-  readonly Id: string;
-  readonly Name: string;
-  readonly Driver?: string;
-  readonly Internal?: boolean;
-  readonly Attachable?: boolean;
-  readonly IPAM?: { readonly Config?: readonly IPAMConfig[] | null };
-  readonly EnableIPv6?: boolean;
-  readonly Labels?: Readonly<Record<string, string>> | null;
-  readonly Options?: Readonly<Record<string, string>> | null;
-}
 
 /**
  * Reconstructs the compose file of a running stack from its services, its configs and the cluster's

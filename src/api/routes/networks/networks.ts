@@ -20,6 +20,7 @@ import { bodyOf, filtersOf, strictBoolean } from "../query.ts";
 import { route } from "../route.ts";
 import type { Route } from "../route.ts";
 import { EXTERNAL_DRIVER } from "../../../model/node_networks.ts";
+import type { ShownNetwork } from "../../../model/network.ts";
 
 /** The body of `POST /networks/create`. */
 export const CreateRequest = obj({
@@ -42,20 +43,13 @@ export const CreateRequest = obj({
   Labels: opt(labels),
 });
 
-interface EngineNetwork {
-  readonly Id: string;
-  readonly Name: string;
-  readonly Labels?: Readonly<Record<string, string>> | null;
-  readonly Containers?: Readonly<Record<string, unknown>> | null;
-}
-
 /** Routes for networks. Cluster networks are handled here; the engine handles its own networks. */
 export function networkRoutes(app: Hono, backend: Backend, engine: EngineFetch): void {
   const worker = new WorkerNetworks(engine, NETWORK_LABEL);
   app.get("/networks", async (c) => {
     const response = await passOn(c, engine);
     if (!response.ok) return response;
-    const local = (await response.json() as EngineNetwork[])
+    const local = (await response.json() as ShownNetwork[])
       .filter(({ Labels }) => Labels?.[NETWORK_LABEL] === undefined);
     const filters = filtersOf(c, NETWORK_FILTERS);
     if (!isManager(backend)) return c.json([...local, ...await worker.list(c, filters)]);
@@ -191,14 +185,14 @@ async function localPart(
   context: Context,
   engine: EngineFetch,
   id: string,
-): Promise<EngineNetwork | undefined> {
+): Promise<ShownNetwork | undefined> {
   const version = versionPrefix(context);
   const filters = encodeURIComponent(JSON.stringify({ label: [`${NETWORK_LABEL}=${id}`] }));
   const listed = await engine(`${version}/networks?filters=${filters}`, { method: "GET" });
-  const [first] = listed.ok ? await listed.json() as EngineNetwork[] : [];
+  const [first] = listed.ok ? await listed.json() as ShownNetwork[] : [];
   if (!first) return undefined;
   const full = await engine(`${version}/networks/${first.Id}`, { method: "GET" });
-  return full.ok ? await full.json() as EngineNetwork : undefined;
+  return full.ok ? await full.json() as ShownNetwork : undefined;
 }
 
 /** True if the engine has a network with this name that does not back a cluster network. */
@@ -207,7 +201,7 @@ async function isEngines(context: Context, engine: EngineFetch, name: string): P
   const version = versionPrefix(context);
   const path = `${version}/networks/${encodeURIComponent(name)}`;
   const response = await engine(path, { method: "GET" });
-  const { Name, Labels } = await response.json() as Partial<EngineNetwork>;
+  const { Name, Labels } = await response.json() as Partial<ShownNetwork>;
   return response.ok && Name === name && Labels?.[NETWORK_LABEL] === undefined;
 }
 
@@ -220,7 +214,7 @@ async function isLeftover(
   const version = versionPrefix(context);
   const path = `${version}/networks/${encodeURIComponent(reference)}`;
   const response = await engine(path, { method: "GET" });
-  const { Labels } = await response.json() as Partial<EngineNetwork>;
+  const { Labels } = await response.json() as Partial<ShownNetwork>;
   return response.ok && Labels?.[NETWORK_LABEL] !== undefined;
 }
 

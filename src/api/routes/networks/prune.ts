@@ -8,6 +8,7 @@ import type { Backend } from "../../backend.ts";
 import { passOn, targetOf } from "../../engine_fetch.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
 import { filtersOf, labelMatches } from "../query.ts";
+import type { ShownNetwork } from "../../../model/network.ts";
 
 const FILTERS = ["label", "label!", "until"];
 const UNUSED = "label!";
@@ -16,14 +17,6 @@ type Filters = ReadonlyMap<string, readonly string[]>;
 
 interface Report {
   readonly NetworksDeleted?: readonly string[] | null;
-}
-
-interface EngineNetwork {
-  readonly Id: string;
-  readonly Name: string;
-  readonly Created: string;
-  readonly ConfigOnly?: boolean;
-  readonly Labels?: Readonly<Record<string, string>> | null;
 }
 
 /**
@@ -79,7 +72,9 @@ async function pruneEngine(
   if (!listed.ok) return listed;
   const removed: string[] = [];
   const isWanted = chooser(filters);
-  for (const { Id, Name, Created, ConfigOnly, Labels } of await listed.json() as EngineNetwork[]) {
+  for (
+    const { Id, Name, Created = "", ConfigOnly, Labels } of await listed.json() as ShownNetwork[]
+  ) {
     const labels = Labels ?? {};
     if (ConfigOnly || labels[NETWORK_LABEL] !== undefined || !isWanted(labels, Created)) continue;
     // No need to check whether the network is in use: the engine then refuses to remove it.

@@ -6,19 +6,7 @@ import type { EngineFetch } from "../../engine_fetch.ts";
 import { networkResource } from "../../projection/network.ts";
 import { passesFilters } from "./filters.ts";
 import { LAN_DRIVERS } from "../../../model/node_networks.ts";
-
-/** The engine network that backs a cluster network, as the engine's `GET /networks` returns it. */
-interface LocalPart {
-  readonly Id: string;
-  readonly Name: string;
-  readonly Driver?: string;
-  readonly Created?: string;
-  readonly Internal?: boolean;
-  readonly Labels?: Readonly<Record<string, string>> | null;
-  readonly Options?: Readonly<Record<string, string>> | null;
-  readonly IPAM?: { readonly Config?: readonly { readonly Subnet?: string }[] | null };
-  readonly Containers?: Readonly<Record<string, unknown>> | null;
-}
+import type { ShownNetwork } from "../../../model/network.ts";
 
 const BRIDGE_NAME = "com.docker.network.bridge.name";
 /**
@@ -56,30 +44,32 @@ export class WorkerNetworks {
   async find(context: Context, reference: string): Promise<Record<string, unknown> | undefined> {
     if (reference === "") return undefined;
     const parts = await this.#parts(context);
-    const idOf = ({ Labels }: LocalPart) => Labels?.[this.#label] ?? "";
+    const idOf = ({ Labels }: ShownNetwork) => Labels?.[this.#label] ?? "";
     const part = parts.find((one) => idOf(one) === reference || one.Name === reference) ??
       parts.find((one) => idOf(one).startsWith(reference));
     if (!part) return undefined;
     const full = await this.#engine(`${versionPrefix(context)}/networks/${part.Id}`, {
       method: "GET",
     });
-    const { Containers } = full.ok ? await full.json() as LocalPart : part;
+    const { Containers } = full.ok ? await full.json() as ShownNetwork : part;
     return { ...networkResource(this.#network(part)), Containers: Containers ?? {} };
   }
 
-  async #parts(context: Context): Promise<LocalPart[]> {
+  async #parts(context: Context): Promise<ShownNetwork[]> {
     const filters = encodeURIComponent(JSON.stringify({ label: [this.#label] }));
     const target = `${versionPrefix(context)}/networks?filters=${filters}`;
     const response = await this.#engine(target, { method: "GET" });
     if (response.ok) {
-      return (await response.json() as LocalPart[]).filter(({ Labels }) => Labels?.[this.#label]);
+      return (await response.json() as ShownNetwork[]).filter(({ Labels }) =>
+        Labels?.[this.#label]
+      );
     }
     await response.body?.cancel();
     return [];
   }
 
   /** Reconstructs a cluster network from the fields of the engine network that backs it. */
-  #network({ Name, Driver = "", Created, Internal, Labels, Options, IPAM }: LocalPart): Network {
+  #network({ Name, Driver = "", Created, Internal, Labels, Options, IPAM }: ShownNetwork): Network {
     const vni = /\d+$/.exec(Options?.[BRIDGE_NAME] ?? "")?.[0];
     const created = Created ?? "";
     return {

@@ -19,6 +19,8 @@ import { RequestRates } from "./request_rates.ts";
 import type { Writer } from "../../../roles/manager/writer.ts";
 import { waitsForOwnNode } from "../../../model/data_waits.ts";
 import type { Leader } from "../../../roles/manager/cluster_work.ts";
+import { cpuNsOf, memoryOf } from "../../../model/container_stats.ts";
+import type { ContainerStats } from "../../../model/container_stats.ts";
 
 /** Time between two measurements; the CPU use is the average over this time. */
 const LOOK_MS = 10_000;
@@ -202,7 +204,9 @@ export class LoadScaler {
 
   async #ask(taskId: string, signal: AbortSignal): Promise<Counters> {
     const answer = await this.#options.ask(taskId, "stats?stream=false&one-shot=true", signal);
-    return countersOf(parseJson(await textOf(answer, MAX_STATS_BYTES)));
+    const stats = (parseJson(await textOf(answer, MAX_STATS_BYTES)) ?? {}) as ContainerStats;
+    const atMs = Date.parse(String(stats.read)) || 0;
+    return { atMs, cpuNs: cpuNsOf(stats), memory: memoryOf(stats) };
   }
 }
 
@@ -222,35 +226,6 @@ function asMany(uses: readonly TaskUse[], running: number): readonly TaskUse[] {
   if (running <= MAX_MEASURED || uses.length === 0) return uses;
   const count = Math.round(uses.length * running / MAX_MEASURED);
   return Array.from({ length: count }, (_, i) => uses[i % uses.length]!);
-}
-
-/**
- * The fields of the engine's statistics that are used here. They come from another node, so their
- * types must be checked.
- */
-interface Stats {
-  readonly read?: unknown;
-  readonly cpu_stats?: { readonly cpu_usage?: { readonly total_usage?: unknown } };
-  readonly memory_stats?: {
-    readonly usage?: unknown;
-    readonly stats?: { readonly inactive_file?: unknown; readonly total_inactive_file?: unknown };
-  };
-}
-
-const numberOf = (value: unknown) => Number.isFinite(value) ? value as number : 0;
-
-/**
- * Reads the engine's statistics. As in `docker stats`, memory usage excludes the inactive file
- * cache.
- */
-function countersOf(given: unknown): Counters {
-  const { read, cpu_stats: cpu, memory_stats: memory } = (given ?? {}) as Stats;
-  const cached = memory?.stats?.inactive_file ?? memory?.stats?.total_inactive_file;
-  return {
-    atMs: Date.parse(String(read)) || 0,
-    cpuNs: numberOf(cpu?.cpu_usage?.total_usage),
-    memory: Math.max(0, numberOf(memory?.usage) - numberOf(cached)),
-  };
 }
 
 export function leadScaling(leader: Leader): void {

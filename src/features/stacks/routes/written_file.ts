@@ -4,7 +4,7 @@ import { serviceSpecJson } from "../../../api/projection/service.ts";
 import { FleetError } from "../../../base/errors.ts";
 import { configText } from "../../../core/stack/config_text.ts";
 import { runningFile } from "../../../core/stack/running.ts";
-import type { ShownNetwork } from "../../../core/stack/running.ts";
+import type { ShownNetwork } from "../../../model/network.ts";
 import { withoutSecretVariables } from "../../../model/hidden_values.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import type { View } from "../../../model/view.ts";

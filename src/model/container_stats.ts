@@ -1,0 +1,36 @@
+/** The fields of the engine's statistics of a container that fleet uses. */
+export interface ContainerStats {
+  readonly read?: string;
+  readonly cpu_stats?: CpuStats;
+  readonly precpu_stats?: CpuStats;
+  readonly memory_stats?: {
+    readonly usage?: number;
+    readonly stats?: { readonly inactive_file?: number; readonly total_inactive_file?: number };
+  };
+  readonly networks?: Readonly<
+    Record<string, { readonly rx_bytes: number; readonly tx_bytes: number }>
+  >;
+  readonly blkio_stats?: {
+    readonly io_service_bytes_recursive?:
+      | readonly { readonly op: string; readonly value: number }[]
+      | null;
+  };
+}
+
+interface CpuStats {
+  readonly cpu_usage?: { readonly total_usage?: number };
+  readonly system_cpu_usage?: number;
+  readonly online_cpus?: number;
+}
+
+/** Statistics can come from another node, so their types must be checked. */
+const numberOf = (value: unknown): number => Number.isFinite(value) ? value as number : 0;
+
+export const cpuNsOf = ({ cpu_stats }: ContainerStats): number =>
+  numberOf(cpu_stats?.cpu_usage?.total_usage);
+
+/** Used memory in bytes. As in `docker stats`, it excludes the inactive file cache. */
+export function memoryOf({ memory_stats: memory }: ContainerStats): number {
+  const cached = memory?.stats?.inactive_file ?? memory?.stats?.total_inactive_file;
+  return Math.max(0, numberOf(memory?.usage) - numberOf(cached));
+}
