@@ -1,5 +1,7 @@
 import { LineSplitter } from "../src/base/lines.ts";
 import { decoded } from "./decoded.ts";
+import { readLogBatches } from "../src/base/log_frames.ts";
+import { chunksOf } from "./chunks.ts";
 
 /** One line of a task's output. */
 export interface LogLine {
@@ -17,15 +19,13 @@ export interface LogLine {
   readonly text: string;
 }
 
-const HEAD_BYTES = 8;
 /**
  * Maximum number of characters shown per line. Longer lines are truncated, because nobody reads a
  * megabyte-long line.
  */
 const MAX_SHOWN = 4_096;
-/** A frame is treated as malformed if its header declares more than this many bytes. */
-const MAX_FRAME_BYTES = 16 * 1024 * 1024;
-const STREAMS = ["stdout", "stdout", "stderr", "system"] as const;
+/** A longer line of a terminal is treated as malformed. */
+const MAX_LINE_CHARS = 16 * 1024 * 1024;
 const decoder = new TextDecoder();
 
 /**
@@ -35,60 +35,29 @@ const decoder = new TextDecoder();
 export async function* readLogLines(response: Response): AsyncGenerator<LogLine[]> {
   if (!response.body) return;
   const framed = response.headers.get("content-type")?.includes("multiplexed");
-  yield* framed ? framedLines(response.body) : plainLines(response.body);
+  const chunks = chunksOf(response.body);
+  yield* framed ? framedLines(chunks) : plainLines(chunks);
 }
 
-async function* plainLines(body: ReadableStream<Uint8Array>): AsyncGenerator<LogLine[]> {
+async function* plainLines(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<LogLine[]> {
   const splitter = new LineSplitter({
-    maxChars: MAX_FRAME_BYTES,
+    maxChars: MAX_LINE_CHARS,
     tooLong: () => new Error("the log cannot be read"),
   });
   let key = 0;
-  const reader = body.getReader();
-  try {
-    for (;;) {
-      const { value, done } = await reader.read();
-      const lines = done ? splitter.end() : splitter.take(value);
-      if (lines.length > 0) yield lines.map((text) => lineOf(key++, "stdout", text));
-      if (done) return;
-    }
-  } finally {
-    await reader.cancel().catch(() => {});
+  for await (const bytes of chunks) {
+    const lines = splitter.take(bytes);
+    if (lines.length > 0) yield lines.map((text) => lineOf(key++, "stdout", text));
   }
+  for (const text of splitter.end()) yield [lineOf(key++, "stdout", text)];
 }
 
-/**
- * Reads the frames of Docker's multiplexed stream: one byte for the stream, three zeros, four bytes
- * for the length, then the data.
- */
-async function* framedLines(body: ReadableStream<Uint8Array>): AsyncGenerator<LogLine[]> {
-  let rest = new Uint8Array(0);
+async function* framedLines(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<LogLine[]> {
   let key = 0;
-  const reader = body.getReader();
-  try {
-    for (;;) {
-      const { value, done } = await reader.read();
-      if (done) return;
-      const bytes = new Uint8Array(rest.length + value.length);
-      bytes.set(rest);
-      bytes.set(value, rest.length);
-      const view = new DataView(bytes.buffer);
-      const lines: LogLine[] = [];
-      let at = 0;
-      while (bytes.length - at >= HEAD_BYTES) {
-        const length = view.getUint32(at + 4);
-        if (length > MAX_FRAME_BYTES) throw new Error("the log cannot be read");
-        if (bytes.length - at - HEAD_BYTES < length) break;
-        const stream = STREAMS[bytes[at]!] ?? "stdout";
-        const content = bytes.subarray(at + HEAD_BYTES, at + HEAD_BYTES + length);
-        at += HEAD_BYTES + length;
-        lines.push(lineOf(key++, stream, decoder.decode(content)));
-      }
-      rest = bytes.slice(at);
-      if (lines.length > 0) yield lines;
-    }
-  } finally {
-    await reader.cancel().catch(() => {});
+  for await (const frames of readLogBatches(chunks)) {
+    yield frames.map(({ stream, payload }) =>
+      lineOf(key++, stream === "error" ? "system" : stream, decoder.decode(payload))
+    );
   }
 }
 

@@ -1,3 +1,5 @@
+import { chunksOf } from "./chunks.ts";
+
 /** A server-sent event, in the format that the agent writes. */
 export interface ServerEvent {
   readonly name: string;
@@ -12,25 +14,18 @@ const END = "\n\n";
 
 /** Yields the events in a stream until the stream ends. An incomplete final event is ignored. */
 export async function* readEvents(body: ReadableStream<Uint8Array>): AsyncGenerator<ServerEvent> {
-  const reader = body.getReader();
   const decoder = new TextDecoder();
   let rest = "";
-  try {
-    for (;;) {
-      const { done, value } = await reader.read();
-      if (done) return;
-      // Search only the new text and the last character of `rest`, which may be the start of a
-      // separator. The earlier text has already been searched.
-      const from = Math.max(0, rest.length - 1);
-      rest += decoder.decode(value, { stream: true });
-      for (let end = rest.indexOf(END, from); end >= 0; end = rest.indexOf(END)) {
-        const event = parse(rest.slice(0, end));
-        rest = rest.slice(end + END.length);
-        if (event.name !== "") yield event;
-      }
+  for await (const value of chunksOf(body)) {
+    // Search only the new text and the last character of `rest`, which may be the start of a
+    // separator. The earlier text has already been searched.
+    const from = Math.max(0, rest.length - 1);
+    rest += decoder.decode(value, { stream: true });
+    for (let end = rest.indexOf(END, from); end >= 0; end = rest.indexOf(END)) {
+      const event = parse(rest.slice(0, end));
+      rest = rest.slice(end + END.length);
+      if (event.name !== "") yield event;
     }
-  } finally {
-    reader.cancel().catch(() => {});
   }
 }
 

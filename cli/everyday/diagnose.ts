@@ -4,7 +4,7 @@ import type { ApiClient } from "../../src/client/client.ts";
 import { EXIT } from "../exit_codes.ts";
 import { filtersText, segment } from "../../src/client/query.ts";
 import { Blocks } from "../render/blocks.ts";
-import { readLogFrames } from "../render/log_frames.ts";
+import { readLogFrames } from "../../src/base/log_frames.ts";
 import { renderTasks } from "../render/tasks.ts";
 import { parseUint } from "../spec/values.ts";
 import { fetchNames } from "../tasks.ts";

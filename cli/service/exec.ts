@@ -5,7 +5,7 @@ import type { ApiClient } from "../../src/client/client.ts";
 import type { UpgradedConnection } from "../../src/client/http_upgrade.ts";
 import type { CliEnvironment } from "../environment.ts";
 import { segment } from "../../src/client/query.ts";
-import { readLogFrames } from "../render/log_frames.ts";
+import { readLogFrames } from "../../src/base/log_frames.ts";
 import type { Verb } from "../verb.ts";
 import { chooseTask } from "./task_choice.ts";
 

@@ -1,5 +1,5 @@
 import type { ApiTask } from "../../src/client/api_types.ts";
-import { readLogFrames } from "../render/log_frames.ts";
+import { readLogFrames } from "../../src/base/log_frames.ts";
 import { segment } from "../../src/client/query.ts";
 import type { VerbContext } from "../verb.ts";
 

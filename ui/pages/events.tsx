@@ -9,6 +9,7 @@ import { nodeLabel } from "../parts/task_table.tsx";
 import { getStream, keepReading } from "../streams.ts";
 import type { Following } from "../streams.ts";
 import type { ShownAudit } from "../../src/model/audit.ts";
+import { chunksOf } from "../chunks.ts";
 
 /** A message from the agent's /events. */
 interface Message {
@@ -132,10 +133,7 @@ async function* linesOf(body: ReadableStream<Uint8Array>): AsyncGenerator<string
     maxChars: MAX_LINE,
     tooLong: () => new Error("an event is too long"),
   });
-  const reader = body.getReader();
-  for (;;) {
-    const { value, done } = await reader.read();
-    if (done) return;
+  for await (const value of chunksOf(body)) {
     for (const line of lines.take(value)) if (line.trim() !== "") yield line;
   }
 }

@@ -1,5 +1,5 @@
-import { concatBytes } from "../../src/base/concat_bytes.ts";
-import { FleetError } from "../../src/base/errors.ts";
+import { concatBytes } from "./concat_bytes.ts";
+import { FleetError } from "./errors.ts";
 
 /** A frame of Docker's multiplexed stream. */
 export interface LogFrame {
