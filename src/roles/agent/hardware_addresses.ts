@@ -1,3 +1,4 @@
+import { Rest } from "../../base/clock.ts";
 import type { Clock } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
@@ -73,7 +74,7 @@ export class HardwareAddresses {
       if (signal.aborted) break;
       this.#due = false;
       await this.#mend(signal);
-      await this.#rest(signal);
+      await new Rest().take(this.#options.clock, REST_MS, signal);
     }
     signal.removeEventListener("abort", stop);
     await watching;
@@ -105,17 +106,5 @@ export class HardwareAddresses {
       });
     }
     this.#said = trouble;
-  }
-
-  #rest(signal: AbortSignal): Promise<void> {
-    return new Promise((resolve) => {
-      const done = () => {
-        cancel();
-        signal.removeEventListener("abort", done);
-        resolve();
-      };
-      const cancel = this.#options.clock.after(REST_MS, done);
-      signal.addEventListener("abort", done, { once: true });
-    });
   }
 }
