@@ -1,7 +1,7 @@
 import { compareText } from "../../src/base/compare_text.ts";
 import { readsProxyFolder } from "../../src/model/proxy_folder.ts";
 import type { ApiNode, ApiTask } from "../../src/client/api_types.ts";
-import { isPassing } from "../../src/client/client.ts";
+import { patiently } from "../patiently.ts";
 import type { ApiClient } from "../../src/client/client.ts";
 import { NotConvergedError } from "../exit_codes.ts";
 import type { FleetCommand } from "../fleet_command.ts";
@@ -21,11 +21,7 @@ export interface WaitFlags {
 
 const POLL_MS = 500;
 const MAX_ADDRESS_POLLS = 20;
-/**
- * The wait gives up after this many consecutive failed polls. Polls can fail during a leader change
- * or an agent restart.
- */
-const MAX_FAILURES = 60;
+const PATIENCE = { maxFailures: 60, pauseMs: POLL_MS };
 /** The wait ends once only tasks that need a person have held it up for this long. */
 const STUCK_MS = 5_000;
 const NS_PER_MS = 1e6;
@@ -76,7 +72,7 @@ export async function waitUntilDrained(
   let stuckSince: number | undefined;
   try {
     for (;;) {
-      const left = await patiently(context, () => leftOn(client, nodeId), controller.signal);
+      const left = await patiently(env, () => leftOn(client, nodeId), PATIENCE, controller.signal);
       if (left === "down" || left.length === 0) break;
       const stuck = left.find(({ isStuck }) => isStuck);
       if (stuck && !left.some(({ isStuck }) => isStuck === false)) {
@@ -109,7 +105,12 @@ async function addressesLeft(
   signal: AbortSignal,
 ): Promise<string[]> {
   for (let polls = 0;; polls++) {
-    const held = await patiently(context, () => heldBy(context.client, nodeId), signal);
+    const held = await patiently(
+      context.env,
+      () => heldBy(context.client, nodeId),
+      PATIENCE,
+      signal,
+    );
     const mayMove = held.some(({ Holders, Standby }) => Holders.length + Standby.length > 1);
     if (!mayMove || polls >= MAX_ADDRESS_POLLS) return held.map(({ Address }) => Address);
     await context.env.sleep(POLL_MS, signal);
@@ -209,19 +210,4 @@ async function lastWord(
     ? `${name} is drained: safe to stop; ${others.length} of ${managers.length} managers are left`
     : `${name} is drained, but do not stop it: without this manager ${others.length} of ` +
       `${managers.length} are left and ${quorum} are needed`;
-}
-
-async function patiently<T>(
-  { env }: VerbContext,
-  look: () => Promise<T>,
-  signal: AbortSignal,
-): Promise<T> {
-  for (let failures = 0;; failures++) {
-    try {
-      return await look();
-    } catch (error) {
-      if (!isPassing(error) || failures >= MAX_FAILURES) throw error;
-      await env.sleep(POLL_MS, signal);
-    }
-  }
 }

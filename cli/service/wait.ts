@@ -1,5 +1,5 @@
 import type { ApiNode, ApiService, ApiTask } from "../../src/client/api_types.ts";
-import { isPassing } from "../../src/client/client.ts";
+import { patiently } from "../patiently.ts";
 import type { ApiClient } from "../../src/client/client.ts";
 import { NotConvergedError } from "../exit_codes.ts";
 import { filtersText, segment } from "../../src/client/query.ts";
@@ -12,11 +12,7 @@ import { DataWatch } from "./data_watch.ts";
 
 /** Time between polls, as in Docker's client. */
 const POLL_MS = 200;
-/**
- * The wait gives up after this many consecutive failed polls. Polls can fail during a leader change
- * or an agent restart.
- */
-const MAX_FAILURES = 75;
+const PATIENCE = { maxFailures: 75, pauseMs: POLL_MS };
 
 export interface WaitOptions {
   readonly quiet?: boolean;
@@ -37,15 +33,16 @@ export async function waitForService(
   id: string,
   options: WaitOptions,
 ): Promise<boolean> {
-  const { env } = context;
+  const { client, env } = context;
   let display = options.quiet ? undefined : progressDisplay(env.stdout);
   const controller = new AbortController();
+  const { signal } = controller;
   const stopListening = env.onInterrupt(() => controller.abort());
   let state = INITIAL_PROGRESS;
   const data = new DataWatch();
   try {
     while (state.outcome === undefined) {
-      const seen = await lookPatiently(context, id, controller.signal);
+      const seen = await patiently(env, () => look(client, id, signal), PATIENCE, signal);
       const { UpdateStatus: _, ...service } = seen.service;
       state = stepProgress(state, options.stop ? { ...seen, service } : seen, env.now());
       const reasons = state.outcome === undefined ? data.look(seen, env.now()) : [];
@@ -53,10 +50,10 @@ export async function waitForService(
       // The display redraws its last lines, so it begins anew below the warnings.
       if (display && reasons.length > 0) display = progressDisplay(env.stdout);
       display?.show(state.lines);
-      if (state.outcome === undefined) await env.sleep(POLL_MS, controller.signal);
+      if (state.outcome === undefined) await env.sleep(POLL_MS, signal);
     }
   } catch (error) {
-    if (!controller.signal.aborted) throw error;
+    if (!signal.aborted) throw error;
     if (!options.quiet) {
       context.print("Operation continuing in background.");
       context.print(`Use \`fleet service ps ${id}\` to check progress.`);
@@ -67,21 +64,6 @@ export async function waitForService(
   }
   checkOutcome(state.outcome, options);
   return true;
-}
-
-async function lookPatiently(
-  { env, client }: VerbContext,
-  id: string,
-  signal: AbortSignal,
-): Promise<Observation> {
-  for (let failures = 0;; failures++) {
-    try {
-      return await look(client, id, signal);
-    } catch (error) {
-      if (!isPassing(error) || failures >= MAX_FAILURES) throw error;
-      await env.sleep(POLL_MS, signal);
-    }
-  }
 }
 
 async function look(client: ApiClient, id: string, signal: AbortSignal): Promise<Observation> {
