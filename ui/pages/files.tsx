@@ -20,6 +20,7 @@ import {
 import { ServiceLinks } from "../parts/service_links.tsx";
 import type { Store } from "../store.ts";
 import { PACKED_LABEL } from "../../src/model/packed_files.ts";
+import { Field } from "../parts/field.tsx";
 
 const PAGE = "#/files";
 type Kind = "secret" | "config";
@@ -198,14 +199,7 @@ function Create({ kind }: { kind: Kind }) {
       onClose={close}
       onConfirm={() => send("POST", `/api/${kind}s/create`, { Name: name, Data: base64(value) })}
     >
-      <label class="field">
-        Name
-        <input
-          value={name}
-          {...VERBATIM}
-          onInput={(event) => setName(event.currentTarget.value.trim())}
-        />
-      </label>
+      <Field label="Name" value={name} onChange={(text) => setName(text.trim())} />
       {fields}
     </Dialog>
   );

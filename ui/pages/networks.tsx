@@ -2,12 +2,13 @@ import { useState } from "preact/hooks";
 import type { NetworkRow, ServiceRow } from "../../src/api/ui/rows.ts";
 import { isOperator, send } from "../api.ts";
 import { backTo, showPage, useStore } from "../hooks.ts";
-import { Bar, Dialog, Empty, Name, Table, VERBATIM } from "../parts/basics.tsx";
+import { Bar, Dialog, Empty, Name, Table } from "../parts/basics.tsx";
 import { ServiceLinks } from "../parts/service_links.tsx";
 import { nodeLabel } from "../parts/task_table.tsx";
 import type { Store } from "../store.ts";
 import { addressesOf } from "../task_counts.ts";
 import { isHostPort } from "./services.tsx";
+import { Check, Field } from "../parts/field.tsx";
 
 const PAGE = "#/networks";
 
@@ -133,36 +134,24 @@ function Create() {
           ...(subnet === "" ? {} : { IPAM: { Config: [{ Subnet: subnet }] } }),
         })}
     >
-      <label class="field">
-        Name
-        <input
-          value={name}
-          placeholder="shop"
-          {...VERBATIM}
-          onInput={(event) => setName(event.currentTarget.value.trim())}
-        />
-      </label>
-      <label class="field">
-        Subnet
-        <input
-          value={subnet}
-          placeholder="chosen by the cluster"
-          onInput={(event) => setSubnet(event.currentTarget.value.trim())}
-        />
-      </label>
+      <Field label="Name" value={name} example="shop" onChange={(text) => setName(text.trim())} />
+      <Field
+        label="Subnet"
+        value={subnet}
+        example="chosen by the cluster"
+        onChange={(text) => setSubnet(text.trim())}
+      />
       {([
         ["attachable", "Containers outside services can join it"],
         ["internal", "Without access to the outside"],
         ["encrypted", "Encrypted between the nodes"],
       ] as const).map(([key, label]) => (
-        <label class="check" key={key}>
-          <input
-            type="checkbox"
-            checked={choices[key]}
-            onChange={(event) => setChoices({ ...choices, [key]: event.currentTarget.checked })}
-          />{" "}
-          {label}
-        </label>
+        <Check
+          key={key}
+          label={label}
+          value={choices[key]}
+          onChange={(value) => setChoices({ ...choices, [key]: value })}
+        />
       ))}
     </Dialog>
   );

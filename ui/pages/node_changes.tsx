@@ -3,9 +3,10 @@ import type { NodeRow } from "../../src/api/ui/rows.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
 import { getJson, send } from "../api.ts";
 import { labelsOf, linesOfLabels, mergedLabels } from "../label_lines.ts";
-import { Command, Dialog, VERBATIM } from "../parts/basics.tsx";
+import { Command, Dialog } from "../parts/basics.tsx";
 import { store } from "../store.ts";
 import { moveData, useLeftData } from "../parts/left_data.tsx";
+import { Check, Field } from "../parts/field.tsx";
 
 interface FullNode {
   readonly Version: { readonly Index: number };
@@ -153,16 +154,13 @@ function LabelsDialog(
         return set(({ Labels = {} }) => ({ Labels: mergedLabels(Labels, opened, typed) }));
       }}
     >
-      <label class="field">
-        Labels, one per line
-        <textarea
-          rows={5}
-          value={text}
-          placeholder="zone=a"
-          {...VERBATIM}
-          onInput={(event) => setText(event.currentTarget.value)}
-        />
-      </label>
+      <Field
+        label="Labels, one per line"
+        rows={5}
+        value={text}
+        example="zone=a"
+        onChange={setText}
+      />
       <p class="plan">
         Services choose nodes by labels:{" "}
         <code>node.labels.zone == a</code>. Tasks whose constraints no longer fit move.
@@ -201,14 +199,11 @@ function Remove({ node, running, onClose }: Props) {
       {warnings}
       {canMove && <p>To take the data along, drain the node first.</p>}
       {answers && node.role !== "manager" && (
-        <label class="check">
-          <input
-            type="checkbox"
-            checked={anyway}
-            onChange={(event) => setAnyway(event.currentTarget.checked)}
-          />{" "}
-          Remove it although it answers; containers that run there stay
-        </label>
+        <Check
+          label="Remove it although it answers; containers that run there stay"
+          value={anyway}
+          onChange={setAnyway}
+        />
       )}
     </Dialog>
   );

@@ -5,9 +5,10 @@ import type { ChannelKind, Setting } from "../../src/features/notifications/mode
 import { getJson, isOperator, send } from "../api.ts";
 import { ago } from "../format.ts";
 import { backTo, showPage, useLoaded, useNow, useStore } from "../hooks.ts";
-import { Dialog, Dot, Empty, Failure, Table, VERBATIM, WhenLoaded } from "../parts/basics.tsx";
+import { Dialog, Dot, Empty, Failure, Table, WhenLoaded } from "../parts/basics.tsx";
 import type { PageProps } from "../parts/lazy.tsx";
 import { OnlyOnce } from "../parts/new_token.tsx";
+import { Field } from "../parts/field.tsx";
 
 const PAGE = "#/notifications";
 const PATH = "/api/fleet/channels";
@@ -140,28 +141,16 @@ function Add() {
           {CHANNEL_KINDS.map((one) => <option key={one} value={one}>{FORMS[one].title}</option>)}
         </select>
       </label>
-      <label class="field">
-        Name
-        <input
-          value={name}
-          placeholder={kind}
-          {...VERBATIM}
-          onInput={({ currentTarget }) => setName(currentTarget.value)}
-        />
-      </label>
+      <Field label="Name" value={name} example={kind} onChange={setName} />
       {fields.map(({ key, label, example, optional }) => (
-        <label class="field" key={key}>
-          {optional ? `${label} (optional)` : label}
-          <input
-            {...key === "Token"
-              ? { type: "password", autocomplete: "new-password" }
-              : { autocomplete: "off" }}
-            value={values[key] ?? ""}
-            placeholder={example}
-            {...VERBATIM}
-            onInput={({ currentTarget }) => setValues({ ...values, [key]: currentTarget.value })}
-          />
-        </label>
+        <Field
+          key={key}
+          label={optional ? `${label} (optional)` : label}
+          isSecret={key === "Token"}
+          value={values[key] ?? ""}
+          example={example}
+          onChange={(value) => setValues({ ...values, [key]: value })}
+        />
       ))}
       <p class="plan">
         {kind === "ping"

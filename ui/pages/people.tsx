@@ -5,8 +5,9 @@ import type { ShownUser } from "../../src/features/accounts/model/user.ts";
 import { getJson, send } from "../api.ts";
 import { changedRights } from "../changed_rights.ts";
 import { backTo, showPage, useLoaded } from "../hooks.ts";
-import { Dialog, Empty, Name, Table, VERBATIM, WhenLoaded } from "../parts/basics.tsx";
+import { Dialog, Empty, Name, Table, WhenLoaded } from "../parts/basics.tsx";
 import { OnlyOnce } from "../parts/new_token.tsx";
+import { Check, Field } from "../parts/field.tsx";
 
 const PAGE = "#/people";
 const PATH = "/api/fleet/users";
@@ -150,15 +151,12 @@ function Edit({ user, onClose }: { user?: ShownUser; onClose: () => void }) {
       onConfirm={save}
     >
       {!user && (
-        <label class="field">
-          Name
-          <input
-            value={name}
-            placeholder="ann"
-            {...VERBATIM}
-            onInput={(event) => setName(event.currentTarget.value.trim())}
-          />
-        </label>
+        <Field
+          label="Name"
+          value={name}
+          example="ann"
+          onChange={(text) => setName(text.trim())}
+        />
       )}
       <label class="field">
         Role
@@ -167,35 +165,28 @@ function Edit({ user, onClose }: { user?: ShownUser; onClose: () => void }) {
         </select>
       </label>
       {hasStacks && (
-        <label class="field">
-          Stacks, with * for any text{role === "maintainer" && "; all without an entry"}
-          <input
-            value={stacks}
-            placeholder="shop-* blog"
-            {...VERBATIM}
-            onInput={(event) => setStacks(event.currentTarget.value)}
-          />
-        </label>
-      )}
-      <label class="field">
-        Mail address at the single sign-on provider, if there is one
-        <input
-          value={signOn}
-          placeholder="ann@example.com"
-          {...VERBATIM}
-          onInput={(event) => setSignOn(event.currentTarget.value)}
+        <Field
+          label={`Stacks, with * for any text${
+            role === "maintainer" ? "; all without an entry" : ""
+          }`}
+          value={stacks}
+          example="shop-* blog"
+          onChange={setStacks}
         />
-      </label>
+      )}
+      <Field
+        label="Mail address at the single sign-on provider, if there is one"
+        value={signOn}
+        example="ann@example.com"
+        onChange={setSignOn}
+      />
       {user && (
         <>
-          <label class="check">
-            <input
-              type="checkbox"
-              checked={disabled}
-              onChange={(event) => setDisabled(event.currentTarget.checked)}
-            />{" "}
-            Refuse logins, tokens and certificates
-          </label>
+          <Check
+            label="Refuse logins, tokens and certificates"
+            value={disabled}
+            onChange={setDisabled}
+          />
           <p class="plan">{user.Name} is logged out, and gets the new rights at the next login.</p>
         </>
       )}

@@ -2,7 +2,7 @@ import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { hasComposeRules, withComposeRules } from "../../src/model/rules_line.ts";
 import { getJson, send } from "../api.ts";
 import { draftKeyOf, dropDraft, keepDraft, readDraft } from "../draft.ts";
-import { Failure, forgetFile, Skeleton, unreadable, VERBATIM } from "../parts/basics.tsx";
+import { Failure, forgetFile, Skeleton, unreadable } from "../parts/basics.tsx";
 import { currentFile, useStacks } from "../stack_rows.ts";
 import type { StackProject } from "../../src/model/stack_project.ts";
 import type { Mirror } from "../editor/code_mirror.ts";
@@ -10,6 +10,7 @@ import { mapProject } from "../editor/entries.ts";
 import { lineFault } from "../editor/line_fault.ts";
 import { Project } from "../editor/project.tsx";
 import { Source } from "../editor/source.tsx";
+import { Check, Field } from "../parts/field.tsx";
 
 /** The changes that a deployment of the compose file would make. */
 interface Plan {
@@ -150,15 +151,12 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
         <section>
           {stack === undefined && (
             <div class="form">
-              <label class="field">
-                Name
-                <input
-                  value={name}
-                  placeholder="shop"
-                  {...VERBATIM}
-                  onInput={(event) => setName(event.currentTarget.value.trim())}
-                />
-              </label>
+              <Field
+                label="Name"
+                value={name}
+                example="shop"
+                onChange={(text) => setName(text.trim())}
+              />
               <label class="field">
                 Compose file from this machine
                 <input
@@ -203,14 +201,11 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
                   : "Enter a name and a compose file. Nothing changes before you press Deploy."}
               </p>
             )}
-          <label class="check">
-            <input
-              type="checkbox"
-              checked={prune}
-              onChange={(event) => setPrune(event.currentTarget.checked)}
-            />{" "}
-            Remove services that are no longer in the file
-          </label>
+          <Check
+            label="Remove services that are no longer in the file"
+            value={prune}
+            onChange={setPrune}
+          />
           <label class="check">
             <input
               type="checkbox"

@@ -5,7 +5,7 @@ interface FieldProps {
   readonly label: string;
   readonly value: string;
   readonly onChange: (value: string) => void;
-  readonly example?: string;
+  readonly example?: string | undefined;
   readonly isSecret?: boolean;
   /** Makes the field a text area. */
   readonly rows?: number;

@@ -1,6 +1,7 @@
 import { useState } from "preact/hooks";
 import { send } from "../api.ts";
-import { Command, Dialog, VERBATIM } from "./basics.tsx";
+import { Command, Dialog } from "./basics.tsx";
+import { Field } from "./field.tsx";
 
 const DAY_NS = 24 * 3_600e9;
 const LIVES = [["a day", DAY_NS], ["30 days", 30 * DAY_NS], ["a year", 365 * DAY_NS]] as const;
@@ -52,15 +53,7 @@ export function NewToken({ path, onClose }: { path: string; onClose: () => void 
         setToken((await send<{ Token: string }>("POST", `${path}/tokens`, body)).Token);
       }}
     >
-      <label class="field">
-        Name
-        <input
-          value={name}
-          placeholder="backup script"
-          {...VERBATIM}
-          onInput={(event) => setName(event.currentTarget.value)}
-        />
-      </label>
+      <Field label="Name" value={name} example="backup script" onChange={setName} />
       <label class="field">
         It works for
         <select value={life} onChange={(event) => setLife(Number(event.currentTarget.value))}>
