@@ -19,6 +19,7 @@ import {
   newKey,
   parseCertificates,
   parsePrivateKey,
+  selfSigned,
   signCertificate,
   spkiOf,
 } from "./x509.ts";
@@ -44,21 +45,15 @@ export interface WebRoot {
  * Users install the CA's certificate in their browsers.
  */
 export function createWebRoot(nowMs: number): WebRoot {
-  const { key, keyPem, publicKeyDer } = newKey();
   // Put the creation time in the name, so that a browser that trusts the root certificates of
   // several clusters can tell them apart.
-  const name = nameOf(["commonName", `fleet ${new Date(nowMs).toISOString().slice(0, 16)}`]);
-  const cert = signCertificate({
-    subject: name,
-    issuer: name,
-    publicKeyDer,
-    issuerKeyDer: publicKeyDer,
+  const { certPem, keyPem } = selfSigned(`fleet ${new Date(nowMs).toISOString().slice(0, 16)}`, {
     // The clock may be ahead, and browsers keep this root.
     notBeforeMs: nowMs - ROOT_LIFE_MS,
     notAfterMs: nowMs + ROOT_LIFE_MS,
     extensions: caExtensions(0),
-  }, key);
-  return { cert, key: keyPem };
+  });
+  return { cert: certPem, key: keyPem };
 }
 
 /** Creates a key and a certificate for a name or address, signed by the cluster's own CA. */
@@ -78,13 +73,7 @@ export function signHost(
     issuerKeyDer: spkiOf(issuer),
     notBeforeMs: nowMs - DAY_MS,
     notAfterMs: untilMs,
-    extensions: [
-      extension(BASIC_CONSTRAINTS, true, sequence()),
-      // digitalSignature
-      extension(KEY_USAGE, true, bits("\x80", 7)),
-      extension(EXTENDED_KEY_USAGE, false, sequence(oid(SERVER_AUTH))),
-      alternativeName(host, ...aliases),
-    ],
+    extensions: serverExtensions([host, ...aliases]),
   }, parsePrivateKey(root.key, "the key of the cluster's web authority"));
   return { chain, key: keyPem, untilMs };
 }
@@ -97,6 +86,15 @@ export function requestHost(host: string): { readonly key: string; readonly csr:
   const pem = signedRequest(sequence(), publicKeyDer, key, [wanted]);
   return { key: keyPem, csr: unpemAll("CERTIFICATE REQUEST", pem)[0]! };
 }
+
+/** The extensions of a TLS server's certificate for these names or addresses. */
+export const serverExtensions = (hosts: readonly string[]): Asn1[] => [
+  extension(BASIC_CONSTRAINTS, true, sequence()),
+  // digitalSignature
+  extension(KEY_USAGE, true, bits("\x80", 7)),
+  extension(EXTENDED_KEY_USAGE, false, sequence(oid(SERVER_AUTH))),
+  alternativeName(...hosts),
+];
 
 const alternativeName = (...hosts: string[]): Asn1 =>
   extension(ALTERNATIVE_NAMES, false, sequence(...hosts.map(generalName)));

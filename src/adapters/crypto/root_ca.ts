@@ -10,10 +10,9 @@ import {
   caExtensions,
   life,
   nameIn,
-  nameOf,
-  newKey,
   parseCertificates,
   parsePrivateKey,
+  selfSigned,
   signCertificate,
   signedBy,
   spkiOf,
@@ -31,18 +30,11 @@ const ROOT_PATH_LENGTH = 1;
 
 /** Creates a self-signed root: CN swarm-ca, P-256, 20 years. */
 export function createRootCa(nowMs: number): { certPem: string; keyPem: string } {
-  const { key, keyPem, publicKeyDer } = newKey();
-  const name = nameOf(["commonName", CA_NAME]);
-  const certPem = signCertificate({
-    subject: name,
-    issuer: name,
-    publicKeyDer,
-    issuerKeyDer: publicKeyDer,
+  return selfSigned(CA_NAME, {
     notBeforeMs: nowMs - ROOT_BACKDATE_MS,
     notAfterMs: nowMs + CA_LIFE_MS,
     extensions: caExtensions(ROOT_PATH_LENGTH),
-  }, key);
-  return { certPem, keyPem };
+  });
 }
 
 /**

@@ -59,6 +59,17 @@ export interface CertificateContents {
   readonly extensions: readonly Asn1[];
 }
 
+/** Creates a key, and a certificate for it that the key itself signs. */
+export function selfSigned(
+  commonName: string,
+  contents: Pick<CertificateContents, "notBeforeMs" | "notAfterMs" | "extensions">,
+): { certPem: string; keyPem: string } {
+  const { key, keyPem, publicKeyDer } = newKey();
+  const name = nameOf(["commonName", commonName]);
+  const parties = { subject: name, issuer: name, publicKeyDer, issuerKeyDer: publicKeyDer };
+  return { certPem: signCertificate({ ...parties, ...contents }, key), keyPem };
+}
+
 /**
  * Builds and signs an X.509 v3 certificate (RFC 5280). node-forge encodes the structure;
  * `node:crypto` signs it, because node-forge does not support elliptic curves.
