@@ -8,6 +8,8 @@ import { CutNote, Dot, Empty, Failure, Skeleton, Table, WhenLoaded } from "../pa
 import { nodeLabel } from "../parts/task_table.tsx";
 import { getStream, keepReading } from "../streams.ts";
 import type { Following } from "../streams.ts";
+import type { ShownAudit } from "../../src/model/audit.ts";
+import { chunksOf } from "../chunks.ts";
 
 /** A message from the agent's /events. */
 interface Message {
@@ -131,25 +133,9 @@ async function* linesOf(body: ReadableStream<Uint8Array>): AsyncGenerator<string
     maxChars: MAX_LINE,
     tooLong: () => new Error("an event is too long"),
   });
-  const reader = body.getReader();
-  for (;;) {
-    const { value, done } = await reader.read();
-    if (done) return;
+  for await (const value of chunksOf(body)) {
     for (const line of lines.take(value)) if (line.trim() !== "") yield line;
   }
-}
-
-/** An entry of `GET /fleet/audit`. */
-interface AuditEntry {
-  readonly ID: string;
-  readonly Time: string;
-  readonly Actor: string;
-  readonly Via?: string;
-  readonly Action: string;
-  readonly Object: { readonly Type: string; readonly ID: string; readonly Name: string };
-  readonly From?: number;
-  readonly To?: number;
-  readonly Result: string;
 }
 
 const AUDIT_PERIOD_MS = 3_000;
@@ -157,7 +143,7 @@ const AUDIT_PERIOD_MS = 3_000;
 export function Audit() {
   const entries = useLoaded(
     "audit",
-    (signal) => getJson<AuditEntry[]>("/api/fleet/audit?limit=300", signal),
+    (signal) => getJson<ShownAudit[]>("/api/fleet/audit?limit=300", signal),
     AUDIT_PERIOD_MS,
   );
   return (
