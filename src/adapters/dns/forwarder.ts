@@ -44,6 +44,10 @@ export class Forwarder {
     this.#port = options.port ?? DNS_PORT;
   }
 
+  get underWay(): number {
+    return this.#underWay;
+  }
+
   /**
    * Returns the first answer that is not SERVFAIL or REFUSED. If every answer is one of those
    * errors, returns the first answer. The answer carries the original question's id. Returns

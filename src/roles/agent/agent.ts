@@ -29,6 +29,7 @@ import type { TaskStore } from "./task_store.ts";
 import { tellVolumes } from "./volume_news.ts";
 import type { ListVolumes } from "./volume_news.ts";
 import { Worker } from "./worker.ts";
+import type { LocalTask } from "./worker.ts";
 
 /** One session with the leader. */
 export interface OpenSession {
@@ -297,6 +298,11 @@ export class Agent {
     } finally {
       await this.stop();
     }
+  }
+
+  /** This node's tasks and their containers, according to the agent's local state. */
+  localTasks(): LocalTask[] {
+    return this.worker.localTasks();
   }
 
   async #sessions(signal: AbortSignal): Promise<void> {

@@ -359,6 +359,10 @@ export class Manager {
     })).close();
   }
 
+  addressOf(nodeId: string): string | undefined {
+    return this.#membership.addressOf(nodeId);
+  }
+
   /**
    * The leader, which may be this manager.
    * @throws FleetError unavailable, naming the managers that cannot be reached
