@@ -113,6 +113,8 @@ const KEYS: Readonly<Record<string, string>> = {
   "TaskTemplate.Resources": "deploy.resources",
   GenericResources: "deploy.resources",
   "TaskTemplate.RestartPolicy": "deploy.restart_policy",
+  "UpdateConfig.MaxFailureRatio": "deploy.update_config.max_failure_ratio",
+  "RollbackConfig.MaxFailureRatio": "deploy.rollback_config.max_failure_ratio",
   UpdateConfig: "deploy.update_config",
   RollbackConfig: "deploy.rollback_config",
   Mode: "deploy.replicas",
