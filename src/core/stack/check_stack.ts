@@ -113,17 +113,16 @@ const KEYS: Readonly<Record<string, string>> = {
   "TaskTemplate.Resources": "deploy.resources",
   GenericResources: "deploy.resources",
   "TaskTemplate.RestartPolicy": "deploy.restart_policy",
-  "UpdateConfig.MaxFailureRatio": "deploy.update_config.max_failure_ratio",
-  "RollbackConfig.MaxFailureRatio": "deploy.rollback_config.max_failure_ratio",
-  UpdateConfig: "deploy.update_config",
-  RollbackConfig: "deploy.rollback_config",
   Mode: "deploy.replicas",
   secret: "secrets",
   config: "configs",
 };
 
-/** Container settings and shared name spaces are named after their keys. */
+/** The settings of updates, of rollbacks and of containers are named after their keys. */
 function keyOf(field: string): string[] {
+  if (/^(Update|Rollback)Config/.test(field)) {
+    return ["deploy", ...field.replace(/\B[A-Z]/g, "_$&").toLowerCase().split(".")];
+  }
   const known = Object.keys(KEYS).find((start) => field.startsWith(start));
   return known ? KEYS[known]!.split(".") : [field.replace(SETTING_PREFIX, "")];
 }
