@@ -3,31 +3,11 @@ import { NS_PER_MS, parseDuration } from "../src/base/duration.ts";
 import { FleetError } from "../src/base/errors.ts";
 import { DEFAULT_SOCKET } from "../src/client/client.ts";
 import type { AgentOptions } from "../src/model/agent_options.ts";
-import type { FleetCommand } from "./fleet_command.ts";
+import type { FlagsOf, FleetCommand } from "./fleet_command.ts";
 import { choice } from "./spec/values.ts";
 
 /** The raw command-line flags of `fleet agent`. */
-export interface AgentFlags {
-  readonly dataDir?: string;
-  readonly socket?: string;
-  readonly dockerHost?: string;
-  readonly listenAddr?: string;
-  readonly hostname?: string;
-  readonly logLevel?: string;
-  readonly logFormat?: string;
-  readonly settingsFile?: string;
-  readonly metricsAddr?: string;
-  readonly uiAddr?: string;
-  readonly uiCert?: string;
-  readonly uiKey?: string;
-  readonly raftTick?: string;
-  readonly tcpAddr?: string;
-  readonly tlscacert?: string;
-  readonly tlscert?: string;
-  readonly tlskey?: string;
-  readonly allowLooseModes?: boolean;
-  readonly meshBackend?: string;
-}
+export type AgentFlags = FlagsOf<typeof addAgentFlags>;
 
 /** Docker's port for the API with TLS. */
 const DEFAULT_TCP_PORT = 2376;
@@ -44,7 +24,7 @@ const DEFAULTS = {
   meshBackend: "auto",
 } as const;
 
-export function addAgentFlags(command: FleetCommand): FleetCommand {
+export function addAgentFlags<F>(command: FleetCommand<F>) {
   return command
     .value("--data-dir <path>", `Directory of this node's state (default ${DEFAULTS.dataDir})`)
     .value("--socket <path>", `Unix socket of the API (default ${DEFAULTS.socket})`)

@@ -1,19 +1,11 @@
 import { addListFlags } from "./list_flags.ts";
-import type { ListFlags } from "./list_flags.ts";
 import { filtersText } from "../src/client/query.ts";
 import { renderList } from "./render/list.ts";
 import type { ListShape } from "./render/list.ts";
 import { ago, shortId } from "./render/text.ts";
 import { sinceText } from "./since.ts";
-import type { Verb } from "./verb.ts";
+import { defineVerb } from "./verb.ts";
 import type { ShownAudit } from "../src/model/audit.ts";
-
-interface Flags extends ListFlags {
-  readonly since?: string;
-  readonly until?: string;
-  readonly limit?: string;
-  readonly filter?: readonly string[];
-}
 
 const SHAPE: ListShape = {
   headers: {
@@ -30,14 +22,13 @@ const SHAPE: ListShape = {
   columns: ["Time", "Actor", "Via", "Action", "Object", "Version", "Result"],
 };
 
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addListFlags(command)
       .value("--since <time>", "Start at this time (2026-01-02T03:04:05Z) or this long ago (42m)")
       .value("--until <time>", "End at this time")
       .value("-n, --limit <number>", "Show only the newest entries (default 100)")
-      .examples("fleet audit --since 1h", "fleet audit --filter object=web --format json");
-  },
+      .examples("fleet audit --since 1h", "fleet audit --filter object=web --format json"),
   async run({ client, env }, _args, flags) {
     const now = env.now();
     const time = (text: string | undefined) =>
@@ -65,4 +56,4 @@ export const verb: Verb<Flags> = {
     }));
     env.stdout.write(renderList(SHAPE, rows, flags));
   },
-};
+});

@@ -5,14 +5,7 @@ import { FleetError } from "../src/base/errors.ts";
 import { filtersText } from "../src/client/query.ts";
 import { compileTemplate } from "../src/base/template/template.ts";
 import { sinceText } from "./since.ts";
-import type { Verb } from "./verb.ts";
-
-interface Flags {
-  readonly since?: string;
-  readonly until?: string;
-  readonly filter?: readonly string[];
-  readonly format?: string;
-}
+import { defineVerb } from "./verb.ts";
 
 /** An event from GET /events. */
 interface Message {
@@ -50,15 +43,14 @@ const FILTERS = [
   "volume",
 ];
 
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command
       .value("--since <time>", "Start at this time (2026-01-02T03:04:05Z) or this long ago (42m)")
       .value("--until <time>", "End at this time")
       .list("-f, --filter <filter>", "Show matching events only (type=service, event=update …)")
       .value("--format <string>", "json, or a Go template")
-      .examples("fleet events --filter type=service", "fleet events --since 10m --format json");
-  },
+      .examples("fleet events --filter type=service", "fleet events --since 10m --format json"),
   async run({ client, env }, _args, flags) {
     const time = (text: string | undefined) =>
       text === undefined ? undefined : sinceText(text, env.now());
@@ -94,7 +86,7 @@ export const verb: Verb<Flags> = {
       stop();
     }
   },
-};
+});
 
 /** `time type action id (attributes)`, the format of Docker's client. */
 export function eventText(message: Message): string {

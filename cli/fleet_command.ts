@@ -1,12 +1,26 @@
 import { Command, InvalidArgumentError, Option } from "commander";
 import { messageOf } from "../src/base/errors.ts";
 
+type Parse<T> = (text: string) => T;
+
+/** The name of a flag's value: `dryRun` for `-n, --dry-run <word>`. */
+type NameOf<S> = S extends `${infer Flags} <${string}` ? NameOf<Flags>
+  : S extends `${string}--${infer Long}` ? NameOf<Long>
+  : S extends `${infer Word}-${infer Rest}` ? `${Word}${Capitalize<NameOf<Rest>>}`
+  : S;
+
+/** A command with the flags `F`, and the flag `S` with a value of type `T`. */
+type With<F, S, T> = FleetCommand<F & { readonly [Name in NameOf<S> & string]?: NoInfer<T> }>;
+
+/** The parsed values of the flags that a function adds. Flags that were not given are absent. */
+export type FlagsOf<Add> = Add extends (...args: never) => FleetCommand<infer F> ? F : never;
+
 /**
  * A Commander command that follows the flag conventions of Docker's client: booleans accept
  * `--flag=false`, short flags accept `-x=value`, `--no-…` is an ordinary flag, and repeating a flag
- * builds a list.
+ * builds a list. `F` collects the types of the parsed flags along a chain of calls.
  */
-export class FleetCommand extends Command {
+export class FleetCommand<out F = unknown> extends Command {
   #endsAtArgument = false;
   /** Which flags may directly follow the first argument: none, this command's own, or all. */
   #flagsAfterArgument: "none" | "own" | "all" = "none";
@@ -27,29 +41,33 @@ export class FleetCommand extends Command {
   }
 
   /** Adds a boolean flag. Its value is undefined if the flag is not given. */
-  flag(flags: string, help: string): this {
-    return this.addOption(plain(new Option(flags, help)));
+  flag<S extends string>(flags: S, help: string): With<F, S, boolean> {
+    return this.addOption(plain(new Option(flags, help))) as never;
   }
 
   /**
    * Adds a flag that takes one value. If the flag is repeated, the last value wins. If `parse`
    * throws, the error message shown to the user names the flag.
    */
-  value<T>(flags: string, help: string, parse?: (text: string) => T): this {
+  value<S extends string, T = string>(flags: S, help: string, parse?: Parse<T>): With<F, S, T> {
     const option = plain(new Option(flags, help));
     if (parse) option.argParser((text) => guarded(parse, text));
     if (parse && "words" in parse) this.words.set(option.long ?? flags, parse.words as string[]);
-    return this.addOption(option);
+    return this.addOption(option) as never;
   }
 
   /** A flag that may be given several times. */
-  list<T>(flags: string, help: string, parse?: (text: string) => T): this {
+  list<S extends string, T = string>(
+    flags: S,
+    help: string,
+    parse?: Parse<T>,
+  ): With<F, S, readonly T[]> {
     const option = plain(new Option(flags, help));
     option.argParser((text, previous: unknown) => {
       const value = parse ? guarded(parse, text) : text;
       return [...(previous as unknown[] | undefined ?? []), value];
     });
-    return this.addOption(option);
+    return this.addOption(option) as never;
   }
 
   /** Adds example shell commands to the end of the help text. */
@@ -199,7 +217,7 @@ function plain(option: Option): Option {
   return option;
 }
 
-function guarded<T>(parse: (text: string) => T, text: string): T {
+function guarded<T>(parse: Parse<T>, text: string): T {
   try {
     return parse(text);
   } catch (error) {

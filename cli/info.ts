@@ -4,14 +4,13 @@ import { Blocks } from "./render/blocks.ts";
 import { renderInspect } from "./render/inspect.ts";
 import { lifeText } from "./render/text.ts";
 import { fleetInfo } from "../src/client/fleet_info.ts";
-import type { Verb } from "./verb.ts";
+import { defineVerb } from "./verb.ts";
 import { versionText } from "./version_text.ts";
 
-export const verb: Verb<{ readonly format?: string }> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.value("-f, --format <string>", "json, or a Go template over the agent's GET /info")
-      .examples("fleet info", "fleet info --format '{{.Swarm.LocalNodeState}}'");
-  },
+      .examples("fleet info", "fleet info --format '{{.Swarm.LocalNodeState}}'"),
   async run({ client, env, via, warn }, _args, { format }) {
     const info = await client.get<ApiInfo>("/info");
     if (format) {
@@ -42,7 +41,7 @@ export const verb: Verb<{ readonly format?: string }> = {
     }
     if (own?.Tolerance) env.stdout.write(`${own.Tolerance}\n`);
   },
-};
+});
 
 /** The Swarm block of `docker info`, with the same order of lines. */
 function swarmText(swarm: SwarmInfo): string {

@@ -8,7 +8,7 @@ export interface JsonFlag {
 }
 
 /** `--format` for reading verbs that print neither a list nor inspected objects. */
-export const addJsonFlag = (command: FleetCommand): FleetCommand =>
+export const addJsonFlag = <F>(command: FleetCommand<F>) =>
   command.value("--format <word>", "text or json (default text)", choice("text", "json"));
 
 /** Prints a value as one line of JSON. */

@@ -1,13 +1,10 @@
 import type { RebalanceRequest } from "../src/model/cluster.ts";
-import type { FleetCommand } from "./fleet_command.ts";
+import type { FlagsOf, FleetCommand } from "./fleet_command.ts";
 import { settledNodes } from "./node/settled.ts";
 import { renderTable } from "./render/table.ts";
 import type { VerbContext } from "./verb.ts";
 
-export interface RebalanceFlags {
-  readonly dryRun?: boolean;
-  readonly detach?: boolean;
-}
+export type RebalanceFlags = FlagsOf<typeof addRebalanceFlags>;
 
 interface Move {
   readonly Name: string;
@@ -19,7 +16,7 @@ interface Move {
 /** Polling interval while waiting for the remaining task moves. */
 const POLL_MS = 500;
 
-export function addRebalanceFlags(command: FleetCommand): FleetCommand {
+export function addRebalanceFlags<F>(command: FleetCommand<F>) {
   return command
     .flag("--dry-run", "Only show which tasks would move, and why")
     .flag("-d, --detach", "Do not wait for the moves");

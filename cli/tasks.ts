@@ -1,20 +1,16 @@
 import type { ApiNode, ApiService, ApiTask } from "../src/client/api_types.ts";
 import type { ApiClient } from "../src/client/client.ts";
-import type { FleetCommand } from "./fleet_command.ts";
+import type { FlagsOf, FleetCommand } from "./fleet_command.ts";
 import { addListFlags } from "./list_flags.ts";
-import type { ListFlags } from "./list_flags.ts";
 import { filtersText } from "../src/client/query.ts";
 import { renderTasks } from "./render/tasks.ts";
 import type { Names } from "./render/tasks.ts";
 import type { VerbContext } from "./verb.ts";
 
 /** Flags shared by `service ps`, `node ps` and `stack ps`. */
-export interface PsFlags extends ListFlags {
-  readonly noTrunc?: boolean;
-  readonly noResolve?: boolean;
-}
+export type PsFlags = FlagsOf<typeof addPsFlags>;
 
-export function addPsFlags(command: FleetCommand): FleetCommand {
+export function addPsFlags<F>(command: FleetCommand<F>) {
   return addListFlags(command)
     .flag("--no-trunc", "Show ids, images and errors in full")
     .flag("--no-resolve", "Show ids instead of names of services and nodes");

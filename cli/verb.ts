@@ -21,7 +21,7 @@ export interface VerbContext {
  * demand. `define` adds arguments, flags and examples. `run` receives the flags under their
  * camel-case names and resolves to an exit code; undefined means 0.
  */
-export interface Verb<Options extends object = Record<never, never>> {
+export interface Verb<Options = unknown> {
   define(command: FleetCommand): void;
   run(context: VerbContext, args: readonly string[], options: Options): Promise<number | void>;
 }
@@ -38,4 +38,12 @@ export interface Entry {
    * for top-level entries.
    */
   readonly local?: true;
+}
+
+/** A verb whose `run` gets the flags that `define` adds, with their types. */
+export function defineVerb<F>(verb: {
+  define(command: FleetCommand): FleetCommand<F>;
+  run: Verb<NoInfer<F>>["run"];
+}): Verb<F> {
+  return verb;
 }

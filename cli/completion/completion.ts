@@ -1,5 +1,5 @@
 import { choice } from "../spec/values.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
 const SHELLS = ["bash", "zsh", "fish"] as const;
 
@@ -55,8 +55,8 @@ complete -c fleet -f -a '(__fleet_complete)'
 `,
 };
 
-export const verb: Verb = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<shell>", "bash, zsh or fish", choice(...SHELLS))
       .addHelpText(
         "after",
@@ -67,10 +67,9 @@ export const verb: Verb = {
         "fleet completion bash >/usr/share/bash-completion/completions/fleet",
         "fleet completion zsh >/usr/local/share/zsh/site-functions/_fleet",
         "fleet completion fish >~/.config/fish/completions/fleet.fish",
-      );
-  },
+      ),
   run({ env }, [shell]) {
     env.stdout.write(SCRIPTS[shell as (typeof SHELLS)[number]]);
     return Promise.resolve();
   },
-};
+});

@@ -1,17 +1,11 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { absolutePath } from "../../src/core/stack/paths.ts";
 import { parseHost } from "../../src/client/client.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { checkContextName, readContexts, writeContexts } from "./store.ts";
 
-interface Flags {
-  readonly host?: string;
-  readonly description?: string;
-  readonly certPath?: string;
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<name>", "Name of the context")
       .value("--host <address>", "unix:///path, tcp://address:port or ssh://user@machine")
       .value("--cert-path <folder>", "Folder with ca.pem, cert.pem and key.pem, for tcp://")
@@ -19,8 +13,7 @@ export const verb: Verb<Flags> = {
       .examples(
         "fleet context create office --host ssh://root@192.168.10.5",
         "fleet context use office",
-      );
-  },
+      ),
   async run({ env, print }, [name = ""], { host, description, certPath }) {
     checkContextName(name);
     if (!host) {
@@ -38,4 +31,4 @@ export const verb: Verb<Flags> = {
     await writeContexts(env, { current, contexts: { ...contexts, [name]: context } });
     print(name);
   },
-};
+});

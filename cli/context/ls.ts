@@ -1,7 +1,7 @@
 import { DEFAULT_HOST } from "../../src/client/client.ts";
 import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { DEFAULT_CONTEXT, readContexts } from "./store.ts";
 
 const SHAPE: ListShape = {
@@ -10,12 +10,11 @@ const SHAPE: ListShape = {
   id: "Name",
 };
 
-export const verb: Verb<{ readonly format?: string; readonly quiet?: boolean }> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.value("--format <string>", "table, 'table TEMPLATE', json, yaml, or a Go template")
       .flag("-q, --quiet", "Print names only")
-      .examples("fleet context ls");
-  },
+      .examples("fleet context ls"),
   async run({ env }, _args, flags) {
     const { current: saved, contexts } = await readContexts(env);
     const current = env.variable("FLEET_CONTEXT") || saved;
@@ -30,4 +29,4 @@ export const verb: Verb<{ readonly format?: string; readonly quiet?: boolean }> 
     }));
     env.stdout.write(renderList(SHAPE, rows, flags));
   },
-};
+});

@@ -1,12 +1,11 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { forEachReference } from "../several.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { checkContextName, findContext, readContexts, writeContexts } from "./store.ts";
 
-export const verb: Verb = {
-  define(command) {
-    command.argument("<contexts...>", "Contexts").examples("fleet context rm office");
-  },
+export const verb = defineVerb({
+  define: (command) =>
+    command.argument("<contexts...>", "Contexts").examples("fleet context rm office"),
   async run(context, names) {
     return await forEachReference(context, names, async (name) => {
       checkContextName(name);
@@ -19,4 +18,4 @@ export const verb: Verb = {
       await writeContexts(context.env, { ...known, contexts });
     });
   },
-};
+});

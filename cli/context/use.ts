@@ -1,11 +1,10 @@
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { findContext, readContexts, writeContexts } from "./store.ts";
 
-export const verb: Verb = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<context>", "A context, or default for this machine's agent")
-      .examples("fleet context use office", "fleet context use default");
-  },
+      .examples("fleet context use office", "fleet context use default"),
   async run({ env, print, warn }, [name = ""]) {
     const known = await readContexts(env);
     findContext(known, name);
@@ -17,4 +16,4 @@ export const verb: Verb = {
       }
     }
   },
-};
+});

@@ -5,7 +5,7 @@ import { ConnectError } from "../../src/client/client.ts";
 import { EXIT } from "../exit_codes.ts";
 import { settledNodes } from "../node/settled.ts";
 import { choice } from "../spec/values.ts";
-import type { Verb, VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { findingOf, listedFindings, versions } from "./cluster.ts";
 import { findingsText, ok, trouble, warning } from "./findings.ts";
 import type { Finding } from "./findings.ts";
@@ -19,16 +19,10 @@ import type { ManagerCounts } from "../../src/model/tolerance.ts";
 import { hostname } from "../../src/client/nodes.ts";
 import { unreached } from "./unreached.ts";
 
-interface Flags {
-  readonly format?: string;
-  readonly local?: boolean;
-  readonly quiet?: boolean;
-}
-
 const DATA_PORT = 4789;
 
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command
       .argument("[ingress]", "Only test every published port on every node")
       .flag("--local", "Check this node only")
@@ -45,8 +39,7 @@ export const verb: Verb<Flags> = {
         "fleet doctor ingress",
         "fleet doctor --quiet",
         "fleet doctor --format json",
-      );
-  },
+      ),
   async run(context, [subject], flags) {
     if (subject === "ingress") return await doctorIngress(context, flags.format === "json");
     if (subject !== undefined) {
@@ -59,7 +52,7 @@ export const verb: Verb<Flags> = {
     );
     return findings.some(({ level }) => level === "error") ? EXIT.failed : EXIT.ok;
   },
-};
+});
 
 async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
   const { client, env } = context;

@@ -1,15 +1,9 @@
 import { FleetError, messageOf } from "../../src/base/errors.ts";
 import { segment } from "../../src/client/query.ts";
-import type { Verb, VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 
-interface Flags {
-  readonly cert?: string;
-  readonly key?: string;
-  readonly rm?: boolean;
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<domain>", "photos.example.com, or *.example.com for all names below")
       .value("--cert <path>", "File with the certificate and those of its signers, PEM")
       .value("--key <path>", "File with the private key, PEM")
@@ -17,8 +11,7 @@ export const verb: Verb<Flags> = {
       .examples(
         "fleet domain certificate --cert fullchain.pem --key privkey.pem photos.example.com",
         "fleet domain certificate --rm photos.example.com",
-      );
-  },
+      ),
   async run(context, [domain = ""], { cert, key, rm }) {
     const path = `/fleet/domains/${segment(domain)}/certificate`;
     if (rm) await context.client.remove(path);
@@ -31,7 +24,7 @@ export const verb: Verb<Flags> = {
     }
     context.print(domain);
   },
-};
+});
 
 async function text({ env }: VerbContext, path: string): Promise<string> {
   try {

@@ -1,9 +1,8 @@
 import type { ListedDomain } from "../../src/features/domains/model/listed_domain.ts";
 import { addFormatFlags } from "../list_flags.ts";
-import type { ListFlags } from "../list_flags.ts";
 import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
 const SHAPE: ListShape = {
   headers: { Name: "DOMAIN", Target: "LEADS TO", Certificate: "CERTIFICATE", Problem: "PROBLEM" },
@@ -11,10 +10,8 @@ const SHAPE: ListShape = {
   id: "Name",
 };
 
-export const verb: Verb<ListFlags> = {
-  define(command) {
-    addFormatFlags(command).examples("fleet domain ls");
-  },
+export const verb = defineVerb({
+  define: (command) => addFormatFlags(command).examples("fleet domain ls"),
   async run({ client, env }, _args, flags) {
     const domains = await client.get<ListedDomain[]>("/fleet/domains");
     const rows = domains.map((domain) => ({
@@ -25,7 +22,7 @@ export const verb: Verb<ListFlags> = {
     }));
     env.stdout.write(renderList(SHAPE, rows, flags));
   },
-};
+});
 
 function certificateText({ Signer, Until = "" }: ListedDomain): string {
   if (Signer === undefined) return "none";

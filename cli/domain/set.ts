@@ -1,17 +1,7 @@
 import { FleetError, messageOf } from "../../src/base/errors.ts";
 import { Blocks } from "../render/blocks.ts";
-import type { Verb, VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
-import type { JsonFlag } from "../json_flag.ts";
-
-interface Flags {
-  readonly authority?: string;
-  readonly authorityRoot?: string;
-  readonly config?: string;
-  readonly dnsHook?: string;
-  readonly email?: string;
-  readonly trustedProxies?: string;
-}
 
 interface Settings {
   readonly Email: string;
@@ -21,8 +11,8 @@ interface Settings {
   readonly TrustedProxies?: readonly string[];
 }
 
-export const verb: Verb<Flags & JsonFlag> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addJsonFlag(command)
       .value("--email <address>", "Address for the authority's warnings about certificates")
       .value("--authority <url>", 'ACME directory (default Let\'s Encrypt), or "cluster" for none')
@@ -39,8 +29,7 @@ export const verb: Verb<Flags & JsonFlag> = {
         "fleet domain set --trusted-proxies 192.168.1.2,10.8.0.0/24",
         "fleet domain set --dns-hook /usr/local/bin/set-txt",
         "fleet domain set --config more.cfg",
-      );
-  },
+      ),
   async run(context, _args, { format, ...flags }) {
     const { client } = context;
     const trusted = flags.trustedProxies?.split(/[,\s]+/).filter(Boolean);
@@ -73,7 +62,7 @@ export const verb: Verb<Flags & JsonFlag> = {
         .toString(),
     );
   },
-};
+});
 
 async function file({ env }: VerbContext, name: string, path: string | undefined) {
   if (path === undefined) return {};

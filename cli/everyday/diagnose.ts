@@ -8,12 +8,11 @@ import { readLogFrames } from "../../src/base/log_frames.ts";
 import { renderTasks } from "../render/tasks.ts";
 import { parseUint } from "../spec/values.ts";
 import { fetchNames } from "../tasks.ts";
-import type { Verb, VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { masked } from "./list.ts";
 import { chosenServices } from "./services.ts";
 import { portHosts } from "../../src/model/port_addresses.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
-import type { JsonFlag } from "../json_flag.ts";
 
 const DEFAULT_LINES = 20;
 
@@ -29,8 +28,8 @@ interface ContainerJson {
   };
 }
 
-export const verb: Verb<{ readonly lines?: number } & JsonFlag> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addJsonFlag(command).argument("<service>", "Name or id")
       .value("-n, --lines <uint>", `Show this many log lines (default ${DEFAULT_LINES})`, parseUint)
       .addHelpText(
@@ -38,8 +37,7 @@ export const verb: Verb<{ readonly lines?: number } & JsonFlag> = {
         "\nShows the tasks and why they ended, the last health check, the\n" +
           "environment with secrets masked, ports, and the end of the log.",
       )
-      .examples("fleet diagnose web");
-  },
+      .examples("fleet diagnose web"),
   async run(context, [reference = ""], { lines = DEFAULT_LINES, format }) {
     const { client, env, print } = context;
     const [service] = await chosenServices(client, [reference], false);
@@ -90,7 +88,7 @@ export const verb: Verb<{ readonly lines?: number } & JsonFlag> = {
     }
     return EXIT.ok;
   },
-};
+});
 
 /** The tasks' error messages, untruncated and without duplicates, newest first. */
 function reasonsOf(tasks: readonly ApiTask[]): string[] {

@@ -10,15 +10,9 @@ import type { ListShape } from "../render/list.ts";
 import { naturalCompare } from "../render/natural_sort.ts";
 import { imageText } from "../render/tasks.ts";
 import { ago, shortId, title } from "../render/text.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { poorHealth } from "../../src/model/task_health.ts";
 import { portHosts } from "../../src/model/port_addresses.ts";
-
-interface Flags extends ListFlags {
-  readonly all?: boolean;
-  readonly env?: boolean;
-  readonly local?: boolean;
-}
 
 const SHAPE: ListShape = {
   headers: {
@@ -36,14 +30,13 @@ const SHAPE: ListShape = {
   columns: ["Name", "Image", "Node", "Address", "Health", "State", "Ports"],
 };
 
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addListFlags(command.argument("[pattern]", "Name of the tasks; * and ? are wildcards"))
       .flag("-a, --all", "Include tasks that have ended")
       .flag("-e, --env", "Show each task's environment, secrets masked")
       .flag("-l, --local", "Show tasks of this node only")
-      .examples("fleet ps", "fleet ps 'web*'", "fleet ps --local --env", "fleet ps -q db");
-  },
+      .examples("fleet ps", "fleet ps 'web*'", "fleet ps --local --env", "fleet ps -q db"),
   async run({ client, env }, [pattern], flags) {
     const wanted = flags.all ? {} : { "desired-state": ["running", "ready", "complete"] };
     const [tasks, services, nodes, local] = await Promise.all([
@@ -69,7 +62,7 @@ export const verb: Verb<Flags> = {
     ];
     env.stdout.write(renderList({ ...SHAPE, columns }, rows, flags));
   },
-};
+});
 
 /**
  * Whether a job's task has finished. The API's desired-state filter still returns finished tasks,
@@ -84,7 +77,7 @@ function rowOf(
   services: ReadonlyMap<string, ApiService>,
   nodes: ReadonlyMap<string, ApiNode>,
   nowMs: number,
-  flags: Flags,
+  flags: ListFlags,
 ) {
   const service = services.get(task.ServiceID ?? "");
   const node = nodes.get(task.NodeID ?? "");

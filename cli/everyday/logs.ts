@@ -4,19 +4,18 @@ import type { ApiService } from "../../src/client/api_types.ts";
 import { EXIT } from "../exit_codes.ts";
 import { orDidYouMean } from "../nearest.ts";
 import { addLogFlags, findSource, printLog, sourceOf } from "../service/logs.ts";
-import type { LogFlags, LogSource } from "../service/logs.ts";
+import type { LogSource } from "../service/logs.ts";
 import { errorLine } from "../several.ts";
 import { sinceText } from "../since.ts";
-import type { Verb, VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { stackService } from "../../src/model/compose_labels.ts";
 
-export const verb: Verb<LogFlags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addLogFlags(
       command.argument("[service...]", "Services, stacks or tasks (default this folder's project)"),
     )
-      .examples("fleet logs -f web", "fleet logs --since 1d shop", "fleet logs");
-  },
+      .examples("fleet logs -f web", "fleet logs --since 1d shop", "fleet logs"),
   async run(context, names, flags) {
     if (flags.since !== undefined) sinceText(flags.since, context.env.now());
     const services = await context.client.get<ApiService[]>("/services");
@@ -39,7 +38,7 @@ export const verb: Verb<LogFlags> = {
     stop();
     return code;
   },
-};
+});
 
 /** Tries a service's name, a stack, a service of this folder's project, and then ids. */
 async function sourcesOf(

@@ -3,7 +3,7 @@ import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import { getNode } from "../../src/client/nodes.ts";
 import { getService, putService } from "../service/shared.ts";
 import { waitForService } from "../service/wait.ts";
-import type { Verb, VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { chosenServices } from "./services.ts";
 import { resumedSpec } from "../../src/model/stopped.ts";
 import { warningOnce } from "../warning_once.ts";
@@ -13,14 +13,8 @@ import { startFirstWarnings } from "../../src/model/data_warnings.ts";
 import { writtenSources } from "../../src/model/task_data.ts";
 import { hasFixedAddress } from "../../src/model/endpoint_options.ts";
 
-interface Flags {
-  readonly node?: string;
-  readonly all?: boolean;
-  readonly quiet?: boolean;
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<service...>", "Names, ids, or patterns with * and ?")
       .value("--node <node>", "Move the service to this node")
       .flag("-a, --all", "Restart all services that a pattern matches")
@@ -32,8 +26,7 @@ export const verb: Verb<Flags> = {
           "volume or bind mount it stops first too, unless the service's update order is start-first.\n" +
           "--node moves no data: fleet volume move does, and the service follows.",
       )
-      .examples("fleet restart web", "fleet restart --node h2 web");
-  },
+      .examples("fleet restart web", "fleet restart --node h2 web"),
   async run(given, patterns, { node, all = false, quiet = false }) {
     const context = warningOnce(given);
     const services = await chosenServices(context.client, patterns, all);
@@ -61,7 +54,7 @@ export const verb: Verb<Flags> = {
       return;
     }
   },
-};
+});
 
 /**
  * Restarts a service's tasks and waits for the result. Returns false if the user interrupts the

@@ -2,16 +2,11 @@ import { resumedSpec } from "../../src/model/stopped.ts";
 import { isCronjob } from "../../src/model/schedule_labels.ts";
 import { putService } from "../service/shared.ts";
 import { waitForService } from "../service/wait.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { chosenServices } from "./services.ts";
 
-interface Flags {
-  readonly all?: boolean;
-  readonly detach?: boolean;
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<service...>", "Names, ids, or patterns with * and ?")
       .flag("-a, --all", "Start all services that a pattern matches")
       .flag("-d, --detach", "Do not wait until the tasks run")
@@ -19,8 +14,7 @@ export const verb: Verb<Flags> = {
         "after",
         "\nEnds fleet stop. The services start with all changes that were deployed meanwhile.",
       )
-      .examples("fleet start web", "fleet start --all 'test-*'");
-  },
+      .examples("fleet start web", "fleet start --all 'test-*'"),
   async run(context, patterns, { all = false, detach }) {
     const started = new Map<string, string>();
     // Start all services before waiting for any, because they may need each other.
@@ -38,4 +32,4 @@ export const verb: Verb<Flags> = {
       context.print(`${name} started`);
     }
   },
-};
+});

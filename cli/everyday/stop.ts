@@ -1,17 +1,12 @@
 import { EXIT } from "../exit_codes.ts";
 import { putService } from "../service/shared.ts";
 import { waitForService } from "../service/wait.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { chosenServices } from "./services.ts";
 import { isStopped, stoppedSpec, withStop } from "../../src/model/stopped.ts";
 
-interface Flags {
-  readonly all?: boolean;
-  readonly detach?: boolean;
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<service...>", "Names, ids, or patterns with * and ?")
       .flag("-a, --all", "Stop all services that a pattern matches")
       .flag("-d, --detach", "Do not wait until the tasks have ended")
@@ -19,8 +14,7 @@ export const verb: Verb<Flags> = {
         "after",
         "\nThe services stay, with no replicas. Deployments and rollbacks leave them stopped until fleet start.",
       )
-      .examples("fleet stop web", "fleet stop --all 'test-*'");
-  },
+      .examples("fleet stop web", "fleet stop --all 'test-*'"),
   async run(context, patterns, { all = false, detach }) {
     const services = await chosenServices(context.client, patterns, all);
     // Validate all services before stopping any of them.
@@ -39,4 +33,4 @@ export const verb: Verb<Flags> = {
     }
     return EXIT.ok;
   },
-};
+});

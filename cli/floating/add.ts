@@ -1,20 +1,14 @@
 import { NotConvergedError } from "../exit_codes.ts";
-import type { Verb, VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { listFloating, namesOf } from "./listed.ts";
-
-interface Flags {
-  readonly node?: readonly string[];
-  readonly force?: boolean;
-  readonly detach?: boolean;
-}
 
 const POLL_MS = 500;
 const MAX_POLLS = 60;
 /** A node that does not hear the holder takes the address too, within this many polls. */
 const STEADY_POLLS = 5;
 
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<address>", "A free IPv4 address of the nodes' LAN, outside the DHCP range")
       .list("--node <node>", "Let only these nodes hold it (default: the nodes on its LAN)")
       .flag("--force", "Add it although the nodes run in a cloud")
@@ -26,13 +20,12 @@ export const verb: Verb<Flags> = {
       ).examples(
         "fleet floating add 192.168.1.250",
         "fleet floating add --node h1 --node h2 192.168.1.250",
-      );
-  },
+      ),
   async run(context, [Address = ""], { node = [], force = false, detach }) {
     await context.client.post("/fleet/floating", { body: { Address, Nodes: node, Force: force } });
     context.print(detach ? Address : await untilHeld(context, Address));
   },
-};
+});
 
 async function untilHeld({ client, env, warn }: VerbContext, address: string): Promise<string> {
   for (let polls = 0, steady = 0;; polls++) {

@@ -1,8 +1,7 @@
 import { addFormatFlags } from "../list_flags.ts";
-import type { ListFlags } from "../list_flags.ts";
 import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { listFloating, namesOf } from "./listed.ts";
 
 const SHAPE: ListShape = {
@@ -11,14 +10,12 @@ const SHAPE: ListShape = {
   id: "Address",
 };
 
-export const verb: Verb<ListFlags> = {
-  define(command) {
-    addFormatFlags(command).examples("fleet floating ls");
-  },
+export const verb = defineVerb({
+  define: (command) => addFormatFlags(command).examples("fleet floating ls"),
   async run({ client, env }, _args, flags) {
     const rows = (await listFloating(client)).map((
       { Address, Holders, Standby, Problem = "" },
     ) => ({ Address, Holder: namesOf(Holders), Standby: namesOf(Standby), Problem }));
     env.stdout.write(renderList(SHAPE, rows, flags));
   },
-};
+});

@@ -1,17 +1,16 @@
 import { segment } from "../../src/client/query.ts";
 import { forEachReference } from "../several.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
-export const verb: Verb = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<address...>", "Floating addresses").examples(
       "fleet floating rm 192.168.1.250",
-    );
-  },
+    ),
   run: (context, addresses) =>
     forEachReference(
       context,
       addresses,
       (address) => context.client.remove(`/fleet/floating/${segment(address)}`),
     ),
-};
+});

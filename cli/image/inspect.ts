@@ -1,15 +1,13 @@
 import type { ListedImage } from "../../src/features/images/model/image.ts";
 import { addInspectFlags } from "../list_flags.ts";
-import type { InspectFlags } from "../list_flags.ts";
 import { segment } from "../../src/client/query.ts";
 import { inspectEach } from "../several.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
-export const verb: Verb<InspectFlags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addInspectFlags(command.argument("<image...>", "Images as fleet image ls shows them"), false)
-      .examples("fleet image inspect shop/web:1");
-  },
+      .examples("fleet image inspect shop/web:1"),
   run(context, args, flags) {
     return inspectEach<ListedImage>(
       context,
@@ -18,4 +16,4 @@ export const verb: Verb<InspectFlags> = {
       (reference) => context.client.get(`/fleet/images/${segment(reference)}`),
     );
   },
-};
+});

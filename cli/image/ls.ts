@@ -1,10 +1,9 @@
 import type { ListedImage } from "../../src/features/images/model/image.ts";
 import { addFormatFlags } from "../list_flags.ts";
-import type { ListFlags } from "../list_flags.ts";
 import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
 import { ago, bytesText } from "../render/text.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
 const SHAPE: ListShape = {
   headers: {
@@ -20,13 +19,12 @@ const SHAPE: ListShape = {
   columns: ["Name", "Tag", "Size", "Nodes", "Services", "CreatedAt"],
 };
 
-export const verb: Verb<ListFlags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addFormatFlags(command).examples(
       "fleet image ls",
       "fleet image ls --format '{{.Name}}@{{.Digest}}'",
-    );
-  },
+    ),
   async run({ client, env }, _args, flags) {
     const images = await client.get<ListedImage[]>("/fleet/images");
     const rows = images.flatMap((image) =>
@@ -43,4 +41,4 @@ export const verb: Verb<ListFlags> = {
     );
     env.stdout.write(renderList(SHAPE, rows, flags));
   },
-};
+});

@@ -1,10 +1,6 @@
 import type { ListedImage } from "../../src/features/images/model/image.ts";
 import { bytesText } from "../render/text.ts";
-import type { Verb } from "../verb.ts";
-
-interface Flags {
-  readonly all?: boolean;
-}
+import { defineVerb } from "../verb.ts";
 
 interface Pruned {
   readonly Removed: readonly ListedImage[];
@@ -12,16 +8,15 @@ interface Pruned {
   readonly Problems: readonly string[];
 }
 
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.flag("-a, --all", "Remove tagged images that no service needs, too")
       .addHelpText(
         "after",
         "\nRemoves images without a tag from the cluster, and has all nodes delete files that no image needs. Images\n" +
           "that a service runs, or can roll back to, stay, and so does what was stored in the last 10 minutes.",
       )
-      .examples("fleet image prune", "fleet image prune --all");
-  },
+      .examples("fleet image prune", "fleet image prune --all"),
   async run({ client, print, warn }, _args, { all = false }) {
     const { Removed, Freed, Problems } = await client.post<Pruned>("/fleet/images/prune", {
       query: { all },
@@ -33,4 +28,4 @@ export const verb: Verb<Flags> = {
     for (const problem of Problems) warn(problem);
     return Problems.length > 0 ? 1 : 0;
   },
-};
+});

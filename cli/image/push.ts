@@ -1,17 +1,13 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { isImageReference } from "../../src/model/image_reference.ts";
 import { taggedImage } from "../../src/model/tagged_image.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { chooseBuilder, isRemote } from "../../src/features/stacks/client/engines.ts";
 import { pushImage } from "../../src/features/stacks/client/send_image.ts";
 import { clusterReference } from "../../src/model/cluster_image.ts";
 
-interface Flags {
-  readonly from?: string;
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.usage("[options] IMAGE [NAME]").argument("<image>", "An image of a Docker Engine")
       .argument("[name]", "Its name in the cluster (default the same name)")
       .value("--from <node>", "Take the image from this node's engine")
@@ -20,8 +16,7 @@ export const verb: Verb<Flags> = {
         "\nThe image comes from this machine's engine. Layers that the cluster has are not sent again. Prints the\n" +
           "name for services and compose files.",
       )
-      .examples("fleet image push web:2", "fleet image push --from h2 web:2 shop/web:2");
-  },
+      .examples("fleet image push web:2", "fleet image push --from h2 web:2 shop/web:2"),
   async run(context, [image = "", name], { from }) {
     for (const reference of name === undefined ? [image] : [image, name]) {
       if (isImageReference(reference) && !reference.includes("@")) continue;
@@ -46,4 +41,4 @@ export const verb: Verb<Flags> = {
     }
     context.print(target);
   },
-};
+});

@@ -1,13 +1,9 @@
 import { segment } from "../../src/client/query.ts";
 import { forEachReference } from "../several.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
-interface Flags {
-  readonly force?: boolean;
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<image...>", "Images as fleet image ls shows them")
       .flag("-f, --force", "Remove images that services need, too")
       .addHelpText(
@@ -15,8 +11,7 @@ export const verb: Verb<Flags> = {
         "\nRemoves the tag, and the image with its last tag. Nodes delete the files within three hours, or at once\n" +
           "with fleet image prune.",
       )
-      .examples("fleet image rm shop/web:1");
-  },
+      .examples("fleet image rm shop/web:1"),
   run(context, args, { force = false }) {
     return forEachReference(
       context,
@@ -24,4 +19,4 @@ export const verb: Verb<Flags> = {
       (image) => context.client.remove(`/fleet/images/${segment(image)}`, { query: { force } }),
     );
   },
-};
+});

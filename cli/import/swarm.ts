@@ -11,7 +11,7 @@ import { putNode } from "../node/shared.ts";
 import { segment } from "../../src/client/query.ts";
 import { resolveReferences } from "../service/references.ts";
 import { referencesOf, withIds } from "../../src/core/stack/references.ts";
-import type { Verb, VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { stackDetails, stackPath } from "../../src/features/stacks/client/deployments.ts";
 import { batchOf, KINDS, stacksOf } from "./batches.ts";
 import type { Batch } from "./batches.ts";
@@ -20,16 +20,8 @@ import type { ClusterPicture, ImportPlan } from "./plan.ts";
 import { commonMounts } from "../../src/model/task_data.ts";
 import type { Policy } from "../../src/model/cluster.ts";
 
-interface Flags {
-  readonly from?: string;
-  readonly dryRun?: boolean;
-  readonly newSubnets?: boolean;
-  readonly secretDir?: string;
-  readonly stopped?: boolean;
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.value(
       "--from <host>",
       "Docker Engine of a Swarm manager (unix:///path or tcp://host:port)",
@@ -47,8 +39,7 @@ export const verb: Verb<Flags> = {
       .examples(
         "fleet import swarm --from unix:///var/run/docker.sock --dry-run",
         "fleet import swarm --from tcp://10.0.0.1:2375 --secret-dir ./secrets --stopped",
-      );
-  },
+      ),
   async run(context, _args, flags) {
     if (!flags.from) throw new FleetError("invalid", "name the Swarm: --from HOST");
     const source = await connectToEngine(flags.from, context.env);
@@ -70,7 +61,7 @@ export const verb: Verb<Flags> = {
       source.close();
     }
   },
-};
+});
 
 /** In Swarm, a task starts on any node, with or without its data. */
 async function warnOfData({ client, warn }: VerbContext, { services }: ImportPlan): Promise<void> {

@@ -1,13 +1,10 @@
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { addNameFlag, labName } from "./shared.ts";
-import type { LabFlags } from "./shared.ts";
 
-export const verb: Verb<LabFlags> = {
-  define(command) {
-    addNameFlag(command).examples("fleet lab down");
-  },
+export const verb = defineVerb({
+  define: (command) => addNameFlag(command).examples("fleet lab down"),
   async run({ env }, _args, flags) {
     const name = labName(flags);
     return await (await env.lab()).labDown({ name }, env);
   },
-};
+});

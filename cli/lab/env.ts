@@ -1,15 +1,12 @@
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { addNameFlag, labName } from "./shared.ts";
-import type { LabFlags } from "./shared.ts";
 import { addJsonFlag } from "../json_flag.ts";
-import type { JsonFlag } from "../json_flag.ts";
 
-export const verb: Verb<LabFlags & JsonFlag> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addNameFlag(addJsonFlag(command).argument("<host>", "h1, h2 …")).examples(
       'eval "$(fleet lab env h1)"',
-    );
-  },
+    ),
   async run({ env }, [host = ""], flags) {
     const name = labName(flags);
     return await (await env.lab()).labEnv({
@@ -18,4 +15,4 @@ export const verb: Verb<LabFlags & JsonFlag> = {
       ...(flags.format ? { format: flags.format } : {}),
     }, env);
   },
-};
+});

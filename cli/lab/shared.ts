@@ -1,17 +1,15 @@
 import { NS_PER_MS } from "../../src/base/duration.ts";
 import { FleetError } from "../../src/base/errors.ts";
 import type { LabLink } from "../environment.ts";
-import type { FleetCommand } from "../fleet_command.ts";
+import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { parseNonNegativeDuration } from "../spec/values.ts";
 
-export interface LabFlags {
-  readonly name?: string;
-}
+export type LabFlags = FlagsOf<typeof addNameFlag>;
 
 const DEFAULT_NAME = "lab";
 const MAX_NAME = 20;
 
-export function addNameFlag(command: FleetCommand): FleetCommand {
+export function addNameFlag<F>(command: FleetCommand<F>) {
   return command.value("--name <string>", `Name of the lab (default ${DEFAULT_NAME})`);
 }
 
@@ -27,12 +25,9 @@ export function labName(flags: LabFlags): string {
   return name;
 }
 
-export interface LinkFlags {
-  readonly delay?: number;
-  readonly loss?: number;
-}
+export type LinkFlags = FlagsOf<typeof addLinkFlags>;
 
-export function addLinkFlags(command: FleetCommand): FleetCommand {
+export function addLinkFlags<F>(command: FleetCommand<F>) {
   return command
     .value(
       "--delay <duration>",

@@ -1,13 +1,9 @@
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { addNameFlag, labName } from "./shared.ts";
-import type { LabFlags } from "./shared.ts";
 import { addJsonFlag } from "../json_flag.ts";
-import type { JsonFlag } from "../json_flag.ts";
 
-export const verb: Verb<LabFlags & JsonFlag> = {
-  define(command) {
-    addNameFlag(addJsonFlag(command)).examples("fleet lab status");
-  },
+export const verb = defineVerb({
+  define: (command) => addNameFlag(addJsonFlag(command)).examples("fleet lab status"),
   async run({ env }, _args, flags) {
     const name = labName(flags);
     return await (await env.lab()).labStatus({
@@ -15,4 +11,4 @@ export const verb: Verb<LabFlags & JsonFlag> = {
       ...(flags.format ? { format: flags.format } : {}),
     }, env);
   },
-};
+});

@@ -1,49 +1,37 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { parseUint } from "../spec/values.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { addLinkFlags, addNameFlag, labName, linkOf } from "./shared.ts";
-import type { LabFlags, LinkFlags } from "./shared.ts";
-
-interface Flags extends LabFlags, LinkFlags {
-  readonly hosts?: number;
-  readonly managers?: number;
-  readonly ui?: boolean;
-  readonly engine?: readonly string[];
-  readonly ipv6?: boolean;
-  readonly nat?: readonly string[];
-  readonly strictNat?: readonly string[];
-  readonly oneToOne?: readonly string[];
-}
 
 const DEFAULT_HOSTS = 3;
 const MAX_HOSTS = 9;
 
-export const verb: Verb<Flags> = {
-  define(command) {
-    addNameFlag(
-      command.value("--hosts <n>", `Number of hosts, 1 to ${MAX_HOSTS} (default 3)`, parseUint),
-    )
-      .value("--managers <n>", "Form a cluster with this many managers", parseUint)
-      .flag("--ui", "Serve the dashboard on every agent (default; --ui=false turns it off)")
-      .list(
-        "--nat <hosts>",
-        "Put these hosts (h2,h3) behind a home router; repeat for more routers",
+export const verb = defineVerb({
+  define: (command) =>
+    addLinkFlags(
+      addNameFlag(
+        command.value("--hosts <n>", `Number of hosts, 1 to ${MAX_HOSTS} (default 3)`, parseUint),
       )
-      .list("--strict-nat <hosts>", "Like --nat, with random ports that prevent direct paths")
-      .list("--one-to-one <host>", "Put this host behind 1:1 NAT, as in a cloud")
-      .flag("--ipv6", "Give the hosts only IPv6 addresses")
-      .list(
-        "--engine <dir>",
-        "Folder with a Docker Engine in bin; several are assigned to hosts in turn",
-      );
-    addLinkFlags(command).examples(
+        .value("--managers <n>", "Form a cluster with this many managers", parseUint)
+        .flag("--ui", "Serve the dashboard on every agent (default; --ui=false turns it off)")
+        .list(
+          "--nat <hosts>",
+          "Put these hosts (h2,h3) behind a home router; repeat for more routers",
+        )
+        .list("--strict-nat <hosts>", "Like --nat, with random ports that prevent direct paths")
+        .list("--one-to-one <host>", "Put this host behind 1:1 NAT, as in a cloud")
+        .flag("--ipv6", "Give the hosts only IPv6 addresses")
+        .list(
+          "--engine <dir>",
+          "Folder with a Docker Engine in bin; several are assigned to hosts in turn",
+        ),
+    ).examples(
       "fleet lab up",
       "fleet lab up --managers 3",
       "fleet lab up --hosts 5 --managers 3 --loss 2 --name big",
       "fleet lab up --nat h2 --nat h3",
       "fleet lab up --engine /srv/docker-28",
-    );
-  },
+    ),
   async run({ env }, _args, flags) {
     const hosts = flags.hosts ?? DEFAULT_HOSTS;
     if (hosts < 1 || hosts > MAX_HOSTS) {
@@ -72,4 +60,4 @@ export const verb: Verb<Flags> = {
       ...(flags.engine ? { engines: flags.engine } : {}),
     }, env);
   },
-};
+});

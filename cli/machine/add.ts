@@ -6,18 +6,10 @@ import { getNode, hostname } from "../../src/client/nodes.ts";
 import { putNode } from "../node/shared.ts";
 import { choice } from "../spec/values.ts";
 import { managerAddress } from "../swarm/join_command.ts";
-import type { Verb, VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { checkDestination, SSH_LABEL } from "../../src/client/ssh_destination.ts";
 import { onMachine, SUDO } from "./ssh.ts";
 import { withOwnLabel } from "../../src/model/own_labels.ts";
-
-interface Flags {
-  readonly role?: "worker" | "manager";
-  readonly advertiseAddr?: string;
-  readonly from?: string;
-  readonly noInstall?: boolean;
-  readonly unsigned?: boolean;
-}
 
 /** How long to wait for a new node to appear in the node list and report its name. */
 const KNOWN_TIMEOUT_MS = 30_000;
@@ -25,8 +17,8 @@ const POLL_MS = 200;
 /** install.sh stores the public key for verifying releases here. */
 const RELEASE_KEY = "/etc/fleet/release.pem";
 
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<machine>", "SSH destination, user@machine[:port]")
       .value("--role <word>", "worker (default) or manager", choice("worker", "manager"))
       .value("--advertise-addr <address>", "Address of the machine for other nodes")
@@ -44,8 +36,7 @@ export const verb: Verb<Flags> = {
       .examples(
         "fleet machine add root@192.168.10.7",
         "fleet machine add --role manager ann@node4:2222",
-      );
-  },
+      ),
   async run(context, [machine = ""], flags) {
     const { client, env, print, warn } = context;
     checkDestination(machine);
@@ -77,12 +68,12 @@ export const verb: Verb<Flags> = {
     }
     if (id) print(`${await remember(context, id, machine)} is ${machine}`);
   },
-};
+});
 
 async function install(
   { env, warn }: VerbContext,
   machine: string,
-  { from, unsigned }: Flags,
+  { from, unsigned }: { readonly from?: string; readonly unsigned?: boolean },
 ): Promise<void> {
   const releases = (from ?? env.variable("FLEET_RELEASES"))?.replace(/\/$/, "");
   // Send the local release key to the new machine, which uses the key to verify its upgrades.

@@ -4,17 +4,11 @@ import { ownNodeId } from "../../src/client/fleet_info.ts";
 import type { SshLogin } from "../environment.ts";
 import { getNode } from "../../src/client/nodes.ts";
 import { parseUint } from "../spec/values.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { parseDestination, SSH_LABEL, sshOf } from "../../src/client/ssh_destination.ts";
 
-interface Flags {
-  readonly user?: string;
-  readonly port?: number;
-  readonly tty?: boolean;
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.usage("[options] NODE [--] [COMMAND [ARG...]]").endFlagsAfterFirstArgument()
       .argument("<node>", "Name or id of a node, or self")
       .argument("[command...]", "Command and its arguments; a login shell without")
@@ -31,8 +25,7 @@ export const verb: Verb<Flags> = {
         "fleet ssh h2",
         "fleet ssh h2 -- df -h /var/lib/docker",
         `fleet node update --label-add ${SSH_LABEL}=ann@192.168.10.7:2222 h2`,
-      );
-  },
+      ),
   /** Resolves to the exit code of ssh, which passes on the remote command's exit code. */
   async run({ client, env, via }, [reference = "", ...words], { user, port, tty }) {
     const command = words[0] === "--" ? words.slice(1) : words;
@@ -59,4 +52,4 @@ export const verb: Verb<Flags> = {
     };
     return await env.login(login);
   },
-};
+});

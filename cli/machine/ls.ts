@@ -1,13 +1,12 @@
 import type { ApiNode } from "../../src/client/api_types.ts";
 import { addListFlags } from "../list_flags.ts";
-import type { ListFlags } from "../list_flags.ts";
 import { filtersText } from "../../src/client/query.ts";
 import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
 import { naturalCompare } from "../render/natural_sort.ts";
 import { title } from "../render/text.ts";
 import { hostname } from "../../src/client/nodes.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { sshOf } from "../../src/client/ssh_destination.ts";
 
 const SHAPE: ListShape = {
@@ -23,22 +22,21 @@ const SHAPE: ListShape = {
   columns: ["Name", "SSH", "Role", "Status", "Address", "EngineVersion"],
 };
 
-export const verb: Verb<ListFlags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addListFlags(command)
       .addHelpText(
         "after",
         "\nSSH is the address given to fleet machine add; other nodes have none.",
       )
-      .examples("fleet machine ls", "fleet machine ls --format '{{.Name}} {{.SSH}}'");
-  },
+      .examples("fleet machine ls", "fleet machine ls --format '{{.Name}} {{.SSH}}'"),
   async run({ client, env }, _args, flags) {
     const query = { filters: filtersText(flags.filter) };
     const rows = (await client.get<ApiNode[]>("/nodes", { query })).map(rowOf)
       .sort((a, b) => naturalCompare(a.Name, b.Name));
     env.stdout.write(renderList(SHAPE, rows, flags));
   },
-};
+});
 
 function rowOf(node: ApiNode) {
   return {

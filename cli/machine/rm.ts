@@ -9,23 +9,17 @@ import { getNode, hostname } from "../../src/client/nodes.ts";
 import { putNode } from "../node/shared.ts";
 import { segment } from "../../src/client/query.ts";
 import { errorLine } from "../several.ts";
-import type { Verb, VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { findMachine, knownNodes } from "../../src/client/find_machine.ts";
 import { onMachine, SUDO } from "./ssh.ts";
 import { warnOfLeftData } from "../node/left_data.ts";
-
-interface Flags {
-  readonly uninstall?: boolean;
-  readonly force?: boolean;
-  readonly yes?: boolean;
-}
 
 /** Timeout for demoting a manager. A leader must transfer its leadership first. */
 const DEMOTE_TIMEOUT_MS = 60_000;
 const POLL_MS = 200;
 
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<node>", "A node's name, or an SSH destination (user@machine[:port])")
       .flag("--uninstall", "Also uninstall fleet and delete its data")
       .flag("-f, --force", "Remove the node even if the machine cannot be reached")
@@ -35,8 +29,7 @@ export const verb: Verb<Flags> = {
         "\nMakes the machine leave its cluster and removes its node. A manager is demoted first. The machine's\n" +
           "tasks start on other nodes. Its volumes and folders stay on it: fleet node drain --move-volumes moves them.",
       )
-      .examples("fleet machine rm root@192.168.10.7", "fleet machine rm --uninstall h3");
-  },
+      .examples("fleet machine rm root@192.168.10.7", "fleet machine rm --uninstall h3"),
   async run(context, [text = ""], { uninstall, force, yes }) {
     const { client, env, print, warn } = context;
     const { node, destination } = await findMachine(client, text);
@@ -73,7 +66,7 @@ export const verb: Verb<Flags> = {
       if (!(error instanceof ApiError && error.status === 404)) throw error;
     }
   },
-};
+});
 
 /**
  * Refuses to remove the manager that this command is connected to: once demoted, that manager could

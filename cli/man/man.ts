@@ -1,17 +1,16 @@
 import { EXIT_CODES_HELP } from "../exit_codes.ts";
 import { FleetCommand } from "../fleet_command.ts";
-import type { Entry, Verb, VerbContext } from "../verb.ts";
+import { defineVerb, type Entry, type VerbContext } from "../verb.ts";
 import { manPage } from "./page.ts";
 
-export const verb: Verb<{ readonly output?: string }> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("[command...]", "Only print the page of this command")
       .value("--output <folder>", "Folder for the pages (default .)")
       .examples(
         "fleet man service create | man -l -",
         "fleet man --output /usr/local/share/man/man1",
-      );
-  },
+      ),
   async run(context, words, { output }) {
     const pages = await everyPage(context);
     if (words.length > 0) {
@@ -29,7 +28,7 @@ export const verb: Verb<{ readonly output?: string }> = {
     }
     context.print(`${pages.size} pages written to ${folder}`);
   },
-};
+});
 
 /** All pages by name, such as `fleet-service-create`. */
 export async function everyPage(

@@ -1,11 +1,10 @@
 import { checkName } from "../../src/model/names.ts";
 import { networkRequest } from "../spec/network.ts";
-import type { NetworkFlags } from "../spec/network.ts";
 import { choice } from "../spec/values.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
-export const verb: Verb<NetworkFlags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<name>", "Name of the network")
       .value("-d, --driver <string>", "Driver (default overlay)")
       .list("-o, --opt <opt>", "Option of the driver (key=value)")
@@ -27,8 +26,7 @@ export const verb: Verb<NetworkFlags> = {
       .examples(
         "fleet network create --driver overlay back",
         "fleet network create --driver overlay --subnet 10.9.0.0/24 --attachable front",
-      );
-  },
+      ),
   async run({ client, print, warn }, [name = ""], flags) {
     checkName("network", name);
     const request = networkRequest(name, flags);
@@ -38,4 +36,4 @@ export const verb: Verb<NetworkFlags> = {
     if (created.Warning) warn(`WARNING: ${created.Warning}`);
     print(created.Id);
   },
-};
+});

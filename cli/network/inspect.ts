@@ -1,20 +1,14 @@
 import type { ApiNetwork } from "../../src/client/api_types.ts";
 import { addInspectFlags } from "../list_flags.ts";
-import type { InspectFlags } from "../list_flags.ts";
 import { segment } from "../../src/client/query.ts";
 import { inspectEach } from "../several.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
-interface Flags extends InspectFlags {
-  readonly verbose?: boolean;
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addInspectFlags(command.argument("<network...>", "Names or ids"), false)
       .flag("-v, --verbose", "Also show services and peers")
-      .examples("fleet network inspect --format '{{.Driver}}' back");
-  },
+      .examples("fleet network inspect --format '{{.Driver}}' back"),
   run(context, args, flags) {
     return inspectEach<ApiNetwork>(
       context,
@@ -26,4 +20,4 @@ export const verb: Verb<Flags> = {
         }),
     );
   },
-};
+});

@@ -6,7 +6,7 @@ import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
 import { naturalCompare } from "../render/natural_sort.ts";
 import { labelsText, shortId } from "../render/text.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
 const NETWORK_LIST: ListShape = {
   headers: {
@@ -27,18 +27,17 @@ interface Flags extends ListFlags {
   readonly noTrunc?: boolean;
 }
 
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addListFlags(command).flag("--no-trunc", "Show ids in full")
-      .examples("fleet network ls --filter driver=overlay");
-  },
+      .examples("fleet network ls --filter driver=overlay"),
   async run({ client, env }, _args, flags) {
     const networks = await client.get<ApiNetwork[]>("/networks", {
       query: { filters: filtersText(flags.filter) },
     });
     env.stdout.write(renderNetworks(networks, flags));
   },
-};
+});
 
 /** The list in the requested format, sorted by name. */
 function renderNetworks(networks: readonly ApiNetwork[], flags: Flags): string {

@@ -2,16 +2,15 @@ import type { ApiNetwork } from "../../src/client/api_types.ts";
 import { ApiError } from "../../src/client/client.ts";
 import { segment } from "../../src/client/query.ts";
 import { forEachReference } from "../several.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { FleetError } from "../../src/base/errors.ts";
 
-export const verb: Verb<{ readonly force?: boolean; readonly yes?: boolean }> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<network...>", "Names or ids")
       .flag("-f, --force", "Ignore networks that do not exist")
       .flag("-y, --yes", "Do not ask for confirmation")
-      .examples("fleet network rm back");
-  },
+      .examples("fleet network rm back"),
   run(context, args, { force, yes }) {
     const { client, env } = context;
     return forEachReference(context, args, async (reference) => {
@@ -31,4 +30,4 @@ export const verb: Verb<{ readonly force?: boolean; readonly yes?: boolean }> = 
       }
     });
   },
-};
+});

@@ -1,18 +1,12 @@
 import { parseNonNegativeDuration } from "../spec/values.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { addWaitFlags, drainOne } from "./drained.ts";
-import type { WaitFlags } from "./drained.ts";
 import { moveVolumes } from "./move_volumes.ts";
 import { getNode } from "../../src/client/nodes.ts";
 import { confirmDrain } from "./left_data.ts";
 
-interface Flags extends WaitFlags {
-  readonly moveVolumes?: boolean;
-  readonly yes?: boolean;
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addWaitFlags(
       command.argument("<node>", "Host name or id, or self"),
       "Wait until no task is left on the node",
@@ -24,12 +18,11 @@ export const verb: Verb<Flags> = {
         "\nTasks move to other nodes with the order and parallelism of their service's update settings. With\n" +
           "start-first the new task runs before the old one stops. Data stays on the node unless you move it;\n" +
           "--wait ends with exit code 3 if a task then waits for its data.",
-      ).examples("fleet node drain --wait h2", "fleet node drain --wait --timeout 10m h2");
-  },
+      ).examples("fleet node drain --wait h2", "fleet node drain --wait --timeout 10m h2"),
   async run(context, [reference = ""], flags) {
     const { ID } = await getNode(context.client, reference);
     if (flags.moveVolumes) await moveVolumes(context, ID);
     await confirmDrain(context, { id: ID, name: reference }, flags.yes);
     await drainOne(context, reference, flags);
   },
-};
+});

@@ -4,7 +4,7 @@ import type { ApiNode, ApiTask } from "../../src/client/api_types.ts";
 import { patiently } from "../patiently.ts";
 import type { ApiClient } from "../../src/client/client.ts";
 import { NotConvergedError } from "../exit_codes.ts";
-import type { FleetCommand } from "../fleet_command.ts";
+import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { heldBy } from "../floating/listed.ts";
 import { filtersText, segment } from "../../src/client/query.ts";
 import { fetchNames } from "../tasks.ts";
@@ -13,11 +13,8 @@ import { getNode } from "../../src/client/nodes.ts";
 import { putNode } from "./shared.ts";
 import { waitsForPerson } from "../../src/model/data_waits.ts";
 
-export interface WaitFlags {
-  readonly wait?: boolean;
-  /** How long to wait for the node to drain, in nanoseconds. */
-  readonly timeout?: number;
-}
+/** `timeout` is in nanoseconds. */
+export type WaitFlags = FlagsOf<typeof addWaitFlags>;
 
 const POLL_MS = 500;
 const MAX_ADDRESS_POLLS = 20;
@@ -29,11 +26,11 @@ const NS_PER_MS = 1e6;
 const MAX_NAMED = 3;
 const ENDED = new Set(["complete", "shutdown", "failed", "rejected", "remove", "orphaned"]);
 
-export function addWaitFlags(
-  command: FleetCommand,
+export function addWaitFlags<F>(
+  command: FleetCommand<F>,
   what: string,
   duration: (text: string) => number,
-): FleetCommand {
+) {
   return command.flag("--wait", what)
     .value("--timeout <duration>", "End the wait with exit code 3 after this long", duration);
 }

@@ -8,7 +8,7 @@ import { naturalCompare } from "../render/natural_sort.ts";
 import { title } from "../render/text.ts";
 import { ownNodeId, toleranceSentence } from "../../src/client/fleet_info.ts";
 import { hostNameNotes } from "../../src/model/host_name_notes.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
 const NODE_LIST: ListShape = {
   headers: {
@@ -26,14 +26,13 @@ const NODE_LIST: ListShape = {
   columns: ["IDAndSelf", "Hostname", "Status", "Availability", "ManagerStatus", "EngineVersion"],
 };
 
-export const verb: Verb<ListFlags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addListFlags(command).examples(
       "fleet node ls --filter role=manager",
       "fleet node ls --format '{{.Hostname}} {{.Status}}'",
       "fleet node ls --format 'table {{.Hostname}}\t{{.TLSStatus}}\t{{.CertDaysLeft}}'",
-    );
-  },
+    ),
   async run({ client, env }, _args, flags) {
     const filters = filtersText(flags.filter);
     const [nodes, self] = await Promise.all([
@@ -53,7 +52,7 @@ export const verb: Verb<ListFlags> = {
     const sentence = await toleranceSentence(client);
     if (sentence) env.stderr.write(`\n${sentence}\n`);
   },
-};
+});
 
 /** The list in the requested format, sorted by host name. */
 function renderNodes(

@@ -1,13 +1,11 @@
 import { addPsFlags, printTasks } from "../tasks.ts";
-import type { PsFlags } from "../tasks.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { getNode } from "../../src/client/nodes.ts";
 
-export const verb: Verb<PsFlags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addPsFlags(command.argument("[node...]", "Host names or ids; default: this node"))
-      .examples("fleet node ps h2 --filter desired-state=running");
-  },
+      .examples("fleet node ps h2 --filter desired-state=running"),
   async run(context, args, flags) {
     const references = args.length > 0 ? args : ["self"];
     const nodes = await Promise.all(
@@ -15,4 +13,4 @@ export const verb: Verb<PsFlags> = {
     );
     await printTasks(context, { node: nodes.map((node) => node.ID) }, flags);
   },
-};
+});

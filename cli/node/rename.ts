@@ -1,19 +1,18 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { checkNodeName } from "../../src/model/names.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { getNode } from "../../src/client/nodes.ts";
 import { putNode } from "./shared.ts";
 
-export const verb: Verb = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<node>", "Host name or id, or self").argument("<name>", "The new name")
       .addHelpText(
         "after",
         "\nThe machine's host name does not change. Constraints (node.hostname==NAME) use the host name that the\n" +
           "node joined with. If the machine was renamed since, rename the node to the same name.",
       )
-      .examples("fleet node rename h1 kitchen");
-  },
+      .examples("fleet node rename h1 kitchen"),
   async run({ client, print }, [reference = "", name = ""]) {
     if (name === "") throw new FleetError("invalid", "the new name is empty");
     checkNodeName(name);
@@ -21,4 +20,4 @@ export const verb: Verb = {
     await putNode(client, node, { ...node.Spec, Name: name });
     print(name);
   },
-};
+});

@@ -1,17 +1,16 @@
 import { confirmOnTerminal } from "../confirm.ts";
 import { segment } from "../../src/client/query.ts";
 import { forEachReference } from "../several.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { getNode, nodeReference } from "../../src/client/nodes.ts";
 import { warnOfLeftData } from "./left_data.ts";
 
-export const verb: Verb<{ readonly force?: boolean; readonly yes?: boolean }> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<node...>", "Host names or ids")
       .flag("-f, --force", "Remove a node even if it is not down")
       .flag("-y, --yes", "Do not ask for confirmation")
-      .examples("fleet node rm h3", "fleet node rm --force h3");
-  },
+      .examples("fleet node rm h3", "fleet node rm --force h3"),
   async run(context, args, { force, yes }) {
     // The removal below reports the references that name no node.
     const nodes = await Promise.allSettled(args.map((text) => getNode(context.client, text)));
@@ -26,4 +25,4 @@ export const verb: Verb<{ readonly force?: boolean; readonly yes?: boolean }> = 
       });
     });
   },
-};
+});

@@ -3,26 +3,23 @@ import type { NodeSpec } from "../../src/model/node.ts";
 import { changedRecord } from "../spec/lists.ts";
 import { toRecord } from "../spec/pairs.ts";
 import { choice, parseNonNegativeDuration } from "../spec/values.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { addWaitFlags, waitUntilDrained } from "./drained.ts";
-import type { WaitFlags } from "./drained.ts";
 import { getNode } from "../../src/client/nodes.ts";
 import { putNode } from "./shared.ts";
 import { confirmDrain } from "./left_data.ts";
 
-interface Flags extends WaitFlags {
+interface Flags {
   readonly role?: "worker" | "manager";
   readonly availability?: "active" | "pause" | "drain";
   readonly labelAdd?: readonly string[];
   readonly labelRm?: readonly string[];
-  readonly yes?: boolean;
 }
 
-export const verb: Verb<Flags> = {
-  define(command) {
-    command.argument("<node>", "Host name or id, or self");
+export const verb = defineVerb({
+  define: (command) =>
     addWaitFlags(
-      command,
+      command.argument("<node>", "Host name or id, or self"),
       "With --availability drain: wait until no task is left on the node",
       parseNonNegativeDuration,
     )
@@ -36,8 +33,7 @@ export const verb: Verb<Flags> = {
       .examples(
         "fleet node update --availability drain h2",
         "fleet node update --label-add zone=a h1",
-      );
-  },
+      ),
   async run(context, [reference = ""], flags) {
     const { client, print } = context;
     if (flags.wait && flags.availability !== "drain") {
@@ -52,7 +48,7 @@ export const verb: Verb<Flags> = {
     print(reference);
     if (flags.wait) await waitUntilDrained(context, node.ID, flags);
   },
-};
+});
 
 /** @throws FleetError not-found when a label to remove does not exist */
 function changedNodeSpec(spec: NodeSpec, flags: Flags): NodeSpec {

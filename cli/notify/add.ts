@@ -2,19 +2,11 @@ import { FleetError } from "../../src/base/errors.ts";
 import { CHANNEL_KINDS, FORMS } from "../../src/features/notifications/model/kinds.ts";
 import type { Setting } from "../../src/features/notifications/model/kinds.ts";
 import { secretIn } from "../user/shared.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { reportDelivery } from "./delivery.ts";
 
-interface Flags {
-  readonly from?: string;
-  readonly name?: string;
-  readonly to?: readonly string[];
-  readonly tokenFile?: string;
-  readonly user?: string;
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<kind>", CHANNEL_KINDS.join(", "))
       .argument("[address]", "URL of the topic, webhook or server")
       .value("--name <name>", "Name of the channel (default its kind)")
@@ -31,8 +23,7 @@ export const verb: Verb<Flags> = {
         "fleet notify add ntfy https://ntfy.example.com/alerts",
         "fleet notify add email smtp://mail.example.com --from fleet@example.com --to ann@example.com",
         "fleet notify add ping https://status.example.com/api/push/KEY",
-      );
-  },
+      ),
   async run(context, [word, address], { name, tokenFile, user, from, to }) {
     const Kind = CHANNEL_KINDS.find((kind) => kind === word);
     if (!Kind) {
@@ -60,4 +51,4 @@ export const verb: Verb<Flags> = {
     if (Secret) context.print(`Signing secret, shown only now: ${Secret}`);
     return await reportDelivery(context, ID);
   },
-};
+});

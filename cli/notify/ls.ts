@@ -1,10 +1,9 @@
 import type { ListedChannel } from "../../src/features/notifications/model/channel.ts";
 import { addFormatFlags } from "../list_flags.ts";
-import type { ListFlags } from "../list_flags.ts";
 import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
 import { ago } from "../render/text.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
 const SHAPE: ListShape = {
   headers: {
@@ -19,10 +18,8 @@ const SHAPE: ListShape = {
   id: "Name",
 };
 
-export const verb: Verb<ListFlags> = {
-  define(command) {
-    addFormatFlags(command).examples("fleet notify ls");
-  },
+export const verb = defineVerb({
+  define: (command) => addFormatFlags(command).examples("fleet notify ls"),
   async run({ client, env }, _args, flags) {
     const channels = await client.get<ListedChannel[]>("/fleet/channels");
     const rows = channels.map(({ Name, Kind, State, SentAt, Waiting, Problem = "" }) => ({
@@ -35,4 +32,4 @@ export const verb: Verb<ListFlags> = {
     }));
     env.stdout.write(renderList(SHAPE, rows, flags));
   },
-};
+});

@@ -1,16 +1,15 @@
 import { segment } from "../../src/client/query.ts";
 import { forEachReference } from "../several.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
-export const verb: Verb = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<channel...>", "Names")
-      .examples("fleet notify rm ntfy");
-  },
+      .examples("fleet notify rm ntfy"),
   run: (context, names) =>
     forEachReference(
       context,
       names,
       (name) => context.client.remove(`/fleet/channels/${segment(name)}`),
     ),
-};
+});

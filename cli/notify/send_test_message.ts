@@ -1,13 +1,12 @@
 import { FleetError } from "../../src/base/errors.ts";
 import type { ListedChannel } from "../../src/features/notifications/model/channel.ts";
 import { segment } from "../../src/client/query.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { reportDelivery } from "./delivery.ts";
 
-export const verb: Verb = {
-  define(command) {
-    command.argument("[channel...]", "Names (default all)").examples("fleet notify test ntfy");
-  },
+export const verb = defineVerb({
+  define: (command) =>
+    command.argument("[channel...]", "Names (default all)").examples("fleet notify test ntfy"),
   async run(context, given) {
     const { client } = context;
     const names = given.length > 0
@@ -23,4 +22,4 @@ export const verb: Verb = {
     }
     return code;
   },
-};
+});

@@ -1,24 +1,11 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { choice, parseUint } from "../spec/values.ts";
 import { VOLUME_POLICIES } from "../../src/model/volume.ts";
-import type { VolumePolicy } from "../../src/model/volume.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { showPolicy } from "./show.ts";
 
-interface Flags {
-  readonly rebalance?: "never" | "on-join";
-  readonly movesPerMinute?: number;
-  readonly privileged?: boolean;
-  readonly devices?: boolean;
-  readonly imageCleanup?: number;
-  readonly imageGc?: number;
-  readonly volumes?: VolumePolicy;
-  readonly hostAccess?: "administrators" | "deployers";
-  readonly viewerEnv?: "values" | "names";
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command
       .value(
         "--rebalance <word>",
@@ -64,8 +51,7 @@ export const verb: Verb<Flags> = {
         "fleet policy set --image-cleanup 80%",
         "fleet policy set --volumes stay",
         "fleet policy set --devices --privileged=false",
-      );
-  },
+      ),
   async run(context, _args, flags) {
     if (Object.keys(flags).length === 0) {
       throw new FleetError("invalid", "nothing to set: name at least one setting");
@@ -85,7 +71,7 @@ export const verb: Verb<Flags> = {
     });
     await showPolicy(context);
   },
-};
+});
 
 /** @throws FleetError invalid */
 function parsePercent(text: string): number {

@@ -1,18 +1,16 @@
 import type { Policy } from "../../src/model/cluster.ts";
 import { Blocks } from "../render/blocks.ts";
-import type { Verb, VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
-import type { JsonFlag } from "../json_flag.ts";
 
-export const verb: Verb<JsonFlag> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addJsonFlag(command).addHelpText(
       "after",
       "\nNew clusters have --volumes stay. Clusters that an older version of fleet created have anywhere.",
-    ).examples("fleet policy show");
-  },
+    ).examples("fleet policy show"),
   run: (context, _args, { format }) => showPolicy(context, format),
-};
+});
 
 /**
  * Prints the cluster's policy. The policy is specific to fleet and is not part of Docker's

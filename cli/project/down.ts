@@ -2,30 +2,25 @@ import { checkStackName, STACK_LABEL } from "../../src/core/stack/naming.ts";
 import { mountsOf } from "../../src/core/stack/unnamed_volumes.ts";
 import { FleetError } from "../../src/base/errors.ts";
 import { managersStack } from "../stack/stack_details.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { oldContainers } from "./compose_project.ts";
 import { addProjectFlags } from "./project_flags.ts";
-import type { ProjectFlags } from "./project_flags.ts";
 import { removeServices } from "./remove_services.ts";
 import { giveBack } from "./takeover.ts";
 import { readTakeover } from "./takeover_record.ts";
 import { nameOfProject } from "./project_name.ts";
 
-interface Flags extends ProjectFlags {
-  readonly volumes?: boolean;
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
-    command.usage("[options] [SERVICE...]").argument("[service...]", "Only these services");
-    addProjectFlags(command)
+export const verb = defineVerb({
+  define: (command) =>
+    addProjectFlags(
+      command.usage("[options] [SERVICE...]").argument("[service...]", "Only these services"),
+    )
       .flag(
         "--remove-orphans",
         "No effect: services that are no longer in the file are always removed",
       )
       .flag("-v, --volumes", "Refused: only fleet volume rm removes data")
-      .examples("fleet down", "fleet down -p shop");
-  },
+      .examples("fleet down", "fleet down -p shop"),
   async run(context, names, flags) {
     const { client, print, warn } = context;
     if (flags.volumes) {
@@ -61,4 +56,4 @@ export const verb: Verb<Flags> = {
       print(`Volumes kept for the next fleet up: ${[...new Set(volumes)].sort().join(" ")}`);
     }
   },
-};
+});

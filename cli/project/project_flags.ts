@@ -1,16 +1,10 @@
-import type { FleetCommand } from "../fleet_command.ts";
+import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import type { ComposeFlags } from "../../src/features/stacks/client/read_compose.ts";
 
 /** The flags with which Docker Compose finds a project. */
-export interface ProjectFlags {
-  readonly envFile?: readonly string[];
-  readonly file?: readonly string[];
-  readonly profile?: readonly string[];
-  readonly projectDirectory?: string;
-  readonly projectName?: string;
-}
+export type ProjectFlags = FlagsOf<typeof addProjectFlags>;
 
-export function addProjectFlags(command: FleetCommand): FleetCommand {
+export function addProjectFlags<F>(command: FleetCommand<F>) {
   return command
     .list(
       "-f, --file <path>",

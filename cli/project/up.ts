@@ -4,37 +4,21 @@ import { choice } from "../spec/values.ts";
 import { deployFiles } from "../stack/deploy.ts";
 import type { DeployFlags } from "../stack/deploy.ts";
 import { readStackInput } from "../../src/features/stacks/client/stack_input.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { addressLines } from "./addresses.ts";
 import { addProjectFlags, composeFlags } from "./project_flags.ts";
-import type { ProjectFlags } from "./project_flags.ts";
 import { unknownService } from "../../src/features/stacks/model/request.ts";
 
 const RESOLVE = { always: "always", missing: "changed", never: "never" } as const;
 
-interface Flags extends
-  ProjectFlags,
-  Pick<
-    DeployFlags,
-    "build" | "buildOn" | "detach" | "dryRun" | "quiet" | "withRegistryAuth" | "yes"
-  > {
-  readonly forceRecreate?: boolean;
-  readonly noBuild?: boolean;
-  readonly noDeps?: boolean;
-  readonly scale?: readonly (readonly [string, number])[];
-  readonly pull?: keyof typeof RESOLVE;
-  readonly removeOrphans?: boolean;
-  readonly wait?: boolean;
-  readonly waitTimeout?: number;
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
-    command.usage("[options] [SERVICE...]").argument(
-      "[service...]",
-      "Only these, and the services that they depend on",
-    );
-    addProjectFlags(command)
+export const verb = defineVerb({
+  define: (command) =>
+    addProjectFlags(
+      command.usage("[options] [SERVICE...]").argument(
+        "[service...]",
+        "Only these, and the services that they depend on",
+      ),
+    )
       .flag("--build", "Build the images of services with build: (default true)")
       .value("--build-on <node>", "Build them on this node's engine")
       .flag("-d, --detach", "Wait until the services have started, but not until they are healthy")
@@ -62,8 +46,7 @@ export const verb: Verb<Flags> = {
         "fleet up",
         "fleet up --pull always web",
         "fleet up -f compose.yaml -f production.yaml -p shop",
-      );
-  },
+      ),
   async run(context, services, given) {
     const flags: DeployFlags = {
       ...given,
@@ -95,7 +78,7 @@ export const verb: Verb<Flags> = {
     if (code || given.dryRun || given.quiet) return code;
     for (const line of await addressLines(context.client, stack)) context.print(line);
   },
-};
+});
 
 function parseScale(text: string): [string, number] {
   const [, service, count] = /^(.+)=(\d+)$/.exec(text) ?? [];

@@ -1,21 +1,13 @@
 import { FleetError, kindOf } from "../../src/base/errors.ts";
 import type { CliEnvironment } from "../environment.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { factsText, inspectBackup, sizeText } from "./facts.ts";
 import { addPassphraseFlag, passphrase, passphraseHeader } from "./passphrase.ts";
-import type { PassphraseFlags } from "./passphrase.ts";
 import { passphraseWarning } from "../../src/model/passphrase.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
-import type { JsonFlag } from "../json_flag.ts";
 
-interface Flags extends PassphraseFlags {
-  readonly inspect?: boolean;
-  readonly force?: boolean;
-  readonly quiet?: boolean;
-}
-
-export const verb: Verb<Flags & JsonFlag> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addPassphraseFlag(addJsonFlag(command).argument("<file>", "File to write"))
       .flag("--inspect", "Only show the contents of an existing backup")
       .flag("--force", "Replace an existing file")
@@ -30,8 +22,7 @@ export const verb: Verb<Flags & JsonFlag> = {
         "fleet backup cluster.backup",
         "fleet backup --passphrase-file /root/backup.pass /srv/backup/$(date +%F).fleet",
         "fleet backup --inspect cluster.backup",
-      );
-  },
+      ),
   async run({ client, env, print, warn }, [file = ""], flags) {
     if (flags.inspect) {
       const bytes = await env.readFile(file);
@@ -60,7 +51,7 @@ export const verb: Verb<Flags & JsonFlag> = {
     print(`\nWritten to ${file} (${sizeText(bytes.length)}) and read back successfully.`);
     print("Store the passphrase in another place; the backup cannot be opened without it.");
   },
-};
+});
 
 function exists(env: CliEnvironment, file: string): Promise<boolean> {
   // Only a "not found" error proves that nothing exists at the path. Reading also fails if the path

@@ -2,16 +2,14 @@ import { FleetError } from "../../src/base/errors.ts";
 import { checkPassphrase } from "../../src/model/passphrase.ts";
 import type { CliEnvironment } from "../environment.ts";
 import { firstLine } from "../first_line.ts";
-import type { FleetCommand } from "../fleet_command.ts";
+import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 
-export interface PassphraseFlags {
-  readonly passphraseFile?: string;
-}
+export type PassphraseFlags = FlagsOf<typeof addPassphraseFlag>;
 
 /** Environment variable with the passphrase, for scripts. */
 const VARIABLE = "FLEET_BACKUP_PASSPHRASE";
 
-export function addPassphraseFlag(command: FleetCommand): FleetCommand {
+export function addPassphraseFlag<F>(command: FleetCommand<F>) {
   return command.value(
     "--passphrase-file <path>",
     `File with the passphrase (default ${VARIABLE}, else a prompt)`,

@@ -1,13 +1,7 @@
 import type { ApiInfo, ApiNode, FleetInfo } from "../../src/client/api_types.ts";
 import { confirm } from "../confirm.ts";
 import { EXIT } from "../exit_codes.ts";
-import type { Verb } from "../verb.ts";
-
-interface Flags {
-  readonly dryRun?: boolean;
-  readonly yes?: boolean;
-  readonly advertiseAddr?: string;
-}
+import { defineVerb } from "../verb.ts";
 
 interface Managers extends FleetInfo {
   readonly Managers?: number;
@@ -16,8 +10,8 @@ interface Managers extends FleetInfo {
   readonly ManagersReachable?: number;
 }
 
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command
       .flag("--dry-run", "Only show the problem and the recovery steps")
       .value("--advertise-addr <address>", "New address of this manager for other nodes")
@@ -27,8 +21,7 @@ export const verb: Verb<Flags> = {
         "\nRun it on a remaining manager. If a majority answers, it changes nothing. Otherwise it asks, and then\n" +
           "this manager continues alone with its own state; the other managers must leave and join again.",
       )
-      .examples("fleet recover --dry-run", "fleet recover");
-  },
+      .examples("fleet recover --dry-run", "fleet recover"),
   async run({ client, env, print }, _args, flags) {
     const [{ Swarm }, fleet] = await Promise.all([
       client.get<ApiInfo>("/info"),
@@ -83,7 +76,7 @@ export const verb: Verb<Flags> = {
     print('managers with "fleet join-token manager"; then make a backup with "fleet backup FILE".');
     return EXIT.ok;
   },
-};
+});
 
 function addresses(managers: readonly { readonly Addr: string }[] | null | undefined): string[] {
   return (managers ?? []).map(({ Addr }) => Addr);

@@ -1,22 +1,13 @@
 import type { ApiInfo } from "../../src/client/api_types.ts";
 import { ensureAgent } from "../ensure_agent.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { confirm } from "../confirm.ts";
 import { factsText, inspectBackup } from "./facts.ts";
 import type { BackupFacts } from "../../src/model/backup.ts";
 import { addPassphraseFlag, passphrase, passphraseHeader } from "./passphrase.ts";
-import type { PassphraseFlags } from "./passphrase.ts";
 
-interface Flags extends PassphraseFlags {
-  readonly advertiseAddr?: string;
-  readonly listenAddr?: string;
-  readonly dataPathAddr?: string;
-  readonly dryRun?: boolean;
-  readonly yes?: boolean;
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addPassphraseFlag(command.argument("<file>", "A file that fleet backup wrote"))
       .value("--advertise-addr <address>", "Address for other nodes (default the backup's)")
       .value("--listen-addr <address>", "Address to listen on (default the backup's)")
@@ -34,8 +25,7 @@ export const verb: Verb<Flags> = {
         "fleet restore --dry-run cluster.backup",
         "fleet restore cluster.backup",
         "fleet restore --advertise-addr 192.168.10.9 cluster.backup",
-      );
-  },
+      ),
   async run(context, [file = ""], flags) {
     const { client, env, print } = context;
     const bytes = await env.readFile(file);
@@ -78,4 +68,4 @@ export const verb: Verb<Flags> = {
     }
     print('"fleet node ls" shows which workers are back; "fleet doctor" shows remaining problems.');
   },
-};
+});

@@ -2,16 +2,10 @@ import { FleetError } from "../../src/base/errors.ts";
 import { loginKey } from "../../src/model/registry_login.ts";
 import { registryNamed } from "../../src/features/images/model/logins.ts";
 import { ApiError } from "../../src/client/client.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
-interface Flags {
-  readonly helper?: string;
-  readonly passwordStdin?: boolean;
-  readonly username?: string;
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("[server]", "HOST or HOST:PORT (default Docker Hub)")
       .value("-u, --username <string>", "User name")
       .flag("--password-stdin", "Read the password from standard input")
@@ -24,8 +18,7 @@ export const verb: Verb<Flags> = {
       .examples(
         "fleet registry login -u ann registry.example.com",
         "fleet registry login --helper ecr-login 123456789012.dkr.ecr.eu-west-1.amazonaws.com",
-      );
-  },
+      ),
   async run({ client, env, print }, [given = ""], { helper, username, passwordStdin }) {
     const Server = registryNamed(given);
     if (helper !== undefined) {
@@ -53,4 +46,4 @@ export const verb: Verb<Flags> = {
     await client.post("/fleet/registries", { body: { Server, Username, Password: typed } });
     print(`All nodes pull from ${Server} as ${Username}`);
   },
-};
+});

@@ -1,10 +1,9 @@
 import type { RegistryLogin } from "../../src/model/registry_login.ts";
 import { addFormatFlags } from "../list_flags.ts";
-import type { ListFlags } from "../list_flags.ts";
 import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
 import { ago } from "../render/text.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
 const SHAPE: ListShape = {
   headers: { Server: "REGISTRY", Login: "LOGIN", CreatedAt: "CREATED" },
@@ -12,10 +11,8 @@ const SHAPE: ListShape = {
   id: "Server",
 };
 
-export const verb: Verb<ListFlags> = {
-  define(command) {
-    addFormatFlags(command).examples("fleet registry ls");
-  },
+export const verb = defineVerb({
+  define: (command) => addFormatFlags(command).examples("fleet registry ls"),
   async run({ client, env }, _args, flags) {
     const logins = await client.get<Omit<RegistryLogin, "Password">[]>("/fleet/registries");
     const rows = logins.map(({ Server, Username, Helper, CreatedAt }) => ({
@@ -25,4 +22,4 @@ export const verb: Verb<ListFlags> = {
     }));
     env.stdout.write(renderList(SHAPE, rows, flags));
   },
-};
+});

@@ -5,23 +5,12 @@ import { repoNameIn } from "../../src/features/repos/model/repo_state.ts";
 import type { ListedRepo } from "../../src/features/repos/model/repo_state.ts";
 import { segment } from "../../src/client/query.ts";
 import { choice } from "../spec/values.ts";
-import type { Verb, VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { followRepo } from "./follow.ts";
 import { given, settingsOf } from "./settings.ts";
-import type { SettingFlags } from "./settings.ts";
 
-interface Flags extends SettingFlags {
-  readonly approve?: boolean;
-  readonly dryRun?: boolean;
-  readonly name?: string;
-  readonly path?: string;
-  readonly prune?: boolean;
-  readonly rules?: string;
-  readonly webhook?: boolean;
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<url>", "https://HOST/PATH or git@HOST:PATH")
       .value("--name <string>", "Name in the cluster (default the last part of the address)")
       .value("--branch <name>", "Branch to follow (default the repository's own)")
@@ -58,8 +47,7 @@ export const verb: Verb<Flags> = {
       .examples(
         "fleet repo add https://git.example.com/home/stacks",
         "fleet repo add --key-file deploy_key --path production --prune git@git.example.com:home/stacks",
-      );
-  },
+      ),
   async run(context, [url = ""], flags) {
     const { client, print } = context;
     checkRepoUrl(url);
@@ -98,7 +86,7 @@ export const verb: Verb<Flags> = {
     await client.remove(path);
     throw new FleetError("unavailable", "the repository was not added");
   },
-};
+});
 
 /**
  * For `--dry-run`: shows what the repository would change, and removes the repository from the

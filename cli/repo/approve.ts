@@ -3,21 +3,15 @@ import { shortCommit, waitingStacks } from "../../src/features/repos/model/repo_
 import type { ListedRepo } from "../../src/features/repos/model/repo_state.ts";
 import { confirm } from "../confirm.ts";
 import { segment } from "../../src/client/query.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { followRepo } from "./follow.ts";
 
-interface Flags {
-  readonly detach?: boolean;
-  readonly yes?: boolean;
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<repo>", "Name")
       .flag("-d, --detach", "Do not wait until the stacks run")
       .flag("-y, --yes", "Do not ask for confirmation")
-      .examples("fleet repo approve stacks");
-  },
+      .examples("fleet repo approve stacks"),
   async run(context, [name = ""], { detach, yes }) {
     const { client, env, print } = context;
     const path = `/fleet/repos/${segment(name)}`;
@@ -38,4 +32,4 @@ export const verb: Verb<Flags> = {
     if (detach) return;
     return await followRepo(context, name);
   },
-};
+});

@@ -1,11 +1,10 @@
 import { shortCommit, stackState } from "../../src/features/repos/model/repo_state.ts";
 import type { ListedRepo } from "../../src/features/repos/model/repo_state.ts";
 import { addFormatFlags } from "../list_flags.ts";
-import type { ListFlags } from "../list_flags.ts";
 import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
 import { ago } from "../render/text.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
 const SHAPE: ListShape = {
   headers: { Name: "REPO", Stack: "STACK", Commit: "COMMIT", At: "DEPLOYED", State: "STATE" },
@@ -13,10 +12,9 @@ const SHAPE: ListShape = {
   id: "Name",
 };
 
-export const verb: Verb<ListFlags> = {
-  define(command) {
-    addFormatFlags(command).examples("fleet repo ls", "fleet repo ls --format json");
-  },
+export const verb = defineVerb({
+  define: (command) =>
+    addFormatFlags(command).examples("fleet repo ls", "fleet repo ls --format json"),
   async run({ client, env, warn }, _args, flags) {
     const repos = await client.get<ListedRepo[]>("/fleet/repos");
     const rows = repos.flatMap((repo) => {
@@ -44,4 +42,4 @@ export const verb: Verb<ListFlags> = {
       warn(`The last deployment of ${Stack} has warnings: fleet stack history --log ${Stack}`);
     }
   },
-};
+});

@@ -1,25 +1,20 @@
 import { segment } from "../../src/client/query.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { followRepo } from "./follow.ts";
 
-interface Flags {
-  readonly detach?: boolean;
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<repo>", "Name")
       .flag("-d, --detach", "Do not wait until the stacks run")
       .addHelpText(
         "after",
         "\nUndoes changes that were made by hand, repeats failed deployments, and takes newer images of the same tag.",
       )
-      .examples("fleet repo sync stacks");
-  },
+      .examples("fleet repo sync stacks"),
   async run(context, [name = ""], { detach }) {
     const path = `/fleet/repos/${segment(name)}/look`;
     await context.client.post(path, { body: { All: true } });
     if (detach) return;
     return await followRepo(context, name);
   },
-};
+});

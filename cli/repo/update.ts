@@ -2,13 +2,12 @@ import { parseDuration } from "../../src/base/duration.ts";
 import { FORGES } from "../../src/features/repos/model/repo.ts";
 import { segment } from "../../src/client/query.ts";
 import { choice } from "../spec/values.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { followRepo } from "./follow.ts";
 import { given, settingsOf } from "./settings.ts";
-import type { SettingFlags } from "./settings.ts";
 
-export const verb: Verb<SettingFlags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<repo>", "Name")
       .value("--branch <name>", "Branch to follow")
       .value("--tag <pattern>", "Follow the highest version among tags like v*, not a branch")
@@ -27,8 +26,7 @@ export const verb: Verb<SettingFlags> = {
       .examples(
         "fleet repo update --token-file new.token stacks",
         "fleet repo update --tag 'v2.*' stacks",
-      );
-  },
+      ),
   async run(context, [name = ""], flags) {
     const body = {
       ...await settingsOf(context, flags),
@@ -37,4 +35,4 @@ export const verb: Verb<SettingFlags> = {
     await context.client.post(`/fleet/repos/${segment(name)}/update`, { body });
     return flags.detach ? context.print(name) : await followRepo(context, name);
   },
-};
+});

@@ -1,20 +1,18 @@
 import type { ApiService } from "../../src/client/api_types.ts";
 import { addListFlags } from "../list_flags.ts";
-import type { ListFlags } from "../list_flags.ts";
 import { filtersText } from "../../src/client/query.ts";
 import { renderSchedules } from "../render/runs.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
-export const verb: Verb<ListFlags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addListFlags(command).examples(
       "fleet schedule ls",
       "fleet schedule ls --format '{{.Name}} {{.Result}}'",
-    );
-  },
+    ),
   async run({ client, env }, _args, flags) {
     const query = { filters: filtersText(flags.filter) };
     const services = await client.get<ApiService[]>("/services", { query });
     env.stdout.write(renderSchedules(services, env.now(), flags));
   },
-};
+});

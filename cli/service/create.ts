@@ -17,7 +17,7 @@ import { resolveReferences } from "./references.ts";
 import { waitForService } from "./wait.ts";
 
 /** Arguments and flags that `service create` and `fleet run` share. */
-export function defineCreate(command: FleetCommand): FleetCommand {
+export function defineCreate<F>(command: FleetCommand<F>) {
   command.usage("[options] IMAGE [COMMAND] [ARG...]")
     .argument("<image>", "Image that the tasks run")
     .argument("[command...]", "Command and its arguments")

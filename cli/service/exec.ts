@@ -6,16 +6,8 @@ import type { UpgradedConnection } from "../../src/client/http_upgrade.ts";
 import type { CliEnvironment } from "../environment.ts";
 import { segment } from "../../src/client/query.ts";
 import { readLogFrames } from "../../src/base/log_frames.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { chooseTask } from "./task_choice.ts";
-
-interface Flags {
-  readonly interactive?: boolean;
-  readonly tty?: boolean;
-  readonly env?: readonly string[];
-  readonly user?: string;
-  readonly workdir?: string;
-}
 
 const READ_BYTES = 64 * 1024;
 /** Maximum number of attempts to send the terminal's size. Docker's client uses the same limit. */
@@ -28,8 +20,8 @@ const RESIZE_WAIT_MS = 10;
 const EXIT_LOOKS = 20;
 const EXIT_WAIT_MS = 100;
 
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.usage("[options] SERVICE|TASK [--] COMMAND [ARG...]").endFlagsAfterFirstArgument()
       .argument("<service>", "Service (web), slot (web.2), node (web.HOSTNAME), or task name or id")
       .argument("[command...]", "Command and its arguments")
@@ -38,8 +30,7 @@ export const verb: Verb<Flags> = {
       .list("-e, --env <variable>", "Set a variable (NAME=value)")
       .value("-u, --user <user>", "Run as this user or UID (format: <name|uid>[:<group|gid>])")
       .value("-w, --workdir <folder>", "Folder in the container to run in")
-      .examples("fleet exec web.2 -- cat /etc/hosts", "fleet exec -it web sh");
-  },
+      .examples("fleet exec web.2 -- cat /etc/hosts", "fleet exec -it web sh"),
   /** Resolves to the command's own exit code. */
   async run({ client, env }, [reference = "", ...words], flags) {
     const command = words[0] === "--" ? words.slice(1) : words;
@@ -81,7 +72,7 @@ export const verb: Verb<Flags> = {
     }
     return await exitCode(client, env, path, reference);
   },
-};
+});
 
 /** The command's exit code. The engine may report it a moment after the streams end. */
 async function exitCode(

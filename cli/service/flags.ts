@@ -5,10 +5,10 @@ import * as parse from "../spec/values.ts";
  * Adds the flags that `service create` and `service update` share. If `defaults` is true, the help
  * text shows each flag's default value.
  */
-export function addServiceFlags(command: FleetCommand, defaults: boolean): FleetCommand {
+export function addServiceFlags<F>(command: FleetCommand<F>, defaults: boolean) {
   const or = (text: string) => defaults ? ` (default ${text})` : "";
   const duration = parse.parseNonNegativeDuration;
-  command
+  const own = command
     .flag("-d, --detach", "Do not wait for the service to converge")
     .flag("-q, --quiet", "Wait, but show no progress")
     .value("-w, --workdir <string>", "Working directory in the container")
@@ -50,8 +50,7 @@ export function addServiceFlags(command: FleetCommand, defaults: boolean): Fleet
     )
     .value("--restart-delay <duration>", `Delay between attempts${or("5s")}`, duration)
     .value("--restart-max-attempts <uint>", "Attempts before giving up", parse.parseUint)
-    .value("--restart-window <duration>", "Time in which attempts count", duration);
-  command
+    .value("--restart-window <duration>", "Time in which attempts count", duration)
     .flag(
       "--restart-backoff",
       "Delay restarts in a crash loop (default on; --restart-backoff=false turns it off)",
@@ -65,8 +64,7 @@ export function addServiceFlags(command: FleetCommand, defaults: boolean): Fleet
     .list(
       "--device <device>",
       "Host device (/dev/a[:/dev/b][:rwm]); replaces the whole list",
-    );
-  command
+    )
     .value("--replicas-max <uint>", 'Scale by load up to this number ("" for never)')
     .value("--replicas-min <uint>", `Scale by load down to this number${or("1")}`)
     .value("--target-cpu <percent>", "CPU use to scale for (60%)")
@@ -85,9 +83,7 @@ export function addServiceFlags(command: FleetCommand, defaults: boolean): Fleet
     )
     .value("--schedule-late <duration>", `How late a missed run may start${or("1h")}`)
     .value("--schedule-keep <uint>", `Runs to keep, with their logs${or("5")}`);
-  addUpdateFlags(command, "update", or);
-  addUpdateFlags(command, "rollback", or);
-  return command
+  return addUpdateFlags(addUpdateFlags(own, "update", or), "rollback", or)
     .value("--endpoint-mode <word>", `vip or dnsrr${or("vip")}`, parse.choice("vip", "dnsrr"))
     .flag("--with-registry-auth", "Send your registry login to the nodes")
     .flag("--no-resolve-image", "Do not ask the registry for the image's digest")
@@ -106,17 +102,17 @@ export function addServiceFlags(command: FleetCommand, defaults: boolean): Fleet
     .flag("--no-healthcheck", "Turn the image's health check off");
 }
 
-function addUpdateFlags(
-  command: FleetCommand,
-  kind: "update" | "rollback",
+function addUpdateFlags<F, Kind extends "update" | "rollback">(
+  command: FleetCommand<F>,
+  kind: Kind,
   or: (text: string) => string,
-): void {
+) {
   const duration = parse.parseNonNegativeDuration;
   const actions = kind === "update"
     ? parse.choice("pause", "continue", "rollback")
     : parse.choice("pause", "continue");
   const words = kind === "update" ? "pause, continue or rollback" : "pause or continue";
-  command
+  return command
     .value(
       `--${kind}-parallelism <uint>`,
       `Tasks changed at once (0 is all)${or("1")}`,

@@ -1,17 +1,15 @@
 import type { ApiNetwork, ApiService } from "../../src/client/api_types.ts";
 import { addInspectFlags } from "../list_flags.ts";
-import type { InspectFlags } from "../list_flags.ts";
 import { inspectEach } from "../several.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { getService } from "./shared.ts";
 
-export const verb: Verb<InspectFlags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addInspectFlags(command.argument("<service...>", "Names or ids")).examples(
       "fleet service inspect --pretty web",
       "fleet service inspect --format '{{.Spec.TaskTemplate.ContainerSpec.Image}}' web",
-    );
-  },
+    ),
   run(context, args, flags) {
     return inspectEach<ApiService>(
       context,
@@ -30,4 +28,4 @@ export const verb: Verb<InspectFlags> = {
       },
     );
   },
-};
+});

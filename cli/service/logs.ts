@@ -13,24 +13,13 @@ import { parseLogLine } from "../render/log_line.ts";
 import { shortId } from "../render/text.ts";
 import type { Names } from "../render/tasks.ts";
 import { fetchNames } from "../tasks.ts";
-import type { Verb, VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { sinceText } from "../since.ts";
 import { addJsonFlag } from "../json_flag.ts";
-import type { JsonFlag } from "../json_flag.ts";
-import type { FleetCommand } from "../fleet_command.ts";
+import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { printJsonLog } from "./json_log.ts";
 
-export interface LogFlags extends JsonFlag {
-  readonly follow?: boolean;
-  readonly since?: string;
-  readonly tail?: string;
-  readonly timestamps?: boolean;
-  readonly details?: boolean;
-  readonly raw?: boolean;
-  readonly noTrunc?: boolean;
-  readonly noResolve?: boolean;
-  readonly noTaskIds?: boolean;
-}
+export type LogFlags = FlagsOf<typeof addLogFlags>;
 
 export interface LogSource {
   readonly path: string;
@@ -38,7 +27,7 @@ export interface LogSource {
   readonly serviceId: string;
 }
 
-export const addLogFlags = (command: FleetCommand): FleetCommand =>
+export const addLogFlags = <F>(command: FleetCommand<F>) =>
   addJsonFlag(command)
     .flag("-f, --follow", "Follow new lines")
     .value("--since <time>", "Start at this time (2026-01-02T03:04:05Z) or this long ago (42m)")
@@ -50,11 +39,10 @@ export const addLogFlags = (command: FleetCommand): FleetCommand =>
     .flag("--no-resolve", "Show ids instead of names")
     .flag("--no-task-ids", "Omit task ids");
 
-export const verb: Verb<LogFlags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addLogFlags(command.usage("[options] SERVICE|TASK").argument("<service>", "Service or task"))
-      .examples("fleet service logs --follow --tail 20 web");
-  },
+      .examples("fleet service logs --follow --tail 20 web"),
   async run(context, [reference = ""], flags) {
     const source = await findSource(context.client, reference);
     if (!source) throw new FleetError("not-found", `no such task or service: ${reference}`);
@@ -63,7 +51,7 @@ export const verb: Verb<LogFlags> = {
     }
     return await printLog(context, source, flags);
   },
-};
+});
 
 export async function printLog(
   context: VerbContext,

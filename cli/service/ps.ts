@@ -3,17 +3,15 @@ import type { ApiService } from "../../src/client/api_types.ts";
 import { EXIT } from "../exit_codes.ts";
 import { renderRuns } from "../render/runs.ts";
 import { addPsFlags, printTasks } from "../tasks.ts";
-import type { PsFlags } from "../tasks.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { getService } from "./shared.ts";
 
-export const verb: Verb<PsFlags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addPsFlags(command.argument("<service...>", "Names or ids")).examples(
       "fleet service ps web",
       "fleet service ps --filter desired-state=running --no-trunc web",
-    );
-  },
+    ),
   async run(context, references, flags) {
     const services: ApiService[] = [];
     const missing: string[] = [];
@@ -34,4 +32,4 @@ export const verb: Verb<PsFlags> = {
     for (const line of missing) context.warn(line);
     return missing.length > 0 ? EXIT.failed : EXIT.ok;
   },
-};
+});

@@ -1,14 +1,13 @@
 import { confirmOnTerminal } from "../confirm.ts";
 import { segment } from "../../src/client/query.ts";
 import { forEachReference } from "../several.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
-export const verb: Verb<{ readonly yes?: boolean }> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<service...>", "Names or ids")
       .flag("-y, --yes", "Do not ask for confirmation")
-      .examples("fleet service rm web", "fleet service rm --yes web db");
-  },
+      .examples("fleet service rm web", "fleet service rm --yes web db"),
   async run(context, args, { yes }) {
     const question = `Remove ${args.join(", ")} and stop all ${
       args.length === 1 ? "its" : "their"
@@ -20,4 +19,4 @@ export const verb: Verb<{ readonly yes?: boolean }> = {
       (reference) => context.client.remove(`/services/${segment(reference)}`),
     );
   },
-};
+});

@@ -5,16 +5,15 @@ import { EXIT } from "../exit_codes.ts";
 import { errorLine } from "../several.ts";
 import { withReplicas } from "../spec/update_service.ts";
 import { parseUint } from "../spec/values.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { getService, putService } from "./shared.ts";
 import { waitForService } from "./wait.ts";
 
-export const verb: Verb<{ readonly detach?: boolean }> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.usage("[options] SERVICE=REPLICAS...").argument("<service=replicas...>")
       .flag("-d, --detach", "Do not wait for the services to converge")
-      .examples("fleet service scale web=6", "fleet service scale --detach web=3 worker=10");
-  },
+      .examples("fleet service scale web=6", "fleet service scale --detach web=3 worker=10"),
   async run(context, args, flags) {
     const wanted = args.map(parseScale);
     const ids: string[] = [];
@@ -42,7 +41,7 @@ export const verb: Verb<{ readonly detach?: boolean }> = {
     if (!flags.detach) { for (const id of ids) await waitForService(context, id, {}); }
     return failed ? EXIT.failed : EXIT.ok;
   },
-};
+});
 
 /** Parses `web=3`. @throws FleetError invalid */
 function parseScale(text: string): { reference: string; replicas: number } {

@@ -1,12 +1,11 @@
 import { stackDetails, stackPath } from "../../src/features/stacks/client/deployments.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
-export const verb: Verb<Record<string, never>> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<stack>", "Name")
       .addHelpText("after", "\nTasks that have not been replaced yet keep running as they are.")
-      .examples("fleet stack cancel shop");
-  },
+      .examples("fleet stack cancel shop"),
   async run({ client, print }, [stack = ""]) {
     await stackDetails(client, stack);
     await client.post(`${stackPath(stack)}/cancel`);
@@ -14,4 +13,4 @@ export const verb: Verb<Record<string, never>> = {
       `Cancelled. Deploy ${stack} again to continue, or undo it: fleet stack rollback ${stack}`,
     );
   },
-};
+});

@@ -1,7 +1,7 @@
 import type { FleetCommand } from "../fleet_command.ts";
 import { choice } from "../spec/values.ts";
 
-export function addComposeFlags(command: FleetCommand): FleetCommand {
+export function addComposeFlags<F>(command: FleetCommand<F>) {
   return command
     .list(
       "-c, --compose-file <path>",

@@ -1,25 +1,18 @@
 import { configText } from "../../src/core/stack/config_text.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { addComposeFlags } from "./compose_flags.ts";
 import { readCompose } from "../../src/features/stacks/client/read_compose.ts";
-import type { ComposeFlags } from "../../src/features/stacks/client/read_compose.ts";
 import { addJsonFlag } from "../json_flag.ts";
-import type { JsonFlag } from "../json_flag.ts";
 import { printFile } from "./print_file.ts";
 
-interface Flags extends ComposeFlags {
-  readonly skipInterpolation?: boolean;
-}
-
-export const verb: Verb<Flags & JsonFlag> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addComposeFlags(addJsonFlag(command))
       .flag("--skip-interpolation", "Do not replace ${…}")
-      .examples("fleet stack config -c compose.yaml -c production.yaml");
-  },
+      .examples("fleet stack config -c compose.yaml -c production.yaml"),
   async run(context, _args, flags) {
     const interpolated = flags.skipInterpolation !== true;
     const { file } = await readCompose(context, flags, { interpolate: interpolated });
     printFile(context, configText(file, { interpolated }), flags.format);
   },
-};
+});

@@ -18,7 +18,7 @@ import { confirmOnTerminal } from "../confirm.ts";
 import { findTakeover, takeOver } from "../project/takeover.ts";
 import { checkTakeover, takeoverLines, takeoverRequest } from "../project/takeover_plan.ts";
 import { choice } from "../spec/values.ts";
-import type { Verb, VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { warningOnce } from "../warning_once.ts";
 import { addComposeFlags } from "./compose_flags.ts";
 import { followDeployment } from "./follow.ts";
@@ -40,10 +40,11 @@ export interface DeployFlags extends ComposeFlags {
   readonly yes?: boolean;
 }
 
-export const verb: Verb<DeployFlags> = {
-  define(command) {
-    command.usage("[options] [STACK]").argument("[stack]", "Name (default the file's own name)");
-    addComposeFlags(command)
+export const verb = defineVerb({
+  define: (command) =>
+    addComposeFlags(
+      command.usage("[options] [STACK]").argument("[stack]", "Name (default the file's own name)"),
+    )
       .flag("--build", "Build the images of services with build: (default true)")
       .value("--build-on <node>", "Build them on this node's engine")
       .flag("-d, --detach", "Do not wait for the services to converge")
@@ -63,11 +64,10 @@ export const verb: Verb<DeployFlags> = {
         "fleet stack deploy -c compose.yaml -c production.yaml --prune shop",
         "fleet stack deploy --build-on h2 -c compose.yaml shop",
         "fleet stack deploy --dry-run -c compose.yaml shop",
-      );
-  },
+      ),
   run: async (context, [name], flags) =>
     await deployFiles(context, await readByItsRules(context, name, flags), flags),
-};
+});
 
 /** Reads a stack's files by its rules. A mistake in the files is reported even without a cluster. */
 export function readByItsRules(

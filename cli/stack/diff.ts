@@ -1,33 +1,25 @@
-import type { ResolveImage } from "../../src/core/stack/plan.ts";
 import { choice } from "../spec/values.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { deployFiles, readByItsRules } from "./deploy.ts";
 import { addComposeFlags } from "./compose_flags.ts";
-import type { ComposeFlags } from "../../src/features/stacks/client/read_compose.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
-import type { JsonFlag } from "../json_flag.ts";
 import type { ShownPlan } from "../../src/features/stacks/model/request.ts";
 
-interface Flags extends ComposeFlags {
-  readonly prune?: boolean;
-  readonly resolveImage?: ResolveImage;
-}
-
-export const verb: Verb<Flags & JsonFlag> = {
-  define(command) {
-    addJsonFlag(command).usage("[options] [STACK]").argument(
-      "[stack]",
-      "Name (default the file's own name)",
-    );
-    addComposeFlags(command)
+export const verb = defineVerb({
+  define: (command) =>
+    addComposeFlags(
+      addJsonFlag(command).usage("[options] [STACK]").argument(
+        "[stack]",
+        "Name (default the file's own name)",
+      ),
+    )
       .flag("--prune", "Include the removals of deploy --prune")
       .value(
         "--resolve-image <word>",
         "When to ask the registry for image digests: always, changed or never (default always)",
         choice("always", "changed", "never"),
       )
-      .examples("fleet stack diff -c compose.yaml shop");
-  },
+      .examples("fleet stack diff -c compose.yaml shop"),
   async run(given, [name], { format, ...flags }) {
     const context = format === "json" ? { ...given, print: given.warn } : given;
     const show = ({ Networks, Files, Services }: ShownPlan) =>
@@ -40,4 +32,4 @@ export const verb: Verb<Flags & JsonFlag> = {
       format === "json" ? { show } : {},
     );
   },
-};
+});

@@ -1,15 +1,13 @@
 import { messageOf } from "../../src/base/errors.ts";
-import type { Verb, VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { addKeptFlags, deployKept, keptFile } from "./kept_file.ts";
-import type { KeptFlags } from "./kept_file.ts";
 import { managersStack } from "./stack_details.ts";
 
-export const verb: Verb<KeptFlags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addKeptFlags(command.argument("<stack>", "Name"))
       .addHelpText("after", "\nThe editor is $VISUAL, $EDITOR or vi.")
-      .examples("fleet stack edit shop", "fleet stack edit --prune shop");
-  },
+      .examples("fleet stack edit shop", "fleet stack edit --prune shop"),
   async run(context, [stack = ""], flags) {
     const opened = await managersStack(context.client, stack);
     const before = await keptFile(context, stack, "latest");
@@ -22,7 +20,7 @@ export const verb: Verb<KeptFlags> = {
       throw error;
     }
   },
-};
+});
 
 /** Maximum number of saved edits per stack. Once it is reached, the last file is overwritten. */
 const MAX_KEPT = 20;

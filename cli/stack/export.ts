@@ -3,20 +3,18 @@ import { configText } from "../../src/core/stack/config_text.ts";
 import { runningFile } from "../../src/core/stack/running.ts";
 import type { ApiConfig, ApiService } from "../../src/client/api_types.ts";
 import { filtersText } from "../../src/client/query.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
 import { addJsonFlag } from "../json_flag.ts";
-import type { JsonFlag } from "../json_flag.ts";
 import { printFile } from "./print_file.ts";
 import type { ApiClient } from "../../src/client/client.ts";
 import type { ApiNetwork } from "../../src/client/api_types.ts";
 
-export const verb: Verb<JsonFlag> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addJsonFlag(command).argument("<stack>", "Name").examples(
       "fleet stack export shop > shop.yaml",
-    );
-  },
+    ),
   async run(context, [stack = ""], { format }) {
     const { client, warn } = context;
     const query = { filters: filtersText([], stackFilter(stack)) };
@@ -41,7 +39,7 @@ export const verb: Verb<JsonFlag> = {
     }
     printFile(context, configText(file), format);
   },
-};
+});
 
 /** The cluster's `host`, `none` and `bridge` that services use. Lists have only the engine's. */
 async function unlistedNetworks(

@@ -3,7 +3,7 @@ import { segment } from "../../src/client/query.ts";
 import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
 import { ago } from "../render/text.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { keptFile, keptVersions } from "./kept_file.ts";
 import type { DeploymentRecord } from "../../src/features/stacks/model/request.ts";
 import { printable } from "../../src/base/printable.ts";
@@ -22,8 +22,8 @@ const SHAPE: ListShape = {
   id: "Version",
 };
 
-export const verb: Verb<{ readonly format?: string; readonly log?: boolean }> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<stack>", "Name").argument("[version]", "Print this version's file")
       .value("--format <string>", "table, 'table TEMPLATE', json, or a Go template")
       .flag("--log", "Print the result, warnings and build output (default of the newest)")
@@ -31,8 +31,7 @@ export const verb: Verb<{ readonly format?: string; readonly log?: boolean }> = 
         "fleet stack history shop",
         "fleet stack history shop 3 > compose.yaml",
         "fleet stack history --log shop",
-      );
-  },
+      ),
   async run(context, [stack = "", version], flags) {
     const { client, env } = context;
     if (version !== undefined && !/^[1-9]\d{0,8}$/.test(version)) {
@@ -63,7 +62,7 @@ export const verb: Verb<{ readonly format?: string; readonly log?: boolean }> = 
     env.stdout.write(renderList(SHAPE, rows, flags));
     await warnOfDifferences(context, stack);
   },
-};
+});
 
 function recordText(record: DeploymentRecord, nowMs: number): string {
   const { Version, Time, Author, Result = "no result was kept", Reason, Warnings, Output } = record;

@@ -1,7 +1,7 @@
 import { parseDuration } from "../../src/base/duration.ts";
 import { FleetError } from "../../src/base/errors.ts";
 import { confirm } from "../confirm.ts";
-import type { FleetCommand } from "../fleet_command.ts";
+import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { segment } from "../../src/client/query.ts";
 import type { VerbContext } from "../verb.ts";
 import { warningOnce } from "../warning_once.ts";
@@ -9,15 +9,9 @@ import { submit } from "../../src/features/stacks/client/deployments.ts";
 import type { StackDetails, StackVersion } from "../../src/features/stacks/model/request.ts";
 import { followDeployment } from "./follow.ts";
 
-export interface KeptFlags {
-  readonly detach?: boolean;
-  readonly prune?: boolean;
-  readonly quiet?: boolean;
-  readonly timeout?: number;
-  readonly yes?: boolean;
-}
+export type KeptFlags = FlagsOf<typeof addKeptFlags>;
 
-export function addKeptFlags(command: FleetCommand): FleetCommand {
+export function addKeptFlags<F>(command: FleetCommand<F>) {
   return command
     .flag("-d, --detach", "Do not wait for the services to converge")
     .flag("--prune", "Remove services that are no longer in the file")

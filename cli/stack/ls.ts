@@ -3,14 +3,13 @@ import type { ApiService } from "../../src/client/api_types.ts";
 import { filtersText } from "../../src/client/query.ts";
 import { renderList } from "../render/list.ts";
 import { naturalCompare } from "../render/natural_sort.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { warnOfDifferences } from "./differences.ts";
 
-export const verb: Verb<{ readonly format?: string }> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.value("--format <string>", "table, 'table TEMPLATE', json, or a Go template")
-      .examples("fleet stack ls");
-  },
+      .examples("fleet stack ls"),
   async run(context, _args, flags) {
     const { client, env } = context;
     const services = await client.get<ApiService[]>("/services", {
@@ -36,4 +35,4 @@ export const verb: Verb<{ readonly format?: string }> = {
     );
     if (flags.format === undefined) await warnOfDifferences(context);
   },
-};
+});

@@ -13,28 +13,21 @@ import { confirmOnTerminal } from "../confirm.ts";
 import { EXIT } from "../exit_codes.ts";
 import { filtersText, segment } from "../../src/client/query.ts";
 import { errorLine } from "../several.ts";
-import type { Verb, VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
-
-interface Flags {
-  readonly detach?: boolean;
-  readonly timeout?: number;
-  readonly yes?: boolean;
-}
 
 const POLL_MS = 300;
 const DEFAULT_TIMEOUT_NS = 120 * 1e9;
 /** States in which a task has released its resources on the node. */
 const ENDED = ["complete", "shutdown", "failed", "rejected", "orphaned", "remove"];
 
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<stack...>", "Names")
       .flag("-d, --detach", "Do not wait until tasks and networks are gone")
       .value("--timeout <duration>", "Time to wait (default 2m)", parseDuration)
       .flag("-y, --yes", "Do not ask for confirmation")
-      .examples("fleet stack rm shop");
-  },
+      .examples("fleet stack rm shop"),
   async run(context, stacks, flags) {
     const question = `Remove ${
       stacks.join(", ")
@@ -52,7 +45,7 @@ export const verb: Verb<Flags> = {
     }
     return removed.length < stacks.length ? EXIT.failed : EXIT.ok;
   },
-};
+});
 
 async function removeStack(context: VerbContext, stack: string): Promise<boolean> {
   const { client } = context;

@@ -1,20 +1,14 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { parseUint } from "../spec/values.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { addKeptFlags, deployKept, keptFile } from "./kept_file.ts";
-import type { KeptFlags } from "./kept_file.ts";
 import { managersStack } from "./stack_details.ts";
 
-interface Flags extends KeptFlags {
-  readonly to?: number;
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addKeptFlags(command.argument("<stack>", "Name"))
       .value("--to <version>", "Version in fleet stack history (default the one before)", parseUint)
-      .examples("fleet stack rollback shop", "fleet stack rollback --to 3 shop");
-  },
+      .examples("fleet stack rollback shop", "fleet stack rollback --to 3 shop"),
   async run(context, [stack = ""], flags) {
     const details = await managersStack(context.client, stack);
     const version = flags.to ?? details.Versions.find(({ Previous }) => Previous)?.Version;
@@ -24,4 +18,4 @@ export const verb: Verb<Flags> = {
     const text = await keptFile(context, stack, version);
     return await deployKept(context, stack, text, flags, details, version);
   },
-};
+});

@@ -1,15 +1,13 @@
 import type { ApiService } from "../../src/client/api_types.ts";
 import { addListFlags } from "../list_flags.ts";
-import type { ListFlags } from "../list_flags.ts";
 import { filtersText } from "../../src/client/query.ts";
 import { renderServices } from "../render/services.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
 
-export const verb: Verb<ListFlags> = {
-  define(command) {
-    addListFlags(command.argument("<stack>", "Name")).examples("fleet stack services shop");
-  },
+export const verb = defineVerb({
+  define: (command) =>
+    addListFlags(command.argument("<stack>", "Name")).examples("fleet stack services shop"),
   async run({ client, env, warn }, [stack = ""], flags) {
     const services = await client.get<ApiService[]>("/services", {
       query: {
@@ -20,4 +18,4 @@ export const verb: Verb<ListFlags> = {
     if (services.length === 0) return warn(`Nothing found in stack: ${stack}`);
     env.stdout.write(renderServices(services, flags));
   },
-};
+});

@@ -1,19 +1,12 @@
 import { FleetError } from "../../src/base/errors.ts";
 import type { ApiInfo, ApiNode, FleetInfo } from "../../src/client/api_types.ts";
 import { confirm } from "../confirm.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { managerAddress } from "./join_command.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
 
-interface Flags {
-  readonly listenAddr?: string;
-  readonly dataPathAddr?: string;
-  readonly manager?: boolean;
-  readonly yes?: boolean;
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<address>", "This machine's new address, or an interface")
       .value("--listen-addr <address>", "New address to listen on (default unchanged)")
       .value("--data-path-addr <address>", "New address for traffic between containers")
@@ -24,8 +17,7 @@ export const verb: Verb<Flags> = {
         "\nA node follows a new address on the same interface by itself. Use this command for another interface,\n" +
           "or a manager's new public address. Services, secrets and tokens stay, and containers keep running.",
       )
-      .examples("fleet address 192.168.1.20", "fleet address --manager 192.168.1.20");
-  },
+      .examples("fleet address 192.168.1.20", "fleet address --manager 192.168.1.20"),
   async run({ client, env, print }, [address = ""], flags) {
     const { Swarm } = await client.get<ApiInfo>("/info");
     if (!Swarm || Swarm.LocalNodeState === "inactive") {
@@ -70,4 +62,4 @@ export const verb: Verb<Flags> = {
     print(`    fleet address --manager ${shellWord(reached)}\n`);
     print("A node of version 0.1.0 must leave and join again instead.");
   },
-};
+});

@@ -4,12 +4,11 @@ import type { ApiNode, ApiSwarm } from "../../src/client/api_types.ts";
 import { progressDisplay } from "../render/progress_display.ts";
 import { parseNonNegativeDuration } from "../spec/values.ts";
 import { postUpdate } from "../post_update.ts";
-import type { Verb, VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { rotationLines } from "./ca_progress.ts";
 import { addExternalCaFlag, withCaFiles } from "./settings.ts";
 import type { SettingsFlags } from "./settings.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
-import type { JsonFlag } from "../json_flag.ts";
 
 interface Flags extends SettingsFlags {
   readonly rotate?: boolean;
@@ -22,21 +21,25 @@ interface Flags extends SettingsFlags {
 /** Polling interval during a CA rotation, the same as in Docker's client. */
 const POLL_MS = 200;
 
-export const verb: Verb<Flags & JsonFlag> = {
-  define(command) {
-    addJsonFlag(command).flag("--rotate", "Change the root CA")
-      .value("--ca-cert <path>", "PEM file of the new root certificate")
-      .value("--ca-key <path>", "PEM file of its key")
-      .value("--cert-expiry <duration>", "Lifetime of node certificates", parseNonNegativeDuration)
-      .flag("-d, --detach", "Do not wait for the nodes' new certificates")
-      .flag("-q, --quiet", "Wait, but show no progress");
-    addExternalCaFlag(command)
+export const verb = defineVerb({
+  define: (command) =>
+    addExternalCaFlag(
+      addJsonFlag(command).flag("--rotate", "Change the root CA")
+        .value("--ca-cert <path>", "PEM file of the new root certificate")
+        .value("--ca-key <path>", "PEM file of its key")
+        .value(
+          "--cert-expiry <duration>",
+          "Lifetime of node certificates",
+          parseNonNegativeDuration,
+        )
+        .flag("-d, --detach", "Do not wait for the nodes' new certificates")
+        .flag("-q, --quiet", "Wait, but show no progress"),
+    )
       .examples(
         "fleet ca",
         "fleet ca --rotate",
         "fleet ca --rotate --ca-cert ca.pem --ca-key k.pem",
-      );
-  },
+      ),
   async run(context, _args, { format, ...flags }) {
     checkFlags(flags);
     const { client, env } = context;
@@ -53,7 +56,7 @@ export const verb: Verb<Flags & JsonFlag> = {
     const finished = await waitForRotation(context, flags.quiet === true || format === "json");
     if (finished) printRoot(context, await client.get<ApiSwarm>("/swarm"), format);
   },
-};
+});
 
 function checkFlags(flags: Flags): void {
   const { rotate, detach: _detach, quiet: _quiet, ...others } = flags;

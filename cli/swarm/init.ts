@@ -3,28 +3,14 @@ import type { ApiSwarm } from "../../src/client/api_types.ts";
 import { confirm } from "../confirm.ts";
 import { ensureAgent } from "../ensure_agent.ts";
 import { choice, parseUint } from "../spec/values.ts";
-import type { Verb, VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { joinInstructions, managerAddress, unlockInstructions } from "./join_command.ts";
 import { addExternalCaFlag, addSettingsFlags, changedSettings, withCaFiles } from "./settings.ts";
-import type { SettingsFlags } from "./settings.ts";
 import { turnWireguardOn } from "../network/wireguard/turn_on.ts";
 
-interface Flags extends SettingsFlags {
-  readonly advertiseAddr?: string;
-  readonly listenAddr?: string;
-  readonly dataPathAddr?: string;
-  readonly dataPathPort?: number;
-  readonly forceNewCluster?: boolean;
-  readonly wireguard?: boolean;
-  readonly yes?: boolean;
-  readonly availability?: string;
-  readonly defaultAddrPool?: readonly string[];
-  readonly defaultAddrPoolMaskLength?: number;
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
-    command
+export const verb = defineVerb({
+  define: (command) => {
+    const own = command
       .value("--advertise-addr <address>", "Address for other nodes (ip or interface[:port])")
       .value("--listen-addr <address>", "Address to listen on (default the agent's)")
       .value("--data-path-addr <address>", "Address for traffic between containers")
@@ -46,7 +32,7 @@ export const verb: Verb<Flags> = {
         "Prefix length of each new network (default 24)",
         parseUint,
       );
-    addExternalCaFlag(addSettingsFlags(command, true))
+    return addExternalCaFlag(addSettingsFlags(own, true))
       .examples("fleet init", "fleet init --advertise-addr 192.168.10.5");
   },
   async run(context, _args, given) {
@@ -98,7 +84,7 @@ export const verb: Verb<Flags> = {
     }
     if (flags.wireguard) await turnWireguardOn(context);
   },
-};
+});
 
 /** The agent cannot tell the outer address of NAT from a mistyped address. */
 async function noteNat({ client, warn }: VerbContext, address: string): Promise<void> {

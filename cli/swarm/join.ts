@@ -3,19 +3,10 @@ import { fileText } from "../../src/base/text_file.ts";
 import type { ApiInfo } from "../../src/client/api_types.ts";
 import { ensureAgent } from "../ensure_agent.ts";
 import { choice } from "../spec/values.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
-interface Flags {
-  readonly token?: string;
-  readonly tokenFile?: string;
-  readonly advertiseAddr?: string;
-  readonly listenAddr?: string;
-  readonly dataPathAddr?: string;
-  readonly availability?: string;
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.usage("[options] HOST:PORT").argument("<host:port>", "A manager of the cluster")
       .value("--token <string>", "Join token (fleet join-token worker, on a manager)")
       .value("--token-file <path>", "Read the token from a file, or from standard input (-)")
@@ -27,8 +18,7 @@ export const verb: Verb<Flags> = {
         "active, pause or drain (default active)",
         choice("active", "pause", "drain"),
       )
-      .examples("fleet join --token SWMTKN-1-… 192.168.10.5:2377");
-  },
+      .examples("fleet join --token SWMTKN-1-… 192.168.10.5:2377"),
   async run(context, [remote = ""], flags) {
     const { client, env } = context;
     // The token can come from a file or standard input, because command-line arguments are visible
@@ -63,4 +53,4 @@ export const verb: Verb<Flags> = {
     context.print(`This node joined a swarm as a ${role}.`);
     for (const warning of joined?.Warnings ?? []) context.warn(`Warning: ${warning}`);
   },
-};
+});

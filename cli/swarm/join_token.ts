@@ -1,23 +1,16 @@
 import { FleetError } from "../../src/base/errors.ts";
 import type { ApiSwarm } from "../../src/client/api_types.ts";
 import { postUpdate } from "../post_update.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { joinInstructions, managerAddress } from "./join_command.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
-import type { JsonFlag } from "../json_flag.ts";
 
-interface Flags {
-  readonly quiet?: boolean;
-  readonly rotate?: boolean;
-}
-
-export const verb: Verb<Flags & JsonFlag> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addJsonFlag(command).usage("[options] worker|manager").argument("<role>", "worker or manager")
       .flag("-q, --quiet", "Print the token only")
       .flag("--rotate", "Create a new token; the old one becomes invalid at once")
-      .examples("fleet join-token worker", "fleet join-token --quiet manager");
-  },
+      .examples("fleet join-token worker", "fleet join-token --quiet manager"),
   async run({ client, env, print }, [role], { quiet, rotate, format }) {
     if (role !== "worker" && role !== "manager") {
       throw new FleetError("invalid", `the role must be worker or manager, not "${role}"`);
@@ -44,4 +37,4 @@ export const verb: Verb<Flags & JsonFlag> = {
     const { address } = await managerAddress(client);
     env.stdout.write(`${joinInstructions(role, token, address)}\n`);
   },
-};
+});

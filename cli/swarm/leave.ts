@@ -1,13 +1,12 @@
 import { confirmOnTerminal } from "../confirm.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { ownDataLines } from "./own_data.ts";
 
-export const verb: Verb<{ readonly force?: boolean; readonly yes?: boolean }> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.flag("-f, --force", "Leave even if this node is a manager")
       .flag("-y, --yes", "Do not ask for confirmation")
-      .examples("fleet leave", "fleet leave --force");
-  },
+      .examples("fleet leave", "fleet leave --force"),
   async run(context, _args, { force, yes }) {
     const { client, env, print, warn } = context;
     const lines = await ownDataLines(context);
@@ -25,4 +24,4 @@ export const verb: Verb<{ readonly force?: boolean; readonly yes?: boolean }> = 
     print("Node left the swarm.");
     for (const warning of left?.Warnings ?? []) warn(`Warning: ${warning}`);
   },
-};
+});

@@ -1,25 +1,15 @@
 import { FleetError } from "../../src/base/errors.ts";
 import type { ClusterSpec } from "../../src/model/cluster.ts";
-import type { FleetCommand } from "../fleet_command.ts";
+import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { needValue, parseFields } from "../spec/pairs.ts";
 import { parseInteger, parseNonNegativeDuration, parseUint } from "../spec/values.ts";
 
 /** The cluster settings that `init` and `update` take; durations are in nanoseconds. */
-export interface SettingsFlags {
-  readonly taskHistoryLimit?: number;
-  readonly dispatcherHeartbeat?: number;
-  readonly maxSnapshots?: number;
-  readonly snapshotInterval?: number;
-  readonly heartbeatTick?: number;
-  readonly electionTick?: number;
-  readonly certExpiry?: number;
-  readonly externalCa?: readonly ExternalCA[];
-  readonly autolock?: boolean;
-}
+export type SettingsFlags = FlagsOf<typeof addSettingsFlags> & FlagsOf<typeof addExternalCaFlag>;
 
 type ExternalCA = NonNullable<NonNullable<ClusterSpec["CAConfig"]>["ExternalCAs"]>[number];
 
-export function addSettingsFlags(command: FleetCommand, defaults: boolean): FleetCommand {
+export function addSettingsFlags<F>(command: FleetCommand<F>, defaults: boolean) {
   const or = (text: string) => defaults ? ` (default ${text})` : "";
   return command
     .flag("--autolock", "Require an unlock key after a manager restarts")
@@ -40,7 +30,7 @@ export function addSettingsFlags(command: FleetCommand, defaults: boolean): Flee
     );
 }
 
-export function addExternalCaFlag(command: FleetCommand): FleetCommand {
+export function addExternalCaFlag<F>(command: FleetCommand<F>) {
   return command.list(
     "--external-ca <spec>",
     "Signing endpoint (protocol=cfssl,url=https://…[,cacert=FILE])",

@@ -1,11 +1,9 @@
 import { FleetError } from "../../src/base/errors.ts";
 import type { ApiInfo } from "../../src/client/api_types.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
-export const verb: Verb = {
-  define(command) {
-    command.examples("fleet unlock", "cat key | fleet unlock");
-  },
+export const verb = defineVerb({
+  define: (command) => command.examples("fleet unlock", "cat key | fleet unlock"),
   async run({ client, env }) {
     const state = (await client.get<ApiInfo>("/info")).Swarm?.LocalNodeState;
     if (state === "inactive") {
@@ -19,4 +17,4 @@ export const verb: Verb = {
     if (!key?.trim()) throw new FleetError("invalid", "the unlock key is empty");
     await client.post("/swarm/unlock", { body: { UnlockKey: key.trim() } });
   },
-};
+});

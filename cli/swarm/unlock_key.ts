@@ -1,24 +1,17 @@
 import { FleetError } from "../../src/base/errors.ts";
 import type { ApiSwarm } from "../../src/client/api_types.ts";
 import { postUpdate } from "../post_update.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { unlockInstructions } from "./join_command.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
-import type { JsonFlag } from "../json_flag.ts";
 
-interface Flags {
-  readonly quiet?: boolean;
-  readonly rotate?: boolean;
-}
-
-export const verb: Verb<Flags & JsonFlag> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addJsonFlag(command).flag("-q, --quiet", "Print the key only").flag(
       "--rotate",
       "Create a new key",
     )
-      .examples("fleet unlock-key --quiet");
-  },
+      .examples("fleet unlock-key --quiet"),
   async run({ client, env, print }, _args, { quiet, rotate, format }) {
     if (rotate) {
       const swarm = await client.get<ApiSwarm>("/swarm");
@@ -40,4 +33,4 @@ export const verb: Verb<Flags & JsonFlag> = {
     if (quiet) print(UnlockKey);
     else env.stdout.write(unlockInstructions(UnlockKey));
   },
-};
+});

@@ -1,16 +1,14 @@
 import { FleetError } from "../../src/base/errors.ts";
 import type { ApiSwarm } from "../../src/client/api_types.ts";
 import { postUpdate } from "../post_update.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { unlockInstructions } from "./join_command.ts";
 import { addExternalCaFlag, addSettingsFlags, changedSettings, withCaFiles } from "./settings.ts";
-import type { SettingsFlags } from "./settings.ts";
 
-export const verb: Verb<SettingsFlags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addExternalCaFlag(addSettingsFlags(command, false))
-      .examples("fleet update --task-history-limit 2", "fleet update --autolock=false");
-  },
+      .examples("fleet update --task-history-limit 2", "fleet update --autolock=false"),
   async run(context, _args, flags) {
     const { client, env } = context;
     if (Object.keys(flags).length === 0) {
@@ -27,4 +25,4 @@ export const verb: Verb<SettingsFlags> = {
     const { UnlockKey } = await client.get<{ UnlockKey: string }>("/swarm/unlockkey");
     env.stdout.write(`${unlockInstructions(UnlockKey)}`);
   },
-};
+});

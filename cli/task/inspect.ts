@@ -1,15 +1,13 @@
 import type { ApiTask } from "../../src/client/api_types.ts";
 import { addInspectFlags } from "../list_flags.ts";
-import type { InspectFlags } from "../list_flags.ts";
 import { segment } from "../../src/client/query.ts";
 import { inspectEach } from "../several.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
-export const verb: Verb<InspectFlags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addInspectFlags(command.argument("<task...>", "Ids"), false)
-      .examples("fleet task inspect --format '{{.Status.Err}}' h3k9x2");
-  },
+      .examples("fleet task inspect --format '{{.Status.Err}}' h3k9x2"),
   run(context, args, flags) {
     return inspectEach<ApiTask>(
       context,
@@ -18,4 +16,4 @@ export const verb: Verb<InspectFlags> = {
       (reference) => context.client.get(`/tasks/${segment(reference)}`),
     );
   },
-};
+});

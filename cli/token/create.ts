@@ -1,21 +1,13 @@
 import { toRecord } from "../spec/pairs.ts";
 import { choice, parseNonNegativeDuration, parseUint } from "../spec/values.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { joinCommand, managerAddress } from "../swarm/join_command.ts";
-
-interface Flags {
-  readonly role?: "worker" | "manager";
-  readonly ttl?: number;
-  readonly uses?: number;
-  readonly nodeLabel?: readonly string[];
-  readonly quiet?: boolean;
-}
 
 /** One day, which is enough to set up a machine. */
 const DEFAULT_TTL_NS = 24 * 3_600e9;
 
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command
       .value("--role <word>", "worker or manager (default worker)", choice("worker", "manager"))
       .value(
@@ -31,8 +23,7 @@ export const verb: Verb<Flags> = {
         "fleet token create",
         "fleet token create --role manager --ttl 10m",
         "fleet token create --uses 5 --node-label zone=b",
-      );
-  },
+      ),
   async run({ client, env, print }, _args, flags) {
     const { role = "worker", ttl = DEFAULT_TTL_NS, uses = 1, nodeLabel } = flags;
     const { ID, Token } = await client.post<{ ID: string; Token: string }>("/fleet/tokens/create", {
@@ -45,4 +36,4 @@ export const verb: Verb<Flags> = {
         `    ${joinCommand(Token, address)}\n\n`,
     );
   },
-};
+});

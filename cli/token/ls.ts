@@ -1,12 +1,11 @@
 import type { IssuedToken } from "../../src/model/cluster.ts";
 import { humanDuration } from "../../src/base/duration.ts";
 import { addListFlags } from "../list_flags.ts";
-import type { ListFlags } from "../list_flags.ts";
 import { filtersText } from "../../src/client/query.ts";
 import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
 import { ago, labelsText, shortId } from "../render/text.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
 const SHAPE: ListShape = {
   headers: {
@@ -20,13 +19,12 @@ const SHAPE: ListShape = {
   columns: ["ID", "Role", "Uses", "Expires", "Labels", "CreatedAt"],
 };
 
-export const verb: Verb<ListFlags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addListFlags(command).addHelpText("after", "\nFilters: id, role, node.label.").examples(
       "fleet token ls",
       "fleet token ls -q --filter role=manager",
-    );
-  },
+    ),
   async run({ client, env }, _args, flags) {
     const query = { filters: filtersText(flags.filter) };
     const tokens = await client.get<Omit<IssuedToken, "Secret">[]>("/fleet/tokens", { query });
@@ -41,7 +39,7 @@ export const verb: Verb<ListFlags> = {
     }));
     env.stdout.write(renderList(SHAPE, rows, flags));
   },
-};
+});
 
 function expiry(time: string | undefined, now: number): string {
   if (time === undefined) return "never";

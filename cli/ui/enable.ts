@@ -4,21 +4,15 @@ import type { DashboardStatus } from "../../src/model/dashboard.ts";
 import { ApiError } from "../../src/client/client.ts";
 import { NotConvergedError } from "../exit_codes.ts";
 import { parseUint } from "../spec/values.ts";
-import type { Verb, VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { printLink } from "./link.ts";
 import { statusText } from "./status.ts";
-
-interface Flags {
-  readonly domain?: string;
-  readonly port?: number;
-  readonly quiet?: boolean;
-}
 
 const WAIT_MS = 10_000;
 const LOOK_MS = 250;
 
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command
       .value("--domain <name>", 'Also serve it under this name, on port 443 ("" removes it)')
       .value(
@@ -27,8 +21,7 @@ export const verb: Verb<Flags> = {
         parseUint,
       )
       .flag("-q, --quiet", "Print the login link only")
-      .examples("fleet ui enable", "fleet ui enable --domain fleet.example.com");
-  },
+      .examples("fleet ui enable", "fleet ui enable --domain fleet.example.com"),
   async run(context, _args, { domain, port, quiet = false }) {
     const { client, print, warn } = context;
     await client.post("/fleet/ui", { body: { Port: port, Domain: domain } }).catch((error) => {
@@ -66,7 +59,7 @@ export const verb: Verb<Flags> = {
       );
     }
   },
-};
+});
 
 /** Waits until every manager and the domain serve the dashboard, or for {@link WAIT_MS}. */
 async function settled({ client, env }: VerbContext): Promise<DashboardStatus> {

@@ -1,4 +1,4 @@
-import type { Verb, VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
 import type { JsonFlag } from "../json_flag.ts";
 
@@ -7,15 +7,14 @@ interface Flags {
   readonly quiet?: boolean;
 }
 
-export const verb: Verb<Flags & JsonFlag> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addJsonFlag(command)
       .flag("--read-only", "Create a link without permission for changes")
       .flag("-q, --quiet", "Print the link only")
-      .examples("fleet ui enable", "fleet ui", "fleet ui --read-only");
-  },
+      .examples("fleet ui enable", "fleet ui", "fleet ui --read-only"),
   run: (context, _args, flags) => printLink(context, flags),
-};
+});
 
 export async function printLink(
   { client, print }: VerbContext,

@@ -1,18 +1,15 @@
 import type { DashboardStatus } from "../../src/model/dashboard.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
-import type { JsonFlag } from "../json_flag.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
-export const verb: Verb<JsonFlag> = {
-  define(command) {
-    addJsonFlag(command).examples("fleet ui status");
-  },
+export const verb = defineVerb({
+  define: (command) => addJsonFlag(command).examples("fleet ui status"),
   async run(context, _args, { format }) {
     const status = await context.client.get<DashboardStatus>("/fleet/ui");
     if (format === "json") return printJson(context, status);
     context.print(statusText(status));
   },
-};
+});
 
 export function statusText({ Enabled, Domain, DomainProblem, Managers }: DashboardStatus): string {
   const lines = [

@@ -6,59 +6,50 @@ import { ApiError, ConnectError } from "../../src/client/client.ts";
 import type { Query } from "../../src/client/client.ts";
 import { confirm } from "../confirm.ts";
 import type { CliEnvironment } from "../environment.ts";
+import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { settledNodes } from "../node/settled.ts";
 import { EXIT, NotConvergedError } from "../exit_codes.ts";
 import { parseNonNegativeDuration } from "../spec/values.ts";
-import type { Verb, VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { askNode, upgradeOrder } from "./nodes.ts";
 import { hostname } from "../../src/client/nodes.ts";
 import type { About, Ask } from "./nodes.ts";
 import { upgraded } from "./wait.ts";
 
-interface Flags {
-  readonly all?: boolean;
-  readonly version?: string;
-  readonly channel?: string;
-  readonly from?: string;
-  readonly dryRun?: boolean;
-  readonly force?: boolean;
-  readonly unsigned?: boolean;
-  readonly allowDowngrade?: boolean;
-  readonly timeout?: number;
-  readonly yes?: boolean;
-}
+type Flags = FlagsOf<typeof define>;
 
 const DEFAULT_TIMEOUT_MS = 180_000;
 const POLL_MS = 500;
 const WHEN_BACK = "run this again when all nodes are back, or remove the lost ones (fleet node rm)";
 
-export const verb: Verb<Flags> = {
-  define(command) {
-    command
-      .flag("--all", "Upgrade all nodes one by one: workers first, leader last")
-      .value("--version <version>", "Version to install (default the channel's newest)")
-      .value("--channel <name>", "stable (default), or another channel of the release server")
-      .value("--from <file|url>", "An executable or a release server (default FLEET_RELEASES)")
-      .flag("--dry-run", "Only show what would be done")
-      .flag("--force", "Allow a version more than one minor version apart")
-      .flag("--allow-downgrade", "Allow an older version")
-      .flag("--unsigned", "Allow a release without a signature")
-      .value("--timeout <duration>", "Time for each node (default 3m)", parseNonNegativeDuration)
-      .flag("-y, --yes", "Do not ask for confirmation")
-      .addHelpText(
-        "after",
-        "\nEach node downloads the release, checks that the release key (/etc/fleet/release.pem) signed it for\n" +
-          "that version and platform, and restarts its agent. Containers keep running. For a single executable,\n" +
-          "put RELEASE and RELEASE.sig in the same folder. If a new version has not reached the managers after\n" +
-          "three starts, the node returns to the old version, and --all stops.\n" +
-          "--all has exit code 3 unless every node runs the new version at the end.",
-      )
-      .examples(
-        "fleet upgrade --all --dry-run",
-        "fleet upgrade --all",
-        "fleet upgrade --from /root/fleet-linux-x86_64",
-      );
-  },
+const define = (command: FleetCommand) =>
+  command
+    .flag("--all", "Upgrade all nodes one by one: workers first, leader last")
+    .value("--version <version>", "Version to install (default the channel's newest)")
+    .value("--channel <name>", "stable (default), or another channel of the release server")
+    .value("--from <file|url>", "An executable or a release server (default FLEET_RELEASES)")
+    .flag("--dry-run", "Only show what would be done")
+    .flag("--force", "Allow a version more than one minor version apart")
+    .flag("--allow-downgrade", "Allow an older version")
+    .flag("--unsigned", "Allow a release without a signature")
+    .value("--timeout <duration>", "Time for each node (default 3m)", parseNonNegativeDuration)
+    .flag("-y, --yes", "Do not ask for confirmation")
+    .addHelpText(
+      "after",
+      "\nEach node downloads the release, checks that the release key (/etc/fleet/release.pem) signed it for\n" +
+        "that version and platform, and restarts its agent. Containers keep running. For a single executable,\n" +
+        "put RELEASE and RELEASE.sig in the same folder. If a new version has not reached the managers after\n" +
+        "three starts, the node returns to the old version, and --all stops.\n" +
+        "--all has exit code 3 unless every node runs the new version at the end.",
+    )
+    .examples(
+      "fleet upgrade --all --dry-run",
+      "fleet upgrade --all",
+      "fleet upgrade --from /root/fleet-linux-x86_64",
+    );
+
+export const verb = defineVerb({
+  define,
   async run(context, _args, flags) {
     const query = {
       source: flags.from && absoluteSource(context.env, flags.from),
@@ -72,7 +63,7 @@ export const verb: Verb<Flags> = {
       ? upgradeAll(context, flags, query)
       : upgradeHere(context, flags, query));
   },
-};
+});
 
 /**
  * Makes a path absolute, because the file is read by the agent, which has a different working

@@ -1,14 +1,8 @@
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { addRightsFlags, rightsIn, secretIn } from "./shared.ts";
-import type { RightsFlags } from "./shared.ts";
 
-interface Flags extends RightsFlags {
-  readonly passwordFile?: string;
-  readonly quiet?: boolean;
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addRightsFlags(command.argument("<person>", "Name, such as ann"), " (default viewer)")
       .value("--password-file <path>", "File with the password, or - (default a new one)")
       .flag("-q, --quiet", "Print the password only")
@@ -20,8 +14,7 @@ export const verb: Verb<Flags> = {
         "fleet user add ann",
         "fleet user add --role deployer --stack 'shop-*' --stack blog bob",
         "fleet user add --role administrator --sign-on eve@example.com eve",
-      );
-  },
+      ),
   async run(context, [name = ""], flags) {
     const { client, print } = context;
     const given = await secretIn(context, "--password-file", flags.passwordFile) ??
@@ -37,4 +30,4 @@ export const verb: Verb<Flags> = {
     print(name);
     if (Password !== undefined) print(`Password: ${Password}`);
   },
-};
+});

@@ -1,10 +1,9 @@
 import type { ShownUser } from "../../src/features/accounts/model/user.ts";
 import { addFormatFlags } from "../list_flags.ts";
-import type { ListFlags } from "../list_flags.ts";
 import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
 import { ago } from "../render/text.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
 const SHAPE: ListShape = {
   headers: {
@@ -20,10 +19,9 @@ const SHAPE: ListShape = {
   id: "Name",
 };
 
-export const verb: Verb<ListFlags> = {
-  define(command) {
-    addFormatFlags(command).examples("fleet user ls", "fleet user ls --format json");
-  },
+export const verb = defineVerb({
+  define: (command) =>
+    addFormatFlags(command).examples("fleet user ls", "fleet user ls --format json"),
   async run({ client, env }, _args, flags) {
     const users = await client.get<ShownUser[]>("/fleet/users");
     const rows = users.map((user) => ({
@@ -37,7 +35,7 @@ export const verb: Verb<ListFlags> = {
     }));
     env.stdout.write(renderList(SHAPE, rows, flags));
   },
-};
+});
 
 function loginOf({ Disabled, HasPassword, Factor, SignOn }: ShownUser): string {
   if (Disabled) return "disabled";

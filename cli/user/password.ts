@@ -1,17 +1,12 @@
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { secretIn, userPath } from "./shared.ts";
 
-interface Flags {
-  readonly passwordFile?: string;
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<person>", "Name")
       .value("--password-file <path>", "File with the password, or - (default a new one)")
       .addHelpText("after", "\nThe person's sessions end. A new password is shown only once.")
-      .examples("fleet user password ann", "fleet user password --password-file secret.txt ann");
-  },
+      .examples("fleet user password ann", "fleet user password --password-file secret.txt ann"),
   async run(context, [name = ""], { passwordFile }) {
     const given = await secretIn(context, "--password-file", passwordFile);
     const { Password } = await context.client.post<{ Password?: string }>(
@@ -20,4 +15,4 @@ export const verb: Verb<Flags> = {
     );
     context.print(Password ?? name);
   },
-};
+});

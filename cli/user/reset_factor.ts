@@ -1,14 +1,13 @@
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { userPath } from "./shared.ts";
 
-export const verb: Verb = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<person>", "Name")
       .addHelpText("after", "\nThe person's sessions end, and the password alone logs in again.")
-      .examples("fleet user reset-factor ann");
-  },
+      .examples("fleet user reset-factor ann"),
   async run({ client, print }, [name = ""]) {
     await client.remove(`${userPath(name)}/factor`);
     print(name);
   },
-};
+});

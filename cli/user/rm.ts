@@ -1,17 +1,16 @@
 import { forEachReference } from "../several.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { userPath } from "./shared.ts";
 
-export const verb: Verb = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<person...>", "Names")
       .addHelpText(
         "after",
         "\nTheir sessions and tokens end at once. A client certificate with such a name then has all rights:\n" +
           "if there is one, use fleet user set --disabled instead.",
       )
-      .examples("fleet user rm bob");
-  },
+      .examples("fleet user rm bob"),
   run: (context, names) =>
     forEachReference(context, names, (name) => context.client.remove(userPath(name))),
-};
+});

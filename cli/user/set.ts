@@ -1,14 +1,9 @@
 import { FleetError } from "../../src/base/errors.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { addRightsFlags, rightsIn, userPath } from "./shared.ts";
-import type { RightsFlags } from "./shared.ts";
 
-interface Flags extends RightsFlags {
-  readonly disabled?: boolean;
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addRightsFlags(command.argument("<person>", "Name"), "")
       .flag("--disabled", "Refuse logins, tokens and certificates; --disabled=false allows them")
       .addHelpText("after", "\nThe person's sessions end. --stack replaces all patterns.")
@@ -16,8 +11,7 @@ export const verb: Verb<Flags> = {
         "fleet user set --role maintainer ann",
         "fleet user set --role deployer --stack 'shop-*' bob",
         "fleet user set --disabled eve",
-      );
-  },
+      ),
   async run({ client, print }, [name = ""], flags) {
     if (Object.keys(flags).length === 0) {
       throw new FleetError("invalid", "nothing to set: name at least one setting");
@@ -28,4 +22,4 @@ export const verb: Verb<Flags> = {
     });
     print(name);
   },
-};
+});

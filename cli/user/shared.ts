@@ -3,20 +3,16 @@ import { ROLES } from "../../src/model/roles.ts";
 import type { Role } from "../../src/model/roles.ts";
 import type { ShownUser } from "../../src/features/accounts/model/user.ts";
 import { segment } from "../../src/client/query.ts";
-import type { FleetCommand } from "../fleet_command.ts";
+import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { choice } from "../spec/values.ts";
 import type { VerbContext } from "../verb.ts";
 
 export const userPath = (name: string): string => `/fleet/users/${segment(name)}`;
 
 /** The flags of `user add` and `user set` that define an account's permissions. */
-export interface RightsFlags {
-  readonly role?: Role;
-  readonly signOn?: string;
-  readonly stack?: readonly string[];
-}
+export type RightsFlags = FlagsOf<typeof addRightsFlags>;
 
-export function addRightsFlags(command: FleetCommand, preset: string): FleetCommand {
+export function addRightsFlags<F>(command: FleetCommand<F>, preset: string) {
   return command
     .value(
       "--role <word>",

@@ -2,14 +2,8 @@ import { nodeReference } from "../../src/client/nodes.ts";
 import { segment } from "../../src/client/query.ts";
 import { bytesText } from "../render/text.ts";
 import { errorLine, forEachReference } from "../several.ts";
-import type { Verb, VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { followJob } from "./follow_job.ts";
-
-interface Flags {
-  readonly node?: string;
-  readonly detach?: boolean;
-  readonly cancel?: boolean;
-}
 
 interface Started {
   readonly ID: string;
@@ -17,8 +11,8 @@ interface Started {
   readonly Names?: readonly string[];
 }
 
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<volume...>", "Names of volumes, or paths of folders")
       .value("--node <node>", "The node with the data, if several nodes have data")
       .flag("-d, --detach", "Return at once; the backups continue")
@@ -30,8 +24,7 @@ export const verb: Verb<Flags> = {
           "read, for a few seconds. Labels of a service can name commands that run before and after, or have its tasks\n" +
           "stopped instead. fleet volume update --backup sets a schedule.",
       )
-      .examples("fleet volume backup db_data", "fleet volume backup --cancel db_data");
-  },
+      .examples("fleet volume backup db_data", "fleet volume backup --cancel db_data"),
   async run(context, args, { node, detach, cancel }) {
     const { client, print, warn } = context;
     const path = (name: string) => `/fleet/volumes/${segment(name)}`;
@@ -60,7 +53,7 @@ export const verb: Verb<Flags> = {
     }
     return failures > 0 ? 1 : 0;
   },
-};
+});
 
 /** Prints a line for each snapshot of a backup. An old node makes a snapshot of each volume. */
 async function report(context: VerbContext, id: string, names: readonly string[]): Promise<void> {

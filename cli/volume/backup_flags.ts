@@ -1,24 +1,13 @@
 import { formatDuration, NS_PER_MS } from "../../src/base/duration.ts";
 import { FleetError } from "../../src/base/errors.ts";
-import type { FleetCommand } from "../fleet_command.ts";
+import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { parseNonNegativeDuration, parseUint } from "../spec/values.ts";
 
-export interface BackupFlags {
-  readonly backup?: string;
-  readonly backupEvery?: number;
-  readonly backupExecLabel?: string;
-  readonly timeZone?: string;
-  readonly keepLast?: number;
-  readonly keepHourly?: number;
-  readonly keepDaily?: number;
-  readonly keepWeekly?: number;
-  readonly keepMonthly?: number;
-  readonly keepYearly?: number;
-}
+export type BackupFlags = FlagsOf<typeof addBackupFlags>;
 
 const MIN_EVERY_MS = 5 * 60_000;
 
-export function addBackupFlags(command: FleetCommand): FleetCommand {
+export function addBackupFlags<F>(command: FleetCommand<F>) {
   return command
     .value("--backup <cron>", 'Back up at these times ("0 3 * * *", @daily; "" for never)')
     .value("--backup-every <duration>", "Back up regularly instead", parseNonNegativeDuration)

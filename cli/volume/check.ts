@@ -2,25 +2,19 @@ import type { Snapshot } from "../../src/features/volumes/model/snapshot.ts";
 import { segment } from "../../src/client/query.ts";
 import { bytesText, timeText } from "../render/text.ts";
 import { errorLine } from "../several.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { followJob } from "./follow_job.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
-import type { JsonFlag } from "../json_flag.ts";
 
-interface Flags {
-  readonly snapshot?: string;
-}
-
-export const verb: Verb<Flags & JsonFlag> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addJsonFlag(command).argument("<volume...>", "Names of volumes")
       .value("--snapshot <id>", "One of fleet volume snapshots (default the newest)")
       .addHelpText(
         "after",
         "\nReads every file of the backup from the repository and compares it with its checksums. Nothing is restored.",
       )
-      .examples("fleet volume check db_data");
-  },
+      .examples("fleet volume check db_data"),
   async run(context, args, { snapshot, format }) {
     const { client, print, warn } = context;
     const body = snapshot === undefined ? {} : { Snapshot: snapshot };
@@ -48,4 +42,4 @@ export const verb: Verb<Flags & JsonFlag> = {
     }
     return failures > 0 ? 1 : 0;
   },
-};
+});

@@ -1,14 +1,12 @@
 import { addInspectFlags } from "../list_flags.ts";
-import type { InspectFlags } from "../list_flags.ts";
 import { segment } from "../../src/client/query.ts";
 import { inspectEach } from "../several.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
-export const verb: Verb<InspectFlags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addInspectFlags(command.argument("<volume...>", "Names of volumes"), false)
-      .examples("fleet volume inspect db_data");
-  },
+      .examples("fleet volume inspect db_data"),
   run(context, args, flags) {
     return inspectEach<object>(
       context,
@@ -17,4 +15,4 @@ export const verb: Verb<InspectFlags> = {
       (reference) => context.client.get(`/fleet/volumes/${segment(reference)}`),
     );
   },
-};
+});

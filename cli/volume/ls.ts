@@ -1,10 +1,9 @@
 import type { AsideVolume, ListedVolume } from "../../src/features/volumes/model/volume_list.ts";
 import { addFormatFlags } from "../list_flags.ts";
-import type { ListFlags } from "../list_flags.ts";
 import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
 import { ago, bytesText } from "../render/text.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
 interface Answer {
   readonly Volumes: readonly ListedVolume[];
@@ -26,16 +25,15 @@ const SHAPE: ListShape = {
   columns: ["Name", "Node", "Size", "Tasks", "Copies", "Backup", "Note"],
 };
 
-export const verb: Verb<ListFlags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addFormatFlags(command)
       .addHelpText(
         "after",
         "\nShows the volumes and folders whose data is on one node. Data that was set aside, and the previous copy,\n" +
           "are listed as VOLUME@TIME; fleet volume restore puts such data back, and fleet volume prune removes it.",
       )
-      .examples("fleet volume ls", "fleet volume ls --format '{{.Name}} {{.Node}} {{.Size}}'");
-  },
+      .examples("fleet volume ls", "fleet volume ls --format '{{.Name}} {{.Node}} {{.Size}}'"),
   async run({ client, env, warn }, _args, flags) {
     const { Volumes, Aside, Problems } = await client.get<Answer>("/fleet/volumes");
     const now = env.now();
@@ -62,7 +60,7 @@ export const verb: Verb<ListFlags> = {
     env.stdout.write(renderList(SHAPE, [...rows, ...old], flags));
     for (const problem of Problems) warn(problem);
   },
-};
+});
 
 function asideNote({ Kind, Until, NeededBy, LastBecause }: AsideVolume): string {
   if (Kind === "previous") return "the previous copy";

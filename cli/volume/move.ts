@@ -3,14 +3,8 @@ import { shellWord } from "../../src/base/shell_words.ts";
 import { dataTitle } from "../../src/model/task_data.ts";
 import { segment } from "../../src/client/query.ts";
 import { nodeReference } from "../../src/client/nodes.ts";
-import type { Verb, VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { followMove } from "./follow_move.ts";
-
-interface Flags {
-  readonly from?: string;
-  readonly detach?: boolean;
-  readonly cancel?: boolean;
-}
 
 interface Begun {
   readonly ID: string;
@@ -21,8 +15,8 @@ interface Begun {
 
 const DAY_MS = 24 * 60 * 60_000;
 
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<volume>", "Name of the volume, or path of the folder").argument(
       "[node]",
       "Where the data goes",
@@ -40,8 +34,7 @@ export const verb: Verb<Flags> = {
         "fleet volume move db_data h2",
         "fleet volume move --from h1 db_data h2",
         "fleet volume move --cancel db_data",
-      );
-  },
+      ),
   async run(context, [name = "", node], { from, detach, cancel }) {
     const path = `/fleet/volumes/${segment(name)}`;
     if (cancel) {
@@ -52,7 +45,7 @@ export const verb: Verb<Flags> = {
     if (node === undefined) throw new FleetError("invalid", `name the node that ${name} goes to`);
     await moveTo(context, { name, to: node, from, detach });
   },
-};
+});
 
 /** Moves a volume, and waits for the move to finish unless `detach` is set. @throws FleetError */
 export async function moveTo(

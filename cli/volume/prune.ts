@@ -4,11 +4,7 @@ import type { AsideVolume } from "../../src/features/volumes/model/volume_list.t
 import { shellWord } from "../../src/base/shell_words.ts";
 import { confirmOnTerminal } from "../confirm.ts";
 import { bytesText } from "../render/text.ts";
-import type { Verb } from "../verb.ts";
-
-interface Flags {
-  readonly yes?: boolean;
-}
+import { defineVerb } from "../verb.ts";
 
 interface Pruned {
   /** Older managers leave it out. */
@@ -20,8 +16,8 @@ const title = ({ ID, Node, Bytes }: AsideVolume) => `${ID} on ${Node} (${bytesTe
 
 const isCalled = ({ ID }: AsideVolume, name: string) => name === ID || name === nameOfAside(ID);
 
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("[name...]", "Volumes, folders, or entries such as NAME@TIME (default: all)")
       .flag("-y, --yes", "Do not ask")
       .addHelpText(
@@ -30,8 +26,7 @@ export const verb: Verb<Flags> = {
           "node. This command removes it there. Volumes stay: fleet volume rm removes them. A previous copy, and\n" +
           "data that may be the only copy, are removed only if you name their NAME@TIME.",
       )
-      .examples("fleet volume prune", "fleet volume prune db_data");
-  },
+      .examples("fleet volume prune", "fleet volume prune db_data"),
   async run({ client, env, print, warn }, names, { yes }) {
     const listed = await client.get<Pruned & { Aside: AsideVolume[] }>("/fleet/volumes");
     for (const problem of listed.Problems) warn(problem);
@@ -60,7 +55,7 @@ export const verb: Verb<Flags> = {
     for (const problem of Problems) warn(problem);
     if (left.length + Problems.length + listed.Problems.length > 0) return 1;
   },
-};
+});
 
 /**
  * Returns the entries to delete, and says why others stay.

@@ -1,15 +1,8 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { firstLine } from "../first_line.ts";
 import { toRecord } from "../spec/pairs.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
-import type { JsonFlag } from "../json_flag.ts";
-
-interface Flags {
-  readonly passwordFile?: string;
-  readonly env?: readonly string[];
-  readonly remove?: boolean;
-}
 
 interface Repository {
   readonly URL?: string;
@@ -22,8 +15,8 @@ interface Answer {
   readonly Problems: readonly string[];
 }
 
-export const verb: Verb<Flags & JsonFlag> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addJsonFlag(command).argument(
       "[url]",
       "A folder, sftp:USER@HOST:/FOLDER, s3:https://HOST/BUCKET, rest:…",
@@ -44,8 +37,7 @@ export const verb: Verb<Flags & JsonFlag> = {
         "fleet volume repository /mnt/nas/backup",
         "fleet volume repository --password-file /root/restic.pass sftp:backup@nas:/srv/fleet",
         "fleet volume repository -e AWS_ACCESS_KEY_ID -e AWS_SECRET_ACCESS_KEY s3:https://s3.example.com/backup",
-      );
-  },
+      ),
   async run(
     { client, env, print, warn },
     [url],
@@ -83,4 +75,4 @@ export const verb: Verb<Flags & JsonFlag> = {
     }
     for (const problem of Problems) warn(`warning: ${problem}`);
   },
-};
+});

@@ -1,9 +1,9 @@
 import { segment } from "../../src/client/query.ts";
 import { forEachReference } from "../several.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
-export const verb: Verb = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<volume...>", "Names of volumes")
       .addHelpText(
         "after",
@@ -11,8 +11,7 @@ export const verb: Verb = {
           "removed: fleet volume move --from NODE brings it back when the node returns. For data that is in use, only\n" +
           "the notes about it are dropped. A folder is named by its path.",
       )
-      .examples("fleet volume reset db_data");
-  },
+      .examples("fleet volume reset db_data"),
   run(context, args) {
     return forEachReference(
       context,
@@ -20,4 +19,4 @@ export const verb: Verb = {
       (name) => context.client.post(`/fleet/volumes/${segment(name)}/reset`),
     );
   },
-};
+});

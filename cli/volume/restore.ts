@@ -6,17 +6,10 @@ import { nodeReference } from "../../src/client/nodes.ts";
 import { segment } from "../../src/client/query.ts";
 import { bytesText, timeText } from "../render/text.ts";
 import { errorLine } from "../several.ts";
-import type { Verb, VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { followJob } from "./follow_job.ts";
 
 const MAX_NAMED_SLOTS = 4;
-
-interface Flags {
-  readonly all?: boolean;
-  readonly snapshot?: string;
-  readonly node?: string;
-  readonly yes?: boolean;
-}
 
 interface Started {
   readonly ID: string;
@@ -33,8 +26,8 @@ interface Plan {
   readonly Problems: readonly string[];
 }
 
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument(
       "[volume...]",
       "Names of volumes, paths of folders, or NAME@TIME of set-aside data",
@@ -57,8 +50,7 @@ export const verb: Verb<Flags> = {
         "fleet volume restore --snapshot 4f2a91c0 --node h2 db_data",
         "fleet volume restore db_data@2026-11-20T09:30:00.000Z",
         "fleet volume restore --all",
-      );
-  },
+      ),
   async run(context, args, { all, snapshot, node, yes }) {
     const { client, env, warn } = context;
     if (all ? args.length > 0 || snapshot !== undefined : args.length === 0) {
@@ -86,7 +78,7 @@ export const verb: Verb<Flags> = {
     const failures = await restoreAll(context, Restores, wish);
     return failures + Problems.length > 0 ? 1 : 0;
   },
-};
+});
 
 const namesOf = ({ Parts }: PlannedRestore) => Parts.map(({ Name }) => Name);
 

@@ -1,11 +1,10 @@
 import { isReplica } from "../../src/model/volume_backup.ts";
 import type { Snapshot } from "../../src/features/volumes/model/snapshot.ts";
 import { addFormatFlags } from "../list_flags.ts";
-import type { ListFlags } from "../list_flags.ts";
 import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
 import { ago, bytesText, timeText } from "../render/text.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
 const SHAPE: ListShape = {
   headers: {
@@ -22,11 +21,10 @@ const SHAPE: ListShape = {
   id: "ID",
 };
 
-export const verb: Verb<ListFlags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addFormatFlags(command.argument("[volume]", "Name of a volume (default all)"))
-      .examples("fleet volume snapshots", "fleet volume snapshots db_data");
-  },
+      .examples("fleet volume snapshots", "fleet volume snapshots db_data"),
   async run({ client, env }, [volume], flags) {
     const found = await client.get<Snapshot[]>("/fleet/repository/snapshots", {
       query: volume === undefined ? {} : { volume },
@@ -43,4 +41,4 @@ export const verb: Verb<ListFlags> = {
     }));
     env.stdout.write(renderList(SHAPE, rows, flags));
   },
-};
+});

@@ -4,31 +4,25 @@ import { dataTitle } from "../../src/model/task_data.ts";
 import { segment } from "../../src/client/query.ts";
 import { forEachReference } from "../several.ts";
 import { parseNonNegativeDuration, parseUint } from "../spec/values.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { addBackupFlags, backupPlan } from "./backup_flags.ts";
-import type { BackupFlags } from "./backup_flags.ts";
 
-interface Flags extends BackupFlags {
-  readonly copies?: number;
-  readonly every?: number;
-  readonly takeOver?: number;
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
-    command.argument("<volume...>", "Names of volumes")
-      .value("--copies <uint>", "Nodes with the data: 2 keeps one copy, 1 keeps none", parseUint)
-      .value(
-        "--every <duration>",
-        "Time between copies, at least 1m (default 5m)",
-        parseNonNegativeDuration,
-      )
-      .value(
-        "--take-over <duration>",
-        "Start from the copy when the node has been lost for this long (default 10m, at least 30s; needs 3 nodes); 0 waits for use-copy",
-        parseNonNegativeDuration,
-      );
-    addBackupFlags(command)
+export const verb = defineVerb({
+  define: (command) =>
+    addBackupFlags(
+      command.argument("<volume...>", "Names of volumes")
+        .value("--copies <uint>", "Nodes with the data: 2 keeps one copy, 1 keeps none", parseUint)
+        .value(
+          "--every <duration>",
+          "Time between copies, at least 1m (default 5m)",
+          parseNonNegativeDuration,
+        )
+        .value(
+          "--take-over <duration>",
+          "Start from the copy when the node has been lost for this long (default 10m, at least 30s; needs 3 nodes); 0 waits for use-copy",
+          parseNonNegativeDuration,
+        ),
+    )
       .addHelpText(
         "after",
         "\nContainers are frozen while the last changes are copied, usually for less than a second. So a copy is as\n" +
@@ -38,8 +32,7 @@ export const verb: Verb<Flags> = {
         "fleet volume update --copies 2 --every 5m db_data",
         "fleet volume update --copies 1 db_data",
         "fleet volume update --backup '0 3 * * *' --keep-daily 7 --keep-weekly 5 db_data",
-      );
-  },
+      ),
   run(context, args, flags) {
     const { copies, every, takeOver } = flags;
     const plan = backupPlan(flags);
@@ -73,4 +66,4 @@ export const verb: Verb<Flags> = {
       },
     );
   },
-};
+});

@@ -1,14 +1,10 @@
 import { confirmOnTerminal } from "../confirm.ts";
 import { segment } from "../../src/client/query.ts";
 import { timeText } from "../render/text.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 
-interface Flags {
-  readonly yes?: boolean;
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<volume>", "Name of the volume, or path of the folder").flag(
       "-y, --yes",
       "Do not ask",
@@ -17,8 +13,7 @@ export const verb: Verb<Flags> = {
         "after",
         "\nFor data whose node is lost. Changes that are newer than the copy stay on the lost node, as old data.",
       )
-      .examples("fleet volume use-copy db_data");
-  },
+      .examples("fleet volume use-copy db_data"),
   async run({ client, env, print, warn }, [name = ""], { yes }) {
     const path = `/fleet/volumes/${segment(name)}`;
     const warnings = async () =>
@@ -35,4 +30,4 @@ export const verb: Verb<Flags> = {
     print(`${name}: tasks start from the copy of ${timeText(At)}`);
     for (const warning of after) warn(`WARNING: ${warning}`);
   },
-};
+});

@@ -4,15 +4,14 @@ import type { ApiNode } from "../../../src/client/api_types.ts";
 import type { ApiClient } from "../../../src/client/client.ts";
 import { confirm } from "../../confirm.ts";
 import { hostname } from "../../../src/client/nodes.ts";
-import type { Verb } from "../../verb.ts";
+import { defineVerb } from "../../verb.ts";
 import { tunnelSettings } from "./ends.ts";
 
-export const verb: Verb<{ readonly yes?: boolean }> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.flag("-y, --yes", "Do not ask for confirmation").examples(
       "fleet network wireguard off",
-    );
-  },
+    ),
   async run({ client, env, print }, _args, { yes }) {
     if (!await tunnelSettings(client)) return print("WireGuard is off already.");
     await checkManagersMeet(client);
@@ -24,7 +23,7 @@ export const verb: Verb<{ readonly yes?: boolean }> = {
     await client.request("DELETE", "/fleet/wireguard");
     print("WireGuard is off. fleet doctor tests the paths between the nodes.");
   },
-};
+});
 
 /** A node that loses its managers could not even learn that WireGuard is on again. */
 async function checkManagersMeet(client: ApiClient): Promise<void> {

@@ -1,10 +1,10 @@
 import { TUNNEL_DEFAULTS } from "../../../src/model/tunnel.ts";
 import { parseUint } from "../../spec/values.ts";
-import type { Verb } from "../../verb.ts";
+import { defineVerb } from "../../verb.ts";
 import { turnWireguardOn } from "./turn_on.ts";
 
-export const verb: Verb<{ readonly port?: number; readonly subnet?: string }> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command
       .value("--port <uint>", `UDP port on every node (default ${TUNNEL_DEFAULTS.Port})`, parseUint)
       .value(
@@ -15,8 +15,7 @@ export const verb: Verb<{ readonly port?: number; readonly subnet?: string }> = 
         "after",
         "\nTraffic moves only once every node reaches every other. No task restarts.",
       )
-      .examples("fleet network wireguard on", "fleet network wireguard on --port 51820");
-  },
+      .examples("fleet network wireguard on", "fleet network wireguard on --port 51820"),
   run: (context, _args, { port, subnet }) =>
     turnWireguardOn(context, { Port: port, Subnet: subnet }),
-};
+});

@@ -1,6 +1,6 @@
 import { renderList } from "../../render/list.ts";
 import type { ListShape } from "../../render/list.ts";
-import type { Verb } from "../../verb.ts";
+import { defineVerb } from "../../verb.ts";
 import { tunnelEnds, tunnelSettings } from "./ends.ts";
 
 const SHAPE: ListShape = {
@@ -16,11 +16,10 @@ const SHAPE: ListShape = {
   columns: ["From", "To", "Path", "Endpoint", "Handshake", "Driver", "MTU"],
 };
 
-export const verb: Verb<{ readonly format?: string }> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.value("--format <string>", "table, json, yaml or a Go template")
-      .examples("fleet network wireguard status");
-  },
+      .examples("fleet network wireguard status"),
   async run({ client, env, warn }, _args, flags) {
     const settings = await tunnelSettings(client);
     if (!settings?.Carries) {
@@ -49,4 +48,4 @@ export const verb: Verb<{ readonly format?: string }> = {
       if (Problem) warn(`${name}: ${Problem}`);
     }
   },
-};
+});

@@ -1,17 +1,16 @@
 import { forEachReference } from "../../several.ts";
-import type { Verb } from "../../verb.ts";
+import { defineVerb } from "../../verb.ts";
 import { userPath } from "../shared.ts";
 
-export const verb: Verb = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<person...>", "Names")
       .addHelpText("after", "\nThey are logged out on all managers. Their tokens stay.")
-      .examples("fleet user session end ann");
-  },
+      .examples("fleet user session end ann"),
   run: (context, names) =>
     forEachReference(
       context,
       names,
       (name) => context.client.remove(`${userPath(name)}/sessions`),
     ),
-};
+});

@@ -1,9 +1,8 @@
 import { addFormatFlags } from "../../list_flags.ts";
-import type { ListFlags } from "../../list_flags.ts";
 import { renderList } from "../../render/list.ts";
 import type { ListShape } from "../../render/list.ts";
 import { ago } from "../../render/text.ts";
-import type { Verb } from "../../verb.ts";
+import { defineVerb } from "../../verb.ts";
 import { usersNamed } from "../shared.ts";
 
 const SHAPE: ListShape = {
@@ -11,11 +10,10 @@ const SHAPE: ListShape = {
   columns: ["User", "From", "CreatedAt"],
 };
 
-export const verb: Verb<ListFlags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addFormatFlags(command.argument("[person...]", "Names (default all)"))
-      .examples("fleet user session ls", "fleet user session ls ann");
-  },
+      .examples("fleet user session ls", "fleet user session ls ann"),
   async run(context, names, flags) {
     const users = await usersNamed(context, names);
     const rows = users.flatMap(({ Name: User, Sessions }) =>
@@ -28,4 +26,4 @@ export const verb: Verb<ListFlags> = {
     );
     context.env.stdout.write(renderList(SHAPE, rows, flags));
   },
-};
+});

@@ -1,20 +1,11 @@
 import { FleetError } from "../../../src/base/errors.ts";
 import { ROLES } from "../../../src/model/roles.ts";
-import type { Verb } from "../../verb.ts";
+import { defineVerb } from "../../verb.ts";
 import { secretIn } from "../shared.ts";
 import type { SignOnRule } from "../../../src/model/sign_on.ts";
 
-interface Flags {
-  readonly claim?: string;
-  readonly clientId?: string;
-  readonly clientSecretFile?: string;
-  readonly name?: string;
-  readonly rule?: readonly string[];
-  readonly scope?: readonly string[];
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<issuer>", "Address of an OpenID Connect provider")
       .value("--client-id <string>", "Id that the provider gave to fleet")
       .value("--client-secret-file <path>", "File with the secret that belongs to it, or -")
@@ -29,8 +20,7 @@ export const verb: Verb<Flags> = {
       .examples(
         "fleet user sign-on set --client-id fleet --client-secret-file secret https://id.example.com",
         "fleet user sign-on set --client-id fleet --rule ops=administrator --rule 'web=deployer:shop-*' https://id.example.com",
-      );
-  },
+      ),
   async run(context, [issuer = ""], flags) {
     const { claim, clientId, rule, scope } = flags;
     if (clientId === undefined) {
@@ -53,7 +43,7 @@ export const verb: Verb<Flags> = {
     });
     context.print(issuer);
   },
-};
+});
 
 /** Parses `VALUE=ROLE[:PATTERN,…]`. @throws FleetError invalid */
 function parseRule(text: string): SignOnRule {

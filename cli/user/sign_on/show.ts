@@ -1,13 +1,10 @@
 import { Blocks } from "../../render/blocks.ts";
-import type { Verb } from "../../verb.ts";
+import { defineVerb } from "../../verb.ts";
 import type { SignOn } from "../../../src/model/sign_on.ts";
 import { addJsonFlag, printJson } from "../../json_flag.ts";
-import type { JsonFlag } from "../../json_flag.ts";
 
-export const verb: Verb<JsonFlag> = {
-  define(command) {
-    addJsonFlag(command).examples("fleet user sign-on show");
-  },
+export const verb = defineVerb({
+  define: (command) => addJsonFlag(command).examples("fleet user sign-on show"),
   async run({ client, env, print }, _args, { format }) {
     const signOn = await client.get<Partial<SignOn>>("/fleet/sign-on");
     if (format === "json") return printJson({ print }, signOn);
@@ -19,4 +16,4 @@ export const verb: Verb<JsonFlag> = {
     }
     env.stdout.write(blocks.toString());
   },
-};
+});

@@ -1,16 +1,11 @@
 import { parseDuration } from "../../../src/base/duration.ts";
-import type { Verb } from "../../verb.ts";
+import { defineVerb } from "../../verb.ts";
 import { userPath } from "../shared.ts";
-
-interface Flags {
-  readonly name?: string;
-  readonly ttl?: number;
-}
 
 const DEFAULT_TTL_NS = 30 * 24 * 3_600e9;
 
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<person>", "Name")
       .value("--name <string>", "Name of the token (default api)")
       .value("--ttl <duration>", "Time until it expires (default 30d)", parseDuration)
@@ -18,12 +13,11 @@ export const verb: Verb<Flags> = {
         "after",
         "\nPrints the token, which is shown only once. It has the rights of the person.",
       )
-      .examples("fleet user token create ann", "fleet user token create --name ci --ttl 24h ann");
-  },
+      .examples("fleet user token create ann", "fleet user token create --name ci --ttl 24h ann"),
   async run({ client, print }, [user = ""], { name = "api", ttl = DEFAULT_TTL_NS }) {
     const { Token } = await client.post<{ Token: string }>(`${userPath(user)}/tokens`, {
       body: { Name: name, TTL: ttl },
     });
     print(Token);
   },
-};
+});

@@ -1,10 +1,9 @@
 import { humanDuration } from "../../../src/base/duration.ts";
 import { addFormatFlags } from "../../list_flags.ts";
-import type { ListFlags } from "../../list_flags.ts";
 import { renderList } from "../../render/list.ts";
 import type { ListShape } from "../../render/list.ts";
 import { ago } from "../../render/text.ts";
-import type { Verb } from "../../verb.ts";
+import { defineVerb } from "../../verb.ts";
 import { usersNamed } from "../shared.ts";
 
 const SHAPE: ListShape = {
@@ -19,11 +18,10 @@ const SHAPE: ListShape = {
   columns: ["User", "Name", "Expires", "Used", "CreatedAt"],
 };
 
-export const verb: Verb<ListFlags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addFormatFlags(command.argument("[person...]", "Names (default all)"))
-      .examples("fleet user token ls", "fleet user token ls ann");
-  },
+      .examples("fleet user token ls", "fleet user token ls ann"),
   async run(context, names, flags) {
     const now = context.env.now();
     const users = await usersNamed(context, names);
@@ -42,4 +40,4 @@ export const verb: Verb<ListFlags> = {
     );
     context.env.stdout.write(renderList(SHAPE, rows, flags));
   },
-};
+});

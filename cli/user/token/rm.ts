@@ -1,17 +1,16 @@
 import { segment } from "../../../src/client/query.ts";
 import { forEachReference } from "../../several.ts";
-import type { Verb } from "../../verb.ts";
+import { defineVerb } from "../../verb.ts";
 import { userPath } from "../shared.ts";
 
-export const verb: Verb = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<person>", "Name").argument("<name...>", "Names of the tokens")
-      .examples("fleet user token rm ann ci");
-  },
+      .examples("fleet user token rm ann ci"),
   run: (context, [user = "", ...names]) =>
     forEachReference(
       context,
       names,
       (name) => context.client.remove(`${userPath(user)}/tokens/${segment(name)}`),
     ),
-};
+});
