@@ -4,6 +4,7 @@ import { jsonText } from "../src/base/printable.ts";
 import { FleetError } from "../src/base/errors.ts";
 import { filtersText } from "../src/client/query.ts";
 import { compileTemplate } from "../src/base/template/template.ts";
+import { interruptible } from "./interruptible.ts";
 import { sinceText } from "./since.ts";
 import { defineVerb } from "./verb.ts";
 
@@ -65,26 +66,20 @@ export const verb = defineVerb({
       throw new FleetError("invalid", `--filter ${key}: unknown filter; use ${FILTERS.join(", ")}`);
     }
     env.endWithReader?.();
-    const controller = new AbortController();
-    const stop = env.onInterrupt(() => controller.abort());
-    try {
+    await interruptible(env, async (signal) => {
       const response = await client.request("GET", "/events", {
         query: {
           since: time(flags.since),
           until: time(flags.until),
           filters: filtersText(flags.filter),
         },
-        signal: controller.signal,
+        signal,
       });
       if (!response.body) return;
       for await (const line of readLines(response.body, LINE_LIMIT)) {
         if (line.trim() !== "") env.stdout.write(`${show(JSON.parse(line))}\n`);
       }
-    } catch (error) {
-      if (!controller.signal.aborted) throw error;
-    } finally {
-      stop();
-    }
+    });
   },
 });
 

@@ -1,5 +1,6 @@
 import type { RebalanceRequest } from "../src/model/cluster.ts";
 import type { FlagsOf, FleetCommand } from "./fleet_command.ts";
+import { interruptible } from "./interruptible.ts";
 import { settledNodes } from "./node/settled.ts";
 import { renderTable } from "./render/table.ts";
 import type { VerbContext } from "./verb.ts";
@@ -35,12 +36,8 @@ export async function rebalance(
   // Wait for reconnecting nodes, because a plan that left them out would be wrong.
   await settledNodes(context);
   if (flags.dryRun) {
-    const query = {
-      ...(scope.service ? { service: scope.service } : {}),
-      ...(scope.node ? { node: scope.node } : {}),
-    };
-    const plan = await client.get<Move[]>("/fleet/rebalance/plan", { query });
-    return show(context, plan);
+    const query = { service: scope.service || undefined, node: scope.node || undefined };
+    return show(context, await client.get<Move[]>("/fleet/rebalance/plan", { query }));
   }
   const { ID, Plan, MovesPerMinute } = await client.post<
     { ID: string; Plan: Move[]; MovesPerMinute: number }
@@ -55,20 +52,14 @@ export async function rebalance(
   env.stdout.write(
     `Moving up to ${MovesPerMinute} tasks per minute; each new task starts before the old one stops.\n`,
   );
-  const controller = new AbortController();
-  const stopListening = env.onInterrupt(() => controller.abort());
-  try {
+  const done = await interruptible(env, async (signal) => {
     const open = async () =>
-      (await client.get<RebalanceRequest[]>("/fleet/rebalance", { signal: controller.signal }))
+      (await client.get<RebalanceRequest[]>("/fleet/rebalance", { signal }))
         .some((request) => request.ID === ID);
-    while (await open()) await env.sleep(POLL_MS, controller.signal);
-    print("Done.");
-  } catch (error) {
-    if (!controller.signal.aborted) throw error;
-    print("Moving continues in the background.");
-  } finally {
-    stopListening();
-  }
+    while (await open()) await env.sleep(POLL_MS, signal);
+    return true;
+  });
+  print(done ? "Done." : "Moving continues in the background.");
 }
 
 function show({ env, print }: VerbContext, plan: readonly Move[]): void {

@@ -1,6 +1,7 @@
-import { FleetError, messageOf } from "../../src/base/errors.ts";
+import { FleetError } from "../../src/base/errors.ts";
 import { segment } from "../../src/client/query.ts";
-import { defineVerb, type VerbContext } from "../verb.ts";
+import { readText } from "../read_text.ts";
+import { defineVerb } from "../verb.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -19,17 +20,12 @@ export const verb = defineVerb({
       if (cert === undefined || key === undefined) {
         throw new FleetError("invalid", "a certificate needs both --cert and --key");
       }
-      const body = { Chain: await text(context, cert), Key: await text(context, key) };
+      const body = {
+        Chain: await readText(context.env, cert),
+        Key: await readText(context.env, key),
+      };
       await context.client.request("PUT", path, { body });
     }
     context.print(domain);
   },
 });
-
-async function text({ env }: VerbContext, path: string): Promise<string> {
-  try {
-    return new TextDecoder().decode(await env.readFile(path));
-  } catch (error) {
-    throw new FleetError("invalid", `cannot read ${path}: ${messageOf(error)}`);
-  }
-}

@@ -6,7 +6,6 @@ import { defineVerb } from "../verb.ts";
 
 const SHAPE: ListShape = {
   headers: { Name: "DOMAIN", Target: "LEADS TO", Certificate: "CERTIFICATE", Problem: "PROBLEM" },
-  columns: ["Name", "Target", "Certificate", "Problem"],
   id: "Name",
 };
 

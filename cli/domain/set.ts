@@ -1,6 +1,7 @@
-import { FleetError, messageOf } from "../../src/base/errors.ts";
+import { FleetError } from "../../src/base/errors.ts";
+import { readText } from "../read_text.ts";
 import { Blocks } from "../render/blocks.ts";
-import { defineVerb, type VerbContext } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
 
 interface Settings {
@@ -34,14 +35,16 @@ export const verb = defineVerb({
     const { client } = context;
     const trusted = flags.trustedProxies?.split(/[,\s]+/).filter(Boolean);
     if (Object.keys(flags).length > 0) {
+      // An empty path removes the setting.
+      const file = async (path?: string) => path && await readText(context.env, path);
       await client.post("/fleet/domains/settings", {
         body: {
-          ...(flags.email === undefined ? {} : { Email: flags.email }),
-          ...(flags.authority === undefined ? {} : { Authority: flags.authority }),
-          ...(flags.dnsHook === undefined ? {} : { DnsHook: flags.dnsHook }),
-          ...(trusted ? { TrustedProxies: trusted } : {}),
-          ...await file(context, "AuthorityRoot", flags.authorityRoot),
-          ...await file(context, "Config", flags.config),
+          Email: flags.email,
+          Authority: flags.authority,
+          DnsHook: flags.dnsHook,
+          TrustedProxies: trusted,
+          AuthorityRoot: await file(flags.authorityRoot),
+          Config: await file(flags.config),
         },
       });
     }
@@ -63,13 +66,3 @@ export const verb = defineVerb({
     );
   },
 });
-
-async function file({ env }: VerbContext, name: string, path: string | undefined) {
-  if (path === undefined) return {};
-  if (path === "") return { [name]: "" };
-  try {
-    return { [name]: new TextDecoder().decode(await env.readFile(path)) };
-  } catch (error) {
-    throw new FleetError("invalid", `cannot read ${path}: ${messageOf(error)}`);
-  }
-}

@@ -14,7 +14,7 @@ import { defineVerb } from "../verb.ts";
 import { poorHealth } from "../../src/model/task_health.ts";
 import { portHosts } from "../../src/model/port_addresses.ts";
 
-const SHAPE: ListShape = {
+const SHAPE = {
   headers: {
     ID: "ID",
     Name: "NAME",
@@ -28,7 +28,7 @@ const SHAPE: ListShape = {
     Error: "REASON",
   },
   columns: ["Name", "Image", "Node", "Address", "Health", "State", "Ports"],
-};
+} satisfies ListShape;
 
 export const verb = defineVerb({
   define: (command) =>

@@ -6,7 +6,6 @@ import { listFloating, namesOf } from "./listed.ts";
 
 const SHAPE: ListShape = {
   headers: { Address: "ADDRESS", Holder: "HELD BY", Standby: "STANDBY", Problem: "PROBLEM" },
-  columns: ["Address", "Holder", "Standby", "Problem"],
   id: "Address",
 };
 

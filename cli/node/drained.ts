@@ -1,6 +1,7 @@
 import { compareText } from "../../src/base/compare_text.ts";
 import { readsProxyFolder } from "../../src/model/proxy_folder.ts";
 import type { ApiNode, ApiTask } from "../../src/client/api_types.ts";
+import { interruptible } from "../interruptible.ts";
 import { patiently } from "../patiently.ts";
 import type { ApiClient } from "../../src/client/client.ts";
 import { NotConvergedError } from "../exit_codes.ts";
@@ -61,15 +62,12 @@ export async function waitUntilDrained(
   flags: WaitFlags,
 ): Promise<void> {
   const { env, client, print } = context;
-  const controller = new AbortController();
-  const stopListening = env.onInterrupt(() => controller.abort());
   const deadline = flags.timeout ? env.now() + flags.timeout / NS_PER_MS : Infinity;
   let told = "";
-  let held: string[];
   let stuckSince: number | undefined;
-  try {
+  const held = await interruptible(env, async (signal) => {
     for (;;) {
-      const left = await patiently(env, () => leftOn(client, nodeId), PATIENCE, controller.signal);
+      const left = await patiently(env, () => leftOn(client, nodeId), PATIENCE, signal);
       if (left === "down" || left.length === 0) break;
       const stuck = left.find(({ isStuck }) => isStuck);
       if (stuck && !left.some(({ isStuck }) => isStuck === false)) {
@@ -82,17 +80,11 @@ export async function waitUntilDrained(
       if (sentence !== told) print(sentence);
       told = sentence;
       if (env.now() >= deadline) throw new NotConvergedError(`not drained in time: ${sentence}`);
-      await env.sleep(POLL_MS, controller.signal);
+      await env.sleep(POLL_MS, signal);
     }
-    held = await addressesLeft(context, nodeId, controller.signal);
-  } catch (error) {
-    if (!controller.signal.aborted) throw error;
-    print("Draining continues in the background.");
-    return;
-  } finally {
-    stopListening();
-  }
-  print(await lastWord(client, nodeId, held));
+    return await addressesLeft(context, nodeId, signal);
+  });
+  print(held ? await lastWord(client, nodeId, held) : "Draining continues in the background.");
 }
 
 /** Waits for the node's floating addresses to move, and returns those that stay. */

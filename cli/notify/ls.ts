@@ -14,7 +14,6 @@ const SHAPE: ListShape = {
     Waiting: "WAITING",
     Problem: "PROBLEM",
   },
-  columns: ["Name", "Kind", "State", "SentAt", "Waiting", "Problem"],
   id: "Name",
 };
 

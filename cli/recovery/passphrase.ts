@@ -1,7 +1,7 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { checkPassphrase } from "../../src/model/passphrase.ts";
 import type { CliEnvironment } from "../environment.ts";
-import { firstLine } from "../first_line.ts";
+import { firstLine } from "../read_text.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 
 export type PassphraseFlags = FlagsOf<typeof addPassphraseFlag>;

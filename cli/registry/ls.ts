@@ -7,7 +7,6 @@ import { defineVerb } from "../verb.ts";
 
 const SHAPE: ListShape = {
   headers: { Server: "REGISTRY", Login: "LOGIN", CreatedAt: "CREATED" },
-  columns: ["Server", "Login", "CreatedAt"],
   id: "Server",
 };
 

@@ -8,8 +8,8 @@ import { TemplateRow } from "../../src/base/template/row.ts";
 export interface ListShape {
   /** Column headers by field. */
   readonly headers: Readonly<Record<string, string>>;
-  /** The fields in the default table, in order. */
-  readonly columns: readonly string[];
+  /** The fields in the default table, in order; by default all that have a header. */
+  readonly columns?: readonly string[];
   /** The field that `--quiet` prints; `ID` by default. */
   readonly id?: string;
 }
@@ -41,12 +41,14 @@ export function renderList(
     throw new FleetError(
       "invalid",
       `bad --format "${format}": use table, json, yaml, or a template such as '{{.${
-        shape.columns[0]
+        columnsOf(shape)[0]
       }}}'`,
     );
   }
   return template(unescape(format), rows);
 }
+
+const columnsOf = ({ columns, headers }: ListShape) => columns ?? Object.keys(headers);
 
 function template(source: string, rows: readonly Readonly<Record<string, unknown>>[]): string {
   const run = compileTemplate(source);
@@ -57,8 +59,9 @@ function defaultTable(
   shape: ListShape,
   rows: readonly Readonly<Record<string, unknown>>[],
 ): string {
-  const header = shape.columns.map((column) => shape.headers[column] ?? "");
-  const cells = rows.map((row) => shape.columns.map((column) => String(row[column] ?? "")));
+  const columns = columnsOf(shape);
+  const header = columns.map((column) => shape.headers[column] ?? "");
+  const cells = rows.map((row) => columns.map((column) => String(row[column] ?? "")));
   return renderTable([header, ...cells]);
 }
 

@@ -1,5 +1,6 @@
 import type { ApiService } from "../../src/client/api_types.ts";
 import type { PortConfig, ServiceSpec } from "../../src/model/service_spec.ts";
+import { compareText } from "../../src/base/compare_text.ts";
 import { renderList } from "./list.ts";
 import type { ListOptions, ListShape } from "./list.ts";
 import { naturalCompare } from "./natural_sort.ts";
@@ -16,7 +17,6 @@ const SERVICE_LIST: ListShape = {
     Image: "IMAGE",
     Ports: "PORTS",
   },
-  columns: ["ID", "Name", "Mode", "Replicas", "Image", "Ports"],
 };
 
 /** The list of services in the requested format, sorted by name. */
@@ -72,11 +72,7 @@ export function portsText(ports: readonly PortConfig[], spec?: ServiceSpec): str
       length: 1,
     }))
     .sort((a, b) =>
-      a.protocol < b.protocol
-        ? -1
-        : a.protocol > b.protocol
-        ? 1
-        : a.published - b.published || a.target - b.target
+      compareText(a.protocol, b.protocol) || a.published - b.published || a.target - b.target
     );
   const ranges: typeof ingress = [];
   for (const port of ingress) {

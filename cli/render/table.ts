@@ -28,7 +28,5 @@ export function renderTable(given: readonly (readonly string[])[]): string {
 
 /** Like Go, counts code points rather than UTF-16 code units. */
 function widthOf(text: string): number {
-  let width = 0;
-  for (const _ of text) width++;
-  return width;
+  return [...text].length;
 }

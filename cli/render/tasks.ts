@@ -1,5 +1,6 @@
 import { progressOf } from "../../src/model/pull_progress.ts";
 import type { ApiTask } from "../../src/client/api_types.ts";
+import { compareText } from "../../src/base/compare_text.ts";
 import type { ListShape } from "./list.ts";
 import { renderList } from "./list.ts";
 import { naturalCompare } from "./natural_sort.ts";
@@ -17,7 +18,6 @@ const TASK_LIST: ListShape = {
     Error: "ERROR",
     Ports: "PORTS",
   },
-  columns: ["ID", "Name", "Image", "Node", "DesiredState", "CurrentState", "Error", "Ports"],
 };
 
 /** Error messages longer than this are truncated, unless `--no-trunc` is set. */
@@ -44,7 +44,7 @@ export function renderTasks(
 ): string {
   const named = tasks.map((task) => ({ task, name: placeOf(task, names) }));
   named.sort((a, b) =>
-    naturalCompare(a.name, b.name) || compareText(b.task.CreatedAt, a.task.CreatedAt)
+    naturalCompare(a.name, b.name) || compareText(b.task.CreatedAt ?? "", a.task.CreatedAt ?? "")
   );
   let previous = "";
   const table = (options.format ?? "table").startsWith("table");
@@ -109,10 +109,4 @@ function hostPorts(task: ApiTask): string {
       `${hostOf(port)}:${port.PublishedPort}->${port.TargetPort}/${port.Protocol ?? "tcp"}`
     )
     .join(",");
-}
-
-function compareText(a: string | undefined, b: string | undefined): number {
-  const left = a ?? "";
-  const right = b ?? "";
-  return left < right ? -1 : left > right ? 1 : 0;
 }

@@ -7,7 +7,7 @@ import { segment } from "../../src/client/query.ts";
 import { choice } from "../spec/values.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { followRepo } from "./follow.ts";
-import { given, settingsOf } from "./settings.ts";
+import { settingsOf } from "./settings.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -63,12 +63,12 @@ export const verb = defineVerb({
         Name: name,
         URL: url,
         ...await settingsOf(context, flags),
-        ...given("Path", flags.path?.replace(/^(\.?\/)+|\/+$/g, "") || undefined),
-        ...given("Prune", flags.prune),
-        ...given("Rules", flags.rules),
-        ...given("Approve", flags.approve ?? flags.dryRun),
-        ...given("Report", flags.dryRun ? undefined : flags.report),
-        ...given("Hook", flags.dryRun ? undefined : flags.webhook),
+        Path: flags.path?.replace(/^(\.?\/)+|\/+$/g, "") || undefined,
+        Prune: flags.prune,
+        Rules: flags.rules,
+        Approve: flags.approve ?? flags.dryRun,
+        Report: flags.dryRun ? undefined : flags.report,
+        Hook: flags.dryRun ? undefined : flags.webhook,
       },
     });
     if (flags.dryRun) return await showOnly(context, name);

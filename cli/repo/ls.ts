@@ -8,7 +8,6 @@ import { defineVerb } from "../verb.ts";
 
 const SHAPE: ListShape = {
   headers: { Name: "REPO", Stack: "STACK", Commit: "COMMIT", At: "DEPLOYED", State: "STATE" },
-  columns: ["Name", "Stack", "Commit", "At", "State"],
   id: "Name",
 };
 

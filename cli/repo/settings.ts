@@ -1,5 +1,5 @@
 import { NS_PER_MS } from "../../src/base/duration.ts";
-import { FleetError, messageOf } from "../../src/base/errors.ts";
+import { readText } from "../read_text.ts";
 import type { VerbContext } from "../verb.ts";
 
 /** The flags that `repo add` and `repo update` share. */
@@ -17,29 +17,15 @@ export interface SettingFlags {
 
 /** The fields of a request for the flags that were given, except `--report`. */
 export async function settingsOf(context: VerbContext, flags: SettingFlags): Promise<object> {
+  const textIn = (flag: string, path?: string) =>
+    path === undefined ? undefined : readText(context.env, path, flag);
   return {
-    ...given("Branch", flags.branch),
-    ...given("Tag", flags.tag),
-    ...given("ReportURL", flags.reportUrl),
-    ...given("EveryMs", flags.every === undefined ? undefined : flags.every / NS_PER_MS),
-    ...given("Token", await textIn(context, "--token-file", flags.tokenFile)),
-    ...given("Key", await textIn(context, "--key-file", flags.keyFile)),
-    ...given("AgeKey", await textIn(context, "--age-key-file", flags.ageKeyFile)),
+    Branch: flags.branch,
+    Tag: flags.tag,
+    ReportURL: flags.reportUrl,
+    EveryMs: flags.every === undefined ? undefined : flags.every / NS_PER_MS,
+    Token: await textIn("--token-file", flags.tokenFile),
+    Key: await textIn("--key-file", flags.keyFile),
+    AgeKey: await textIn("--age-key-file", flags.ageKeyFile),
   };
-}
-
-export const given = <T>(name: string, value: T | undefined) =>
-  value === undefined ? {} : { [name]: value };
-
-async function textIn(
-  { env }: VerbContext,
-  flag: string,
-  path: string | undefined,
-): Promise<string | undefined> {
-  if (path === undefined) return undefined;
-  try {
-    return new TextDecoder().decode(await env.readFile(path));
-  } catch (error) {
-    throw new FleetError("invalid", `${flag}: cannot read ${path}: ${messageOf(error)}`);
-  }
 }

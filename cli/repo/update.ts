@@ -4,7 +4,7 @@ import { segment } from "../../src/client/query.ts";
 import { choice } from "../spec/values.ts";
 import { defineVerb } from "../verb.ts";
 import { followRepo } from "./follow.ts";
-import { given, settingsOf } from "./settings.ts";
+import { settingsOf } from "./settings.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -30,7 +30,7 @@ export const verb = defineVerb({
   async run(context, [name = ""], flags) {
     const body = {
       ...await settingsOf(context, flags),
-      ...given("Report", flags.report === "none" ? "" : flags.report),
+      Report: flags.report === "none" ? "" : flags.report,
     };
     await context.client.post(`/fleet/repos/${segment(name)}/update`, { body });
     return flags.detach ? context.print(name) : await followRepo(context, name);

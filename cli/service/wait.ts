@@ -1,4 +1,5 @@
 import type { ApiNode, ApiService, ApiTask } from "../../src/client/api_types.ts";
+import { interruptible } from "../interruptible.ts";
 import { patiently } from "../patiently.ts";
 import type { ApiClient } from "../../src/client/client.ts";
 import { NotConvergedError } from "../exit_codes.ts";
@@ -35,12 +36,9 @@ export async function waitForService(
 ): Promise<boolean> {
   const { client, env } = context;
   let display = options.quiet ? undefined : progressDisplay(env.stdout);
-  const controller = new AbortController();
-  const { signal } = controller;
-  const stopListening = env.onInterrupt(() => controller.abort());
   let state = INITIAL_PROGRESS;
   const data = new DataWatch();
-  try {
+  const outcome = await interruptible(env, async (signal) => {
     while (state.outcome === undefined) {
       const seen = await patiently(env, () => look(client, id, signal), PATIENCE, signal);
       const { UpdateStatus: _, ...service } = seen.service;
@@ -52,17 +50,16 @@ export async function waitForService(
       display?.show(state.lines);
       if (state.outcome === undefined) await env.sleep(POLL_MS, signal);
     }
-  } catch (error) {
-    if (!signal.aborted) throw error;
+    return state.outcome;
+  });
+  if (!outcome) {
     if (!options.quiet) {
       context.print("Operation continuing in background.");
       context.print(`Use \`fleet service ps ${id}\` to check progress.`);
     }
     return false;
-  } finally {
-    stopListening();
   }
-  checkOutcome(state.outcome, options);
+  checkOutcome(outcome, options);
   return true;
 }
 

@@ -18,7 +18,6 @@ const SHAPE: ListShape = {
     Result: "RESULT",
     Warnings: "WARNINGS",
   },
-  columns: ["Version", "CreatedAt", "Author", "Result", "Warnings"],
   id: "Version",
 };
 

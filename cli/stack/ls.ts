@@ -26,7 +26,6 @@ export const verb = defineVerb({
       renderList(
         {
           headers: { Name: "NAME", Services: "SERVICES" },
-          columns: ["Name", "Services"],
           id: "Name",
         },
         rows,

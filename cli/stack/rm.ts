@@ -12,6 +12,7 @@ import { ApiError, ConnectError } from "../../src/client/client.ts";
 import { confirmOnTerminal } from "../confirm.ts";
 import { EXIT } from "../exit_codes.ts";
 import { filtersText, segment } from "../../src/client/query.ts";
+import { interruptible } from "../interruptible.ts";
 import { errorLine } from "../several.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
@@ -100,14 +101,12 @@ async function waitUntilGone(
   timeoutMs: number,
 ): Promise<boolean> {
   const query = { filters: filtersText([], stackFilter(stack)) };
-  const controller = new AbortController();
-  const stopListening = env.onInterrupt(() => controller.abort());
   const until = env.now() + timeoutMs;
-  try {
+  return await interruptible(env, async (signal) => {
     for (;;) {
       const [tasks, networks] = await Promise.all([
-        client.get<ApiTask[]>("/tasks", { query, signal: controller.signal }),
-        client.get<ApiNetwork[]>("/networks", { query, signal: controller.signal }),
+        client.get<ApiTask[]>("/tasks", { query, signal }),
+        client.get<ApiNetwork[]>("/networks", { query, signal }),
       ]);
       const live = tasks.filter((task) => !ENDED.includes(task.Status.State));
       const left = networks.filter(({ Scope }) => Scope === "swarm");
@@ -119,12 +118,7 @@ async function waitUntilGone(
         ];
         throw new FleetError("timeout", `timed out waiting for the removal of ${what.join(", ")}`);
       }
-      await env.sleep(POLL_MS, controller.signal);
+      await env.sleep(POLL_MS, signal);
     }
-  } catch (error) {
-    if (!controller.signal.aborted) throw error;
-    return false;
-  } finally {
-    stopListening();
-  }
+  }) ?? false;
 }

@@ -1,6 +1,7 @@
 import { FleetError } from "../../src/base/errors.ts";
 import type { ClusterSpec } from "../../src/model/cluster.ts";
 import type { ApiNode, ApiSwarm } from "../../src/client/api_types.ts";
+import { interruptible } from "../interruptible.ts";
 import { progressDisplay } from "../render/progress_display.ts";
 import { parseNonNegativeDuration } from "../spec/values.ts";
 import { postUpdate } from "../post_update.ts";
@@ -112,9 +113,7 @@ function printRoot({ env, print }: VerbContext, swarm: ApiSwarm, format?: string
 async function waitForRotation(context: VerbContext, quiet: boolean): Promise<boolean> {
   const { client, env } = context;
   const display = quiet ? undefined : progressDisplay(env.stdout);
-  const controller = new AbortController();
-  const stop = env.onInterrupt(() => controller.abort());
-  try {
+  const finished = await interruptible(env, async (signal) => {
     for (;;) {
       const [swarm, nodes] = await Promise.all([
         client.get<ApiSwarm>("/swarm"),
@@ -122,14 +121,11 @@ async function waitForRotation(context: VerbContext, quiet: boolean): Promise<bo
       ]);
       display?.show(await rotationLines(swarm, nodes));
       if (!swarm.RootRotationInProgress) return true;
-      await env.sleep(POLL_MS, controller.signal);
+      await env.sleep(POLL_MS, signal);
     }
-  } catch (error) {
-    if (!controller.signal.aborted) throw error;
-    context.print("Operation continuing in background.");
-    context.print("Use `fleet node ls --format '{{.Hostname}} {{.TLSStatus}}'` to check progress.");
-    return false;
-  } finally {
-    stop();
-  }
+  });
+  if (finished) return true;
+  context.print("Operation continuing in background.");
+  context.print("Use `fleet node ls --format '{{.Hostname}} {{.TLSStatus}}'` to check progress.");
+  return false;
 }

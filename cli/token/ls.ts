@@ -16,7 +16,6 @@ const SHAPE: ListShape = {
     Labels: "NODE LABELS",
     CreatedAt: "CREATED",
   },
-  columns: ["ID", "Role", "Uses", "Expires", "Labels", "CreatedAt"],
 };
 
 export const verb = defineVerb({

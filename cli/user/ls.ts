@@ -15,7 +15,6 @@ const SHAPE: ListShape = {
     Tokens: "TOKENS",
     CreatedAt: "CREATED",
   },
-  columns: ["Name", "Role", "Stacks", "Login", "Sessions", "Tokens", "CreatedAt"],
   id: "Name",
 };
 

@@ -1,6 +1,5 @@
 import { FleetError, messageOf } from "../../src/base/errors.ts";
 import { ROLES } from "../../src/model/roles.ts";
-import type { Role } from "../../src/model/roles.ts";
 import type { ShownUser } from "../../src/features/accounts/model/user.ts";
 import { segment } from "../../src/client/query.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";

@@ -1,5 +1,5 @@
 import { FleetError } from "../../src/base/errors.ts";
-import { firstLine } from "../first_line.ts";
+import { firstLine } from "../read_text.ts";
 import { toRecord } from "../spec/pairs.ts";
 import { defineVerb } from "../verb.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";

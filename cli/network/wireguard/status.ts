@@ -13,7 +13,6 @@ const SHAPE: ListShape = {
     Driver: "DRIVER",
     MTU: "MTU",
   },
-  columns: ["From", "To", "Path", "Endpoint", "Handshake", "Driver", "MTU"],
 };
 
 export const verb = defineVerb({
