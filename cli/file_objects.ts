@@ -7,7 +7,7 @@ import type { ApiService } from "../src/client/api_types.ts";
 import type { CliEnvironment } from "./environment.ts";
 import { filtersText, segment } from "../src/client/query.ts";
 import { addInspectFlags, addListFlags } from "./list_flags.ts";
-import type { InspectFlags, ListFlags } from "./list_flags.ts";
+import type { ListFlags } from "./list_flags.ts";
 import { Blocks } from "./render/blocks.ts";
 import { renderList } from "./render/list.ts";
 import type { ListShape } from "./render/list.ts";
@@ -15,7 +15,7 @@ import { naturalCompare } from "./render/natural_sort.ts";
 import { ago, labelsText, timeText } from "./render/text.ts";
 import { forEachReference, inspectEach } from "./several.ts";
 import { toRecord } from "./spec/pairs.ts";
-import type { Verb } from "./verb.ts";
+import { defineVerb, type Verb } from "./verb.ts";
 
 /** `secret` or `config`. The two kinds share their verbs and differ only in some wording. */
 export type { FileKind };
@@ -75,19 +75,13 @@ export function createVerb(kind: FileKind): Verb<CreateFlags> {
   };
 }
 
-interface UpdateFlags {
-  readonly labelAdd?: readonly string[];
-  readonly labelRm?: readonly string[];
-  readonly detach?: boolean;
-}
-
 /**
  * The `update` verb. If no file is given, it changes only the labels. If a file is given, it
  * replaces the data and updates the services that use the secret or config.
  */
-export function updateVerb(kind: FileKind): Verb<UpdateFlags> {
-  return {
-    define(command) {
+export function updateVerb(kind: FileKind) {
+  return defineVerb({
+    define: (command) =>
       command.usage("[options] NAME [FILE|-]").argument("<name>", "Name or id")
         .argument("[file]", "File with the new data, - for standard input")
         .list("--label-add <label>", "Add or change a label (key=value)")
@@ -96,8 +90,7 @@ export function updateVerb(kind: FileKind): Verb<UpdateFlags> {
         .examples(
           `fleet ${kind} update site site.conf`,
           `fleet ${kind} update --label-add stage=live site`,
-        );
-    },
+        ),
     async run(context, [reference = "", file], flags) {
       const { client, print } = context;
       const object = await client.get<FileObject>(`/${kind}s/${segment(reference)}`);
@@ -128,18 +121,16 @@ export function updateVerb(kind: FileKind): Verb<UpdateFlags> {
         if (!flags.detach) await waitForService(context, service.ID, {});
       }
     },
-  };
+  });
 }
 
 function readData(env: CliEnvironment, file: string): Promise<Uint8Array> {
   return file === "-" ? env.stdin.readAll() : env.readFile(file);
 }
 
-export function listVerb(kind: FileKind): Verb<ListFlags> {
-  return {
-    define(command) {
-      addListFlags(command).examples(`fleet ${kind} ls --filter name=site`);
-    },
+export function listVerb(kind: FileKind) {
+  return defineVerb({
+    define: (command) => addListFlags(command).examples(`fleet ${kind} ls --filter name=site`),
     async run({ client, env }, _args, flags) {
       const [objects, services] = await Promise.all([
         client.get<FileObject[]>(`/${kind}s`, { query: { filters: filtersText(flags.filter) } }),
@@ -148,7 +139,7 @@ export function listVerb(kind: FileKind): Verb<ListFlags> {
       const users = usersById(kind, services);
       env.stdout.write(renderFileObjects(kind, objects, env.now(), flags, users));
     },
-  };
+  });
 }
 
 /** Maps the id of each secret or config to the names of the services that use it. */
@@ -199,12 +190,11 @@ function renderFileObjects(
   return renderList(shape, rows, flags);
 }
 
-export function inspectVerb(kind: FileKind): Verb<InspectFlags> {
-  return {
-    define(command) {
+export function inspectVerb(kind: FileKind) {
+  return defineVerb({
+    define: (command) =>
       addInspectFlags(command.argument(`<${kind}...>`, "Names or ids"))
-        .examples(`fleet ${kind} inspect --pretty site`);
-    },
+        .examples(`fleet ${kind} inspect --pretty site`),
     run(context, args, flags) {
       return inspectEach<FileObject>(
         context,
@@ -214,7 +204,7 @@ export function inspectVerb(kind: FileKind): Verb<InspectFlags> {
         (object) => prettyFileObject(kind, object),
       );
     },
-  };
+  });
 }
 
 function prettyFileObject(kind: FileKind, object: FileObject): string {
@@ -228,13 +218,12 @@ function prettyFileObject(kind: FileKind, object: FileObject): string {
   return `${out}Data:\n${data}${data.endsWith("\n") ? "" : "\n"}`;
 }
 
-export function removeVerb(kind: FileKind): Verb<{ readonly yes?: boolean }> {
-  return {
-    define(command) {
+export function removeVerb(kind: FileKind) {
+  return defineVerb({
+    define: (command) =>
       command.argument(`<${kind}...>`, "Names or ids")
         .flag("-y, --yes", "Do not ask for confirmation")
-        .examples(`fleet ${kind} rm site`);
-    },
+        .examples(`fleet ${kind} rm site`),
     async run(context, args, { yes }) {
       const question = `Remove ${args.join(", ")} for good?`;
       await confirmOnTerminal(context.env, question, yes);
@@ -244,5 +233,5 @@ export function removeVerb(kind: FileKind): Verb<{ readonly yes?: boolean }> {
         (reference) => context.client.remove(`/${kind}s/${segment(reference)}`),
       );
     },
-  };
+  });
 }

@@ -3,17 +3,16 @@ import type { ApiNode } from "../../src/client/api_types.ts";
 import { ConnectError } from "../../src/client/client.ts";
 import { EXIT } from "../exit_codes.ts";
 import { errorLine } from "../several.ts";
-import type { Verb } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { getNode } from "../../src/client/nodes.ts";
 import { putNode } from "./shared.ts";
 
 /** `promote` and `demote`, which differ in the role only. */
-export function roleVerb(role: Role): Verb {
-  return {
-    define(command) {
+export function roleVerb(role: Role) {
+  return defineVerb({
+    define: (command) =>
       command.argument("<node...>", "Host names or ids, or self")
-        .examples(`fleet node ${role === "manager" ? "promote" : "demote"} h2 h3`);
-    },
+        .examples(`fleet node ${role === "manager" ? "promote" : "demote"} h2 h3`),
     async run(context, references) {
       // If any name is unknown or ambiguous, change no node.
       const nodes: ApiNode[] = [];
@@ -49,5 +48,5 @@ export function roleVerb(role: Role): Verb {
       }
       return failed ? EXIT.failed : EXIT.ok;
     },
-  };
+  });
 }

@@ -1,6 +1,6 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { choice, parseUint } from "../spec/values.ts";
-import { VOLUME_POLICIES } from "../../src/model/volume.ts";
+import { VOLUME_POLICIES, type VolumePolicy } from "../../src/model/volume.ts";
 import { defineVerb } from "../verb.ts";
 import { showPolicy } from "./show.ts";
 
@@ -26,7 +26,7 @@ export const verb = defineVerb({
       .value(
         "--volumes <word>",
         "If a task's data is on a lost or drained node: stay (wait for the node) or anywhere (start empty)",
-        choice(...VOLUME_POLICIES),
+        choice<VolumePolicy>(...VOLUME_POLICIES),
       )
       .value(
         "--host-access <word>",
@@ -56,17 +56,16 @@ export const verb = defineVerb({
     if (Object.keys(flags).length === 0) {
       throw new FleetError("invalid", "nothing to set: name at least one setting");
     }
-    const cleanup = flags.imageCleanup ?? flags.imageGc;
     await context.client.post("/fleet/policy", {
       body: {
-        ...(flags.rebalance === undefined ? {} : { Rebalance: flags.rebalance }),
-        ...(flags.movesPerMinute === undefined ? {} : { MovesPerMinute: flags.movesPerMinute }),
-        ...(flags.privileged === undefined ? {} : { Privileged: flags.privileged }),
-        ...(flags.devices === undefined ? {} : { Devices: flags.devices }),
-        ...(flags.volumes === undefined ? {} : { Volumes: flags.volumes }),
-        ...(flags.hostAccess === undefined ? {} : { HostAccess: flags.hostAccess }),
-        ...(flags.viewerEnv === undefined ? {} : { ViewerEnv: flags.viewerEnv }),
-        ...(cleanup === undefined ? {} : { ImageCleanup: cleanup }),
+        Rebalance: flags.rebalance,
+        MovesPerMinute: flags.movesPerMinute,
+        Privileged: flags.privileged,
+        Devices: flags.devices,
+        Volumes: flags.volumes,
+        HostAccess: flags.hostAccess,
+        ViewerEnv: flags.viewerEnv,
+        ImageCleanup: flags.imageCleanup ?? flags.imageGc,
       },
     });
     await showPolicy(context);
