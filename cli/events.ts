@@ -4,15 +4,9 @@ import { jsonText } from "../src/base/printable.ts";
 import { FleetError } from "../src/base/errors.ts";
 import { filtersText } from "../src/client/query.ts";
 import { compileTemplate } from "../src/base/template/template.ts";
+import { interruptible } from "./interruptible.ts";
 import { sinceText } from "./since.ts";
-import type { Verb } from "./verb.ts";
-
-interface Flags {
-  readonly since?: string;
-  readonly until?: string;
-  readonly filter?: readonly string[];
-  readonly format?: string;
-}
+import { defineVerb } from "./verb.ts";
 
 /** An event from GET /events. */
 interface Message {
@@ -50,15 +44,14 @@ const FILTERS = [
   "volume",
 ];
 
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command
       .value("--since <time>", "Start at this time (2026-01-02T03:04:05Z) or this long ago (42m)")
       .value("--until <time>", "End at this time")
       .list("-f, --filter <filter>", "Show matching events only (type=service, event=update …)")
       .value("--format <string>", "json, or a Go template")
-      .examples("fleet events --filter type=service", "fleet events --since 10m --format json");
-  },
+      .examples("fleet events --filter type=service", "fleet events --since 10m --format json"),
   async run({ client, env }, _args, flags) {
     const time = (text: string | undefined) =>
       text === undefined ? undefined : sinceText(text, env.now());
@@ -73,28 +66,22 @@ export const verb: Verb<Flags> = {
       throw new FleetError("invalid", `--filter ${key}: unknown filter; use ${FILTERS.join(", ")}`);
     }
     env.endWithReader?.();
-    const controller = new AbortController();
-    const stop = env.onInterrupt(() => controller.abort());
-    try {
+    await interruptible(env, async (signal) => {
       const response = await client.request("GET", "/events", {
         query: {
           since: time(flags.since),
           until: time(flags.until),
           filters: filtersText(flags.filter),
         },
-        signal: controller.signal,
+        signal,
       });
       if (!response.body) return;
       for await (const line of readLines(response.body, LINE_LIMIT)) {
         if (line.trim() !== "") env.stdout.write(`${show(JSON.parse(line))}\n`);
       }
-    } catch (error) {
-      if (!controller.signal.aborted) throw error;
-    } finally {
-      stop();
-    }
+    });
   },
-};
+});
 
 /** `time type action id (attributes)`, the format of Docker's client. */
 export function eventText(message: Message): string {

@@ -1,17 +1,8 @@
-import { FleetError, messageOf } from "../../src/base/errors.ts";
+import { FleetError } from "../../src/base/errors.ts";
+import { readText } from "../read_text.ts";
 import { Blocks } from "../render/blocks.ts";
-import type { Verb, VerbContext } from "../verb.ts";
+import { defineVerb } from "../verb.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
-import type { JsonFlag } from "../json_flag.ts";
-
-interface Flags {
-  readonly authority?: string;
-  readonly authorityRoot?: string;
-  readonly config?: string;
-  readonly dnsHook?: string;
-  readonly email?: string;
-  readonly trustedProxies?: string;
-}
 
 interface Settings {
   readonly Email: string;
@@ -21,8 +12,8 @@ interface Settings {
   readonly TrustedProxies?: readonly string[];
 }
 
-export const verb: Verb<Flags & JsonFlag> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     addJsonFlag(command)
       .value("--email <address>", "Address for the authority's warnings about certificates")
       .value("--authority <url>", 'ACME directory (default Let\'s Encrypt), or "cluster" for none')
@@ -39,20 +30,21 @@ export const verb: Verb<Flags & JsonFlag> = {
         "fleet domain set --trusted-proxies 192.168.1.2,10.8.0.0/24",
         "fleet domain set --dns-hook /usr/local/bin/set-txt",
         "fleet domain set --config more.cfg",
-      );
-  },
+      ),
   async run(context, _args, { format, ...flags }) {
     const { client } = context;
     const trusted = flags.trustedProxies?.split(/[,\s]+/).filter(Boolean);
     if (Object.keys(flags).length > 0) {
+      // An empty path removes the setting.
+      const file = async (path?: string) => path && await readText(context.env, path);
       await client.post("/fleet/domains/settings", {
         body: {
-          ...(flags.email === undefined ? {} : { Email: flags.email }),
-          ...(flags.authority === undefined ? {} : { Authority: flags.authority }),
-          ...(flags.dnsHook === undefined ? {} : { DnsHook: flags.dnsHook }),
-          ...(trusted ? { TrustedProxies: trusted } : {}),
-          ...await file(context, "AuthorityRoot", flags.authorityRoot),
-          ...await file(context, "Config", flags.config),
+          Email: flags.email,
+          Authority: flags.authority,
+          DnsHook: flags.dnsHook,
+          TrustedProxies: trusted,
+          AuthorityRoot: await file(flags.authorityRoot),
+          Config: await file(flags.config),
         },
       });
     }
@@ -73,14 +65,4 @@ export const verb: Verb<Flags & JsonFlag> = {
         .toString(),
     );
   },
-};
-
-async function file({ env }: VerbContext, name: string, path: string | undefined) {
-  if (path === undefined) return {};
-  if (path === "") return { [name]: "" };
-  try {
-    return { [name]: new TextDecoder().decode(await env.readFile(path)) };
-  } catch (error) {
-    throw new FleetError("invalid", `cannot read ${path}: ${messageOf(error)}`);
-  }
-}
+});

@@ -1,10 +1,11 @@
 import { compareText } from "../../src/base/compare_text.ts";
 import { readsProxyFolder } from "../../src/model/proxy_folder.ts";
 import type { ApiNode, ApiTask } from "../../src/client/api_types.ts";
+import { interruptible } from "../interruptible.ts";
 import { patiently } from "../patiently.ts";
 import type { ApiClient } from "../../src/client/client.ts";
 import { NotConvergedError } from "../exit_codes.ts";
-import type { FleetCommand } from "../fleet_command.ts";
+import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { heldBy } from "../floating/listed.ts";
 import { filtersText, segment } from "../../src/client/query.ts";
 import { fetchNames } from "../tasks.ts";
@@ -13,11 +14,8 @@ import { getNode } from "../../src/client/nodes.ts";
 import { putNode } from "./shared.ts";
 import { waitsForPerson } from "../../src/model/data_waits.ts";
 
-export interface WaitFlags {
-  readonly wait?: boolean;
-  /** How long to wait for the node to drain, in nanoseconds. */
-  readonly timeout?: number;
-}
+/** `timeout` is in nanoseconds. */
+export type WaitFlags = FlagsOf<typeof addWaitFlags>;
 
 const POLL_MS = 500;
 const MAX_ADDRESS_POLLS = 20;
@@ -29,11 +27,11 @@ const NS_PER_MS = 1e6;
 const MAX_NAMED = 3;
 const ENDED = new Set(["complete", "shutdown", "failed", "rejected", "remove", "orphaned"]);
 
-export function addWaitFlags(
-  command: FleetCommand,
+export function addWaitFlags<F>(
+  command: FleetCommand<F>,
   what: string,
   duration: (text: string) => number,
-): FleetCommand {
+) {
   return command.flag("--wait", what)
     .value("--timeout <duration>", "End the wait with exit code 3 after this long", duration);
 }
@@ -64,15 +62,12 @@ export async function waitUntilDrained(
   flags: WaitFlags,
 ): Promise<void> {
   const { env, client, print } = context;
-  const controller = new AbortController();
-  const stopListening = env.onInterrupt(() => controller.abort());
   const deadline = flags.timeout ? env.now() + flags.timeout / NS_PER_MS : Infinity;
   let told = "";
-  let held: string[];
   let stuckSince: number | undefined;
-  try {
+  const held = await interruptible(env, async (signal) => {
     for (;;) {
-      const left = await patiently(env, () => leftOn(client, nodeId), PATIENCE, controller.signal);
+      const left = await patiently(env, () => leftOn(client, nodeId), PATIENCE, signal);
       if (left === "down" || left.length === 0) break;
       const stuck = left.find(({ isStuck }) => isStuck);
       if (stuck && !left.some(({ isStuck }) => isStuck === false)) {
@@ -85,17 +80,11 @@ export async function waitUntilDrained(
       if (sentence !== told) print(sentence);
       told = sentence;
       if (env.now() >= deadline) throw new NotConvergedError(`not drained in time: ${sentence}`);
-      await env.sleep(POLL_MS, controller.signal);
+      await env.sleep(POLL_MS, signal);
     }
-    held = await addressesLeft(context, nodeId, controller.signal);
-  } catch (error) {
-    if (!controller.signal.aborted) throw error;
-    print("Draining continues in the background.");
-    return;
-  } finally {
-    stopListening();
-  }
-  print(await lastWord(client, nodeId, held));
+    return await addressesLeft(context, nodeId, signal);
+  });
+  print(held ? await lastWord(client, nodeId, held) : "Draining continues in the background.");
 }
 
 /** Waits for the node's floating addresses to move, and returns those that stay. */

@@ -1,24 +1,11 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { choice, parseUint } from "../spec/values.ts";
-import { VOLUME_POLICIES } from "../../src/model/volume.ts";
-import type { VolumePolicy } from "../../src/model/volume.ts";
-import type { Verb } from "../verb.ts";
+import { VOLUME_POLICIES, type VolumePolicy } from "../../src/model/volume.ts";
+import { defineVerb } from "../verb.ts";
 import { showPolicy } from "./show.ts";
 
-interface Flags {
-  readonly rebalance?: "never" | "on-join";
-  readonly movesPerMinute?: number;
-  readonly privileged?: boolean;
-  readonly devices?: boolean;
-  readonly imageCleanup?: number;
-  readonly imageGc?: number;
-  readonly volumes?: VolumePolicy;
-  readonly hostAccess?: "administrators" | "deployers";
-  readonly viewerEnv?: "values" | "names";
-}
-
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command
       .value(
         "--rebalance <word>",
@@ -39,7 +26,7 @@ export const verb: Verb<Flags> = {
       .value(
         "--volumes <word>",
         "If a task's data is on a lost or drained node: stay (wait for the node) or anywhere (start empty)",
-        choice(...VOLUME_POLICIES),
+        choice<VolumePolicy>(...VOLUME_POLICIES),
       )
       .value(
         "--host-access <word>",
@@ -64,28 +51,26 @@ export const verb: Verb<Flags> = {
         "fleet policy set --image-cleanup 80%",
         "fleet policy set --volumes stay",
         "fleet policy set --devices --privileged=false",
-      );
-  },
+      ),
   async run(context, _args, flags) {
     if (Object.keys(flags).length === 0) {
       throw new FleetError("invalid", "nothing to set: name at least one setting");
     }
-    const cleanup = flags.imageCleanup ?? flags.imageGc;
     await context.client.post("/fleet/policy", {
       body: {
-        ...(flags.rebalance === undefined ? {} : { Rebalance: flags.rebalance }),
-        ...(flags.movesPerMinute === undefined ? {} : { MovesPerMinute: flags.movesPerMinute }),
-        ...(flags.privileged === undefined ? {} : { Privileged: flags.privileged }),
-        ...(flags.devices === undefined ? {} : { Devices: flags.devices }),
-        ...(flags.volumes === undefined ? {} : { Volumes: flags.volumes }),
-        ...(flags.hostAccess === undefined ? {} : { HostAccess: flags.hostAccess }),
-        ...(flags.viewerEnv === undefined ? {} : { ViewerEnv: flags.viewerEnv }),
-        ...(cleanup === undefined ? {} : { ImageCleanup: cleanup }),
+        Rebalance: flags.rebalance,
+        MovesPerMinute: flags.movesPerMinute,
+        Privileged: flags.privileged,
+        Devices: flags.devices,
+        Volumes: flags.volumes,
+        HostAccess: flags.hostAccess,
+        ViewerEnv: flags.viewerEnv,
+        ImageCleanup: flags.imageCleanup ?? flags.imageGc,
       },
     });
     await showPolicy(context);
   },
-};
+});
 
 /** @throws FleetError invalid */
 function parsePercent(text: string): number {

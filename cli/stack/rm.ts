@@ -12,29 +12,23 @@ import { ApiError, ConnectError } from "../../src/client/client.ts";
 import { confirmOnTerminal } from "../confirm.ts";
 import { EXIT } from "../exit_codes.ts";
 import { filtersText, segment } from "../../src/client/query.ts";
+import { interruptible } from "../interruptible.ts";
 import { errorLine } from "../several.ts";
-import type { Verb, VerbContext } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
-
-interface Flags {
-  readonly detach?: boolean;
-  readonly timeout?: number;
-  readonly yes?: boolean;
-}
 
 const POLL_MS = 300;
 const DEFAULT_TIMEOUT_NS = 120 * 1e9;
 /** States in which a task has released its resources on the node. */
 const ENDED = ["complete", "shutdown", "failed", "rejected", "orphaned", "remove"];
 
-export const verb: Verb<Flags> = {
-  define(command) {
+export const verb = defineVerb({
+  define: (command) =>
     command.argument("<stack...>", "Names")
       .flag("-d, --detach", "Do not wait until tasks and networks are gone")
       .value("--timeout <duration>", "Time to wait (default 2m)", parseDuration)
       .flag("-y, --yes", "Do not ask for confirmation")
-      .examples("fleet stack rm shop");
-  },
+      .examples("fleet stack rm shop"),
   async run(context, stacks, flags) {
     const question = `Remove ${
       stacks.join(", ")
@@ -52,7 +46,7 @@ export const verb: Verb<Flags> = {
     }
     return removed.length < stacks.length ? EXIT.failed : EXIT.ok;
   },
-};
+});
 
 async function removeStack(context: VerbContext, stack: string): Promise<boolean> {
   const { client } = context;
@@ -107,14 +101,12 @@ async function waitUntilGone(
   timeoutMs: number,
 ): Promise<boolean> {
   const query = { filters: filtersText([], stackFilter(stack)) };
-  const controller = new AbortController();
-  const stopListening = env.onInterrupt(() => controller.abort());
   const until = env.now() + timeoutMs;
-  try {
+  return await interruptible(env, async (signal) => {
     for (;;) {
       const [tasks, networks] = await Promise.all([
-        client.get<ApiTask[]>("/tasks", { query, signal: controller.signal }),
-        client.get<ApiNetwork[]>("/networks", { query, signal: controller.signal }),
+        client.get<ApiTask[]>("/tasks", { query, signal }),
+        client.get<ApiNetwork[]>("/networks", { query, signal }),
       ]);
       const live = tasks.filter((task) => !ENDED.includes(task.Status.State));
       const left = networks.filter(({ Scope }) => Scope === "swarm");
@@ -126,12 +118,7 @@ async function waitUntilGone(
         ];
         throw new FleetError("timeout", `timed out waiting for the removal of ${what.join(", ")}`);
       }
-      await env.sleep(POLL_MS, controller.signal);
+      await env.sleep(POLL_MS, signal);
     }
-  } catch (error) {
-    if (!controller.signal.aborted) throw error;
-    return false;
-  } finally {
-    stopListening();
-  }
+  }) ?? false;
 }
