@@ -1,9 +1,5 @@
-import type { Clock } from "../../../base/clock.ts";
-import type { Logger } from "../../../base/log.ts";
-import type { Random } from "../../../base/random.ts";
-import type { ControlArgs, ControlResult } from "../../../core/control/methods.ts";
-import type { MemoryStore } from "../../../core/store/memory_store.ts";
 import type { Account, Authority, NameLook, Order, Ordered } from "../model/certificate_order.ts";
+import type { Leader } from "../../../roles/manager/cluster_work.ts";
 
 /** The external operations needed to obtain certificates; `src/wiring` provides them. */
 export interface DomainTools {
@@ -39,22 +35,7 @@ export interface DomainTools {
   ): { readonly chain: string; readonly key: string; readonly untilMs: number };
 }
 
-export interface LeaderDomainsOptions {
-  readonly store: MemoryStore;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
+export interface LeaderDomainsOptions
+  extends Pick<Leader, "store" | "clock" | "random" | "logger" | "perform"> {
   readonly tools: DomainTools;
-  readonly perform: <M extends DomainMethod>(
-    method: M,
-    args: ControlArgs<M>,
-  ) => Promise<ControlResult<M>>;
 }
-
-type DomainMethod =
-  | "web.keep"
-  | "dashboard.certify"
-  | "certificate.put"
-  | "certificate.failed"
-  | "certificate.plan"
-  | "certificate.remove";

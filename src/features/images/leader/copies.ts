@@ -1,11 +1,9 @@
-import type { Clock } from "../../../base/clock.ts";
 import { FleetError, messageOf } from "../../../base/errors.ts";
 import type { Group } from "../../../base/group.ts";
-import type { Logger } from "../../../base/log.ts";
 import { awaitsNode, nextCopy } from "../core/catalogue.ts";
 import type { Copy, CopyState } from "../core/catalogue.ts";
-import type { MemoryStore } from "../../../core/store/memory_store.ts";
 import { nodeName } from "../../../model/node.ts";
+import type { Leader } from "../../../roles/manager/cluster_work.ts";
 
 /** Maximum number of concurrent copy operations. */
 const MAX_COPYING = 2;
@@ -25,11 +23,8 @@ const CHECK_MS = 60_000;
 const AWAIT_NODES_MS = 30_000;
 const MAX_FAILURES = 1_000;
 
-export interface CopiesOptions {
+export interface CopiesOptions extends Pick<Leader, "store" | "clock" | "logger"> {
   readonly leaderId: string;
-  readonly store: MemoryStore;
-  readonly clock: Clock;
-  readonly logger: Logger;
   /** Copies an image's files to a node, and records that the node has them. */
   readonly copy: (copy: Copy, signal: AbortSignal) => Promise<void>;
   /** Removes images that no service needs any more. Never fails. */

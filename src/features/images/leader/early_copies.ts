@@ -1,10 +1,8 @@
-import type { Clock } from "../../../base/clock.ts";
 import { FleetError, messageOf } from "../../../base/errors.ts";
-import type { HttpAnswer } from "../../../base/http/answer.ts";
 import { resultOf } from "../../../base/http/result_lines.ts";
-import type { Logger } from "../../../base/log.ts";
 import type { EarlyUpload } from "../model/image.ts";
 import type { StoredFiles } from "../model/calls.ts";
+import type { Leader } from "../../../roles/manager/cluster_work.ts";
 
 /**
  * Maximum number of uploads that are copied while they are still arriving. Any others are copied
@@ -14,12 +12,8 @@ const MAX_EARLY = 4;
 /** Stop waiting for an early copy when it has transferred no bytes for this long. */
 const STALL_MS = 5_000;
 
-export interface EarlyCopiesOptions {
-  readonly nodeId: string;
+export interface EarlyCopiesOptions extends Pick<Leader, "nodeId" | "clock" | "logger" | "ask"> {
   readonly files: StoredFiles;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly ask: (nodeId: string, path: string, signal: AbortSignal) => Promise<HttpAnswer>;
   /**
    * Returns the ids of the nodes that should copy layers while the layers are still being pushed.
    * `pusher` is the id of the node that receives the push.

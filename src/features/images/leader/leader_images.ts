@@ -1,6 +1,5 @@
 import { factsOf, FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import type { Group } from "../../../base/group.ts";
-import type { HttpAnswer } from "../../../base/http/answer.ts";
 import { resultOf } from "../../../base/http/result_lines.ts";
 import {
   earlyPlaces,
@@ -12,7 +11,6 @@ import {
   offersPushed,
 } from "../core/catalogue.ts";
 import type { Copy } from "../core/catalogue.ts";
-import type { ControlArgs, ControlResult } from "../../../core/control/methods.ts";
 import { decodeFromNode } from "../../../model/from_agent.ts";
 import type { FoundImage, Image, PushedImage } from "../model/image.ts";
 import { nodeName } from "../../../model/node.ts";
@@ -37,19 +35,17 @@ import { PublicImages } from "./public_images.ts";
 import type { OpenedImage } from "./public_images.ts";
 import { ImageCopies } from "./copies.ts";
 import { EarlyCopies } from "./early_copies.ts";
-import type { CopiesOptions } from "./copies.ts";
 import { isDigest, storedAs } from "../../../model/cluster_image.ts";
+import type { Leader } from "../../../roles/manager/cluster_work.ts";
 
 /**
  * A file is sent in messages of this size. Each message fits into one frame, so the receiver does
  * not have to reassemble it.
  */
 const MESSAGE_BYTES = 64 * 1024;
-type ImageMethod = "image.put" | "image.place" | "image.remove";
 
 export interface LeaderImagesOptions
-  extends Omit<CopiesOptions, "copy" | "forget" | "fetchMissing" | "leaderId"> {
-  readonly nodeId: string;
+  extends Pick<Leader, "nodeId" | "store" | "clock" | "logger" | "ask" | "perform"> {
   /** Connects to an image's external registry. @throws FleetError */
   readonly openPublic: (
     image: string,
@@ -63,15 +59,6 @@ export interface LeaderImagesOptions
    * the helper fails.
    */
   readonly credentialsOf: (helper: string, registry: string) => Promise<string | undefined>;
-  /**
-   * Sends an image request to a node: either to read files from the node, or to make the node store
-   * files.
-   */
-  readonly ask: (nodeId: string, path: string, signal: AbortSignal) => Promise<HttpAnswer>;
-  readonly perform: <M extends ImageMethod>(
-    method: M,
-    args: ControlArgs<M>,
-  ) => Promise<ControlResult<M>>;
 }
 
 /**

@@ -1,12 +1,10 @@
-import type { Clock } from "../../../base/clock.ts";
 import { kindOf } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
-import type { ControlArgs, ControlResult } from "../../../core/control/methods.ts";
 import type { MemoryStore } from "../../../core/store/memory_store.ts";
 import { STACK_LABEL } from "../../../core/stack/naming.ts";
 import type { FoundStack, FoundStacks, Repo, RepoAccess, RepoHead } from "../model/repo.ts";
 import type { Service } from "../../../model/service.ts";
 import { REPO_LABEL } from "../../../model/repo_names.ts";
+import type { Leader } from "../../../roles/manager/cluster_work.ts";
 
 export interface RepoJob {
   readonly access: RepoAccess;
@@ -70,15 +68,8 @@ export interface RepoTools {
   keepOnly(ids: readonly string[]): Promise<void>;
 }
 
-export interface LeaderReposOptions {
-  readonly store: MemoryStore;
-  readonly clock: Clock;
-  readonly logger: Logger;
+export interface LeaderReposOptions extends Pick<Leader, "store" | "clock" | "logger" | "perform"> {
   readonly tools: RepoTools;
-  readonly perform: (
-    method: "repo.looked",
-    args: ControlArgs<"repo.looked">,
-  ) => Promise<ControlResult<"repo.looked">>;
 }
 
 /**

@@ -1,14 +1,11 @@
 import { sleep } from "../../../base/clock.ts";
-import type { Clock } from "../../../base/clock.ts";
 import { messageOf } from "../../../base/errors.ts";
 import { textOf } from "../../../base/http/answer.ts";
 import type { HttpAnswer } from "../../../base/http/answer.ts";
-import type { Logger } from "../../../base/log.ts";
 import { parseJson } from "../../../base/parse_json.ts";
 import { decideScale } from "../core/scale.ts";
 import type { Load, TaskUse, Wish } from "../core/scale.ts";
 import { roomFor } from "../../../core/scheduler/carry.ts";
-import type { MemoryStore } from "../../../core/store/memory_store.ts";
 import { workingScaling } from "../../../model/scaling.ts";
 import type { Scaling } from "../../../model/scaling.ts";
 import { replicasOf } from "../../../model/service.ts";
@@ -16,7 +13,6 @@ import type { Service } from "../../../model/service.ts";
 import type { Task } from "../../../model/task.ts";
 import { isLostRace } from "../../../roles/manager/control_loop.ts";
 import { RequestRates } from "./request_rates.ts";
-import type { Writer } from "../../../roles/manager/writer.ts";
 import { waitsForOwnNode } from "../../../model/data_waits.ts";
 import type { Leader } from "../../../roles/manager/cluster_work.ts";
 import { cpuNsOf, memoryOf } from "../../../model/container_stats.ts";
@@ -32,11 +28,7 @@ const TIMEOUT_MS = 5_000;
 /** Maximum size of one container's statistics, which are usually a few kilobytes. */
 const MAX_STATS_BYTES = 256 * 1024;
 
-export interface LoadScalerOptions {
-  readonly store: MemoryStore;
-  readonly writer: Writer;
-  readonly clock: Clock;
-  readonly logger: Logger;
+export interface LoadScalerOptions extends Pick<Leader, "store" | "writer" | "clock" | "logger"> {
   /** Sends a request about a task's container to the node that runs the task. */
   readonly ask: (taskId: string, path: string, signal: AbortSignal) => Promise<HttpAnswer>;
   /** Asks the proxies how many requests each service gets. */

@@ -1,9 +1,7 @@
-import type { Clock } from "../../../base/clock.ts";
 import { textOf } from "../../../base/http/answer.ts";
-import type { HttpAnswer } from "../../../base/http/answer.ts";
 import { parseJson } from "../../../base/parse_json.ts";
-import type { MemoryStore } from "../../../core/store/memory_store.ts";
 import { clusterOf } from "../../../model/view.ts";
+import type { Leader } from "../../../roles/manager/cluster_work.ts";
 
 const TIMEOUT_MS = 5_000;
 const MAX_ANSWER_BYTES = 1024 * 1024;
@@ -13,11 +11,7 @@ const MAX_ANSWER_BYTES = 1024 * 1024;
  */
 const MAX_ASKED = 100;
 
-export interface RequestRatesOptions {
-  readonly store: MemoryStore;
-  readonly clock: Clock;
-  readonly ask: (nodeId: string, path: string, signal: AbortSignal) => Promise<HttpAnswer>;
-}
+export type RequestRatesOptions = Pick<Leader, "store" | "clock" | "ask">;
 
 interface Counted {
   readonly atMs: number;

@@ -1,16 +1,12 @@
-import type { Clock } from "../../../base/clock.ts";
 import { FleetError, messageOf } from "../../../base/errors.ts";
-import type { HttpAnswer } from "../../../base/http/answer.ts";
 import { resultOf } from "../../../base/http/result_lines.ts";
-import type { Logger } from "../../../base/log.ts";
-import type { ControlArgs, ControlResult } from "../../../core/control/methods.ts";
 import { hasDataLevel } from "../../../core/data/looks.ts";
 import { nameOfNode } from "../../../core/data/reasons.ts";
 import { decodeFromNode } from "../../../model/from_agent.ts";
 import { bool, int, labels, list, obj, str } from "../../../model/json.ts";
 import { timeMs } from "../../../model/meta.ts";
-import type { MemoryStore } from "../../../core/store/memory_store.ts";
 import { tunnelAddressOf } from "../../../model/tunnel_plan.ts";
+import type { Leader } from "../../../roles/manager/cluster_work.ts";
 
 /**
  * How long a node may stay silent while it handles a volume request. `FETCH_SILENCE_MS` applies
@@ -20,34 +16,7 @@ import { tunnelAddressOf } from "../../../model/tunnel_plan.ts";
 const FETCH_SILENCE_MS = 90_000;
 const SILENCE_MS = 15 * 60_000;
 
-type VolumeMethod =
-  | "volume.report"
-  | "volume.progress"
-  | "volume.moved"
-  | "volume.copied"
-  | "volume.looked"
-  | "volume.take-over"
-  | "volume.taken-over"
-  | "volume.lease"
-  | "volume.witness-released"
-  | "volume.doubt"
-  | "volume.loss-ended"
-  | "volume.start-job"
-  | "volume.job-progress"
-  | "volume.job-ended"
-  | "repository.pruned";
-
-export interface LeaderVolumesOptions {
-  readonly store: MemoryStore;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  /** Sends a request to a node, and resolves with the node's answer. */
-  readonly ask: (nodeId: string, path: string, signal: AbortSignal) => Promise<HttpAnswer>;
-  readonly perform: <M extends VolumeMethod>(
-    method: M,
-    args: ControlArgs<M>,
-  ) => Promise<ControlResult<M>>;
-}
+export type LeaderVolumesOptions = Pick<Leader, "store" | "clock" | "logger" | "ask" | "perform">;
 
 /** Helpers shared by the leader's volume operations. */
 export class VolumeWork {
