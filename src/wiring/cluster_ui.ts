@@ -3,9 +3,7 @@ import { serveHttp } from "../adapters/host/http_server.ts";
 import type { HttpServer } from "../adapters/host/http_server.ts";
 import type { UiLinks } from "../api/routes/parts.ts";
 import { formatHostPort } from "../base/addresses.ts";
-import type { Clock } from "../base/clock.ts";
 import { FleetError, messageOf } from "../base/errors.ts";
-import type { Logger } from "../base/log.ts";
 import { dashboardOf, dashboardUrl } from "../model/dashboard.ts";
 import type { ServedDashboard } from "../model/dashboard.ts";
 import type { View } from "../model/view.ts";
@@ -13,13 +11,14 @@ import { jsonCall } from "../roles/exchange/node_calls.ts";
 import type { NodeCalls } from "../roles/exchange/node_calls.ts";
 import type { openUi } from "./ui.ts";
 import type { Backend } from "../api/backend.ts";
+import type { Runtime } from "../roles/runtime.ts";
 
 /** While the dashboard is enabled: how often to retry a taken port and to notice a lost role. */
 const LOOK_EVERY_MS = 5_000;
 /** How long to wait for the connections of a listener that has closed. */
 const CLOSE_MS = 500;
 
-interface Parts {
+interface Parts extends Runtime {
   readonly backend: Pick<Backend, "watch" | "localState">;
   /** Loads the dashboard's code. */
   readonly open: () => Promise<Ui>;
@@ -27,8 +26,6 @@ interface Parts {
   readonly view: () => View | undefined;
   /** The address of the dashboard of `--ui-addr`. */
   readonly ownUrl: string | undefined;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 type Ui = Awaited<ReturnType<typeof openUi>>;

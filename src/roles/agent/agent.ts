@@ -1,8 +1,6 @@
-import type { Clock } from "../../base/clock.ts";
 import { sleep, Sleeper, untilBeat } from "../../base/clock.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { Group } from "../../base/group.ts";
-import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import { isKnown } from "../../core/dispatcher/status_updates.ts";
 import type { Executor } from "../../core/task/controller.ts";
@@ -30,6 +28,7 @@ import { tellVolumes } from "./volume_news.ts";
 import type { ListVolumes } from "./volume_news.ts";
 import { Worker } from "./worker.ts";
 import type { LocalTask } from "./worker.ts";
+import type { Runtime } from "../runtime.ts";
 
 /** One session with the leader. */
 export interface OpenSession {
@@ -88,16 +87,14 @@ export interface AgentProxy {
 /** The floating addresses on this node. */
 export type AgentFloating = Pick<AgentProxy, "apply" | "run">;
 
-export interface AgentOptions {
+export interface AgentOptions extends Runtime {
   readonly transport: SessionOpener;
   readonly executor: AgentExecutor;
   readonly store: TaskStore;
   /** If absent, a restarted agent has only its tasks until a manager answers. */
   readonly storage?: AssignmentStorage;
   readonly floating?: AgentFloating | undefined;
-  readonly clock: Clock;
   readonly random: Random;
-  readonly logger: Logger;
   readonly networks?: AgentNetworks;
   readonly proxy?: AgentProxy | undefined;
   /**

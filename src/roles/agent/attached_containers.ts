@@ -1,9 +1,9 @@
-import { type Clock, untilBeat } from "../../base/clock.ts";
+import { untilBeat } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
 import { isTemporary } from "../../base/retry.ts";
 import { withoutLength } from "../../model/network.ts";
 import type { Task } from "../../model/task.ts";
+import type { Runtime } from "../runtime.ts";
 
 /**
  * A container on this machine. For each cluster network that the container is attached to, the
@@ -46,13 +46,11 @@ export interface ContainerPlaces {
   stopped(request: { taskId: string; keepAddress: boolean }): Promise<void>;
 }
 
-export interface AttachedContainersOptions {
+export interface AttachedContainersOptions extends Runtime {
   readonly look: ContainerLook;
   readonly places: ContainerPlaces;
   /** This node's tasks, with their newest status. */
   readonly tasks: () => readonly Task[];
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 /**

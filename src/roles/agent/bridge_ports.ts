@@ -1,14 +1,13 @@
 import { sleep } from "../../base/clock.ts";
-import type { Clock } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
 import type { DesiredNetwork } from "../../core/network/desired_network.ts";
 import type { MeshPorts } from "../../core/network/nftables/senders.ts";
+import type { Runtime } from "../runtime.ts";
 
 type Mesh = Pick<DesiredNetwork, "name" | "bridge">;
 type Sized = Pick<DesiredNetwork, "name" | "bridge" | "mtu">;
 
-export interface BridgePortsOptions {
+export interface BridgePortsOptions extends Runtime {
   readonly host: {
     /** Turns hairpin mode on for all containers on fleet's bridges. */
     ensure(signal: AbortSignal): Promise<void>;
@@ -17,8 +16,6 @@ export interface BridgePortsOptions {
     /** Calls `plugged` when a bridge may have a new port. Runs until the signal aborts. */
     watch(plugged: () => void, signal: AbortSignal): Promise<void>;
   };
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 /** Pause between two checks, so that one check handles a burst of new containers. */

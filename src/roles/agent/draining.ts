@@ -1,12 +1,11 @@
 import { sleep } from "../../base/clock.ts";
-import type { Clock } from "../../base/clock.ts";
 import { NS_PER_MS, parseDuration } from "../../base/duration.ts";
 import { messageOf } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
 import { withoutLength } from "../../model/network.ts";
 import { DATA_MOVES } from "../../model/task.ts";
 import type { Task, TaskStatus } from "../../model/task.ts";
 import { ownLabel } from "../../model/own_labels.ts";
+import type { Runtime } from "../runtime.ts";
 
 /**
  * Observes a container's connections; `src/adapters/host` and `src/adapters/network` implement it.
@@ -21,10 +20,8 @@ export interface ConnectionCounter {
   remembered(addresses: readonly string[], signal: AbortSignal): Promise<boolean>;
 }
 
-export interface DrainingOptions {
+export interface DrainingOptions extends Runtime {
   readonly connections: ConnectionCounter;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 /**

@@ -1,8 +1,7 @@
 import { Rest } from "../../base/clock.ts";
-import type { Clock } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
 import type { DesiredNetwork } from "../../core/network/desired_network.ts";
+import type { Runtime } from "../runtime.ts";
 
 /** The operations on the host machine; `src/adapters/network` implements them. */
 export interface HardwareAddressHost {
@@ -20,10 +19,8 @@ export interface HardwareAddressHost {
   watch(changed: () => void, signal: AbortSignal): Promise<void>;
 }
 
-export interface HardwareAddressesOptions {
+export interface HardwareAddressesOptions extends Runtime {
   readonly host: HardwareAddressHost;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 /**

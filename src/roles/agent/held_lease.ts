@@ -1,6 +1,4 @@
-import type { Clock } from "../../base/clock.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
 import {
   aged,
   elapsedMs,
@@ -15,6 +13,7 @@ import { LeaseTerms } from "../../model/lease.ts";
 import { overlaps } from "../../model/task_data.ts";
 import type { LeasePorts } from "./lease_ports.ts";
 import type { Ban } from "./leased_tasks.ts";
+import type { Runtime } from "../runtime.ts";
 
 /** The lease's age is read this often. One long timer would be late after a suspension. */
 const TICK_MS = 1_000;
@@ -24,9 +23,7 @@ const CUT_OFF = "its node was cut off, and stopped it before a copy of its data 
 
 const StoredRenewal = obj({ at: opt(obj({ wallMs: num, uptimeMs: num })), over: list(str) });
 
-interface Parts extends LeasePorts {
-  readonly clock: Clock;
-  readonly logger: Logger;
+interface Parts extends LeasePorts, Runtime {
   /** Asks the leader. Its answer, even a late one, calls {@link HeldLease.renew}. */
   readonly hearsLeader: () => Promise<boolean>;
   /** Stops the tasks that {@link HeldLease.banOf} bans. */

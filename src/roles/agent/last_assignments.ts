@@ -1,9 +1,8 @@
-import type { Clock } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
 import { isKept } from "../../core/task/resume.ts";
 import type { AssignmentSet } from "../../core/task/resume.ts";
 import type { Assignment, Assignments } from "../../model/session.ts";
+import type { Runtime } from "../runtime.ts";
 
 /** `src/adapters/host/assignment_files.ts` implements it. */
 export interface AssignmentStorage {
@@ -16,10 +15,8 @@ export interface AssignmentStorage {
 const GATHER_MS = 1_000;
 const RETRY_MS = 30_000;
 
-interface Parts {
+interface Parts extends Runtime {
   readonly storage: AssignmentStorage;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 /** Keeps the node's assignments for the next agent process. Tasks have a store of their own. */

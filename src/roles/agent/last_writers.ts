@@ -1,8 +1,7 @@
-import type { Clock } from "../../base/clock.ts";
 import { sleep } from "../../base/clock.ts";
-import type { Logger } from "../../base/log.ts";
 import type { Task } from "../../model/task.ts";
 import { dataMounts, overlaps, writtenSources } from "../../model/task_data.ts";
+import type { Runtime } from "../runtime.ts";
 
 const LOOK_EVERY_MS = 100;
 /**
@@ -11,13 +10,11 @@ const LOOK_EVERY_MS = 100;
  */
 const MAX_ORPHAN_WAIT_MS = 5 * 60_000;
 
-export interface LastWriters {
+export interface LastWriters extends Runtime {
   /** The node's tasks that must stop, but whose programs may still run. */
   readonly stopping: () => readonly Task[];
   /** Whether containers without a task may still run. */
   readonly hasOrphans: (signal: AbortSignal) => Promise<boolean>;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 /**

@@ -1,12 +1,11 @@
 import { sleep } from "../../base/clock.ts";
-import type { Clock } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
 import { InterruptedError, TemporaryError } from "../../core/task/controller.ts";
 import type { Controller, Executor, Exit, TaskFacts } from "../../core/task/controller.ts";
 import type { Task } from "../../model/task.ts";
 import { dataNames } from "../../model/task_data.ts";
 import { wrappedExecutor } from "./wrapped_executor.ts";
+import type { Runtime } from "../runtime.ts";
 
 const RETRY_MS = 500;
 
@@ -17,9 +16,7 @@ export interface Ban {
   readonly reason: string;
 }
 
-interface Parts {
-  readonly clock: Clock;
-  readonly logger: Logger;
+interface Parts extends Runtime {
   /** Returns a ban if a task with these volumes and folders must not run now. */
   readonly banOf: (names: readonly string[]) => Ban | undefined;
   /** Aborts when the agent stops. */

@@ -1,7 +1,5 @@
-import type { Clock } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import { MissingProgram } from "../../base/installed.ts";
-import type { Logger } from "../../base/log.ts";
 import { desiredState } from "../../core/network/desired.ts";
 import { isKernels } from "../../core/network/relay/relayed_ports.ts";
 import { portOwners } from "../../core/network/balancing/balancer.ts";
@@ -28,8 +26,9 @@ import { relayAll } from "./relays.ts";
 import type { PortRelays } from "./relays.ts";
 import { TakenPorts } from "./taken_ports.ts";
 import type { ProbedNetwork } from "./offload_probe.ts";
+import type { Runtime } from "../runtime.ts";
 
-export interface PassOptions {
+export interface PassOptions extends Runtime {
   readonly nodeId: string;
   readonly dataPathAddr: string;
   /** TCP port of the managers. */
@@ -45,8 +44,6 @@ export interface PassOptions {
   readonly hardware?: Pick<HardwareAddresses, "run" | "update" | "problems">;
   /** Lets a task reach itself at a virtual address, and finds the tasks' ports. */
   readonly bridgePorts?: Pick<BridgePorts, "run" | "update" | "onMesh">;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 /** The loop that starts the passes; see `network_sync.ts`. */

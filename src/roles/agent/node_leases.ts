@@ -1,9 +1,7 @@
-import type { Clock } from "../../base/clock.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import type { HttpAnswer } from "../../base/http/answer.ts";
 import { resultLines } from "../../base/http/result_lines.ts";
 import { newId } from "../../base/ids.ts";
-import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import type { Executor } from "../../core/task/controller.ts";
 import { renewEveryMs } from "../../core/data/lease.ts";
@@ -18,16 +16,15 @@ import type { LeasePorts } from "./lease_ports.ts";
 import { LeasedTasks } from "./leased_tasks.ts";
 import type { Ban } from "./leased_tasks.ts";
 import { WitnessDuties } from "./witness.ts";
+import type { Runtime } from "../runtime.ts";
 
 /** A leader that takes longer to answer counts as absent. */
 const LEADER_TIMEOUT_MS = 2_000;
 /** The grace period is short, because the copies of a removed node's data take over at once. */
 const REMOVED: Ban = { graceMs: 2_000, reason: "its node was removed from the cluster" };
 
-interface Parts extends LeasePorts {
-  readonly clock: Clock;
+interface Parts extends LeasePorts, Runtime {
   readonly random: Random;
-  readonly logger: Logger;
   /** Resolves to true when the leader answers, and to false if there is no session or it ends. */
   readonly ping: () => Promise<boolean>;
 }

@@ -1,6 +1,5 @@
-import type { Clock } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
+import type { Runtime } from "../runtime.ts";
 
 /** The operations on the host machine; `src/adapters/network` implements them. */
 export interface OffloadHost {
@@ -17,10 +16,8 @@ export interface ProbedNetwork {
   readonly peers: readonly { readonly nodeId: string; readonly gateway: string }[];
 }
 
-export interface OffloadProbeOptions {
+export interface OffloadProbeOptions extends Runtime {
   readonly host: OffloadHost;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 /** Shortest time between two checks. */

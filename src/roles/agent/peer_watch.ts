@@ -1,7 +1,6 @@
-import type { Clock } from "../../base/clock.ts";
-import type { Logger } from "../../base/log.ts";
 import { NO_SILENT_PEERS, SilenceDetector } from "../../core/network/peers/detector.ts";
 import type { SilentPeers } from "../../core/network/peers/detector.ts";
+import type { Runtime } from "../runtime.ts";
 
 /** Probes that a peer's kernel answers; `src/adapters/network` implements them. None throws. */
 export interface PeerProbes {
@@ -12,12 +11,10 @@ export interface PeerProbes {
   close(): void;
 }
 
-interface PeerWatchOptions {
+interface PeerWatchOptions extends Runtime {
   /** What the ids stand for; nodes by default. */
   readonly subject?: "task";
   readonly probes: PeerProbes;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 /** Probes other nodes through the overlay networks. Without peers, it has no timer or socket. */

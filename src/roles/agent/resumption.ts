@@ -1,7 +1,5 @@
 import { sleep } from "../../base/clock.ts";
-import type { Clock } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
 import { exitSentence, TemporaryError } from "../../core/task/controller.ts";
 import type { Controller, Exit, TaskFacts } from "../../core/task/controller.ts";
 import {
@@ -14,6 +12,7 @@ import type { AssignmentSet } from "../../core/task/resume.ts";
 import type { Assignment, Assignments } from "../../model/session.ts";
 import { slotName } from "../../model/task.ts";
 import type { Task, TaskStatus } from "../../model/task.ts";
+import type { Runtime } from "../runtime.ts";
 
 /** A manager that answers within this time spares the node its stored networks and names. */
 const REPLAY_AFTER_MS = 1_000;
@@ -22,9 +21,7 @@ const RESUME_AFTER_MS = 10_000;
 const GATHER_MS = 100;
 const LOOKING = "the node looks for a manager first";
 
-interface Parts {
-  readonly clock: Clock;
-  readonly logger: Logger;
+interface Parts extends Runtime {
   readonly tasks: () => readonly { task: Task; status: TaskStatus }[];
   /** Hands a complete set to everything but the worker's tasks. */
   readonly replay: (assignments: Assignments) => void;

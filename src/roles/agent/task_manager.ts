@@ -1,12 +1,11 @@
-import type { Clock } from "../../base/clock.ts";
 import { sleep } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
 import { TemporaryError } from "../../core/task/controller.ts";
 import type { Controller } from "../../core/task/controller.ts";
 import { step } from "../../core/task/step.ts";
 import { compareStates, isTerminal } from "../../model/task_state.ts";
 import type { Task, TaskStatus } from "../../model/task.ts";
+import type { Runtime } from "../runtime.ts";
 
 /** Pause before a failed step is repeated. */
 const RETRY_MS = 1_000;
@@ -19,10 +18,8 @@ const LAST_REMOVAL_RETRY_MS = 30_000;
 const MUST_STOP = new DOMException("the task must stop", "AbortError");
 const AGENT_STOPS = new DOMException("the agent stops", "AbortError");
 
-export interface TaskManagerOptions {
+export interface TaskManagerOptions extends Runtime {
   readonly controller: Controller;
-  readonly clock: Clock;
-  readonly logger: Logger;
   readonly onStatus: (status: TaskStatus) => void;
   /** Resolves once it is safe to stop a running task. Implemented in `draining.ts`. */
   readonly drain?: (task: Task, status: TaskStatus, signal: AbortSignal) => Promise<void>;

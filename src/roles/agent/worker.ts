@@ -1,6 +1,4 @@
-import type { Clock } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
 import type { Executor } from "../../core/task/controller.ts";
 import { timeText } from "../../model/meta.ts";
 import type { Assignments } from "../../model/session.ts";
@@ -13,12 +11,11 @@ import { untilLastWritersEnd } from "./last_writers.ts";
 import { StatusJournal } from "./status_journal.ts";
 import { TaskManager } from "./task_manager.ts";
 import type { TaskStore } from "./task_store.ts";
+import type { Runtime } from "../runtime.ts";
 
-export interface WorkerOptions {
+export interface WorkerOptions extends Runtime {
   readonly executor: Executor;
   readonly store: TaskStore;
-  readonly clock: Clock;
-  readonly logger: Logger;
   readonly onStatus: (taskId: string, status: TaskStatus) => void;
   /** Waits until a running task may be stopped. */
   readonly drain?: (task: Task, status: TaskStatus, signal: AbortSignal) => Promise<void>;

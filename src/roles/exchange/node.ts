@@ -1,10 +1,8 @@
-import type { Clock } from "../../base/clock.ts";
 import { close, splice } from "../../base/duplex.ts";
 import type { Duplex } from "../../base/duplex.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { answerConnection } from "../../base/http/answer.ts";
 import type { HttpAnswer } from "../../base/http/answer.ts";
-import type { Logger } from "../../base/log.ts";
 import type { ExchangeMessage, ExchangeRequest } from "../../model/exchange.ts";
 import type { BulkStream } from "../bulk_streams.ts";
 import type { RpcStream } from "../../model/rpc.ts";
@@ -13,6 +11,7 @@ import type { DialEngine } from "./engine_request.ts";
 import { answerOldManager } from "./old_peers.ts";
 import { ResumableDuplex, WINDOW_BYTES } from "./resumable_duplex.ts";
 import { StreamDuplex } from "./stream_duplex.ts";
+import type { Runtime } from "../runtime.ts";
 
 /**
  * Answers requests that are about the node itself rather than a container. The implementation is in
@@ -27,13 +26,11 @@ export interface OwnAnswers {
   answer(path: string, signal: AbortSignal): Promise<HttpAnswer>;
 }
 
-export interface NodeExchangesOptions {
+export interface NodeExchangesOptions extends Runtime {
   readonly dialEngine: DialEngine;
   readonly answers?: OwnAnswers | undefined;
   /** Returns the container of a task that is assigned to this node. */
   readonly containerOf: (taskId: string) => string | undefined;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 /** Maximum number of concurrent exchanges, not counting followed logs. */

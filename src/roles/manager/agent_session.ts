@@ -1,6 +1,4 @@
-import type { Clock } from "../../base/clock.ts";
 import type { ErrorKind } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
 import type { Tracer } from "../../base/tracer.ts";
 import {
   assignmentsOf,
@@ -20,11 +18,10 @@ import type { Assignments, FromDispatcher } from "../../model/session.ts";
 import { clusterOf } from "../../model/view.ts";
 import { traceAssignments } from "./traced_changes.ts";
 import { tunnelPlan } from "../../model/tunnel_plan.ts";
+import type { Runtime } from "../runtime.ts";
 
-export interface SessionOptions {
+export interface SessionOptions extends Runtime {
   readonly store: MemoryStore;
-  readonly clock: Clock;
-  readonly logger: Logger;
   readonly tracer?: Tracer | undefined;
   /** The managers and their addresses, to be sent to agents. */
   readonly managers: () => readonly { readonly nodeId: string; readonly addr: string }[];

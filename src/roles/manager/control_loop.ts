@@ -1,14 +1,11 @@
-import type { Clock } from "../../base/clock.ts";
 import { Rest } from "../../base/clock.ts";
 import { kindOf, messageOf } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
-import type { Meter } from "../../base/meter.ts";
-import type { Tracer } from "../../base/tracer.ts";
 import type { TableName } from "../../model/objects.ts";
 import type { Applied, Change, View } from "../../model/view.ts";
 import { inParts } from "./in_parts.ts";
 import { LoopPace } from "./loop_pace.ts";
 import { commitTraced } from "./traced_changes.ts";
+import type { MeasuredRuntime } from "../runtime.ts";
 
 /**
  * The logic of a control loop: computes the changes that the store needs for a key. A key usually
@@ -47,7 +44,7 @@ export interface WatchedView extends View {
   ): () => void;
 }
 
-export interface ControlLoopOptions {
+export interface ControlLoopOptions extends MeasuredRuntime {
   readonly reconciler: Reconciler;
   readonly store: WatchedView;
   /**
@@ -56,10 +53,6 @@ export interface ControlLoopOptions {
    * `unavailable` when this node no longer leads.
    */
   readonly commit: (changes: readonly Change[], signal: AbortSignal) => Promise<unknown>;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly meter?: Meter | undefined;
-  readonly tracer?: Tracer | undefined;
 }
 
 /** Maximum number of changes in one transaction; the same as in SwarmKit. */

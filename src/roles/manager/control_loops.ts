@@ -1,8 +1,4 @@
-import type { Clock } from "../../base/clock.ts";
 import type { Group } from "../../base/group.ts";
-import type { Logger } from "../../base/log.ts";
-import type { Meter } from "../../base/meter.ts";
-import type { Tracer } from "../../base/tracer.ts";
 import type { Random } from "../../base/random.ts";
 import type { MemoryStore } from "../../core/store/memory_store.ts";
 import type { Issuer } from "../../model/cluster.ts";
@@ -24,20 +20,17 @@ import { rebalanceReconciler } from "./rebalancer.ts";
 import { networkKeysReconciler } from "./network_keys.ts";
 import type { Writer } from "./writer.ts";
 import type { StoredFeature } from "../../model/objects.ts";
+import type { MeasuredRuntime } from "../runtime.ts";
 
 /** What a feature adds to the control loops. */
 export interface LoopFeature extends StoredFeature {
   reconcilers?(): readonly Reconciler[];
 }
 
-export interface ControlLoopsOptions {
+export interface ControlLoopsOptions extends MeasuredRuntime {
   readonly store: MemoryStore;
   readonly writer: Writer;
-  readonly clock: Clock;
   readonly random: Random;
-  readonly logger: Logger;
-  readonly meter?: Meter | undefined;
-  readonly tracer?: Tracer | undefined;
   /** Digest of a root certificate, in the format used in join tokens. */
   readonly caDigest: (caPem: string) => string;
   /** Returns the issuer that appears in certificates signed by the root certificate `caPem`. */

@@ -1,15 +1,12 @@
-import type { Clock } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import { Group } from "../../base/group.ts";
-import type { Logger } from "../../base/log.ts";
 import type { LeaderWork } from "./leader_work.ts";
+import type { Runtime } from "../runtime.ts";
 
 /** Pause before the leader's work starts again after a failure. */
 const LEADER_WORK_RETRY_MS = 1_000;
 
-export interface LeadOptions {
-  readonly clock: Clock;
-  readonly logger: Logger;
+export interface LeadOptions extends Runtime {
   /** Whether this manager still leads. */
   readonly leading: () => boolean;
   /** Starts the leader's work. If any loop in the group fails, all loops are stopped. */

@@ -1,12 +1,8 @@
-import type { Clock } from "../../base/clock.ts";
 import { sleep, untilBeat } from "../../base/clock.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import type { Group } from "../../base/group.ts";
 import { newId } from "../../base/ids.ts";
-import type { Logger } from "../../base/log.ts";
-import type { Meter } from "../../base/meter.ts";
 import type { Random } from "../../base/random.ts";
-import type { Tracer } from "../../base/tracer.ts";
 import { bootstrap } from "../../core/control/bootstrap.ts";
 import type { Foundation } from "../../core/control/bootstrap.ts";
 import type { ControlContext } from "../../core/control/context.ts";
@@ -41,11 +37,12 @@ import { StoreMachine } from "./store_machine.ts";
 import { WriteContext } from "./write_context.ts";
 import type { ContextExtras } from "./write_context.ts";
 import { Writer } from "./writer.ts";
+import type { MeasuredRuntime } from "../runtime.ts";
 
 export type RaftInbox = link.RaftInbox<Message>;
 export type ManagerTransport = link.RaftTransport<Message>;
 
-export interface ManagerOptions {
+export interface ManagerOptions extends MeasuredRuntime {
   readonly nodeId: string;
   readonly addr: string;
   readonly log: RaftLog & MemoryRecordStorage;
@@ -53,11 +50,7 @@ export interface ManagerOptions {
   readonly dialer: RpcDialer;
   readonly trust: Trust;
   readonly external: ExternalCa;
-  readonly clock: Clock;
   readonly random: Random;
-  readonly logger: Logger;
-  readonly meter?: Meter | undefined;
-  readonly tracer?: Tracer | undefined;
   readonly defer: (fn: () => void) => void;
   /** Managers' addresses known at startup; used until the addresses are available in the store. */
   readonly knownManagers: readonly { readonly nodeId: string; readonly addr: string }[];

@@ -1,7 +1,5 @@
 import { assert, must } from "../../base/assert.ts";
-import type { Clock } from "../../base/clock.ts";
 import { FleetError, kindOf, messageOf } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
 import type { Meter } from "../../base/meter.ts";
 import type { Message } from "../../core/raft/message.ts";
 import type { RaftNode } from "../../core/raft/node.ts";
@@ -21,6 +19,7 @@ import { RaftTicker } from "./raft_ticker.ts";
 import { ReadBarriers } from "./read_barriers.ts";
 import { unknownOutcome } from "./unknown_outcome.ts";
 import type { Proposer } from "./writer.ts";
+import type { Runtime } from "../runtime.ts";
 
 /**
  * The durable log. Each `append` needs at most one fsync, and throws if it cannot store the whole
@@ -70,7 +69,7 @@ export interface RaftEvents {
   onFailure(error: unknown): void;
 }
 
-export interface RaftRunnerOptions {
+export interface RaftRunnerOptions extends Runtime {
   readonly id: RaftId;
   /**
    * Random id of this process run. Read requests include it, so that a late response meant for the
@@ -82,8 +81,6 @@ export interface RaftRunnerOptions {
   readonly transport: Pick<RaftTransport<Message>, "send" | "setPeers">;
   readonly machine: StateMachine;
   readonly events: RaftEvents;
-  readonly clock: Clock;
-  readonly logger: Logger;
   readonly meter?: Meter | undefined;
   /**
    * Runs `fn` once the event loop has read its sockets, so that reads which arrive together share

@@ -1,13 +1,12 @@
-import type { Clock } from "../../base/clock.ts";
 import { sleep, untilBeat } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
 import { assertQuorumWithout } from "../../core/control/nodes.ts";
 import type { ConfState } from "../../core/raft/types.ts";
 import type { Node } from "../../model/node.ts";
 import type { View } from "../../model/view.ts";
 import type { RaftRunner } from "./raft_runner.ts";
 import type { Writer } from "./writer.ts";
+import type { Runtime } from "../runtime.ts";
 
 /**
  * How often raft's membership is compared with the nodes' roles. `BUSY_PERIOD_MS` applies while a
@@ -25,13 +24,11 @@ const RECENT_MS = 60_000;
 /** A learner counts as caught up when at most this many entries are missing. */
 const CAUGHT_UP_ENTRIES = 100;
 
-export interface RoleManagerOptions {
+export interface RoleManagerOptions extends Runtime {
   readonly nodeId: string;
   readonly view: View;
   readonly writer: Writer;
   readonly runner: RaftRunner;
-  readonly clock: Clock;
-  readonly logger: Logger;
   readonly reachable: () => readonly { readonly nodeId: string; readonly reachable: boolean }[];
   /** Calls `act` after each change of a node, until the returned function is called. */
   readonly onNodeChange: (act: () => void) => () => void;

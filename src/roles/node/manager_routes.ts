@@ -1,5 +1,4 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
-import type { Clock } from "../../base/clock.ts";
 import { isControlMethod } from "../../core/control/perform.ts";
 import type { ControlArgs, ControlMethod } from "../../core/control/methods.ts";
 import { rolesOf } from "../../core/pki/route_roles.ts";
@@ -8,7 +7,6 @@ import type { Node } from "../../model/node.ts";
 import { nodeRemoval } from "../../model/node_removal.ts";
 import type { RouteTable, RpcContext } from "../../model/rpc.ts";
 import { clusterOf } from "../../model/view.ts";
-import type { Logger } from "../../base/log.ts";
 import { decodeIssueRequest, issueCertificate } from "../manager/certificate_authority.ts";
 import type { IssueRequest } from "../manager/certificate_authority.ts";
 import type { Caller } from "../manager/control_calls.ts";
@@ -22,14 +20,13 @@ import { registerRetirement } from "./key_retirement.ts";
 import type { Trust } from "./ports.ts";
 import { registerAddressRoute } from "./manager_address.ts";
 import { callersAddress, registerTunnelRoutes } from "./tunnel/meeting.ts";
+import type { Runtime } from "../runtime.ts";
 
-export interface ManagerRoutesOptions {
+export interface ManagerRoutesOptions extends Runtime {
   /** The running manager. While it is undefined, calls are refused with an explanation. */
   readonly manager: () => Manager | undefined;
   readonly registerFeatures?: (table: RouteTable, manager: () => Manager) => void;
   readonly trust: Trust;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 /**

@@ -1,10 +1,6 @@
 import type { Backend } from "../../api/backend.ts";
-import type { Clock } from "../../base/clock.ts";
 import type { Group } from "../../base/group.ts";
-import type { Logger } from "../../base/log.ts";
-import type { Meter } from "../../base/meter.ts";
 import type { Random } from "../../base/random.ts";
-import type { Tracer } from "../../base/tracer.ts";
 import type { Role, TLSInfo } from "../../model/node.ts";
 import type { RouteTable, RpcDialer, TlsCredentials } from "../../model/rpc.ts";
 import type { BulkStreams } from "../bulk_streams.ts";
@@ -29,6 +25,7 @@ import type { RunningAgent } from "./running.ts";
 import type { View } from "../../model/view.ts";
 import type { TunnelPlan } from "../../model/tunnel.ts";
 import type { TunnelDevice } from "../../model/tunnel_device.ts";
+import type { MeasuredRuntime } from "../runtime.ts";
 
 export interface AgentHost {
   readonly nodeId: string;
@@ -63,7 +60,8 @@ export interface AgentHost {
   onTlsChange(listener: () => void): () => void;
 }
 
-export interface FleetNodeOptions extends Pick<Backend, "findPerson" | "registryLogin"> {
+export interface FleetNodeOptions
+  extends Pick<Backend, "findPerson" | "registryLogin">, MeasuredRuntime {
   readonly build: Backend["build"];
   readonly files: StateFiles;
   /** Encrypts the keys in `files` with the cluster's unlock key. */
@@ -82,11 +80,7 @@ export interface FleetNodeOptions extends Pick<Backend, "findPerson" | "registry
   readonly network: NodeNetwork;
   readonly interfaces: Interfaces;
   readonly datagrams: Datagrams;
-  readonly clock: Clock;
   readonly random: Random;
-  readonly logger: Logger;
-  readonly meter?: Meter | undefined;
-  readonly tracer?: Tracer | undefined;
   /** Called whenever this node creates a `Manager`, for example after a promotion. */
   readonly onManager?: (manager: Manager) => void;
   readonly defer: (fn: () => void) => void;

@@ -1,6 +1,4 @@
-import type { Clock } from "../../base/clock.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
-import type { Logger } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import {
   earlySentence,
@@ -18,6 +16,7 @@ import type { HeldCredentials } from "./identity.ts";
 import type { NodeNetwork, Trust } from "./ports.ts";
 import type { Life } from "../../core/pki/renewal_schedule.ts";
 import { skewSentence } from "../../core/pki/clock_skew.ts";
+import type { Runtime } from "../runtime.ts";
 
 /**
  * How often the renewal date is compared with the wall clock. A single long timer would not account
@@ -33,12 +32,10 @@ const SOON_MS = 1_000;
 /** The longest pause between attempts of a node that has no valid certificate. */
 const LOCKED_OUT_RETRY_MS = 120_000;
 
-export interface RenewalOptions {
+export interface RenewalOptions extends Runtime {
   readonly credentials: HeldCredentials;
   readonly trust: Trust;
-  readonly clock: Clock;
   readonly random: Random;
-  readonly logger: Logger;
   readonly dialer: RpcDialer;
   /** Connects without a certificate. Used when this node's certificate is not valid now. */
   readonly dialAnonymously: NodeNetwork["dialAnonymously"];

@@ -1,7 +1,5 @@
-import type { Clock } from "../../../base/clock.ts";
 import { Rest } from "../../../base/clock.ts";
 import { FleetError, messageOf } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
 import { avoiding } from "../../../core/network/peers/avoidance.ts";
 import { NO_SILENT_PEERS } from "../../../core/network/peers/detector.ts";
 import type { SilentPeers } from "../../../core/network/peers/detector.ts";
@@ -13,6 +11,7 @@ import type { Assignments, WebAssignment } from "../../../model/session.ts";
 import type { Task } from "../../../model/task.ts";
 import type { LocalTask } from "../../../roles/agent/worker.ts";
 import { DASHBOARD_ID } from "../../../model/dashboard.ts";
+import type { Runtime } from "../../../roles/runtime.ts";
 
 /** Configures the proxies; `../adapters/haproxy.ts` implements it. */
 export interface ProxyHost {
@@ -26,11 +25,9 @@ export interface ProxyHost {
   requests(task: ProxyTask, state: WebState): Promise<Readonly<Record<string, number>>>;
 }
 
-export interface WebProxyOptions {
+export interface WebProxyOptions extends Runtime {
   readonly host: ProxyHost;
   readonly tasks: () => readonly LocalTask[];
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 /** How often the proxy's state is compared with the desired one. */

@@ -1,12 +1,11 @@
 import { sleep, untilBeat } from "../../../base/clock.ts";
-import type { Clock } from "../../../base/clock.ts";
-import type { Logger } from "../../../base/log.ts";
 import type { Assignment, Assignments } from "../../../model/session.ts";
 import type { Agent } from "../../../roles/agent/agent.ts";
 import { FITNESS, TICK_MS } from "../core/election.ts";
 import type { Lan } from "../core/lan.ts";
 import type { Sight } from "../model/floating.ts";
 import { WatchedAddress } from "./watched_address.ts";
+import type { Runtime } from "../../../roles/runtime.ts";
 
 const ENGINE_TICKS = 10;
 /** A stopping agent waits this many short pauses for a successor. */
@@ -15,9 +14,7 @@ const HAND_OVER_PAUSE_MS = 100;
 
 type Told = Extract<Assignment, { kind: "floating" }>;
 
-interface Parts {
-  readonly clock: Clock;
-  readonly logger: Logger;
+interface Parts extends Runtime {
   readonly open: (address: string) => Lan;
   readonly contact: Agent["contact"];
   /** Whether a task of the service runs on this node. */

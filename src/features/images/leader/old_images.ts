@@ -1,18 +1,15 @@
-import type { Clock } from "../../../base/clock.ts";
 import { messageOf } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
 import { supersededImages, unneededImages } from "../core/listing.ts";
 import type { ListedImage } from "../model/image.ts";
 import type { View } from "../../../model/view.ts";
+import type { Runtime } from "../../../roles/runtime.ts";
 
 const KEEP_MS = 24 * 3_600_000;
 /** Maximum number of old images that one call of `giveUp` removes when a node's disk is full. */
 const MAX_GIVEN_UP = 20;
 
-export interface OldImagesOptions {
+export interface OldImagesOptions extends Runtime {
   readonly store: View;
-  readonly clock: Clock;
-  readonly logger: Logger;
   readonly remove: (imageId: string) => Promise<void>;
 }
 

@@ -1,6 +1,4 @@
-import type { Clock } from "../../../base/clock.ts";
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
-import type { Logger } from "../../../base/log.ts";
 import { inOnePiece } from "../../../base/one_piece.ts";
 import { findImage, isReachable } from "../core/catalogue.ts";
 import { MAX_MANIFEST_BYTES, readManifest } from "../core/manifest.ts";
@@ -9,6 +7,7 @@ import type { Image, PushedImage } from "../model/image.ts";
 import type { View } from "../../../model/view.ts";
 import type { StoredFiles } from "../model/calls.ts";
 import { storedAs } from "../../../model/cluster_image.ts";
+import type { Runtime } from "../../../roles/runtime.ts";
 
 /** Maximum number of concurrent layer downloads per image, as in Docker's engine. */
 const MAX_PARALLEL = 3;
@@ -34,11 +33,9 @@ export interface OpenedImage {
   blob(digest: string): AsyncIterable<Uint8Array>;
 }
 
-export interface PublicImagesOptions {
+export interface PublicImagesOptions extends Runtime {
   readonly store: View;
   readonly files: StoredFiles;
-  readonly clock: Clock;
-  readonly logger: Logger;
   /**
    * Connects to an image's registry.
    * @throws FleetError if the leader cannot fetch the image. Each node must then pull the image

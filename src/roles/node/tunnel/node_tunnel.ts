@@ -1,8 +1,6 @@
 import { sleep, Sleeper, untilBeat } from "../../../base/clock.ts";
-import type { Clock } from "../../../base/clock.ts";
 import { FleetError, messageOf } from "../../../base/errors.ts";
 import { Group } from "../../../base/group.ts";
-import type { Logger } from "../../../base/log.ts";
 import type { TunnelDevice, TunnelKeys } from "../../../model/tunnel_device.ts";
 import { withoutLength } from "../../../model/network.ts";
 import type { RpcDialer } from "../../../model/rpc.ts";
@@ -13,6 +11,7 @@ import { meetManagers } from "./meeting.ts";
 import { forgetTunnel, loadTunnel, saveTunnel } from "./stored.ts";
 import { hostOf } from "../addresses.ts";
 import type { Identity } from "../identity.ts";
+import type { Runtime } from "../../runtime.ts";
 
 const ROUND_MS = 1_000;
 /** Rounds are longer in large clusters, so that a node asks at most 25 peers a second. */
@@ -25,7 +24,7 @@ const MEET_MS = 10_000;
 const ENTER_MS = 20_000;
 const ENTER_POLL_MS = 100;
 
-interface NodeTunnelOptions {
+interface NodeTunnelOptions extends Runtime {
   readonly nodeId: string;
   readonly device: TunnelDevice;
   readonly files: StateFiles;
@@ -34,8 +33,6 @@ interface NodeTunnelOptions {
   readonly identity: () => Identity;
   /** Called when `dataPathAddr` or the MTU has changed. */
   readonly onChange: () => void;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 /** This node's end of the cluster's WireGuard tunnel. Without a plan, it sets no timer. */
