@@ -1,11 +1,5 @@
 import { resolve } from "node:path";
-import type {
-  LabAct,
-  LabCommands,
-  LabLink,
-  LabOutput,
-  LabUpOptions,
-} from "../../cli/environment.ts";
+import type { LabCommands, LabLink } from "../../cli/environment.ts";
 import { formCluster, showDemo, wordsOf } from "./lab_cluster.ts";
 import { Lab } from "../adapters/lab_hosts/lab.ts";
 import type { LabOptions } from "../adapters/lab_hosts/lab.ts";
@@ -76,7 +70,7 @@ async function makeLab(
   }
 }
 
-async function labUp(options: LabUpOptions, output: LabOutput): Promise<number> {
+const labUp: LabCommands["labUp"] = async (options, output) => {
   const { name, hosts, managers } = options;
   const suffix = nameFlag(name);
   const lab = await makeLab({
@@ -106,7 +100,7 @@ async function labUp(options: LabUpOptions, output: LabOutput): Promise<number> 
       `fleet lab down${suffix} removes it.\n`,
   );
   return 0;
-}
+};
 
 async function uiFiles(addresses: readonly string[]): Promise<Record<string, string>> {
   const { createWebCertificate } = await import("../adapters/crypto/web_certificate.ts");
@@ -114,10 +108,7 @@ async function uiFiles(addresses: readonly string[]): Promise<Record<string, str
   return { "ui.pem": certPem, "ui.key": keyPem };
 }
 
-async function labStatus(
-  { name, format }: { name: string; format?: string },
-  output: LabOutput,
-): Promise<number> {
+const labStatus: LabCommands["labStatus"] = async ({ name, format }, output) => {
   const lab = Lab.open(name);
   if (format === "json") {
     const Hosts = lab.hosts.map(statusRow).map(([Name, Address, Engine, Agent, Socket]) => ({
@@ -152,7 +143,7 @@ async function labStatus(
     output.stdout.write(`${what}: ${heal}\n`);
   }
   return 0;
-}
+};
 
 function routerLines({ routers }: Lab): string {
   return routers.map(({ name, address, layout }) =>
@@ -160,14 +151,11 @@ function routerLines({ routers }: Lab): string {
   ).join("");
 }
 
-async function labAddress(
-  { name, machine, address }: { name: string; machine: string; address: string | undefined },
-  output: LabOutput,
-): Promise<number> {
+const labAddress: LabCommands["labAddress"] = async ({ name, machine, address }, output) => {
   const changed = await Lab.open(name).changeAddress(machine, address);
   output.stdout.write(`${machine} has the address ${changed}.\n`);
   return 0;
-}
+};
 
 function statusRow(host: LabHost): string[] {
   const state = (daemon: "dockerd" | "agent") => {
@@ -178,33 +166,25 @@ function statusRow(host: LabHost): string[] {
   return [host.name, host.address, state("dockerd"), state("agent"), host.layout.fleetSocket];
 }
 
-function labEnv(
-  { name, host, format }: { name: string; host: string; format?: string },
-  output: LabOutput,
-): Promise<number> {
+const labEnv: LabCommands["labEnv"] = ({ name, host, format }, output) => {
   const variables = Lab.open(name).host(host).env();
   output.stdout.write(
     format === "json" ? `${JSON.stringify(variables)}\n` : exportLines(variables),
   );
   return Promise.resolve(0);
-}
+};
 
-async function labExec(
-  { name, host, command }: { name: string; host: string; command: readonly string[] },
-): Promise<number> {
+const labExec: LabCommands["labExec"] = async ({ name, host, command }) => {
   return await Lab.open(name).host(host).execInteractively(command);
-}
+};
 
-async function labDown({ name }: { name: string }, output: LabOutput): Promise<number> {
+const labDown: LabCommands["labDown"] = async ({ name }, output) => {
   if (!await Lab.remove(name)) throw new FleetError("not-found", `there is no lab "${name}"`);
   output.stdout.write(`Lab ${name} is gone.\n`);
   return 0;
-}
+};
 
-async function labCut(
-  { name, hosts, cut }: { name: string; hosts: readonly string[]; cut: boolean },
-  output: LabOutput,
-): Promise<number> {
+const labCut: LabCommands["labCut"] = async ({ name, hosts, cut }, output) => {
   const lab = Lab.open(name);
   const [a = "", b] = hosts;
   if (b === undefined) {
@@ -217,12 +197,9 @@ async function labCut(
     cut ? `${a} and ${b} do not hear each other.\n` : `${a} and ${b} hear each other.\n`,
   );
   return 0;
-}
+};
 
-async function labHost(
-  options: { name: string; host: string; act: LabAct; only?: "agent" | "engine" },
-  output: LabOutput,
-): Promise<number> {
+const labHost: LabCommands["labHost"] = async (options, output) => {
   const { act, only } = options;
   const host = Lab.open(options.name).host(options.host);
   const daemons = (["dockerd", "agent"] as const)
@@ -255,12 +232,9 @@ async function labHost(
       if (only !== "engine") await host.startAgent();
       return said("is up");
   }
-}
+};
 
-async function labNet(
-  options: { name: string; hosts: readonly string[] } & LabLink,
-  output: LabOutput,
-): Promise<number> {
+const labNet: LabCommands["labNet"] = async (options, output) => {
   const lab = Lab.open(options.name);
   const hosts = options.hosts.length > 0 ? options.hosts : lab.hosts.map(({ name }) => name);
   await link(lab, hosts, { delayMs: 0, lossPercent: 0, ...options });
@@ -271,7 +245,7 @@ async function labNet(
       .filter((part) => part !== "").join(", ");
   output.stdout.write(`Packets to ${hosts.join(", ")}: ${what}.\n`);
   return 0;
-}
+};
 
 async function link(lab: Lab, hosts: readonly string[], { delayMs, lossPercent }: LabLink) {
   if (delayMs === undefined && lossPercent === undefined) return;
@@ -280,10 +254,7 @@ async function link(lab: Lab, hosts: readonly string[], { delayMs, lossPercent }
   }
 }
 
-async function labDemo(
-  { name, keep }: { name: string; keep: boolean },
-  output: LabOutput,
-): Promise<number> {
+const labDemo: LabCommands["labDemo"] = async ({ name, keep }, output) => {
   const say = (text: string) => output.stdout.write(text);
   say("Three Docker hosts on this machine …\n");
   const lab = await makeLab({ name, hosts: 3 }, async (lab) => {
@@ -297,12 +268,9 @@ async function labDemo(
       : "\nThe lab is gone.\n",
   );
   return 0;
-}
+};
 
-async function labOpen(
-  { name, host }: { name: string; host: string },
-  output: LabOutput,
-): Promise<number> {
+const labOpen: LabCommands["labOpen"] = async ({ name, host }, output) => {
   const lab = Lab.open(name);
   if (!await Deno.stat(`${lab.layout.folder}/ui.pem`).then(() => true, () => false)) {
     throw new FleetError(
@@ -315,4 +283,4 @@ async function labOpen(
     "It works once. The browser asks whether to trust it: the lab's certificate is its own.\n",
   );
   return 0;
-}
+};

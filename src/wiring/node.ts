@@ -119,21 +119,8 @@ export function createNode(parts: NodeParts, onFatal: (error: unknown) => void):
 }
 
 const trust: Trust = {
-  createRootCa: certificates.createRootCa,
-  checkRootCa: certificates.checkRootCa,
-  checkHostChain: certificates.checkHostChain,
-  crossSign: certificates.crossSign,
-  checkCrossSigned: certificates.checkCrossSigned,
-  createKeyAndCsr: certificates.createKeyAndCsr,
-  createCaCsr: certificates.createCaCsr,
-  requestKeyId: certificates.requestKeyId,
-  issue: certificates.issue,
+  ...certificates,
   verify: certificates.verifyCertificate,
-  inspect: certificates.inspect,
-  caDigest: certificates.caDigest,
-  belongTogether: certificates.belongTogether,
-  signText: certificates.signText,
-  signedText: certificates.signedText,
   equal: certificates.equalTexts,
 };
 

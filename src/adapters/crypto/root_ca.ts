@@ -17,6 +17,7 @@ import {
   signedBy,
   spkiOf,
 } from "./x509.ts";
+import type { RootTools } from "../../core/pki/roots.ts";
 
 const DAY_MS = 24 * 3_600_000;
 /** 20 years, as in Docker Swarm. */
@@ -97,11 +98,7 @@ function namesOf(root: X509Certificate) {
  * those nodes.
  * @throws FleetError invalid
  */
-export function crossSign(options: {
-  readonly newRootPem: string;
-  readonly oldRootPem: string;
-  readonly oldKeyPem: string;
-}): string {
+export function crossSign(options: Parameters<RootTools["crossSign"]>[0]): string {
   const [fresh, old] = [parseCertificates(options.newRootPem)[0]!, options.oldRootPem];
   const signer = parseCertificates(old)[0]!;
   const key = parsePrivateKey(options.oldKeyPem, "the old root's key");

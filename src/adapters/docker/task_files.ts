@@ -7,6 +7,7 @@ import type { Task } from "../../model/task.ts";
 import { expandPayload } from "../../model/task_template.ts";
 import type { TemplateNode } from "../../model/task_template.ts";
 import type { MountedFile } from "./container_request.ts";
+import type { FileAssignment } from "../../model/session.ts";
 
 /** Secrets and configs that the managers have sent to this node, by id. Data is base64. */
 export interface FileObjects {
@@ -14,12 +15,7 @@ export interface FileObjects {
   config(id: string): Content | undefined;
 }
 
-interface Content {
-  readonly name: string;
-  readonly data: string;
-  /** The data is a template, expanded for each task. */
-  readonly template?: true;
-}
+type Content = Omit<FileAssignment, "id">;
 
 /**
  * Provides an extra folder to certain tasks. Unlike secrets and configs, the files in this folder

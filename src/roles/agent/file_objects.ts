@@ -1,13 +1,8 @@
 import { TemporaryError } from "../../core/task/controller.ts";
-import type { Assignments } from "../../model/session.ts";
+import type { Assignments, FileAssignment } from "../../model/session.ts";
 
 /** A secret or config that tasks on this node use; data is base64. */
-export interface FileObject {
-  readonly name: string;
-  readonly data: string;
-  /** Set if the data is a template that is expanded for each task. */
-  readonly template?: true;
-}
+export type FileObject = Omit<FileAssignment, "id">;
 
 type Kind = "secret" | "config";
 

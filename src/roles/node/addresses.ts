@@ -7,6 +7,7 @@ import { isMachineIPv4 } from "../../base/cidr.ts";
 import { isInSubnetOf } from "../../model/machine_address.ts";
 import { isOwnable, preferred } from "./address_choice.ts";
 import type { OwnAddresses } from "./identity.ts";
+import type { RestoreRequest } from "../../api/backend.ts";
 
 /** Docker's port for traffic between nodes. */
 export const DEFAULT_PORT = 2377;
@@ -256,11 +257,7 @@ export function recoveredAddresses(
  * @throws FleetError invalid
  */
 export function restoredAddresses(
-  request: {
-    readonly listenAddr?: string | undefined;
-    readonly advertiseAddr?: string | undefined;
-    readonly dataPathAddr?: string | undefined;
-  },
+  request: Omit<RestoreRequest, "passphrase">,
   before: Parameters<typeof recoveredAddresses>[1],
   machine: { readonly interfaces: Interfaces; readonly listenAddr: string },
 ) {

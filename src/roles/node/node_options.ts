@@ -1,28 +1,16 @@
 import type { Backend } from "../../api/backend.ts";
-import type { Group } from "../../base/group.ts";
-import type { Random } from "../../base/random.ts";
 import type { Role, TLSInfo } from "../../model/node.ts";
 import type { RouteTable, RpcDialer, TlsCredentials } from "../../model/rpc.ts";
 import type { BulkStreams } from "../bulk_streams.ts";
 import type { ExternalCa } from "../manager/external_ca.ts";
 import type { OwnAnswers } from "../exchange/node.ts";
-import type { LeaderWork } from "../manager/leader_work.ts";
 import type { Run } from "../../model/raft_link.ts";
-import type { Manager, ManagerTransport, RaftInbox } from "../manager/manager.ts";
+import type { Manager, ManagerOptions, ManagerTransport, RaftInbox } from "../manager/manager.ts";
 import type { MemoryRecordStorage } from "../manager/member_memory.ts";
 import type { RaftLog } from "../manager/raft_runner.ts";
 import type { Attachments } from "./attachments.ts";
-import type {
-  Archive,
-  Datagrams,
-  Interfaces,
-  KeyLock,
-  NodeNetwork,
-  StateFiles,
-  Trust,
-} from "./ports.ts";
+import type { Archive, Datagrams, Interfaces, KeyLock, NodeNetwork, StateFiles } from "./ports.ts";
 import type { RunningAgent } from "./running.ts";
-import type { View } from "../../model/view.ts";
 import type { TunnelPlan } from "../../model/tunnel.ts";
 import type { TunnelDevice } from "../../model/tunnel_device.ts";
 import type { MeasuredRuntime } from "../runtime.ts";
@@ -61,7 +49,10 @@ export interface AgentHost {
 }
 
 export interface FleetNodeOptions
-  extends Pick<Backend, "findPerson" | "registryLogin">, MeasuredRuntime {
+  extends
+    Pick<Backend, "findPerson" | "registryLogin">,
+    MeasuredRuntime,
+    Pick<ManagerOptions, "trust" | "random" | "defer" | "tickMs" | "features" | "startLeaderWork"> {
   readonly build: Backend["build"];
   readonly files: StateFiles;
   /** Encrypts the keys in `files` with the cluster's unlock key. */
@@ -70,7 +61,6 @@ export interface FleetNodeOptions
    * Replaces the key that encrypts this node's databases, in the background. Logs its own errors.
    */
   readonly rotateDataKey: () => Promise<void>;
-  readonly trust: Trust;
   /** Creates a client for external CAs, which authenticates with the given credentials. */
   readonly externalCa: (credentials: () => TlsCredentials) => ExternalCa;
   readonly archive: Archive;
@@ -80,11 +70,8 @@ export interface FleetNodeOptions
   readonly network: NodeNetwork;
   readonly interfaces: Interfaces;
   readonly datagrams: Datagrams;
-  readonly random: Random;
   /** Called whenever this node creates a `Manager`, for example after a promotion. */
   readonly onManager?: (manager: Manager) => void;
-  readonly defer: (fn: () => void) => void;
-  readonly tickMs: number;
   /** From `--listen-addr`; `init` and `join` may override it. */
   readonly listenAddr: string;
   /** Opens the durable Raft log. If `fresh` is true, fails when a log already exists. */
@@ -95,9 +82,7 @@ export interface FleetNodeOptions
   ) => ManagerTransport;
   /** Registers the routes on which the transport receives messages. */
   readonly registerTransport: (table: RouteTable) => void;
-  readonly features: View["features"];
   readonly registerFeatures: (table: RouteTable, manager: () => Manager) => void;
-  readonly startLeaderWork: (manager: Manager, group: Group) => LeaderWork;
   readonly startAgent: (host: AgentHost) => Promise<RunningAgent>;
   /**
    * @throws FleetError unavailable when the engine does not respond, or when Docker's own swarm

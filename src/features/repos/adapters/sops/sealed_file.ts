@@ -8,13 +8,11 @@ export interface Edit {
 }
 
 /** One value of a file, encrypted or not. */
-export interface Leaf {
+export interface Leaf extends Omit<Edit, "text"> {
   /** The keys above the value, each followed by a colon. sops authenticates them with the value. */
   readonly path: string;
   /** The encrypted value, or a plain value in the notation that the MAC covers. */
   readonly text: string;
-  readonly from: number;
-  readonly to: number;
 }
 
 /** A file that sops wrote, in any of its formats. */
