@@ -1,12 +1,11 @@
-import { Counter, Gauge } from "prom-client";
-import type { Registry } from "prom-client";
+import type { Gauge, Registry } from "prom-client";
 import { nodeName } from "../../model/node.ts";
 import { schemasOf, tablesIn } from "../../model/objects.ts";
 import { isTerminal } from "../../model/task_state.ts";
 import type { Task } from "../../model/task.ts";
 import type { Applied, View } from "../../model/view.ts";
 import { clusterOf } from "../../model/view.ts";
-import { PREFIX } from "./registry.ts";
+import { metricsIn } from "./registry.ts";
 import { listProblems } from "../../core/problems/list.ts";
 import type { WatchedFeature } from "../../core/problems/list.ts";
 import { isRunning } from "../../model/service_status.ts";
@@ -39,8 +38,7 @@ export function registerClusterFigures(
   facts: () => ManagerFacts | undefined,
   features: readonly WatchedFeature[],
 ): () => void {
-  const gauge = (name: string, help: string, labelNames: string[] = []) =>
-    new Gauge({ name: PREFIX + name, help, labelNames, registers: [registry] });
+  const { gauge } = metricsIn(registry);
   const single = {
     manager: gauge("manager", "1 on a manager, 0 on a worker."),
     leader: gauge("raft_leader", "1 on the manager that leads."),
@@ -166,17 +164,16 @@ function serviceOf(task: Task, own: ReadonlySet<string>): string {
 export function schedulerCounters(
   registry: Registry,
 ): (changes: readonly Applied[], leading: boolean) => void {
-  const placed = new Counter({
-    name: `${PREFIX}scheduler_placements_total`,
-    help: "Tasks that were assigned to a node; on the leader.",
-    registers: [registry],
-  });
-  const refused = new Counter({
-    name: `${PREFIX}scheduler_refusals_total`,
-    help: "Attempts that found no node for a task, by reason; on the leader.",
-    labelNames: ["reason"],
-    registers: [registry],
-  });
+  const { counter } = metricsIn(registry);
+  const placed = counter(
+    "scheduler_placements_total",
+    "Tasks that were assigned to a node; on the leader.",
+  );
+  const refused = counter(
+    "scheduler_refusals_total",
+    "Attempts that found no node for a task, by reason; on the leader.",
+    ["reason"],
+  );
   return (changes, leading) => {
     if (!leading) return;
     for (const { table, op, object: task, previous: before } of changes) {

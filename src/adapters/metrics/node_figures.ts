@@ -1,7 +1,6 @@
-import { Counter, Gauge } from "prom-client";
-import type { Registry } from "prom-client";
+import type { Counter, Registry } from "prom-client";
 import type { Balancing } from "../../core/network/balancing/balancing.ts";
-import { PREFIX } from "./registry.ts";
+import { metricsIn } from "./registry.ts";
 
 /** The data that an agent supplies for its metrics. */
 export interface AgentFacts {
@@ -25,29 +24,25 @@ export function registerAgentFigures(
   registry: Registry,
   facts: () => AgentFacts | undefined,
 ): () => void {
-  const networks = new Gauge({
-    name: `${PREFIX}networks`,
-    help: "Overlay networks that this node has.",
-    registers: [registry],
-  });
-  const problems = new Gauge({
-    name: `${PREFIX}network_problems`,
-    help: "Overlay networks that cannot be used here.",
-    registers: [registry],
-  });
-  const drift = following(registry, {
-    name: "network_drift_repaired_total",
-    help: "Differences between the kernel and the desired state that were repaired.",
-  });
-  const audits = following(registry, {
-    name: "network_audits_total",
-    help: "Checks whether other programs have changed the networks.",
-  });
-  const dns = following(registry, {
-    name: "dns_queries_total",
-    help: "Questions to the name server of this node's containers, by result.",
-    labelNames: ["result"],
-  });
+  const { gauge, counter } = metricsIn(registry);
+  const networks = gauge("networks", "Overlay networks that this node has.");
+  const problems = gauge("network_problems", "Overlay networks that cannot be used here.");
+  const drift = following(
+    counter(
+      "network_drift_repaired_total",
+      "Differences between the kernel and the desired state that were repaired.",
+    ),
+  );
+  const audits = following(
+    counter("network_audits_total", "Checks whether other programs have changed the networks."),
+  );
+  const dns = following(
+    counter(
+      "dns_queries_total",
+      "Questions to the name server of this node's containers, by result.",
+      ["result"],
+    ),
+  );
   const mesh = meshFigures(registry);
   return () => {
     const found = facts();
@@ -68,8 +63,7 @@ export function registerAgentFigures(
  * real servers by weight. Call the returned function to update them.
  */
 function meshFigures(registry: Registry): (networks: AgentFacts["networks"] | undefined) => void {
-  const gauge = (name: string, help: string, labelNames: string[]) =>
-    new Gauge({ name: PREFIX + name, help, labelNames, registers: [registry] });
+  const { gauge } = metricsIn(registry);
   const backend = gauge("mesh_backend", "1 for the load balancer that this node uses.", [
     "backend",
   ]);
@@ -103,17 +97,7 @@ function meshFigures(registry: Registry): (networks: AgentFacts["networks"] | un
 }
 
 /** A counter that mirrors an external count, but keeps rising when that count is reset to 0. */
-function following(
-  registry: Registry,
-  { name, prefix = PREFIX, ...rest }: {
-    name: string;
-    prefix?: string;
-    help: string;
-    labelNames?: string[];
-  },
-): (count: number, labels?: Record<string, string>) => void {
-  const counter = new Counter({ name: prefix + name, ...rest, registers: [registry] });
-  if (!rest.labelNames) counter.inc(0);
+function following(counter: Counter): (count: number, labels?: Record<string, string>) => void {
   const last = new Map<string, number>();
   return (count, labels = {}) => {
     const key = JSON.stringify(labels);
@@ -131,13 +115,11 @@ export function registerDatabaseFigures(
   registry: Registry,
   paths: Readonly<Record<string, string>>,
 ): () => void {
-  const bytes = new Gauge({
-    name: `${PREFIX}database_bytes`,
-    help:
-      "Size on disk: raft is a manager's log with its snapshots, worker the tasks of this node.",
-    labelNames: ["database"],
-    registers: [registry],
-  });
+  const bytes = metricsIn(registry).gauge(
+    "database_bytes",
+    "Size on disk: raft is a manager's log with its snapshots, worker the tasks of this node.",
+    ["database"],
+  );
   return () => {
     bytes.reset();
     for (const [database, path] of Object.entries(paths)) {
@@ -163,23 +145,20 @@ export function registerProcessFigures(
   registry: Registry,
   build: { readonly version: string; readonly commit: string; readonly denoVersion: string },
 ): () => void {
-  const gauge = (name: string, help: string) => new Gauge({ name, help, registers: [registry] });
+  const { gauge, counter } = metricsIn(registry, "");
   const memory = gauge("process_resident_memory_bytes", "Resident memory size in bytes.");
   const heap = gauge("process_heap_bytes", "Heap of the JavaScript engine in bytes.");
   const files = gauge("process_open_fds", "Number of open file descriptors.");
   const started = gauge("process_start_time_seconds", "Start time of the process since 1970.");
   started.set(Math.round(Date.now() - performance.now()) / 1000);
-  const cpu = following(registry, {
-    name: "process_cpu_seconds_total",
-    prefix: "",
-    help: "Total user and system CPU time spent in seconds.",
-  });
-  new Gauge({
-    name: `${PREFIX}build_info`,
-    help: "Always 1; the labels describe the running program.",
-    labelNames: ["version", "commit", "deno"],
-    registers: [registry],
-  }).set({ version: build.version, commit: build.commit, deno: build.denoVersion }, 1);
+  const cpu = following(
+    counter("process_cpu_seconds_total", "Total user and system CPU time spent in seconds."),
+  );
+  metricsIn(registry).gauge("build_info", "Always 1; the labels describe the running program.", [
+    "version",
+    "commit",
+    "deno",
+  ]).set({ version: build.version, commit: build.commit, deno: build.denoVersion }, 1);
   return () => {
     const { rss, heapUsed } = Deno.memoryUsage();
     memory.set(rss);

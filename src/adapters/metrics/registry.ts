@@ -4,6 +4,17 @@ import type { Measure, MeasureName, Meter } from "../../base/meter.ts";
 
 export const PREFIX = "fleet_";
 
+/** Returns functions that add a metric to `registry`, with `prefix` before its name. */
+export function metricsIn(registry: Registry, prefix = PREFIX) {
+  const registers = [registry];
+  return {
+    gauge: (name: string, help: string, labelNames: string[] = []) =>
+      new Gauge({ name: prefix + name, help, labelNames, registers }),
+    counter: (name: string, help: string, labelNames: string[] = []) =>
+      new Counter({ name: prefix + name, help, labelNames, registers }),
+  };
+}
+
 /** Creates a registry with all metrics in {@link MEASURES}, and the meter that updates them. */
 export function meteredRegistry(): { readonly registry: Registry; readonly meter: Meter } {
   const registry = new Registry();
