@@ -17,8 +17,7 @@ export const signOnRoutes: readonly Route[] = [
   route("POST /fleet/sign-on", "Set the single sign-on provider", {
     dashboard: "operator",
     body: [SignOn, "single sign-on"],
-    async serve(c, { backend, body }) {
-      const signOn = body;
+    async serve(c, { backend, body: signOn }) {
       await backend.call("sign-on.set", { signOn }, c.req.raw.signal);
       return c.body(null, 200);
     },

@@ -54,8 +54,7 @@ export const userRoutes: readonly Route[] = [
   route("POST /fleet/users", "Create an account", {
     dashboard: "operator",
     body: [CreateBody, "user"],
-    async serve(c, { backend, passwords, body }) {
-      const { Name, Password, ...given } = body;
+    async serve(c, { backend, passwords, body: { Name, Password, ...given } }) {
       const spec = changedUserSpec({ Name, Role: "viewer" }, given);
       const made = Password ?? newPassword();
       const { id } = await backend.call("user.create", {
@@ -68,8 +67,7 @@ export const userRoutes: readonly Route[] = [
   route("POST /fleet/users/:name/update", "Change an account", {
     dashboard: "operator",
     body: [UserChange, "user"],
-    async serve(c, { backend, body }) {
-      const change = body;
+    async serve(c, { backend, body: change }) {
       await backend.call(
         "user.update",
         updateArgs(await userOf(backend, c), change),
@@ -89,8 +87,7 @@ export const userRoutes: readonly Route[] = [
   route("POST /fleet/users/:name/password", "Set an account's password", {
     dashboard: "operator",
     body: [PasswordBody, "password"],
-    async serve(c, { backend, passwords, body }) {
-      const { Password } = body;
+    async serve(c, { backend, passwords, body: { Password } }) {
       const { ID } = await userOf(backend, c);
       const made = Password ?? newPassword();
       const password = await passwords.hash(made);

@@ -38,8 +38,7 @@ export const domainRoutes: readonly Route[] = [
   }),
   route("POST /fleet/domains/settings", "Change the settings of domains", {
     body: [SettingsBody, "settings"],
-    async serve(c, { backend, body }) {
-      const changed = body;
+    async serve(c, { backend, body: changed }) {
       if (changed.Config) await checkConfig(backend, changed.Config, c.req.raw.signal);
       await backend.call("web.update", { settings: changed }, c.req.raw.signal);
       return c.body(null, 200);
@@ -58,8 +57,7 @@ export const domainRoutes: readonly Route[] = [
   }),
   route("PUT /fleet/domains/:host/certificate", "Set a domain's certificate", {
     body: [CertificateBody, "certificate"],
-    async serve(c, { backend, body }) {
-      const { Chain: chain, Key: key } = body;
+    async serve(c, { backend, body: { Chain: chain, Key: key } }) {
       await backend.call("certificate.bring", { name: hostOf(c), chain, key }, c.req.raw.signal);
       return c.body(null, 200);
     },

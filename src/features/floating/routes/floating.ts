@@ -23,8 +23,7 @@ export const floatingRoutes: readonly Route[] = [
   }),
   route("POST /fleet/floating", "Add a floating address, or change its nodes", {
     body: [AddBody, "floating address"],
-    async serve(c, { backend, body }) {
-      const { Address: name, Nodes = [], Force = false } = body;
+    async serve(c, { backend, body: { Address: name, Nodes = [], Force = false } }) {
       const { value: { nodes, members, isNew } } = await backend.read((view) => {
         const nodes = Nodes.map((reference) => lookUp(view, "node", reference).ID);
         return {

@@ -49,8 +49,7 @@ export const imageRoutes: readonly Route[] = [
   route("POST /fleet/images/prune", "Remove unused images", {
     dashboard: "operator",
     query: { all: looseBoolean },
-    async serve(c, { backend, query }) {
-      const all = query.all;
+    async serve(c, { backend, query: { all } }) {
       const { value: unneeded } = await backend.read((view) =>
         unneededImages(view, all, Date.now() - SPARED_MS)
       );

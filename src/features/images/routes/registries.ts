@@ -34,8 +34,7 @@ export const registryRoutes: readonly Route[] = [
     dashboard: "operator",
     body: [LoginBody, "login"],
     query: { check: looseBoolean },
-    async serve(c, { backend, engine, body, query }) {
-      const login = body;
+    async serve(c, { backend, engine, body: login, query }) {
       if (login.Helper !== undefined) await checkHelper(backend, login.Helper, c.req.raw.signal);
       else if (query.check) await checkLogin(engine, login, c.req.raw.signal);
       await backend.call("registry.login", { login }, c.req.raw.signal);

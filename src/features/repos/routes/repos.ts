@@ -74,8 +74,7 @@ export const repoRoutes: readonly Route[] = [
   route("POST /fleet/repos/:name/update", "Change, pause or resume a Git repository", {
     dashboard: "operator",
     body: [UpdateBody, "repo"],
-    async serve(c, { backend, body }) {
-      const { Token, Key, AgeKey, ...change } = body;
+    async serve(c, { backend, body: { Token, Key, AgeKey, ...change } }) {
       const id = await idOf(backend, c.req.param("name"));
       await backend.read((view) => checkManagersKnow(view, "repos", "changes of repositories", 2));
       const secrets = encoded({ Token, Key, AgeKey });
@@ -86,8 +85,7 @@ export const repoRoutes: readonly Route[] = [
   route("POST /fleet/repos/:name/look", "Look for commits, or approve one", {
     dashboard: "operator",
     body: [LookBody, "look"],
-    async serve(c, { backend, body }) {
-      const { All: all = false, Approved: approved, Stacks: stacks } = body;
+    async serve(c, { backend, body: { All: all = false, Approved: approved, Stacks: stacks } }) {
       const id = await idOf(backend, c.req.param("name"));
       const args = {
         ...{ id, all },

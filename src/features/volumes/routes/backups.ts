@@ -9,7 +9,6 @@ import type { View } from "../../../model/view.ts";
 import { checkRepository, shownUrl } from "../model/backup_repository.ts";
 import { KeepRules } from "../../../model/volume_backup.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
-import type { Backend } from "../../../api/backend.ts";
 import { plainText } from "../../../api/routes/query.ts";
 import { learnOf } from "./learn.ts";
 import { askRepository, chosenSnapshot, repositoryNodes, snapshotsOf } from "./repository.ts";
@@ -28,14 +27,6 @@ const PlanBody = obj({
   ExecLabel: opt(str),
 });
 
-const ask = (
-  backend: Backend,
-  nodeId: string,
-  what: string,
-  request: object,
-  signal: AbortSignal,
-) => askRepository(backend, { nodeId, what, request }, signal);
-
 /** Routes for the backup repository, and for backups of volumes. */
 export const volumeBackupRoutes: readonly Route[] = [
   route("GET /fleet/repository", "Show the backup repository", {
@@ -48,15 +39,16 @@ export const volumeBackupRoutes: readonly Route[] = [
   route("POST /fleet/repository", "Set the backup repository", {
     dashboard: "operator",
     body: [RepositoryBody, "repository"],
-    async serve(c, { backend, body }) {
-      const { URL: url, Password, Env: env = {} } = body;
+    async serve(c, { backend, body: { URL: url, Password, Env: env = {} } }) {
       checkRepository(url, env);
       const { signal } = c.req.raw;
       const password = Password ??
         crypto.getRandomValues(new Uint8Array(PASSWORD_BYTES)).toBase64({ alphabet: "base64url" });
       const access: RepositoryAccess = { url, password, env };
+      const open = (nodeId: string, request: object) =>
+        askRepository(backend, { nodeId, what: "backup-open", request }, signal);
       const [first, ...others] = await repositoryNodes(backend);
-      const isNew = await ask(backend, first!.id, "backup-open", { access }, signal).then(
+      const isNew = await open(first!.id, { access }).then(
         () => false,
         (error: unknown) => {
           if (kindOf(error) === "not-found") return true;
@@ -71,12 +63,12 @@ export const volumeBackupRoutes: readonly Route[] = [
       );
       if (isNew) {
         checkNewPassword(password);
-        await ask(backend, first!.id, "backup-open", { access, create: true }, signal);
+        await open(first!.id, { access, create: true });
       }
       await backend.call("repository.set", { url, password, env }, signal);
       const problems: string[] = [];
       await Promise.all(others.map(async ({ id, name }) => {
-        await ask(backend, id, "backup-open", { access }, signal)
+        await open(id, { access })
           .catch((error: unknown) => problems.push(`${name}: ${messageOf(error)}`));
       }));
       return c.json({
@@ -104,10 +96,9 @@ export const volumeBackupRoutes: readonly Route[] = [
   route("POST /fleet/volumes/:name/backup", "Back up a volume", {
     dashboard: "operator",
     body: [JobBody, "backup"],
-    async serve(c, { backend, body }) {
+    async serve(c, { backend, body: { Node } }) {
       const name = c.req.param("name");
       const { signal } = c.req.raw;
-      const { Node } = body;
       await learnOf(backend, name, signal);
       const args = { name, kind: "backup", ...await nodeIdOf(backend, Node) } as const;
       const { id } = await backend.call("volume.start-job", args, signal);
@@ -122,10 +113,9 @@ export const volumeBackupRoutes: readonly Route[] = [
   }),
   route("POST /fleet/volumes/:name/check", "Check a snapshot", {
     body: [JobBody, "check"],
-    async serve(c, { backend, body }) {
+    async serve(c, { backend, body: { Node, Snapshot: wanted = "" } }) {
       const name = c.req.param("name");
       const { signal } = c.req.raw;
-      const { Node, Snapshot: wanted = "" } = body;
       const where = await nodeIdOf(backend, Node);
       const { value: from } = await backend.read((view) => {
         const [volume, node] = [view.get("volume", name), view.get("node", where.nodeId ?? "")];
@@ -147,8 +137,7 @@ export const volumeBackupRoutes: readonly Route[] = [
   route("POST /fleet/volumes/:name/plan-backups", "Schedule a volume's backups", {
     dashboard: "operator",
     body: [PlanBody, "plan"],
-    async serve(c, { backend, body }) {
-      const plan = body;
+    async serve(c, { backend, body: plan }) {
       const args = { name: c.req.param("name"), plan };
       await learnOf(backend, args.name, c.req.raw.signal);
       await backend.call("volume.plan-backups", args, c.req.raw.signal);

@@ -1,9 +1,8 @@
-import { resultOf } from "../../../base/http/result_lines.ts";
 import { nodesWithVolumes } from "../core/listing.ts";
 import { decodeFromNode } from "../../../model/from_agent.ts";
 import { list, str } from "../../../model/json.ts";
 import type { Backend } from "../../../api/backend.ts";
-import { answerOfNode } from "../../../api/node_answer.ts";
+import { askNode } from "./ask_node.ts";
 
 /** How long a request waits for the nodes' lists of volumes. */
 const LEARN_TIMEOUT_MS = 15_000;
@@ -20,8 +19,7 @@ export async function learnOf(backend: Backend, name: string, caller: AbortSigna
   if (value.isKnown) return;
   const signal = AbortSignal.any([caller, AbortSignal.timeout(LEARN_TIMEOUT_MS)]);
   await Promise.all(value.nodes.map(async ({ id }) => {
-    const answer = answerOfNode(backend, { taskId: "", nodeId: id, path: "volumes?" }, signal);
-    const volumes = await answer.then((found) => resultOf<unknown>(found))
+    const volumes = await askNode(backend, id, "volumes", {}, signal)
       .then((found) => decodeFromNode(list(str), found, "volumes")).catch(() => undefined);
     if (!volumes) return;
     const args = { nodeId: id, volumes, keepsOthers: true };

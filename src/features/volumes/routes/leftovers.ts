@@ -1,5 +1,4 @@
 import { FleetError, messageOf } from "../../../base/errors.ts";
-import { resultOf } from "../../../base/http/result_lines.ts";
 import { dueCopies } from "../core/copies.ts";
 import { lossOf, nodesWithVolumes } from "../core/listing.ts";
 import { hasDataLevel } from "../../../core/data/looks.ts";
@@ -10,9 +9,9 @@ import type { View } from "../../../model/view.ts";
 import { isSpared, nameOfAside } from "../model/volume_list.ts";
 import type { AsideVolume } from "../model/volume_list.ts";
 import type { Backend } from "../../../api/backend.ts";
-import { answerOfNode } from "../../../api/node_answer.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
+import { askNode } from "./ask_node.ts";
 
 /** `Named` says that a person has named the id, and so allows the deletion of a last copy. */
 const Chosen = obj({ Aside: list(obj({ ID: str, Node: str, Named: opt(bool) })) });
@@ -55,8 +54,7 @@ export const leftoverRoutes: readonly Route[] = [
   // A route of its own, because an older manager would ignore a list and delete everything.
   route("POST /fleet/volumes/prune-listed", "Delete the listed set-aside data", {
     body: [Chosen, "prune"],
-    async serve(c, { backend, body }) {
-      const { Aside } = body;
+    async serve(c, { backend, body: { Aside } }) {
       const isChosen = (row: AsideVolume) =>
         Aside.some(({ ID, Node, Named }) =>
           ID === row.ID && Node === row.Node && (Named || !isSpared(row))
@@ -75,9 +73,8 @@ async function prune(
 ): Promise<{ Deleted: AsideVolume[]; Problems: string[] }> {
   const [deleted, problems]: [AsideVolume[], string[]] = [[], []];
   const pruneNode = async (node: NamedNode) => {
-    const ask = async (path: string) =>
-      resultOf<unknown>(await answerOfNode(backend, { taskId: "", nodeId: node.id, path }, signal));
-    const answer = decodeFromNode(NodeLeftovers, await ask("volume-sizes?"), "volume-sizes");
+    const ask = (path: string, query = {}) => askNode(backend, node.id, path, query, signal);
+    const answer = decodeFromNode(NodeLeftovers, await ask("volume-sizes"), "volume-sizes");
     const { value: { rows, isNew, isBusy } } = await backend.read((view) => ({
       rows: asideRows(view, node, answer),
       isNew: hasDataLevel(view.get("node", node.id)),
@@ -92,11 +89,11 @@ async function prune(
       if (chosen.length < rows.length) {
         throw new FleetError("conflict", "this node can only delete all at once: upgrade the node");
       }
-      await ask("volume-clear?");
+      await ask("volume-clear");
       return void deleted.push(...chosen);
     }
     for (const row of chosen) {
-      const ids = await ask(`data-prune?${new URLSearchParams({ ids: JSON.stringify([row.ID]) })}`);
+      const ids = await ask("data-prune", { ids: JSON.stringify([row.ID]) });
       if (decodeFromNode(list(str), ids, "data-prune").length > 0) deleted.push(row);
     }
   };

@@ -1,6 +1,5 @@
 /** Reads the backup repository through the nodes. */
 import { FleetError, messageOf } from "../../../base/errors.ts";
-import { resultOf } from "../../../base/http/result_lines.ts";
 import { nodesForBackups } from "../core/backups.ts";
 import { nodeName } from "../../../model/node.ts";
 import { dataTitle, isDataName } from "../../../model/task_data.ts";
@@ -8,7 +7,7 @@ import { clusterOf } from "../../../model/view.ts";
 import { accessOf } from "../model/backup_repository.ts";
 import type { Snapshot } from "../model/snapshot.ts";
 import type { Backend } from "../../../api/backend.ts";
-import { answerOfNode } from "../../../api/node_answer.ts";
+import { askNode } from "./ask_node.ts";
 
 /** Time limit for a node to open the repository or to list its snapshots. */
 const OPEN_TIMEOUT_MS = 120_000;
@@ -18,10 +17,8 @@ export async function askRepository<T>(
   { nodeId, what, request }: { nodeId: string; what: string; request: object },
   signal: AbortSignal,
 ): Promise<T> {
-  const query = new URLSearchParams({ request: JSON.stringify(request) });
-  const asked = { taskId: "", nodeId, path: `${what}?${query}` };
   const limit = AbortSignal.any([signal, AbortSignal.timeout(OPEN_TIMEOUT_MS)]);
-  return await resultOf<T>(await answerOfNode(backend, asked, limit));
+  return await askNode<T>(backend, nodeId, what, { request: JSON.stringify(request) }, limit);
 }
 
 /** The nodes that can use a repository. @throws FleetError unavailable if there is none */

@@ -1,5 +1,4 @@
 import { FleetError, kindOf } from "../../../base/errors.ts";
-import { resultOf } from "../../../base/http/result_lines.ts";
 import { nodesWithVolumes } from "../core/listing.ts";
 import { planAsideRestore, planRestores } from "../core/restore_plan.ts";
 import type { RestorePlan } from "../core/restore_plan.ts";
@@ -8,12 +7,12 @@ import { decode, list, obj, opt, str } from "../../../model/json.ts";
 import { RestorePart } from "../model/snapshot.ts";
 import type { Snapshot } from "../model/snapshot.ts";
 import type { Backend } from "../../../api/backend.ts";
-import { answerOfNode } from "../../../api/node_answer.ts";
 import { lookUp } from "../../../api/routes/lookup.ts";
 import { plainText } from "../../../api/routes/query.ts";
 import { chosenSnapshot, snapshotsOf } from "./repository.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
+import { askNode } from "./ask_node.ts";
 
 const ASIDE_TIMEOUT_MS = 30_000;
 /** The id of set-aside data. A folder's name can contain `@`, too. */
@@ -57,9 +56,8 @@ export const restoreRoutes: readonly Route[] = [
   route("POST /fleet/volumes/:name/restore", "Restore a volume", {
     dashboard: "operator",
     body: [RestoreBody, "restore"],
-    async serve(c, { backend, body }) {
+    async serve(c, { backend, body: { Node, Snapshot: wanted = "", Parts } }) {
       const { signal } = c.req.raw;
-      const { Node, Snapshot: wanted = "", Parts } = body;
       const given = c.req.param("name");
       const name = ASIDE.exec(given)?.[1] ?? given;
       const where = await nodeIdOf(backend, Node);
@@ -138,8 +136,7 @@ async function asidePlan(
   const asked = nodes.filter((node) => node.id === (nodeId ?? node.id));
   const silent: string[] = [];
   const lists = await Promise.all(asked.map(async (node) => {
-    const request = { taskId: "", nodeId: node.id, path: "volume-sizes?" };
-    const { Aside } = await answerOfNode(backend, request, signal).then(resultOf<unknown>)
+    const { Aside } = await askNode(backend, node.id, "volume-sizes", {}, signal)
       .then((answer) => decodeFromNode(Sizes, answer, "volume-sizes"))
       .catch((error: unknown) => {
         if (kindOf(error) === "canceled") throw error;

@@ -1,5 +1,4 @@
 import { FleetError, messageOf } from "../../../base/errors.ts";
-import { resultOf } from "../../../base/http/result_lines.ts";
 import { choosePlace, isAway } from "../core/control/volumes.ts";
 import { companions } from "../../../core/data/companions.ts";
 import { copiedSetOf, sourcesOf } from "../../../core/data/copied_sets.ts";
@@ -20,13 +19,13 @@ import { MOVED_KEPT_MS } from "../../../model/volume.ts";
 import type { Volume } from "../../../model/volume.ts";
 import type { AsideVolume, ListedVolume } from "../model/volume_list.ts";
 import type { Backend } from "../../../api/backend.ts";
-import { answerOfNode } from "../../../api/node_answer.ts";
 import { lookUp } from "../../../api/routes/lookup.ts";
 import { looseBoolean, plainText } from "../../../api/routes/query.ts";
 import { learnOf } from "./learn.ts";
 import { asideRows, NodeLeftovers } from "./leftovers.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
+import { askNode } from "./ask_node.ts";
 
 /** How long a request to list volumes waits for the nodes to measure the volumes' sizes. */
 const SIZES_TIMEOUT_MS = 15_000;
@@ -44,16 +43,6 @@ interface NodeVolume {
   readonly createdAt: string;
 }
 
-const ask = async <T>(
-  backend: Backend,
-  nodeId: string,
-  path: string,
-  query: Readonly<Record<string, string>>,
-  signal: AbortSignal,
-) => {
-  const request = { taskId: "", nodeId, path: `${path}?${new URLSearchParams(query)}` };
-  return await resultOf<T>(await answerOfNode(backend, request, signal));
-};
 const find = async (backend: Backend, name: string) =>
   (await backend.read((view) => foundVolume(view, name))).value;
 
@@ -82,7 +71,7 @@ export const volumeRoutes: readonly Route[] = [
           const names = value.rows.filter(({ NodeID }) => NodeID === id).map(({ Name }) => Name)
             .filter((each) => isFolder(each) && (chars += each.length) <= MAX_NAMES_CHARS);
           const query = { names: JSON.stringify(names) };
-          const answer = await ask<{ Volumes: NodeVolume[] }>(
+          const answer = await askNode<{ Volumes: NodeVolume[] }>(
             backend,
             id,
             "volume-sizes",
@@ -137,9 +126,8 @@ export const volumeRoutes: readonly Route[] = [
   route("POST /fleet/volumes/:name/move", "Move a volume", {
     dashboard: "operator",
     body: [MoveBody, "move"],
-    async serve(c, { backend, body }) {
+    async serve(c, { backend, body: { From, To } }) {
       await learnOf(backend, c.req.param("name"), c.req.raw.signal);
-      const { From, To } = body;
       const { value } = await backend.read((view) => ({
         ...(To === undefined ? {} : { to: lookUp(view, "node", To).ID }),
         ...(From === undefined ? {} : { from: lookUp(view, "node", From).ID }),
@@ -174,9 +162,8 @@ export const volumeRoutes: readonly Route[] = [
   route("POST /fleet/volumes/:name/update", "Plan a volume's copies", {
     dashboard: "operator",
     body: [UpdateBody, "volume"],
-    async serve(c, { backend, body }) {
+    async serve(c, { backend, body: { Copies, EveryMs, TakeOverMs } }) {
       await learnOf(backend, c.req.param("name"), c.req.raw.signal);
-      const { Copies, EveryMs, TakeOverMs } = body;
       const plan = {
         ...(Copies === undefined ? {} : { Count: Copies }),
         ...(EveryMs === undefined ? {} : { EveryMs }),
@@ -242,7 +229,7 @@ export const volumeRoutes: readonly Route[] = [
         throw new FleetError("not-found", `no data of ${dataTitle(name)} is known: name its node`);
       }
       if (!value.isOnlyRecord) {
-        await ask(backend, value.place, "volume-remove", { name }, c.req.raw.signal);
+        await askNode(backend, value.place, "volume-remove", { name }, c.req.raw.signal);
       }
       await backend.call("volume.forget", { name, nodeId: value.place }, c.req.raw.signal);
       return c.body(null, 204);
