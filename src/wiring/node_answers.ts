@@ -7,7 +7,7 @@ import { installCommand, programsOfNode } from "../base/programs.ts";
 import type { Program } from "../base/programs.ts";
 import type { Engine } from "../adapters/docker/engine.ts";
 import { inspect } from "../adapters/crypto/certificates.ts";
-import { engineJson } from "../adapters/docker/engine.ts";
+import { engineGet } from "../adapters/docker/engine.ts";
 import {
   disk,
   hasAddress,
@@ -220,7 +220,7 @@ function lackingPrograms({ state, manager }: LocalState) {
 
 async function engineHealth(engine: Engine, signal: AbortSignal) {
   try {
-    const info = await engineJson<
+    const info = await engineGet<
       {
         ServerVersion: string;
         DockerRootDir: string;
@@ -230,7 +230,7 @@ async function engineHealth(engine: Engine, signal: AbortSignal) {
         CgroupVersion?: string;
         Swarm?: { LocalNodeState?: string };
       }
-    >(engine, "GET", "/info", { signal });
+    >(engine, "/info", signal);
     const swarm = info.Swarm?.LocalNodeState ?? "inactive";
     return {
       Version: info.ServerVersion,

@@ -5,7 +5,7 @@ import { FleetError } from "../../base/errors.ts";
 import { ATTACHMENT_LABEL } from "../../model/network.ts";
 import type { Task } from "../../model/task.ts";
 import type { ContainerParts } from "./container_controller.ts";
-import { EngineError, engineJson, filtersQuery } from "./engine.ts";
+import { EngineError, engineGet, filtersQuery } from "./engine.ts";
 
 /** How often to check that the container still exists. */
 const LOOK_EVERY_MS = 1_000;
@@ -59,7 +59,7 @@ export class AttachmentController implements Controller {
     const filter = id ? { id: [id] } : { label: [`${ATTACHMENT_LABEL}${this.#task.ID}`] };
     try {
       const path = `/containers/json?all=true&${filtersQuery(filter)}`;
-      return (await engineJson<unknown[]>(engine, "GET", path, { signal })).length > 0;
+      return (await engineGet<unknown[]>(engine, path, signal)).length > 0;
     } catch (error) {
       signal.throwIfAborted();
       // An engine error does not mean that the container is gone, so try again later.

@@ -1,7 +1,7 @@
 import { composeServiceOf, PROJECT_LABEL, stackService } from "../../model/compose_labels.ts";
 import type { Task } from "../../model/task.ts";
 import { writtenSources } from "../../model/task_data.ts";
-import { engineJson, filtersQuery } from "./engine.ts";
+import { engineGet, filtersQuery } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 
 interface Listed {
@@ -29,7 +29,7 @@ export async function checkComposeWriters(
     .map(({ Source }) => Source);
   if (written.length === 0) return;
   const path = `/containers/json?${filtersQuery({ label: [`${PROJECT_LABEL}=${stack}`] })}`;
-  const shared = (await engineJson<Listed[]>(engine, "GET", path, { signal }))
+  const shared = (await engineGet<Listed[]>(engine, path, signal))
     .filter(({ Labels }) => stackService(stack, composeServiceOf(Labels) ?? "") === service?.Name)
     .flatMap(({ Mounts }) => Mounts ?? []).filter(({ RW }) => RW)
     .map(({ Name, Source }) => Name || Source).find((name) => written.includes(name));

@@ -10,7 +10,14 @@ import { endpointSettings } from "./container_networks.ts";
 import type { ContainerEndpoint, ContainerNetworks } from "./container_networks.ts";
 import { containerRequest } from "./container_request.ts";
 import type { MountedFile } from "./container_request.ts";
-import { engineCall, EngineError, engineJson, filtersQuery, takesAllNetworks } from "./engine.ts";
+import {
+  engineCall,
+  EngineError,
+  engineGet,
+  engineJson,
+  filtersQuery,
+  takesAllNetworks,
+} from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 import { withShares } from "./joined_containers.ts";
 import type { ContainerEvents } from "./events.ts";
@@ -450,7 +457,7 @@ export class ContainerController implements Controller {
     const key = this.#id ?? encodeURIComponent(taskName(this.#task));
     try {
       const found = await this.#talk(() =>
-        engineJson<Inspection>(engine, "GET", `/containers/${key}/json`, { signal })
+        engineGet<Inspection>(engine, `/containers/${key}/json`, signal)
       );
       if (found.Config.Labels?.[LABEL.taskId] !== this.#task.ID) return undefined;
       this.#id = found.Id;
@@ -466,12 +473,7 @@ export class ContainerController implements Controller {
   async #findRenamed(signal: AbortSignal): Promise<Inspection | undefined> {
     const query = filtersQuery({ label: [`${LABEL.taskId}=${this.#task.ID}`] });
     const [found] = await this.#talk(() =>
-      engineJson<{ Id: string }[]>(
-        this.#parts.engine,
-        "GET",
-        `/containers/json?all=true&${query}`,
-        { signal },
-      )
+      engineGet<{ Id: string }[]>(this.#parts.engine, `/containers/json?all=true&${query}`, signal)
     );
     if (!found) return undefined;
     this.#id = found.Id;

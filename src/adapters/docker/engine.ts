@@ -272,6 +272,10 @@ export async function engineJson<T>(
   }
 }
 
+/** Reads an object or a list. */
+export const engineGet = <T>(engine: EngineApi, path: string, signal: AbortSignal): Promise<T> =>
+  engineJson<T>(engine, "GET", path, { signal });
+
 /**
  * Reads the object at `path`; undefined if the engine has none.
  * @throws as {@link EngineApi.request}
@@ -282,7 +286,7 @@ export async function engineFind<T>(
   signal: AbortSignal,
 ): Promise<T | undefined> {
   try {
-    return await engineJson<T>(engine, "GET", path, { signal });
+    return await engineGet<T>(engine, path, signal);
   } catch (error) {
     if (error instanceof EngineError && error.status === 404) return undefined;
     throw error;

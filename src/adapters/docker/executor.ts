@@ -17,7 +17,7 @@ import { ContainerController, tolerateGone } from "./container_controller.ts";
 import type { ContainerParts } from "./container_controller.ts";
 import { containerRoot, describeEngine, labelsFiles } from "./description.ts";
 import type { EngineInfo } from "./description.ts";
-import { engineCall, engineJson, filtersQuery } from "./engine.ts";
+import { engineCall, engineGet, filtersQuery } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 import { ContainerEvents } from "./events.ts";
 import { Images } from "./images.ts";
@@ -213,7 +213,7 @@ export class DockerExecutor implements Executor {
   ): Promise<{ Id: string; Labels: Record<string, string> }[]> {
     const query = filtersQuery({ label: [label] });
     const path = `/containers/json?all=${all}&${query}`;
-    return await engineJson(this.#options.engine, "GET", path, { signal });
+    return await engineGet(this.#options.engine, path, signal);
   }
 }
 
@@ -234,5 +234,5 @@ export async function checkEngine(engine: EngineApi): Promise<void> {
 }
 
 async function engineInfo(engine: EngineApi, signal: AbortSignal): Promise<EngineInfo> {
-  return await engineJson<EngineInfo>(engine, "GET", "/info", { signal });
+  return await engineGet<EngineInfo>(engine, "/info", signal);
 }

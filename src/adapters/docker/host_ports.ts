@@ -1,6 +1,6 @@
 import { portUsers } from "../host/port_users.ts";
 import type { UsedPort } from "../host/port_users.ts";
-import { engineJson } from "./engine.ts";
+import { engineGet } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 import { LABEL } from "./labels.ts";
 
@@ -25,7 +25,7 @@ async function holders(
   engine: EngineApi,
   signal: AbortSignal,
 ): Promise<Map<string, { readonly id: string; readonly isTask: boolean }>> {
-  const listed = await engineJson<Publishing[]>(engine, "GET", "/containers/json", { signal });
+  const listed = await engineGet<Publishing[]>(engine, "/containers/json", signal);
   return new Map(
     listed.flatMap(({ Id, Labels, Ports }) =>
       (Ports ?? []).filter(({ PublicPort }) => PublicPort).map((

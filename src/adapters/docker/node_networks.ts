@@ -3,7 +3,7 @@ import { NETWORK_LABEL } from "../../model/network.ts";
 import type { NetworkSpec } from "../../model/network.ts";
 import { isExternal, LAN_DRIVERS } from "../../model/node_networks.ts";
 import type { Task } from "../../model/task.ts";
-import { engineCall, EngineError, engineJson, filtersQuery } from "./engine.ts";
+import { engineCall, EngineError, engineGet, filtersQuery } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 import type { ShownNetwork } from "../../model/network.ts";
 
@@ -71,7 +71,7 @@ export class NodeNetworks {
         continue;
       }
       const path = `/containers/json?all=true&${filtersQuery({ network: [Name] })}`;
-      if ((await engineJson<unknown[]>(this.#engine, "GET", path, { signal })).length > 0) continue;
+      if ((await engineGet<unknown[]>(this.#engine, path, signal)).length > 0) continue;
       try {
         await engineCall(this.#engine, "DELETE", `/networks/${Id}`, { signal });
       } catch (error) {
@@ -82,7 +82,7 @@ export class NodeNetworks {
   }
 
   #list(signal: AbortSignal): Promise<ShownNetwork[]> {
-    return engineJson(this.#engine, "GET", "/networks", { signal });
+    return engineGet(this.#engine, "/networks", signal);
   }
 
   #inTurn(change: () => Promise<void>): Promise<void> {
@@ -99,7 +99,7 @@ export async function engineNetworkNames(
   signal: AbortSignal,
 ): Promise<string[]> {
   const path = `/networks?${filtersQuery({ type: ["custom"] })}`;
-  return (await engineJson<ShownNetwork[]>(engine, "GET", path, { signal })).filter(({ Labels }) =>
+  return (await engineGet<ShownNetwork[]>(engine, path, signal)).filter(({ Labels }) =>
     !Labels?.[NETWORK_LABEL]
   ).map(({ Name }) => Name).sort().slice(0, MAX_REPORTED);
 }

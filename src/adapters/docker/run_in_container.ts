@@ -1,6 +1,6 @@
 import { pause } from "../../base/abortable.ts";
 import { FleetError } from "../../base/errors.ts";
-import { engineJson } from "./engine.ts";
+import { engineGet, engineJson } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 import type { Hook } from "../../model/container_settings.ts";
 
@@ -44,9 +44,9 @@ export async function runInContainer(
  */
 async function exitCode(engine: EngineApi, exec: string, signal: AbortSignal): Promise<number> {
   for (let look = 1; look <= EXIT_LOOKS; look++) {
-    const { ExitCode, Running } = await engineJson<
+    const { ExitCode, Running } = await engineGet<
       { readonly ExitCode?: number | null; readonly Running?: boolean }
-    >(engine, "GET", `/exec/${exec}/json`, { signal });
+    >(engine, `/exec/${exec}/json`, signal);
     if (!Running && typeof ExitCode === "number") return ExitCode;
     await pause(EXIT_WAIT_MS, signal);
     signal.throwIfAborted();

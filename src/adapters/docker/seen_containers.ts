@@ -1,6 +1,6 @@
 import { silentLogger } from "../../base/log.ts";
 import { attachmentIds } from "../../model/network.ts";
-import { engineCall, EngineError, engineJson } from "./engine.ts";
+import { engineCall, EngineError, engineGet } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 import { ContainerEvents } from "./events.ts";
 
@@ -49,7 +49,7 @@ export class SeenContainers {
 
   async list(signal: AbortSignal) {
     const path = "/containers/json?all=true";
-    const listed = await engineJson<ListedContainer[]>(this.#engine, "GET", path, { signal });
+    const listed = await engineGet<ListedContainer[]>(this.#engine, path, signal);
     return listed.map(({ Id, State, Created, Labels, NetworkSettings }) => ({
       id: Id,
       state: State,
@@ -100,8 +100,6 @@ export class SeenContainers {
   }
 
   #inspect(id: string, signal: AbortSignal): Promise<InspectedContainer> {
-    return engineJson<InspectedContainer>(this.#engine, "GET", `/containers/${id}/json`, {
-      signal,
-    });
+    return engineGet<InspectedContainer>(this.#engine, `/containers/${id}/json`, signal);
   }
 }

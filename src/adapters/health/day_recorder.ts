@@ -2,7 +2,7 @@ import { networkInterfaces } from "node:os";
 import { DAY_KINDS, DAY_STEP_MS, DAY_STEPS } from "../../model/day_steps.ts";
 import type { DayFigures } from "../../model/day_figures.ts";
 import type { DayKind } from "../../model/day_steps.ts";
-import { engineJson } from "../docker/engine.ts";
+import { engineGet } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { LABEL } from "../docker/labels.ts";
 import { textOrEmpty } from "../host/maybe_file.ts";
@@ -138,11 +138,10 @@ export class DayRecorder {
     const sums = new Map<string, Record<DayKind, number>>();
     for (const { Id, Created, Labels } of await this.#containers(signal)) {
       const service = Labels?.[LABEL.serviceId] ?? "";
-      const stats = await engineJson<ContainerStats>(
+      const stats = await engineGet<ContainerStats>(
         this.#engine,
-        "GET",
         `/containers/${Id}/stats?stream=false&one-shot=true`,
-        { signal },
+        signal,
       ).catch(() => undefined);
       const known = before?.containers.get(Id);
       const now = stats ? countersOf(stats, atMs) : known;
@@ -185,14 +184,14 @@ export class DayRecorder {
 
   async #containers(signal: AbortSignal) {
     const filters = encodeURIComponent(JSON.stringify({ label: [LABEL.serviceId] }));
-    const found = await engineJson<
+    const found = await engineGet<
       {
         readonly Id: string;
         /** In seconds since 1970. */
         readonly Created: number;
         readonly Labels?: Readonly<Record<string, string>> | null;
       }[]
-    >(this.#engine, "GET", `/containers/json?filters=${filters}`, { signal });
+    >(this.#engine, `/containers/json?filters=${filters}`, signal);
     return found.slice(0, MAX_CONTAINERS);
   }
 }

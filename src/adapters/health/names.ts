@@ -1,7 +1,7 @@
 import { networkInterfaces } from "node:os";
 // @ts-types="../dns/dns_packet.d.ts"
 import packet from "dns-packet";
-import { engineJson } from "../docker/engine.ts";
+import { engineGet } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { runTool } from "../network/run_tool.ts";
 
@@ -32,8 +32,7 @@ interface Inspected {
  */
 export async function areNamesBlocked(engine: EngineApi, signal: AbortSignal): Promise<boolean> {
   if (gateways().size === 0) return false;
-  const inspect = (id: string) =>
-    engineJson<Inspected>(engine, "GET", `/containers/${id}/json`, { signal });
+  const inspect = (id: string) => engineGet<Inspected>(engine, `/containers/${id}/json`, signal);
   const ask = async (id: string): Promise<boolean | undefined> => {
     const { State, HostConfig } = await inspect(id);
     const server = HostConfig?.Dns?.find((address) => gateways().has(address));
@@ -50,7 +49,7 @@ export async function areNamesBlocked(engine: EngineApi, signal: AbortSignal): P
     return stdout === "silent\n" && isSame ? false : undefined;
   };
   const path = `/containers/json?limit=${MAX_CONTAINERS}&filters=${RUNNING}`;
-  const running = await engineJson<{ Id: string }[]>(engine, "GET", path, { signal })
+  const running = await engineGet<{ Id: string }[]>(engine, path, signal)
     .catch(() => []);
   const results = await Promise.all(running.map(({ Id }) => ask(Id).catch(() => undefined)));
   return results.includes(false) && !results.includes(true);

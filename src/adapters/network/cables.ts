@@ -1,5 +1,5 @@
 import { macOf, withoutLength } from "../../model/network.ts";
-import { EngineError, engineJson } from "../docker/engine.ts";
+import { EngineError, engineGet } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { mustRun, runTool } from "./run_tool.ts";
 
@@ -44,12 +44,7 @@ export async function cablesOf(
   signal: AbortSignal,
   known: ReadonlyMap<string, ContainerCable> = new Map(),
 ): Promise<Map<string, ContainerCable>> {
-  const { Containers = {} } = await engineJson<NetworkJson>(
-    engine,
-    "GET",
-    `/networks/${engineId}`,
-    { signal },
-  );
+  const { Containers = {} } = await engineGet<NetworkJson>(engine, `/networks/${engineId}`, signal);
   const here = new Map(
     parse(await mustRun(["ip", "-j", "link", "show"], signal)).map((link) => [link.ifindex, link]),
   );
@@ -79,11 +74,10 @@ async function farEnd(
   { mac, address }: { readonly mac: string; readonly address: string },
   signal: AbortSignal,
 ): Promise<{ readonly index: number; readonly mac: string } | undefined> {
-  const { State } = await engineJson<Partial<ContainerJson>>(
+  const { State } = await engineGet<Partial<ContainerJson>>(
     engine,
-    "GET",
     `/containers/${container}/json`,
-    { signal },
+    signal,
   ).catch((error: unknown): Partial<ContainerJson> => {
     // Without an answer, the container may still run, and a restored bridge would lack it for good.
     if (!(error instanceof EngineError)) throw error;

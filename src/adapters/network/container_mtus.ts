@@ -1,5 +1,5 @@
 import { withoutLength } from "../../model/network.ts";
-import { engineJson } from "../docker/engine.ts";
+import { engineGet } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { textOrEmpty } from "../host/maybe_file.ts";
 import { cablesOf } from "./cables.ts";
@@ -33,11 +33,10 @@ export async function ensureContainerMtus(
     for (const [id, { device, address }] of await cablesOf(engine, name, signal)) {
       if (!wrong.includes(device)) continue;
       try {
-        const { State } = await engineJson<{ State: { Pid: number } }>(
+        const { State } = await engineGet<{ State: { Pid: number } }>(
           engine,
-          "GET",
           `/containers/${id}/json`,
-          { signal },
+          signal,
         );
         const inside = ["nsenter", "-t", `${State.Pid}`, "-n", "ip"];
         const own = interfaceOf(

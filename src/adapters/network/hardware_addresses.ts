@@ -1,6 +1,6 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { macOf } from "../../model/network.ts";
-import { engineJson } from "../docker/engine.ts";
+import { engineGet } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { followEvents } from "../docker/event_stream.ts";
 import { LABEL } from "../docker/labels.ts";
@@ -73,7 +73,7 @@ export class HardwareAddressHost {
     if (networks.length === 0) return problems;
     const strange = await strangeNeighbours(signal);
     const path = "/containers/json";
-    const containers = await engineJson<ListedContainer[]>(this.#engine, "GET", path, { signal });
+    const containers = await engineGet<ListedContainer[]>(this.#engine, path, signal);
     for (const { Id, Names, NetworkSettings } of containers) {
       for (const { name, bridge } of networks) {
         const { EndpointID = "", IPAddress = "", MacAddress = "" } =
@@ -147,11 +147,10 @@ export class HardwareAddressHost {
   /** Process id of the container's program; 0 when it is not running. */
   async #pid(container: string, signal: AbortSignal): Promise<number> {
     const path = `/containers/${container}/json`;
-    const { State } = await engineJson<{ State: { Running: boolean; Pid: number } }>(
+    const { State } = await engineGet<{ State: { Running: boolean; Pid: number } }>(
       this.#engine,
-      "GET",
       path,
-      { signal },
+      signal,
     );
     return State.Running ? State.Pid : 0;
   }

@@ -6,7 +6,7 @@ import { TABLE } from "../../core/network/nftables/ruleset.ts";
 import type { EngineNetwork, ObservedState } from "../../core/network/observed.ts";
 import type { Operation } from "../../core/network/operations.ts";
 import { NETWORK_LABEL, OPTION } from "../../model/network.ts";
-import { engineCall, EngineError, engineJson } from "../docker/engine.ts";
+import { engineCall, EngineError, engineGet } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { taskPorts } from "../docker/host_ports.ts";
 import { portUsers } from "../host/port_users.ts";
@@ -129,7 +129,7 @@ export class OverlayHost {
     const [devices, { ruleset, ipvs, tables }, networks] = await Promise.all([
       readDevices(),
       readRules(),
-      engineJson<ShownNetwork[]>(this.#engine, "GET", "/networks", { signal }),
+      engineGet<ShownNetwork[]>(this.#engine, "/networks", signal),
     ]);
     this.#engineFilters = ENGINE_TABLE.test(tables.stdout);
     if (!tables.stdout.split("\n").includes(`table ip6 ${TABLE}`)) this.#ipv6Rules = NO_IPV6_RULES;

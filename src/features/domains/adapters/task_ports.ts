@@ -1,4 +1,4 @@
-import { engineJson } from "../../../adapters/docker/engine.ts";
+import { engineGet } from "../../../adapters/docker/engine.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
 import { LISTEN, parseSockets } from "../../../adapters/host/connections.ts";
 import { FleetError } from "../../../base/errors.ts";
@@ -22,7 +22,7 @@ export async function readTaskPorts(
   containerId: string,
   signal: AbortSignal,
 ): Promise<TaskPorts> {
-  const inspect = <T>(path: string) => engineJson<T>(engine, "GET", `${path}/json`, { signal });
+  const inspect = <T>(path: string) => engineGet<T>(engine, `${path}/json`, signal);
   const { Image, State, HostConfig } = await inspect<Container>(`/containers/${containerId}`);
   const { Config } = await inspect<{ Config?: { ExposedPorts?: object } }>(`/images/${Image}`);
   const Listening = listenersIn([

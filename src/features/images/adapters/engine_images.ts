@@ -1,7 +1,7 @@
 import { messageOf } from "../../../base/errors.ts";
 import { unreadableImage, usesContainerd } from "../model/local_image.ts";
 import type { LocalImage, PackedImage } from "../model/local_image.ts";
-import { engineJson } from "../../../adapters/docker/engine.ts";
+import { engineGet } from "../../../adapters/docker/engine.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
 import { CLASSIC_DRIVER } from "./classic_store.ts";
 import type { ClassicStore } from "./classic_store.ts";
@@ -23,7 +23,7 @@ export async function openEngineImage(
   reference: string,
   signal: AbortSignal,
 ): Promise<LocalImage | PackedImage> {
-  const get = <T>(path: string) => engineJson<T>(engine, "GET", path, { signal });
+  const get = <T>(path: string) => engineGet<T>(engine, path, signal);
   try {
     const { Driver, DriverStatus, DockerRootDir } = await get<EngineInfo>("/info");
     const { Id } = await get<{ Id: string }>(`/images/${reference}/json`);

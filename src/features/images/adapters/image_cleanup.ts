@@ -1,11 +1,6 @@
 import { dispensable } from "../core/cleanup.ts";
 import type { CleanupFacts, EngineImage } from "../core/cleanup.ts";
-import {
-  engineCall,
-  EngineError,
-  engineJson,
-  isDiskFull,
-} from "../../../adapters/docker/engine.ts";
+import { engineCall, EngineError, engineGet, isDiskFull } from "../../../adapters/docker/engine.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
 import { followEvents } from "../../../adapters/docker/event_stream.ts";
 import type { EngineEvent } from "../../../adapters/docker/event_stream.ts";
@@ -30,7 +25,7 @@ export async function cleanImages(
   { percent, diskOf, ...facts }: CleanupOptions,
   signal: AbortSignal,
 ): Promise<string[]> {
-  const get = <T>(path: string) => engineJson<T>(engine, "GET", path, { signal });
+  const get = <T>(path: string) => engineGet<T>(engine, path, signal);
   const { DockerRootDir } = await get<{ DockerRootDir: string }>("/info");
   const usedPercent = () => {
     const { free, total } = diskOf(DockerRootDir);

@@ -2,7 +2,7 @@ import { inCidr } from "../../../base/cidr.ts";
 import { FleetError } from "../../../base/errors.ts";
 import { HUB, repositoryOf } from "../../../model/registry_login.ts";
 import type { PullLogin } from "../../../model/registry_login.ts";
-import { engineJson } from "../../../adapters/docker/engine.ts";
+import { engineGet } from "../../../adapters/docker/engine.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
 import { Upstream } from "./upstream.ts";
 import type { FetchedManifest } from "./upstream.ts";
@@ -32,9 +32,7 @@ export async function openPublic(
   blob(digest: string): AsyncIterable<Uint8Array>;
 }> {
   const { registry, name } = repositoryOf(image);
-  const info = await engineJson<{ RegistryConfig?: RegistryConfig }>(engine, "GET", "/info", {
-    signal,
-  });
+  const info = await engineGet<{ RegistryConfig?: RegistryConfig }>(engine, "/info", signal);
   const { IndexConfigs = {}, InsecureRegistryCIDRs } = info.RegistryConfig ?? {};
   if (registry === HUB && IndexConfigs[HUB]?.Mirrors?.length) {
     throw new FleetError("unavailable", "the engine has a mirror for Docker Hub");

@@ -2,7 +2,7 @@ import { FleetError } from "../../../base/errors.ts";
 import { shellWords } from "../../../base/shell_words.ts";
 import { commandsAt } from "../model/backup_labels.ts";
 import type { CommandMoment, ContainerCommand } from "../model/backup_labels.ts";
-import { engineJson } from "../../../adapters/docker/engine.ts";
+import { engineGet } from "../../../adapters/docker/engine.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
 import { runInContainer } from "../../../adapters/docker/run_in_container.ts";
 
@@ -37,7 +37,7 @@ export async function runCommands(
   { services, execLabel }: CommandLabels,
   signal: AbortSignal,
 ): Promise<number> {
-  const containers = await engineJson<Listed[]>(engine, "GET", "/containers/json", { signal });
+  const containers = await engineGet<Listed[]>(engine, "/containers/json", signal);
   let count = 0;
   for (const { Id, Names = [], Labels } of containers) {
     if (!ids.includes(Id)) continue;

@@ -6,6 +6,7 @@ import {
   engineCall,
   EngineError,
   engineFind,
+  engineGet,
   engineJson,
   filtersQuery,
 } from "../../../adapters/docker/engine.ts";
@@ -77,11 +78,10 @@ export class EngineVolumes {
     signal: AbortSignal,
     anonymous: readonly string[] = [],
   ): Promise<EngineVolume[]> {
-    const { Volumes } = await engineJson<{ Volumes: EngineVolume[] | null }>(
+    const { Volumes } = await engineGet<{ Volumes: EngineVolume[] | null }>(
       this.#engine,
-      "GET",
       `/volumes?${filtersQuery(filters)}`,
-      { signal },
+      signal,
     );
     return (Volumes ?? []).filter(({ Name }) =>
       isVolumeName(Name) && (!isAnonymous(Name) || anonymous.includes(Name))
@@ -139,7 +139,7 @@ export class EngineVolumes {
 
   /** Lists the running containers; with `all`, the others too. */
   containers(all: boolean, signal: AbortSignal): Promise<ListedContainer[]> {
-    return engineJson(this.#engine, "GET", `/containers/json${all ? "?all=1" : ""}`, { signal });
+    return engineGet(this.#engine, `/containers/json${all ? "?all=1" : ""}`, signal);
   }
 
   /**
@@ -171,11 +171,10 @@ export class EngineVolumes {
 
   /** The engine's data directory. */
   async rootFolder(signal: AbortSignal): Promise<string> {
-    const { DockerRootDir } = await engineJson<{ DockerRootDir: string }>(
+    const { DockerRootDir } = await engineGet<{ DockerRootDir: string }>(
       this.#engine,
-      "GET",
       "/info",
-      { signal },
+      signal,
     );
     return DockerRootDir;
   }
