@@ -1,5 +1,6 @@
 import { isIP } from "../../base/addresses.ts";
 import type { Clock } from "../../base/clock.ts";
+import { textOrEmpty } from "../host/maybe_file.ts";
 
 /** Maximum number of name servers, the same as in the C library (MAXNS in resolv.h). */
 export const MAX_NAMESERVERS = 3;
@@ -32,12 +33,8 @@ export class HostResolvers {
     const now = this.clock.monotonic();
     if (now - this.#readAt < RECHECK_MS) return this.#servers;
     this.#readAt = now;
-    try {
-      this.#servers = parseNameservers(Deno.readTextFileSync(this.path));
-    } catch {
-      // Without the file, there is no server to forward questions to.
-      this.#servers = [];
-    }
+    // Without the file, there is no server to forward questions to.
+    this.#servers = parseNameservers(textOrEmpty(this.path));
     return this.#servers;
   }
 }

@@ -5,6 +5,7 @@ import { unixHttpClient } from "../../base/outgoing.ts";
 import { isPlainPath } from "../../base/plain_path.ts";
 import { StartError } from "../../core/task/controller.ts";
 import type { Fault } from "../../model/task.ts";
+import { maybeJson } from "../../base/parse_json.ts";
 
 /**
  * The oldest supported API version, that of Engine 20.10. Older engines lack calls that fleet
@@ -351,11 +352,7 @@ async function sentenceOf(response: Response, socket: string): Promise<string> {
   } catch (error) {
     throw noAnswer(socket, error);
   }
-  try {
-    text = (JSON.parse(text) as { message?: string }).message ?? text;
-  } catch {
-    // Not JSON: use the text as it is.
-  }
+  text = (maybeJson(text) as { message?: string } | undefined)?.message ?? text;
   return text.trim() || `status ${response.status}`;
 }
 

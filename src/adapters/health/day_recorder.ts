@@ -1,4 +1,3 @@
-import { networkInterfaces } from "node:os";
 import { DAY_KINDS, DAY_STEP_MS, DAY_STEPS } from "../../model/day_steps.ts";
 import type { DayFigures } from "../../model/day_figures.ts";
 import type { DayKind } from "../../model/day_steps.ts";
@@ -6,7 +5,7 @@ import { engineGet } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { LABEL } from "../docker/labels.ts";
 import { textOrEmpty } from "../host/maybe_file.ts";
-import { disk } from "./machine.ts";
+import { cardWith, disk } from "./machine.ts";
 import { memoryOf } from "../../model/container_stats.ts";
 import type { ContainerStats } from "../../model/container_stats.ts";
 
@@ -223,10 +222,6 @@ function rates(before: Counters, now: Counters): Omit<Figures, "Memory"> {
 
 /** The kernel counts CPU time in hundredths of a second. */
 const TICK_NS = 10_000_000;
-
-const cardWith = (address: string): string | undefined =>
-  Object.entries(networkInterfaces())
-    .find(([, addresses]) => addresses?.some((found) => found.address === address))?.[0];
 
 function machineCounters(atMs: number, card: string | undefined): Counters {
   const [, user = 0, nice = 0, system = 0, , , irq = 0, softirq = 0] = textOrEmpty("/proc/stat")

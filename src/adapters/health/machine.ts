@@ -1,5 +1,5 @@
 import { networkInterfaces } from "node:os";
-import { statfsSync } from "node:fs";
+import { existsSync, statfsSync } from "node:fs";
 import { textOrEmpty } from "../host/maybe_file.ts";
 
 /** Free and total bytes of the file system that contains `path`. */
@@ -10,11 +10,13 @@ export function disk(
   return { path, free: bavail * bsize, total: blocks * bsize };
 }
 
+/** The name of the interface that has `address`. */
+export const cardWith = (address: string): string | undefined =>
+  Object.entries(networkInterfaces())
+    .find(([, addresses]) => addresses?.some((found) => found.address === address))?.[0];
+
 /** Whether an interface of this machine has `address`. */
-export function hasAddress(address: string): boolean {
-  return Object.values(networkInterfaces())
-    .some((addresses) => addresses?.some((found) => found.address === address));
-}
+export const hasAddress = (address: string): boolean => cardWith(address) !== undefined;
 
 /** The machine's addresses, without those on overlay networks and on containers' cables. */
 export function ownAddresses(): string[] {
@@ -25,32 +27,18 @@ export function ownAddresses(): string[] {
 
 /** The MTU of the interface with `address`; 1500 when it is unknown. */
 export function mtuOf(address: string): number {
-  for (const [name, addresses] of Object.entries(networkInterfaces())) {
-    if (!addresses?.some((found) => found.address === address)) continue;
-    try {
-      return Number(Deno.readTextFileSync(`/sys/class/net/${name}/mtu`)) || 1500;
-    } catch {
-      return 1500;
-    }
-  }
-  return 1500;
+  const card = cardWith(address);
+  return card !== undefined && Number(textOrEmpty(`/sys/class/net/${card}/mtu`)) || 1500;
 }
 
 /** For each kernel feature that networks and images need, reports whether the kernel has it. */
 export function kernelFeatures(): Readonly<Record<string, boolean>> {
-  const has = (path: string) => {
-    try {
-      Deno.statSync(path);
-      return true;
-    } catch {
-      return false;
-    }
-  };
   return {
     ipForwarding: textOrEmpty("/proc/sys/net/ipv4/ip_forward").trim() === "1",
-    ipvs: has("/proc/net/ip_vs"),
+    ipvs: existsSync("/proc/net/ip_vs"),
     overlayfs: /\boverlay\b/.test(textOrEmpty("/proc/filesystems")),
-    bridge: has("/sys/module/bridge") || has("/proc/sys/net/bridge") || has("/sys/class/net"),
+    bridge: existsSync("/sys/module/bridge") || existsSync("/proc/sys/net/bridge") ||
+      existsSync("/sys/class/net"),
   };
 }
 

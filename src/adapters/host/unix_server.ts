@@ -3,6 +3,7 @@ import { FleetError } from "../../base/errors.ts";
 import { makeOpenFolders } from "./open_folders.ts";
 import { PeerUsers } from "./peer_user.ts";
 import { accepted } from "./accepted.ts";
+import { close } from "../../base/duplex.ts";
 
 const GROUP = "fleet";
 
@@ -47,11 +48,7 @@ export async function serveUnixSocket(
       listener.close();
       users.close();
       for (const connection of connections) {
-        try {
-          connection.close();
-        } catch {
-          // The client has closed the connection already.
-        }
+        close(connection);
       }
       try {
         Deno.removeSync(path);

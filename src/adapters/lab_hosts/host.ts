@@ -201,11 +201,7 @@ export class LabHost {
 
   /** Whether a daemon is stopped by SIGSTOP. */
   isPaused(daemon: Daemon): boolean {
-    try {
-      return /^\d+ \(.*\) T/s.test(Deno.readTextFileSync(`/proc/${this.pid(daemon)}/stat`));
-    } catch {
-      return false;
-    }
+    return /^\d+ \(.*\) T/s.test(textOrEmpty(`/proc/${this.pid(daemon)}/stat`));
   }
 
   /**
@@ -409,9 +405,5 @@ async function answers(socket: string): Promise<boolean> {
 
 /** Whether `pid` is the `sleep infinity` process that a lab host's init process waits for. */
 function isKeeper(pid: number): boolean {
-  try {
-    return Deno.readTextFileSync(`/proc/${pid}/cmdline`) === "sleep\0infinity\0";
-  } catch {
-    return false;
-  }
+  return textOrEmpty(`/proc/${pid}/cmdline`) === "sleep\0infinity\0";
 }

@@ -1,4 +1,5 @@
 import { FleetError } from "../../base/errors.ts";
+import { textOrEmpty } from "../host/maybe_file.ts";
 
 export interface Output {
   readonly code: number;
@@ -136,11 +137,8 @@ export function signalPid(pid: number, signal: Deno.Signal): void {
  * enough: `nsenter` runs its program as a child process, and that child would survive.
  */
 export function killTree(pid: number, depth = 0): void {
-  let children: number[] = [];
-  try {
-    children = Deno.readTextFileSync(`/proc/${pid}/task/${pid}/children`).trim().split(/\s+/)
-      .filter(Boolean).map(Number);
-  } catch { /* The process has ended. */ }
+  const children = textOrEmpty(`/proc/${pid}/task/${pid}/children`).trim().split(/\s+/)
+    .filter(Boolean).map(Number);
   signalPid(pid, "SIGKILL");
   if (depth < MAX_DEPTH) { for (const child of children) killTree(child, depth + 1); }
 }

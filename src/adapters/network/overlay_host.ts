@@ -26,7 +26,7 @@ import { answers } from "./answers.ts";
 import { ensureNamesPass } from "./name_firewall.ts";
 import { mtuAt } from "./overlay_support.ts";
 import { maybeMergePackets } from "./merged_packets.ts";
-import { runTool } from "./run_tool.ts";
+import { mustRun, runTool } from "./run_tool.ts";
 import { restoreBridge } from "./restore_bridge.ts";
 import { BLOCK_LENGTH, ipv6For } from "../../model/ipv6_addresses.ts";
 import type { IPAMConfig } from "../../model/network.ts";
@@ -182,8 +182,7 @@ export class OverlayHost {
 
   /** Applies an nftables script atomically, and returns the new listing of the rules. */
   async applyRuleset(script: string, signal: AbortSignal): Promise<string> {
-    const { success, stderr } = await runTool(["nft", "-f", "-"], signal, script);
-    if (!success) throw new FleetError("internal", `nft refused the rules: ${stderr.trim()}`);
+    await this.patchRuleset(script, signal);
     return await this.listRuleset(signal);
   }
 
@@ -316,9 +315,7 @@ export class OverlayHost {
     }
     for (const rule of wanted) {
       if (rules.includes(rule)) continue;
-      const added = ["iptables", "-w", "5", "-I", ...rule.split(" ").slice(1)];
-      const { success, stderr } = await runTool(added, signal);
-      if (!success) throw new FleetError("internal", `${added.join(" ")}: ${stderr.trim()}`);
+      await mustRun(["iptables", "-w", "5", "-I", ...rule.split(" ").slice(1)], signal);
     }
   }
 
@@ -369,9 +366,7 @@ export class OverlayHost {
   }
 
   async #show(argv: readonly string[], signal: AbortSignal): Promise<string> {
-    const { success, stdout, stderr } = await runTool(argv, signal);
-    if (!success) throw new FleetError("internal", `${argv.join(" ")}: ${stderr.trim()}`);
-    return stdout;
+    return await mustRun(argv, signal);
   }
 
   async #batch(operations: readonly Operation[], signal: AbortSignal): Promise<Failure[]> {

@@ -7,6 +7,7 @@ import { machineResolvers } from "./machine_resolvers.ts";
 import { interfaceOf, parseLinks, parseNeighbourhood, parseRoutes } from "./parse.ts";
 import { NO_VXLAN } from "./render.ts";
 import { runTool } from "./run_tool.ts";
+import { textOrEmpty } from "../host/maybe_file.ts";
 
 /**
  * The maximum number of subnets that a node reports to the managers. The same limit applies to the
@@ -138,15 +139,13 @@ export function mtuAt(address: string, addresses: string): number {
  * a process.
  */
 function networkAndModules(): string {
-  const read = (path: string): string => {
-    try {
-      return Deno.readTextFileSync(path);
-    } catch {
-      return "";
-    }
-  };
-  const modules = read("/proc/modules").replace(/ .*/g, "");
-  return [read("/proc/net/fib_trie"), read("/proc/net/route"), machineResolvers(), modules].join();
+  const modules = textOrEmpty("/proc/modules").replace(/ .*/g, "");
+  return [
+    textOrEmpty("/proc/net/fib_trie"),
+    textOrEmpty("/proc/net/route"),
+    machineResolvers(),
+    modules,
+  ].join();
 }
 
 /** The machine's interfaces, without those that come and go with containers and their networks. */

@@ -210,11 +210,8 @@ export class FleetNode implements Backend {
     if (!running && this.#life.error) {
       throw new FleetError("unavailable", `this node's manager does not run: ${this.#life.error}`);
     }
-    if (!running) {
-      const sentence = this.#options.lock.locked ? LOCKED : NOT_A_MANAGER;
-      throw new FleetError("unavailable", sentence);
-    }
-    if (!running.manager) throw new FleetError("unavailable", WORKER);
-    return running.manager;
+    const { manager } = this.member();
+    if (!manager) throw new FleetError("unavailable", WORKER);
+    return manager;
   }
 }

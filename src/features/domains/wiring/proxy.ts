@@ -9,6 +9,7 @@ import { jsonCall } from "../../../roles/exchange/node_calls.ts";
 import type { NodeCalls } from "../../../roles/exchange/node_calls.ts";
 import { realClock } from "../../../adapters/host/real_clock.ts";
 import { FleetError } from "../../../base/errors.ts";
+import { textOrEmpty } from "../../../adapters/host/maybe_file.ts";
 
 const PREPARE_TIMEOUT_MS = 30_000;
 
@@ -26,13 +27,7 @@ function proxyHost(engine: Engine, taskFolder: string): Haproxy {
   return new Haproxy({
     engine,
     folderOf: (taskId) => `${taskFolder}/${taskId}/${FOLDER}`,
-    hasIPv6: () => {
-      try {
-        return Deno.readTextFileSync("/proc/net/if_inet6") !== "";
-      } catch {
-        return false;
-      }
-    },
+    hasIPv6: () => textOrEmpty("/proc/net/if_inet6") !== "",
   });
 }
 

@@ -32,12 +32,8 @@ function attribute(type: number, bytes: readonly number[]): number[] {
 }
 
 function fact(card: string, name: string): string {
-  try {
-    return Deno.readTextFileSync(`/sys/class/net/${card}/${name}`).trim();
-  } catch {
-    // The card is gone, or down.
-    return "";
-  }
+  // Empty if the card is gone, or down.
+  return textOrEmpty(`/sys/class/net/${card}/${name}`).trim();
 }
 
 const unable = (sentence: string) => new FleetError("unavailable", sentence);

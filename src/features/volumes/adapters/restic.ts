@@ -6,6 +6,7 @@ import type { RepositoryAccess } from "../model/backup_repository.ts";
 import { exposeToOomKiller } from "../../../adapters/host/oom_score.ts";
 import { ResticErrors } from "./restic_errors.ts";
 import type { Faults } from "../../../base/faults.ts";
+import { maybeJson } from "../../../base/parse_json.ts";
 
 /** restic's exit code when some files could not be read. */
 const INCOMPLETE = 3;
@@ -192,11 +193,7 @@ function stopWith(signal: AbortSignal, child: Deno.ChildProcess): () => void {
  */
 function unreadable(text: string): string[] {
   return text.split("\n").filter((line) => line.trim() !== "").map((line) => {
-    try {
-      return (JSON.parse(line) as { item?: string }).item ?? line;
-    } catch {
-      return line;
-    }
+    return (maybeJson(line) as { item?: string } | undefined)?.item ?? line;
   });
 }
 

@@ -3,6 +3,7 @@ import { createHash, createPrivateKey, sign } from "node:crypto";
 import type { JsonWebKey, KeyObject } from "node:crypto";
 import { FleetError, messageOf } from "../../../../base/errors.ts";
 import type { Authority } from "../../model/certificate_order.ts";
+import { maybeJson } from "../../../../base/parse_json.ts";
 
 const TIMEOUT_MS = 30_000;
 /**
@@ -145,12 +146,8 @@ export class SignedRequests {
 }
 
 export function json(text: string): Record<string, unknown> {
-  try {
-    const value = JSON.parse(text);
-    if (typeof value === "object" && value !== null) return value;
-  } catch {
-    // Text that is not JSON leads to the error below.
-  }
+  const value = maybeJson(text);
+  if (typeof value === "object" && value !== null) return value;
   throw new FleetError("unavailable", "the authority's answer is not JSON");
 }
 
