@@ -95,14 +95,7 @@ export async function probe(
   to: string,
   port: number,
   mtu: number,
-): Promise<
-  {
-    readonly bytes: number;
-    readonly ok: boolean;
-    readonly why: string;
-    readonly changed: boolean;
-  }[]
-> {
+): Promise<Awaited<ReturnType<typeof probeOne>>[]> {
   const results = [];
   for (const size of [100, mtu - HEADER_BYTES]) {
     results.push(await probeOne(from, to, port, size));

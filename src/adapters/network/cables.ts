@@ -13,7 +13,7 @@ interface ContainerJson {
   readonly State: { readonly Running: boolean; readonly Pid: number };
 }
 
-interface LinkRow {
+export interface LinkRow {
   readonly ifindex: number;
   readonly ifname: string;
   readonly address?: string;

@@ -5,6 +5,8 @@ import type { EngineApi } from "../docker/engine.ts";
 import { followEvents } from "../docker/event_stream.ts";
 import { LABEL } from "../docker/labels.ts";
 import { runTool } from "./run_tool.ts";
+import type { IpForwarding, IpNeighbour } from "./parse.ts";
+import type { LinkRow } from "./cables.ts";
 
 /** Events after which a container may have a MAC address that the engine chose. */
 const CHANGES = { type: ["container", "network"], event: ["start", "connect"] };
@@ -17,24 +19,6 @@ interface ListedContainer {
       | Readonly<Record<string, Partial<Record<"EndpointID" | "IPAddress" | "MacAddress", string>>>>
       | null;
   } | null;
-}
-
-interface Neighbour {
-  readonly dst: string;
-  readonly dev: string;
-  readonly lladdr?: string;
-}
-
-interface ForwardingEntry {
-  readonly mac: string;
-  readonly ifname: string;
-  readonly state?: string;
-}
-
-interface AddressRow {
-  readonly ifname: string;
-  readonly address?: string;
-  readonly addr_info?: readonly { readonly local?: string }[];
 }
 
 export interface BridgedNetwork {
@@ -133,7 +117,7 @@ export class HardwareAddressHost {
     const inside = ["nsenter", "-t", String(pid), "-n"];
     const shown = JSON.parse(
       await must([...inside, "ip", "-j", "addr", "show"], signal),
-    ) as AddressRow[];
+    ) as LinkRow[];
     const device = shown.find(({ addr_info }) => addr_info?.some(({ local }) => local === address));
     if (!device) return false;
     if (device.address === macOf(address)) return true;
@@ -162,7 +146,7 @@ export class HardwareAddressHost {
  */
 async function strangeNeighbours(signal: AbortSignal): Promise<ReadonlySet<string>> {
   const { stdout } = await runTool(["ip", "-j", "-4", "neigh", "show"], signal);
-  const neighbours = JSON.parse(stdout || "[]") as Neighbour[];
+  const neighbours = JSON.parse(stdout || "[]") as IpNeighbour[];
   return new Set(
     neighbours.filter(({ dst, dev, lladdr }) =>
       /^fl-\d+$/.test(dev) && lladdr !== undefined && lladdr !== macOf(dst)
@@ -177,7 +161,7 @@ async function strangeNeighbours(signal: AbortSignal): Promise<ReadonlySet<strin
  */
 async function forget(mac: string, bridge: string, signal: AbortSignal): Promise<void> {
   const { stdout } = await runTool(["bridge", "-j", "fdb", "show", "br", bridge], signal);
-  const entries = JSON.parse(stdout || "[]") as ForwardingEntry[];
+  const entries = JSON.parse(stdout || "[]") as IpForwarding[];
   for (const { mac: seen, ifname, state } of entries) {
     if (seen !== mac || state === "permanent") continue;
     // Ignore a failure: the entry may have expired in the meantime.

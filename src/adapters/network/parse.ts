@@ -26,6 +26,31 @@ interface IpAddress {
   readonly addr_info: readonly { readonly local?: string; readonly prefixlen?: number }[];
 }
 
+export interface IpNeighbour {
+  readonly dst: string;
+  readonly dev: string;
+  readonly lladdr?: string;
+  readonly state?: readonly string[];
+}
+
+export interface IpForwarding {
+  readonly mac: string;
+  readonly ifname: string;
+  readonly dst?: string;
+  readonly state?: string;
+}
+
+interface IpRoute {
+  readonly dst: string;
+  readonly dev?: string;
+  readonly gateway?: string;
+  /** Set instead of `gateway` if the router's address family differs from the route's. */
+  readonly via?: unknown;
+  readonly nexthops?: readonly unknown[];
+  /** Absent for unicast routes. Routes of other types, such as `blackhole`, lead nowhere. */
+  readonly type?: string;
+}
+
 const BRIDGE = /^fl-\d{1,8}$/;
 const VXLAN = /^flx-\d{1,8}$/;
 
@@ -105,13 +130,7 @@ export function interfaceOf(
  */
 export function parseNeighbours(text: string): Map<string, Map<string, string>> {
   const found = new Map<string, Map<string, string>>();
-  interface Row {
-    readonly dst: string;
-    readonly dev: string;
-    readonly lladdr?: string;
-    readonly state?: readonly string[];
-  }
-  for (const { dst, dev, lladdr, state } of rows<Row>(text)) {
+  for (const { dst, dev, lladdr, state } of rows<IpNeighbour>(text)) {
     if (!VXLAN.test(dev) || !lladdr || !state?.includes("PERMANENT") || /^fe80:/.test(dst)) {
       continue;
     }
@@ -127,12 +146,7 @@ export function parseNeighbours(text: string): Map<string, Map<string, string>> 
  */
 export function parseForwarding(text: string): Map<string, Map<string, string[]>> {
   const found = new Map<string, Map<string, string[]>>();
-  interface Row {
-    readonly mac: string;
-    readonly ifname: string;
-    readonly dst?: string;
-  }
-  for (const { mac, ifname, dst } of rows<Row>(text)) {
+  for (const { mac, ifname, dst } of rows<IpForwarding>(text)) {
     if (!VXLAN.test(ifname) || dst === undefined) continue;
     const of = found.get(ifname) ?? new Map<string, string[]>();
     found.set(ifname, of.set(mac, [...of.get(mac) ?? [], dst]));
@@ -148,17 +162,7 @@ export function parseForwarding(text: string): Map<string, Map<string, string[]>
 export function parseRoutes(text: string): { readonly own: string[]; readonly routed: string[] } {
   const own = new Set<string>();
   const routed = new Set<string>();
-  interface Row {
-    readonly dst: string;
-    readonly dev?: string;
-    readonly gateway?: string;
-    /** Set instead of `gateway` if the router's address family differs from the route's. */
-    readonly via?: unknown;
-    readonly nexthops?: readonly unknown[];
-    /** Absent for unicast routes. Routes of other types, such as `blackhole`, lead nowhere. */
-    readonly type?: string;
-  }
-  for (const { dst, dev = "", gateway, via, nexthops, type } of rows<Row>(text)) {
+  for (const { dst, dev = "", gateway, via, nexthops, type } of rows<IpRoute>(text)) {
     if (isOurs(dev) || (type ?? "unicast") !== "unicast" || !/^[\d.]+\/\d+$/.test(dst)) continue;
     (gateway ?? via ?? nexthops ? routed : own).add(dst);
   }
@@ -177,12 +181,7 @@ export function parseNeighbourhood(addresses: string, routes: string): string[] 
     if (isOurs(ifname) || ifname === "lo") continue;
     for (const { local } of addr_info) if (local?.includes(".")) found.add(`${local}/32`);
   }
-  interface Row {
-    readonly dst: string;
-    readonly dev?: string;
-    readonly gateway?: string;
-  }
-  for (const { dst, dev = "", gateway } of rows<Row>(routes)) {
+  for (const { dst, dev = "", gateway } of rows<IpRoute>(routes)) {
     if (isOurs(dev)) continue;
     for (const address of [gateway, dst]) {
       if (address && /^[\d.]+$/.test(address)) found.add(`${address}/32`);

@@ -11,6 +11,8 @@ import type { LeaderImages } from "../leader/leader_images.ts";
 const RETRY_FOR_MS = 15_000;
 const RETRY_MS = 500;
 
+type Login = { readonly auth: string; readonly name: string };
+
 export interface NodeImagesOptions {
   readonly nodeId: () => string;
   /** The leader's side of image storage; undefined unless this node is the leader. */
@@ -56,10 +58,8 @@ export class NodeImages {
   async login(
     image: string,
     signal: AbortSignal,
-  ): Promise<{ readonly auth: string; readonly name: string } | undefined> {
-    return await this.#ask({ ask: "login", name: image }, signal) as
-      | { auth: string; name: string }
-      | undefined;
+  ): Promise<Login | undefined> {
+    return await this.#ask({ ask: "login", name: image }, signal) as Login | undefined;
   }
 
   /**
