@@ -147,7 +147,7 @@ export class SignedRequests {
 
 export function json(text: string): Record<string, unknown> {
   const value = maybeJson(text);
-  if (typeof value === "object" && value !== null) return value;
+  if (typeof value === "object" && value !== null) return value as Record<string, unknown>;
   throw new FleetError("unavailable", "the authority's answer is not JSON");
 }
 
