@@ -2,8 +2,17 @@ import { Buffer } from "node:buffer";
 import { createPublicKey, sign, verify } from "node:crypto";
 import type { KeyObject } from "node:crypto";
 import { FleetError, messageOf } from "../../base/errors.ts";
-import { bits, child, context, fromBinary, fromDer, integer, sequence } from "./der.ts";
-import { toBinary, toDer } from "./der.ts";
+import {
+  bits,
+  child,
+  context,
+  fromBinary,
+  fromDer,
+  integer,
+  sequence,
+  toBinary,
+  toDer,
+} from "./der.ts";
 import { pem, unpemAll } from "./pem.ts";
 import type { Asn1 } from "./der.ts";
 import {

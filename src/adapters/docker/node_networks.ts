@@ -1,11 +1,10 @@
 import { TemporaryError } from "../../core/task/controller.ts";
 import { NETWORK_LABEL } from "../../model/network.ts";
-import type { NetworkSpec } from "../../model/network.ts";
+import type { NetworkSpec, ShownNetwork } from "../../model/network.ts";
 import { isExternal, LAN_DRIVERS } from "../../model/node_networks.ts";
 import type { Task } from "../../model/task.ts";
 import { engineCall, EngineError, engineGet, filtersQuery } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
-import type { ShownNetwork } from "../../model/network.ts";
 
 /** The engine's macvlan and ipvlan networks, which exist while a task's container is on them. */
 export class NodeNetworks {

@@ -29,10 +29,9 @@ import { maybeMergePackets } from "./merged_packets.ts";
 import { mustRun, runTool } from "./run_tool.ts";
 import { restoreBridge } from "./restore_bridge.ts";
 import { BLOCK_LENGTH, ipv6For } from "../../model/ipv6_addresses.ts";
-import type { IPAMConfig } from "../../model/network.ts";
+import type { IPAMConfig, ShownNetwork } from "../../model/network.ts";
 import { LAN_DRIVERS } from "../../model/node_networks.ts";
 import { NO_IPV6_RULES } from "../../core/network/nftables/ipv6.ts";
-import type { ShownNetwork } from "../../model/network.ts";
 
 const BRIDGE_NAME = "com.docker.network.bridge.name";
 const GATEWAY_MODE = "com.docker.network.bridge.gateway_mode_ipv4";

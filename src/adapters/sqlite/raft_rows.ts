@@ -1,6 +1,12 @@
 import { concatBytes } from "../../base/concat_bytes.ts";
-import type { ConfState, Entry, EntryType, HardState, Snapshot } from "../../core/raft/types.ts";
-import type { SnapshotMeta } from "../../core/raft/types.ts";
+import type {
+  ConfState,
+  Entry,
+  EntryType,
+  HardState,
+  Snapshot,
+  SnapshotMeta,
+} from "../../core/raft/types.ts";
 import type { RecordKeys } from "../crypto/record_keys.ts";
 import type { Database } from "./database.ts";
 import type { RaftSchema } from "./schema.ts";

@@ -1,6 +1,5 @@
 import { auditRefusal, isRefusal, performAudited } from "../../core/control/audit.ts";
-import type { Asker } from "../../core/control/context.ts";
-import type { ControlContext } from "../../core/control/context.ts";
+import type { Asker, ControlContext } from "../../core/control/context.ts";
 import type { ControlArgs, ControlMethod, ControlResult } from "../../core/control/methods.ts";
 import { perform } from "../../core/control/perform.ts";
 

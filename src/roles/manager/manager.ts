@@ -29,7 +29,7 @@ import { MemberMemory } from "./member_memory.ts";
 import type { MemoryRecordStorage } from "./member_memory.ts";
 import { MemberDoor } from "./member_door.ts";
 import { Membership } from "./membership.ts";
-import type { Address, Member } from "./membership.ts";
+import type { Address, Member, MembershipOptions } from "./membership.ts";
 import { lostAcknowledgedEntries, RaftRunner } from "./raft_runner.ts";
 import type { RaftLog } from "./raft_runner.ts";
 import { runRoleManager } from "./role_manager.ts";
@@ -42,9 +42,10 @@ import type { MeasuredRuntime } from "../runtime.ts";
 export type RaftInbox = link.RaftInbox<Message>;
 export type ManagerTransport = link.RaftTransport<Message>;
 
-export interface ManagerOptions extends MeasuredRuntime {
-  readonly nodeId: string;
-  readonly addr: string;
+export interface ManagerOptions
+  extends
+    MeasuredRuntime,
+    Pick<MembershipOptions, "nodeId" | "addr" | "tickMs" | "knownManagers" | "joinedIndex"> {
   readonly log: RaftLog & MemoryRecordStorage;
   readonly openTransport: (inbox: RaftInbox, run: link.Run) => ManagerTransport;
   readonly dialer: RpcDialer;
@@ -52,11 +53,6 @@ export interface ManagerOptions extends MeasuredRuntime {
   readonly external: ExternalCa;
   readonly random: Random;
   readonly defer: (fn: () => void) => void;
-  /** Managers' addresses known at startup; used until the addresses are available in the store. */
-  readonly knownManagers: readonly { readonly nodeId: string; readonly addr: string }[];
-  /** Index of the entry that added this member; 0 for the founder. */
-  readonly joinedIndex: number;
-  readonly tickMs: number;
   readonly features: View["features"];
   /**
    * Starts the work that only the leader does, such as the control loops. If any loop fails, all
@@ -164,18 +160,13 @@ export class Manager {
     }, log);
     this.#membership.conf = node.status().conf;
     this.runner = new RaftRunner({
+      ...options,
       id: options.nodeId,
       run: this.#memory.own.name,
       node,
-      log: options.log,
       transport: this.#transport,
       machine,
-      clock: options.clock,
-      logger: options.logger,
-      meter: options.meter,
-      defer: options.defer,
       expectsEntry: () => this.writer.isBusy,
-      tickMs: options.tickMs,
       snapshotInterval: () =>
         clusterOf(this.store)?.Spec.Raft?.SnapshotInterval || CLUSTER_DEFAULTS.snapshotInterval,
       entriesForSlowFollowers: () =>
@@ -194,15 +185,13 @@ export class Manager {
     const { clock, tracer, defer } = options;
     this.writer = new Writer({ store: this.store, proposer: this.runner, clock, tracer, defer });
     this.#leaderCalls = new LeaderCalls({
-      dialer: options.dialer,
-      clock: options.clock,
+      ...options,
       leader: () => this.runner.leading ? "here" : this.#membership.leader(),
       noLeader: () => this.noLeaderSentence(),
     });
     this.control = new ControlCalls(this, options);
     this.#lead = new Lead({
-      clock: options.clock,
-      logger: options.logger,
+      ...options,
       leading: () => this.runner.leading && !this.#stopped,
       start: (group) => this.#startLeaderWork(group),
       handOver: () => this.#handOver(),

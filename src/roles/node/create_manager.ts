@@ -11,27 +11,18 @@ export function createManager(
   log: RaftLog & MemoryRecordStorage,
   onFailure: (error: unknown) => void,
 ): Manager {
-  const { trust, clock, random, logger, defer, tickMs, startLeaderWork } = options;
   const { nodeId, advertiseAddr } = running.identity;
   const manager = new Manager({
+    ...options,
     nodeId,
     addr: advertiseAddr,
     log,
     openTransport: (inbox, run) =>
       options.openTransport({ nodeId, run, dialer: running.dialer, inbox }),
     dialer: running.dialer,
-    trust,
     external: options.externalCa(() => running.credentials.current()),
-    clock,
-    random,
-    logger,
-    meter: options.meter,
-    tracer: options.tracer,
-    defer,
-    tickMs,
     knownManagers: running.identity.managers,
     joinedIndex: running.identity.joinedIndex ?? 0,
-    startLeaderWork,
     onBlocked: (nodeIds) => {
       for (const id of nodeIds) {
         if (!running.blocked.has(id)) running.listener?.closeConnectionsOf(id);
@@ -39,8 +30,8 @@ export function createManager(
       running.blocked = new Set(nodeIds);
     },
     onFailure,
-    features: options.features,
-    onRemoved: () => logger.log("info", "this node is no longer a manager", { node: nodeId }),
+    onRemoved: () =>
+      options.logger.log("info", "this node is no longer a manager", { node: nodeId }),
   });
   options.onManager?.(manager);
   return manager;

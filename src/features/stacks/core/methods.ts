@@ -1,7 +1,6 @@
 import { FleetError } from "../../../base/errors.ts";
 import { performNoted } from "../../../core/control/audit.ts";
-import type { Asker } from "../../../core/control/context.ts";
-import type { ControlContext } from "../../../core/control/context.ts";
+import type { Asker, ControlContext } from "../../../core/control/context.ts";
 import type { Handlers } from "../../../core/control/feature.ts";
 import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
 import { withoutSubnets } from "../../../core/control/networks.ts";
