@@ -3,13 +3,7 @@ import type { Task } from "../../model/task.ts";
 import { writtenSources } from "../../model/task_data.ts";
 import { engineGet, filtersQuery } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
-
-interface Listed {
-  readonly Labels?: Readonly<Record<string, string>> | null;
-  readonly Mounts?:
-    | readonly { readonly Name?: string; readonly Source?: string; readonly RW?: boolean }[]
-    | null;
-}
+import type { ListedContainer } from "./inspection.ts";
 
 /**
  * Rejects a task while Docker Compose runs the same service on the same data. Only the command line
@@ -29,7 +23,7 @@ export async function checkComposeWriters(
     .map(({ Source }) => Source);
   if (written.length === 0) return;
   const path = `/containers/json?${filtersQuery({ label: [`${PROJECT_LABEL}=${stack}`] })}`;
-  const shared = (await engineGet<Listed[]>(engine, path, signal))
+  const shared = (await engineGet<ListedContainer[]>(engine, path, signal))
     .filter(({ Labels }) => stackService(stack, composeServiceOf(Labels) ?? "") === service?.Name)
     .flatMap(({ Mounts }) => Mounts ?? []).filter(({ RW }) => RW)
     .map(({ Name, Source }) => Name || Source).find((name) => written.includes(name));

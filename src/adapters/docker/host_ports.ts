@@ -3,12 +3,7 @@ import type { UsedPort } from "../host/port_users.ts";
 import { engineGet } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 import { LABEL } from "./labels.ts";
-
-interface Publishing {
-  readonly Id: string;
-  readonly Labels?: Readonly<Record<string, string>> | null;
-  readonly Ports?: readonly { readonly PublicPort?: number; readonly Type: string }[] | null;
-}
+import type { ListedContainer } from "./inspection.ts";
 
 /**
  * Matches the engine's error for a port that a container or another program is using. The wording
@@ -25,7 +20,7 @@ async function holders(
   engine: EngineApi,
   signal: AbortSignal,
 ): Promise<Map<string, { readonly id: string; readonly isTask: boolean }>> {
-  const listed = await engineGet<Publishing[]>(engine, "/containers/json", signal);
+  const listed = await engineGet<ListedContainer[]>(engine, "/containers/json", signal);
   return new Map(
     listed.flatMap(({ Id, Labels, Ports }) =>
       (Ports ?? []).filter(({ PublicPort }) => PublicPort).map((

@@ -33,6 +33,29 @@ export interface Inspection {
   };
 }
 
+/** The fields that fleet reads of an entry in the engine's list of containers. */
+export interface ListedContainer {
+  readonly Id: string;
+  readonly Created: number;
+  readonly Names?: readonly string[];
+  readonly State?: string;
+  readonly Labels?: Readonly<Record<string, string>> | null;
+  readonly Mounts?: readonly ListedMount[] | null;
+  readonly Ports?: readonly { readonly PublicPort?: number; readonly Type: string }[] | null;
+  readonly NetworkSettings?: {
+    readonly Networks?:
+      | Readonly<Record<string, Partial<Record<"EndpointID" | "IPAddress" | "MacAddress", string>>>>
+      | null;
+  } | null;
+}
+
+interface ListedMount {
+  readonly Type?: string;
+  readonly Name?: string;
+  readonly Source?: string;
+  readonly RW?: boolean;
+}
+
 interface PortBinding {
   readonly HostPort: string;
 }

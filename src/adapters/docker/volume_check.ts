@@ -16,7 +16,7 @@ export interface WantedMount {
   };
 }
 
-interface Volume {
+export interface VolumeSettings {
   readonly Driver: string;
   readonly Options?: Readonly<Record<string, string>> | null;
   readonly Labels?: Readonly<Record<string, string>> | null;
@@ -47,7 +47,11 @@ export async function checkVolumes(
     const wanted = mount.VolumeOptions?.DriverConfig;
     const mustBePlain = plain.includes(name) && isPlain(wanted?.Name, wanted?.Options);
     if (!mustBePlain && !wanted && !stackOf(mount.VolumeOptions)) continue;
-    const volume = await engineFind<Volume>(engine, `/volumes/${encodeURIComponent(name)}`, signal);
+    const volume = await engineFind<VolumeSettings>(
+      engine,
+      `/volumes/${encodeURIComponent(name)}`,
+      signal,
+    );
     if (volume && mustBePlain && !isPlain(volume.Driver, volume.Options)) {
       throw new Error(
         `volume ${name} on node ${hostname} has a driver or options, which only administrators may use: give the volume a new name, or ask for "fleet service update --label-rm ${PLAIN_VOLUMES_LABEL} ${service}"`,
@@ -70,14 +74,14 @@ export async function checkBirths(births: Readonly<Record<string, string>>): Pro
   }
 }
 
-const isPlain = (driver: string | undefined, options: Volume["Options"]): boolean =>
+const isPlain = (driver: string | undefined, options: VolumeSettings["Options"]): boolean =>
   (driver || LOCAL) === LOCAL && Object.keys(options ?? {}).length === 0;
 
 /**
  * Describes how the existing volume's driver or options differ from those of the mount. Returns
  * undefined if they match or cannot be compared.
  */
-function differenceOf({ VolumeOptions }: WantedMount, volume: Volume): string | undefined {
+function differenceOf({ VolumeOptions }: WantedMount, volume: VolumeSettings): string | undefined {
   const { Name, Options = {} } = VolumeOptions?.DriverConfig ?? {};
   const driver = Name || LOCAL;
   const hasOptions = Object.keys(Options).length > 0;

@@ -2,15 +2,12 @@ import { macOf, withoutLength } from "../../model/network.ts";
 import { EngineError, engineGet } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { mustRun, runTool } from "./run_tool.ts";
+import type { Inspection } from "../docker/inspection.ts";
 
 interface NetworkJson {
   readonly Containers?: Readonly<
     Record<string, { readonly MacAddress?: string; readonly IPv4Address?: string }>
   >;
-}
-
-interface ContainerJson {
-  readonly State: { readonly Running: boolean; readonly Pid: number };
 }
 
 export interface LinkRow {
@@ -74,11 +71,11 @@ async function farEnd(
   { mac, address }: { readonly mac: string; readonly address: string },
   signal: AbortSignal,
 ): Promise<{ readonly index: number; readonly mac: string } | undefined> {
-  const { State } = await engineGet<Partial<ContainerJson>>(
+  const { State } = await engineGet<Partial<Inspection>>(
     engine,
     `/containers/${container}/json`,
     signal,
-  ).catch((error: unknown): Partial<ContainerJson> => {
+  ).catch((error: unknown): Partial<Inspection> => {
     // Without an answer, the container may still run, and a restored bridge would lack it for good.
     if (!(error instanceof EngineError)) throw error;
     return {};

@@ -5,6 +5,7 @@ import { textOrEmpty } from "../host/maybe_file.ts";
 import { cablesOf } from "./cables.ts";
 import { interfaceOf } from "./parse.ts";
 import { mustRun } from "./run_tool.ts";
+import type { Inspection } from "../docker/inspection.ts";
 
 const mtuOf = (device: string) => Number(textOrEmpty(`/sys/class/net/${device}/mtu`));
 
@@ -33,7 +34,7 @@ export async function ensureContainerMtus(
     for (const [id, { device, address }] of await cablesOf(engine, name, signal)) {
       if (!wrong.includes(device)) continue;
       try {
-        const { State } = await engineGet<{ State: { Pid: number } }>(
+        const { State } = await engineGet<Inspection>(
           engine,
           `/containers/${id}/json`,
           signal,

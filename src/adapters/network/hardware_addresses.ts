@@ -7,19 +7,10 @@ import { LABEL } from "../docker/labels.ts";
 import { runTool } from "./run_tool.ts";
 import type { IpForwarding, IpNeighbour } from "./parse.ts";
 import type { LinkRow } from "./cables.ts";
+import type { Inspection, ListedContainer } from "../docker/inspection.ts";
 
 /** Events after which a container may have a MAC address that the engine chose. */
 const CHANGES = { type: ["container", "network"], event: ["start", "connect"] };
-
-interface ListedContainer {
-  readonly Id: string;
-  readonly Names?: readonly string[];
-  readonly NetworkSettings?: {
-    readonly Networks?:
-      | Readonly<Record<string, Partial<Record<"EndpointID" | "IPAddress" | "MacAddress", string>>>>
-      | null;
-  } | null;
-}
 
 export interface BridgedNetwork {
   readonly name: string;
@@ -131,7 +122,7 @@ export class HardwareAddressHost {
   /** Process id of the container's program; 0 when it is not running. */
   async #pid(container: string, signal: AbortSignal): Promise<number> {
     const path = `/containers/${container}/json`;
-    const { State } = await engineGet<{ State: { Running: boolean; Pid: number } }>(
+    const { State } = await engineGet<Inspection>(
       this.#engine,
       path,
       signal,

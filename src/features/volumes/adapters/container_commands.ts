@@ -5,6 +5,7 @@ import type { CommandMoment, ContainerCommand } from "../model/backup_labels.ts"
 import { engineGet } from "../../../adapters/docker/engine.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
 import { runInContainer } from "../../../adapters/docker/run_in_container.ts";
+import type { ListedContainer } from "../../../adapters/docker/inspection.ts";
 
 const SERVICE_NAME = "com.docker.swarm.service.name";
 /** Limit for a command's output in an error message. */
@@ -19,12 +20,6 @@ export interface CommandLabels {
   readonly execLabel?: string | undefined;
 }
 
-interface Listed {
-  readonly Id: string;
-  readonly Names?: readonly string[];
-  readonly Labels?: Labels | null;
-}
-
 /**
  * Runs the hook commands for one stage of a backup (`moment`) in each of the containers `ids`.
  * The commands come from container and service labels. Returns how many commands ran.
@@ -37,7 +32,7 @@ export async function runCommands(
   { services, execLabel }: CommandLabels,
   signal: AbortSignal,
 ): Promise<number> {
-  const containers = await engineGet<Listed[]>(engine, "/containers/json", signal);
+  const containers = await engineGet<ListedContainer[]>(engine, "/containers/json", signal);
   let count = 0;
   for (const { Id, Names = [], Labels } of containers) {
     if (!ids.includes(Id)) continue;

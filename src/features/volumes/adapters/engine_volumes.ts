@@ -11,6 +11,8 @@ import {
   filtersQuery,
 } from "../../../adapters/docker/engine.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
+import type { ListedContainer } from "../../../adapters/docker/inspection.ts";
+import type { VolumeSettings } from "../../../adapters/docker/volume_check.ts";
 
 /** A volume of the local driver, whose data is in a folder on this machine. */
 export interface LocalVolume {
@@ -22,28 +24,10 @@ export interface LocalVolume {
   readonly isBound: boolean;
 }
 
-export interface ListedContainer {
-  readonly Id: string;
-  readonly Names?: readonly string[];
-  readonly State?: string;
-  readonly Labels?: Readonly<Record<string, string>> | null;
-  readonly Mounts?:
-    | readonly {
-      readonly Type?: string;
-      readonly Name?: string;
-      readonly Source?: string;
-      readonly RW?: boolean;
-    }[]
-    | null;
-}
-
-interface EngineVolume {
+interface EngineVolume extends VolumeSettings {
   readonly Name: string;
-  readonly Driver: string;
   readonly Mountpoint: string;
   readonly CreatedAt?: string;
-  readonly Labels?: Readonly<Record<string, string>> | null;
-  readonly Options?: Readonly<Record<string, string>> | null;
 }
 
 /**

@@ -3,9 +3,10 @@ import { dataTitle, isDataName, isFolder, overlaps } from "../../../model/task_d
 import type { NodeData } from "../../../model/volume.ts";
 import { LABEL } from "../../../adapters/docker/labels.ts";
 import { checkFolder } from "./engine_volumes.ts";
-import type { EngineVolumes, ListedContainer, LocalVolume } from "./engine_volumes.ts";
+import type { EngineVolumes, LocalVolume } from "./engine_volumes.ts";
 import { exists, LOST_AND_FOUND } from "./folders.ts";
 import { isNetworkType, mountsInside, readMounts, resolvePath, touching } from "./mounts.ts";
+import type { ListedContainer } from "../../../adapters/docker/inspection.ts";
 
 /** A container that mounts some data. */
 export interface DataUser {
