@@ -47,11 +47,8 @@ export async function checkVolumes(
     const wanted = mount.VolumeOptions?.DriverConfig;
     const mustBePlain = plain.includes(name) && isPlain(wanted?.Name, wanted?.Options);
     if (!mustBePlain && !wanted && !stackOf(mount.VolumeOptions)) continue;
-    const volume = await engineFind<VolumeSettings>(
-      engine,
-      `/volumes/${encodeURIComponent(name)}`,
-      signal,
-    );
+    const path = `/volumes/${encodeURIComponent(name)}`;
+    const volume = await engineFind<VolumeSettings>(engine, path, signal);
     if (volume && mustBePlain && !isPlain(volume.Driver, volume.Options)) {
       throw new Error(
         `volume ${name} on node ${hostname} has a driver or options, which only administrators may use: give the volume a new name, or ask for "fleet service update --label-rm ${PLAIN_VOLUMES_LABEL} ${service}"`,

@@ -1,13 +1,14 @@
 import { DAY_KINDS, DAY_STEP_MS, DAY_STEPS } from "../../model/day_steps.ts";
 import type { DayFigures } from "../../model/day_figures.ts";
 import type { DayKind } from "../../model/day_steps.ts";
-import { engineGet } from "../docker/engine.ts";
+import { engineGet, filtersQuery } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { LABEL } from "../docker/labels.ts";
 import { textOrEmpty } from "../host/maybe_file.ts";
 import { cardWith, disk } from "./machine.ts";
 import { memoryOf } from "../../model/container_stats.ts";
 import type { ContainerStats } from "../../model/container_stats.ts";
+import type { ListedContainer } from "../docker/inspection.ts";
 
 /** The figures of one service take 11.5 KB of memory, so this limit caps the total at 2.3 MB. */
 const MAX_SERVICES = 200;
@@ -182,15 +183,8 @@ export class DayRecorder {
   }
 
   async #containers(signal: AbortSignal) {
-    const filters = encodeURIComponent(JSON.stringify({ label: [LABEL.serviceId] }));
-    const found = await engineGet<
-      {
-        readonly Id: string;
-        /** In seconds since 1970. */
-        readonly Created: number;
-        readonly Labels?: Readonly<Record<string, string>> | null;
-      }[]
-    >(this.#engine, `/containers/json?filters=${filters}`, signal);
+    const path = `/containers/json?${filtersQuery({ label: [LABEL.serviceId] })}`;
+    const found = await engineGet<ListedContainer[]>(this.#engine, path, signal);
     return found.slice(0, MAX_CONTAINERS);
   }
 }

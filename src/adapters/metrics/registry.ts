@@ -2,7 +2,7 @@ import { Counter, Gauge, Histogram, Registry } from "prom-client";
 import { MEASURES } from "../../base/meter.ts";
 import type { Measure, MeasureName, Meter } from "../../base/meter.ts";
 
-export const PREFIX = "fleet_";
+const PREFIX = "fleet_";
 
 /** Returns functions that add a metric to `registry`, with `prefix` before its name. */
 export function metricsIn(registry: Registry, prefix = PREFIX) {
