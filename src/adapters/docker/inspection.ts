@@ -36,6 +36,7 @@ export interface Inspection {
 /** The fields that fleet reads of an entry in the engine's list of containers. */
 export interface ListedContainer {
   readonly Id: string;
+  /** In seconds since 1970. */
   readonly Created: number;
   readonly Names?: readonly string[];
   readonly State?: string;

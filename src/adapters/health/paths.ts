@@ -95,7 +95,14 @@ export async function probe(
   to: string,
   port: number,
   mtu: number,
-): Promise<Awaited<ReturnType<typeof probeOne>>[]> {
+): Promise<
+  {
+    readonly bytes: number;
+    readonly ok: boolean;
+    readonly why: string;
+    readonly changed: boolean;
+  }[]
+> {
   const results = [];
   for (const size of [100, mtu - HEADER_BYTES]) {
     results.push(await probeOne(from, to, port, size));
