@@ -5,6 +5,7 @@ import { unixHttpClient } from "../../base/outgoing.ts";
 import { isPlainPath } from "../../base/plain_path.ts";
 import { StartError } from "../../core/task/controller.ts";
 import type { Fault } from "../../model/task.ts";
+import { maybeJson } from "../../base/parse_json.ts";
 
 /**
  * The oldest supported API version, that of Engine 20.10. Older engines lack calls that fleet
@@ -272,6 +273,10 @@ export async function engineJson<T>(
   }
 }
 
+/** Reads an object or a list. */
+export const engineGet = <T>(engine: EngineApi, path: string, signal: AbortSignal): Promise<T> =>
+  engineJson<T>(engine, "GET", path, { signal });
+
 /**
  * Reads the object at `path`; undefined if the engine has none.
  * @throws as {@link EngineApi.request}
@@ -282,7 +287,7 @@ export async function engineFind<T>(
   signal: AbortSignal,
 ): Promise<T | undefined> {
   try {
-    return await engineJson<T>(engine, "GET", path, { signal });
+    return await engineGet<T>(engine, path, signal);
   } catch (error) {
     if (error instanceof EngineError && error.status === 404) return undefined;
     throw error;
@@ -347,11 +352,7 @@ async function sentenceOf(response: Response, socket: string): Promise<string> {
   } catch (error) {
     throw noAnswer(socket, error);
   }
-  try {
-    text = (JSON.parse(text) as { message?: string }).message ?? text;
-  } catch {
-    // Not JSON: use the text as it is.
-  }
+  text = (maybeJson(text) as { message?: string } | undefined)?.message ?? text;
   return text.trim() || `status ${response.status}`;
 }
 

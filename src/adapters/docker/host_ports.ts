@@ -1,14 +1,9 @@
 import { portUsers } from "../host/port_users.ts";
 import type { UsedPort } from "../host/port_users.ts";
-import { engineJson } from "./engine.ts";
+import { engineGet } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 import { LABEL } from "./labels.ts";
-
-interface Publishing {
-  readonly Id: string;
-  readonly Labels?: Readonly<Record<string, string>> | null;
-  readonly Ports?: readonly { readonly PublicPort?: number; readonly Type: string }[] | null;
-}
+import type { ListedContainer } from "./inspection.ts";
 
 /**
  * Matches the engine's error for a port that a container or another program is using. The wording
@@ -25,7 +20,7 @@ async function holders(
   engine: EngineApi,
   signal: AbortSignal,
 ): Promise<Map<string, { readonly id: string; readonly isTask: boolean }>> {
-  const listed = await engineJson<Publishing[]>(engine, "GET", "/containers/json", { signal });
+  const listed = await engineGet<ListedContainer[]>(engine, "/containers/json", signal);
   return new Map(
     listed.flatMap(({ Id, Labels, Ports }) =>
       (Ports ?? []).filter(({ PublicPort }) => PublicPort).map((

@@ -1,14 +1,14 @@
-import { networkInterfaces } from "node:os";
 import { DAY_KINDS, DAY_STEP_MS, DAY_STEPS } from "../../model/day_steps.ts";
 import type { DayFigures } from "../../model/day_figures.ts";
 import type { DayKind } from "../../model/day_steps.ts";
-import { engineJson } from "../docker/engine.ts";
+import { engineGet, filtersQuery } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { LABEL } from "../docker/labels.ts";
 import { textOrEmpty } from "../host/maybe_file.ts";
-import { disk } from "./machine.ts";
+import { cardWith, disk } from "./machine.ts";
 import { memoryOf } from "../../model/container_stats.ts";
 import type { ContainerStats } from "../../model/container_stats.ts";
+import type { ListedContainer } from "../docker/inspection.ts";
 
 /** The figures of one service take 11.5 KB of memory, so this limit caps the total at 2.3 MB. */
 const MAX_SERVICES = 200;
@@ -138,11 +138,10 @@ export class DayRecorder {
     const sums = new Map<string, Record<DayKind, number>>();
     for (const { Id, Created, Labels } of await this.#containers(signal)) {
       const service = Labels?.[LABEL.serviceId] ?? "";
-      const stats = await engineJson<ContainerStats>(
+      const stats = await engineGet<ContainerStats>(
         this.#engine,
-        "GET",
         `/containers/${Id}/stats?stream=false&one-shot=true`,
-        { signal },
+        signal,
       ).catch(() => undefined);
       const known = before?.containers.get(Id);
       const now = stats ? countersOf(stats, atMs) : known;
@@ -184,15 +183,8 @@ export class DayRecorder {
   }
 
   async #containers(signal: AbortSignal) {
-    const filters = encodeURIComponent(JSON.stringify({ label: [LABEL.serviceId] }));
-    const found = await engineJson<
-      {
-        readonly Id: string;
-        /** In seconds since 1970. */
-        readonly Created: number;
-        readonly Labels?: Readonly<Record<string, string>> | null;
-      }[]
-    >(this.#engine, "GET", `/containers/json?filters=${filters}`, { signal });
+    const path = `/containers/json?${filtersQuery({ label: [LABEL.serviceId] })}`;
+    const found = await engineGet<ListedContainer[]>(this.#engine, path, signal);
     return found.slice(0, MAX_CONTAINERS);
   }
 }
@@ -224,10 +216,6 @@ function rates(before: Counters, now: Counters): Omit<Figures, "Memory"> {
 
 /** The kernel counts CPU time in hundredths of a second. */
 const TICK_NS = 10_000_000;
-
-const cardWith = (address: string): string | undefined =>
-  Object.entries(networkInterfaces())
-    .find(([, addresses]) => addresses?.some((found) => found.address === address))?.[0];
 
 function machineCounters(atMs: number, card: string | undefined): Counters {
   const [, user = 0, nice = 0, system = 0, , , irq = 0, softirq = 0] = textOrEmpty("/proc/stat")

@@ -1,7 +1,8 @@
 import { macOf, withoutLength } from "../../model/network.ts";
-import { EngineError, engineJson } from "../docker/engine.ts";
+import { EngineError, engineGet } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { mustRun, runTool } from "./run_tool.ts";
+import type { Inspection } from "../docker/inspection.ts";
 
 interface NetworkJson {
   readonly Containers?: Readonly<
@@ -9,11 +10,7 @@ interface NetworkJson {
   >;
 }
 
-interface ContainerJson {
-  readonly State: { readonly Running: boolean; readonly Pid: number };
-}
-
-interface LinkRow {
+export interface LinkRow {
   readonly ifindex: number;
   readonly ifname: string;
   readonly address?: string;
@@ -44,12 +41,7 @@ export async function cablesOf(
   signal: AbortSignal,
   known: ReadonlyMap<string, ContainerCable> = new Map(),
 ): Promise<Map<string, ContainerCable>> {
-  const { Containers = {} } = await engineJson<NetworkJson>(
-    engine,
-    "GET",
-    `/networks/${engineId}`,
-    { signal },
-  );
+  const { Containers = {} } = await engineGet<NetworkJson>(engine, `/networks/${engineId}`, signal);
   const here = new Map(
     parse(await mustRun(["ip", "-j", "link", "show"], signal)).map((link) => [link.ifindex, link]),
   );
@@ -79,12 +71,11 @@ async function farEnd(
   { mac, address }: { readonly mac: string; readonly address: string },
   signal: AbortSignal,
 ): Promise<{ readonly index: number; readonly mac: string } | undefined> {
-  const { State } = await engineJson<Partial<ContainerJson>>(
+  const { State } = await engineGet<Partial<Inspection>>(
     engine,
-    "GET",
     `/containers/${container}/json`,
-    { signal },
-  ).catch((error: unknown): Partial<ContainerJson> => {
+    signal,
+  ).catch((error: unknown): Partial<Inspection> => {
     // Without an answer, the container may still run, and a restored bridge would lack it for good.
     if (!(error instanceof EngineError)) throw error;
     return {};

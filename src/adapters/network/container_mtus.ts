@@ -1,10 +1,11 @@
 import { withoutLength } from "../../model/network.ts";
-import { engineJson } from "../docker/engine.ts";
+import { engineGet } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { textOrEmpty } from "../host/maybe_file.ts";
 import { cablesOf } from "./cables.ts";
 import { interfaceOf } from "./parse.ts";
 import { mustRun } from "./run_tool.ts";
+import type { Inspection } from "../docker/inspection.ts";
 
 const mtuOf = (device: string) => Number(textOrEmpty(`/sys/class/net/${device}/mtu`));
 
@@ -33,11 +34,10 @@ export async function ensureContainerMtus(
     for (const [id, { device, address }] of await cablesOf(engine, name, signal)) {
       if (!wrong.includes(device)) continue;
       try {
-        const { State } = await engineJson<{ State: { Pid: number } }>(
+        const { State } = await engineGet<Inspection>(
           engine,
-          "GET",
           `/containers/${id}/json`,
-          { signal },
+          signal,
         );
         const inside = ["nsenter", "-t", `${State.Pid}`, "-n", "ip"];
         const own = interfaceOf(

@@ -1,41 +1,16 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { macOf } from "../../model/network.ts";
-import { engineJson } from "../docker/engine.ts";
+import { engineGet } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { followEvents } from "../docker/event_stream.ts";
 import { LABEL } from "../docker/labels.ts";
 import { runTool } from "./run_tool.ts";
+import type { IpForwarding, IpNeighbour } from "./parse.ts";
+import type { LinkRow } from "./cables.ts";
+import type { Inspection, ListedContainer } from "../docker/inspection.ts";
 
 /** Events after which a container may have a MAC address that the engine chose. */
 const CHANGES = { type: ["container", "network"], event: ["start", "connect"] };
-
-interface ListedContainer {
-  readonly Id: string;
-  readonly Names?: readonly string[];
-  readonly NetworkSettings?: {
-    readonly Networks?:
-      | Readonly<Record<string, Partial<Record<"EndpointID" | "IPAddress" | "MacAddress", string>>>>
-      | null;
-  } | null;
-}
-
-interface Neighbour {
-  readonly dst: string;
-  readonly dev: string;
-  readonly lladdr?: string;
-}
-
-interface ForwardingEntry {
-  readonly mac: string;
-  readonly ifname: string;
-  readonly state?: string;
-}
-
-interface AddressRow {
-  readonly ifname: string;
-  readonly address?: string;
-  readonly addr_info?: readonly { readonly local?: string }[];
-}
 
 export interface BridgedNetwork {
   readonly name: string;
@@ -73,7 +48,7 @@ export class HardwareAddressHost {
     if (networks.length === 0) return problems;
     const strange = await strangeNeighbours(signal);
     const path = "/containers/json";
-    const containers = await engineJson<ListedContainer[]>(this.#engine, "GET", path, { signal });
+    const containers = await engineGet<ListedContainer[]>(this.#engine, path, signal);
     for (const { Id, Names, NetworkSettings } of containers) {
       for (const { name, bridge } of networks) {
         const { EndpointID = "", IPAddress = "", MacAddress = "" } =
@@ -133,7 +108,7 @@ export class HardwareAddressHost {
     const inside = ["nsenter", "-t", String(pid), "-n"];
     const shown = JSON.parse(
       await must([...inside, "ip", "-j", "addr", "show"], signal),
-    ) as AddressRow[];
+    ) as LinkRow[];
     const device = shown.find(({ addr_info }) => addr_info?.some(({ local }) => local === address));
     if (!device) return false;
     if (device.address === macOf(address)) return true;
@@ -147,11 +122,10 @@ export class HardwareAddressHost {
   /** Process id of the container's program; 0 when it is not running. */
   async #pid(container: string, signal: AbortSignal): Promise<number> {
     const path = `/containers/${container}/json`;
-    const { State } = await engineJson<{ State: { Running: boolean; Pid: number } }>(
+    const { State } = await engineGet<Inspection>(
       this.#engine,
-      "GET",
       path,
-      { signal },
+      signal,
     );
     return State.Running ? State.Pid : 0;
   }
@@ -163,7 +137,7 @@ export class HardwareAddressHost {
  */
 async function strangeNeighbours(signal: AbortSignal): Promise<ReadonlySet<string>> {
   const { stdout } = await runTool(["ip", "-j", "-4", "neigh", "show"], signal);
-  const neighbours = JSON.parse(stdout || "[]") as Neighbour[];
+  const neighbours = JSON.parse(stdout || "[]") as IpNeighbour[];
   return new Set(
     neighbours.filter(({ dst, dev, lladdr }) =>
       /^fl-\d+$/.test(dev) && lladdr !== undefined && lladdr !== macOf(dst)
@@ -178,7 +152,7 @@ async function strangeNeighbours(signal: AbortSignal): Promise<ReadonlySet<strin
  */
 async function forget(mac: string, bridge: string, signal: AbortSignal): Promise<void> {
   const { stdout } = await runTool(["bridge", "-j", "fdb", "show", "br", bridge], signal);
-  const entries = JSON.parse(stdout || "[]") as ForwardingEntry[];
+  const entries = JSON.parse(stdout || "[]") as IpForwarding[];
   for (const { mac: seen, ifname, state } of entries) {
     if (seen !== mac || state === "permanent") continue;
     // Ignore a failure: the entry may have expired in the meantime.

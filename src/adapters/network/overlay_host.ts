@@ -6,7 +6,7 @@ import { TABLE } from "../../core/network/nftables/ruleset.ts";
 import type { EngineNetwork, ObservedState } from "../../core/network/observed.ts";
 import type { Operation } from "../../core/network/operations.ts";
 import { NETWORK_LABEL, OPTION } from "../../model/network.ts";
-import { engineCall, EngineError, engineJson } from "../docker/engine.ts";
+import { engineCall, EngineError, engineGet } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { taskPorts } from "../docker/host_ports.ts";
 import { portUsers } from "../host/port_users.ts";
@@ -26,13 +26,12 @@ import { answers } from "./answers.ts";
 import { ensureNamesPass } from "./name_firewall.ts";
 import { mtuAt } from "./overlay_support.ts";
 import { maybeMergePackets } from "./merged_packets.ts";
-import { runTool } from "./run_tool.ts";
+import { mustRun, runTool } from "./run_tool.ts";
 import { restoreBridge } from "./restore_bridge.ts";
 import { BLOCK_LENGTH, ipv6For } from "../../model/ipv6_addresses.ts";
-import type { IPAMConfig } from "../../model/network.ts";
+import type { IPAMConfig, ShownNetwork } from "../../model/network.ts";
 import { LAN_DRIVERS } from "../../model/node_networks.ts";
 import { NO_IPV6_RULES } from "../../core/network/nftables/ipv6.ts";
-import type { ShownNetwork } from "../../model/network.ts";
 
 const BRIDGE_NAME = "com.docker.network.bridge.name";
 const GATEWAY_MODE = "com.docker.network.bridge.gateway_mode_ipv4";
@@ -129,7 +128,7 @@ export class OverlayHost {
     const [devices, { ruleset, ipvs, tables }, networks] = await Promise.all([
       readDevices(),
       readRules(),
-      engineJson<ShownNetwork[]>(this.#engine, "GET", "/networks", { signal }),
+      engineGet<ShownNetwork[]>(this.#engine, "/networks", signal),
     ]);
     this.#engineFilters = ENGINE_TABLE.test(tables.stdout);
     if (!tables.stdout.split("\n").includes(`table ip6 ${TABLE}`)) this.#ipv6Rules = NO_IPV6_RULES;
@@ -182,8 +181,7 @@ export class OverlayHost {
 
   /** Applies an nftables script atomically, and returns the new listing of the rules. */
   async applyRuleset(script: string, signal: AbortSignal): Promise<string> {
-    const { success, stderr } = await runTool(["nft", "-f", "-"], signal, script);
-    if (!success) throw new FleetError("internal", `nft refused the rules: ${stderr.trim()}`);
+    await this.patchRuleset(script, signal);
     return await this.listRuleset(signal);
   }
 
@@ -316,9 +314,7 @@ export class OverlayHost {
     }
     for (const rule of wanted) {
       if (rules.includes(rule)) continue;
-      const added = ["iptables", "-w", "5", "-I", ...rule.split(" ").slice(1)];
-      const { success, stderr } = await runTool(added, signal);
-      if (!success) throw new FleetError("internal", `${added.join(" ")}: ${stderr.trim()}`);
+      await mustRun(["iptables", "-w", "5", "-I", ...rule.split(" ").slice(1)], signal);
     }
   }
 
@@ -369,9 +365,7 @@ export class OverlayHost {
   }
 
   async #show(argv: readonly string[], signal: AbortSignal): Promise<string> {
-    const { success, stdout, stderr } = await runTool(argv, signal);
-    if (!success) throw new FleetError("internal", `${argv.join(" ")}: ${stderr.trim()}`);
-    return stdout;
+    return await mustRun(argv, signal);
   }
 
   async #batch(operations: readonly Operation[], signal: AbortSignal): Promise<Failure[]> {

@@ -6,10 +6,13 @@ import {
   engineCall,
   EngineError,
   engineFind,
+  engineGet,
   engineJson,
   filtersQuery,
 } from "../../../adapters/docker/engine.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
+import type { ListedContainer } from "../../../adapters/docker/inspection.ts";
+import type { VolumeSettings } from "../../../adapters/docker/volume_check.ts";
 
 /** A volume of the local driver, whose data is in a folder on this machine. */
 export interface LocalVolume {
@@ -21,28 +24,10 @@ export interface LocalVolume {
   readonly isBound: boolean;
 }
 
-export interface ListedContainer {
-  readonly Id: string;
-  readonly Names?: readonly string[];
-  readonly State?: string;
-  readonly Labels?: Readonly<Record<string, string>> | null;
-  readonly Mounts?:
-    | readonly {
-      readonly Type?: string;
-      readonly Name?: string;
-      readonly Source?: string;
-      readonly RW?: boolean;
-    }[]
-    | null;
-}
-
-interface EngineVolume {
+interface EngineVolume extends VolumeSettings {
   readonly Name: string;
-  readonly Driver: string;
   readonly Mountpoint: string;
   readonly CreatedAt?: string;
-  readonly Labels?: Readonly<Record<string, string>> | null;
-  readonly Options?: Readonly<Record<string, string>> | null;
 }
 
 /**
@@ -77,11 +62,10 @@ export class EngineVolumes {
     signal: AbortSignal,
     anonymous: readonly string[] = [],
   ): Promise<EngineVolume[]> {
-    const { Volumes } = await engineJson<{ Volumes: EngineVolume[] | null }>(
+    const { Volumes } = await engineGet<{ Volumes: EngineVolume[] | null }>(
       this.#engine,
-      "GET",
       `/volumes?${filtersQuery(filters)}`,
-      { signal },
+      signal,
     );
     return (Volumes ?? []).filter(({ Name }) =>
       isVolumeName(Name) && (!isAnonymous(Name) || anonymous.includes(Name))
@@ -139,7 +123,7 @@ export class EngineVolumes {
 
   /** Lists the running containers; with `all`, the others too. */
   containers(all: boolean, signal: AbortSignal): Promise<ListedContainer[]> {
-    return engineJson(this.#engine, "GET", `/containers/json${all ? "?all=1" : ""}`, { signal });
+    return engineGet(this.#engine, `/containers/json${all ? "?all=1" : ""}`, signal);
   }
 
   /**
@@ -171,11 +155,10 @@ export class EngineVolumes {
 
   /** The engine's data directory. */
   async rootFolder(signal: AbortSignal): Promise<string> {
-    const { DockerRootDir } = await engineJson<{ DockerRootDir: string }>(
+    const { DockerRootDir } = await engineGet<{ DockerRootDir: string }>(
       this.#engine,
-      "GET",
       "/info",
-      { signal },
+      signal,
     );
     return DockerRootDir;
   }
