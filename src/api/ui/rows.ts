@@ -6,7 +6,7 @@ import type { Node } from "../../model/node.ts";
 import type { Objects } from "../../model/objects.ts";
 import { restartWait } from "../../model/restart_wait.ts";
 import { isJobMode, modeOf, replicasOf } from "../../model/service.ts";
-import type { ModeName, Service } from "../../model/service.ts";
+import type { Service } from "../../model/service.ts";
 import type { Task } from "../../model/task.ts";
 import { startFirstWarnings } from "../../model/data_warnings.ts";
 import { withoutLogins } from "../../model/hidden_values.ts";
@@ -15,125 +15,20 @@ import type { PortConfig } from "../../model/service_spec.ts";
 import type { ReplicaCount } from "../../model/service_status.ts";
 import { isStopped } from "../../model/stopped.ts";
 import { mayFinish } from "../../model/task_endings.ts";
+import type { DeepReadonly } from "../../model/json.ts";
 
 /**
  * A node as the dashboard shows it. The dashboard receives one small row for each object in the
  * cluster. Rows never contain the values of secrets or configs. In all rows, times are in
  * milliseconds since 1970, and 0 means that the time is not set.
  */
-export interface NodeRow {
-  readonly id: string;
-  readonly v: number;
-  readonly name: string;
-  readonly addr: string;
-  readonly role: "manager" | "worker";
-  readonly availability: string;
-  readonly state: string;
-  readonly message: string;
-  readonly labels: Readonly<Record<string, string>>;
-  /** In billionths of a CPU. */
-  readonly cpus: number;
-  readonly memory: number;
-  readonly os: string;
-  readonly engine: string;
-  readonly engineLabels: Readonly<Record<string, string>>;
-  /** When the certificate expires. */
-  readonly certificate: number;
-  /** Why the node cannot have overlay networks. */
-  readonly overlayProblem: string;
-  /** The load balancer for published ports on this node: ipvs, nftables, or empty. */
-  readonly mesh: string;
-  /** Problems of the node's networks. */
-  readonly problems: readonly string[];
-  readonly created: number;
-}
-
-export interface ServiceRow {
-  readonly id: string;
-  readonly v: number;
-  readonly name: string;
-  readonly stack: string;
-  readonly mode: ModeName;
-  /** Desired replicas, or the desired completions of a replicated job; 0 for global services. */
-  readonly replicas: number;
-  readonly image: string;
-  readonly labels: Readonly<Record<string, string>>;
-  readonly ports: readonly string[];
-  /** Those of `ports` that bypass the routing mesh, and answer only where a task runs. */
-  readonly hostPorts?: readonly string[];
-  /** The first of the ports. `hosts` is set if a port answers only at these addresses. */
-  readonly published: readonly (PortConfig & { readonly hosts?: readonly string[] | undefined })[];
-  /** The URLs of its domains, without those that only redirect. */
-  readonly urls: readonly string[];
-  readonly stopped: boolean;
-  /** Whether its tasks start at set times, and end by themselves. */
-  readonly scheduled: boolean;
-  readonly networks: readonly string[];
-  readonly secrets: readonly string[];
-  readonly configs: readonly string[];
-  readonly update: string;
-  readonly updateMessage: string;
-  /** The spec version; tasks with this version are up to date. */
-  readonly spec: number;
-  readonly canRollBack: boolean;
-  /** Set if start-first gives the service's data a second writer in an update, or in a rollback. */
-  readonly updateWarning?: string;
-  readonly rollbackWarning?: string;
-  readonly cpus: number;
-  readonly memory: number;
-  readonly created: number;
-  readonly updated: number;
-}
-
-export interface TaskRow {
-  readonly id: string;
-  readonly v: number;
-  readonly service: string;
-  readonly serviceName: string;
-  readonly slot: number;
-  readonly node: string;
-  readonly state: string;
-  readonly desired: string;
-  /** Why the task failed or is still waiting, worded as in `service ps`. */
-  readonly error: string;
-  readonly message: string;
-  readonly since: number;
-  readonly created: number;
-  readonly image: string;
-  readonly spec: number;
-  readonly container: string;
-  readonly exit: number | null;
-  /** The first of the ports that it has published on its node. */
-  readonly ports?: readonly PortConfig[];
-  readonly cpus: number;
-  readonly memory: number;
-  readonly addresses: readonly { readonly network: string; readonly address: string }[];
-}
-
-export interface NetworkRow {
-  readonly id: string;
-  readonly v: number;
-  readonly name: string;
-  readonly driver: string;
-  readonly subnet: string;
-  readonly internal: boolean;
-  readonly attachable: boolean;
-  readonly ingress: boolean;
-  readonly labels: Readonly<Record<string, string>>;
-  /** The nodes on which the network exists. */
-  readonly nodes: readonly string[];
-  readonly created: number;
-}
+export type NodeRow = DeepReadonly<ReturnType<typeof nodeRow>>;
+export type ServiceRow = DeepReadonly<ReturnType<typeof serviceRow>>;
+export type TaskRow = DeepReadonly<ReturnType<typeof taskRow>>;
+export type NetworkRow = DeepReadonly<ReturnType<typeof networkRow>>;
 
 /** A secret or a config: its name, never its value. */
-export interface FileRow {
-  readonly id: string;
-  readonly v: number;
-  readonly name: string;
-  readonly labels: Readonly<Record<string, string>>;
-  readonly created: number;
-  readonly updated: number;
-}
+export type FileRow = DeepReadonly<ReturnType<typeof fileRow>>;
 
 /** An object of a feature. Its page gets the rest from the API. */
 interface VersionRow {
@@ -215,7 +110,7 @@ const ROW: { [T in RowTable]?: (object: Objects[T]) => Rows[T] } = {
   config: fileRow,
 };
 
-function nodeRow(node: Node): NodeRow {
+function nodeRow(node: Node) {
   const { Description: description } = node;
   return {
     id: node.ID,
@@ -227,20 +122,25 @@ function nodeRow(node: Node): NodeRow {
     state: node.Status.State,
     message: cut(node.Status.Message),
     labels: node.Spec.Labels ?? {},
+    /** In billionths of a CPU. */
     cpus: description?.Resources?.NanoCPUs ?? 0,
     memory: description?.Resources?.MemoryBytes ?? 0,
     os: [description?.Platform?.OS, description?.Platform?.Architecture].filter(Boolean).join("/"),
     engine: description?.Engine?.EngineVersion ?? "",
     engineLabels: description?.Engine?.Labels ?? {},
+    /** When the certificate expires. */
     certificate: timeMs(node.CertificateExpiry),
+    /** Why the node cannot have overlay networks. */
     overlayProblem: cut(description?.Overlay?.Problem),
+    /** The load balancer for published ports on this node: ipvs, nftables, or empty. */
     mesh: description?.Overlay?.Mesh ?? "",
+    /** Problems of the node's networks. */
     problems: (description?.Overlay?.Problems ?? []).map(cut),
     created: timeMs(node.CreatedAt),
   };
 }
 
-function serviceRow(service: Service): ServiceRow {
+function serviceRow(service: Service) {
   const { Spec: spec, UpdateStatus: update } = service;
   const template = spec.TaskTemplate;
   // All sessions get the same rows.
@@ -261,28 +161,35 @@ function serviceRow(service: Service): ServiceRow {
     name: spec.Name ?? service.ID,
     stack: labels[STACK_LABEL] ?? "",
     mode: modeOf(spec),
+    /** Desired replicas, or the desired completions of a replicated job; 0 for global services. */
     replicas: modeOf(spec) === "replicated"
       ? replicasOf(spec)
       : spec.Mode?.ReplicatedJob?.TotalCompletions ?? 0,
     image: imageName(template?.ContainerSpec?.Image),
     labels,
     ports: ports.map(portText),
+    /** Those of `ports` that bypass the routing mesh, and answer only where a task runs. */
     ...(hostPorts.length > 0 ? { hostPorts } : {}),
+    /** The first of the ports. `hosts` is set if a port answers only at these addresses. */
     published: ports.slice(0, MAX_PORTS).map((port) => ({
       ...port,
       hosts: boundTo(port),
     })),
+    /** The URLs of its domains, without those that only redirect. */
     urls: (service.Domains ?? []).filter(({ To }) => To === undefined)
       .map(({ Plain, Host, Path = "" }) => `${Plain ? "http" : "https"}://${Host}${Path}`),
     stopped: isStopped(spec),
+    /** Whether its tasks start at set times, and end by themselves. */
     scheduled: service.Schedule !== undefined && (mayFinish(spec) || isJobMode(modeOf(spec))),
     networks: (template?.Networks ?? []).map(({ Target }) => Target ?? ""),
     secrets: (template?.ContainerSpec?.Secrets ?? []).map(({ SecretID }) => SecretID ?? ""),
     configs: (template?.ContainerSpec?.Configs ?? []).map(({ ConfigID }) => ConfigID ?? ""),
     update: update?.State ?? "",
     updateMessage: cut(update?.Message),
+    /** The spec version; tasks with this version are up to date. */
     spec: service.SpecVersion?.Index ?? 0,
     canRollBack: service.PreviousSpec !== undefined,
+    /** Set if start-first gives the service's data a second writer in an update, or in a rollback. */
     ...(updateWarning ? { updateWarning } : {}),
     ...(rollbackWarning ? { rollbackWarning } : {}),
     cpus: template?.Resources?.Reservations?.NanoCPUs ?? 0,
@@ -292,7 +199,7 @@ function serviceRow(service: Service): ServiceRow {
   };
 }
 
-function taskRow(task: Task): TaskRow {
+function taskRow(task: Task) {
   const { Status: status } = task;
   return {
     id: task.ID,
@@ -303,6 +210,7 @@ function taskRow(task: Task): TaskRow {
     node: task.NodeID ?? "",
     state: status.State,
     desired: task.DesiredState,
+    /** Why the task failed or is still waiting, worded as in `service ps`. */
     error: cut(status.Err),
     message: cut(restartWait(task) ?? status.Message),
     since: timeMs(status.Timestamp ?? task.UpdatedAt),
@@ -310,6 +218,7 @@ function taskRow(task: Task): TaskRow {
     image: imageName(task.Spec.ContainerSpec?.Image),
     spec: task.SpecVersion?.Index ?? 0,
     container: status.ContainerStatus?.ContainerID?.slice(0, 12) ?? "",
+    /** The first of the ports that it has published on its node. */
     ...(status.PortStatus?.Ports?.length
       ? { ports: status.PortStatus.Ports.slice(0, MAX_PORTS) }
       : {}),
@@ -322,7 +231,7 @@ function taskRow(task: Task): TaskRow {
   };
 }
 
-function networkRow(network: Network): NetworkRow {
+function networkRow(network: Network) {
   const { Spec: spec } = network;
   return {
     id: network.ID,
@@ -334,12 +243,13 @@ function networkRow(network: Network): NetworkRow {
     attachable: spec.Attachable ?? false,
     ingress: spec.Ingress ?? false,
     labels: spec.Labels ?? {},
+    /** The nodes on which the network exists. */
     nodes: Object.keys(network.Gateways ?? {}).sort(),
     created: timeMs(network.CreatedAt),
   };
 }
 
-function fileRow(object: Objects["secret"] | Objects["config"]): FileRow {
+function fileRow(object: Objects["secret"] | Objects["config"]) {
   const labels = object.Spec.Labels ?? {};
   return {
     id: object.ID,
