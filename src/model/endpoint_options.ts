@@ -9,6 +9,7 @@ import { linksOf } from "./links.ts";
 import { ownLabel } from "./own_labels.ts";
 import { hasPortAddresses } from "./port_addresses.ts";
 import type { ServiceSpec, TaskSpec } from "./service_spec.ts";
+import { filterValues } from "../base/records.ts";
 
 const isInteger = (text: string): boolean => /^-?\d{1,9}$/.test(text);
 const isLinkLocal = (text: string): boolean =>
@@ -46,9 +47,7 @@ export const optionsOf = ({ DriverOpts = {} }: Attachment): EndpointOptions => D
 
 /** The options that are meant for the engine's driver. */
 export function driverOptionsOf({ DriverOpts = {} }: Attachment): Record<string, string> {
-  return Object.fromEntries(
-    Object.entries(DriverOpts).filter(([key]) => !Object.hasOwn(FORMS, key)),
-  );
+  return filterValues(DriverOpts, (_, key) => !Object.hasOwn(FORMS, key));
 }
 
 export function optionProblem(name: EndpointOption, text: string): string | undefined {

@@ -1,3 +1,5 @@
+import { mapValues } from "../base/records.ts";
+
 type Labels = Readonly<Record<string, string>>;
 
 /** Stands for a value that is not shown. */
@@ -14,9 +16,7 @@ export const holdsLogins = (label: string): boolean => LOGINS.test(label) || HOO
 
 export function withoutLogins(labels: Labels): Labels {
   if (!Object.keys(labels).some(holdsLogins)) return labels;
-  return Object.fromEntries(
-    Object.entries(labels).map(([name, value]) => [name, holdsLogins(name) ? HIDDEN : value]),
-  );
+  return mapValues(labels, (value, name) => holdsLogins(name) ? HIDDEN : value);
 }
 
 /** Hides the value in `NAME=value`. */

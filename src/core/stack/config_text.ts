@@ -3,6 +3,7 @@ import { formatDuration } from "../../base/duration.ts";
 import { escaped, printable } from "../../base/printable.ts";
 import type { Deploy, EnvFile, Healthcheck, Port, ServiceEntry, StackFile } from "./stack_file.ts";
 import { scalarValue } from "./yaml_scalar.ts";
+import { defined, mapValues } from "../../base/records.ts";
 
 /**
  * Serializes the merged files as one compose file that Docker's client can also read. Declared
@@ -60,9 +61,7 @@ function withoutVariables(value: unknown): unknown {
   if (typeof value === "string") return value.replaceAll("$", "$$$$");
   if (Array.isArray(value)) return value.map(withoutVariables);
   if (typeof value !== "object" || value === null) return value;
-  return Object.fromEntries(
-    Object.entries(value).map(([key, item]) => [key, withoutVariables(item)]),
-  );
+  return mapValues(value as Record<string, unknown>, withoutVariables);
 }
 
 function withoutEmpty(document: Record<string, unknown>): Record<string, unknown> {
@@ -151,16 +150,12 @@ function deployDocument(deploy: Deploy): unknown {
 }
 
 function resourcesDocument({ limits, reservations }: NonNullable<Deploy["resources"]>): unknown {
-  const { devices, generic_resources: generic } = reservations ?? {};
-  const others = {
-    ...(devices && { devices }),
-    ...(generic &&
-      { generic_resources: generic.map((each) => ({ discrete_resource_spec: each })) }),
-  };
-  return {
-    ...(limits && { limits: amounts(limits) }),
-    ...(reservations && { reservations: { ...amounts(reservations), ...others } }),
-  };
+  const generic = reservations?.generic_resources?.map((one) => ({ discrete_resource_spec: one }));
+  const others = defined({ devices: reservations?.devices, generic_resources: generic });
+  return defined({
+    limits: limits && amounts(limits),
+    reservations: reservations && { ...amounts(reservations), ...others },
+  });
 }
 
 function amounts(of: { cpus?: number; memory?: number; pids?: number }): Record<string, unknown> {
@@ -182,9 +177,8 @@ const DURATIONS = new Set([
 ]);
 
 function withDurations(part: object): Record<string, unknown> {
-  return Object.fromEntries(
-    Object.entries(part).map((
-      [key, value],
-    ) => [key, DURATIONS.has(key) ? formatDuration(value as number) : value]),
+  return mapValues(
+    { ...part },
+    (value, key) => DURATIONS.has(key) ? formatDuration(value as number) : value,
   );
 }

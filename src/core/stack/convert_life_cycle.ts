@@ -3,6 +3,7 @@ import { workingSchedule } from "../../model/schedule.ts";
 import type { TaskSpec } from "../../model/service_spec.ts";
 import { rulesOf } from "./rules.ts";
 import type { ServiceEntry, StackFile } from "./stack_file.ts";
+import { defined } from "../../base/records.ts";
 
 const ON_FAILURE = "on-failure";
 
@@ -28,12 +29,13 @@ export function convertRestart(
 ): TaskSpec["RestartPolicy"] {
   const policy = entry.deploy?.restart_policy;
   if (policy) {
-    return {
-      ...(policy.condition === undefined ? {} : { Condition: policy.condition }),
-      ...(policy.delay === undefined ? {} : { Delay: policy.delay }),
-      ...(policy.max_attempts === undefined ? {} : { MaxAttempts: policy.max_attempts }),
-      ...(policy.window === undefined ? {} : { Window: policy.window }),
-    };
+    const { condition, delay, max_attempts, window } = policy;
+    return defined({
+      Condition: condition,
+      Delay: delay,
+      MaxAttempts: max_attempts,
+      Window: window,
+    });
   }
   const restart = restartOf(name, entry, file);
   if (restart === "no") return { Condition: "none" };

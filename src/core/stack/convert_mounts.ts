@@ -10,6 +10,7 @@ import {
 import { parseBytes } from "../../base/quantities.ts";
 import { nameOf, STACK_LABEL } from "./naming.ts";
 import type { ServiceEntry, StackFile, VolumeUse } from "./stack_file.ts";
+import { defined } from "../../base/records.ts";
 
 /**
  * Returns the mounts of a service: its volumes, followed by the entries of its `tmpfs` key.
@@ -69,7 +70,7 @@ function convertVolume(stack: string, use: VolumeUse, file: StackFile): Mount {
     ...(use.read_only ? { ReadOnly: true } : {}),
     ...(use.consistency === undefined ? {} : { Consistency: use.consistency }),
   };
-  const source = use.source === undefined ? {} : { Source: use.source };
+  const source = defined({ Source: use.source });
   switch (use.type) {
     case "volume":
       if (use.source !== undefined) return { ...common, ...namedVolume(stack, use, file) };
@@ -88,38 +89,25 @@ function convertVolume(stack: string, use: VolumeUse, file: StackFile): Mount {
       };
     }
     case "tmpfs": {
-      const { size, mode } = use.tmpfs ?? {};
-      return {
-        ...common,
-        ...(use.tmpfs
-          ? {
-            TmpfsOptions: {
-              ...(size === undefined ? {} : { SizeBytes: size }),
-              ...(mode === undefined ? {} : { Mode: mode }),
-            },
-          }
-          : {}),
-      };
+      const { size: SizeBytes, mode: Mode } = use.tmpfs ?? {};
+      return use.tmpfs ? { ...common, TmpfsOptions: defined({ SizeBytes, Mode }) } : common;
     }
-    case "image":
+    case "image": {
+      const Subpath = use.image?.subpath;
       return {
         ...common,
         ...source,
-        ...(use.image?.subpath === undefined
-          ? {}
-          : { ImageOptions: { Subpath: use.image.subpath } }),
+        ...(Subpath === undefined ? {} : { ImageOptions: { Subpath } }),
       };
+    }
     default:
       return { ...common, ...source };
   }
 }
 
 function ownOptions({ volume }: VolumeUse): NonNullable<Mount["VolumeOptions"]> {
-  return {
-    ...(volume?.nocopy ? { NoCopy: true } : {}),
-    ...(volume?.subpath === undefined ? {} : { Subpath: volume.subpath }),
-    ...(volume?.labels ? { Labels: volume.labels } : {}),
-  };
+  const { nocopy, subpath, labels } = volume ?? {};
+  return defined({ NoCopy: nocopy || undefined, Subpath: subpath, Labels: labels });
 }
 
 function namedVolume(stack: string, use: VolumeUse, file: StackFile): Partial<Mount> {
@@ -127,22 +115,10 @@ function namedVolume(stack: string, use: VolumeUse, file: StackFile): Partial<Mo
   const own = ownOptions(use);
   const Source = nameOf(stack, use.source!, entry);
   if (entry?.external) return { Source, VolumeOptions: own };
-  const driver = entry?.driver !== undefined || entry?.driver_opts !== undefined
-    ? {
-      DriverConfig: {
-        ...(entry.driver === undefined ? {} : { Name: entry.driver }),
-        ...(entry.driver_opts ? { Options: entry.driver_opts } : {}),
-      },
-    }
-    : {};
-  return {
-    Source,
-    VolumeOptions: {
-      ...own,
-      Labels: { ...own.Labels, ...entry?.labels, [STACK_LABEL]: stack },
-      ...driver,
-    },
-  };
+  const Labels = { ...own.Labels, ...entry?.labels, [STACK_LABEL]: stack };
+  const DriverConfig = defined({ Name: entry?.driver, Options: entry?.driver_opts });
+  const driver = Object.keys(DriverConfig).length > 0 ? { DriverConfig } : {};
+  return { Source, VolumeOptions: { ...own, Labels, ...driver } };
 }
 
 /** Whether a mount can hold all options of a `tmpfs` entry. Other entries become a setting. */

@@ -4,6 +4,7 @@ import { isLink, LINKS_LABEL } from "../../model/links.ts";
 import { isWildcard, portEntry, PORTS_LABEL } from "../../model/port_addresses.ts";
 import { rulesOf } from "./rules.ts";
 import type { NetworkUse, Port, ServiceEntry, StackFile } from "./stack_file.ts";
+import { mapValues } from "../../base/records.ts";
 
 export const BRIDGE_OPTION = "com.docker.network.bridge.";
 
@@ -62,13 +63,11 @@ export function networkLabels(entry: ServiceEntry, file: StackFile): Record<stri
 
 /** As in Compose, a service starts after the services that it links to. */
 export function withLinkOrder(services: StackFile["services"]): StackFile["services"] {
-  return Object.fromEntries(
-    Object.entries(services).map(([name, entry]) => {
-      const linked = (entry.links ?? []).map((link) => link.split(":")[0]!)
-        .filter((other) => other !== name && !Object.hasOwn(entry.depends_on ?? {}, other))
-        .map((other) => [other, { condition: "service_started", required: true }] as const);
-      const depends_on = { ...entry.depends_on, ...Object.fromEntries(linked) };
-      return [name, linked.length > 0 ? { ...entry, depends_on } : entry];
-    }),
-  );
+  return mapValues(services, (entry, name) => {
+    const linked = (entry.links ?? []).map((link) => link.split(":")[0]!)
+      .filter((other) => other !== name && !Object.hasOwn(entry.depends_on ?? {}, other))
+      .map((other) => [other, { condition: "service_started", required: true }] as const);
+    const depends_on = { ...entry.depends_on, ...Object.fromEntries(linked) };
+    return linked.length > 0 ? { ...entry, depends_on } : entry;
+  });
 }

@@ -27,6 +27,7 @@ import { UNHEALTHY_LABEL } from "../../model/task_health.ts";
 import { convertRestart, resumeValue, unhealthyValue } from "./convert_life_cycle.ts";
 import { attachmentOptions, distinctPorts, networkLabels } from "./convert_networks.ts";
 import { rulesOf } from "./rules.ts";
+import { defined } from "../../base/records.ts";
 
 /**
  * Converts an entry to a service spec as Docker's client does, but also applies keys that Docker's
@@ -44,9 +45,8 @@ export function convertService(
     : given;
   const entry = withSharing(stack, name, built, file);
   const { deploy = {} } = entry;
-  const update = convertRollout(deploy.update_config);
-  const rollback = convertRollout(deploy.rollback_config);
-  return {
+
+  return defined({
     Name: stackService(stack, name),
     Labels: {
       ...unlessSet(deploy.labels, DOMAIN_LABEL, entry["x-domains"]?.join(" ")),
@@ -58,10 +58,10 @@ export function convertService(
     },
     TaskTemplate: convertTask(stack, name, entry, file),
     Mode: convertMode(deploy),
-    ...(update ? { UpdateConfig: update } : {}),
-    ...(rollback ? { RollbackConfig: rollback } : {}),
+    UpdateConfig: convertRollout(deploy.update_config),
+    RollbackConfig: convertRollout(deploy.rollback_config),
     EndpointSpec: convertEndpoint(entry),
-  };
+  });
 }
 
 /**
@@ -90,24 +90,15 @@ function convertTask(
   file: StackFile,
 ): TaskSpec {
   const { deploy = {}, logging } = entry;
-  const restart = convertRestart(name, entry, file);
-  const networks = convertNetworks(stack, name, entry, file);
-  return {
+  return defined({
     ContainerSpec: convertContainer(stack, entry, file),
     Resources: convertResources(resourcesOf(entry)),
-    ...(restart ? { RestartPolicy: restart } : {}),
+    RestartPolicy: convertRestart(name, entry, file),
     Placement: convertPlacement(deploy.placement),
-    Networks: networks,
-    ...(logging
-      ? {
-        LogDriver: {
-          ...(logging.driver === undefined ? {} : { Name: logging.driver }),
-          ...(logging.options ? { Options: logging.options } : {}),
-        },
-      }
-      : {}),
+    Networks: convertNetworks(stack, name, entry, file),
+    LogDriver: logging && defined({ Name: logging.driver, Options: logging.options }),
     ForceUpdate: 0,
-  };
+  });
 }
 
 function convertContainer(stack: string, entry: ServiceEntry, file: StackFile): ContainerSpec {
@@ -226,28 +217,17 @@ function convertHealthcheck({ healthcheck: check }: ServiceEntry): ContainerSpec
 
 function convertResources(resources: Deploy["resources"]): NonNullable<TaskSpec["Resources"]> {
   const { limits, reservations } = resources ?? {};
-  return {
-    ...(limits
-      ? {
-        Limits: dropEmpty({
-          NanoCPUs: limits.cpus,
-          MemoryBytes: limits.memory,
-          Pids: limits.pids,
-        }),
-      }
-      : {}),
-    ...(reservations
-      ? {
-        Reservations: dropEmpty({
-          NanoCPUs: reservations.cpus,
-          MemoryBytes: reservations.memory,
-          GenericResources: reservations.generic_resources?.map(({ kind, value }) => ({
-            DiscreteResourceSpec: { Kind: kind, Value: value },
-          })),
-        }),
-      }
-      : {}),
-  };
+  return defined({
+    Limits: limits &&
+      dropEmpty({ NanoCPUs: limits.cpus, MemoryBytes: limits.memory, Pids: limits.pids }),
+    Reservations: reservations && dropEmpty({
+      NanoCPUs: reservations.cpus,
+      MemoryBytes: reservations.memory,
+      GenericResources: reservations.generic_resources?.map(({ kind, value }) => ({
+        DiscreteResourceSpec: { Kind: kind, Value: value },
+      })),
+    }),
+  });
 }
 
 function convertPlacement(placement: Deploy["placement"]): NonNullable<TaskSpec["Placement"]> {

@@ -4,6 +4,7 @@ import { parseBytes, parseCpus } from "../../base/quantities.ts";
 import type { Expansion } from "./expansion.ts";
 import { numberText } from "./yaml_scalar.ts";
 import type { Path, Source, Value, Values } from "./yaml_source.ts";
+import { ownValue } from "../../base/own_value.ts";
 
 /** Findings that do not stop a deployment. */
 export interface Remarks {
@@ -25,17 +26,12 @@ export function noRemarks(): Remarks {
  * there.
  */
 export class Cursor {
-  readonly source: Source;
-  readonly path: Path;
-  readonly value: Value;
-  readonly remarks: Remarks;
-
-  constructor(source: Source, path: Path, value: Value, remarks: Remarks) {
-    this.source = source;
-    this.path = path;
-    this.value = value;
-    this.remarks = remarks;
-  }
+  constructor(
+    readonly source: Source,
+    readonly path: Path,
+    readonly value: Value,
+    readonly remarks: Remarks,
+  ) {}
 
   get place(): string {
     return this.source.at(this.path);
@@ -83,11 +79,7 @@ export class Cursor {
 
   child(key: string | number): Cursor {
     const values = this.value as Values | Value[];
-    const value = Array.isArray(values)
-      ? values[key as number]
-      : Object.hasOwn(values, key)
-      ? values[key]
-      : undefined;
+    const value = Array.isArray(values) ? values[key as number] : ownValue(values, String(key));
     return new Cursor(this.source, [...this.path, key], value ?? null, this.remarks);
   }
 

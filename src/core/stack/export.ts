@@ -148,13 +148,13 @@ function serviceEntry(stack: string, spec: ServiceSpec, keys: Keys): ServiceEntr
     );
   return dropEmpty<ServiceEntry>({
     image: (runsLabelledImage(spec) && spec.Labels?.[IMAGE_LABEL]) || container.Image || "",
-    command: copy(container.Args),
-    entrypoint: copy(container.Command),
+    command: container.Args?.slice(),
+    entrypoint: container.Command?.slice(),
     environment: environment(container.Env),
-    labels: texts(without(container.Labels, [PORTS_LABEL, PUSHED_LABEL, STACK_LABEL])),
+    labels: without(container.Labels, [PORTS_LABEL, PUSHED_LABEL, STACK_LABEL]),
     hostname: container.Hostname,
     user: container.User,
-    group_add: copy(container.Groups),
+    group_add: container.Groups?.slice(),
     working_dir: container.Dir,
     stdin_open: container.OpenStdin || undefined,
     tty: container.TTY || undefined,
@@ -163,16 +163,16 @@ function serviceEntry(stack: string, spec: ServiceSpec, keys: Keys): ServiceEntr
     isolation: container.Isolation === "default" ? undefined : container.Isolation,
     stop_signal: container.StopSignal,
     stop_grace_period: container.StopGracePeriod,
-    cap_add: copy(container.CapabilityAdd),
-    cap_drop: copy(container.CapabilityDrop),
-    dns: copy(container.DNSConfig?.Nameservers),
-    dns_search: copy(container.DNSConfig?.Search),
-    dns_opt: copy(container.DNSConfig?.Options),
+    cap_add: container.CapabilityAdd?.slice(),
+    cap_drop: container.CapabilityDrop?.slice(),
+    dns: container.DNSConfig?.Nameservers?.slice(),
+    dns_search: container.DNSConfig?.Search?.slice(),
+    dns_opt: container.DNSConfig?.Options?.slice(),
     extra_hosts: container.Hosts?.flatMap((line) => {
       const [address = "", ...names] = line.split(/\s+/);
       return names.map((name) => `${name}:${address}`);
     }),
-    sysctls: texts(container.Sysctls),
+    sysctls: { ...container.Sysctls },
     ulimits: Object.fromEntries(
       (container.Ulimits ?? []).map(({ Name = "", Soft = 0, Hard = 0 }) => [
         Name,
@@ -182,7 +182,7 @@ function serviceEntry(stack: string, spec: ServiceSpec, keys: Keys): ServiceEntr
     oom_score_adj: container.OomScoreAdj || undefined,
     healthcheck: healthcheck(container.Healthcheck),
     logging: task.LogDriver
-      ? dropEmpty({ driver: task.LogDriver.Name, options: texts(task.LogDriver.Options) })
+      ? dropEmpty({ driver: task.LogDriver.Name, options: { ...task.LogDriver.Options } })
       : undefined,
     credential_spec: credentials
       ? dropEmpty({ file: credentials.File, registry: credentials.Registry })
@@ -198,15 +198,6 @@ function serviceEntry(stack: string, spec: ServiceSpec, keys: Keys): ServiceEntr
     depends_on: Object.fromEntries(depends),
     deploy: deploy(stack, resumedSpec(spec) ?? spec, task),
   });
-}
-
-/** Returns a mutable copy. */
-function texts(of: Readonly<Record<string, string>> | undefined): Record<string, string> {
-  return { ...of };
-}
-
-function copy<T>(list: readonly T[] | undefined): T[] | undefined {
-  return list && [...list];
 }
 
 function without(
@@ -229,7 +220,7 @@ function healthcheck(check: ContainerSpec["Healthcheck"]): ServiceEntry["healthc
   if (!check) return undefined;
   if (check.Test?.[0] === "NONE") return { disable: true };
   return dropEmpty({
-    test: copy(check.Test),
+    test: check.Test?.slice(),
     interval: check.Interval || undefined,
     timeout: check.Timeout || undefined,
     start_period: check.StartPeriod || undefined,
@@ -275,8 +266,8 @@ function volumeEntry(stack: string, mount: Mount, own: { name?: string }): Volum
   return dropEmpty<VolumeEntry>({
     name: own.name,
     driver: options.DriverConfig?.Name,
-    driver_opts: texts(options.DriverConfig?.Options),
-    labels: texts(without(options.Labels, [STACK_LABEL])),
+    driver_opts: { ...options.DriverConfig?.Options },
+    labels: without(options.Labels, [STACK_LABEL]),
   });
 }
 
@@ -325,7 +316,7 @@ function deploy(stack: string, spec: ServiceSpec, task: TaskSpec): Deploy {
   return dropEmpty<Deploy>({
     mode: mode === "replicated" ? undefined : mode,
     replicas: spec.Mode?.Replicated?.Replicas ?? spec.Mode?.ReplicatedJob?.TotalCompletions,
-    labels: texts(labels),
+    labels,
     endpoint_mode: spec.EndpointSpec?.Mode === "vip" ? undefined : spec.EndpointSpec?.Mode,
     update_config: rollout(spec.UpdateConfig),
     rollback_config: rollout(spec.RollbackConfig),
@@ -350,7 +341,7 @@ function deploy(stack: string, spec: ServiceSpec, task: TaskSpec): Deploy {
       window: restart?.Window || undefined,
     }),
     placement: dropEmpty({
-      constraints: copy(task.Placement?.Constraints),
+      constraints: task.Placement?.Constraints?.slice(),
       preferences: task.Placement?.Preferences?.flatMap(({ Spread }) =>
         Spread?.SpreadDescriptor ? [Spread.SpreadDescriptor] : []
       ),

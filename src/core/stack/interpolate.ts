@@ -1,6 +1,7 @@
 import { FleetError } from "../../base/errors.ts";
 import type { Expansion } from "./expansion.ts";
 import type { Path, Source, Value, Values } from "./yaml_source.ts";
+import { mapValues } from "../../base/records.ts";
 
 /** Returns a variable's value, or undefined when it is unset. */
 export type Lookup = (name: string) => string | undefined;
@@ -44,15 +45,9 @@ export function interpolateFile(
     }
     if (Array.isArray(value)) return value.map((item, i) => walk(item, [...path, i]));
     if (value === null || typeof value !== "object") return value;
-    return Object.fromEntries(
-      Object.entries(value).map(([name, item]) => [name, walk(item, [...path, name])]),
-    );
+    return mapValues(value, (item, name) => walk(item, [...path, name]));
   };
-  return Object.fromEntries(
-    Object.entries(source.root).map((
-      [name, value],
-    ) => [name, SECTIONS.has(name) ? walk(value, [name]) : value]),
-  );
+  return mapValues(source.root, (value, name) => SECTIONS.has(name) ? walk(value, [name]) : value);
 }
 
 /** A lookup that counts each value it returns, and throws FleetError invalid beyond the limit. */

@@ -6,7 +6,7 @@ import { parseDotEnv, parseEnvFile, readDifferently } from "./env_file.ts";
 import { Expansion } from "./expansion.ts";
 import { interpolateFile } from "./interpolate.ts";
 import type { Lookup } from "./interpolate.ts";
-import { checkedEntries, FILE_KEYS } from "./keys.ts";
+import { checkedEntries, FILE_KEYS, readFields } from "./keys.ts";
 import { withoutPaths } from "./clear.ts";
 import {
   localPath,
@@ -31,6 +31,7 @@ import { parseYaml } from "./yaml_source.ts";
 import type { Path, Source, Value, Values } from "./yaml_source.ts";
 import { withLinkOrder } from "./convert_networks.ts";
 import { checkNetworks } from "./check_networks.ts";
+import { filterValues, mapValues } from "../../base/records.ts";
 
 /** The text of a compose file. `name` is the file's path, used as a prefix in error messages. */
 export interface ComposeText {
@@ -226,9 +227,7 @@ class Loader {
       volumes: section("volumes", readVolume),
       secrets: section("secrets", (at) => readFileEntry("secret", at, places)),
       configs: section("configs", (at) => readFileEntry("config", at, places)),
-      extensions: Object.fromEntries(
-        Object.entries(source.root).filter(([key]) => key.startsWith("x-")),
-      ),
+      extensions: filterValues(source.root, (_, key) => key.startsWith("x-")),
     };
     const include = sections.get("include");
     if (!include) return file;
@@ -375,13 +374,12 @@ class Loader {
   }
 
   async #extendedService(at: Cursor, places: Places, trail: readonly string[]) {
-    let [file, service] = [undefined as string | undefined, ""];
-    if (at.isMap) {
-      for (const [key, value] of checkedEntries(at, { known: ["file", "service"] })) {
-        if (key === "file") file = localPath(value, places);
-        else service = value.text();
-      }
-    } else service = at.text();
+    const { file, service = "" } = at.isMap
+      ? readFields(at, {
+        file: (value) => localPath(value, places),
+        service: (value) => value.text(),
+      })
+      : { service: at.text() };
     const source = file === undefined ? at.source : await this.#extendedSource(at, file);
     const step = `${source.name} ${service}`;
     if (trail.includes(step) || trail.length >= MAX_EXTENDS) {
@@ -486,21 +484,14 @@ function active(
   services: Readonly<Record<string, ServiceEntry>>,
   profiles: readonly string[],
 ): Record<string, ServiceEntry> {
-  return Object.fromEntries(
-    Object.entries(services).filter(([, { profiles: own = [] }]) =>
-      own.length === 0 || profiles.includes("*") || own.some((name) => profiles.includes(name))
-    ),
-  );
+  const isActive = ({ profiles: own = [] }: ServiceEntry) =>
+    own.length === 0 || profiles.includes("*") || own.some((name) => profiles.includes(name));
+  return filterValues(services, isActive);
 }
 
 /** Sets the context of each `build` to the project's folder, unless the `build` has a context. */
 function withSourceFolders(file: StackFile, folder: string): StackFile {
-  const services = Object.entries(file.services).map(([name, entry]) => {
-    const { build } = entry;
-    return [
-      name,
-      build?.context === "" ? { ...entry, build: { ...build, context: folder } } : entry,
-    ];
-  });
-  return { ...file, services: Object.fromEntries(services) };
+  const withFolder = (entry: ServiceEntry) =>
+    entry.build?.context === "" ? { ...entry, build: { ...entry.build, context: folder } } : entry;
+  return { ...file, services: mapValues(file.services, withFolder) };
 }

@@ -1,18 +1,11 @@
-import type {
-  Deploy,
-  FileUse,
-  Port,
-  ServiceEntry,
-  StackFile,
-  Texts,
-  VolumeUse,
-} from "./stack_file.ts";
+import type { Deploy, FileUse, Port, ServiceEntry, StackFile, VolumeUse } from "./stack_file.ts";
+import { compareText } from "../../base/compare_text.ts";
+import { defined } from "../../base/records.ts";
 
 /** Merges the files in order, with Docker's rules: later files take precedence. */
 export function mergeFiles(files: readonly StackFile[]): StackFile {
   return files.reduce((base, over) => ({
-    ...optional("version", over.version ?? base.version),
-    ...optional("name", over.name ?? base.name),
+    ...defined({ version: over.version ?? base.version, name: over.name ?? base.name }),
     services: mergeMaps(base.services, over.services, mergeAcrossFiles),
     // A later network, volume, secret or config replaces the earlier one as a whole.
     networks: { ...base.networks, ...over.networks },
@@ -47,10 +40,7 @@ export const mergeServices = byRules<ServiceEntry>({
     // A file has either `dockerfile` or `dockerfile_inline`. If a later file has one of them,
     // neither is taken from the earlier file.
     ...(over.dockerfile === undefined && over.dockerfile_inline === undefined
-      ? {
-        ...optional("dockerfile", dockerfile),
-        ...optional("dockerfile_inline", dockerfile_inline),
-      }
+      ? defined({ dockerfile, dockerfile_inline })
       : {}),
     ...base,
     ...over,
@@ -105,13 +95,8 @@ export const mergeServices = byRules<ServiceEntry>({
 function mergeAcrossFiles(base: ServiceEntry, over: ServiceEntry): ServiceEntry {
   const merged = mergeServices(base, over);
   if (!base.volumes?.length) return merged;
-  const target = (use: VolumeUse) => use.target ?? "";
-  return {
-    ...merged,
-    volumes: [...merged.volumes ?? []].sort((a, b) =>
-      target(a) < target(b) ? -1 : target(a) > target(b) ? 1 : 0
-    ),
-  };
+  const byTarget = (a: VolumeUse, b: VolumeUse) => compareText(a.target ?? "", b.target ?? "");
+  return { ...merged, volumes: (merged.volumes ?? []).toSorted(byTarget) };
 }
 
 function byRules<T extends object>(rules: Rules<T>): (base: T, over: T) => T {
@@ -171,8 +156,4 @@ export function mergeMaps<T>(
     out[key] = before === undefined ? value : merge(before, value);
   }
   return out;
-}
-
-function optional<K extends string>(key: K, value: string | undefined): Partial<Texts> {
-  return value === undefined ? {} : { [key]: value };
 }

@@ -6,6 +6,7 @@ import type { ComposeText, LoadedStack, LoadOptions } from "./load.ts";
 import { builtImage, nameOf, runsBuiltImage } from "./naming.ts";
 import { rulesEntry, rulesOf } from "./rules.ts";
 import type { ServiceEntry, StackFile } from "./stack_file.ts";
+import { mapValues } from "../../base/records.ts";
 
 /**
  * A pasted compose file has no folder. Its relative paths are resolved under this placeholder, so
@@ -91,13 +92,11 @@ export async function withoutSecretValues(stack: string, text: string): Promise<
 /** The merged file as one text that needs no other files and no variables. */
 export function wholeText(stack: string, file: StackFile): string {
   // Leave out the keys that depend on the file's folder or on the options of this deployment.
-  const complete = (name: string, entry: ServiceEntry): ServiceEntry => {
+  const services = mapValues(file.services, (entry, name): ServiceEntry => {
     const { env_file: _files, profiles: _profiles, build: _build, ...rest } = entry;
     return runsBuiltImage(entry, file) ? { ...rest, image: builtImage(stack, name, entry) } : rest;
-  };
-  const services = Object.entries(file.services)
-    .map(([name, entry]) => [name, complete(name, entry)] as const);
-  return configText({ ...file, services: Object.fromEntries(services) });
+  });
+  return configText({ ...file, services });
 }
 
 /**

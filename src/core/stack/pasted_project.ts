@@ -13,6 +13,7 @@ import type { FileEntry, StackFile } from "./stack_file.ts";
 import { withoutValues } from "./without_values.ts";
 import type { Path } from "./yaml_source.ts";
 import { isSpecialPath } from "./project_paths.ts";
+import { mapValues } from "../../base/records.ts";
 
 /** A compose file with what lies beside it. */
 export interface PastedSource {
@@ -49,7 +50,7 @@ export async function readProject(stack: string, source: PastedSource): Promise<
     Folder && asWritten(path) !== path
       ? absolutePath(asWritten(path), { folder: Folder.Path, home: Folder.Home })
       : path;
-  const services = Object.entries(file.services).map(([name, entry]) => {
+  const services = mapValues(file.services, (entry, name) => {
     const volumes = entry.volumes?.map((use) => {
       if (use.type !== "bind" || !use.source || asWritten(use.source) === use.source) return use;
       if (Folder || project) return { ...use, source: real(use.source) };
@@ -58,7 +59,7 @@ export async function readProject(stack: string, source: PastedSource): Promise<
         `service ${name}: a pasted file has no folder that ${path} could be in: write the whole path`,
       );
     });
-    return [name, volumes ? { ...entry, volumes } : entry];
+    return volumes ? { ...entry, volumes } : entry;
   });
   // A client examines no sockets and no paths with templates.
   const isNew = (path: string) =>
@@ -67,7 +68,7 @@ export async function readProject(stack: string, source: PastedSource): Promise<
         (Folder.Paths?.every(({ Source }) => Source !== real(path)) ?? false)
       : !!project;
   return {
-    file: { ...file, services: Object.fromEntries(services) },
+    file: { ...file, services },
     notes,
     paths: pastedPaths(file, remarks, project ?? { Variables: [], Files: [] }, isNew)
       .map((path) => ({ ...path, source: real(path.source) })),
@@ -184,20 +185,18 @@ function faultIn(
 
 /** Labels each service with the names of its variables that hold secret values. */
 function withSecretMarks(whole: StackFile, open: StackFile): StackFile["services"] {
-  return Object.fromEntries(
-    Object.entries(whole.services).map(([name, entry]) => {
-      const { environment: all = {}, ...rest } = entry;
-      const { environment: shown = {}, ...shownRest } = open.services[name] ?? {};
-      if (JSON.stringify(rest) !== JSON.stringify(shownRest)) {
-        throw invalid(
-          `service ${name} would show a secret file to other people: use such a file only in env_file, volumes and secrets`,
-        );
-      }
-      const names = Object.keys(all).filter((key) => all[key] !== shown[key]).sort();
-      const labels = { ...entry.labels, [SECRET_ENV_LABEL]: names.join(",") };
-      return [name, names.length > 0 ? { ...entry, labels } : entry];
-    }),
-  );
+  return mapValues(whole.services, (entry, name) => {
+    const { environment: all = {}, ...rest } = entry;
+    const { environment: shown = {}, ...shownRest } = open.services[name] ?? {};
+    if (JSON.stringify(rest) !== JSON.stringify(shownRest)) {
+      throw invalid(
+        `service ${name} would show a secret file to other people: use such a file only in env_file, volumes and secrets`,
+      );
+    }
+    const names = Object.keys(all).filter((key) => all[key] !== shown[key]).sort();
+    const labels = { ...entry.labels, [SECRET_ENV_LABEL]: names.join(",") };
+    return names.length > 0 ? { ...entry, labels } : entry;
+  });
 }
 
 /** Gives secrets or configs the data of their file or variable. Others keep the cluster's data. */
@@ -207,20 +206,18 @@ function withContents(
   project: StackProject,
   fileOf: (path: string) => ProjectEntry | undefined,
 ): Record<string, FileEntry> {
-  return Object.fromEntries(
-    Object.entries(file[`${kind}s`]).map(([key, entry]) => {
-      const { file: path, environment, ...rest } = entry;
-      const source = path === undefined
-        ? project.Variables.find(({ Name }) => Name === environment)
-        : fileOf(path);
-      if (!source || entry.external) return [key, entry];
-      if (!source.Value) throw invalid(`${kind} ${key}: ${source.Name} is empty: give it a value`);
-      if (kind === "config" && source.Secret) {
-        throw invalid(
-          `config ${key}: ${source.Name} is secret, and all deployers can read configs: list it under secrets`,
-        );
-      }
-      return [key, { ...rest, content: source.Value }];
-    }),
-  );
+  return mapValues(file[`${kind}s`], (entry, key) => {
+    const { file: path, environment, ...rest } = entry;
+    const source = path === undefined
+      ? project.Variables.find(({ Name }) => Name === environment)
+      : fileOf(path);
+    if (!source || entry.external) return entry;
+    if (!source.Value) throw invalid(`${kind} ${key}: ${source.Name} is empty: give it a value`);
+    if (kind === "config" && source.Secret) {
+      throw invalid(
+        `config ${key}: ${source.Name} is secret, and all deployers can read configs: list it under secrets`,
+      );
+    }
+    return { ...rest, content: source.Value };
+  });
 }

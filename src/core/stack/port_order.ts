@@ -1,7 +1,8 @@
 import { FleetError } from "../../base/errors.ts";
 import { domainName } from "../../model/domain.ts";
 import { domainsIn, WEB_PORTS } from "../../model/service_domains.ts";
-import type { PortConfig, ServiceSpec } from "../../model/service_spec.ts";
+import type { ServiceSpec } from "../../model/service_spec.ts";
+import { portKey } from "../../model/free_ports.ts";
 
 interface Planned {
   readonly spec: ServiceSpec;
@@ -48,8 +49,7 @@ const claimsOf = (spec: ServiceSpec | undefined): string[] => [
 ];
 
 function portsOf(spec: ServiceSpec | undefined): string[] {
-  return (spec?.EndpointSpec?.Ports ?? []).filter((port) => port.PublishedPort)
-    .map(({ Protocol, PublishedPort }: PortConfig) => `${PublishedPort}/${Protocol ?? "tcp"}`);
+  return (spec?.EndpointSpec?.Ports ?? []).filter((port) => port.PublishedPort).map(portKey);
 }
 
 /** The service's domains. Empty if its labels are invalid; the managers will reject the service. */

@@ -6,6 +6,7 @@ import type { Places } from "./paths.ts";
 import { readHosts, readPairs, readTexts } from "./read_texts.ts";
 import type { Build } from "./stack_file.ts";
 import { readUlimits } from "./read_ulimits.ts";
+import { mapValues } from "../../base/records.ts";
 
 const readers = (places: Places): Readers<Build> => ({
   additional_contexts: (at) => readContexts(at, places),
@@ -57,16 +58,10 @@ export function readBuild(at: Cursor, places: Places): Build {
 const unlessFalse = (at: Cursor) => at.scalar() === "false" ? undefined : at.scalar();
 
 function readContexts(at: Cursor, places: Places): Record<string, string> {
-  return Object.fromEntries(
-    Object.entries(readTexts(at)).map(([name, text]) => [
-      name,
-      text.startsWith("service:")
-        ? at.fail(`"${text}" is not supported: write docker-image:// and an image`)
-        : text.includes(":")
-        ? text
-        : sources(text, places),
-    ]),
-  );
+  return mapValues(readTexts(at), (text) => {
+    if (!text.startsWith("service:")) return text.includes(":") ? text : sources(text, places);
+    return at.fail(`"${text}" is not supported: write docker-image:// and an image`);
+  });
 }
 
 function readSecret(at: Cursor): { source: string; target?: string } {

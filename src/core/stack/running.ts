@@ -9,6 +9,7 @@ import { EXTERNAL_DRIVER, KEPT_FOR, LAN_DRIVERS } from "../../model/node_network
 import { hasFixedAddress } from "../../model/endpoint_options.ts";
 import type { ShownNetwork } from "../../model/network.ts";
 import { dropEmpty } from "./convert_service.ts";
+import { filterValues } from "../../base/records.ts";
 
 /**
  * Reconstructs the compose file of a running stack from its services, its configs and the cluster's
@@ -81,9 +82,7 @@ function ipamOf({ IPAM }: ShownNetwork): NonNullable<NetworkEntry["ipam"]> {
         subnet: Subnet,
         ip_range: IPRange,
         gateway: Gateway,
-        aux_addresses: Object.fromEntries(
-          Object.entries(AuxiliaryAddresses).filter(([name]) => !name.startsWith(KEPT_FOR)),
-        ),
+        aux_addresses: filterValues(AuxiliaryAddresses, (_, name) => !name.startsWith(KEPT_FOR)),
       })
     ),
   };
