@@ -53,3 +53,8 @@ export async function passOn(
     headers,
   });
 }
+
+/** Asks the engine for one of its objects, in the API version of the client's request. */
+export function askEngine(context: Context, engine: EngineFetch, path: string): Promise<Response> {
+  return engine(versionPrefix(context) + path, { method: "GET" });
+}

@@ -37,3 +37,10 @@ export function timeMs(text: string | undefined): number {
   if (text === undefined || text === ZERO_TIME) return 0;
   return Date.parse(text);
 }
+
+/** The fields that every object has, in the order of Docker's answers. */
+export function metaOf(
+  { ID, Version, CreatedAt, UpdatedAt }: Record<keyof typeof metaFields, unknown>,
+) {
+  return { ID, Version, CreatedAt, UpdatedAt };
+}

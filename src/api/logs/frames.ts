@@ -27,7 +27,7 @@ export interface LogFrame {
 async function* wholeFrames(body: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   let rest: Uint8Array = new Uint8Array(0);
   for await (const chunk of body) {
-    const bytes = rest.length === 0 ? chunk : joined(rest, chunk);
+    const bytes = rest.length === 0 ? chunk : concatBytes([rest, chunk]);
     let at = 0;
     for (;;) {
       const next = frameEnd(bytes, at);
@@ -82,10 +82,6 @@ function frameEnd(bytes: Uint8Array, at: number): number | undefined {
   if (length > MAX_FRAME_BYTES) throw new FleetError("invalid", "a log frame is too long");
   const end = at + HEAD_BYTES + length;
   return end <= bytes.length ? end : undefined;
-}
-
-export function joined(a: Uint8Array, b: Uint8Array): Uint8Array {
-  return concatBytes([a, b]);
 }
 
 export function frame(stream: number, payload: Uint8Array): Uint8Array {

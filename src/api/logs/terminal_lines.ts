@@ -1,5 +1,6 @@
-import { joined, STDOUT } from "./frames.ts";
+import { STDOUT } from "./frames.ts";
 import type { LogFrame } from "./frames.ts";
+import { concatBytes } from "../../base/concat_bytes.ts";
 
 /** The engine splits a long line into pieces of this many bytes, each with its own timestamp. */
 const PIECE_BYTES = 16 * 1024;
@@ -24,7 +25,7 @@ export async function* readTerminalLines(
   let rest: Uint8Array = new Uint8Array(0);
   for await (const chunk of body) {
     // The search for a newline starts after `rest`, which is already known to contain none.
-    const bytes = rest.length === 0 ? chunk : joined(rest, chunk);
+    const bytes = rest.length === 0 ? chunk : concatBytes([rest, chunk]);
     let lines: LogFrame[] = [];
     let start = 0;
     for (let from = rest.length; from < bytes.length;) {

@@ -1,6 +1,7 @@
 import { CLUSTER_DEFAULTS } from "../../model/cluster.ts";
 import { wantedIssuer } from "../../core/pki/root_rotation.ts";
 import type { Cluster } from "../../model/cluster.ts";
+import { metaOf } from "../../model/meta.ts";
 
 /** The cluster without tokens and keys, for `GET /info`. */
 export function clusterInfoJson(cluster: Cluster): Record<string, unknown> {
@@ -8,10 +9,7 @@ export function clusterInfoJson(cluster: Cluster): Record<string, unknown> {
   const { SigningCACert: _, SigningCAKey: __, ...ca } = CAConfig ?? {};
   const issuer = wantedIssuer(cluster);
   return {
-    ID: cluster.ID,
-    Version: cluster.Version,
-    CreatedAt: cluster.CreatedAt,
-    UpdatedAt: cluster.UpdatedAt,
+    ...metaOf(cluster),
     Spec: {
       ...spec,
       Labels: spec.Labels ?? {},

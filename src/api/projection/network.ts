@@ -6,6 +6,7 @@ import { taskName } from "../../model/task.ts";
 import { isTerminal } from "../../model/task_state.ts";
 import type { View } from "../../model/view.ts";
 import { withoutEmpty } from "./task_spec.ts";
+import { metaOf } from "../../model/meta.ts";
 
 type Json = Record<string, unknown>;
 
@@ -13,10 +14,7 @@ type Json = Record<string, unknown>;
 export function networkJson(network: Network): Record<string, unknown> {
   const { Driver, IPAMOptions, ...spec } = network.Spec;
   return {
-    ID: network.ID,
-    Version: network.Version,
-    CreatedAt: network.CreatedAt,
-    UpdatedAt: network.UpdatedAt,
+    ...metaOf(network),
     Spec: {
       ...spec,
       Labels: spec.Labels ?? {},

@@ -1,5 +1,5 @@
 import { daysLeft } from "../../core/pki/renewal_schedule.ts";
-import { timeMs } from "../../model/meta.ts";
+import { metaOf, timeMs } from "../../model/meta.ts";
 import type { Node } from "../../model/node.ts";
 import type { ManagerState } from "../backend.ts";
 import { withoutEmpty } from "./task_spec.ts";
@@ -17,10 +17,7 @@ export function nodeJson(
   const message = node.Status.Message || node.Description?.Overlay?.Problem;
   const member = managers.managers.find(({ nodeId }) => nodeId === node.ID);
   return {
-    ID: node.ID,
-    Version: node.Version,
-    CreatedAt: node.CreatedAt,
-    UpdatedAt: node.UpdatedAt,
+    ...metaOf(node),
     Spec: {
       ...(node.Spec.Name ? { Name: node.Spec.Name } : {}),
       Labels: node.Spec.Labels ?? {},

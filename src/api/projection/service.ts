@@ -2,7 +2,7 @@ import { shownEndpoint, shownPort, shownSpec } from "../../model/defaults.ts";
 import type { Service } from "../../model/service.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import { sourceOf } from "../../model/port_source.ts";
-import { timeMs, timeText, ZERO_TIME } from "../../model/meta.ts";
+import { metaOf, timeMs, timeText, ZERO_TIME } from "../../model/meta.ts";
 import { workingScaling } from "../../model/scaling.ts";
 import { workingSchedule } from "../../model/schedule.ts";
 import { taskSpecJson, withoutZero } from "./task_spec.ts";
@@ -25,10 +25,7 @@ export function serviceSpecJson(spec: ServiceSpec): Json {
 export function serviceJson(service: Service): Json {
   const { UpdateStatus: update, JobStatus: job } = service;
   return {
-    ID: service.ID,
-    Version: service.Version,
-    CreatedAt: service.CreatedAt,
-    UpdatedAt: service.UpdatedAt,
+    ...metaOf(service),
     Spec: serviceSpecJson(service.Spec),
     ...(service.PreviousSpec ? { PreviousSpec: serviceSpecJson(service.PreviousSpec) } : {}),
     Endpoint: endpointJson(service),

@@ -1,7 +1,9 @@
+import type { Context } from "hono";
 import { FleetError } from "../../base/errors.ts";
 import type { Objects, TableName } from "../../model/objects.ts";
 import { taskName } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
+import type { Backend } from "../backend.ts";
 
 /** Whether an object has this name. Nodes match by host name and by a name that a user set. */
 function isCalled(table: TableName, object: Objects[TableName], name: string): boolean {
@@ -48,4 +50,9 @@ export function lookUp<T extends TableName>(view: View, table: T, reference: str
     );
   }
   throw new FleetError("not-found", `${table} ${reference} not found`);
+}
+
+/** The object that the `:id` of a request's path names. */
+export async function objectOf<T extends TableName>(c: Context, backend: Backend, table: T) {
+  return (await backend.read((view) => lookUp(view, table, c.req.param("id")!))).value;
 }

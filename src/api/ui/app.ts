@@ -33,6 +33,7 @@ import type { DashboardFeature } from "./dashboard_feature.ts";
 import { fleetRoutes } from "../routes/fleet_routes.ts";
 import type { RouteFeature } from "../routes/route.ts";
 import type { OpenLogins } from "./logins.ts";
+import { malformedPath } from "../front/front_request.ts";
 
 /** A static file of the dashboard, already compressed. */
 export interface UiAsset {
@@ -201,10 +202,7 @@ export function createUi(options: UiOptions): {
     const session = c.get("session");
     const checked = withoutFolder(target);
     if (!isPlainPath(checked) || HIDDEN_SLASH.test(checked)) {
-      throw new FleetError(
-        "invalid",
-        `malformed id or name in the path ${target}: give it as fleet lists it`,
-      );
+      throw malformedPath(target);
     }
     const path = apiPath(target);
     try {

@@ -1,11 +1,11 @@
 import type { Clock } from "../../base/clock.ts";
 import { textOf } from "../../base/http/answer.ts";
 import { parseJson } from "../../base/parse_json.ts";
-import { nodeName } from "../../model/node.ts";
 import type { Backend } from "../backend.ts";
 import { answerOfNode } from "../node_answer.ts";
 import type { Continued, UiRole } from "./sessions.ts";
 import { FleetError } from "../../base/errors.ts";
+import { nameOfNode } from "../../core/data/reasons.ts";
 
 /** Another manager's dashboard. `url` is either a login link or the dashboard's plain address. */
 export interface OtherDashboard {
@@ -102,10 +102,7 @@ export class OtherDashboards {
     const { value } = await this.#backend.read(
       (view) =>
         managers.filter((it) => it.reachable && it.nodeId !== nodeId).slice(0, MAX_ASKED)
-          .map(({ nodeId: id }) => {
-            const node = view.get("node", id);
-            return { id, name: node ? nodeName(node) : id };
-          }),
+          .map(({ nodeId: id }) => ({ id, name: nameOfNode(view, id) })),
       signal,
     );
     return value;

@@ -76,8 +76,7 @@ function renewed(token: string, { randomBytes }: ControlContext): string {
 
 /** Generates an unlock key: `SWMKEY-1-` followed by 32 random bytes in unpadded base64. */
 function newUnlockKey({ randomBytes }: ControlContext): string {
-  const text = btoa(String.fromCharCode(...randomBytes(32))).replace(/=+$/, "");
-  return `SWMKEY-1-${text}`;
+  return `SWMKEY-1-${randomBytes(32).toBase64({ omitPadding: true })}`;
 }
 
 /** @throws FleetError invalid */

@@ -6,6 +6,7 @@ import type { View } from "../../model/view.ts";
 import type { ControlContext } from "./context.ts";
 import { find, findVersion } from "./lookup.ts";
 import { controlFeatures } from "./feature.ts";
+import { fileIds } from "../../model/file_versions.ts";
 
 /** SwarmKit's limits: a secret must be smaller than 500 KiB, a config smaller than 1,000 KiB. */
 const MAX_BYTES = { secret: 500 * 1024, config: 1000 * 1024 } as const;
@@ -86,13 +87,7 @@ export function removeFileObject({ tx }: ControlContext, kind: Kind, id: string)
 
 /** Names of the services that reference a secret or config, sorted. */
 function usersOf(view: View, kind: Kind, id: string): string[] {
-  const users: string[] = [];
-  for (const service of view.all("service")) {
-    const container = service.Spec.TaskTemplate?.ContainerSpec;
-    const uses = kind === "secret"
-      ? container?.Secrets?.some((ref) => ref.SecretID === id)
-      : container?.Configs?.some((ref) => ref.ConfigID === id);
-    if (uses) users.push(service.Spec.Name ?? service.ID);
-  }
-  return users.sort();
+  return [...view.all("service")]
+    .filter(({ Spec }) => fileIds(Spec.TaskTemplate?.ContainerSpec, kind).includes(id))
+    .map(({ ID, Spec }) => Spec.Name ?? ID).sort();
 }

@@ -10,6 +10,7 @@ import { find, findVersion } from "./lookup.ts";
 import type { ControlArgs } from "./methods.ts";
 import { forgetNode } from "./volume_places.ts";
 import { checkPromotion } from "./manager_versions.ts";
+import { nameOfNode } from "../data/reasons.ts";
 
 /**
  * Changes a node's name, labels, availability and desired role. The node's actual role is changed
@@ -85,10 +86,7 @@ export function assertQuorumWithout(
   const reachable = left.filter((manager) => manager.reachable).length;
   const quorum = Math.floor(left.length / 2) + 1;
   if (reachable >= quorum) return;
-  const name = (id: string) => {
-    const node = view.get("node", id);
-    return node ? nodeName(node) : id;
-  };
+  const name = (id: string) => nameOfNode(view, id);
   if (left.length === 0) {
     throw new FleetError(
       "invalid",

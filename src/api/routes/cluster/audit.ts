@@ -2,12 +2,12 @@ import type { Context } from "hono";
 import { FleetError } from "../../../base/errors.ts";
 import type { Audit } from "../../../model/audit.ts";
 import { MAX_AUDIT_ENTRIES } from "../../../model/audit.ts";
-import { nodeName } from "../../../model/node.ts";
 import type { View } from "../../../model/view.ts";
 import { filtersOf, passes } from "../query.ts";
 import { read } from "../read.ts";
 import { route } from "../route.ts";
 import type { Route } from "../route.ts";
+import { nameOfNode } from "../../../core/data/reasons.ts";
 
 /**
  * Serves `GET /fleet/audit`, which lists up to `limit` audit entries, newest first. `since` and
@@ -61,12 +61,11 @@ function numberOf(c: Context, name: string): number | undefined {
 }
 
 function auditJson(view: View, entry: Audit) {
-  const via = view.get("node", entry.Via ?? "");
   return {
     ID: entry.ID,
     Time: entry.CreatedAt,
     Actor: entry.Actor,
-    Via: via ? nodeName(via) : entry.Via ?? "",
+    Via: nameOfNode(view, entry.Via ?? ""),
     Action: entry.Action,
     Object: {
       Type: entry.ObjectType,

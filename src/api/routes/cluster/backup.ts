@@ -31,14 +31,7 @@ export const backupRoutes: readonly Route[] = [
     takes: "file",
     query: { listenAddr: plainText, advertiseAddr: plainText, dataPathAddr: plainText },
     serve: async (c, { backend, query }) =>
-      c.json(
-        await backend.restore(await fileOf(c), {
-          passphrase: passphraseOf(c),
-          listenAddr: query.listenAddr,
-          advertiseAddr: query.advertiseAddr,
-          dataPathAddr: query.dataPathAddr,
-        }),
-      ),
+      c.json(await backend.restore(await fileOf(c), { passphrase: passphraseOf(c), ...query })),
   }),
 ];
 

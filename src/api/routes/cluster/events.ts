@@ -1,5 +1,5 @@
 import type { Hono } from "hono";
-import type { EngineFetch } from "../../engine_fetch.ts";
+import { type EngineFetch, targetOf } from "../../engine_fetch.ts";
 import type { EventHistory } from "../../events/event_history.ts";
 import { readEventQuery } from "../../events/event_query.ts";
 import { mergeEvents } from "../../events/merge_events.ts";
@@ -8,14 +8,10 @@ import { STREAM_HEADER } from "../../front/front.ts";
 /** `GET /events`: the engine's events merged with the cluster's. */
 export function eventRoutes(app: Hono, history: EventHistory, engine: EngineFetch): void {
   app.get("/events", async (c) => {
-    const url = new URL(c.req.url);
     const query = readEventQuery((name) => c.req.query(name));
     const controller = new AbortController();
     c.req.raw.signal.addEventListener("abort", () => controller.abort(), { once: true });
-    const response = await engine(`${url.pathname}${url.search}`, {
-      method: "GET",
-      signal: controller.signal,
-    });
+    const response = await engine(targetOf(c), { method: "GET", signal: controller.signal });
     if (!response.ok || !response.body) {
       return new Response(response.body, {
         status: response.status,

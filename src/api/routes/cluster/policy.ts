@@ -2,7 +2,6 @@ import { DEFAULT_MOVES_PER_MINUTE } from "../../../core/orchestrator/relocate.ts
 import { planRebalance } from "../../../core/scheduler/rebalance.ts";
 import { Policy } from "../../../model/cluster.ts";
 import { obj, opt, str } from "../../../model/json.ts";
-import { nodeName } from "../../../model/node.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
 import { lookUp } from "../lookup.ts";
@@ -10,6 +9,7 @@ import { plainText } from "../query.ts";
 import { read } from "../read.ts";
 import { route } from "../route.ts";
 import type { Route } from "../route.ts";
+import { nameOfNode } from "../../../core/data/reasons.ts";
 
 const StartBody = obj({ Service: opt(str), Node: opt(str) });
 
@@ -84,10 +84,7 @@ function scopeOf(
 }
 
 function planOf(view: View, { serviceId, nodeId }: Scope) {
-  const name = (id: string) => {
-    const node = view.get("node", id);
-    return node ? nodeName(node) : id;
-  };
+  const name = (id: string) => nameOfNode(view, id);
   return planRebalance(view, {
     nowMs: Date.now(),
     ...(serviceId === undefined ? {} : { serviceId }),

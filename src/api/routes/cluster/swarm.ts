@@ -1,25 +1,17 @@
 import type { Hono } from "hono";
-import { FleetError } from "../../../base/errors.ts";
 import { ClusterSpec } from "../../../model/cluster.ts";
 import { obj, opt, str } from "../../../model/json.ts";
-import { clusterOf } from "../../../model/view.ts";
 import type { Backend } from "../../backend.ts";
 import { InitRequest, JoinRequest } from "../../backend.ts";
 import { swarmJson } from "../../projection/cluster.ts";
 import { bodyOf, looseBoolean, strictBoolean, versionOf } from "../query.ts";
 import { read } from "../read.ts";
+import { findCluster } from "../../../core/control/lookup.ts";
 
 const UnlockBody = obj({ UnlockKey: opt(str) });
 
 export function swarmRoutes(app: Hono, backend: Backend): void {
-  app.get("/swarm", (c) =>
-    read(c, backend, (view) => {
-      const cluster = clusterOf(view);
-      if (!cluster) {
-        throw new FleetError("unavailable", "the cluster is still being created; try again");
-      }
-      return swarmJson(cluster);
-    }));
+  app.get("/swarm", (c) => read(c, backend, (view) => swarmJson(findCluster(view))));
   app.post(
     "/swarm/init",
     async (c) => c.json(await backend.init(await bodyOf(c, InitRequest, "init request"))),

@@ -3,7 +3,7 @@ import { FleetError } from "../../../base/errors.ts";
 import { parseJson } from "../../../base/parse_json.ts";
 import { ATTACHMENT_LABEL, attachmentIds, NETWORK_LABEL } from "../../../model/network.ts";
 import type { AttachedPlace, Backend } from "../../backend.ts";
-import { passOn, versionPrefix } from "../../engine_fetch.ts";
+import { askEngine, passOn } from "../../engine_fetch.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
 
 /** Maximum number of cluster networks that a container can be attached to at creation. */
@@ -209,9 +209,7 @@ export async function whoseNetwork(
   engine: EngineFetch,
   reference: string,
 ): Promise<"the engine's" | "the cluster's" | "nobody's"> {
-  const version = versionPrefix(context);
-  const path = `${version}/networks/${encodeURIComponent(reference)}`;
-  const response = await engine(path, { method: "GET" });
+  const response = await askEngine(context, engine, `/networks/${encodeURIComponent(reference)}`);
   if (!response.ok) {
     await response.body?.cancel();
     return "nobody's";
@@ -316,19 +314,14 @@ async function inspect(
   engine: EngineFetch,
   reference: string,
 ): Promise<InspectedContainer> {
-  const version = versionPrefix(context);
-  const path = `${version}/containers/${encodeURIComponent(reference)}/json`;
-  const response = await engine(path, { method: "GET" });
+  const response = await askEngine(
+    context,
+    engine,
+    `/containers/${encodeURIComponent(reference)}/json`,
+  );
   if (response.ok) return await response.json();
   await response.body?.cancel();
   throw new FleetError("not-found", `No such container: ${reference}`);
-}
-
-/** Ids of the attachments that the container was created with. */
-export function attachmentsOf(
-  container: { Config?: { Labels?: Record<string, string> | null } },
-): string[] {
-  return attachmentIds(container.Config?.Labels);
 }
 
 /** Releases all addresses that a container has on a network. */
@@ -340,7 +333,7 @@ async function detach(
   await backend.attachments.release({
     networkId: network.id,
     containerId: container.Id,
-    taskIds: attachmentsOf(container),
+    taskIds: attachmentIds(container.Config?.Labels),
   });
 }
 

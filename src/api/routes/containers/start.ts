@@ -2,9 +2,10 @@ import type { Context, Hono } from "hono";
 import { messageOf } from "../../../base/errors.ts";
 import { isTemporary } from "../../../base/retry.ts";
 import type { AttachedPlace, Backend } from "../../backend.ts";
-import { passOn, versionPrefix } from "../../engine_fetch.ts";
+import { askEngine, passOn, versionPrefix } from "../../engine_fetch.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
-import { attachmentsOf, whoseNetwork } from "./attachments.ts";
+import { whoseNetwork } from "./attachments.ts";
+import { attachmentIds } from "../../../model/network.ts";
 
 /** The engine's own networks; the cluster gives out no addresses on them. */
 const ENGINE_NETWORKS: ReadonlySet<string> = new Set(["bridge", "host", "none"]);
@@ -52,8 +53,11 @@ async function find(
   engine: EngineFetch,
   reference: string,
 ): Promise<Container | undefined> {
-  const path = `${versionPrefix(context)}/containers/${encodeURIComponent(reference)}/json`;
-  const response = await engine(path, { method: "GET" });
+  const response = await askEngine(
+    context,
+    engine,
+    `/containers/${encodeURIComponent(reference)}/json`,
+  );
   const text = await response.text();
   // On an error, the start request is still forwarded, and the engine reports the error itself.
   if (!response.ok || text === "") return undefined;
@@ -69,7 +73,7 @@ async function needsAddresses(
   const { Running, Status } = container.State;
   if (Running) return false;
   if (Status === "created" && Date.now() - Date.parse(container.Created) < FRESH_MS) return false;
-  if (attachmentsOf(container).length > 0) return true;
+  if (attachmentIds(container.Config?.Labels).length > 0) return true;
   for (const name of Object.keys(container.NetworkSettings?.Networks ?? {})) {
     if (ENGINE_NETWORKS.has(name)) continue;
     if (await whoseNetwork(context, engine, name) !== "the engine's") return true;
@@ -88,7 +92,7 @@ async function prepare(
   engine: EngineFetch,
   container: Container,
 ): Promise<void> {
-  const request = { containerId: container.Id, taskIds: attachmentsOf(container) };
+  const request = { containerId: container.Id, taskIds: attachmentIds(container.Config?.Labels) };
   let places;
   try {
     places = await backend.attachments.started(request, context.req.raw.signal);

@@ -11,7 +11,7 @@ import type { Infer } from "../../../model/json.ts";
 import type { Network, NetworkSpec } from "../../../model/network.ts";
 import { IPAMConfig, NETWORK_LABEL } from "../../../model/network.ts";
 import type { Backend } from "../../backend.ts";
-import { passOn, versionPrefix } from "../../engine_fetch.ts";
+import { askEngine, passOn } from "../../engine_fetch.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
 import { networkDetails, networkResource } from "../../projection/network.ts";
 import { NETWORK_FILTERS, passesFilters } from "./filters.ts";
@@ -186,21 +186,18 @@ async function localPart(
   engine: EngineFetch,
   id: string,
 ): Promise<ShownNetwork | undefined> {
-  const version = versionPrefix(context);
   const filters = encodeURIComponent(JSON.stringify({ label: [`${NETWORK_LABEL}=${id}`] }));
-  const listed = await engine(`${version}/networks?filters=${filters}`, { method: "GET" });
+  const listed = await askEngine(context, engine, `/networks?filters=${filters}`);
   const [first] = listed.ok ? await listed.json() as ShownNetwork[] : [];
   if (!first) return undefined;
-  const full = await engine(`${version}/networks/${first.Id}`, { method: "GET" });
+  const full = await askEngine(context, engine, `/networks/${first.Id}`);
   return full.ok ? await full.json() as ShownNetwork : undefined;
 }
 
 /** True if the engine has a network with this name that does not back a cluster network. */
 async function isEngines(context: Context, engine: EngineFetch, name: string): Promise<boolean> {
   if (name === "") return false;
-  const version = versionPrefix(context);
-  const path = `${version}/networks/${encodeURIComponent(name)}`;
-  const response = await engine(path, { method: "GET" });
+  const response = await askEngine(context, engine, `/networks/${encodeURIComponent(name)}`);
   const { Name, Labels } = await response.json() as Partial<ShownNetwork>;
   return response.ok && Name === name && Labels?.[NETWORK_LABEL] === undefined;
 }
@@ -211,9 +208,7 @@ async function isLeftover(
   engine: EngineFetch,
   reference: string,
 ): Promise<boolean> {
-  const version = versionPrefix(context);
-  const path = `${version}/networks/${encodeURIComponent(reference)}`;
-  const response = await engine(path, { method: "GET" });
+  const response = await askEngine(context, engine, `/networks/${encodeURIComponent(reference)}`);
   const { Labels } = await response.json() as Partial<ShownNetwork>;
   return response.ok && Labels?.[NETWORK_LABEL] !== undefined;
 }

@@ -1,7 +1,7 @@
 import type { Context } from "hono";
 import { OPTION } from "../../../model/network.ts";
 import type { Network } from "../../../model/network.ts";
-import { versionPrefix } from "../../engine_fetch.ts";
+import { askEngine } from "../../engine_fetch.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
 import { networkResource } from "../../projection/network.ts";
 import { passesFilters } from "./filters.ts";
@@ -48,17 +48,14 @@ export class WorkerNetworks {
     const part = parts.find((one) => idOf(one) === reference || one.Name === reference) ??
       parts.find((one) => idOf(one).startsWith(reference));
     if (!part) return undefined;
-    const full = await this.#engine(`${versionPrefix(context)}/networks/${part.Id}`, {
-      method: "GET",
-    });
+    const full = await askEngine(context, this.#engine, `/networks/${part.Id}`);
     const { Containers } = full.ok ? await full.json() as ShownNetwork : part;
     return { ...networkResource(this.#network(part)), Containers: Containers ?? {} };
   }
 
   async #parts(context: Context): Promise<ShownNetwork[]> {
     const filters = encodeURIComponent(JSON.stringify({ label: [this.#label] }));
-    const target = `${versionPrefix(context)}/networks?filters=${filters}`;
-    const response = await this.#engine(target, { method: "GET" });
+    const response = await askEngine(context, this.#engine, `/networks?filters=${filters}`);
     if (response.ok) {
       return (await response.json() as ShownNetwork[]).filter(({ Labels }) =>
         Labels?.[this.#label]

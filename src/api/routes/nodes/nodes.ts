@@ -8,7 +8,7 @@ import type { Node, NodeSpec } from "../../../model/node.ts";
 import type { View } from "../../../model/view.ts";
 import type { Backend, ManagerState } from "../../backend.ts";
 import { nodeJson } from "../../projection/node.ts";
-import { lookUp } from "../lookup.ts";
+import { lookUp, objectOf } from "../lookup.ts";
 import { bodyOf, filtersOf, labelMatches, looseBoolean, passes, versionOf } from "../query.ts";
 
 /**
@@ -79,15 +79,9 @@ export function nodeRoutes(app: Hono, backend: Backend): void {
     const managers = await backend.managersHeard(c.req.raw.signal);
     return await readNodes(c, backend, managers, (view) => {
       const filters = filtersOf(c, ["id", "name", "label", "node.label", "role", "membership"]);
-      for (
-        const [key, allowed] of [["role", ["worker", "manager"]], ["membership", [
-          "accepted",
-          "pending",
-        ]]] as const
-      ) {
-        const wrong = (filters.get(key) ?? []).find((value) =>
-          !(allowed as readonly string[]).includes(value)
-        );
+      const words = { role: ["worker", "manager"], membership: ["accepted", "pending"] };
+      for (const [key, allowed] of Object.entries(words)) {
+        const wrong = filters.get(key)?.find((value) => !allowed.includes(value));
         if (wrong !== undefined) {
           throw new FleetError("internal", `invalid ${key} filter: '${wrong}'`);
         }
@@ -115,7 +109,7 @@ export function nodeRoutes(app: Hono, backend: Backend): void {
   app.post("/nodes/:id/update", async (c) => {
     const version = versionOf(c, "node");
     const body = await bodyOf(c, NodeBody, "node spec");
-    const { value: node } = await backend.read((view) => lookUp(view, "node", c.req.param("id")));
+    const node = await objectOf(c, backend, "node");
     // A newer version can have another role or availability. The leader refuses an older version.
     const spec = wholeSpec(body, version <= node.Version.Index ? node.Spec : undefined);
     await backend.call("node.update", { id: node.ID, version, spec }, c.req.raw.signal);
@@ -123,7 +117,7 @@ export function nodeRoutes(app: Hono, backend: Backend): void {
   });
 
   app.delete("/nodes/:id", async (c) => {
-    const { value: node } = await backend.read((view) => lookUp(view, "node", c.req.param("id")));
+    const node = await objectOf(c, backend, "node");
     await backend.call(
       "node.remove",
       { id: node.ID, force: looseBoolean(c, "force") },

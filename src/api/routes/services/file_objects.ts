@@ -7,11 +7,12 @@ import { SecretSpec } from "../../../model/secret.ts";
 import { isKeptConfig } from "../../../model/stack_version.ts";
 import type { Objects } from "../../../model/objects.ts";
 import type { Backend } from "../../backend.ts";
-import { lookUp } from "../lookup.ts";
+import { lookUp, objectOf } from "../lookup.ts";
 import { bodyOf, filtersOf, labelMatches, passes, versionOf } from "../query.ts";
 import { read } from "../read.ts";
 import { route } from "../route.ts";
 import type { Route } from "../route.ts";
+import { metaOf } from "../../../model/meta.ts";
 
 type Kind = "secret" | "config";
 const SCHEMA = { secret: SecretSpec, config: ConfigSpec } as const;
@@ -20,10 +21,7 @@ const SCHEMA = { secret: SecretSpec, config: ConfigSpec } as const;
 function shown(kind: Kind, object: Objects[Kind]): Record<string, unknown> {
   const { Data, ...spec } = object.Spec;
   return {
-    ID: object.ID,
-    Version: object.Version,
-    CreatedAt: object.CreatedAt,
-    UpdatedAt: object.UpdatedAt,
+    ...metaOf(object),
     Spec: {
       ...spec,
       Labels: spec.Labels ?? {},
@@ -80,12 +78,12 @@ export function fileObjectRoutes(app: Hono, backend: Backend, kind: Kind): void 
   app.post(`${base}/:id/update`, async (c) => {
     const version = versionOf(c, kind);
     const spec = withPlainData(await bodyOf(c, SCHEMA[kind], `${kind} spec`));
-    const { value: object } = await backend.read((view) => lookUp(view, kind, c.req.param("id")));
+    const object = await objectOf(c, backend, kind);
     await backend.call(`${kind}.update`, { id: object.ID, version, spec }, c.req.raw.signal);
     return c.body(null, 200);
   });
   app.delete(`${base}/:id`, async (c) => {
-    const { value: object } = await backend.read((view) => lookUp(view, kind, c.req.param("id")));
+    const object = await objectOf(c, backend, kind);
     await backend.call(`${kind}.remove`, { id: object.ID }, c.req.raw.signal);
     return c.body(null, 204);
   });
@@ -100,7 +98,7 @@ export const fileDataRoutes = (kind: Kind): readonly Route[] => [
     body: [RotateBody, `${kind} version`],
     async serve(c, { backend, query, body }) {
       const { Data, Labels, Except = [] } = body;
-      const { value: object } = await backend.read((view) => lookUp(view, kind, c.req.param("id")));
+      const object = await objectOf(c, backend, kind);
       const { id, services } = await backend.call(`${kind}.rotate`, {
         id: object.ID,
         version: query.version,

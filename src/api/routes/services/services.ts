@@ -15,7 +15,7 @@ import { taskJson } from "../../projection/task.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
 import { lookupLogins } from "./lookup_logins.ts";
 import { pinImage } from "./image_digest.ts";
-import { lookUp } from "../lookup.ts";
+import { lookUp, objectOf } from "../lookup.ts";
 import {
   bodyOf,
   filtersOf,
@@ -110,9 +110,7 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
         `unknown order "${c.req.query("order")}"; use ${UPDATE_ORDERS.join(" or ")}`,
       );
     }
-    const { value: service } = await backend.read((view) =>
-      lookUp(view, "service", c.req.param("id"))
-    );
+    const service = await objectOf(c, backend, "service");
     const stored = from === "spec" ? service.Spec : service.PreviousSpec;
     const { spec, warnings } = rollback === "previous"
       ? { spec: given, warnings: [] }
@@ -148,9 +146,7 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
   });
 
   app.delete("/services/:id", async (c) => {
-    const { value: service } = await backend.read((view) =>
-      lookUp(view, "service", c.req.param("id"))
-    );
+    const service = await objectOf(c, backend, "service");
     await backend.call("service.remove", { id: service.ID }, c.req.raw.signal);
     return c.body(null, 200);
   });
