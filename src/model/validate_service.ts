@@ -84,12 +84,8 @@ function validateTaskTemplate(task: TaskSpec): void {
   validateSettings(task);
   const restart = task.RestartPolicy;
   if (restart) {
-    if ((restart.Delay ?? 0) < 0) {
-      badField("TaskTemplate.RestartPolicy.Delay", "cannot be negative");
-    }
-    if ((restart.Window ?? 0) < 0) {
-      badField("TaskTemplate.RestartPolicy.Window", "cannot be negative");
-    }
+    checkNotNegative("TaskTemplate.RestartPolicy.Delay", restart.Delay);
+    checkNotNegative("TaskTemplate.RestartPolicy.Window", restart.Window);
     if (restart.Condition && !["none", "on-failure", "any"].includes(restart.Condition)) {
       badField(
         "TaskTemplate.RestartPolicy.Condition",
@@ -104,9 +100,7 @@ function validateContainer(container: ContainerSpec): void {
   if (!isImageReference(container.Image)) {
     badField("ContainerSpec", `"${container.Image}" is not a valid repository/tag`);
   }
-  if ((container.StopGracePeriod ?? 0) < 0) {
-    badField("ContainerSpec.StopGracePeriod", "cannot be negative");
-  }
+  checkNotNegative("ContainerSpec.StopGracePeriod", container.StopGracePeriod);
   if (container.Privileges?.CredentialSpec) {
     badField(
       "ContainerSpec.Privileges.CredentialSpec",
@@ -132,58 +126,39 @@ function validateMounts(mounts: readonly Mount[]): void {
   for (const mount of mounts) {
     const type = mount.Type ?? "bind";
     if (type === "npipe" || type === "cluster") {
-      badField(
-        "ContainerSpec.Mounts",
-        `mount type "${type}" is not supported on Linux; use ${MOUNT_TYPES.join(", ")}`,
-      );
+      badMount(`mount type "${type}" is not supported on Linux; use ${MOUNT_TYPES.join(", ")}`);
     }
     if (!MOUNT_TYPES.includes(type)) {
-      badField(
-        "ContainerSpec.Mounts",
-        `unknown mount type "${type}"; use ${MOUNT_TYPES.join(", ")}`,
-      );
+      badMount(`unknown mount type "${type}"; use ${MOUNT_TYPES.join(", ")}`);
     }
-    if (!mount.Target) badField("ContainerSpec.Mounts", "a mount needs a Target");
+    if (!mount.Target) badMount("a mount needs a Target");
     if (type === "bind" && !mount.Source) {
-      badField("ContainerSpec.Mounts", `the bind mount at ${mount.Target} needs a Source`);
+      badMount(`the bind mount at ${mount.Target} needs a Source`);
     }
     if (type === "bind" && !mount.Source?.startsWith("/") && !mount.Source?.startsWith("{{")) {
-      badField(
-        "ContainerSpec.Mounts",
-        `invalid bind mount source, must be an absolute path: ${mount.Source}`,
-      );
+      badMount(`invalid bind mount source, must be an absolute path: ${mount.Source}`);
     }
     const propagation = mount.BindOptions?.Propagation;
     if (propagation && !PROPAGATIONS.includes(propagation)) {
-      badField(
-        "ContainerSpec.Mounts",
-        `invalid MountPropagation: "${propagation}"; use ${PROPAGATIONS.join(", ")}`,
-      );
+      badMount(`invalid MountPropagation: "${propagation}"; use ${PROPAGATIONS.join(", ")}`);
     }
     if (type === "tmpfs" && mount.Source) {
-      badField("ContainerSpec.Mounts", `the tmpfs mount at ${mount.Target} cannot have a Source`);
+      badMount(`the tmpfs mount at ${mount.Target} cannot have a Source`);
     }
     // Docker's managers accept a volume mount with a relative target, although engines refuse it
     // later. fleet accepts such a mount too.
     if (!isContainerPath(type === "volume" ? `/${mount.Target}` : mount.Target)) {
-      badField(
-        "ContainerSpec.Mounts",
-        `invalid mount target, must be an absolute path: ${JSON.stringify(mount.Target)}`,
-      );
+      badMount(`invalid mount target, must be an absolute path: ${JSON.stringify(mount.Target)}`);
     }
     if (
       mount.Source &&
       (type === "volume" ? !isVolumeName(mount.Source) : hasControlCharacters(mount.Source))
     ) {
-      badField("ContainerSpec.Mounts", `invalid ${type} source ${JSON.stringify(mount.Source)}`);
+      badMount(`invalid ${type} source ${JSON.stringify(mount.Source)}`);
     }
     const target = cleanPath(mount.Target);
-    if (target === "/") {
-      badField("ContainerSpec.Mounts", "a mount cannot replace the container's /");
-    }
-    if (targets.has(target)) {
-      badField("ContainerSpec.Mounts", `duplicate mount point: ${mount.Target}`);
-    }
+    if (target === "/") badMount("a mount cannot replace the container's /");
+    if (targets.has(target)) badMount(`duplicate mount point: ${mount.Target}`);
     targets.add(target);
   }
 }
@@ -196,9 +171,7 @@ function validateHealth(health: HealthConfig | undefined): void {
       badField(`ContainerSpec.Healthcheck.${field}`, "must be 0 or at least 1ms");
     }
   }
-  if ((health.Retries ?? 0) < 0) {
-    badField("ContainerSpec.Healthcheck.Retries", "cannot be negative");
-  }
+  checkNotNegative("ContainerSpec.Healthcheck.Retries", health.Retries);
 }
 
 function validateFiles<R extends { readonly File?: { readonly Name?: string } }>(
@@ -256,8 +229,8 @@ function validateResources(task: TaskSpec): void {
 
 function validateUpdate(field: string, config: UpdateConfig | undefined): void {
   if (!config) return;
-  if ((config.Delay ?? 0) < 0) badField(`${field}.Delay`, "cannot be negative");
-  if ((config.Monitor ?? 0) < 0) badField(`${field}.Monitor`, "cannot be negative");
+  checkNotNegative(`${field}.Delay`, config.Delay);
+  checkNotNegative(`${field}.Monitor`, config.Monitor);
   const ratio = config.MaxFailureRatio ?? 0;
   if (ratio < 0 || ratio > 1) {
     badField(`${field}.MaxFailureRatio`, `must be between 0 and 1, not ${ratio}`);
@@ -303,24 +276,27 @@ function validateEndpoint(spec: ServiceSpec): void {
 function validatePort(port: PortConfig): void {
   const protocol = port.Protocol ?? "tcp";
   if (!["tcp", "udp", "sctp"].includes(protocol)) {
-    badField("EndpointSpec.Ports", `invalid protocol "${protocol}"; use tcp, udp or sctp`);
+    badPort(`invalid protocol "${protocol}"; use tcp, udp or sctp`);
   }
   if (!["ingress", "host"].includes(port.PublishMode ?? "ingress")) {
-    badField(
-      "EndpointSpec.Ports",
-      `invalid publish mode "${port.PublishMode}"; use ingress or host`,
-    );
+    badPort(`invalid publish mode "${port.PublishMode}"; use ingress or host`);
   }
   if (!port.TargetPort || port.TargetPort > 65535) {
-    badField(
-      "EndpointSpec.Ports",
-      `the target port must be between 1 and 65535, not ${port.TargetPort ?? 0}`,
-    );
+    badPort(`the target port must be between 1 and 65535, not ${port.TargetPort ?? 0}`);
   }
   if ((port.PublishedPort ?? 0) > 65535) {
-    badField(
-      "EndpointSpec.Ports",
-      `the published port must be at most 65535, not ${port.PublishedPort}`,
-    );
+    badPort(`the published port must be at most 65535, not ${port.PublishedPort}`);
   }
+}
+
+function badMount(problem: string): never {
+  badField("ContainerSpec.Mounts", problem);
+}
+
+function badPort(problem: string): never {
+  badField("EndpointSpec.Ports", problem);
+}
+
+function checkNotNegative(field: string, value = 0): void {
+  if (value < 0) badField(field, "cannot be negative");
 }
