@@ -91,3 +91,13 @@ export function messageOf(error: unknown): string {
 export function bad(message: string): never {
   throw new FleetError("invalid", message);
 }
+
+/** The result of `read`, or undefined if it throws a FleetError. Other errors pass. */
+export function unlessRefused<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof FleetError) return undefined;
+    throw error;
+  }
+}

@@ -1,5 +1,5 @@
 import { formatDuration, NS_PER_MS, parseDuration } from "../base/duration.ts";
-import { bad, FleetError } from "../base/errors.ts";
+import { bad, unlessRefused } from "../base/errors.ts";
 import { modeOf, replicasOf } from "./service.ts";
 import type { ServiceSpec } from "./service_spec.ts";
 import { MAX_REPLICAS } from "./validate_service.ts";
@@ -76,12 +76,7 @@ export function scalingOf(spec: ServiceSpec): Scaling | undefined {
  * this for services that are already stored.
  */
 export function workingScaling(spec: ServiceSpec): Scaling | undefined {
-  try {
-    return scalingOf(spec);
-  } catch (error) {
-    if (error instanceof FleetError) return undefined;
-    throw error;
-  }
+  return unlessRefused(() => scalingOf(spec));
 }
 
 /**

@@ -1,5 +1,5 @@
 import { NS_PER_MS, parseDuration } from "../base/duration.ts";
-import { bad, FleetError } from "../base/errors.ts";
+import { bad, unlessRefused } from "../base/errors.ts";
 import { cronRule } from "./cron_rule.ts";
 import type { CronRule } from "./cron_rule.ts";
 import { CRONJOB, isCronjob, isTrue, SCHEDULE_LABEL } from "./schedule_labels.ts";
@@ -86,12 +86,7 @@ export function scheduleOf(spec: ServiceSpec): Schedule | undefined {
  * Use this for services that are already stored.
  */
 export function workingSchedule(spec: ServiceSpec): Schedule | undefined {
-  try {
-    return scheduleOf(spec);
-  } catch (error) {
-    if (error instanceof FleetError) return undefined;
-    throw error;
-  }
+  return unlessRefused(() => scheduleOf(spec));
 }
 
 /** Whether a service runs the program swarm-cronjob, judging by the service's image name. */

@@ -1,4 +1,4 @@
-import { bad, FleetError } from "../base/errors.ts";
+import { bad, unlessRefused } from "../base/errors.ts";
 import { checkServiceDomains, DEFAULT_PORT, domainName, parseDomain } from "./domain.ts";
 import type { Domain, Domains } from "./domain.ts";
 import type { Service } from "./service.ts";
@@ -54,12 +54,7 @@ export function domainsIn(
  * version accepted more, and such a service must still be repaired or rolled back.
  */
 export function domainsIfValid(read: () => Domains): readonly Domain[] {
-  try {
-    return read().domains;
-  } catch (error) {
-    if (error instanceof FleetError) return [];
-    throw error;
-  }
+  return unlessRefused(() => read().domains) ?? [];
 }
 
 /**

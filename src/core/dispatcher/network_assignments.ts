@@ -1,4 +1,4 @@
-import { FleetError } from "../../base/errors.ts";
+import { unlessRefused } from "../../base/errors.ts";
 import { CLUSTER_DEFAULTS, primaryKey } from "../../model/cluster.ts";
 import type { StoredNetworkKey } from "../../model/cluster.ts";
 import {
@@ -295,16 +295,13 @@ function hostnameOf(view: View, task: Task): string | undefined {
   const hostname = task.Spec.ContainerSpec?.Hostname;
   if (!hostname) return undefined;
   const { ID: id = "", Description } = view.get("node", task.NodeID ?? "") ?? {};
-  try {
-    return expandHostname(hostname, task, {
+  // The template is invalid, so the task's node could not create the container either.
+  return unlessRefused(() =>
+    expandHostname(hostname, task, {
       id,
       hostname: Description?.Hostname ?? "",
       architecture: Description?.Platform?.Architecture ?? "",
       os: Description?.Platform?.OS ?? "",
-    });
-  } catch (error) {
-    // The template is invalid, so the task's node could not create the container either.
-    if (error instanceof FleetError) return undefined;
-    throw error;
-  }
+    })
+  );
 }

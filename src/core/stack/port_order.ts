@@ -1,4 +1,4 @@
-import { FleetError } from "../../base/errors.ts";
+import { unlessRefused } from "../../base/errors.ts";
 import { domainName } from "../../model/domain.ts";
 import { domainsIn, WEB_PORTS } from "../../model/service_domains.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
@@ -54,10 +54,7 @@ function portsOf(spec: ServiceSpec | undefined): string[] {
 
 /** The service's domains. Empty if its labels are invalid; the managers will reject the service. */
 function domainsOf(spec: ServiceSpec | undefined): string[] {
-  try {
-    return spec ? domainsIn(spec, { traefik: true }).domains.map(domainName) : [];
-  } catch (error) {
-    if (error instanceof FleetError) return [];
-    throw error;
-  }
+  return unlessRefused(() =>
+    spec ? domainsIn(spec, { traefik: true }).domains.map(domainName) : []
+  ) ?? [];
 }
