@@ -2,6 +2,7 @@ import { FleetError } from "../base/errors.ts";
 import { followsCompose } from "./compose_labels.ts";
 import type { ServiceSpec } from "./service_spec.ts";
 import { ownLabel } from "./own_labels.ts";
+import { ingressPorts } from "./service.ts";
 
 /**
  * Service label that decides which source address tasks see when clients use a published port. If
@@ -66,7 +67,7 @@ export function checkSource(where: string, word: string): void {
 
 /** Checks the source labels of a spec. @throws FleetError invalid */
 export function checkSources(spec: ServiceSpec): void {
-  const { Labels = {}, TaskTemplate, Networks = [], EndpointSpec } = spec;
+  const { Labels = {}, TaskTemplate, Networks = [] } = spec;
   const others = [...TaskTemplate?.Networks ?? [], ...Networks];
   for (const [label, word] of Object.entries(Labels)) {
     if (!`${label.replace(/^io\./, "")}.`.startsWith(`${SOURCE_LABEL}.`)) continue;
@@ -80,12 +81,8 @@ export function checkSources(spec: ServiceSpec): void {
       );
     }
   }
-  for (
-    const { Protocol = "tcp", PublishedPort = 0, TargetPort, PublishMode = "ingress" }
-      of EndpointSpec
-        ?.Ports ?? []
-  ) {
-    if (Protocol === "tcp" || PublishMode !== "ingress") continue;
+  for (const { Protocol = "tcp", PublishedPort = 0, TargetPort } of ingressPorts(spec)) {
+    if (Protocol === "tcp") continue;
     if (sourceOf(spec, PublishedPort) !== "proxy") continue;
     throw new FleetError(
       "invalid",

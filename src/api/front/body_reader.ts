@@ -1,7 +1,7 @@
 import { concatBytes } from "../../base/concat_bytes.ts";
 import { FleetError } from "../../base/errors.ts";
 import type { Duplex } from "../../base/duplex.ts";
-import { header } from "./request_head.ts";
+import { badRequest, header } from "./request_head.ts";
 import type { RequestHead } from "./request_head.ts";
 
 const MAX_CHUNK_LINE = 1_024;
@@ -63,7 +63,7 @@ export class BodyReader {
     for (;;) {
       const line = await this.#line();
       const size = /^([0-9a-fA-F]{1,8})(?:;.*)?$/.exec(line)?.[1];
-      if (size === undefined) throw new FleetError("invalid", "bad HTTP request: malformed chunk");
+      if (size === undefined) badRequest("malformed chunk");
       const length = parseInt(size, 16);
       if (total + length > this.#maxBytes) this.#tooLarge();
       if (length === 0) break;
@@ -76,15 +76,11 @@ export class BodyReader {
       }
       await this.#takeInto(out.subarray(total, total + length));
       total += length;
-      if (await this.#line() !== "") {
-        throw new FleetError("invalid", "bad HTTP request: malformed chunk");
-      }
+      if (await this.#line() !== "") badRequest("malformed chunk");
     }
     // Trailers are ignored.
     for (let trailers = 0; await this.#line() !== ""; trailers++) {
-      if (trailers >= MAX_TRAILERS) {
-        throw new FleetError("invalid", "bad HTTP request: too many trailers");
-      }
+      if (trailers >= MAX_TRAILERS) badRequest("too many trailers");
     }
     return out.subarray(0, total);
   }
@@ -95,14 +91,10 @@ export class BodyReader {
       if (end >= 0 && end <= MAX_CHUNK_LINE) {
         const line = latin1.decode(this.#buffer.subarray(0, end));
         this.#buffer = this.#buffer.subarray(end + 1);
-        if (!line.endsWith("\r")) {
-          throw new FleetError("invalid", "bad HTTP request: malformed chunk");
-        }
+        if (!line.endsWith("\r")) badRequest("malformed chunk");
         return line.slice(0, -1);
       }
-      if (this.#buffer.length > MAX_CHUNK_LINE) {
-        throw new FleetError("invalid", "bad HTTP request: malformed chunk");
-      }
+      if (this.#buffer.length > MAX_CHUNK_LINE) badRequest("malformed chunk");
       await this.#fill();
     }
   }
@@ -123,7 +115,7 @@ export class BodyReader {
     this.#buffer = this.#buffer.subarray(done);
     while (done < out.length) {
       const n = await this.#from.read(out.subarray(done, Math.min(done + READ_BYTES, out.length)));
-      if (n === null) throw new FleetError("invalid", "bad HTTP request: the body was cut off");
+      if (n === null) badRequest("the body was cut off");
       done += n;
     }
   }
@@ -131,7 +123,7 @@ export class BodyReader {
   async #fill(): Promise<void> {
     const chunk = new Uint8Array(MAX_CHUNK_LINE);
     const n = await this.#from.read(chunk);
-    if (n === null) throw new FleetError("invalid", "bad HTTP request: the body was cut off");
+    if (n === null) badRequest("the body was cut off");
     this.#buffer = concatBytes([this.#buffer, chunk.subarray(0, n)]);
   }
 

@@ -45,31 +45,33 @@ export function headEnd(bytes: Uint8Array, seen = 0): number {
  * @throws FleetError invalid
  */
 export function parseHead(bytes: Uint8Array): RequestHead {
-  if (bytes.length > MAX_HEAD_BYTES) bad("the head is too long");
+  if (bytes.length > MAX_HEAD_BYTES) badRequest("the head is too long");
   const text = oneCharPerByte(bytes);
   const start = REQUEST_LINE.exec(text);
-  if (!start) bad("malformed request line");
+  if (!start) badRequest("malformed request line");
   const headers: (readonly [string, string])[] = [];
   let hasLength = false;
   let isChunked = false;
   for (let at = start[0].length; at < text.length - 2; at = HEADER_LINE.lastIndex) {
-    if (headers.length === MAX_HEADERS) bad("too many headers");
+    if (headers.length === MAX_HEADERS) badRequest("too many headers");
     HEADER_LINE.lastIndex = at;
-    if (!HEADER_LINE.test(text)) bad("malformed header");
+    if (!HEADER_LINE.test(text)) badRequest("malformed header");
     const colon = text.indexOf(":", at);
     const name = text.slice(at, colon).toLowerCase();
     const value = withoutBlanks(text, colon + 1, HEADER_LINE.lastIndex - 2);
     headers.push([name, value]);
     if (name === "content-length") {
-      if (hasLength || !/^\d{1,15}$/.test(value)) bad("malformed Content-Length");
+      if (hasLength || !/^\d{1,15}$/.test(value)) badRequest("malformed Content-Length");
       hasLength = true;
     } else if (name === "transfer-encoding") {
-      if (isChunked || value.toLowerCase() !== "chunked") bad("unsupported Transfer-Encoding");
+      if (isChunked || value.toLowerCase() !== "chunked") {
+        badRequest("unsupported Transfer-Encoding");
+      }
       isChunked = true;
     }
   }
-  if (isChunked && start[3] === "1.0") bad("Transfer-Encoding in HTTP/1.0");
-  if (hasLength && isChunked) bad("both Content-Length and Transfer-Encoding");
+  if (isChunked && start[3] === "1.0") badRequest("Transfer-Encoding in HTTP/1.0");
+  if (hasLength && isChunked) badRequest("both Content-Length and Transfer-Encoding");
   return {
     method: start[1]!,
     target: checkedTarget(originForm(start[2]!)),
@@ -120,21 +122,23 @@ function originForm(target: string): string {
  * @throws FleetError invalid
  */
 function checkedTarget(target: string): string {
-  if (!target.startsWith("/") && target !== "*") bad("malformed target");
-  if (hidesClusterPath(target)) bad("malformed API version: write it like /v1.41");
+  if (!target.startsWith("/") && target !== "*") badRequest("malformed target");
+  if (hidesClusterPath(target)) badRequest("malformed API version: write it like /v1.41");
   if (!target.includes("%")) return target;
   const path = pathOf(target);
   const [, first = "", second = ""] = path.split("/");
-  if (first.includes("%") || (/^v[\d.]/.test(first) && second.includes("%"))) bad("malformed path");
+  if (first.includes("%") || (/^v[\d.]/.test(first) && second.includes("%"))) {
+    badRequest("malformed path");
+  }
   try {
     decodeURIComponent(path);
   } catch {
-    bad("malformed percent sign in the path");
+    badRequest("malformed percent sign in the path");
   }
   return target;
 }
 
-function bad(what: string): never {
+export function badRequest(what: string): never {
   throw new FleetError("invalid", `bad HTTP request: ${what}`);
 }
 

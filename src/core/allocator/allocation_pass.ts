@@ -11,13 +11,13 @@ import {
 } from "../../model/relations.ts";
 import { ingressPorts } from "../../model/service.ts";
 import type { Service } from "../../model/service.ts";
-import { assertTransition } from "../../model/task_transitions.ts";
+import { assertTransition, isOnNode } from "../../model/task_transitions.ts";
 import type { NetworkAttachment, Task } from "../../model/task.ts";
 import type { Change, View } from "../../model/view.ts";
 import { WARN_AT } from "./address_pool.ts";
 import type { AddressPool } from "./address_pool.ts";
 import { gatewayOwner, sortedById, taskOwner, TASKS, vipOwner } from "./claims.ts";
-import { occupiesNode, Room } from "./room.ts";
+import { Room } from "./room.ts";
 import type { Gateways } from "./room.ts";
 import { optionsOf } from "../../model/endpoint_options.ts";
 import { isLan } from "../../model/node_networks.ts";
@@ -148,7 +148,7 @@ export class AllocationPass {
    */
   #comesBack(task: Task): boolean {
     const spec = task.Spec.NetworkAttachmentSpec;
-    if (!spec || spec.Idle || !occupiesNode(task)) return false;
+    if (!spec || spec.Idle || !isOnNode(task.Status.State)) return false;
     return (task.NetworksAttachments ?? []).some(({ NetworkID, Addresses }) =>
       !Addresses && this.#pools.has(NetworkID)
     );
@@ -220,7 +220,7 @@ export class AllocationPass {
     const nodes = new Set<string>();
     for (const task of tasksOnNetwork(this.#view, networkId)) {
       if (!task.NodeID) continue;
-      if (occupiesNode(task)) nodes.add(task.NodeID);
+      if (isOnNode(task.Status.State)) nodes.add(task.NodeID);
       else if (followed(task) && pool.used < WARN_AT * pool.capacity) {
         nodes.add(task.NodeID);
         // The successor may be on other networks, so its progress would not make this one due.

@@ -1,13 +1,8 @@
 import type { Node } from "../../model/node.ts";
 import { tasksOnNetwork } from "../../model/relations.ts";
-import { compareStates, isTerminal } from "../../model/task_state.ts";
-import type { Task } from "../../model/task.ts";
+import { compareStates } from "../../model/task_state.ts";
 import type { View } from "../../model/view.ts";
-
-/** Whether a task occupies its node: it was assigned, and is not known to have ended. */
-export function occupiesNode(task: Task): boolean {
-  return compareStates(task.Status.State, "assigned") >= 0 && !isTerminal(task.Status.State);
-}
+import { isOnNode } from "../../model/task_transitions.ts";
 
 /** Whether the scheduler may choose the node, now or once it has reconnected. */
 export function isChoosable({ Spec, Status }: Node): boolean {
@@ -92,7 +87,7 @@ export class Room {
     for (const task of tasksOnNetwork(this.#view, networkId)) {
       const waits = task.Status.State === "pending" &&
         compareStates(task.DesiredState, "shutdown") < 0;
-      if (waits || occupiesNode(task)) this.expect(networkId, task.NodeID);
+      if (waits || isOnNode(task.Status.State)) this.expect(networkId, task.NodeID);
     }
     return made;
   }

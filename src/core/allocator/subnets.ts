@@ -1,4 +1,4 @@
-import { cidrText, contains, ipv4ToInt, overlap, parseCidr } from "../../base/cidr.ts";
+import { cidrText, contains, intToIPv4, ipv4ToInt, overlap, parseCidr } from "../../base/cidr.ts";
 import type { Cidr } from "../../base/cidr.ts";
 import { bad, FleetError } from "../../base/errors.ts";
 import { CLUSTER_DEFAULTS } from "../../model/cluster.ts";
@@ -185,10 +185,7 @@ function withGateway(config: IPAMConfig): IPAMConfig {
   const reserved = new Set(Object.values(config.AuxiliaryAddresses ?? {}).map(ipv4ToInt));
   let gateway = range.first + 1;
   while (reserved.has(gateway)) gateway++;
-  return {
-    ...config,
-    Gateway: cidrText({ first: gateway, last: gateway, length: 32 }).slice(0, -3),
-  };
+  return { ...config, Gateway: intToIPv4(gateway) };
 }
 
 /** The parsed subnet of each stored network, because each new network is compared with them all. */

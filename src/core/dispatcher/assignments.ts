@@ -118,9 +118,8 @@ export function refreshParts(
  * are the node's own reports that the task has made progress.
  */
 export function changesAssignments(before: Task, after: Task): boolean {
-  const isActive = ({ Status: { State } }: Task) =>
-    compareStates(State, "assigned") >= 0 && !isTerminal(State);
-  return !isActive(before) || !isActive(after) || before.NodeID !== after.NodeID ||
+  return !isOnNode(before.Status.State) || !isOnNode(after.Status.State) ||
+    before.NodeID !== after.NodeID ||
     before.DesiredState !== after.DesiredState || before.Spec !== after.Spec ||
     before.NetworksAttachments !== undefined || after.NetworksAttachments !== undefined;
 }

@@ -29,7 +29,7 @@ import {
 } from "../../model/relations.ts";
 import { ingressPorts } from "../../model/service.ts";
 import type { Service } from "../../model/service.ts";
-import { compareStates, isTerminal } from "../../model/task_state.ts";
+import { compareStates } from "../../model/task_state.ts";
 import { containerKey, taskName } from "../../model/task.ts";
 import { expandHostname } from "../../model/task_template.ts";
 import type { Task } from "../../model/task.ts";
@@ -41,6 +41,7 @@ import { linksOf } from "../../model/links.ts";
 import { subnet6Of } from "../../model/ipv6_addresses.ts";
 import { isExternal } from "../../model/node_networks.ts";
 import { replicaName } from "../../model/compose_labels.ts";
+import { isOnNode } from "../../model/task_transitions.ts";
 
 /**
  * The endpoints of each network that a node has needed. Computed once per state of the store and
@@ -71,7 +72,7 @@ export function addNetworks(
 ): void {
   const needed = new Set<string>();
   for (const task of ownTasks) {
-    if (!hasContainer(task)) continue;
+    if (!isOnNode(task.Status.State)) continue;
     for (const { NetworkID } of task.NetworksAttachments ?? []) needed.add(NetworkID);
   }
   // A node stays on a network as long as the allocator reserves an address for the node there.
@@ -150,11 +151,6 @@ function publishedPorts(service: Service): PublishedPort[] {
   });
 }
 
-/** Whether the task was assigned to its node and has not ended. */
-function hasContainer(task: Task): boolean {
-  return compareStates(task.Status.State, "assigned") >= 0 && !isTerminal(task.Status.State);
-}
-
 /** The task's endpoint; undefined if it cannot be reached on any network that the node knows. */
 export function taskEndpoint(
   view: View,
@@ -164,7 +160,7 @@ export function taskEndpoint(
   const standalone = task.Spec.NetworkAttachmentSpec;
   // Skip stopped containers, which need no DNS names or forwarding entries. Their nodes still
   // stay attached to the network.
-  if (!hasContainer(task) || standalone?.Idle) return undefined;
+  if (!isOnNode(task.Status.State) || standalone?.Idle) return undefined;
   // A task on a dead node must not keep its successor's address.
   if (
     hasFixedAddress(task.Spec) && compareStates(task.DesiredState, "shutdown") >= 0 &&

@@ -5,8 +5,8 @@ import { LAN_DRIVERS, optionRefusal } from "../../model/node_networks.ts";
 import { attachmentOptions, BRIDGE_OPTION, isBridge, networkUses } from "./convert_networks.ts";
 import type { StackFile } from "./stack_file.ts";
 
-type Fail = (path: readonly string[], message: string) => never;
-type Note = (path: readonly string[], message: string) => void;
+export type Fail = (path: readonly string[], message: string) => never;
+export type Note = (path: readonly string[], message: string) => void;
 
 /** Bridge options with the only value that a cluster network has, and the advice for others. */
 const BRIDGE_VALUES: ReadonlyMap<string, readonly [RegExp, string]> = new Map([

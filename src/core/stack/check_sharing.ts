@@ -2,16 +2,15 @@ import { ownValue } from "../../base/own_value.ts";
 import { nearest } from "./keys.ts";
 import { discardsPorts, sharesIn } from "./sharing.ts";
 import type { ServiceEntry, StackFile } from "./stack_file.ts";
-
-type Report<T> = (path: readonly string[], message: string) => T;
+import type { Fail, Note } from "./check_networks.ts";
 
 const isGlobal = ({ deploy }: ServiceEntry): boolean => deploy?.mode?.startsWith("global") ?? false;
 
 /** Checks `network_mode`, `pid`, `ipc` and `volumes_from` against the rest of the file. */
 export function checkShares(
   { services }: StackFile,
-  fail: Report<never>,
-  note: Report<void>,
+  fail: Fail,
+  note: Note,
 ): void {
   for (const [service, entry] of Object.entries(services)) {
     const at = (key: string): string[] => ["services", service, key];

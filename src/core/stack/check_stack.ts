@@ -9,15 +9,12 @@ import type { ServiceEntry, StackFile } from "./stack_file.ts";
 import { stackService } from "../../model/compose_labels.ts";
 import { SETTING_PREFIX } from "../../model/container_settings.ts";
 import { FieldError } from "../../model/field_error.ts";
+import type { Fail, Note } from "./check_networks.ts";
 
 /**
  * Throws FleetError invalid with the source location of `path`, or of its nearest ancestor that
  * appears in a file.
  */
-type Fail = (path: readonly string[], message: string) => never;
-
-/** Like {@link Fail}, but only reports the message to the user and does not throw. */
-type Note = (path: readonly string[], message: string) => void;
 
 /**
  * Checks that every network, volume, secret and config that a service names is declared, that

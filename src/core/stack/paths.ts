@@ -1,3 +1,5 @@
+import { cleanPath } from "../../model/task_data.ts";
+
 /** Base folders for relative paths and for `~`. Both are absolute, without a trailing slash. */
 export interface Places {
   readonly folder: string;
@@ -32,10 +34,6 @@ function withSlashes(path: string): string {
 }
 
 function clean(path: string): string {
-  const out: string[] = [];
-  for (const part of withSlashes(path).split("/")) {
-    if (part === "..") out.pop();
-    else if (part !== "" && part !== ".") out.push(part);
-  }
-  return DRIVE.test(`${out[0]}/`) ? out.join("/") : `/${out.join("/")}`;
+  const whole = cleanPath(withSlashes(path));
+  return DRIVE.test(`${whole.slice(1)}/`) ? whole.slice(1) : whole;
 }

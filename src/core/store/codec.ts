@@ -126,11 +126,7 @@ function* linesOf(bytes: Uint8Array): Generator<string> {
 }
 
 function framed(json: string): Uint8Array {
-  const body = encoder.encode(json);
-  const out = new Uint8Array(body.length + 1);
-  out[0] = FORMAT;
-  out.set(body, 1);
-  return out;
+  return concatBytes([Uint8Array.of(FORMAT), encoder.encode(json)]);
 }
 
 function unframed(bytes: Uint8Array, what: string): string {
