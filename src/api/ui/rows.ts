@@ -46,14 +46,6 @@ export interface Rows extends Record<keyof Objects, VersionRow> {
 }
 export type RowTable = keyof Rows;
 /** The kernel's tables in the feed. */
-export const ROW_TABLES: readonly RowTable[] = [
-  "node",
-  "service",
-  "task",
-  "network",
-  "secret",
-  "config",
-];
 
 /** The state of the managers: a one-sentence summary, and the status of each manager. */
 export interface ClusterRow {
@@ -109,6 +101,8 @@ const ROW: { [T in RowTable]?: (object: Objects[T]) => Rows[T] } = {
   secret: fileRow,
   config: fileRow,
 };
+
+export const ROW_TABLES = Object.keys(ROW) as readonly RowTable[];
 
 function nodeRow(node: Node) {
   const { Description: description } = node;

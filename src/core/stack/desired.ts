@@ -89,6 +89,14 @@ function networkRequest(stack: string, key: string, file: StackFile): NetworkReq
   const subnets = entry.ipam?.config?.filter(({ subnet }) =>
     entry.enable_ipv6 || !subnet?.includes(":")
   );
+  const Config = subnets?.map(({ subnet, ip_range, gateway, aux_addresses }) =>
+    dropEmpty<Record<string, unknown>>({
+      Subnet: subnet,
+      IPRange: ip_range,
+      Gateway: gateway,
+      AuxiliaryAddresses: { ...aux_addresses, ...keptAddresses(key, file, subnet) },
+    })
+  );
   return {
     Name: networkName(stack, key, file),
     Driver: isBridge(key, file) ? "overlay" : entry.driver || "overlay",
@@ -98,25 +106,8 @@ function networkRequest(stack: string, key: string, file: StackFile): NetworkReq
     ...(entry.enable_ipv6 ? { EnableIPv6: true } : {}),
     ...(entry.driver_opts ? { Options: entry.driver_opts } : {}),
     Labels: { ...entry.labels, [STACK_LABEL]: stack },
-    ...(entry.ipam
-      ? {
-        IPAM: dropEmpty<NonNullable<NetworkRequest["IPAM"]>>({
-          Driver: entry.ipam.driver,
-          Options: entry.ipam.options,
-          Config: subnets?.map((config) =>
-            dropEmpty<Record<string, unknown>>({
-              Subnet: config.subnet,
-              IPRange: config.ip_range,
-              Gateway: config.gateway,
-              AuxiliaryAddresses: {
-                ...config.aux_addresses,
-                ...keptAddresses(key, file, config.subnet),
-              },
-            })
-          ),
-        }),
-      }
-      : {}),
+    ...(entry.ipam &&
+      { IPAM: dropEmpty({ Driver: entry.ipam.driver, Options: entry.ipam.options, Config }) }),
   };
 }
 

@@ -11,11 +11,7 @@ export interface References {
   readonly configs: readonly string[];
 }
 
-export interface ResolvedReferences {
-  readonly networks: Ids;
-  readonly secrets: Ids;
-  readonly configs: Ids;
-}
+export type ResolvedReferences = Readonly<Record<keyof References, Ids>>;
 
 export function referencesOf({ TaskTemplate: task = {} }: ServiceSpec): References {
   return {

@@ -9,11 +9,7 @@ import type { EngineFetch } from "../../engine_fetch.ts";
 /** Maximum number of cluster networks that a container can be attached to at creation. */
 const MAX_NETWORKS = 32;
 
-interface FoundNetwork {
-  readonly id: string;
-  readonly name: string;
-  readonly internal?: true;
-}
+type FoundNetwork = NonNullable<Awaited<ReturnType<Backend["attachments"]["find"]>>>;
 
 interface FoundPlace extends AttachedPlace {
   readonly internal?: true;
