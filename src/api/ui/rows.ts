@@ -45,7 +45,6 @@ export interface Rows extends Record<keyof Objects, VersionRow> {
   config: FileRow;
 }
 export type RowTable = keyof Rows;
-/** The kernel's tables in the feed. */
 
 /** The state of the managers: a one-sentence summary, and the status of each manager. */
 export interface ClusterRow {
@@ -102,6 +101,7 @@ const ROW: { [T in RowTable]?: (object: Objects[T]) => Rows[T] } = {
   config: fileRow,
 };
 
+/** The kernel's tables in the feed. */
 export const ROW_TABLES = Object.keys(ROW) as readonly RowTable[];
 
 function nodeRow(node: Node) {
@@ -113,7 +113,7 @@ function nodeRow(node: Node) {
     addr: node.Status.Addr ?? "",
     role: node.Role,
     availability: node.Spec.Availability ?? "active",
-    state: node.Status.State,
+    state: node.Status.State as string,
     message: cut(node.Status.Message),
     labels: node.Spec.Labels ?? {},
     /** In billionths of a CPU. */
@@ -133,6 +133,8 @@ function nodeRow(node: Node) {
     created: timeMs(node.CreatedAt),
   };
 }
+
+type BoundPort = PortConfig & { readonly hosts?: readonly string[] | undefined };
 
 function serviceRow(service: Service) {
   const { Spec: spec, UpdateStatus: update } = service;
@@ -165,7 +167,7 @@ function serviceRow(service: Service) {
     /** Those of `ports` that bypass the routing mesh, and answer only where a task runs. */
     ...(hostPorts.length > 0 ? { hostPorts } : {}),
     /** The first of the ports. `hosts` is set if a port answers only at these addresses. */
-    published: ports.slice(0, MAX_PORTS).map((port) => ({
+    published: ports.slice(0, MAX_PORTS).map((port): BoundPort => ({
       ...port,
       hosts: boundTo(port),
     })),
@@ -202,7 +204,7 @@ function taskRow(task: Task) {
     serviceName: task.ServiceAnnotations?.Name ?? task.Name ?? "",
     slot: task.Slot ?? 0,
     node: task.NodeID ?? "",
-    state: status.State,
+    state: status.State as string,
     desired: task.DesiredState,
     /** Why the task failed or is still waiting, worded as in `service ps`. */
     error: cut(status.Err),

@@ -5,7 +5,12 @@ import { LAN_DRIVERS, optionRefusal } from "../../model/node_networks.ts";
 import { attachmentOptions, BRIDGE_OPTION, isBridge, networkUses } from "./convert_networks.ts";
 import type { StackFile } from "./stack_file.ts";
 
+/**
+ * Throws FleetError invalid with the source location of `path`, or of its nearest ancestor that
+ * appears in a file.
+ */
 export type Fail = (path: readonly string[], message: string) => never;
+/** Like {@link Fail}, but only reports the message to the user and does not throw. */
 export type Note = (path: readonly string[], message: string) => void;
 
 /** Bridge options with the only value that a cluster network has, and the advice for others. */

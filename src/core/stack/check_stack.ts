@@ -12,11 +12,6 @@ import { FieldError } from "../../model/field_error.ts";
 import type { Fail, Note } from "./check_networks.ts";
 
 /**
- * Throws FleetError invalid with the source location of `path`, or of its nearest ancestor that
- * appears in a file.
- */
-
-/**
  * Checks that every network, volume, secret and config that a service names is declared, that
  * volumes are mounted at absolute paths, and that `depends_on` has no cycles. A missing service in
  * `depends_on` only causes a note, because another file of the same stack may declare it.
