@@ -5,7 +5,6 @@ import type { NetworkAttachment, Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
 import { networkJson } from "./network.ts";
 import { taskSpecJson } from "./task_spec.ts";
-import { metaOf } from "../../model/meta.ts";
 
 /** The template of the task. Docker only names the runtime when it is not the default. */
 function specJson({ Spec }: Task): Record<string, unknown> {
@@ -29,7 +28,10 @@ export function taskJson(view: View, task: Task): Record<string, unknown> {
   const note = task.Status.Err === undefined ? dataNote(view, task) : undefined;
   const { AppliedAt: _, Fault: __, ContainerStatus: container, ...status } = task.Status;
   return {
-    ...metaOf(task),
+    ID: task.ID,
+    Version: task.Version,
+    CreatedAt: task.CreatedAt,
+    UpdatedAt: task.UpdatedAt,
     ...(task.Name ? { Name: task.Name } : {}),
     Labels: task.Labels ?? {},
     Spec: specJson(task),

@@ -1,7 +1,6 @@
 import type { ContainerSpec, Mount } from "../../model/container_spec.ts";
 import { shownRestart } from "../../model/defaults.ts";
 import type { TaskSpec } from "../../model/service_spec.ts";
-import { filterValues } from "../../base/records.ts";
 
 type Json = Record<string, unknown>;
 
@@ -72,7 +71,9 @@ function mountJson(mount: Mount): Json {
 
 /** Removes the fields that Go's encoder omits: empty strings, lists and maps, zeros and false. */
 export function withoutEmpty(object: object, kept: ReadonlySet<string> = new Set()): Json {
-  return filterValues(object as Json, (value, name) => kept.has(name) || !isEmpty(value));
+  return Object.fromEntries(
+    Object.entries(object).filter(([name, value]) => kept.has(name) || !isEmpty(value)),
+  );
 }
 
 function isEmpty(value: unknown): boolean {
