@@ -15,6 +15,7 @@ const FILE = `services:
     env_file: db.env
     volumes: ["rows:/d/named", "/d/bare", "./files:/d/folder"]
     stop_grace_period: 0s
+    healthcheck: { test: "test ! -e /d/named/hold", interval: 500ms, retries: 1000 }
     command:
       - sh
       - -c
@@ -71,7 +72,11 @@ Deno.test("fleet up takes a project over from Docker Compose and keeps its data"
         assert.equal(await read(`${kind}/starts`), starts, kind);
       }
     };
+    const hold = (verb: "touch" | "rm") =>
+      h1.docker(["run", "--rm", "-v", "mydiary_rows:/d", "busybox:latest", verb, "/d/hold"]);
     const signalled = async (signal: Deno.Signal) => {
+      // The database is not healthy meanwhile, so the command cannot end before the signal.
+      await hold("touch");
       const child = new Deno.Command(BINARY, {
         args: ["up"],
         cwd,
@@ -86,7 +91,9 @@ Deno.test("fleet up takes a project over from Docker Compose and keeps its data"
         60_000,
       );
       child.kill(signal);
-      return new TextDecoder().decode((await output).stderr);
+      const { stderr } = await output;
+      await hold("rm");
+      return new TextDecoder().decode(stderr);
     };
     for (const host of lab.lab.hosts) {
       await host.docker(["create", "--name", "base", "busybox:latest", "true"]);
