@@ -8,7 +8,7 @@ import { TemplateRow } from "../../src/base/template/row.ts";
 export interface ListShape {
   /** Column headers by field. */
   readonly headers: Readonly<Record<string, string>>;
-  /** The fields in the default table, in order; by default all that have a header. */
+  /** The fields that the table shows, in order. If absent, it shows each field of `headers`. */
   readonly columns?: readonly string[];
   /** The field that `--quiet` prints; `ID` by default. */
   readonly id?: string;
