@@ -1,6 +1,6 @@
 /**
  * Reads the sentences of nodes before 0.3.0, which send no typed value, where safety or a true
- * verdict depends on it. No other code may read fleet's own sentences.
+ * verdict depends on it. New code must use typed values instead.
  */
 import type { ProblemScope } from "./network_problem.ts";
 import { removedSentence, SESSION_OF_REMOVED } from "./node_removal.ts";
