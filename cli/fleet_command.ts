@@ -56,6 +56,15 @@ export class FleetCommand<out F = unknown> extends Command {
     return this.addOption(option) as never;
   }
 
+  /** Accepts a released name of the flag that was added last, and leaves it out of the help. */
+  formerly(flags: string): this {
+    const present = this.options.at(-1)!;
+    const option = new Option(flags, present.description).hideHelp();
+    if (present.parseArg) option.argParser(present.parseArg);
+    option.attributeName = () => present.attributeName();
+    return this.addOption(option);
+  }
+
   /** A flag that may be given several times. */
   list<S extends string, T = string>(
     flags: S,

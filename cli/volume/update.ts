@@ -18,15 +18,16 @@ export const verb = defineVerb({
           parseNonNegativeDuration,
         )
         .value(
-          "--take-over <duration>",
-          "Start from the copy when the node has been lost for this long (default 10m, at least 30s; needs 3 nodes); 0 waits for use-copy",
+          "--failover <duration>",
+          "Fail over to the copy when the node has been lost for this long (default 10m, at least 30s; needs 3 nodes); 0 waits for use-copy",
           parseNonNegativeDuration,
-        ),
+        )
+        .formerly("--take-over <duration>"),
     )
       .addHelpText(
         "after",
         "\nContainers are frozen while the last changes are copied, usually for less than a second. So a copy is as\n" +
-          "good as a disk after a power cut, which databases survive. What was written after it is lost when it takes over.",
+          "good as a disk after a power cut, which databases survive. What was written after it is lost in a failover.",
       )
       .examples(
         "fleet volume update --copies 2 --every 5m db_data",
@@ -34,19 +35,19 @@ export const verb = defineVerb({
         "fleet volume update --backup '0 3 * * *' --keep-daily 7 --keep-weekly 5 db_data",
       ),
   run(context, args, flags) {
-    const { copies, every, takeOver } = flags;
+    const { copies, every, failover } = flags;
     const plan = backupPlan(flags);
-    const isAboutCopies = [copies, every, takeOver].some((flag) => flag !== undefined);
+    const isAboutCopies = [copies, every, failover].some((flag) => flag !== undefined);
     if (!isAboutCopies && !plan) {
       throw new FleetError(
         "invalid",
-        "nothing to change: name --copies, --every, --take-over, or a flag for backups",
+        "nothing to change: name --copies, --every, --failover, or a flag for backups",
       );
     }
     const body = {
       ...(copies === undefined ? {} : { Copies: copies }),
       ...(every === undefined ? {} : { EveryMs: every / NS_PER_MS }),
-      ...(takeOver === undefined ? {} : { TakeOverMs: takeOver / NS_PER_MS }),
+      ...(failover === undefined ? {} : { TakeOverMs: failover / NS_PER_MS }),
     };
     return forEachReference(
       context,

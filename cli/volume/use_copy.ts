@@ -24,7 +24,7 @@ export const verb = defineVerb({
       `${before}Start ${name} from its copy, without newer changes?`,
       yes,
     );
-    // Ask again, because the stated time counts from the take-over.
+    // Ask again, because the stated time counts from the failover.
     const after = await warnings();
     const { At } = await client.post<{ At: string }>(`${path}/use-copy`);
     print(`${name}: tasks start from the copy of ${timeText(At)}`);

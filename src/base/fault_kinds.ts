@@ -222,7 +222,7 @@ export const FAULT_KINDS = {
   },
   "take-over-stuck": {
     ...RETRIED,
-    sentence: "as the leader, it cannot let a copy of a volume take over",
+    sentence: "as the leader, it cannot fail over to a copy of a volume",
     wayOut: "check the Docker Engine and the disks of the node with the copy",
   },
   "domains-stuck": {

@@ -1,4 +1,4 @@
-/** Leases make a cut-off node stop its tasks before a copy of their data takes over. */
+/** Leases make a cut-off node stop its tasks before their data fails over to a copy. */
 import { bool, int, list, obj, oneOf, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
 
@@ -16,7 +16,7 @@ export const NodeLease = obj({
   /** Why the node did not get these terms. */
   Problem: opt(str),
   /**
-   * Why no copy takes over from the node while it is down. `agent`: its machine answers, so the
+   * Why there is no failover from the node while it is down. `agent`: its machine answers, so the
    * tasks can run without an agent. `witnesses`: too few witnesses rule out a renewal.
    */
   Doubt: opt(oneOf(["agent", "witnesses"])),

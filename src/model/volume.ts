@@ -50,7 +50,7 @@ export const VolumePlace = obj({
   Revived: opt(bool),
   /** The node's name. Only set after the node was removed from the cluster. */
   NodeName: opt(str),
-  /** Set from the decision for a take-over until the node has put its copy in place. */
+  /** Set from the decision for a failover until the node has put its copy in place. */
   Adopting: opt(bool),
   /**
    * The id of another node, set if a task started here although the data it should have used was on
@@ -60,7 +60,7 @@ export const VolumePlace = obj({
   /**
    * Set if this data is a copy that replaced the data of a lost node. `At` is when the copy was
    * made, and the lost node wrote nothing after `LostAt`. While that is not certain, `MayRunOn` has
-   * the lost node's id, and `LostAt` is when the copy took over.
+   * the lost node's id, and `LostAt` is the time of the failover.
    */
   FromCopy: opt(obj({ At: str, LostAt: opt(str), MayRunOn: opt(str) })),
   /**
@@ -126,8 +126,8 @@ export const CopyPlan = obj({
   Count: int,
   EveryMs: int,
   /**
-   * How long the node with the data must be down before a copy takes over; 0 means that the copy
-   * takes over only if a user asks for it. If the node was removed, a copy takes over at once.
+   * How long the node with the data must be down before a failover; 0 means only if a user asks
+   * for it. If the node was removed, the data fails over at once.
    */
   TakeOverMs: int,
 });
@@ -180,7 +180,7 @@ export const SHARED_DATA_LABEL = "io.fleet.volumes.shared";
 
 /**
  * The `Level` of a node that knows folders, handles all of a task's data at one moment, and stops
- * tasks before their copy takes over. Nodes without a level handle single volumes only.
+ * tasks before a failover. Nodes without a level handle single volumes only.
  */
 export const DATA_LEVEL = 2;
 

@@ -50,12 +50,12 @@ Deno.test("a cluster that has only lost its manager keeps its task", async () =>
 
 Deno.test("two nodes have no lease and no automatic take-over, and people are told", async () => {
   const w = await started(2);
-  assert.match(note(w), /no copy takes over without fleet volume use-copy, because with fewer/);
+  assert.match(note(w), /a failover needs fleet volume use-copy, because with fewer/);
   assert.equal(w.doors.desks.size, 0);
   w.cut("n1");
   await w.pass(5 * MINUTE);
   assert(w.writes && !w.hasTakenOver);
-  assert.match(reason(w), /no copy takes over by itself, because with fewer than 3 .* use-copy/);
+  assert.match(reason(w), /there is no automatic failover, because with fewer than 3 .* use-copy/);
   assert.match(warning(w), /never stops them/);
   w.world.takeOver("n2");
   assert.equal(fromCopy(w).MayRunOn, "n1");

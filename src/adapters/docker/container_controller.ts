@@ -328,7 +328,7 @@ export class ContainerController implements Controller {
   async shutdown(signal: AbortSignal, maxGraceMs = Infinity): Promise<void> {
     const container = await this.#inspect(signal);
     if (!container || !(container.State.Running || container.State.Restarting)) return;
-    // A deadline protects data that another node takes over, so it leaves no time for hooks.
+    // A deadline protects data that fails over to another node, so it leaves no time for hooks.
     if (maxGraceMs === Infinity) {
       await this.#runHooks("pre_stop", signal).catch((error: unknown) => {
         signal.throwIfAborted();

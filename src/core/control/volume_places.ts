@@ -27,7 +27,7 @@ const textOf = (volume: Volume) => JSON.stringify(canonical(Volume, volume));
 function withoutRemovedNodes(view: View, before: Volume): Volume {
   const Copies = before.Copies?.filter(({ NodeID }) => view.get("node", NodeID));
   let volume = Copies ? { ...before, Copies } : before;
-  // No task has used the copy of an unfinished take-over, so its slots go back to the original.
+  // No task has used the copy of an unfinished failover, so its slots go back to the original.
   for (const { NodeID, Adopting } of before.Places) {
     const hasOriginal = volume.Places.some((other) =>
       other.NodeID !== NodeID && other.Users?.length

@@ -3,7 +3,7 @@ import type { CopyPlan, Volume, VolumeCopy } from "../../model/volume.ts";
 import { companions } from "./companions.ts";
 import { isOnlyCopied, slotsAtHome } from "./home.ts";
 
-/** Data on one node that is copied at one moment, and takes over together. */
+/** Data on one node that is copied at one moment, and fails over together. */
 export interface CopiedSet {
   /** Sorted. */
   readonly names: readonly string[];

@@ -1,6 +1,6 @@
 /**
  * The rules that keep a cut-off node and its copy from both running. A lease's group is its node
- * and its witnesses. Half of the group can renew the lease without a leader, and a take-over needs
+ * and its witnesses. Half of the group can renew the lease without a leader, and a failover needs
  * more than half, so one witness always stands between the two.
  */
 import type { LeasedData } from "../../model/lease.ts";
@@ -18,7 +18,7 @@ const MAX_RENEWAL_MS = 30_000;
 /** How many witnesses must have no leader either, so that the node renews its lease. */
 export const witnessesToRenew = (witnesses: number): number => Math.ceil((witnesses + 1) / 2) - 1;
 
-/** How many witnesses must rule out a renewal, so that a copy takes over. */
+/** How many witnesses must rule out a renewal, before a failover. */
 export const witnessesToTakeOver = (witnesses: number): number =>
   Math.floor((witnesses + 1) / 2) + 1;
 
@@ -63,7 +63,7 @@ export function aged(renewal: Renewal, data: readonly LeasedData[], now: Moment)
 
 /**
  * Renews a lease. Only the leader revives a lease that is over, because witnesses do not know
- * whether a copy has taken over meanwhile.
+ * whether there was a failover meanwhile.
  */
 export function renewed(
   renewal: Renewal,

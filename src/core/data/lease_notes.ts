@@ -43,26 +43,24 @@ function hasMajority(view: View, { Lease }: Node): boolean {
   return ready.length >= witnessesToTakeOver(all.length);
 }
 
-/** What a person who plans the set's copies must know about their take-over. */
+/** What a person who plans the set's copies must know about their failover. */
 export function takeOverNote(view: View, set: CopiedSet, nowMs: number): string | undefined {
   const node = view.get("node", set.from);
   if (!node || set.plan.TakeOverMs === 0) return undefined;
   if (!hasDataLevel(node)) {
-    return `${
-      nodeName(node)
-    } keeps its tasks running when it is cut off and its copy takes over: ` +
+    return `${nodeName(node)} keeps its tasks running when it is cut off, even after a failover: ` +
       "upgrade it (fleet upgrade --all)";
   }
   const why = whyNotAutomatic(view, set, nowMs);
-  if (why !== undefined) return `no copy takes over without fleet volume use-copy, because ${why}`;
+  if (why !== undefined) return `a failover needs fleet volume use-copy, because ${why}`;
   return set.plan.TakeOverMs < MIN_TAKE_OVER_MS
-    ? `a copy takes over after ${MIN_TAKE_OVER_MS / 1000}s at the earliest, so that ${
+    ? `a failover comes after ${MIN_TAKE_OVER_MS / 1000}s at the earliest, so that ${
       nodeName(node)
     } can stop its tasks first`
     : undefined;
 }
 
-/** Warns that the set's node may still write when a person lets a copy take over now. */
+/** Warns that the set's node may still write when a person asks for a failover now. */
 export function mayStillRun(view: View, set: CopiedSet, nowMs: number): string | undefined {
   const node = view.get("node", set.from);
   if (!node || node.Status.State === "ready" || hasSignedOff(node)) return undefined;

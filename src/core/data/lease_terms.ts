@@ -11,7 +11,7 @@ import { tunnelAddressOf } from "../../model/tunnel_plan.ts";
 
 /** A witness is replaced once it has been down for this long. */
 const WITNESS_DOWN_MS = 60_000;
-/** The most volumes and folders in one lease. Further data has no automatic take-over. */
+/** The most volumes and folders in one lease. Further data has no automatic failover. */
 const MAX_LEASED = 500;
 /** A node is a witness for at most this many other nodes. */
 export const MAX_HOLDERS = 1_000;

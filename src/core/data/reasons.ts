@@ -40,7 +40,7 @@ export function nameOfNode(view: View, id: string): string {
 export const nameOfPlace = (view: View, { NodeID, NodeName }: VolumePlace): string =>
   NodeName ?? nameOfNode(view, NodeID);
 
-/** Explains why a task waits for data that is being moved, backed up, restored or taken over. */
+/** Explains why a task waits for data that is being moved, backed up or restored, or fails over. */
 export function waitsForWork(view: View, { ID, Move, Job, Places }: Volume): Wait {
   const work = Places.some(({ Adopting }) => Adopting) ? "copy" : Job?.Kind ?? "move";
   const Problem = Move?.Phase === "switch"
@@ -140,7 +140,7 @@ function withWaysOut(wait: Wait, view: View, task: Task, blocked: Blocked, nowMs
   const safe = ways.sort((a, b) => a.at > b.at ? -1 : 1).map(({ text }) => ({ Text: text }));
   const Ways = [...safe, ...olderData(view, task, blocked).map(risky)];
   const why = copy && !isReady ? whyNotAutomatic(view, set, nowMs) : undefined;
-  const Problem = wait.Problem + (why ? `; no copy takes over by itself, because ${why}` : "");
+  const Problem = wait.Problem + (why ? `; there is no automatic failover, because ${why}` : "");
   const reset = (names: readonly string[]) =>
     `fleet volume reset ${names.map(shellWord).join(" ")}`;
   const uncopied = set && !copy ? withoutCopy(view, set.names, nodeId) : [];
@@ -156,7 +156,7 @@ function withWaysOut(wait: Wait, view: View, task: Task, blocked: Blocked, nowMs
 
 const risky = (Text: string) => ({ Text, Risky: true });
 
-/** The way back to data that the slot had before a take-over or an empty start, if it has any. */
+/** The way back to data that the slot had before a failover or an empty start, if it has any. */
 function olderData(view: View, task: Task, { name, nodeId }: Blocked): string[] {
   const volume = view.get("volume", name);
   const older = volume?.Places.findLast(({ NodeID, Users = [], Filled, GoneAt }) =>
@@ -300,7 +300,7 @@ function placeNote(view: View, volume: Volume, place: VolumePlace): Flaw | undef
   const lost = placeOn(volume, MayRunOn ?? "");
   const more = MayRunOn === undefined
     ? ""
-    : `, or more if ${lost ? nameOfPlace(view, lost) : "its node"} still ran after the take-over`;
+    : `, or more if ${lost ? nameOfPlace(view, lost) : "its node"} still ran after the failover`;
   const lostMs = LostAt === undefined ? -1 : timeMs(LostAt) - timeMs(At);
   const age = lostMs < 0 ? "" : `, up to ${ageText(lostMs)} older than what was lost${more}`;
   return { Problem: `${title} is a copy of ${secondText(At)}${age}` };

@@ -9,7 +9,7 @@ import { dataOf } from "./task_data.ts";
 import { isLeftBehind } from "./whereabouts.ts";
 
 /**
- * Returns one of the task's volumes that is off limits for now because of a move, a take-over, a
+ * Returns one of the task's volumes that is off limits for now because of a move, a failover, a
  * backup or a restore. Returns undefined if there is no such volume.
  */
 export function switching(view: View, task: Task): Volume | undefined {
@@ -21,14 +21,14 @@ export function switching(view: View, task: Task): Volume | undefined {
 }
 
 /**
- * Whether a move or a take-over is replacing the task's data. Replicas on other nodes have their
+ * Whether a move or a failover is replacing the task's data. Replicas on other nodes have their
  * own data and keep running.
  */
 function isReplaced(view: View, volume: Volume, task: Task): boolean {
   const nodeId = task.NodeID ?? homeOf(volume, slotName(task))?.NodeID ?? "";
   const { Move } = volume;
   if (Move?.Phase === "switch" && (nodeId === Move.From || nodeId === Move.To)) return true;
-  // A lost node cannot finish a take-over. Its tasks then wait as for any other lost data.
+  // A lost node cannot finish a failover. Its tasks then wait as for any other lost data.
   const isThere = task.NodeID !== undefined || view.get("node", nodeId)?.Status.State === "ready";
   return isThere && placeOn(volume, nodeId)?.Adopting === true;
 }

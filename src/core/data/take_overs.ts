@@ -55,7 +55,7 @@ export interface TakeOver {
   readonly nodeId: string;
 }
 
-/** The take-overs that need no person, because the data is lost for good or for too long. */
+/** The failovers that need no person, because the data is lost for good or for too long. */
 export function dueTakeOvers(
   view: View,
   nowMs: number,
@@ -95,7 +95,7 @@ export function isLostForGood(view: View, set: CopiedSet, nowMs: number, lapse?:
     !usersOn(view, names, from).some(({ Status }) => isOnNode(Status.State));
 }
 
-/** The copies whose lost node could still write at the take-over, and has now stopped its tasks. */
+/** The copies whose lost node could still write at the failover, and has now stopped its tasks. */
 export function endedLosses(view: View): { name: string; nodeId: string }[] {
   return [...view.all("volume")].flatMap(({ ID: name, Places }) =>
     Places.filter(({ FromCopy, Adopting }) => {

@@ -161,7 +161,7 @@ export function mayJoin(
 }
 
 /**
- * Whether a move, a restore or a take-over has given the task's slot data on another node. The task
+ * Whether a move, a restore or a failover has given the task's slot data on another node. The task
  * must then stop, or it would write to data that is no longer in use.
  */
 export function isLeftBehind(view: View, task: Task, volume: Volume): boolean {

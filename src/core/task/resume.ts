@@ -52,7 +52,7 @@ const specOf = ({ Spec, ServiceAnnotations }: Task): ServiceSpec => ({
 export function reasonNotToStart(task: Task, last: AssignmentSet): string | undefined {
   const [written] = writtenSources(task.Spec);
   if (written !== undefined && !last.has(`anchor/${task.ID}`)) {
-    return `another node may have taken over its data, such as ${dataTitle(written)}`;
+    return `another node may now use its data, such as ${dataTitle(written)}`;
   }
   if (hasFixedAddress(task.Spec)) return "another node may have taken over its fixed address";
   for (const { NetworkID } of task.NetworksAttachments ?? []) {

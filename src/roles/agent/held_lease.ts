@@ -19,7 +19,7 @@ import type { Runtime } from "../runtime.ts";
 const TICK_MS = 1_000;
 /** Covers the connection, and the witness's own wait for its leader. */
 const WITNESS_TIMEOUT_MS = 5_000;
-const CUT_OFF = "its node was cut off, and stopped it before a copy of its data takes over";
+const CUT_OFF = "its node was cut off, and stopped it before its data fails over to a copy";
 
 const StoredRenewal = obj({ at: opt(obj({ wallMs: num, uptimeMs: num })), over: list(str) });
 
@@ -95,7 +95,7 @@ export class HeldLease {
 
   renew(by: "leader" | "witnesses", askedAt: Moment): void {
     if (!this.#terms || this.#parts.signal.aborted) return;
-    // Tasks that have outlived the lease must stop first: a copy may have taken over.
+    // Tasks that have outlived the lease must stop first: there may have been a failover.
     this.#age();
     this.#keep(renewed(this.#renewal, this.#terms.data, { by, askedAt, now: this.now() }));
   }

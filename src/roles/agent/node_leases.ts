@@ -20,7 +20,7 @@ import type { Runtime } from "../runtime.ts";
 
 /** A leader that takes longer to answer counts as absent. */
 const LEADER_TIMEOUT_MS = 2_000;
-/** The grace period is short, because the copies of a removed node's data take over at once. */
+/** The grace period is short, because a removed node's data fails over at once. */
 const REMOVED: Ban = { graceMs: 2_000, reason: "its node was removed from the cluster" };
 
 interface Parts extends LeasePorts, Runtime {
@@ -91,11 +91,11 @@ export class NodeLeases {
   veto(task: Task): string | undefined {
     if (this.#isRemoved) return REMOVED.reason;
     if (this.#isUnread && !this.#held.terms && dataNames(task).length > 0) {
-      return "the stored lease cannot be read, so a copy of its data may have taken over";
+      return "the stored lease cannot be read, so its data may have failed over to a copy";
     }
     const leased = dataNames(task)
       .find((name) => this.#held.terms?.data.some(({ Name }) => overlaps(name, Name)));
-    return leased && `a copy of ${dataTitle(leased)} may have taken over`;
+    return leased && `${dataTitle(leased)} may have failed over to a copy`;
   }
 
   sessionOpened(): void {

@@ -18,6 +18,9 @@ Deno.test("with an unreadable lease, tasks with data do not resume without a man
   leases.start();
   assert.deepEqual(faults.listed(), { "lease-unread": "I/O error" });
   const Mounts = [{ Type: "volume", Source: "db", Target: "/data" }] as const;
-  assert.match(leases.veto(makeTask("t1", { container: { Mounts } })) ?? "", /may have taken over/);
+  assert.match(
+    leases.veto(makeTask("t1", { container: { Mounts } })) ?? "",
+    /may have failed over/,
+  );
   assert.equal(leases.veto(makeTask("t2")), undefined);
 });

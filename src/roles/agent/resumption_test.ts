@@ -77,11 +77,11 @@ Deno.test("after a reboot tasks resume within the rules, and the others say why 
   assert.deepEqual(node.executor.running(), ["db", "web"]);
   assert.deepEqual(node.serving(), ["db", "web"]);
   assert.deepEqual([...node.agent.waitingTasks().values()].map(({ Reason }) => Reason).sort(), [
-    "a copy of volume leased may have taken over",
-    "another node may have taken over its data, such as volume roaming",
+    "another node may now use its data, such as volume roaming",
     "its restart condition is none",
     "its secret key is not kept on disk",
     "only a manager repeats a job",
+    "volume leased may have failed over to a copy",
   ]);
   assert.deepEqual(await node.managerReturns(), ["running", "running", ...Array(5).fill("failed")]);
   assert.equal(node.agent.waitingTasks().size, 0);

@@ -134,7 +134,7 @@ Deno.test("a cluster of two serves without its manager", async (t) => {
       );
       const { stdout } = await lab.try("h2", "doctor", "--local");
       assert.match(stdout, /vault\.1 waits: its secret password is not kept on disk/);
-      assert.match(stdout, /roamer\.1 waits: another node may have taken over its data/);
+      assert.match(stdout, /roamer\.1 waits: another node may now use its data/);
       assert.match(stdout, /waits: the keys of the domains' certificates/);
       assert.equal(await onWorker("vault") + await onWorker("roamer"), "");
       assert.match(stdout, /photos\.1 waits: folder .* was made anew/);

@@ -99,7 +99,7 @@ export async function keepCopies(
   for (const { place } of copies) await discardTree(`${place}/trash`);
 }
 
-/** Gives a tree its own files. Otherwise a take-over would write into the copy that is set aside. */
+/** Gives a tree its own files. Otherwise a failover would write into the copy that is set aside. */
 async function unshare(tree: string): Promise<void> {
   await copyTree(tree, `${tree}.own`);
   await removeTree(tree);
@@ -135,7 +135,7 @@ export async function setCopyAside(own: string, name: string, place: string): Pr
   await removeCopy(place);
 }
 
-/** Deletes a name's copies. The rename ensures that a half-deleted copy never takes over. */
+/** Deletes a name's copies. The rename ensures that a half-deleted copy is never used. */
 export async function removeCopy(place: string): Promise<void> {
   await removeTree(`${place}@deleted`);
   if (exists(place)) await Deno.rename(place, `${place}@deleted`);

@@ -71,7 +71,7 @@ async function answer(connection: Duplex, desk: Desk): Promise<void> {
   const nonce = await readExactly(connection, FIELD);
   const signature = await readExactly(connection, FIELD);
   const secret = desk.secretOf(holderId);
-  // The answer "no leader" delays a take-over, so only the holder may ask.
+  // The answer "no leader" delays a failover, so only the holder may ask.
   if (secret !== undefined && isSame(signature, sign(secret, "question", nonce))) {
     const statement = await desk.hasLeader(holderId) ? "leader" : "no leader";
     await writeAll(connection, new TextEncoder().encode(sign(secret, statement, nonce)));

@@ -96,7 +96,7 @@ interface Methods {
     args: { nodeId: string; holderIds: readonly string[] };
     result: null;
   };
-  /** Records why no copy takes over from a node that is down. */
+  /** Records why there is no failover from a node that is down. */
   "volume.doubt": { args: { nodeId: string; doubt?: "agent" | "witnesses" }; result: null };
   /** Records that the lost node no longer writes to the data that a copy on `nodeId` replaced. */
   "volume.loss-ended": { args: { name: string; nodeId: string }; result: null };

@@ -83,8 +83,8 @@ function* ofLease(view: View, { Name, Node, NodeID, CopyPlan }: ListedVolume): I
   yield {
     ...about(Name, "inspect"),
     Kind: "volume-copy",
-    Title: "A copy cannot take over",
-    Sentence: `no copy takes over by itself, because ${Node} got no lease: ${why}`,
+    Title: "No automatic failover",
+    Sentence: `there is no automatic failover, because ${Node} got no lease: ${why}`,
   };
 }
 

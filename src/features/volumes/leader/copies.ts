@@ -8,7 +8,7 @@ import { dataTitle, isFolder } from "../../../model/task_data.ts";
 import type { VolumeWork } from "./work.ts";
 
 const LOOK_EVERY_MS = 5_000;
-/** No new copy starts while this many operations (copies, takeovers and removals) are running. */
+/** No new copy starts while this many operations (copies, failovers and removals) are running. */
 const MAX_COPYING = 2;
 /**
  * Pause after the first failed copy. The pause doubles with each further failure. Its upper limit

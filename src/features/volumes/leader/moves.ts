@@ -103,7 +103,7 @@ export class VolumeMoves {
   /**
    * Whether the move's service is down, so that the move must not wait for its turn. Either an
    * earlier leader has stopped the tasks, or the node with the data is lost. In the second case the
-   * move must fail soon, because no copy can take over while a volume is moving.
+   * move must fail soon, because a volume cannot fail over while it moves.
    */
   #isUrgent({ Phase, From }: VolumeMove): boolean {
     return Phase === "switch" || this.#isLost(From);

@@ -185,7 +185,7 @@ Deno.test("a new leader does not make a move wait whose tasks are stopped", asyn
   stop();
 });
 
-Deno.test("a waiting move fails when its node is lost, so that a copy can take over", async () => {
+Deno.test("a waiting move fails when its node is lost, so that a failover can begin", async () => {
   const names = Array.from({ length: 9 }, (_, at) => `data${at}`);
   const { clock, lead, volume, beginMove, store } = world((_, what, name) => {
     if (name === "data8") return Promise.reject(new FleetError("unavailable", "node1 is down"));

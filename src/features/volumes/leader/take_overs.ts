@@ -20,7 +20,7 @@ export interface TakeOverOptions {
 
 /**
  * Replaces lost data with its copies. The decision is stored first, for all of a task's data at
- * once. Then the node puts the copies in place, so a new leader can finish a take-over.
+ * once. Then the node puts the copies in place, so a new leader can finish a failover.
  */
 export class TakeOvers {
   readonly #work: VolumeWork;
@@ -78,7 +78,7 @@ export class TakeOvers {
     }
   }
 
-  /** Has each node put the copies in place that were chosen. One take-over has one `LostAt`. */
+  /** Has each node put the copies in place that were chosen. One failover has one `LostAt`. */
   #finish(signal: AbortSignal): void {
     const { store } = this.#work.options;
     const open = [...store.all("volume")].sort((a, b) => a.ID < b.ID ? -1 : 1).flatMap((volume) =>
@@ -100,7 +100,7 @@ export class TakeOvers {
     } catch (error) {
       // After any other failure, the next look tries again.
       if (kindOf(error) !== "not-found") throw error;
-      const problem = `the copy did not take over: ${messageOf(error)}`;
+      const problem = `the failover failed: ${messageOf(error)}`;
       return void await perform("volume.taken-over", { names, nodeId, problem });
     }
     await perform("volume.taken-over", { names, nodeId });
@@ -111,7 +111,7 @@ export class TakeOvers {
     this.#busy.add(key);
     act().catch((error: unknown) => {
       const { logger } = this.#work.options;
-      logger.log("warn", "a copy did not take over", { error: messageOf(error) });
+      logger.log("warn", "a failover failed", { error: messageOf(error) });
       logger.faults?.note("take-over-stuck", error);
     }).finally(() => this.#busy.delete(key));
   }

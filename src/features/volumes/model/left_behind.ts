@@ -85,7 +85,7 @@ function fateOf(row: ListedVolume, slot: string, parting: Parting, nowMs: number
     ? " when its service is started again"
     : "";
   if (!Staying.includes(slot)) return `will start empty on another node${when}`;
-  // A drained node still has the data, so no copy takes over.
+  // A drained node still has the data, so there is no failover.
   if (!copy || parting === "drain") return `will wait for it${when}`;
   const from = `the copy on ${copy.Node}, now ${ageText(nowMs - Date.parse(copy.At))} old`;
   if (parting === "remove") return `will start from ${from}${when && `,${when}`}`;

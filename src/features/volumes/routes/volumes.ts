@@ -268,7 +268,7 @@ function copyToUse(view: View, volume: Volume): UsableCopy {
   );
 }
 
-/** Leases and warnings for the people who plan the volume's copies, or who let one take over. */
+/** Leases and warnings for the people who plan the volume's copies, or who ask for a failover. */
 function takeOverNotes(view: View, volume: Volume) {
   const sets = sourcesOf(volume).flatMap((id) => copiedSetOf(view, volume.ID, id) ?? []);
   const TakeOverNotes = sets.flatMap((set) => takeOverNote(view, set, Date.now()) ?? []);

@@ -34,7 +34,7 @@ async function someData({ site, random, writers, home }: Turn, flag: string): Pr
 export async function ensureCopy({ site, writers, home }: Turn, takeOver: string): Promise<void> {
   const { data } = writers.database;
   await site.type(
-    `fleet volume update --copies 2 --every 1m --take-over ${takeOver} ${data.join(" ")}`,
+    `fleet volume update --copies 2 --every 1m --failover ${takeOver} ${data.join(" ")}`,
   );
   await site.until("there is a copy", async () => {
     const nodes = await site.nodes();

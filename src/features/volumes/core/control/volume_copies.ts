@@ -48,7 +48,7 @@ export function planCopies(
     );
   }
   if (next.EveryMs < MIN_EVERY_MS) throw new FleetError("invalid", "every: at least 1m");
-  if (next.TakeOverMs < 0) throw new FleetError("invalid", "take-over: a duration, or 0 for never");
+  if (next.TakeOverMs < 0) throw new FleetError("invalid", "failover: a duration, or 0 for never");
   tx.update("volume", { ...volume, ...(next.Count > 1 ? { CopyPlan: next } : {}) });
   return null;
 }
@@ -136,7 +136,7 @@ export function takeOver(
 }
 
 /**
- * Ends a take-over. With a `problem`, the node has no copy after all, and the tasks wait for their
+ * Ends a failover. With a `problem`, the node has no copy after all, and the tasks wait for their
  * original data again.
  */
 export function endTakeOver(

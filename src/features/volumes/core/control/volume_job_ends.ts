@@ -146,7 +146,7 @@ function restored(view: View, before: Volume, nowMs: number): Volume {
     return place.NodeID !== NodeID && isUsedUp && place.Users?.some((u) => slots.includes(u.Slot));
   });
   // The node has set its own data and its copy aside. The other copies of the replaced data are
-  // newer than the restored data, so they must neither be overwritten nor take over.
+  // newer than the restored data, so they must neither be overwritten nor be used in a failover.
   const Copies = rest.Copies?.filter((copy) => copy.NodeID !== NodeID);
   let volume = withoutOrigin({ ...rest, ...(Copies ? { Copies } : {}) }, "");
   volume = withoutPlace(withoutOrigin(volume, NodeID), NodeID);

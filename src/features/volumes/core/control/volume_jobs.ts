@@ -185,7 +185,7 @@ function startRestore(context: ControlContext, wish: Wish, job: NewJob): void {
     if (idle.Places.some(({ Adopting, NodeID }) => Adopting && isReady(tx, NodeID))) {
       throw new FleetError(
         "conflict",
-        `a copy of ${dataTitle(name)} takes over: restore afterwards`,
+        `${dataTitle(name)} is failing over to a copy: restore afterwards`,
       );
     }
     checkNobodyElse(tx, { name, slots: Slots }, node);

@@ -49,7 +49,7 @@ export function endLoss(
   return null;
 }
 
-/** Records why no copy takes over from a node that is down, or that the reason has ended. */
+/** Records why there is no failover from a node that is down, or that the reason has ended. */
 export function recordDoubt(
   { tx }: ControlContext,
   { nodeId, doubt }: ControlArgs<"volume.doubt">,

@@ -151,7 +151,7 @@ export const isAway = (view: View, nodeId: string) =>
   view.get("node", nodeId)?.Status.State !== "ready";
 
 /**
- * Returns the place without what describes its folder. A move, a restore or a take-over gives the
+ * Returns the place without what describes its folder. A move, a restore or a failover gives the
  * data a new folder, and the node's next report describes that one.
  */
 export function inNewFolder(place: VolumePlace): VolumePlace {
