@@ -41,6 +41,11 @@ export const FAULT_KINDS = {
     sentence: "a step of a task fails again and again",
     wayOut: "look at its agent's log: journalctl -u fleet",
   },
+  "second-writer": {
+    ...LASTING,
+    sentence: "a container outside fleet writes to the data of a task, which can damage it",
+    wayOut: "stop that container with docker stop; until then, the task cannot start again",
+  },
   "container-unchecked": {
     ...RETRIED,
     sentence: "a standalone container on an overlay network cannot be checked",

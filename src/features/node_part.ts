@@ -7,7 +7,7 @@ import type { Logger } from "../base/log.ts";
 import type { SilentPeers } from "../core/network/peers/detector.ts";
 import type { AgentOptions } from "../model/agent_options.ts";
 import type { RouteTable } from "../model/rpc.ts";
-import type { Agent, AgentFloating, AgentProxy } from "../roles/agent/agent.ts";
+import type { Agent, AgentData, AgentFloating, AgentProxy } from "../roles/agent/agent.ts";
 import type { WitnessDoor } from "../roles/agent/lease_ports.ts";
 import type { ListVolumes } from "../roles/agent/volume_news.ts";
 import type { NodeCalls } from "../roles/exchange/node_calls.ts";
@@ -51,6 +51,7 @@ export interface Ports
   readonly dialRegistry?: () => Promise<Duplex>;
   readonly floating?: AgentFloating;
   readonly listVolumes?: ListVolumes;
+  readonly data?: AgentData;
   readonly witnessDoor?: () => WitnessDoor;
   readonly beginProxy?: (taskFolder: string) => {
     readonly proxy: AgentProxy & {

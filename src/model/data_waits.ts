@@ -29,6 +29,14 @@ const REMEDIES: Partial<Record<Wait["Kind"], Remedy>> = {
     needsPerson: true,
     advice: (wait) => `mount the disk with the data on ${wait.Node} again; ${ifLost(wait)}`,
   },
+  "data-other": {
+    needsPerson: true,
+    advice: (wait) => `put the data back on ${wait.Node}; ${wait.Ways?.at(-1)?.Text}`,
+  },
+  "data-writer": { advice: () => "stop that container" },
+  "data-unheard": {
+    advice: (wait) => `start ${wait.Node} and its agent again; ${wait.Ways?.[0]?.Text}`,
+  },
   "data-apart": {
     needsPerson: true,
     advice: () =>
@@ -54,6 +62,6 @@ export const waitsForPerson = (task: Task): boolean => remedyOf(task)?.needsPers
 
 /** For `fleet doctor` and the dashboard. Undefined if the task does not wait for its data. */
 export function dataAdvice(task: Task): { problem: string; advice: string } | undefined {
-  const [wait, remedy] = [task.Wait, remedyOf(task)];
+  const [wait, remedy] = [waitOf(task), remedyOf(task)];
   return wait && remedy && { problem: wait.Problem, advice: wait.Command ?? remedy.advice(wait) };
 }

@@ -151,6 +151,8 @@ export const Node = obj({
   WitnessOf: opt(list(str)),
   /** Internal: set while the node must renew its certificate at once. */
   RenewCertificate: opt(bool),
+  /** Internal: set from a restore of the cluster until the node has told which data it has had. */
+  Unheard: opt(bool),
   /** Internal and unused. The field stays because format 1 of the data directory has it. */
   SessionCount: opt(int),
   /**

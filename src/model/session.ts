@@ -3,6 +3,7 @@ import type { ExchangeMessage } from "./exchange.ts";
 import type { NodeDescription } from "./node.ts";
 import type { Task, TaskStatus } from "./task.ts";
 import type { TunnelPlan } from "./tunnel.ts";
+import type { DataAssignment } from "./data_records.ts";
 
 /**
  * Messages from an agent to the leader's dispatcher. A session is one stream, on which each message
@@ -98,6 +99,8 @@ export type Assignment =
     readonly id: string;
     readonly births: Readonly<Record<string, string>>;
   }
+  /** The node's data. A node has at most one such assignment, whose id is empty. */
+  | ({ readonly kind: "data"; readonly id: string } & DataAssignment)
   /** A floating address that the node may hold. `proxy` is the id of the proxy's service. */
   | {
     readonly kind: "floating";

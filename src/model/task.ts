@@ -22,6 +22,8 @@ export const Fault = obj({
   Variant: opt(bool),
   /** The path of a bind mount that the node lacks. */
   Path: opt(str),
+  /** Why the node holds back the start. The task has not ended. */
+  Wait: opt(Wait),
 });
 export type Fault = Infer<typeof Fault>;
 
@@ -148,10 +150,15 @@ export const Task = obj({
 });
 export type Task = Infer<typeof Task>;
 
-/** Why a task is pending; undefined if the task is no longer wanted. */
+/** Why a task is pending, or its node holds it back; undefined if it is no longer wanted. */
 export function waitOf({ DesiredState, Status, Wait }: Task): Wait | undefined {
   const isWanted = ["ready", "running", "complete"].includes(DesiredState);
-  return isWanted && Status.State === "pending" ? Wait : undefined;
+  return !isWanted ? undefined : Status.State === "pending" ? Wait : holdOf(Status);
+}
+
+/** Why a task's node holds back its start. */
+export function holdOf({ State, Fault }: TaskStatus): Wait | undefined {
+  return State === "preparing" || State === "starting" ? Fault?.Wait : undefined;
 }
 
 /** The name of a task's slot in tables: `service.slot`, or `service.nodeID` for global services. */

@@ -42,7 +42,9 @@ export const VolumePlace = obj({
   Shared: opt(bool),
   /** When the node first reported that the data is missing. Its tasks wait for a person. */
   GoneAt: opt(str),
-  /** When the node reported other data under this name. Older copies and backups are kept. */
+  /** Set with `GoneAt` if the node has other data under this name, and that is not empty. */
+  Other: opt(bool),
+  /** When tasks went on with other data under this name. Older copies and backups are kept. */
   AnewAt: opt(str),
   /** Set if a person has let tasks start without this data. No task goes to it any more. */
   Dismissed: opt(bool),
@@ -184,7 +186,11 @@ export const SHARED_DATA_LABEL = "io.fleet.volumes.shared";
  */
 export const DATA_LEVEL = 2;
 
-/** A node's answer about one of its volumes or folders. Missing data has no entry. */
+/** How a node's data differs from the data that its tasks have used. Emptied data is missing. */
+export const DataFlaw = oneOf(["missing", "other"]);
+export type DataFlaw = Infer<typeof DataFlaw>;
+
+/** A node's answer about one of its volumes or folders. Missing data has no entry, or a `flaw`. */
 export const NodeData = obj({
   name: str,
   /** The data is not on this node: a network file system, another driver, a socket or a device. */
@@ -192,6 +198,8 @@ export const NodeData = obj({
   isEmpty: bool,
   /** When the folder was created. A new value shows that the volume was deleted and made anew. */
   birth: opt(v.pipe(str, v.maxLength(64))),
+  /** The result of the node's own check, which holds only for this generation of the data. */
+  flaw: opt(obj({ kind: DataFlaw, generation: str })),
 });
 export type NodeData = Infer<typeof NodeData>;
 

@@ -1,7 +1,7 @@
 import { bool, list, obj, oneOf, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
 
-/** Why a task is pending. Programs decide by `Kind`, and people read {@link sentenceOf}. */
+/** Why a task waits. Programs decide by `Kind`, and people read {@link sentenceOf}. */
 export const Wait = obj({
   Kind: oneOf([
     // No node suits the task. The kind names the most frequent refusal.
@@ -14,6 +14,9 @@ export const Wait = obj({
     "data-node-down",
     "data-node-removed",
     "data-missing", // The data is gone from `Node`.
+    "data-other", // `Node` has other data in its place.
+    "data-writer", // A container outside fleet writes to its data.
+    "data-unheard", // The cluster was restored, and `Node` may have newer data than it knows of.
     "data-apart", // Its volumes are on different nodes.
     "data-of-sibling", // Each node has the data of another replica.
   ]),

@@ -116,6 +116,7 @@ export async function startAgent(
     connections: { inbound: inboundConnections, remembered: networks.remembered },
     answers,
     listVolumes: ports.listVolumes,
+    data: ports.data,
     leases: ports.witnessDoor && {
       nodeId: host.nodeId,
       storage: leaseFiles,

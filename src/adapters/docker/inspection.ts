@@ -54,6 +54,7 @@ interface ListedMount {
   readonly Type?: string;
   readonly Name?: string;
   readonly Source?: string;
+  readonly Destination?: string;
   readonly RW?: boolean;
 }
 

@@ -73,20 +73,33 @@ export function staysWithData(view: View, task: Task): boolean {
     dataMounts(task).some(({ name }) => hasCopies(view, name));
 }
 
+/** The names of the data without which the task must not start. */
+export const neededNames = (view: View, task: Task): string[] =>
+  staysWithData(view, task)
+    ? dataOf(view, task).filter(({ counts }) => counts).map(({ name }) => name)
+    : [];
+
 /** The service's name in a slot's name, such as `db` in `db.1`. */
 export const serviceOfSlot = (slot: string): string => slot.slice(0, slot.lastIndexOf("."));
 
+/** Like {@link taskOfSlot}, but undefined if the slot belongs to a global service. */
+export function nextTaskOf(view: View, slot: string): Task | undefined {
+  const task = taskOfSlot(view, slot);
+  return task?.Slot === undefined ? undefined : task;
+}
+
 /**
  * The task that a slot would get now, also while its service is stopped. Undefined if the service
- * was removed, or if the slot belongs to a global service.
+ * was removed.
  */
-export function nextTaskOf(view: View, slot: string): Task | undefined {
+export function taskOfSlot(view: View, slot: string): Task | undefined {
   const service = view.byName("service", serviceOfSlot(slot));
-  const number = slot.slice(slot.lastIndexOf(".") + 1);
-  if (!service || !/^\d+$/.test(number)) return undefined;
+  if (!service) return undefined;
+  const end = slot.slice(slot.lastIndexOf(".") + 1);
   const { ID: ServiceID, Version, CreatedAt, UpdatedAt, Spec } = service;
   return {
-    ...{ ID: "", Version, CreatedAt, UpdatedAt, ServiceID, Slot: Number(number) },
+    ...{ ID: "", Version, CreatedAt, UpdatedAt, ServiceID },
+    ...(/^\d+$/.test(end) ? { Slot: Number(end) } : { NodeID: end }),
     Spec: Spec.TaskTemplate ?? {},
     ServiceAnnotations: { Name: Spec.Name ?? "", Labels: Spec.Labels ?? {} },
     Status: { State: "new" },

@@ -1,7 +1,7 @@
 import type { Assignment, Assignments } from "../../model/session.ts";
 import { compareStates, isTerminal } from "../../model/task_state.ts";
 import type { Task } from "../../model/task.ts";
-import { writtenSources } from "../../model/task_data.ts";
+import { commonMounts, writtenSources } from "../../model/task_data.ts";
 import { networksOfTask } from "../../model/relations.ts";
 import { isOnNode } from "../../model/task_transitions.ts";
 import { clusterOf } from "../../model/view.ts";
@@ -58,7 +58,8 @@ function isAssigned({ Status }: Task): boolean {
 /** Whether the node needs nothing else for this task: no file, network, anchor or domain. */
 export function standsAlone(view: View, { Spec, NetworksAttachments, ServiceID }: Task): boolean {
   return NetworksAttachments === undefined && !Spec.ContainerSpec?.Secrets?.length &&
-    writtenSources(Spec).length === 0 && !Spec.ContainerSpec?.Configs?.length &&
+    writtenSources(Spec).length === 0 && commonMounts(Spec).length === 0 &&
+    !Spec.ContainerSpec?.Configs?.length &&
     ServiceID !== clusterOf(view)?.Web?.ServiceID;
 }
 

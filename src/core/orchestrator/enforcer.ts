@@ -6,6 +6,7 @@ import { DATA_MOVES, REJECTED_BY_ENFORCER } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import { assertTransition, isOnNode } from "../../model/task_transitions.ts";
 import type { Change, View } from "../../model/view.ts";
+import { isHeldInVain } from "../data/held.ts";
 import { mustLeaveData } from "../data/switching.ts";
 import { isDirty } from "./dirty.ts";
 import { outcomeOf } from "./outcome.ts";
@@ -52,7 +53,8 @@ export function enforce(situation: Situation, nodeId: string): Outcome {
  */
 function leavingWithData(view: View, nodeId: string): ReadonlySet<Task> {
   const isLeaving = (task: Task) =>
-    isWanted(task) && isOnNode(task.Status.State) && mustLeaveData(view, task);
+    isWanted(task) && isOnNode(task.Status.State) &&
+    (mustLeaveData(view, task) || isHeldInVain(view, task));
   return new Set([...view.tasksOfNode(nodeId)].filter(isLeaving));
 }
 

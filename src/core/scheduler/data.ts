@@ -14,8 +14,9 @@ import { isOnlyCopied, placeOn, twinsOf } from "../data/home.ts";
 import { awaitsLook } from "../data/looks.ts";
 import { apart, waitsForData, waitsForSibling, waitsForWork } from "../data/reasons.ts";
 import { switching } from "../data/switching.ts";
-import { dataOf, staysWithData } from "../data/task_data.ts";
+import { dataOf, neededNames, staysWithData } from "../data/task_data.ts";
 import type { TaskData } from "../data/task_data.ts";
+import { unheardNodes, waitsForUnheard } from "../data/unheard.ts";
 import { MAX_RECORDED_SLOT } from "../data/uses.ts";
 import { mayJoin, mayLeave, siblingsOf, whereaboutsOf } from "../data/whereabouts.ts";
 import type { Whereabouts } from "../data/whereabouts.ts";
@@ -34,7 +35,7 @@ export function placeWithData(task: Task, pass: Pass): Placed | Later | Wait {
   if (!task.Spec.ContainerSpec?.Mounts?.length) return group.place(task);
   const busy = busyData(view, task);
   if (busy !== undefined) return busy;
-  if (task.Slot === undefined) return group.place(task);
+  if (task.Slot === undefined) return lostOnOwnNode(task, pass) ?? group.place(task);
   if (awaitsLook(view, task) && pass.claims.isPossible) return { untilMs: Infinity };
   const placed = chosenPlace(task, pass);
   if ("Kind" in placed || "untilMs" in placed) return placed;
@@ -43,7 +44,17 @@ export function placeWithData(task: Task, pass: Pass): Placed | Later | Wait {
   return busyData(view, { ...task, NodeID: placed.info.node.ID }) ?? placed;
 }
 
+/** A task of a global service has its node from the start, and waits for its data there. */
+function lostOnOwnNode(task: Task, { view, nowMs }: Pass): Wait | undefined {
+  const nodeId = task.NodeID ?? "";
+  const name = neededNames(view, task)
+    .find((name) => placeOn(view.get("volume", name), nodeId)?.GoneAt);
+  return name ? waitsForData(view, task, { name, nodeId, refusal: "" }, nowMs) : undefined;
+}
+
 function busyData(view: View, task: Task): Wait | undefined {
+  const unheard = neededNames(view, task).length > 0 ? unheardNodes(view) : [];
+  if (unheard.length > 0) return waitsForUnheard(unheard);
   const volumes = dataNames(task).flatMap((name) => view.get("volume", name) ?? []);
   const busy = switching(view, task) ?? restoredNext(volumes);
   if (busy) return waitsForWork(view, busy);

@@ -25,6 +25,8 @@ const KEPT: Record<Assignment["kind"], "never" | "memory" | "disk"> = {
   service: "disk",
   web: "disk",
   anchor: "disk",
+  // The node keeps this beside its volumes.
+  data: "never",
   floating: "disk",
 };
 

@@ -1,7 +1,7 @@
 import { compareStates, isTerminal } from "../../model/task_state.ts";
 import type { TaskState } from "../../model/task_state.ts";
 import { timeText } from "../../model/meta.ts";
-import { INTERRUPTED } from "../../model/task.ts";
+import { holdOf, INTERRUPTED } from "../../model/task.ts";
 import type { Task, TaskStatus } from "../../model/task.ts";
 import type { Controller, TaskFacts } from "./controller.ts";
 import { exitSentence, InterruptedError, StartError, TemporaryError } from "./controller.ts";
@@ -38,7 +38,7 @@ export async function step(
   const state: TaskState = status.State;
   const { signal, now } = options;
   const { Err: _, ...healthy } = status;
-  const base = poorHealth(status) ? { ...healthy, Message: "started" } : status;
+  const base = poorHealth(status) ? { ...healthy, Message: "started" } : released(status);
   const next = (to: TaskState, message: string, more: Partial<TaskStatus> = {}): TaskStatus => ({
     ...base,
     Message: message,
@@ -66,7 +66,10 @@ export async function step(
     case "preparing":
       return await attempt(() => controller.prepare(signal, options.report), signal, {
         done: () => next("ready", "prepared"),
-        failed: (error) => next("rejected", "preparing", failure(error)),
+        failed: (error) =>
+          error instanceof InterruptedError
+            ? next("failed", INTERRUPTED, failure(error))
+            : next("rejected", "preparing", failure(error)),
       });
     case "ready":
       if (compareStates(task.DesiredState, "running") < 0) return undefined;
@@ -96,6 +99,12 @@ export async function step(
     default:
       return undefined;
   }
+}
+
+/** The status without the reason for which the node has held the task back. */
+export function released(status: TaskStatus): TaskStatus {
+  const { Err: _, Fault: __, ...rest } = status;
+  return holdOf(status) ? rest : status;
 }
 
 async function attempt<T>(

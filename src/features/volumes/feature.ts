@@ -1,6 +1,8 @@
 import type { Feature } from "../feature.ts";
 import { Volume } from "../../model/volume.ts";
 import { addAnchors, anchorReach } from "./core/anchors.ts";
+import { addData, dataReach } from "./core/data_assignment.ts";
+import { doubtNodes } from "./core/control/volume_recall.ts";
 import { methods } from "./core/methods.ts";
 import { doubtVolumes } from "./core/control/volume_backups.ts";
 import { OwnVolumes } from "./wiring/volumes.ts";
@@ -22,14 +24,21 @@ export const volumes: Feature<OwnVolumes> = {
   methods,
   routes: [...volumeRoutes, ...leftoverRoutes, ...volumeBackupRoutes, ...restoreRoutes],
   audited: { volume: "name" },
-  assign: addAnchors,
-  reach: anchorReach,
-  afterRestore: doubtVolumes,
+  assign(set, view, tasks, nodeId) {
+    addAnchors(set, view, tasks);
+    addData(set, view, tasks, nodeId);
+  },
+  reach: (view, change) => [...anchorReach(view, change), ...dataReach(view, change)],
+  afterRestore(tx) {
+    doubtVolumes(tx);
+    doubtNodes(tx);
+  },
   events: { volume: (change) => backupEvent(change) ?? dataEvent(change) },
   open: (host) => new OwnVolumes(host),
   ports: (own) => ({
     volumeSupport: () => own.support(),
     listVolumes: (signal) => own.names(signal),
+    data: own.guard,
     witnessDoor: () => own.witnessDoor(),
   }),
   nodeCalls: (own) => own.calls(),

@@ -3,8 +3,9 @@ import { FleetError, messageOf } from "../../base/errors.ts";
 import { Group } from "../../base/group.ts";
 import type { Random } from "../../base/random.ts";
 import { isKnown } from "../../core/dispatcher/status_updates.ts";
-import type { Executor } from "../../core/task/controller.ts";
+import type { Controller, Executor } from "../../core/task/controller.ts";
 import type { Assignments, FromAgent, FromDispatcher } from "../../model/session.ts";
+import type { Task } from "../../model/task.ts";
 import type { BulkStream } from "../bulk_streams.ts";
 import type { DialEngine } from "../exchange/engine_request.ts";
 import { NodeExchanges } from "../exchange/node.ts";
@@ -87,6 +88,13 @@ export interface AgentProxy {
 /** The floating addresses on this node. */
 export type AgentFloating = Pick<AgentProxy, "apply" | "run">;
 
+/** The node's check of data before every start. */
+export interface AgentData {
+  apply(assignments: Assignments): void;
+  guard(task: Task, controller: Controller): Controller;
+  run(executor: Executor, signal: AbortSignal): Promise<void>;
+}
+
 export interface AgentOptions extends Runtime {
   readonly transport: SessionOpener;
   readonly executor: AgentExecutor;
@@ -116,6 +124,8 @@ export interface AgentOptions extends Runtime {
   readonly answers?: OwnAnswers;
   /** If absent, the leader asks this node for its volumes every minute. */
   readonly listVolumes?: ListVolumes | undefined;
+  /** If absent, tasks start with whatever data they find. */
+  readonly data?: AgentData | undefined;
   /** If absent, the node takes no lease and is no witness. */
   readonly leases?: LeasePorts | undefined;
   readonly onSession: (session: Extract<FromDispatcher, { type: "session" }>) => void;
@@ -181,7 +191,10 @@ export class Agent {
     this.#last = storage && new LastAssignments({ storage, clock, logger });
     const resuming = wrappedExecutor(
       executor,
-      (task, controller) => this.#resumption?.guard(task, controller) ?? controller,
+      (task, controller) => {
+        const checked = options.data?.guard(task, controller) ?? controller;
+        return this.#resumption?.guard(task, checked) ?? checked;
+      },
     );
     this.worker = new Worker({
       executor: leases?.guard(resuming) ?? resuming,
@@ -212,7 +225,8 @@ export class Agent {
     );
     if (networks) group.go("overlay networks", (signal) => networks.run(signal));
     if (proxy) group.go("web proxy", (signal) => proxy.run(signal));
-    const { floating } = this.#options;
+    const { floating, data, executor } = this.#options;
+    if (data) group.go("data", (signal) => data.run(executor, signal));
     if (floating) group.go("floating addresses", (signal) => floating.run(signal));
     if (attached) group.go("attached containers", (signal) => attached(signal));
     group.wait().catch((error: unknown) => {
@@ -417,6 +431,7 @@ export class Agent {
           break;
         case "assignments":
           if (message.assignments.kind === "complete") this.#reportMissed(message.assignments);
+          this.#options.data?.apply(message.assignments);
           if (!this.worker.apply(message.assignments)) {
             throw new FleetError("invalid", "an assignment does not follow the last one");
           }

@@ -1,8 +1,8 @@
 import { sleep } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
-import { TemporaryError } from "../../core/task/controller.ts";
+import { HeldError, TemporaryError } from "../../core/task/controller.ts";
 import type { Controller } from "../../core/task/controller.ts";
-import { step } from "../../core/task/step.ts";
+import { released, step } from "../../core/task/step.ts";
 import { compareStates, isTerminal } from "../../model/task_state.ts";
 import type { Task, TaskStatus } from "../../model/task.ts";
 import type { Runtime } from "../runtime.ts";
@@ -130,6 +130,9 @@ export class TaskManager {
       } catch (error) {
         if (this.#closed) return;
         if (signal.aborted) continue;
+        if (error instanceof HeldError) {
+          this.#add({ ...this.#status, Err: error.message, Fault: { Wait: error.wait } });
+        }
         const level = error instanceof TemporaryError ? "debug" : "warn";
         // A stop fails only after its grace period, which can be minutes.
         const stopMs = compareStates(this.#task.DesiredState, "complete") > 0
@@ -156,7 +159,7 @@ export class TaskManager {
   /** Reports the progress of the task's preparation. */
   #describe(Message: string): void {
     if (this.#status.State !== "preparing") return;
-    this.#add({ ...this.#status, Message });
+    this.#add({ ...released(this.#status), Message });
   }
 
   /**

@@ -22,6 +22,9 @@ import { isTerminal } from "../../model/task_state.ts";
 import type { Task } from "../../model/task.ts";
 import type { Applied, View } from "../../model/view.ts";
 import type { Reconciler } from "./control_loop.ts";
+import { homeOf } from "../../core/data/home.ts";
+import { holdOf } from "../../model/task.ts";
+import type { Volume, VolumePlace } from "../../model/volume.ts";
 
 /** The tables that {@link serviceKeys} looks at. */
 const SERVICE_TABLES = ["service", "task", "node", "cluster"] as const;
@@ -105,9 +108,10 @@ export function enforcerReconciler(random: Random): Reconciler {
       if (change.table === "volume" && change.object.Job?.Phase === "stop") {
         for (const { ID } of view.all("node")) yield ID;
       }
-      if (change.table === "volume" && change.object.Places.some(({ Adopting }) => Adopting)) {
+      if (change.table === "volume" && concernsItsTasks(change.object, change.previous)) {
         for (const { NodeID } of change.object.Places) yield NodeID;
       }
+      if (change.table === "task" && holdOf(change.object.Status)) yield change.object.NodeID!;
       // A task can be assigned just before a move, backup or restore makes its volume unusable.
       // Run the enforcer for the task's node again, so that the task does not start.
       if (change.table === "task" && change.object.Status.State === "assigned") {
@@ -118,6 +122,13 @@ export function enforcerReconciler(random: Random): Reconciler {
     },
     reconcile: (view, key, nowMs) => enforce({ view, nowMs, newId: () => newId(random) }, key),
   };
+}
+
+/** Whether data is lost or being replaced, or a slot has got data on another node. */
+function concernsItsTasks({ Places }: Volume, before: Volume | undefined): boolean {
+  const isMoved = ({ NodeID, Users = [] }: VolumePlace) =>
+    Users.some(({ Slot }) => (homeOf(before, Slot)?.NodeID ?? NodeID) !== NodeID);
+  return Places.some((place) => place.Adopting || place.GoneAt || isMoved(place));
 }
 
 const EVERYTHING = "all";

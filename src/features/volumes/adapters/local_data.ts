@@ -26,10 +26,18 @@ export class LocalData {
     this.#agentFolder = agentFolder;
   }
 
-  /** Describes all named volumes, and those of the `folders` and anonymous volumes that exist. */
-  async describe(folders: readonly string[], signal: AbortSignal): Promise<NodeData[]> {
+  /**
+   * Describes those of the `folders` and anonymous volumes that exist, and all named volumes. With
+   * `only`, it describes just the named volumes in `folders`.
+   */
+  async describe(
+    folders: readonly string[],
+    signal: AbortSignal,
+    only = false,
+  ): Promise<NodeData[]> {
     const found: NodeData[] = [];
     for (const { name, volume } of await this.#engine.all(signal, folders)) {
+      if (only && !folders.includes(name)) continue;
       const state = volume && await stateOf(volume.folder, volume.isBound);
       if (!volume) found.push({ name, ...SHARED });
       else if (state) found.push({ name, ...state });

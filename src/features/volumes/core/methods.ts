@@ -1,4 +1,5 @@
 import type { Handlers } from "../../../core/control/feature.ts";
+import type { DataRecord } from "../../../model/data_records.ts";
 import type { Lapse, NodeLease } from "../../../model/lease.ts";
 import type {
   CopyPlan,
@@ -20,6 +21,7 @@ import { startJob } from "./control/volume_jobs.ts";
 import { endTakeOver, planCopies, recordCopy, takeOver } from "./control/volume_copies.ts";
 import { endLoss, recordDoubt, recordLease, releaseWitness } from "./control/volume_leases.ts";
 import { cancelMove, endMove, moveVolume, progressMove } from "./control/volume_moves.ts";
+import { recallData } from "./control/volume_recall.ts";
 import { recordLooks, reportVolumes } from "./control/volume_reports.ts";
 import { forgetVolume, resetVolume } from "./control/volumes.ts";
 
@@ -41,6 +43,8 @@ interface Methods {
   };
   /** Records that nodes have reported their data for these tasks, after the store's `index`. */
   "volume.looked": { args: { taskIds: readonly string[]; index: number }; result: null };
+  /** Records what a node knows about its data, after a restore of the cluster. */
+  "volume.recall": { args: { nodeId: string; records: readonly DataRecord[] }; result: null };
   /** Records that a node no longer has a volume. */
   "volume.forget": { args: { name: string; nodeId: string }; result: null };
   /**
@@ -160,6 +164,7 @@ declare module "../../../core/control/methods.ts" {
 export const methods: Handlers<keyof Methods> = {
   "volume.report": reportVolumes,
   "volume.looked": recordLooks,
+  "volume.recall": recallData,
   "volume.forget": forgetVolume,
   "volume.move": moveVolume,
   "volume.cancel": cancelMove,

@@ -10,7 +10,7 @@ import { list, str } from "../../../model/json.ts";
 import type { Task } from "../../../model/task.ts";
 import { dataNames, isUnlisted } from "../../../model/task_data.ts";
 import { isTerminal } from "../../../model/task_state.ts";
-import { managerBelow } from "../../../model/levels.ts";
+import { managerBelow, nodeLevel } from "../../../model/levels.ts";
 import type { Applied } from "../../../model/view.ts";
 import { NodeData, VOLUME_NEWS_MS, volumesFingerprint } from "../../../model/volume.ts";
 import type { Volume } from "../../../model/volume.ts";
@@ -18,6 +18,11 @@ import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
 import { nodeName } from "../../../model/node.ts";
 import { messageOf } from "../../../base/errors.ts";
+import { DataRecord } from "../../../model/data_records.ts";
+import { servicesMounting } from "../../../model/relations.ts";
+import { holdOf } from "../../../model/task.ts";
+import { newerUsers } from "../core/control/volume_recall.ts";
+import { CHECK_LEVEL } from "../core/data_assignment.ts";
 
 /**
  * How often the leader polls the nodes that send no fingerprint of their volumes, such as nodes of
@@ -38,6 +43,8 @@ const MAX_FOLDERS_CHARS = 2_000;
 /** How often a node is asked for a pending task, before the task is placed without its answer. */
 const MAX_ATTEMPTS = 3;
 const RETRY_MS = 1_000;
+/** A node's records must fit in one entry of the log. This is room for about 2,000 slots. */
+const MAX_RECALL_CHARS = 500_000;
 
 type Report = ControlArgs<"volume.report">;
 
@@ -49,6 +56,8 @@ export class VolumeReports {
   readonly #toldAt = new Map<string, number>();
   /** The pending tasks that have mounts. */
   readonly #pendingIds = new Set<string>();
+  /** The tasks that their nodes hold back for a flaw of their data. */
+  readonly #heldIds = new Set<string>();
   #asked = 0;
   /** Whether a look for pending tasks runs, and whether another must follow it. */
   #look: "none" | "runs" | "again" = "none";
@@ -62,6 +71,7 @@ export class VolumeReports {
     for (const task of store.waitingTasks()) {
       if (isPendingWithMounts(task)) this.#pendingIds.add(task.ID);
     }
+    for (const task of store.all("task")) if (isHeld(task)) this.#heldIds.add(task.ID);
     const unsubscribe = store.onApply((changes) => {
       for (const change of changes) this.#note(change);
       if (changes.some(concernsLooks)) this.#maybeLook(signal);
@@ -76,9 +86,15 @@ export class VolumeReports {
       cancel = clock.after(ASK_EVERY_MS, regularly);
     };
     const forMissing = () => {
-      for (const { Places } of store.all("volume")) {
-        for (const { NodeID, GoneAt } of Places) if (GoneAt) this.#waiting.add(NodeID);
+      for (const { ID, Places } of store.all("volume")) {
+        const gone = Places.filter(({ GoneAt }) => GoneAt);
+        if (gone.length === 0 || servicesMounting(store, ID).length + this.#pendingIds.size === 0) {
+          continue;
+        }
+        for (const { NodeID } of gone) this.#waiting.add(NodeID);
       }
+      for (const { ID, Unheard } of store.all("node")) if (Unheard) this.#waiting.add(ID);
+      for (const id of this.#heldIds) this.#waiting.add(store.get("task", id)?.NodeID ?? "");
       this.#maybeLook(signal);
       this.#next(signal);
       cancelMissing = clock.after(untilBeat(clock, ASK_MISSING_MS), forMissing);
@@ -126,7 +142,10 @@ export class VolumeReports {
       if (change.op !== "remove" && isPendingWithMounts(change.object)) this.#pendingIds.add(ID);
       else this.#pendingIds.delete(ID);
       const starts = Status.State === "running" && change.previous?.Status.State !== "running";
-      if (starts && NodeID !== undefined && dataNames(change.object).length > 0) {
+      const holds = change.op !== "remove" && isHeld(change.object);
+      if (holds) this.#heldIds.add(ID);
+      else this.#heldIds.delete(ID);
+      if ((starts || holds) && NodeID !== undefined && dataNames(change.object).length > 0) {
         this.#waiting.add(NodeID);
       }
     }
@@ -196,6 +215,7 @@ export class VolumeReports {
   /** Asks a node and stores its answer. Returns false if the answer was outdated on arrival. */
   async #ask(nodeId: string, signal: AbortSignal): Promise<boolean> {
     const { store, clock, perform } = this.#work.options;
+    if (store.get("node", nodeId)?.Unheard) await this.#recall(nodeId, signal);
     const stored = this.#storedOn(nodeId);
     const usedAt = Object.fromEntries(stored.map((v) => [v.ID, placeOn(v, nodeId)!.UsedAt ?? ""]));
     const asked = { index: store.index, usedAt };
@@ -207,6 +227,21 @@ export class VolumeReports {
     const report = { nodeId, asked, ...answer };
     if (this.#wouldChange(report)) await perform("volume.report", report);
     return isCurrent;
+  }
+
+  /** Asks a node of a restored cluster for the records that it had before. */
+  async #recall(nodeId: string, signal: AbortSignal): Promise<void> {
+    const { store, perform } = this.#work.options;
+    const limit = AbortSignal.any([signal, AbortSignal.timeout(ASK_TIMEOUT_MS)]);
+    const answer = nodeLevel(store.get("node", nodeId)!, "volumes") < CHECK_LEVEL
+      ? []
+      : await this.#work.ask<unknown>(nodeId, "data-recall", { node: nodeId }, limit);
+    let room = MAX_RECALL_CHARS;
+    const records = decodeFromNode(list(DataRecord), answer, "records")
+      .filter(({ Name, Own, Others }) =>
+        [Own, ...Others].some((home) => newerUsers(store.get("volume", Name), home).length > 0)
+      ).filter((record) => (room -= JSON.stringify(record).length) >= 0);
+    await perform("volume.recall", { nodeId, records });
   }
 
   async #answerOf(
@@ -249,6 +284,8 @@ export class VolumeReports {
     return [...this.#work.options.store.all("volume")].filter((volume) => placeOn(volume, nodeId));
   }
 }
+
+const isHeld = ({ Status }: Task) => holdOf(Status)?.Kind === "data-busy";
 
 const isPendingWithMounts = ({ Status, Spec }: Task) =>
   Status.State === "pending" && (Spec.ContainerSpec?.Mounts?.length ?? 0) > 0;

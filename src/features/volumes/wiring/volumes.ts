@@ -15,6 +15,8 @@ import { backupSupport, OwnBackups } from "./volume_backups.ts";
 import { longCall } from "../../../roles/exchange/node_calls.ts";
 import type { NodeCalls } from "../../../roles/exchange/node_calls.ts";
 import type { Host } from "../../node_part.ts";
+import type { DataGuard } from "../node/data_guard.ts";
+import { openDataGuard } from "./data_guard.ts";
 
 const PROGRESS_MS = 1_000;
 const LIST_TIMEOUT_MS = 15_000;
@@ -26,6 +28,7 @@ const Parts = list(obj({ name: str, continues: bool, isSpare: bool }));
 
 /** Handles the leader's requests about this node's volumes. */
 export class OwnVolumes {
+  readonly guard: DataGuard;
   readonly #volumes: NodeVolumes;
   readonly #tasks: Host["tasks"];
   readonly #logger: Host["logger"];
@@ -36,6 +39,7 @@ export class OwnVolumes {
     this.#tasks = tasks;
     this.#logger = logger;
     this.#volumes = new NodeVolumes(engine, dataDir, logger);
+    this.guard = openDataGuard(engine, this.#volumes, logger);
     this.#backups = new OwnBackups(engine, this.#volumes, dataDir, logger.faults);
   }
 
@@ -83,7 +87,11 @@ export class OwnVolumes {
     return {
       ...this.#backups.calls(),
       "volumes": longCall((_, signal) => volumes.withData(signal)),
-      "data": longCall((query, signal) => volumes.describe(texts(query, "folders"), signal)),
+      "data": longCall((query, signal) => {
+        const folders = texts(query, "folders");
+        return this.guard.answer(folders, () => volumes.describe(folders, signal), signal);
+      }),
+      "data-recall": longCall((query, signal) => this.guard.recall(text(query, "node"), signal)),
       "volume-sizes": longCall(async (query, signal) => {
         const [Volumes, Aside] = await Promise.all([
           volumes.sizes(signal, names(query)),

@@ -1,3 +1,5 @@
+import { generationOf } from "../../../../model/data_records.ts";
+import { managerBelow } from "../../../../model/levels.ts";
 import { timeMs, timeText } from "../../../../model/meta.ts";
 import { nodeName } from "../../../../model/node.ts";
 import { servicesMounting } from "../../../../model/relations.ts";
@@ -6,22 +8,20 @@ import type { Task } from "../../../../model/task.ts";
 import { dataNames, isDataName, isFolder, isUnlisted } from "../../../../model/task_data.ts";
 import { isTerminal } from "../../../../model/task_state.ts";
 import { isOnNode } from "../../../../model/task_transitions.ts";
+import { clusterOf } from "../../../../model/view.ts";
 import type { View } from "../../../../model/view.ts";
 import { MAX_VOLUMES } from "../../../../model/volume.ts";
-import type { NodeData, Volume, VolumePlace } from "../../../../model/volume.ts";
+import type { DataFlaw, NodeData, Volume, VolumePlace } from "../../../../model/volume.ts";
 import { hasCopyOf, homeOf, placeOn, slotsAtHome } from "../../../../core/data/home.ts";
-import { dataOf, nextTaskOf, staysWithData } from "../../../../core/data/task_data.ts";
+import { dataOf, neededNames, taskOfSlot } from "../../../../core/data/task_data.ts";
 import { withPlace, withUse } from "../../../../core/data/uses.ts";
 import { isLeftBehind } from "../../../../core/data/whereabouts.ts";
 import type { ControlContext } from "../../../../core/control/context.ts";
 import { checkManagersKnow } from "../../../../core/control/manager_versions.ts";
 import type { ControlArgs } from "../../../../core/control/methods.ts";
-import {
-  reunited,
-  saveVolume,
-  withoutOrigin,
-  withoutPlace,
-} from "../../../../core/control/volume_places.ts";
+import { reunited, saveVolume, withoutPlace } from "../../../../core/control/volume_places.ts";
+import { CHECK_LEVEL } from "../data_assignment.ts";
+import { withOtherData } from "./volumes.ts";
 
 /** The maximum number of volumes and folders recorded for one node. */
 const MAX_PER_NODE = 1_000;
@@ -51,7 +51,9 @@ export function reportVolumes(
   if (!tx.get("node", nodeId)) return null;
   checkManagersKnow(tx, "volumes");
   const entries = exact?.data ?? volumes.map((name) => ({ name, isShared: false, isEmpty: false }));
-  const found = new Map(entries.filter(({ name }) => isDataName(name)).map((d) => [d.name, d]));
+  const found = new Map<string, NodeData>(
+    entries.filter(({ name }) => isDataName(name)).map((d) => [d.name, d]),
+  );
   const formerIds = formerIdsOf(tx, nodeId, found);
   const known = [...tx.all("volume")]
     .filter((volume) => [nodeId, ...formerIds].some((id) => placeOn(volume, id)))
@@ -70,6 +72,8 @@ export function reportVolumes(
       !isTerminal(Status.State) || Version.Index > (asked?.index ?? Infinity)
     );
     const data = found.get(name);
+    // The node's entry for absent data only carries its verdict.
+    if (data?.flaw && !placeOn(stored, nodeId) && data.isEmpty) continue;
     const sighting = { view: tx, nowMs, nodeId, data, isExact: !!exact, tasks, isInUse };
     const volume = stored ?? { ID: name, Places: [] } as unknown as Volume;
     saveVolume(tx, withUsers(sighted(rejoined(volume, formerIds, sighting), sighting), sighting));
@@ -136,12 +140,20 @@ function sighted(volume: Volume, sighting: Sighting): Volume {
       ? withPlace(volume, { NodeID: nodeId, Shared: true })
       : withoutPlace(volume, nodeId);
   }
-  const isOther = !!place?.Birth && !!data?.birth && place.Birth !== data.birth;
-  if (!data || (data.isEmpty && (isOther || place?.GoneAt))) return missing(volume, sighting);
+  const flaw = flawOf(volume, sighting);
+  const isOther = flaw === "other" ||
+    (!!place?.Birth && !!data?.birth && place.Birth !== data.birth);
+  if (!data || flaw === "missing" || (data.isEmpty && (isOther || place?.GoneAt))) {
+    return missing(volume, sighting);
+  }
+  if (place && isOther && (place.Filled || flaw) && mustAsk(view, volume, place)) {
+    return withPlace(volume, { ...place, GoneAt: place.GoneAt ?? timeText(nowMs), Other: true });
+  }
   if (!place && data.isEmpty && !isInUse) return volume;
   const isUnused = !place?.Users?.length && !volume.CopyPlan && !volume.BackupPlan;
   if (isFolder(volume.ID) && isUnused && !isMounted) return withoutPlace(volume, nodeId);
-  const { GoneAt: _, Shared: __, AnewAt, ...rest } = place ?? { NodeID: nodeId } as VolumePlace;
+  const { GoneAt: _, Shared: __, Other: ___, AnewAt, ...rest } = place ??
+    { NodeID: nodeId } as VolumePlace;
   if (data.isEmpty && !rest.Filled && isIdle(volume, sighting)) {
     return withoutPlace(volume, nodeId);
   }
@@ -150,10 +162,20 @@ function sighted(volume: Volume, sighting: Sighting): Volume {
     ...(isExact && !data.isEmpty ? { Filled: true } : {}),
     ...(data.birth ? { Birth: data.birth } : {}),
     ...(AnewAt && nowMs - timeMs(AnewAt) < ANEW_TOLD_MS ? { AnewAt } : {}),
-    ...(isOther && rest.Filled && rest.Users?.length ? { AnewAt: timeText(nowMs) } : {}),
   });
-  return isOther && rest.Filled ? withoutOrigin(next, nodeId) : next;
+  return isOther && (rest.Filled || flaw) ? withOtherData(next, nodeId, nowMs) : next;
 }
+
+/** The node's own verdict, unless the data has got a new generation since the node's check. */
+function flawOf(volume: Volume, { nodeId, data }: Sighting): DataFlaw | undefined {
+  const slots = slotsAtHome(volume, nodeId);
+  const users = placeOn(volume, nodeId)?.Users?.filter(({ Slot }) => slots.includes(Slot)) ?? [];
+  return data?.flaw?.generation === generationOf(users) ? data.flaw.kind : undefined;
+}
+
+/** Whether tasks need a person's consent to go on with other data. */
+const mustAsk = (view: View, volume: Volume, place: VolumePlace): boolean =>
+  !managerBelow(view, "volumes", CHECK_LEVEL) && isAwaitedData(view, volume, place);
 
 /** Whether no task is about to fill the empty data, and no slot needs it beside its other data. */
 function isIdle(volume: Volume, { view, nodeId, isInUse }: Sighting): boolean {
@@ -168,8 +190,11 @@ function isIdle(volume: Volume, { view, nodeId, isInUse }: Sighting): boolean {
 function missing(volume: Volume, sighting: Sighting): Volume {
   const { view, nodeId, isExact, isInUse, nowMs } = sighting;
   const place = placeOn(volume, nodeId);
-  if (!place || place.GoneAt && isAwaitedData(view, volume, place)) return volume;
-  const wasThere = place.Filled || place.Birth !== undefined || hasCopyOf(volume, nodeId);
+  if (!place) return volume;
+  const { Other: _, ...rest } = place;
+  if (place.GoneAt && isAwaitedData(view, volume, place)) return withPlace(volume, rest);
+  const wasThere = place.Filled || place.Birth !== undefined || hasCopyOf(volume, nodeId) ||
+    flawOf(volume, sighting) !== undefined;
   // The scheduler records a task's data before the node creates it.
   if (!wasThere && !place.Shared && (isInUse || isExact && !isIdle(volume, sighting))) {
     return volume;
@@ -181,16 +206,20 @@ function missing(volume: Volume, sighting: Sighting): Volume {
 
 /**
  * Whether tasks must wait for missing data. They do if it has a copy, or if the service that used
- * it still exists and stays with its data. A service that was created anew starts afresh.
+ * it stays with its data. Under Swarm's rules, a service that was created anew starts afresh. Under
+ * Compose's, the data belongs to the stack, also while that is down.
  */
 function isAwaitedData(view: View, volume: Volume, place: VolumePlace): boolean {
   if (hasCopyOf(volume, place.NodeID)) return true;
   return slotsAtHome(volume, place.NodeID).some((slot) => {
-    const task = nextTaskOf(view, slot);
-    const { At } = place.Users!.find(({ Slot }) => Slot === slot)!;
-    return task && timeMs(task.CreatedAt) <= timeMs(place.UsedAt ?? At) &&
-      staysWithData(view, task) &&
-      dataOf(view, task).some(({ name, counts }) => counts && name === volume.ID);
+    const task = taskOfSlot(view, slot);
+    const { At, Stack = "" } = place.Users!.find(({ Slot }) => Slot === slot)!;
+    const isKept = view.get("stack", Stack)?.Rules === "compose";
+    if (!task || !dataNames(task).includes(volume.ID)) {
+      return isKept && clusterOf(view)?.Policy?.Volumes === "stay";
+    }
+    return (isKept || timeMs(task.CreatedAt) <= timeMs(place.UsedAt ?? At)) &&
+      neededNames(view, task).includes(volume.ID);
   });
 }
 

@@ -1,13 +1,14 @@
 import { FleetError } from "../../../../base/errors.ts";
 import { printableSentence } from "../../../../base/printable.ts";
 import { dataWait } from "../../../../model/data_waits.ts";
+import { timeText } from "../../../../model/meta.ts";
 import type { Task } from "../../../../model/task.ts";
 import { dataNames, dataTitle } from "../../../../model/task_data.ts";
 import { isOnNode } from "../../../../model/task_transitions.ts";
 import type { View } from "../../../../model/view.ts";
 import type { Volume, VolumePlace } from "../../../../model/volume.ts";
 import { checkManagersKnow } from "../../../../core/control/manager_versions.ts";
-import { slotsAtHome } from "../../../../core/data/home.ts";
+import { placeOn, slotsAtHome, timeOfUse } from "../../../../core/data/home.ts";
 import { nameOfNode, nameOfPlace } from "../../../../core/data/reasons.ts";
 import { withPlace } from "../../../../core/data/uses.ts";
 import type { ControlContext } from "../../../../core/control/context.ts";
@@ -40,11 +41,12 @@ export function forgetVolume(
 
 /**
  * Lets waiting tasks start without their old data, which stays on its node. If some of the volume's
- * data is lost, only that data is given up. Also drops the notes about data that is in use.
+ * data is lost, only that data is given up. If other data has replaced it, the tasks get that.
+ * Also drops the notes about data that is in use.
  * @throws FleetError not-found; conflict during a move or a restore; unavailable during an upgrade
  */
 export function resetVolume(
-  { tx }: ControlContext,
+  { tx, nowMs }: ControlContext,
   { name }: ControlArgs<"volume.reset">,
 ): null {
   const found = findVolume(tx, name);
@@ -53,6 +55,11 @@ export function resetVolume(
       "conflict",
       `${dataTitle(name)} is being moved or restored: wait for that`,
     );
+  }
+  const replaced = found.Places.filter(({ NodeID, Other }) => Other && !isAway(tx, NodeID));
+  if (replaced.length > 0) {
+    saveVolume(tx, replaced.reduce((each, { NodeID }) => accepted(each, NodeID, nowMs), found));
+    return null;
   }
   const places = found.Places.filter(({ Shared, Dismissed }) => !Shared && !Dismissed);
   const isUsed = ({ NodeID }: VolumePlace) =>
@@ -80,6 +87,19 @@ export function resetVolume(
   });
   saveVolume(tx, withoutOrigin({ ...volume, Places }, ""));
   return null;
+}
+
+function accepted(volume: Volume, nodeId: string, nowMs: number): Volume {
+  return withOtherData(withPlace(volume, inNewFolder(placeOn(volume, nodeId)!)), nodeId, nowMs);
+}
+
+/** Lets the slots of a node's data go on with the other data that is there, as a new generation. */
+export function withOtherData(volume: Volume, nodeId: string, nowMs: number): Volume {
+  const place = placeOn(volume, nodeId)!;
+  const [slots, At] = [slotsAtHome(volume, nodeId), timeOfUse(volume, nowMs)];
+  const Users = place.Users?.map((user) => slots.includes(user.Slot) ? { ...user, At } : user);
+  const anew = Users?.length ? { Users, AnewAt: timeText(nowMs) } : {};
+  return withoutOrigin(withPlace(volume, { ...place, ...anew }), nodeId);
 }
 
 /** Keeps the slots of the data on this node from going back to data that they had before. */
@@ -155,6 +175,6 @@ export const isAway = (view: View, nodeId: string) =>
  * data a new folder, and the node's next report describes that one.
  */
 export function inNewFolder(place: VolumePlace): VolumePlace {
-  const { Birth: _, GoneAt: __, NodeName: ___, Dismissed: ____, ...rest } = place;
+  const { Birth: _, GoneAt: __, NodeName: ___, Dismissed: ____, Other: _____, ...rest } = place;
   return rest;
 }

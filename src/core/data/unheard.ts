@@ -1,0 +1,25 @@
+/** A restored cluster does not know what has become of its data since the backup. Its nodes do. */
+import { shellWord } from "../../base/shell_words.ts";
+import { nodeName } from "../../model/node.ts";
+import type { View } from "../../model/view.ts";
+import type { Wait } from "../../model/wait.ts";
+
+const MAX_NAMED = 5;
+
+/** The names of the nodes that have not told which data they have had. */
+export function unheardNodes(view: View): string[] {
+  const names: string[] = [];
+  for (const node of view.all("node")) if (node.Unheard) names.push(nodeName(node));
+  return names.sort().slice(0, MAX_NAMED);
+}
+
+export function waitsForUnheard(names: readonly string[]): Wait {
+  const Node = names.join(", ");
+  const command = `fleet node rm --force ${names.map(shellWord).join(" ")}`;
+  return {
+    Kind: "data-unheard",
+    Problem: `waits for ${Node}, which may have newer data than the restored cluster knows of`,
+    Node,
+    Ways: [{ Text: `if a node is lost for good, remove it: ${command}` }],
+  };
+}

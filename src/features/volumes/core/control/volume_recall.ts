@@ -1,0 +1,59 @@
+/** After a restore of the cluster, the nodes tell what has become of the data since the backup. */
+import type { ControlContext } from "../../../../core/control/context.ts";
+import type { ControlArgs } from "../../../../core/control/methods.ts";
+import { saveVolume, withoutOrigin } from "../../../../core/control/volume_places.ts";
+import { homeOf, placeOn } from "../../../../core/data/home.ts";
+import { withPlace } from "../../../../core/data/uses.ts";
+import type { Transaction } from "../../../../core/store/transaction.ts";
+import { generationOf } from "../../../../model/data_records.ts";
+import type { Home } from "../../../../model/data_records.ts";
+import { isDataName } from "../../../../model/task_data.ts";
+import type { View } from "../../../../model/view.ts";
+import { MAX_VOLUMES } from "../../../../model/volume.ts";
+import type { Volume, VolumeUser } from "../../../../model/volume.ts";
+
+/** Nodes without volumes cannot have got data by a move, a restore or a failover. */
+export function doubtNodes(tx: Transaction): void {
+  for (const node of [...tx.all("node")].filter(({ Description }) => Description?.Volumes)) {
+    tx.update("node", { ...node, Unheard: true });
+  }
+}
+
+/** Gives each slot the newest data that the node knows of. Only an unheard node is believed. */
+export function recallData(
+  { tx }: ControlContext,
+  { nodeId, records }: ControlArgs<"volume.recall">,
+): null {
+  const { Unheard, ...node } = tx.get("node", nodeId) ?? {};
+  if (!Unheard || !("ID" in node)) return null;
+  for (const { Name, Own, Others } of records.filter(({ Name }) => isDataName(Name))) {
+    const stored = tx.get("volume", Name);
+    if (!stored && tx.count("volume") >= MAX_VOLUMES) continue;
+    const volume = stored ?? { ID: Name, Places: [] } as unknown as Volume;
+    saveVolume(tx, [Own, ...Others].reduce((each, home) => withHome(tx, each, home), volume));
+  }
+  tx.update("node", node);
+  return null;
+}
+
+/** The users that have got this data later than any that the store knows for them. */
+export const newerUsers = (volume: Volume | undefined, { Users }: Home): VolumeUser[] =>
+  Users.filter(({ Slot, At }) =>
+    At > (homeOf(volume, Slot)?.Users!.find((user) => user.Slot === Slot)!.At ?? "")
+  );
+
+function withHome(view: View, volume: Volume, home: Home): Volume {
+  const newer = newerUsers(volume, home);
+  if (newer.length === 0) return volume;
+  const { NodeName, ...told } = home;
+  const place = placeOn(volume, home.NodeID);
+  const kept = (place?.Users ?? []).filter(({ Slot }) => !newer.some((u) => u.Slot === Slot));
+  const Users = [...kept, ...newer];
+  // A further slot has joined the same data.
+  if (place && kept.some(({ At }) => At === generationOf(home.Users))) {
+    return withPlace(volume, { ...place, Users });
+  }
+  const UsedAt = newer.map(({ At }) => At).sort().at(-1)!;
+  const name = view.get("node", home.NodeID) ? {} : { NodeName };
+  return withPlace(withoutOrigin(volume, home.NodeID), { ...told, ...name, Users, UsedAt });
+}

@@ -1,0 +1,251 @@
+/** The check of a task's data on its node. Every start of a container passes through it. */
+import { sleep, untilBeat } from "../../../base/clock.ts";
+import { messageOf } from "../../../base/errors.ts";
+import { shellWord } from "../../../base/shell_words.ts";
+import { HeldError, InterruptedError, TemporaryError } from "../../../core/task/controller.ts";
+import type { Controller, Executor, Exit } from "../../../core/task/controller.ts";
+import type { DataRecord } from "../../../model/data_records.ts";
+import type { Assignments } from "../../../model/session.ts";
+import { slotName } from "../../../model/task.ts";
+import type { Task } from "../../../model/task.ts";
+import { dataNames, dataTitle, isUnlisted, writtenSources } from "../../../model/task_data.ts";
+import { compareStates } from "../../../model/task_state.ts";
+import type { NodeData } from "../../../model/volume.ts";
+import type { Wait } from "../../../model/wait.ts";
+import type { AgentData } from "../../../roles/agent/agent.ts";
+import type { Runtime } from "../../../roles/runtime.ts";
+import { waitsForFlaw, waitsForNewer } from "../core/data_check.ts";
+import { Ledger } from "./ledger.ts";
+import type { LedgerStorage } from "./ledger.ts";
+import { sameValue } from "../../../core/dispatcher/assignments.ts";
+
+const LOOK_EVERY_MS = 60_000;
+/** One search for second writers covers the starts of this time, and follows a known one. */
+const WRITERS_MS = 2_000;
+/**
+ * A task that runs on empty data for this many looks has emptied it itself. PostgreSQL takes a
+ * minute to notice that its files are gone.
+ */
+const EMPTY_LOOKS = 3;
+/** The exit codes of a program that has obeyed SIGTERM. */
+const ORDERLY = [0, 143];
+
+/** A running container outside fleet that can damage a task's data. */
+export interface SecondWriter {
+  readonly container: string;
+  readonly data: string;
+}
+
+export interface DataPorts extends Runtime {
+  readonly storage: LedgerStorage;
+  /** Describes those of the volumes and folders that exist. */
+  look(names: readonly string[], signal: AbortSignal): Promise<NodeData[]>;
+  secondWriters(tasks: readonly Task[], signal: AbortSignal): Promise<SecondWriter[]>;
+}
+
+export class DataGuard implements AgentData {
+  readonly #ports: DataPorts;
+  readonly #ledger: Ledger;
+  /** The tasks with data whose programs run. */
+  readonly #running = new Set<Task>();
+  /** For the data that was empty at the last regular look: at how many looks in a row. */
+  #emptyLooks = new Map<string, number>();
+
+  constructor(ports: DataPorts) {
+    this.#ports = ports;
+    this.#ledger = new Ledger(ports.storage, ports.logger.faults);
+  }
+
+  apply(assignments: Assignments): void {
+    this.#ledger.apply(assignments);
+  }
+
+  /** Adds the flaws to the node's answer about all its volumes and about `folders`. */
+  async answer(
+    folders: readonly string[],
+    describe: () => Promise<NodeData[]>,
+    signal: AbortSignal,
+  ): Promise<NodeData[]> {
+    await this.#ledger.open(signal);
+    return await this.#compared((name) => !isUnlisted(name) || folders.includes(name), describe);
+  }
+
+  async recall(nodeId: string, signal: AbortSignal): Promise<DataRecord[]> {
+    await this.#ledger.open(signal);
+    return this.#ledger.recall(nodeId);
+  }
+
+  guard(task: Task, inner: Controller): Controller {
+    if (dataNames(task).length === 0 && writtenSources(task.Spec).length === 0) return inner;
+    const run = async (start: () => Promise<void>, signal: AbortSignal) => {
+      await this.#check(task, inner, "start", signal);
+      this.#running.add(task);
+      try {
+        await start();
+      } catch (error) {
+        if (!signal.aborted) await this.#ended(task, [], signal);
+        throw error;
+      }
+    };
+    return {
+      prepare: async (signal, report) => {
+        // The engine creates a missing volume together with the container.
+        await this.#check(task, inner, "prepare", signal);
+        await inner.prepare(signal, report);
+      },
+      start: (signal, runs) => run(() => inner.start(signal, runs), signal),
+      ...(inner.resume &&
+        { resume: (signal, births) => run(() => inner.resume!(signal, births), signal) }),
+      wait: async (signal, runs) => {
+        this.#running.add(task);
+        const exit = await inner.wait(signal, runs);
+        await this.#ended(task, hasTidiedUp(task, exit) ? dataNames(task) : [], signal);
+        return exit;
+      },
+      shutdown: async (signal, maxGraceMs) => {
+        const hasTime = this.#running.has(task) && maxGraceMs === undefined;
+        const before = hasTime ? await this.#glance(dataNames(task), signal) : [];
+        await inner.shutdown(signal, maxGraceMs);
+        const filled = before.filter(({ isEmpty }) => !isEmpty).map(({ name }) => name);
+        await this.#ended(task, filled, signal);
+      },
+      remove: (signal) => inner.remove(signal),
+      facts: () => inner.facts(),
+    };
+  }
+
+  /** @throws HeldError while the task must not start */
+  async #check(
+    task: Task,
+    inner: Controller,
+    step: "prepare" | "start",
+    signal: AbortSignal,
+  ): Promise<void> {
+    let wait: Wait | undefined;
+    try {
+      wait = await this.#lacking(task, signal) ??
+        (step === "start" ? await this.#shared(task, signal) : undefined);
+      // An agent that has started anew can find the container running.
+      if (!wait || (await inner.facts()).container?.PID) return;
+    } catch (error) {
+      signal.throwIfAborted();
+      throw new TemporaryError(messageOf(error));
+    }
+    // A restored cluster can count a task as started, and would not store an earlier state.
+    const isCounted = compareStates(task.Status.State, "preparing") > 0 && step === "prepare";
+    throw isCounted ? new InterruptedError(wait.Problem) : new HeldError(wait);
+  }
+
+  async #lacking(task: Task, signal: AbortSignal): Promise<Wait | undefined> {
+    const ledger = this.#ledger;
+    await ledger.open(signal);
+    const needs = ledger.needsOf(task.ID);
+    if (needs.length === 0) return undefined;
+    const records = ledger.recordsOf(needs);
+    const names = records.filter((record) => ledger.knows(record)).map(({ Name }) => Name);
+    const { name = "", flaw } = (await this.#look(names, signal)).find(({ flaw }) => flaw) ?? {};
+    // Each round needs a new assignment from the leader.
+    if (!sameValue(records, ledger.recordsOf(needs))) return await this.#lacking(task, signal);
+    return waitsForNewer(slotName(task), records, ledger.unheard) ??
+      (flaw && waitsForFlaw(name, flaw.kind));
+  }
+
+  async #shared(task: Task, signal: AbortSignal): Promise<Wait | undefined> {
+    const [writer] = await this.#ports.secondWriters([task], signal);
+    return writer && {
+      Kind: "data-writer",
+      Problem: `waits, because ${writerText(writer)}`,
+      Ways: [{ Text: `stop it on the task's node: docker stop ${shellWord(writer.container)}` }],
+    };
+  }
+
+  /** @param mayEmpty the data that the task may have emptied on its way out */
+  async #ended(task: Task, mayEmpty: readonly string[], signal: AbortSignal): Promise<void> {
+    if (!this.#running.has(task)) return;
+    for (const { name, isEmpty, flaw } of await this.#glance(dataNames(task), signal)) {
+      if (isEmpty && !flaw && mayEmpty.includes(name)) this.#ledger.allowEmpty(name);
+    }
+    this.#running.delete(task);
+  }
+
+  /** A look that no start depends on, so it may fail. */
+  async #glance(names: readonly string[], signal: AbortSignal): Promise<NodeData[]> {
+    try {
+      await this.#ledger.open(signal);
+      return await this.#look(this.#ledger.recordsOf(names).map(({ Name }) => Name), signal);
+    } catch {
+      return [];
+    }
+  }
+
+  async #look(names: readonly string[], signal: AbortSignal): Promise<NodeData[]> {
+    if (names.length === 0) return [];
+    const describe = () => this.#ports.look(names, signal);
+    return await this.#compared((name) => names.includes(name), describe);
+  }
+
+  /** Records that come during a look can be of data that has replaced what the look saw. */
+  async #compared(
+    isAsked: (name: string) => boolean,
+    describe: () => Promise<NodeData[]>,
+  ): Promise<NodeData[]> {
+    const [generations, used] = [this.#ledger.generations(), new Set(this.#used())];
+    const found = await describe();
+    const now = this.#ledger.generations();
+    for (const name of this.#used()) used.add(name);
+    const isCurrent = (name: string) => isAsked(name) && now.get(name) === generations.get(name);
+    return this.#ledger.compare(found, isCurrent, (name) => used.has(name));
+  }
+
+  #used(): string[] {
+    return [...this.#running].flatMap(dataNames);
+  }
+
+  /** Follows the data of running tasks, and reports second writers, until the signal aborts. */
+  async run(executor: Executor, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#ports;
+    let cancel: (() => void) | undefined;
+    const searchSoon = () =>
+      cancel ??= clock.after(WRITERS_MS, async () => {
+        cancel = undefined;
+        if (await this.#noteWriters(signal) && !signal.aborted) searchSoon();
+      });
+    const unwatch = executor.watchStarts?.(searchSoon);
+    try {
+      for (;;) {
+        await this.#ledger.open(signal).catch(() => {});
+        searchSoon();
+        await sleep(clock, untilBeat(clock, LOOK_EVERY_MS), signal);
+        const empty = (await this.#glance(this.#used(), signal)).filter((data) => data.isEmpty);
+        this.#emptyLooks = new Map(
+          empty.map(({ name }) => [name, (this.#emptyLooks.get(name) ?? 0) + 1]),
+        );
+        for (const { name, flaw } of empty) {
+          if (!flaw && this.#emptyLooks.get(name)! >= EMPTY_LOOKS) this.#ledger.allowEmpty(name);
+        }
+      }
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    } finally {
+      unwatch?.();
+      cancel?.();
+      this.#running.clear();
+    }
+  }
+
+  /** Returns whether a running task has a second writer. */
+  async #noteWriters(signal: AbortSignal): Promise<boolean> {
+    const { faults } = this.#ports.logger;
+    const writers = await this.#ports.secondWriters([...this.#running], signal).catch(() => []);
+    faults?.end("second-writer");
+    if (writers.length > 0) faults?.note("second-writer", writers.map(writerText).join(", "));
+    return writers.length > 0;
+  }
+}
+
+const writerText = ({ container, data }: SecondWriter): string =>
+  `container ${container} writes to ${dataTitle(data)}`;
+
+/** Whether the program has had its time to remove sockets, temporary files or finished work. */
+const hasTidiedUp = (task: Task, { code, interrupted }: Exit): boolean =>
+  ORDERLY.includes(code) && (!!interrupted || task.JobIteration !== undefined);

@@ -1,0 +1,151 @@
+import type { Faults } from "../../../base/faults.ts";
+import { generationOf } from "../../../model/data_records.ts";
+import type { DataAssignment, DataRecord } from "../../../model/data_records.ts";
+import type { Assignments } from "../../../model/session.ts";
+import type { NodeData } from "../../../model/volume.ts";
+import { flawOf, isKnown, seenOf } from "../core/data_check.ts";
+import type { Seen } from "../core/data_check.ts";
+
+/** Everything in it is bounded by the leader's records of this node. */
+export interface Entries {
+  readonly current?: DataAssignment | undefined;
+  /** The last assignment of a leader that knew the data, while the present leader may not. */
+  readonly before?: DataAssignment | undefined;
+  readonly seen: Readonly<Record<string, Seen>>;
+}
+
+export interface LedgerStorage {
+  read(signal: AbortSignal): Promise<Entries | undefined>;
+  write(entries: Entries): void;
+}
+
+/**
+ * A node's memory of its data: the leader's records, and what the node has seen since. It lies
+ * beside the volumes, so it outlasts the agent, the managers and their backups.
+ */
+export class Ledger {
+  readonly #storage: LedgerStorage;
+  readonly #faults: Faults | undefined;
+  #entries: Entries | undefined;
+  /** The newest assignment that came before the stored entries were read; null for none at all. */
+  #early: DataAssignment | null | undefined;
+
+  constructor(storage: LedgerStorage, faults?: Faults) {
+    this.#storage = storage;
+    this.#faults = faults;
+  }
+
+  /** Call this before any other method but `apply`. @throws FleetError while the engine is away */
+  async open(signal: AbortSignal): Promise<void> {
+    if (this.#entries) return;
+    const stored = await this.#storage.read(signal);
+    if (this.#entries) return;
+    this.#entries = stored ?? { seen: {} };
+    if (this.#early !== undefined) this.#take(this.#early);
+  }
+
+  apply({ kind, update, remove }: Assignments): void {
+    const item = update.find((item) => item.kind === "data");
+    if (item || kind === "complete" || remove.some((item) => item.kind === "data")) {
+      this.#take(item ?? null);
+    }
+  }
+
+  #take(current: DataAssignment | null): void {
+    if (!this.#entries) return void (this.#early = current);
+    const { seen, before = this.#entries.current } = this.#entries;
+    if (!current || current.unheard.length > 0) {
+      return this.#store({ current: current ?? undefined, before, seen });
+    }
+    const kept = current.records.flatMap(({ Name, Own }) => {
+      const own = seenOf(Own, this.#seen(Name));
+      return own ? [[Name, own] as const] : [];
+    });
+    this.#store({ current, seen: Object.fromEntries(kept) });
+  }
+
+  #store(entries: Entries): void {
+    if (JSON.stringify(entries) === JSON.stringify(this.#entries)) return;
+    this.#entries = entries;
+    try {
+      this.#storage.write(entries);
+    } catch (error) {
+      this.#faults?.note("state-unstored", error);
+    }
+  }
+
+  #seen(name: string): Seen | undefined {
+    const { seen } = this.#entries!;
+    return Object.hasOwn(seen, name) ? seen[name] : undefined;
+  }
+
+  get unheard(): readonly string[] {
+    return this.#entries!.current?.unheard ?? [];
+  }
+
+  /** The names of the data that a task must find. */
+  needsOf(taskId: string): readonly string[] {
+    return this.#entries!.current?.needs[taskId] ?? [];
+  }
+
+  recordsOf(names: readonly string[]): DataRecord[] {
+    return this.#entries!.current?.records.filter(({ Name }) => names.includes(Name)) ?? [];
+  }
+
+  generations(): Map<string, string> {
+    const records = this.#entries!.current?.records ?? [];
+    return new Map(records.map(({ Name, Own }) => [Name, generationOf(Own.Users)]));
+  }
+
+  /** Whether a look at the record's data could find a flaw. */
+  knows({ Name, Own }: DataRecord): boolean {
+    return isKnown(Own, seenOf(Own, this.#seen(Name)));
+  }
+
+  /**
+   * Compares a look at the data with the records, and remembers what is in order.
+   * @param isAsked whether the look has covered a name
+   * @returns the look, with its flaws
+   */
+  compare(
+    found: readonly NodeData[],
+    isAsked: (name: string) => boolean,
+    isUsed: (name: string) => boolean,
+  ): NodeData[] {
+    const result = new Map(found.map((data) => [data.name, data]));
+    const { current, seen: all } = this.#entries!;
+    const seen = new Map(Object.entries(all));
+    // Until all nodes are heard, the records may be of the past.
+    for (const { Name: name, Own } of current?.unheard.length ? [] : current?.records ?? []) {
+      if (!isAsked(name) || Own.Users.length === 0) continue;
+      const [data, last] = [result.get(name), seenOf(Own, seen.get(name))];
+      const [kind, generation] = [flawOf(Own, last, data, isUsed(name)), generationOf(Own.Users)];
+      if (kind) {
+        const flaw = { kind, generation };
+        result.set(name, { ...data ?? { name, isShared: false, isEmpty: true }, flaw });
+      } else if (data && !data.isShared) {
+        const isFilled = !data.isEmpty || !!last?.isFilled;
+        seen.set(name, { generation, ...(data.birth ? { birth: data.birth } : {}), isFilled });
+      }
+    }
+    this.#store({ ...this.#entries!, seen: Object.fromEntries(seen) });
+    return [...result.values()];
+  }
+
+  /** Records that a task has emptied its data itself, so that the next one may find it empty. */
+  allowEmpty(name: string): void {
+    const [last, entries] = [this.#seen(name), this.#entries!];
+    if (!last) return;
+    this.#store({ ...entries, seen: { ...entries.seen, [name]: { ...last, isFilled: false } } });
+  }
+
+  /** The records that this node had before the cluster was restored. */
+  recall(nodeId: string): DataRecord[] {
+    const { current, before = current } = this.#entries!;
+    return (before?.nodeId === nodeId ? before.records : []).map((record) => {
+      const { birth, isFilled } = seenOf(record.Own, this.#seen(record.Name)) ?? {};
+      const own = { ...(birth ? { Birth: birth } : {}), ...(isFilled ? { Filled: true } : {}) };
+      return { ...record, Own: { ...record.Own, ...own } };
+    });
+  }
+}
