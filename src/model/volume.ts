@@ -17,6 +17,8 @@ export const VolumeUser = obj({
    * older version of fleet wrote the record.
    */
   Stack: opt(str),
+  /** Set under Compose's rules: the slot needs this data also after its service was removed. */
+  Lasting: opt(bool),
   /** How many replicas the service had when the slot began to use this data. */
   Replicas: opt(int),
   /** Set if the service then had more replicas than nodes. */

@@ -1,3 +1,5 @@
+import { followsCompose } from "../../model/compose_labels.ts";
+import { managerBelow } from "../../model/levels.ts";
 import { replicasOf } from "../../model/service.ts";
 import { slotName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
@@ -27,7 +29,15 @@ export function withUse(
   const { Dismissed: _, ...place } = placeOn(volume, nodeId) ?? { NodeID: nodeId } as VolumePlace;
   if (place.Shared || (task.Slot ?? 0) > MAX_RECORDED_SLOT) return volume;
   const { Spec: spec, CreatedAt = "" } = view.get("service", task.ServiceID ?? "") ?? {};
+  const isLasting = followsCompose(spec?.Labels) && !managerBelow(view, "volumes", 3);
   if (home?.NodeID === nodeId) {
+    const known = home.Users!.find(({ Slot }) => Slot === slot)!;
+    if (spec && isLasting !== !!known.Lasting) {
+      const { Lasting: __, ...rest } = known;
+      const user = isLasting ? { ...rest, Lasting: true } : rest;
+      const Users = home.Users!.map((each) => each === known ? user : each);
+      return withUse(view, withPlace(volume, { ...home, Users }), { task, data, nowMs });
+    }
     // A service that was created anew depends on the data from its first task on.
     const isFirst = (place.UsedAt ?? "") < CreatedAt;
     return isFirst ? withPlace(volume, { ...place, UsedAt: CreatedAt }) : volume;
@@ -38,6 +48,7 @@ export function withUse(
     Slot: slot,
     At,
     ...(stack ? { Stack: stack } : {}),
+    ...(isLasting ? { Lasting: true } : {}),
     ...(spec ? { Replicas: replicasOf(spec) } : {}),
     ...(spec && isCrowded(view, task, replicasOf(spec)) ? { Crowded: true } : {}),
   };

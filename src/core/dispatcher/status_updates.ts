@@ -76,7 +76,7 @@ function withoutClaim(said: TaskStatus, before: TaskStatus): TaskStatus {
 
 function trimmed(view: View, { Fault, ...status }: TaskStatus): TaskStatus {
   const { Message, Err } = status;
-  const isStored = Fault && JSON.stringify(Fault).length <= 2 * MAX_SENTENCE &&
+  const isStored = Fault && JSON.stringify(Fault).length <= MAX_SENTENCE &&
     managerBelow(view, "kernel", 3) === undefined;
   return {
     ...status,

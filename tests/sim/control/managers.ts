@@ -12,7 +12,7 @@ import type {
 } from "../../../src/core/control/methods.ts";
 import { perform } from "../../../src/core/control/perform.ts";
 import { MemoryStore } from "../../../src/core/store/memory_store.ts";
-import type { Transaction } from "../../../src/core/store/transaction.ts";
+import { Transaction } from "../../../src/core/store/transaction.ts";
 import type { Change } from "../../../src/model/view.ts";
 import { startClusterWork } from "../../../src/roles/manager/cluster_work.ts";
 import type { DispatcherServer } from "../../../src/roles/manager/dispatcher_server.ts";
@@ -117,6 +117,28 @@ export class Managers {
     this.#log.push(changes);
     this.truth.apply(this.#log.length, changes);
     return this.#log.length;
+  }
+
+  /** All objects of the cluster. */
+  backup(): Change[] {
+    const { truth } = this;
+    return truth.tableNames.flatMap((table) =>
+      [...truth.all(table)].map((object) => ({ op: "create", table, object }) as Change)
+    );
+  }
+
+  /** Replaces the managers by one that begins with a backup, as `fleet restore` does. */
+  async restore(backup: readonly Change[]): Promise<void> {
+    await this.stop();
+    const commit = (changes: Change[]) => this.truth.apply(this.#log.push(changes), changes);
+    const removals = this.backup().map((change): Change => (
+      { op: "remove", table: change.table, id: "object" in change ? change.object.ID : "" }
+    ));
+    commit([...removals, ...backup]);
+    const tx = new Transaction(this.truth, this.#clock.now());
+    for (const feature of FEATURES) feature.afterRestore?.(tx);
+    commit([...tx.changes()]);
+    await this.elect(false);
   }
 
   entry(index: number): readonly Change[] | undefined {

@@ -12,6 +12,7 @@ import type { FakeExecutor } from "../../../support/fake_executor.ts";
 import type { Disk } from "./disk.ts";
 import { isEmpty, isPath } from "./history.ts";
 import type { Dir, History } from "./history.ts";
+import type { DataGuard } from "../../../../src/features/volumes/node/data_guard.ts";
 
 /** The longest time that a transfer, a backup or a download takes. */
 const MAX_TRANSFER_MS = 2_500;
@@ -27,6 +28,7 @@ interface Host {
   readonly disk: Disk;
   readonly executor: FakeExecutor;
   readonly isReachable: boolean;
+  readonly guard: DataGuard | undefined;
   readonly world: HostWorld;
 }
 
@@ -51,6 +53,7 @@ const nothing = () => null;
 const ANSWERS: Readonly<Record<string, (request: Request) => unknown>> = {
   "volumes": ({ machine }) => volumeNames(machine),
   "data": listData,
+  "data-recall": ({ machine, query, signal }) => machine.guard!.recall(query.get("node")!, signal),
   "data-offer": offer,
   "data-fetch": fetchData,
   "data-sent": noteSent,
@@ -90,13 +93,22 @@ export const volumeNames = ({ disk }: Host): string[] =>
     !isPath(name) && (!isEmpty(history) || disk.isUsed(name))
   ).map(([name]) => name);
 
-function listData({ machine: { disk, world }, query }: Request): NodeData[] {
+async function listData({ machine, query, signal }: Request): Promise<NodeData[]> {
   const folders = JSON.parse(query.get("folders") ?? "[]") as string[];
-  return [...disk.dirs].filter(([name]) => !isPath(name) || folders.includes(name))
-    .map(([name, dir]) => {
-      if (!isEmpty(dir.history)) dir.toldMs ??= world.time.now();
-      return { name, isShared: false, isEmpty: isEmpty(dir.history), birth: dir.birth };
-    });
+  const names = [...machine.disk.dirs.keys()].filter((name) => !isPath(name)).concat(folders);
+  const found = await machine.guard!.answer(folders, async () => lookAt(machine, names), signal);
+  for (const { name, isEmpty } of found) {
+    const dir = machine.disk.dirs.get(name);
+    if (dir && !isEmpty) dir.toldMs ??= machine.world.time.now();
+  }
+  return found;
+}
+
+export function lookAt({ disk, world }: Host, names: readonly string[]): NodeData[] {
+  return [...disk.dirs].filter(([name]) => names.includes(name)).map(([name, dir]) => {
+    if (!isEmpty(dir.history)) dir.seenMs ??= world.time.now();
+    return { name, isShared: false, isEmpty: isEmpty(dir.history), birth: dir.birth };
+  });
 }
 
 function dirOf({ disk }: Host, name: string): Dir {

@@ -73,6 +73,26 @@ export const CLUSTER_COMMANDS: Readonly<Record<string, Step>> = {
       if (out.length > 0 || world.chance(0.5)) await join(world, machine);
     },
   },
+  "back up the cluster": {
+    weight: 1,
+    run: ({ backups, managers, time }) =>
+      void backups.push({ atMs: time.now(), objects: managers.backup() }),
+  },
+  "restore the cluster": {
+    weight: 1.5,
+    async run(world) {
+      const { managers, machines, time } = world;
+      const { atMs: backupMs, objects } = world.pick(world.backups);
+      world.trace(`the cluster is restored from a backup of ${time.now() - backupMs} ms ago`);
+      await managers.restore(objects);
+      const strangers = machines.filter(({ node }) => !managers.truth.get("node", node?.id ?? ""));
+      world.restores.push({ atMs: time.now(), backupMs, strangers: strangers.map((m) => m.name) });
+      const running = new Set(machines.flatMap(({ executor }) => executor.running()));
+      for (const { ID } of world.all("task")) {
+        if (!running.has(ID)) world.revivedMs.set(ID, time.now());
+      }
+    },
+  },
   "rebalance": {
     weight: 2,
     methods: ["rebalance.start"],

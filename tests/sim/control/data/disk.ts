@@ -1,5 +1,6 @@
 import type { Clock } from "../../../../src/base/clock.ts";
 import type { Arrival, Dir, History, Program } from "./history.ts";
+import type { Entries } from "../../../../src/features/volumes/node/ledger.ts";
 
 /** A machine's volumes and folders, the data that it has received, and the programs that write. */
 export class Disk {
@@ -18,6 +19,10 @@ export class Disk {
   readonly sent = new Map<string, string>();
   /** The folders whose file system is not mounted, by path. */
   readonly unmounted = new Map<string, Dir>();
+
+  ledger: Entries | undefined;
+  /** When the disk was wiped, with its ledger. */
+  readonly wipedMs: number[] = [];
 
   constructor(readonly machine: string, private readonly clock: Clock) {}
 
@@ -69,6 +74,17 @@ export class Disk {
     if (dir) this.#newDir(name, undefined, dir.birth);
   }
 
+  /** Makes the directory anew, with a file that no task has written. */
+  replace(name: string, writer: Program): void {
+    this.remove(name, "fault");
+    this.#newDir(name, {
+      before: undefined,
+      atMs: this.clock.now(),
+      machine: this.machine,
+      writer,
+    });
+  }
+
   /** Leaves the empty mount point in the folder's place. */
   unmount(path: string): void {
     const dir = this.unmounted.has(path) ? undefined : this.remove(path, "fault");
@@ -86,6 +102,8 @@ export class Disk {
   }
 
   wipe(): void {
+    this.ledger = undefined;
+    this.wipedMs.push(this.clock.now());
     for (const name of [...this.dirs.keys()]) this.remove(name, "fault");
     const { received, copies, adopted, sent, unmounted } = this;
     for (const each of [received, copies, adopted, sent, unmounted]) each.clear();

@@ -103,6 +103,11 @@ export const FAULTS: Readonly<Record<string, Step>> = {
   },
   "deleted volume": damaging(() => true, ({ disk }, name) => disk.remove(name, "fault")),
   "emptied volume": damaging(() => true, ({ disk }, name) => disk.empty(name)),
+  "replaced volume": damaging(() => true, ({ disk, name: machine }, name, { time }) => {
+    const [createdMs, startedMs] = [time.now(), time.now()];
+    const stranger = { service: "", slot: "a stranger", machine, createdMs, startedMs };
+    disk.replace(name, { ...stranger, dirs: new Map(), rounds: 0 });
+  }),
   "unmounted folder": damaging(isPath, ({ disk }, path, world) => {
     disk.unmount(path);
     world.later(drawDurationMs(world), () => disk.mount(path));

@@ -10,6 +10,8 @@ export interface Program {
   readonly machine: string;
   /** When the task was created. Its node was chosen after this time. */
   readonly createdMs: number;
+  /** When the engine was told to start it. Nothing can look at the data after that. */
+  readonly orderedMs?: number;
   readonly startedMs: number;
   endedMs?: number;
   /** The directories that the program can write to, by the name of the volume or folder. */
@@ -39,6 +41,8 @@ export interface Dir {
   history: History;
   /** When the machine first told a leader of this directory. */
   toldMs?: number;
+  /** When the machine first saw files in it. */
+  seenMs?: number;
   /** When and how the directory lost its name or its contents. */
   lost?: { readonly atMs: number; readonly by: Arrival | "removal" | "fault" | "emptying" };
 }

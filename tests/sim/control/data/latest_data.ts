@@ -11,6 +11,8 @@ import {
   stateOf,
 } from "./said.ts";
 import type { World } from "./world.ts";
+import type { Situation } from "./said.ts";
+import { STACK } from "./stack_commands.ts";
 
 /** How long a machine's answer may take to reach the store. */
 const TELL_MS = 1_000;
@@ -103,7 +105,7 @@ export class LatestData {
     if (this.#wasMovedOnto(last, name, sinceMs)) return true;
     const holders = this.#holders(loss);
     return this.#wasGivenUp(loss, holders) || this.#mayLeave(loss, holders) ||
-      this.#wasDestroyed(loss);
+      this.#wasDestroyed(loss) || this.#wasForgotten(loss, holders);
   }
 
   /** The machines that have had the last program's writes: its own, and the targets of moves. */
@@ -170,23 +172,35 @@ export class LatestData {
 
   /** Whether a fault has destroyed the data, and fleet could not know or need not care. */
   #wasDestroyed({ program, name, dir, last }: Loss): boolean {
-    const { said } = this.#world;
+    const { said, machines } = this.#world;
     const { service } = last;
-    return this.#dirsWith(last, name).some(({ dir: { lost, toldMs = Infinity } }) => {
-      if (lost?.by === "emptying") return true;
-      if (lost?.by !== "fault") return false;
-      // The leader looks at the data before it chooses the node, and not again before the start.
-      // A task that was placed before the loss makes the data anew, also for the other tasks.
-      const first = originOf(dir.history)?.writer ?? program;
-      if (lost.atMs >= Math.min(program.createdMs, first.createdMs)) return true;
-      if (lost.atMs < toldMs + TELL_MS) return true;
+    return this.#dirsWith(last, name).some(({ machine, dir: old }) => {
+      const { lost, toldMs = Infinity, seenMs = Infinity } = old;
+      if (lost?.by !== "fault" && lost?.by !== "emptying") return false;
+      // A task that has made the data anew has done so for the other tasks, too.
+      const first = originOf(dir.history)?.writer;
+      if (lost.atMs >= Math.min(program.orderedMs!, first?.orderedMs ?? Infinity)) return true;
+      const { wipedMs } = machines.find(({ name }) => name === machine)!.disk;
+      const hasLedger = !wipedMs.some((atMs) => atMs >= lost.atMs);
+      if (lost.atMs < seenMs || (!hasLedger && lost.atMs < toldMs + TELL_MS)) return true;
+      const isLax = (at: Situation) => mayStartEmpty(at, service, program.dirs.keys());
+      if (service.startsWith(`${STACK}_`)) return said.ever(lost.atMs, isLax);
       return last.task?.ServiceID !== program.task?.ServiceID ||
         said.ever(last.createdMs, (at) => !at.services.has(service)) ||
-        said.ever(
-          lost.atMs,
-          (at) => mayStartEmpty(at, service, program.dirs.keys()) || !mounts(at, service, name),
-        );
+        said.ever(lost.atMs, (at) => isLax(at) || !mounts(at, service, name));
     });
+  }
+
+  /** Whether a restored cluster has no way to learn of the data, or a person has ended its wait. */
+  #wasForgotten({ last }: Loss, holders: readonly string[]): boolean {
+    const { said, machines, restores } = this.#world;
+    return restores.some(({ atMs, backupMs, strangers }) =>
+      atMs >= last.createdMs && machines.some(({ name, disk }) =>
+        holders.includes(name) &&
+        (strangers.includes(name) || disk.wipedMs.some((wipedMs) => wipedMs >= backupMs) ||
+          said.words("node rm", atMs).some(({ machine }) => machine === name))
+      )
+    );
   }
 
   /** Whether the slot has gone on with other data, and so left the data in `dir` behind. */

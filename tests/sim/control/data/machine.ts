@@ -10,11 +10,15 @@ import type { MemoryWitnessDoors } from "../../../support/memory_witness_doors.t
 import type { Managers } from "../managers.ts";
 import { SimNode } from "../node.ts";
 import type { Weather } from "../node.ts";
-import { answer, volumeNames } from "./answers.ts";
+import { answer, lookAt, volumeNames } from "./answers.ts";
 import type { HostWorld } from "./answers.ts";
 import { Disk } from "./disk.ts";
 import { isPath, mountsOf, titleOf } from "./history.ts";
 import type { Program } from "./history.ts";
+import { silentLogger } from "../../../../src/base/log.ts";
+import { DataGuard } from "../../../../src/features/volumes/node/data_guard.ts";
+import { levelsOf } from "../../../../src/model/levels.ts";
+import { FEATURES } from "../../../../src/wiring/features.ts";
 
 const MAX_STOP_MS = 2_000;
 const MAX_SLOW_STOP_MS = 40_000;
@@ -25,6 +29,7 @@ interface Surroundings extends HostWorld {
   readonly weather: Weather;
   readonly witnessDoors: MemoryWitnessDoors;
   readonly memoryInUse: number;
+  readonly revivedMs: ReadonlyMap<string, number>;
   onStart(program: Program): void;
 }
 
@@ -43,7 +48,10 @@ export class Machine {
   isIsolated = false;
   /** The last time at which the machine was cut off and had no agent to stop its programs. */
   unguardedMs = -Infinity;
+  /** The check of data in the newest agent. */
+  guard: DataGuard | undefined;
   #joins = 0;
+  readonly #orderedMs = new Map<string, number>();
 
   constructor(readonly name: string, readonly world: Surroundings) {
     this.disk = new Disk(name, world.time);
@@ -72,10 +80,16 @@ export class Machine {
       })
     );
     const { executor } = this;
+    const newGuard = () => this.guard = this.#newGuard();
     this.node = new SimNode(id, {
       ...{ clock: time, random: new SeededRandom(random.uint32()), managers, weather, executor },
       address: this.address,
+      levels: levelsOf(FEATURES),
       parts: {
+        // Each start of the agent reads this.
+        get data() {
+          return newGuard();
+        },
         leases: {
           nodeId: id,
           storage: new MemoryLeaseStorage(),
@@ -106,8 +120,24 @@ export class Machine {
     this.node = undefined;
   }
 
+  #newGuard(): DataGuard {
+    const { disk, executor } = this;
+    return new DataGuard({
+      clock: this.world.time,
+      logger: silentLogger,
+      storage: { read: async () => disk.ledger, write: (entries) => disk.ledger = entries },
+      look: async (names) => (executor.mustBeUp(), lookAt(this, names)),
+      secondWriters: async () => [],
+    });
+  }
+
   #addData(): void {
     const { executor, disk, world: { time, random, weather } } = this;
+    const start = executor.beforeStart;
+    executor.beforeStart = (task, signal) => {
+      this.#orderedMs.set(task.ID, time.now());
+      return start(task, signal);
+    };
     const prepare = executor.beforePrepare;
     executor.beforePrepare = async (task, signal) => {
       await prepare(task, signal);
@@ -136,7 +166,8 @@ export class Machine {
       service,
       slot: `${service}.${task.Slot ?? this.name}`,
       machine: this.name,
-      createdMs: Date.parse(task.CreatedAt),
+      createdMs: Math.max(Date.parse(task.CreatedAt), world.revivedMs.get(task.ID) ?? 0),
+      orderedMs: this.#orderedMs.get(task.ID)!,
       startedMs: world.time.now(),
       dirs: new Map(mounts.filter((m) => m.writes).map(({ name }) => [name, disk.ensureDir(name)])),
       rounds: 0,

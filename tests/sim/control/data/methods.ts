@@ -5,6 +5,7 @@ import type { ControlMethod } from "../../../../src/core/control/methods.ts";
 export const LEADER_METHODS: readonly ControlMethod[] = [
   "volume.report",
   "volume.looked",
+  "volume.recall",
   "volume.progress",
   "volume.moved",
   "volume.copied",
@@ -72,8 +73,6 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
     "repo.looked",
   ],
   "changes services with their own methods; tests/sim/control/stacks simulates the rest": [
-    "stack.deploy",
-    "stack.down",
     "stack.write",
     "stack.cancel",
     "stack.conclude",

@@ -28,6 +28,11 @@ const PLAIN: Partial<DataOptions> = {
   length: 6,
 };
 
+const NO_CHECK: Patch = {
+  file: "src/roles/agent/agent.ts",
+  replace: ["options.data?.guard(task, controller) ?? controller", "controller"],
+};
+
 export const OLD_FAULTS: Readonly<Record<string, OldFault>> = {
   "a restart starts first": {
     file: "src/core/orchestrator/rollout.ts",
@@ -83,6 +88,22 @@ export const OLD_FAULTS: Readonly<Record<string, OldFault>> = {
     replace: ["own.length === 0", "true"],
     options: { ...PLAIN, steps: ["create again", "slow stops"] },
     failure: /^rule 1: .* both write to \S+$/,
+  },
+  "the node does not check emptied data": {
+    ...NO_CHECK,
+    options: { ...PLAIN, length: 12, steps: ["stop or start", "emptied volume"] },
+    failure: /^rule 2: .* starts without/,
+  },
+  "the node does not check after a restore of the cluster": {
+    ...NO_CHECK,
+    options: { ...PLAIN, steps: ["move", "restore the cluster"] },
+    failure: /^rule 2: .* starts without/,
+  },
+  "a stack that is down forgets its data": {
+    file: "src/core/data/uses.ts",
+    replace: ['!managerBelow(view, "volumes", 3)', "false"],
+    options: { ...PLAIN, services: 0, length: 12, steps: ["up", "down", "unmounted folder"] },
+    failure: /^rule 2: site_.* starts without/,
   },
   "a cut-off node does not stop": {
     file: "src/roles/agent/agent.ts",

@@ -4,12 +4,14 @@ import { FAULTS } from "./faults.ts";
 import { SERVICE_COMMANDS } from "./service_commands.ts";
 import { VOLUME_COMMANDS } from "./volume_commands.ts";
 import type { DataOptions, Step } from "./world.ts";
+import { STACK_COMMANDS } from "./stack_commands.ts";
 
 /** All commands and faults, by name. */
 export const STEPS: Readonly<Record<string, Step>> = {
   ...SERVICE_COMMANDS,
   ...CLUSTER_COMMANDS,
   ...VOLUME_COMMANDS,
+  ...STACK_COMMANDS,
   ...FAULTS,
 };
 

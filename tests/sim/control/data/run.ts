@@ -19,8 +19,6 @@ const HEAL_WITHIN_MS = 15 * 60_000;
 /** The person lets the cluster work for this long before each piece of advice. */
 const PATIENCE_MS = 30_000;
 const LOOK_EVERY_MS = 1_000;
-/** A command that takes longer counts as stuck. */
-const LONGEST_COMMAND_MS = 120_000;
 /** The longest pause after a step is one of these, so that steps also fall into short phases. */
 const PAUSES_MS = [100, 1_500, 5_000, 5_000, 15_000, 30_000];
 const MAX_DRAWS = 20;
@@ -115,7 +113,9 @@ class Run {
     };
     watch();
     for (let i = 0; i < options.services; i++) await this.#do(() => createService(world));
+    if (options.steps.includes("up")) await this.#do(() => STEPS["up"]!.run(world), true);
     await this.#pass(7_000);
+    await STEPS["back up the cluster"]!.run(world);
     if (!options.hasCopies) return;
     for (const { ID } of world.all("volume")) await this.#do(() => planCopies(world, ID));
     await this.#pass(12_000);
@@ -126,18 +126,14 @@ class Run {
   }
 
   /** Lets time pass until `act` is done. Returns false if it had nothing to act on. */
-  async #do(act: () => Promise<unknown> | void): Promise<boolean> {
-    let isOver = false;
+  #do(act: () => Promise<unknown> | void, passesTime = false): Promise<boolean> {
     const done = (async () => await act())().then(() => true, (error: unknown) => {
       if (error instanceof NothingToDo) return false;
       if (!(error instanceof FleetError)) throw error;
       this.#world.trace(`refused: ${error.message}`);
       return true;
-    }).finally(() => isOver = true);
-    done.catch(() => {});
-    await this.#world.time.pass(LONGEST_COMMAND_MS, () => isOver);
-    if (!isOver) throw new Error("a command does not end");
-    return await done;
+    });
+    return passesTime ? done : this.#world.passWhile(done);
   }
 
   async #step(): Promise<void> {
@@ -148,7 +144,7 @@ class Run {
       let at = world.random.float() * total;
       const name = steps.find((each) => (at -= STEPS[each]!.weight) < 0) ?? steps[0]!;
       world.trace(`== ${name}`);
-      if (await this.#do(() => STEPS[name]!.run(world))) break;
+      if (await this.#do(() => STEPS[name]!.run(world), STEPS[name]!.passesTime)) break;
     }
     await this.#pass(world.random.float() * world.pick(PAUSES_MS));
   }

@@ -13,6 +13,10 @@ import type { Saved } from "./answers.ts";
 import type { Program } from "./history.ts";
 import { Machine } from "./machine.ts";
 import { Said } from "./said.ts";
+import type { Change } from "../../../../src/model/view.ts";
+
+/** A command that takes longer counts as stuck. */
+const LONGEST_COMMAND_MS = 120_000;
 
 export interface DataOptions {
   readonly seed: number;
@@ -40,6 +44,11 @@ export class World {
   readonly machines: readonly Machine[];
   readonly weather: Weather = { calm: false };
   readonly snapshots: Saved[] = [];
+  readonly backups: { readonly atMs: number; readonly objects: readonly Change[] }[] = [];
+  /** Each restore of the cluster, with the machines that were nodes which its backup lacks. */
+  readonly restores: { atMs: number; backupMs: number; strangers: readonly string[] }[] = [];
+  /** When a restore of the cluster has brought back a task that had ended, by its id. */
+  readonly revivedMs = new Map<string, number>();
   readonly said: Said;
   readonly witnessDoors: MemoryWitnessDoors = new MemoryWitnessDoors((...ids) =>
     this.machines.every(({ node, isIsolated }) => !isIsolated || !ids.includes(node?.id ?? ""))
@@ -86,6 +95,15 @@ export class World {
     return [...this.managers.truth.all(table)].sort((a, b) => a.ID < b.ID ? -1 : 1);
   }
 
+  /** Lets time pass until `work` is done. */
+  async passWhile<T>(work: Promise<T>): Promise<T> {
+    let isOver = false;
+    work.finally(() => isOver = true).catch(() => {});
+    await this.time.pass(LONGEST_COMMAND_MS, () => isOver);
+    if (!isOver) throw new Error("a command does not end");
+    return await work;
+  }
+
   /** Runs `act` after `ms`, unless the storm is over by then. */
   later(ms: number, act: () => void): void {
     this.time.after(ms, () => this.weather.calm || act());
@@ -115,5 +133,7 @@ export interface Step {
   readonly weight: number;
   /** The control methods that the step calls. */
   readonly methods?: readonly ControlMethod[];
+  /** Set if the step calls `passWhile` itself, because it also waits in real time. */
+  readonly passesTime?: true;
   readonly run: (world: World) => Promise<unknown> | void;
 }

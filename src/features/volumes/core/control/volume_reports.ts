@@ -213,12 +213,11 @@ function isAwaitedData(view: View, volume: Volume, place: VolumePlace): boolean 
   if (hasCopyOf(volume, place.NodeID)) return true;
   return slotsAtHome(volume, place.NodeID).some((slot) => {
     const task = taskOfSlot(view, slot);
-    const { At, Stack = "" } = place.Users!.find(({ Slot }) => Slot === slot)!;
-    const isKept = view.get("stack", Stack)?.Rules === "compose";
+    const { At, Lasting = false } = place.Users!.find(({ Slot }) => Slot === slot)!;
     if (!task || !dataNames(task).includes(volume.ID)) {
-      return isKept && clusterOf(view)?.Policy?.Volumes === "stay";
+      return Lasting && clusterOf(view)?.Policy?.Volumes === "stay";
     }
-    return (isKept || timeMs(task.CreatedAt) <= timeMs(place.UsedAt ?? At)) &&
+    return (Lasting || timeMs(task.CreatedAt) <= timeMs(place.UsedAt ?? At)) &&
       neededNames(view, task).includes(volume.ID);
   });
 }
