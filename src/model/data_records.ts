@@ -9,6 +9,7 @@ export const Home = obj({
   NodeName: str,
   Birth: opt(str),
   Filled: opt(bool),
+  NewerOn: opt(str),
   Users: list(VolumeUser),
 });
 export type Home = Infer<typeof Home>;

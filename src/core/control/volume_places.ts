@@ -1,5 +1,5 @@
 /** Changes to a volume's record that several control methods share. */
-import { isFolder } from "../../model/task_data.ts";
+import { dataNames, isFolder } from "../../model/task_data.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import type { VolumePlace } from "../../model/volume.ts";
@@ -41,14 +41,18 @@ function withoutRemovedNodes(view: View, before: Volume): Volume {
   return volume;
 }
 
-function isMissed(view: View, volume: Volume, { NodeID: id, Dismissed }: VolumePlace): boolean {
+function isMissed(view: View, volume: Volume, place: VolumePlace): boolean {
+  const { NodeID: id, Dismissed, Users = [] } = place;
   if (Dismissed) return false;
   const slots = slotsAtHome(volume, id).filter((slot) => /\.\d+$/.test(slot));
   if (volume.Places.some(({ NewerOn, Adopting }) => NewerOn === id || Adopting)) return true;
   if (hasCopyOf(volume, id) && (slots.length > 0 || volume.Places.length === 1)) return true;
   return slots.some((slot) => {
     const task = nextTaskOf(view, slot);
-    if (!task) return !isFolder(volume.ID) || clusterOf(view)?.Policy?.Volumes === "stay";
+    const isLasting = Users.some(({ Slot, Lasting }) => Slot === slot && Lasting);
+    if (!task || (isLasting && !dataNames(task).includes(volume.ID))) {
+      return !isFolder(volume.ID) || clusterOf(view)?.Policy?.Volumes === "stay";
+    }
     return dataOf(view, task).some(({ name, counts }) => counts && name === volume.ID);
   });
 }

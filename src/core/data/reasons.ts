@@ -83,6 +83,12 @@ export function waitsForData(view: View, task: Task, blocked: Blocked, nowMs: nu
     const since = node.DownSince === undefined ? "" : ` since ${clockText(node.DownSince, nowMs)}`;
     return lost("data-node-down", `which is ${node.Status.State}${since}`);
   }
+  if (place.Other) {
+    const wait = lost("data-other", "where other data has taken its place");
+    const Text = `start with that other data: fleet volume reset ${shellWord(name)}`;
+    const ways = wait.Ways!.filter(({ Risky }) => !Risky);
+    return { ...wait, Ways: [...ways, { Text, Risky: true }] };
+  }
   if (place.GoneAt) {
     return lost("data-missing", `where it is missing since ${clockText(place.GoneAt, nowMs)}`);
   }
@@ -188,7 +194,9 @@ function afterReset(view: View, task: Task, lost: readonly Volume[]): string {
   if (older.length === 0 || !older.every((node) => hasUnused(node) || hasOlder(node))) {
     return "empty";
   }
-  return `with older data on ${older.map(nodeName).sort().join(" or ")}`;
+  return `with ${older.some(hasUnused) ? "the" : "older"} data on ${
+    older.map(nodeName).sort().join(" or ")
+  }`;
 }
 
 function withoutCopy(view: View, names: readonly string[], from: string): string[] {
@@ -286,6 +294,10 @@ function placeNote(view: View, volume: Volume, place: VolumePlace): Flaw | undef
   }
   if (place.Revived) {
     return { Problem: `started with older data of ${title}, which was left on this node` };
+  }
+  if (place.Other) {
+    const Problem = `${title} was replaced by other data, which the next task needs consent for`;
+    return { Problem, Command: `fleet volume reset ${word}` };
   }
   if (place.GoneAt) return withRestore(`${title} is missing since ${secondText(place.GoneAt)}`);
   if (place.AnewAt) {

@@ -1,15 +1,24 @@
 /** A restored cluster does not know what has become of its data since the backup. Its nodes do. */
 import { shellWord } from "../../base/shell_words.ts";
-import { nodeName } from "../../model/node.ts";
+import { isAwaited, nodeName } from "../../model/node.ts";
+import type { Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
 import type { Wait } from "../../model/wait.ts";
+import { neededNames } from "./task_data.ts";
 
 const MAX_NAMED = 5;
 
-/** The names of the nodes that have not told which data they have had. */
-export function unheardNodes(view: View): string[] {
+/**
+ * The names of the nodes that have not told which data they have had. A task that may start
+ * without its data does not wait for those that are down.
+ */
+export function unheardNodes(view: View, task?: Task): string[] {
   const names: string[] = [];
-  for (const node of view.all("node")) if (node.Unheard) names.push(nodeName(node));
+  for (const node of view.all("node")) {
+    if (!node.Unheard) continue;
+    const isAway = node.Status.State !== "ready" && !isAwaited(node);
+    if (!task || !isAway || neededNames(view, task).length > 0) names.push(nodeName(node));
+  }
   return names.sort().slice(0, MAX_NAMED);
 }
 

@@ -53,7 +53,7 @@ function lostOnOwnNode(task: Task, { view, nowMs }: Pass): Wait | undefined {
 }
 
 function busyData(view: View, task: Task): Wait | undefined {
-  const unheard = neededNames(view, task).length > 0 ? unheardNodes(view) : [];
+  const unheard = dataNames(task).length > 0 ? unheardNodes(view, task) : [];
   if (unheard.length > 0) return waitsForUnheard(unheard);
   const volumes = dataNames(task).flatMap((name) => view.get("volume", name) ?? []);
   const busy = switching(view, task) ?? restoredNext(volumes);

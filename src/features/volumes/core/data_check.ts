@@ -38,12 +38,13 @@ export function flawOf(
 /** The managers replace a task that waits like this, and its successor names the ways out. */
 const held = (Problem: string): Wait => ({ Kind: "data-busy", Problem });
 
+export const FLAWS: Readonly<Record<DataFlaw, string>> = {
+  missing: "is missing on its node, or was emptied",
+  other: "was replaced by other data on its node",
+};
+
 export const waitsForFlaw = (name: string, flaw: DataFlaw): Wait =>
-  held(
-    `waits for ${dataTitle(name)}, which ${
-      flaw === "missing" ? "is missing on this node" : "was replaced by other data on this node"
-    }`,
-  );
+  held(`waits for ${dataTitle(name)}, which ${FLAWS[flaw]}`);
 
 /** Why a slot must not use these records' data, whatever the disk has. */
 export function waitsForNewer(

@@ -91,6 +91,7 @@ export function lossOf(view: View, name: string): string | undefined {
   const places = volume?.Places ?? [];
   for (const place of places.filter(({ Users, Shared }) => Users?.length && !Shared)) {
     const data = `the data on ${nameOfPlace(view, place)}`;
+    if (place.Other) return `${data} was replaced by other data`;
     if (place.GoneAt) return `${data} is missing`;
     if (place.AnewAt) return `${data} was made anew`;
     const isReady = view.get("node", place.NodeID)?.Status.State === "ready";

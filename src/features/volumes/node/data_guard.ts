@@ -1,6 +1,6 @@
 /** The check of a task's data on its node. Every start of a container passes through it. */
 import { sleep, untilBeat } from "../../../base/clock.ts";
-import { messageOf } from "../../../base/errors.ts";
+import { FleetError, messageOf } from "../../../base/errors.ts";
 import { shellWord } from "../../../base/shell_words.ts";
 import { HeldError, InterruptedError, TemporaryError } from "../../../core/task/controller.ts";
 import type { Controller, Executor, Exit } from "../../../core/task/controller.ts";
@@ -14,14 +14,14 @@ import type { NodeData } from "../../../model/volume.ts";
 import type { Wait } from "../../../model/wait.ts";
 import type { AgentData } from "../../../roles/agent/agent.ts";
 import type { Runtime } from "../../../roles/runtime.ts";
-import { waitsForFlaw, waitsForNewer } from "../core/data_check.ts";
+import { FLAWS, waitsForFlaw, waitsForNewer } from "../core/data_check.ts";
 import { Ledger } from "./ledger.ts";
 import type { LedgerStorage } from "./ledger.ts";
 import { sameValue } from "../../../core/dispatcher/assignments.ts";
 
 const LOOK_EVERY_MS = 60_000;
-/** One search for second writers covers the starts of this time, and follows a known one. */
-const WRITERS_MS = 2_000;
+/** One look covers the starts and the new records of this time. */
+const SOON_MS = 2_000;
 /**
  * A task that runs on empty data for this many looks has emptied it itself. PostgreSQL takes a
  * minute to notice that its files are gone.
@@ -51,6 +51,8 @@ export class DataGuard implements AgentData {
   /** For the data that was empty at the last regular look: at how many looks in a row. */
   #emptyLooks = new Map<string, number>();
 
+  #lookSoon = (): void => {};
+
   constructor(ports: DataPorts) {
     this.#ports = ports;
     this.#ledger = new Ledger(ports.storage, ports.logger.faults);
@@ -58,6 +60,18 @@ export class DataGuard implements AgentData {
 
   apply(assignments: Assignments): void {
     this.#ledger.apply(assignments);
+    if (assignments.update.some(({ kind }) => kind === "data")) this.#lookSoon();
+  }
+
+  /**
+   * Data that is sent or saved would count as the right data from then on.
+   * @throws FleetError conflict if some of the data has a flaw
+   */
+  async checkSource(names: readonly string[], signal: AbortSignal): Promise<void> {
+    await this.#ledger.open(signal);
+    const { name = "", flaw } = (await this.#look(names, signal)).find(({ flaw }) => flaw) ?? {};
+    if (!flaw) return;
+    throw new FleetError("conflict", `${dataTitle(name)} ${FLAWS[flaw.kind]}: see fleet volume ls`);
   }
 
   /** Adds the flaws to the node's answer about all its volumes and about `folders`. */
@@ -121,19 +135,22 @@ export class DataGuard implements AgentData {
     step: "prepare" | "start",
     signal: AbortSignal,
   ): Promise<void> {
+    // A restored cluster counts tasks as started that have ended long ago.
+    const isOfThePast = step === "prepare" && compareStates(task.Status.State, "preparing") > 0;
     let wait: Wait | undefined;
     try {
       wait = await this.#lacking(task, signal) ??
         (step === "start" ? await this.#shared(task, signal) : undefined);
-      // An agent that has started anew can find the container running.
-      if (!wait || (await inner.facts()).container?.PID) return;
+      if (!wait && !isOfThePast) return;
+      // An agent that has started anew can find the container.
+      const { container } = await inner.facts();
+      if (container?.PID || (container && !wait)) return;
     } catch (error) {
       signal.throwIfAborted();
       throw new TemporaryError(messageOf(error));
     }
-    // A restored cluster can count a task as started, and would not store an earlier state.
-    const isCounted = compareStates(task.Status.State, "preparing") > 0 && step === "prepare";
-    throw isCounted ? new InterruptedError(wait.Problem) : new HeldError(wait);
+    if (wait && !isOfThePast) throw new HeldError(wait);
+    throw new InterruptedError(wait?.Problem ?? "its container is gone");
   }
 
   async #lacking(task: Task, signal: AbortSignal): Promise<Wait | undefined> {
@@ -205,16 +222,18 @@ export class DataGuard implements AgentData {
   async run(executor: Executor, signal: AbortSignal): Promise<void> {
     const { clock } = this.#ports;
     let cancel: (() => void) | undefined;
-    const searchSoon = () =>
-      cancel ??= clock.after(WRITERS_MS, async () => {
+    this.#lookSoon = () => {
+      cancel ??= clock.after(SOON_MS, async () => {
+        await this.#glance(this.#ledger.unfilled(), signal);
         cancel = undefined;
-        if (await this.#noteWriters(signal) && !signal.aborted) searchSoon();
+        if (await this.#noteWriters(signal)) this.#lookSoon();
       });
-    const unwatch = executor.watchStarts?.(searchSoon);
+    };
+    const unwatch = executor.watchStarts?.(() => this.#lookSoon());
     try {
       for (;;) {
         await this.#ledger.open(signal).catch(() => {});
-        searchSoon();
+        this.#lookSoon();
         await sleep(clock, untilBeat(clock, LOOK_EVERY_MS), signal);
         const empty = (await this.#glance(this.#used(), signal)).filter((data) => data.isEmpty);
         this.#emptyLooks = new Map(
@@ -229,6 +248,7 @@ export class DataGuard implements AgentData {
     } finally {
       unwatch?.();
       cancel?.();
+      this.#lookSoon = () => {};
       this.#running.clear();
     }
   }

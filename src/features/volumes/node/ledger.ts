@@ -35,7 +35,7 @@ export class Ledger {
     this.#faults = faults;
   }
 
-  /** Call this before any other method but `apply`. @throws FleetError while the engine is away */
+  /** Call this before any other method but `apply` and `unfilled`. @throws FleetError while the engine is away */
   async open(signal: AbortSignal): Promise<void> {
     if (this.#entries) return;
     const stored = await this.#storage.read(signal);
@@ -90,6 +90,13 @@ export class Ledger {
 
   recordsOf(names: readonly string[]): DataRecord[] {
     return this.#entries!.current?.records.filter(({ Name }) => names.includes(Name)) ?? [];
+  }
+
+  /** The data in which the node has seen no files yet. */
+  unfilled(): string[] {
+    return (this.#entries?.current?.records ?? [])
+      .filter(({ Name, Own }) => Own.Users.length > 0 && !seenOf(Own, this.#seen(Name))?.isFilled)
+      .map(({ Name }) => Name);
   }
 
   generations(): Map<string, string> {

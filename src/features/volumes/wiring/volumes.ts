@@ -116,9 +116,10 @@ export class OwnVolumes {
             onBytes,
             open,
           ).then(() => ({}))),
-      "data-offer": longCall((query, signal) =>
-        volumes.offerAll(names(query), quiet(query), signal)
-      ),
+      "data-offer": longCall(async (query, signal) => {
+        await this.guard.checkSource(names(query), signal);
+        return await volumes.offerAll(names(query), quiet(query), signal);
+      }),
       "data-fetch": (query, signal) =>
         withProgress(signal, async (onBytes, open) => {
           const parts = decode(Parts, JSON.parse(text(query, "parts")), "parts");

@@ -70,7 +70,11 @@ export async function followAdvice(world: World, task: Task, latest: LatestData)
   } else if (verb === "reset") {
     for (const name of words) {
       const machine = latest.machineWith(slotName(task), name);
-      if (machine) world.fail(`rule 4: "${command}" gives up the data that ${machine} has`);
+      // Such advice says that the task gets what the machine has.
+      const isKept = /start with (that other|the) data/.test(task.Status.Err!);
+      if (machine && !isKept) {
+        world.fail(`rule 4: "${command}" gives up the data that ${machine} has`);
+      }
       await reset(world, name);
     }
   } else if (verb === "move") {

@@ -133,8 +133,9 @@ function transferTime({ machine: { world }, signal }: Request): Promise<void> {
 
 const namesOf = (query: URLSearchParams) => JSON.parse(query.get("names")!) as string[];
 
-function offer({ machine, query }: Request) {
+async function offer({ machine, query, signal }: Request) {
   const names = namesOf(query);
+  await machine.guard!.checkSource(names, signal);
   for (const name of names) dirOf(machine, name);
   const quiet = query.get("quiet");
   if (quiet === "unused") { for (const name of names) refuseUsed(machine, name); }

@@ -31,7 +31,7 @@ export class Disk {
   }
 
   #newDir(name: string, history: History, birth = `${this.machine}-${this.allDirs.length}`): Dir {
-    const dir = { birth, history };
+    const dir = { name, birth, history };
     this.allDirs.push(dir);
     this.dirs.set(name, dir);
     return dir;

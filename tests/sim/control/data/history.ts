@@ -37,6 +37,7 @@ export type History = Entry | undefined;
 
 /** The directory of a volume or folder. Programs keep it open, whatever happens to its name. */
 export interface Dir {
+  readonly name: string;
   readonly birth: string;
   history: History;
   /** When the machine first told a leader of this directory. */

@@ -16,6 +16,7 @@ import { STACK } from "./stack_commands.ts";
 
 /** How long a machine's answer may take to reach the store. */
 const TELL_MS = 1_000;
+const MAX_PASS_MS = 3_000;
 
 /** A program that starts without the writes of an earlier program. */
 interface Loss {
@@ -174,11 +175,20 @@ export class LatestData {
   #wasDestroyed({ program, name, dir, last }: Loss): boolean {
     const { said, machines } = this.#world;
     const { service } = last;
-    return this.#dirsWith(last, name).some(({ machine, dir: old }) => {
+    // A restore can have replaced the last program's writes before the fault.
+    const restored = machines.flatMap(({ name: machine, disk }) =>
+      disk.allDirs.filter(({ name: each, history }) =>
+        each === name && history?.arrival && history.atMs >= last.createdMs
+      ).map((dir) => ({ machine, dir }))
+    );
+    return [...this.#dirsWith(last, name), ...restored].some(({ machine, dir: old }) => {
       const { lost, toldMs = Infinity, seenMs = Infinity } = old;
       if (lost?.by !== "fault" && lost?.by !== "emptying") return false;
       // A task that has made the data anew has done so for the other tasks, too.
       const first = originOf(dir.history)?.writer;
+      // A fault during a move's last pass is as late as one during a start.
+      const moved = entriesOf(dir.history).find(({ arrival }) => arrival === "move");
+      if (moved && lost.atMs > moved.atMs - MAX_PASS_MS && lost.atMs <= moved.atMs) return true;
       if (lost.atMs >= Math.min(program.orderedMs!, first?.orderedMs ?? Infinity)) return true;
       const { wipedMs } = machines.find(({ name }) => name === machine)!.disk;
       const hasLedger = !wipedMs.some((atMs) => atMs >= lost.atMs);

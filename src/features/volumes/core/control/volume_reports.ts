@@ -15,7 +15,7 @@ import type { DataFlaw, NodeData, Volume, VolumePlace } from "../../../../model/
 import { hasCopyOf, homeOf, placeOn, slotsAtHome } from "../../../../core/data/home.ts";
 import { dataOf, neededNames, taskOfSlot } from "../../../../core/data/task_data.ts";
 import { withPlace, withUse } from "../../../../core/data/uses.ts";
-import { isLeftBehind } from "../../../../core/data/whereabouts.ts";
+import { unheardNodes } from "../../../../core/data/unheard.ts";
 import type { ControlContext } from "../../../../core/control/context.ts";
 import { checkManagersKnow } from "../../../../core/control/manager_versions.ts";
 import type { ControlArgs } from "../../../../core/control/methods.ts";
@@ -54,6 +54,8 @@ export function reportVolumes(
   const found = new Map<string, NodeData>(
     entries.filter(({ name }) => isDataName(name)).map((d) => [d.name, d]),
   );
+  // The tasks that a restored cluster counts as running may have ended long ago.
+  const isRestored = unheardNodes(tx).length > 0;
   const formerIds = formerIdsOf(tx, nodeId, found);
   const known = [...tx.all("volume")]
     .filter((volume) => [nodeId, ...formerIds].some((id) => placeOn(volume, id)))
@@ -76,7 +78,8 @@ export function reportVolumes(
     if (data?.flaw && !placeOn(stored, nodeId) && data.isEmpty) continue;
     const sighting = { view: tx, nowMs, nodeId, data, isExact: !!exact, tasks, isInUse };
     const volume = stored ?? { ID: name, Places: [] } as unknown as Volume;
-    saveVolume(tx, withUsers(sighted(rejoined(volume, formerIds, sighting), sighting), sighting));
+    const next = sighted(rejoined(volume, formerIds, sighting), sighting);
+    saveVolume(tx, isRestored ? next : withUsers(next, sighting));
   }
   return null;
 }
@@ -247,7 +250,9 @@ function withUsers(before: Volume, { view, nowMs, nodeId, tasks }: Sighting): Vo
 /** Whether the task's slot continues, or will continue, with other data. */
 function isReplaced(view: View, task: Task, volume: Volume): boolean {
   const isWanted = ({ DesiredState }: Task) => !["shutdown", "remove"].includes(DesiredState);
-  return !isWanted(task) || isLeftBehind(view, task, volume) ||
+  const slot = slotName(task);
+  const { At = "" } = homeOf(volume, slot)?.Users?.find(({ Slot }) => Slot === slot) ?? {};
+  return !isWanted(task) || At > task.CreatedAt ||
     [...view.tasksOfService(task.ServiceID ?? "")].some((other) =>
       other.ID !== task.ID && other.Slot === task.Slot && isWanted(other) &&
       isOnNode(other.Status.State)
