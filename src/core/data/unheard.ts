@@ -24,7 +24,7 @@ export function unheardNodes(view: View, task?: Task): string[] {
 
 export function waitsForUnheard(names: readonly string[]): Wait {
   const Node = names.join(", ");
-  const command = `fleet node rm --force ${names.map(shellWord).join(" ")}`;
+  const command = `fleet node rm --force ${names.length === 1 ? shellWord(Node) : "NODE"}`;
   return {
     Kind: "data-unheard",
     Problem: `waits for ${Node}, which may have newer data than the restored cluster knows of`,

@@ -23,6 +23,8 @@ const BALANCES = "SELECT (SELECT count(*) FROM pgbench_history), " +
   "(SELECT sum(abalance) FROM pgbench_accounts) = (SELECT sum(delta) FROM pgbench_history) AND " +
   "(SELECT sum(bbalance) FROM pgbench_branches) = (SELECT sum(delta) FROM pgbench_history)";
 
+const BACKUP = "--passphrase-file /run/pass /run/cluster.backup";
+
 const volumesOf = async (lab: FleetLab) =>
   (await lab.get<{ Volumes: ListedVolume[] }>("h1", "/fleet/volumes")).Volumes;
 
@@ -193,6 +195,60 @@ Deno.test("volumes keep their data when they move or a node is lost", async (t) 
       await Deno.remove(disk);
     });
 
+    await t.step("no task starts beside a second writer, or on other or emptied data", async () => {
+      const says = (text: string) =>
+        until(`the task says "${text}"`, async () => {
+          const tasks = await lab.tasks("note");
+          return tasks.some(({ Status }) => Status.Err?.includes(text));
+        });
+      await lab.fleet(
+        "h1",
+        ...["service", "create", "-q", "--no-resolve-image", "--name", "note", "--mode", "global"],
+        ...[
+          "--stop-signal",
+          "SIGKILL",
+          "--constraint",
+          "node.hostname==h1",
+          "--restart-delay",
+          "0s",
+        ],
+        ...["--mount", "source=notes,target=/d", "busybox", "sh", "-c", "echo >>/d/n; sleep 999"],
+      );
+      const h1 = lab.host("h1");
+      await h1.docker([
+        "run",
+        "-d",
+        "--name",
+        "guest",
+        "-v",
+        "notes:/x",
+        "busybox",
+        "sleep",
+        "999",
+      ]);
+      await until(
+        "doctor names the writer",
+        async () =>
+          JSON.stringify(await lab.get("h1", "/fleet/problems"))
+            .includes("container guest writes to volume notes"),
+      );
+      await typed("fleet service update -d --force note");
+      await says("waits, because container guest writes to volume notes");
+      assert.deepEqual(await lab.containers("note"), []);
+      const path = (await h1.docker(["volume", "inspect", "-f", "{{.Mountpoint}}", "notes"])).stdout
+        .trim();
+      await typed(`mv ${path} ${path}.old; mkdir ${path}; echo other >${path}/n`);
+      await h1.docker(["rm", "-f", "guest"]);
+      await says("where other data has taken its place; start with that other data: fleet volume");
+      assert.equal(await typed(`cat ${path}/n`), "other\n");
+      await typed("fleet volume reset notes");
+      await until("it writes", async () => await typed(`cat ${path}/n`) === "other\n\n");
+      await lab.converged("note", 1);
+      await typed(`rm ${path}/n; fleet service update -d --force note`);
+      await says("where it is missing since");
+      assert.equal(await typed(`ls ${path}; fleet service rm note >/dev/null`), "");
+    });
+
     await t.step("a task waits for its data, and shows this reason", async () => {
       await lab.host(other).crash();
       await until("the task waits", async () => (await reason(lab)).includes("waits for volume"));
@@ -222,6 +278,7 @@ Deno.test("volumes keep their data when they move or a node is lost", async (t) 
             ),
         );
         const rows = Number((await asked(lab, BALANCES)).split("|")[0]);
+        await typed(`echo a long passphrase >/run/pass; fleet backup ${BACKUP}`);
         await lab.host(other).crash();
         await until(
           "the way out is named",
@@ -238,5 +295,21 @@ Deno.test("volumes keep their data when they move or a node is lost", async (t) 
         );
       },
     );
+
+    await t.step("a manager from an older backup keeps the newest data in use", async () => {
+      await asked(lab, "CREATE TABLE newest (n integer)");
+      await lab.host("h1").stop("agent", "SIGKILL");
+      await Deno.remove(lab.host("h1").layout.dataDir, { recursive: true });
+      await lab.host(other).boot();
+      await lab.host(other).startEngine();
+      await Promise.all([other, "h1"].map((host) => lab.host(host).startAgent()));
+      await typed(`fleet restore --yes ${BACKUP}`);
+      await until("the restored manager runs the database where it ran last", async () => {
+        const tasks = await lab.running("db");
+        const [container, ...more] = await lab.containers("db");
+        return more.length === 0 && tasks.some(({ ID }) => ID === container?.task) &&
+          container?.host === home && await asked(lab, "SELECT count(*) FROM newest") === "0";
+      });
+    });
   });
 });

@@ -21,7 +21,7 @@ import { messageOf } from "../../../base/errors.ts";
 import { DataRecord } from "../../../model/data_records.ts";
 import { servicesMounting } from "../../../model/relations.ts";
 import { holdOf } from "../../../model/task.ts";
-import { newerUsers } from "../core/control/volume_recall.ts";
+import { isNews } from "../core/control/volume_recall.ts";
 import { CHECK_LEVEL } from "../core/data_assignment.ts";
 
 /**
@@ -238,9 +238,7 @@ export class VolumeReports {
       : await this.#work.ask<unknown>(nodeId, "data-recall", { node: nodeId }, limit);
     let room = MAX_RECALL_CHARS;
     const records = decodeFromNode(list(DataRecord), answer, "records")
-      .filter(({ Name, Own, Others }) =>
-        [Own, ...Others].some((home) => newerUsers(store.get("volume", Name), home).length > 0)
-      ).filter((record) => (room -= JSON.stringify(record).length) >= 0);
+      .filter((record) => isNews(store, record) && (room -= JSON.stringify(record).length) >= 0);
     await perform("volume.recall", { nodeId, records });
   }
 

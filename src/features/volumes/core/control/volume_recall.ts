@@ -6,7 +6,7 @@ import { homeOf, placeOn } from "../../../../core/data/home.ts";
 import { withPlace } from "../../../../core/data/uses.ts";
 import type { Transaction } from "../../../../core/store/transaction.ts";
 import { generationOf } from "../../../../model/data_records.ts";
-import type { Home } from "../../../../model/data_records.ts";
+import type { DataRecord, Home } from "../../../../model/data_records.ts";
 import { isDataName } from "../../../../model/task_data.ts";
 import type { View } from "../../../../model/view.ts";
 import { MAX_VOLUMES } from "../../../../model/volume.ts";
@@ -36,23 +36,31 @@ export function recallData(
   return null;
 }
 
+/** Whether a node's record tells the store anything. */
+export const isNews = (view: View, { Name, Own, Others }: DataRecord): boolean => {
+  const volume = view.get("volume", Name);
+  return !volume || [Own, ...Others].some((home) => withHome(view, volume, home) !== volume);
+};
+
 /** The users that have got this data later than any that the store knows for them. */
-export const newerUsers = (volume: Volume | undefined, { Users }: Home): VolumeUser[] =>
+const newerUsers = (volume: Volume | undefined, { Users }: Home): VolumeUser[] =>
   Users.filter(({ Slot, At }) =>
     At > (homeOf(volume, Slot)?.Users!.find((user) => user.Slot === Slot)!.At ?? "")
   );
 
 function withHome(view: View, volume: Volume, home: Home): Volume {
   const newer = newerUsers(volume, home);
-  if (newer.length === 0) return volume;
   const { NodeName, ...told } = home;
   const place = placeOn(volume, home.NodeID);
   const kept = (place?.Users ?? []).filter(({ Slot }) => !newer.some((u) => u.Slot === Slot));
   const Users = [...kept, ...newer];
-  // A further slot has joined the same data.
+  // The store has this generation, but may not know all its slots, or that it has got files.
   if (place && kept.some(({ At }) => At === generationOf(home.Users))) {
-    return withPlace(volume, { ...place, Users });
+    const files = home.Filled && !place.Filled &&
+      { Filled: true, ...(home.Birth ? { Birth: home.Birth } : {}) };
+    return files || newer.length > 0 ? withPlace(volume, { ...place, ...files, Users }) : volume;
   }
+  if (newer.length === 0) return volume;
   const UsedAt = newer.map(({ At }) => At).sort().at(-1)!;
   const name = view.get("node", home.NodeID) ? {} : { NodeName };
   return withPlace(withoutOrigin(volume, home.NodeID), { ...told, ...name, Users, UsedAt });
