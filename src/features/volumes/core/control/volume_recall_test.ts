@@ -1,0 +1,24 @@
+import assert from "node:assert/strict";
+import { DataCluster } from "../../../../../tests/support/data_cluster.ts";
+import { homeOf } from "../../../../core/data/home.ts";
+import type { ControlContext } from "../../../../core/control/context.ts";
+import { doubtNodes, recallData } from "./volume_recall.ts";
+
+Deno.test("a node's records count once after a restore, and only if they are newer", async () => {
+  const cluster = new DataCluster(["a", "b"], "stay");
+  cluster.put("a", "rows");
+  cluster.create("db", ["rows"]);
+  await cluster.run();
+  const homeAfterClaim = (At: string) => {
+    const Own = { NodeID: "b", NodeName: "b", Users: [{ Slot: "db.1", At }] };
+    const records = [{ Name: "rows", Own, Others: [] }];
+    cluster.write((tx) => recallData({ tx } as ControlContext, { nodeId: "b", records }));
+    return homeOf(cluster.store.get("volume", "rows"), "db.1")?.NodeID;
+  };
+  assert.equal(homeAfterClaim("2099-01-01T00:00:00Z"), "a");
+  cluster.write(doubtNodes);
+  assert.equal(homeAfterClaim("2000-01-01T00:00:00Z"), "a");
+  assert.equal(homeAfterClaim("2099-01-01T00:00:00Z"), "a");
+  cluster.write(doubtNodes);
+  assert.equal(homeAfterClaim("2099-01-01T00:00:00Z"), "b");
+});
