@@ -1,10 +1,18 @@
-import { checkStackName, STACK_LABEL } from "../../src/core/stack/naming.ts";
-import { mountsOf } from "../../src/core/stack/unnamed_volumes.ts";
-import { FleetError } from "../../src/base/errors.ts";
+import { checkStackName, nameOf } from "../../src/core/stack/naming.ts";
+import { unnamedVolumes } from "../../src/core/stack/unnamed_volumes.ts";
+import type { StackFile } from "../../src/core/stack/stack_file.ts";
+import type { ApiService } from "../../src/client/api_types.ts";
+import { readCompose } from "../../src/features/stacks/client/read_compose.ts";
+import type { KeptData } from "../../src/features/stacks/model/request.ts";
+import { STACKS_FOLDER } from "../../src/model/bind_settings.ts";
+import { dataTitle } from "../../src/model/task_data.ts";
+import { EXIT } from "../exit_codes.ts";
 import { managersStack } from "../stack/stack_details.ts";
 import { defineVerb } from "../verb.ts";
+import type { VerbContext } from "../verb.ts";
 import { oldContainers } from "./compose_project.ts";
-import { addProjectFlags } from "./project_flags.ts";
+import { addProjectFlags, composeFlags } from "./project_flags.ts";
+import type { ProjectFlags } from "./project_flags.ts";
 import { removeServices } from "./remove_services.ts";
 import { giveBack } from "./takeover.ts";
 import { readTakeover } from "./takeover_record.ts";
@@ -19,41 +27,75 @@ export const verb = defineVerb({
         "--remove-orphans",
         "No effect: services that are no longer in the file are always removed",
       )
-      .flag("-v, --volumes", "Refused: only fleet volume rm removes data")
-      .examples("fleet down", "fleet down -p shop"),
+      .flag(
+        "-v, --volumes",
+        "Also delete the named and anonymous volumes on all nodes, except external ones",
+      )
+      .examples("fleet down", "fleet down -p shop", "fleet down --volumes"),
   async run(context, names, flags) {
     const { client, print, warn } = context;
-    if (flags.volumes) {
-      throw new FleetError(
-        "invalid",
-        'fleet down keeps data: leave out --volumes, and remove the volumes that it lists with "fleet volume rm"',
-      );
-    }
     const stack = flags.projectName ?? await nameOfProject(context, flags);
     checkStackName(stack);
-    await managersStack(client, stack);
+    const { NodeID } = await managersStack(client, stack);
     const [recorded, old] = await Promise.all([
       readTakeover(client, stack),
       oldContainers(client, stack),
     ]);
     const containers = recorded.containers.filter(({ id }) => old.some((each) => each.id === id));
     if (containers.length > 0 && names.length === 0) {
+      if (flags.volumes) warn(`The volumes stay, because ${stack} goes back to Docker Compose.`);
       return await giveBack(context, stack, { ...recorded, containers });
     }
-    const services = await removeServices(context, stack, names);
-    if (services.length === 0) {
+    const { services, Kept, Removals } = await removeServices(context, stack, {
+      Services: names,
+      ...(flags.volumes &&
+        { Volumes: true, External: await externalVolumes(context, stack, flags) }),
+    });
+    if (services.length + Removals.length === 0) {
       warn(
         old.length > 0
           ? `The project ${stack} belongs to Docker Compose: use "docker compose down".`
           : `Nothing found in stack: ${stack}`,
       );
     }
-    const volumes = services.flatMap(({ Spec }) => mountsOf(Spec))
-      .filter(({ VolumeOptions }) => VolumeOptions?.Labels?.[STACK_LABEL] === stack).map((
-        { Source },
-      ) => Source);
-    if (volumes.length > 0) {
-      print(`Volumes kept for the next fleet up: ${[...new Set(volumes)].sort().join(" ")}`);
+    for (const { Name, Node, Stays } of Removals) {
+      if (Stays === undefined) print(`Removing volume ${Name} on ${Node}`);
+      else warn(`volume ${Name} stays on ${Node}: ${Stays}`);
     }
+    for (const line of keptLines(Kept, services, NodeID)) print(line);
+    if (Removals.some(({ HasFailed }) => HasFailed)) return EXIT.failed;
   },
 });
+
+/** The files may have changed since the last deployment. */
+async function externalVolumes(
+  context: VerbContext,
+  stack: string,
+  flags: ProjectFlags,
+): Promise<string[]> {
+  const read = readCompose({ ...context, warn: () => {} }, composeFlags(flags), { stack });
+  const volumes = await read.then(({ file }) => file.volumes, (error) => {
+    // With -p, the command needs no files.
+    if (flags.projectName === undefined || flags.file) throw error;
+    return {} as StackFile["volumes"];
+  });
+  return Object.entries(volumes).filter(([, entry]) => entry?.external)
+    .map(([key, entry]) => nameOf(stack, key, entry));
+}
+
+/** Names the node of each volume and folder, and warns if Compose would not find one of them. */
+function keptLines(kept: readonly KeptData[], services: readonly ApiService[], here: string) {
+  if (kept.length === 0) return [];
+  const unnamed = services.flatMap(({ Spec }) => Object.values(unnamedVolumes(Spec)));
+  const hidden = kept.filter(({ Name, NodeID, IsMissing }) =>
+    !IsMissing &&
+    (NodeID !== here || unnamed.includes(Name) || Name.startsWith(`${STACKS_FOLDER}/`))
+  );
+  const lines = kept.map(({ Name, Node, IsMissing }) =>
+    `  ${dataTitle(Name)} on ${Node}${IsMissing ? " (missing there)" : ""}`
+  );
+  const names = [...new Set(hidden.map(({ Name }) => Name))].join(", ");
+  const hint =
+    `"docker compose up" would start without ${names}: "fleet eject" hands the project back with its data.`;
+  return ["Kept for the next fleet up:", ...lines, ...hidden.length > 0 ? [hint] : []];
+}

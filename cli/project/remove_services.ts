@@ -4,7 +4,7 @@ import { filtersText } from "../../src/client/query.ts";
 import { STACK_LABEL } from "../../src/core/stack/naming.ts";
 import { follow, stackPath } from "../../src/features/stacks/client/deployments.ts";
 import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
-import type { Deployment } from "../../src/features/stacks/model/stack.ts";
+import type { DownAnswer, DownRequest } from "../../src/features/stacks/model/request.ts";
 import type { VerbContext } from "../verb.ts";
 import { labelled } from "./compose_project.ts";
 
@@ -13,22 +13,23 @@ const POLL_MS = 100;
 const STOP_MS = 120_000;
 
 /**
- * Has the leader remove a stack's services and networks, or else only the services `names`.
- * Returns the services when their containers have stopped.
+ * Has the leader remove a stack's services and networks, or else only the services of `body`.
+ * Returns when their containers have stopped.
  * @throws FleetError timeout
  */
 export async function removeServices(
   { client, env, print, warn }: VerbContext,
   stack: string,
-  names: readonly string[] = [],
-): Promise<ApiService[]> {
+  body: DownRequest = {},
+): Promise<DownAnswer & { readonly services: ApiService[] }> {
+  const { Services: names = [] } = body;
   const query = { filters: filtersText([], stackFilter(stack)) };
   const [all, networks] = await Promise.all([
     client.get<ApiService[]>("/services", { query }),
     client.get<ApiNetwork[]>("/networks", { query }),
   ]);
   const path = `${stackPath(stack)}/down`;
-  const begun = await client.post<{ Deployment?: Deployment }>(path, { body: { Services: names } });
+  const begun = await client.post<DownAnswer>(path, { body });
   const ids = begun.Deployment?.Services.map(({ ID }) => ID) ?? [];
   if (begun.Deployment) {
     for (const { Name } of begun.Deployment.Services) print(`Removing service ${Name}`);
@@ -52,7 +53,7 @@ export async function removeServices(
     const running = await labelled<Listed>(client, "/containers/json", `${STACK_LABEL}=${stack}`);
     const left = running.flatMap(({ Labels }) => Labels["com.docker.swarm.service.id"] ?? []);
     if (left.some((id) => names.length === 0 || ids.includes(id))) continue;
-    return all.filter(({ ID }) => ids.includes(ID));
+    return { ...begun, services: all.filter(({ ID }) => ids.includes(ID)) };
   }
   throw new FleetError(
     "timeout",

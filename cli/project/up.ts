@@ -3,6 +3,7 @@ import { FleetError } from "../../src/base/errors.ts";
 import { choice } from "../spec/values.ts";
 import { deployFiles } from "../stack/deploy.ts";
 import type { DeployFlags } from "../stack/deploy.ts";
+import { START_EMPTY } from "../stack/lost_data.ts";
 import { readStackInput } from "../../src/features/stacks/client/stack_input.ts";
 import { defineVerb } from "../verb.ts";
 import { addressLines } from "./addresses.ts";
@@ -34,6 +35,7 @@ export const verb = defineVerb({
       .flag("-q, --quiet", "Print problems only")
       .flag("--remove-orphans", "Remove services that are no longer in the file")
       .list("--scale <service=number>", "Run this number of replicas", parseScale)
+      .list(...START_EMPTY)
       .flag("--wait", "Wait until the services are healthy (default without --detach)")
       .value(
         "--wait-timeout <seconds>",

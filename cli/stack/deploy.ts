@@ -1,10 +1,10 @@
 import { parseDuration } from "../../src/base/duration.ts";
-import { FleetError } from "../../src/base/errors.ts";
+import { FleetError, kindOf } from "../../src/base/errors.ts";
 import { BuildLog } from "../../src/core/stack/build_log.ts";
 import { wholeStackPruned } from "../../src/features/stacks/model/request.ts";
 import type { ResolveImage } from "../../src/core/stack/plan.ts";
 import { buildImages } from "../../src/features/stacks/client/build.ts";
-import { recordAborted, submit } from "../../src/features/stacks/client/deployments.ts";
+import { recordAborted } from "../../src/features/stacks/client/deployments.ts";
 import type { ComposeFlags } from "../../src/features/stacks/client/read_compose.ts";
 import { abortedText, readStackInput } from "../../src/features/stacks/client/stack_input.ts";
 import type { StackInput } from "../../src/features/stacks/client/stack_input.ts";
@@ -22,6 +22,7 @@ import { defineVerb, type VerbContext } from "../verb.ts";
 import { warningOnce } from "../warning_once.ts";
 import { addComposeFlags } from "./compose_flags.ts";
 import { followDeployment } from "./follow.ts";
+import { START_EMPTY, submitter } from "./lost_data.ts";
 import { thisMachine } from "./machine.ts";
 import { managersStack } from "./stack_details.ts";
 
@@ -33,6 +34,7 @@ export interface DeployFlags extends ComposeFlags {
   readonly prune?: boolean;
   readonly quiet?: boolean;
   readonly resolveImage?: ResolveImage;
+  readonly startEmpty?: readonly string[];
   readonly timeout?: number;
   /** Set by `fleet up`: what it waits for. */
   readonly until?: "started" | "healthy";
@@ -56,6 +58,7 @@ export const verb = defineVerb({
         "When to ask the registry for image digests: always, changed or never (default always)",
         choice("always", "changed", "never"),
       )
+      .list(...START_EMPTY)
       .value("--timeout <duration>", "Time to wait for the services (default 10m)", parseDuration)
       .flag("--with-registry-auth", "Send your registry login to the nodes")
       .flag("-y, --yes", "Take the project over from Docker Compose without asking")
@@ -104,9 +107,9 @@ export async function deployFiles(
     thisMachine(context, input, details, flags),
     findTakeover(context, input.desired, details),
   ]);
-  const { Built, ...log } = await build(context, input, flags);
-  const request: DeployRequest = {
-    ...{ ...input.request, ...log, Folder: { ...Folder, Built }, Prune: prune },
+  const submit = submitter(context, stack, flags);
+  const unbuilt: DeployRequest = {
+    ...{ ...input.request, Folder, Prune: prune },
     Resolve: flags.resolveImage ?? "always",
     SendLogins: flags.withRegistryAuth === true,
     Goal: flags.until ?? "stable",
@@ -114,11 +117,19 @@ export async function deployFiles(
     ...(selection && { Selection: selection }),
     ...(takeover && { Takeover: takeoverRequest(takeover) }),
   };
+  if (!dryRun && Object.values(input.file.services).some(({ build }) => build)) {
+    // A build takes minutes and stores an image, so a refusal because of data must come first.
+    await submit({ ...unbuilt, DryRun: true, Pull: false, Resolve: "never" }).catch((error) => {
+      if (["conflict", "canceled"].includes(kindOf(error))) throw error;
+    });
+  }
+  const { Built, ...log } = await build(context, input, flags);
+  const request = { ...unbuilt, ...log, Folder: { ...Folder, Built } };
   const send = async (DryRun: boolean): Promise<DeployAnswer> => {
-    let answer = await submit(client, stack, { ...request, DryRun, Pull: false });
+    let answer = await submit({ ...request, DryRun, Pull: false });
     if (answer.Pulls.length > 0 && !dryRun) {
       for (const image of answer.Pulls) say(`Pulling ${image}`);
-      answer = await submit(client, stack, { ...request, DryRun, Pull: true });
+      answer = await submit({ ...request, DryRun, Pull: true });
     }
     for (const warning of answer.Warnings) warn(warning);
     const orphans = answer.Plan.Services.filter(({ Step }) => Step === "stay").map(({ Name }) =>

@@ -5,9 +5,11 @@ import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { segment } from "../../src/client/query.ts";
 import type { VerbContext } from "../verb.ts";
 import { warningOnce } from "../warning_once.ts";
-import { submit } from "../../src/features/stacks/client/deployments.ts";
 import type { StackDetails, StackVersion } from "../../src/features/stacks/model/request.ts";
 import { followDeployment } from "./follow.ts";
+import { START_EMPTY, submitter } from "./lost_data.ts";
+
+type Plan = Record<"Lines" | "Notes" | "Missing", string[]> & { Lost?: unknown[] };
 
 export type KeptFlags = FlagsOf<typeof addKeptFlags>;
 
@@ -16,6 +18,7 @@ export function addKeptFlags<F>(command: FleetCommand<F>) {
     .flag("-d, --detach", "Do not wait for the services to converge")
     .flag("--prune", "Remove services that are no longer in the file")
     .flag("-q, --quiet", "Print problems only")
+    .list(...START_EMPTY)
     .value("--timeout <duration>", "Time to wait for the services (default 10m)", parseDuration)
     .flag("-y, --yes", "Do not ask for confirmation");
 }
@@ -56,15 +59,18 @@ export async function deployKept(
     ...{ File: text, Prune: flags.prune === true, ...(from && { From: from }) },
     ...(flags.timeout && { TimeoutMs: Math.ceil(flags.timeout / 1e6) }),
   };
-  const plan = await client.post<{ Lines: string[]; Notes: string[]; Missing: string[] }>(
+  const plan = await client.post<Plan>(
     `${path}/plan`,
     { body },
   );
   if (plan.Missing.length > 0) throw new FleetError("invalid", plan.Missing.join("\n"));
+  const submit = submitter(context, stack, flags);
+  // The question about lost data, or its refusal, comes before the question about the plan.
+  if (plan.Lost?.length) await submit({ ...body, DryRun: true, Pull: false });
   for (const note of plan.Notes) warn(note);
   if (!flags.quiet) { for (const line of plan.Lines) print(line); }
   await confirm(env, `Deploy ${stack}?`, flags.yes);
-  const { Version, Warnings, Deployment } = await submit(client, stack, body);
+  const { Version, Warnings, Deployment } = await submit(body);
   for (const warning of Warnings) warn(warning);
   if (!flags.quiet) print(`Deployed ${stack}, version ${Version}`);
   if (!flags.detach) return await followDeployment(context, Deployment!, flags);

@@ -42,6 +42,8 @@ export async function thisMachine(
     const running = (await client.get<ApiService[]>("/services")).map(({ Spec }) => Spec);
     const node = { ...here, Role: here!.Spec.Role } as Node;
     for (const folder of newFolders(file, unsent, { here: node, running })) {
+      // A folder that the stack has used may be on a disk that is not mounted.
+      if (details.Rules === "compose" && details.Folders.includes(folder)) continue;
       await env.createFolder?.(folder)
         .catch((error) => warn(`${folder} cannot be created: ${messageOf(error)}`));
     }

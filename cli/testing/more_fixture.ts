@@ -281,7 +281,7 @@ const ROUTES: Readonly<Record<string, unknown>> = {
   "POST /fleet/stacks/new/deploy": firstDeployment("new"),
   "GET /fleet/stacks/none": stackDetails("none"),
   "POST /fleet/stacks/none/deploy": firstDeployment("none"),
-  "POST /fleet/stacks/none/down": {},
+  "POST /fleet/stacks/none/down": { Kept: [], Removals: [] },
   "GET /fleet/rebalance": [],
   "GET /fleet/rebalance/plan": [MOVE],
   "POST /fleet/rebalance": { ID: "r1", Plan: [MOVE], MovesPerMinute: 5 },

@@ -19,6 +19,7 @@ import { serviceRoutes } from "./routes/services/services.ts";
 import { swarmRoutes } from "./routes/cluster/swarm.ts";
 import { remoteContainerRoutes } from "./routes/containers/remote_containers.ts";
 import { taskContainerRoute } from "./routes/containers/task_containers.ts";
+import { volumeRemovalRoute } from "./routes/containers/volume_removal.ts";
 import { systemRoutes } from "./routes/cluster/system.ts";
 import type { EngineFetch } from "./engine_fetch.ts";
 import { EngineWords } from "./engine_words.ts";
@@ -85,6 +86,7 @@ export function createRoutes(
   eventRoutes(app, history, engine);
   attachmentRoutes(app, backend, engine);
   containerStartRoute(app, backend, engine);
+  volumeRemovalRoute(app, backend, engine);
   networkPruneRoute(app, backend, engine);
   networkRoutes(app, backend, engine);
   swarmRoutes(app, backend);

@@ -7,6 +7,7 @@ import type { EventFeature } from "../api/events/cluster_event.ts";
 import type { DashboardFeature } from "../api/ui/dashboard_feature.ts";
 import type { ReaderJobs } from "../wiring/file_reader.ts";
 import type { RouteFeature } from "../api/routes/route.ts";
+import type { DataFeature } from "../api/data_feature.ts";
 import type { AccessFeature } from "../api/access/feature.ts";
 import type { LoopFeature } from "../roles/manager/control_loops.ts";
 
@@ -21,6 +22,7 @@ export interface Feature<Own extends object = object>
     EventFeature,
     RouteFeature,
     AccessFeature,
+    DataFeature,
     DashboardFeature,
     NodeFeature<Own> {
   readonly readerJobs?: Partial<ReaderJobs>;

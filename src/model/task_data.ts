@@ -37,6 +37,19 @@ export const isFolder = (name: string): boolean => name.startsWith("/");
 /** Nodes list their named volumes. They describe other data only if the leader names it. */
 export const isUnlisted = (name: string): boolean => isFolder(name) || isAnonymous(name);
 
+/** A question to a node has names up to this length in all. */
+const MAX_QUESTION_CHARS = 2_000;
+
+/** Splits names into the lists of one or more questions. */
+export function inParts(names: readonly string[]): string[][] {
+  const parts: string[][] = [[]];
+  for (const name of names) {
+    if (parts.at(-1)!.join().length > MAX_QUESTION_CHARS) parts.push([]);
+    parts.at(-1)!.push(name);
+  }
+  return parts;
+}
+
 /** Whether the text names a volume, or a path on a node that can hold a service's data. */
 export const isDataName = (text: string): boolean =>
   isVolumeName(text) || (isFolder(text) && text === cleanPath(text) && mayHoldData(text));

@@ -150,6 +150,23 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
       await world.send("DELETE", "/fleet/stacks/notes", undefined);
     });
 
+    await t.step("a stack with lost data is deployed only with consent", async () => {
+      const File = "services: {db: {image: db, volumes: ['rows:/d']}}\nvolumes: {rows: }\n";
+      await world.send("POST", "/fleet/stacks/lost/deploy", { File });
+      const [At, [node]] = [new Date().toISOString(), world.store.all("node")];
+      const place = { NodeID: node!.ID, GoneAt: At, Users: [{ Slot: "lost_db.1", At }] };
+      world.write((tx) => void tx.create("volume", { ID: "lost_rows", Places: [place] }));
+      await openLoaded(page, world, "#/stack/lost");
+      await page.click("text=Edit…");
+      await see(".failure:has-text('volume lost_rows of lost_db')");
+      await see("button:text-is('Deploy'):disabled");
+      await page.check("text=Give lost_rows up, and start empty");
+      await deploy();
+      await see("tr:has-text('2 (now)')");
+      assert.equal(world.store.get("volume", "lost_rows"), undefined);
+      await world.send("DELETE", "/fleet/stacks/lost", undefined);
+    });
+
     await t.step("a dead node changes the header, the counts and the topology", async () => {
       await openLoaded(page, world, "#/services");
       await see("tr:has-text('shop_web'):has-text('3 of 3')");

@@ -5,6 +5,8 @@ import { draftKeyOf, dropDraft, keepDraft, readDraft } from "../draft.ts";
 import { Failure, forgetFile, Skeleton, unreadable } from "../parts/basics.tsx";
 import { currentFile, useStacks } from "../stack_rows.ts";
 import type { StackProject } from "../../src/model/stack_project.ts";
+import { lostSentence, startWithout } from "../../src/features/stacks/model/lost_data.ts";
+import type { LostData } from "../../src/features/stacks/model/lost_data.ts";
 import type { Mirror } from "../editor/code_mirror.ts";
 import { mapProject } from "../editor/entries.ts";
 import { lineFault } from "../editor/line_fault.ts";
@@ -17,6 +19,7 @@ interface Plan {
   readonly Lines: readonly string[];
   readonly Notes: readonly string[];
   readonly Missing: readonly string[];
+  readonly Lost: readonly LostData[];
 }
 
 /** Debounce delay before the typed text is compared with the cluster. */
@@ -52,6 +55,8 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
     setText(typed);
   };
   const [prune, setPrune] = useState(false);
+  /** The lost data that the person gives up. */
+  const [givenUp, setGivenUp] = useState<readonly string[]>([]);
   const [plan, setPlan] = useState<Plan>();
   const [error, setError] = useState("");
   const [busy, setBusy] = useState(false);
@@ -106,6 +111,7 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
       openedAt.current = newest?.Version ?? 0;
       await send("POST", `/api/fleet/stacks/${name}/deploy`, {
         ...body,
+        StartEmpty: givenUp,
         ...(stack === undefined ? {} : { After }),
       });
       dropDraft(sessionStorage, draftKey);
@@ -129,7 +135,8 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
     : version
     ? `Roll ${stack} back to version ${version}`
     : `Edit ${stack}`;
-  const ready = plan !== undefined && plan.Missing.length === 0 && !busy;
+  const ready = plan !== undefined && plan.Missing.length === 0 && !busy &&
+    plan.Lost.every(({ Name }) => givenUp.includes(Name));
   return (
     <>
       <div class="page-head">
@@ -188,10 +195,27 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
               message={`${newest.Author} has deployed version ${newest.Version} since you opened this: your file replaces it.`}
             />
           )}
-          {error
-            ? <Fault message={error} mirror={mirror} />
-            : plan
-            ? <Changes plan={plan} />
+          {error ? <Fault message={error} mirror={mirror} /> : plan
+            ? (
+              <>
+                {plan.Lost.map((one) => (
+                  <div key={`${one.Node} ${one.Name}`}>
+                    <Failure message={lostSentence(one)} />
+                    <Check
+                      label={`Give ${one.Name} up, and ${startWithout([one])}`}
+                      value={givenUp.includes(one.Name)}
+                      onChange={(isOn) =>
+                        setGivenUp(
+                          isOn
+                            ? [...givenUp, one.Name]
+                            : givenUp.filter((name) => name !== one.Name),
+                        )}
+                    />
+                  </div>
+                ))}
+                <Changes plan={plan} />
+              </>
+            )
             : (
               <p class="soft">
                 {name !== "" && !isNamed

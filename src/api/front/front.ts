@@ -107,7 +107,7 @@ export async function serveConnection(client: Duplex, options: FrontOptions): Pr
       if (!isClusterPath(path) && await passOn(client, head, after, options, relax)) return;
       const maxBytes = path.startsWith("/fleet/backup/")
         ? MAX_BACKUP_BYTES
-        : /^\/fleet\/stacks\/[^/]+\/(deploy|import)$/.test(path)
+        : /^\/fleet\/stacks\/[^/]+\/(deploy|plan|import)$/.test(path)
         ? MAX_PROJECT_BYTES
         : MAX_BODY_BYTES;
       const body = new BodyReader(client, head, after, maxBytes);

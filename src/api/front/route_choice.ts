@@ -62,6 +62,8 @@ export function isFleetRoute(method: string, target: string): boolean {
   const first = segments[1] ?? "";
   if (CLUSTER.has(first) || (COMPLETED.has(first) && segments.length === 2)) return true;
   if (SHARED.has(first) || WITH_LOGIN.has(first)) return true;
+  // The removal of a volume is the consent to start without its data.
+  if (first === "volumes") return method === "DELETE" && segments.length === 3;
   if (first !== "containers") return false;
   if (method === "GET" && segments[2] === "json") {
     return /is-task|com\.docker\.compose\.project/.test(target);

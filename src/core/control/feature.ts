@@ -23,6 +23,11 @@ export interface Settled {
   readonly warnings: readonly string[];
 }
 
+export interface DataOnNode {
+  readonly name: string;
+  readonly nodeId: string;
+}
+
 /** What a feature adds to the changes that people can request. */
 export interface ControlFeature extends StoredFeature {
   readonly methods?: Partial<Handlers>;
@@ -35,6 +40,8 @@ export interface ControlFeature extends StoredFeature {
   /** Runs after `actor` has updated or removed a service with a request of its own. */
   afterEdit?(tx: Transaction, before: Service, actor: string): void;
   afterConfigRemoval?(tx: Transaction, config: Config): void;
+  /** Lets tasks start without data that its node has lost. */
+  giveUpData?(context: ControlContext, data: DataOnNode, asker?: Asker): void;
   /** Corrects what may have changed since the backup from which the cluster was restored. */
   afterRestore?(tx: Transaction): void;
   /** Whether some people may change only their own stacks. */
@@ -45,6 +52,16 @@ export const controlFeatures = (view: View): readonly ControlFeature[] => view.f
 
 export function makeRoom(context: Pick<Context, "tx">, spec: ServiceSpec, id: string): void {
   for (const feature of controlFeatures(context.tx)) feature.makeRoom?.(context, spec, id);
+}
+
+export function giveUpData(
+  context: ControlContext,
+  all: readonly DataOnNode[],
+  asker?: Asker,
+): void {
+  for (const feature of controlFeatures(context.tx)) {
+    for (const data of all) feature.giveUpData?.(context, data, asker);
+  }
 }
 
 export function settleFeatures(context: Context, spec: ServiceSpec, id: string): Settled {

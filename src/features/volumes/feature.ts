@@ -10,6 +10,8 @@ import { leadVolumes } from "./leader/leader_volumes.ts";
 import { figures, problems } from "./core/problems.ts";
 import { backupEvent } from "./core/backup_event.ts";
 import { dataEvent } from "./core/data_event.ts";
+import { performNoted } from "../../core/control/audit.ts";
+import { nodesData } from "./routes/node_data.ts";
 import { volumeRoutes } from "./routes/volumes.ts";
 import { leftoverRoutes } from "./routes/leftovers.ts";
 import { volumeBackupRoutes } from "./routes/backups.ts";
@@ -23,6 +25,8 @@ export const volumes: Feature<OwnVolumes> = {
   tables: { volume: Volume },
   methods,
   routes: [...volumeRoutes, ...leftoverRoutes, ...volumeBackupRoutes, ...restoreRoutes],
+  nodesData,
+  giveUpData: (context, data, asker) => void performNoted(context, "volume.reset", data, asker),
   audited: { volume: "name" },
   assign(set, view, tasks, nodeId) {
     addAnchors(set, view, tasks);

@@ -128,6 +128,12 @@ Deno.test("fleet up takes a project over from Docker Compose and keeps its data"
       assert.equal(await old(), "running always");
     });
 
+    await t.step("the same folder under another name is refused", async () => {
+      const { stderr } = await run([BINARY, "up", "-p", "twin"]);
+      assert.match(stderr, /project mydiary .*\/files on h1.*"fleet up -p mydiary"/);
+      assert.equal(await fleet("service", "ls", "-q"), "");
+    });
+
     await t.step("a node starts no second writer for other clients", async () => {
       await fleet(
         ..."service create -d --name mydiary_db --no-resolve-image --constraint node.hostname==h1"
@@ -247,6 +253,29 @@ Deno.test("fleet up takes a project over from Docker Compose and keeps its data"
       await until("db answers", async () => await read("word") === "two words\n");
       for (const kind of ["bare", "image"]) {
         assert.match(await read(`${kind}/starts`), /^(\w+\n){4}$/);
+      }
+    });
+
+    await t.step("after down, up refuses to start without its data", async () => {
+      assert.match(await fleet("down", "-p", "fresh"), /volume fresh_rows on h1\n[^]*fleet eject/);
+      await Deno.rename(`${cwd}/files`, `${cwd}/away`);
+      await until(
+        "the volume is pruned",
+        async () => (await h1.docker(["volume", "rm", "fresh_rows"])).code === 0,
+      );
+      const { stderr } = await run([BINARY, "up", "-p", "fresh", "db"]);
+      assert.match(stderr, /folder .*files of fresh_db on h1 is missing/);
+      assert.match(stderr, /--start-empty fresh_rows/);
+      await assert.rejects(Deno.stat(`${cwd}/files`));
+    });
+
+    await t.step("down --volumes and --start-empty are consent", async () => {
+      assert.match(await fleet("down", "-v", "-p", "fresh"), /Removing volume fresh_db\.d\.image/);
+      assert.doesNotMatch((await h1.docker(["volume", "ls", "-q"])).stdout, /fresh_/);
+      await fleet("up", "-p", "fresh", "--start-empty", "./files", "db");
+      await until("db answers", async () => await read("word") !== "");
+      for (const kind of ["named", "bare", "folder", "image"]) {
+        assert.match(await read(`${kind}/starts`), /^\w+\n$/);
       }
     });
   });

@@ -16,6 +16,10 @@ import { OwnRepos } from "../../../src/features/repos/wiring/tools.ts";
 import { advance } from "../../../src/features/stacks/core/job.ts";
 import { historyOf } from "../../../src/features/stacks/core/history.ts";
 import type { DeployAnswer, DeployRequest } from "../../../src/features/stacks/model/request.ts";
+import type { PlainUser } from "../../../src/model/plain_user.ts";
+import { DATA_LEVEL } from "../../../src/model/volume.ts";
+import type { NodeData } from "../../../src/model/volume.ts";
+import { followsCompose } from "../../../src/model/compose_labels.ts";
 import { levelsOf } from "../../../src/model/levels.ts";
 import { timeText } from "../../../src/model/meta.ts";
 import type { Person } from "../../../src/model/person.ts";
@@ -42,6 +46,8 @@ interface Place {
   /** Whether the project is on a machine outside the cluster. */
   readonly remote?: boolean;
   readonly variables?: Files;
+  /** What the person types on a terminal. Without it, there is none. */
+  readonly types?: string;
   readonly edit?: (text: string) => string;
 }
 
@@ -65,6 +71,10 @@ export class World implements AsyncDisposable {
   readonly images = new FakeImages();
   /** The volumes that the node's engine has, and that no task has used. */
   readonly volumes: string[] = [];
+  /** With `hasDisk`, the node's data and its containers outside fleet. */
+  readonly disk = new Map<string, NodeData>();
+  readonly users: PlainUser[] = [];
+  isSilent = false;
   /** Runs before each control call. It may throw, as the loss of the leader would. */
   beforeCall: (method: string) => void | Promise<void> = () => {};
   #nowMs = Date.UTC(2026, 0, 1);
@@ -72,11 +82,15 @@ export class World implements AsyncDisposable {
   readonly #servers = new Map<string, Deno.HttpServer>();
   readonly #apps = new Map<string, (request: Request) => Promise<Response>>();
   readonly #api = api({
-    answer: (target) => this.images.answer(target),
+    answer: (target, { method }) =>
+      method === "DELETE" && this.disk.delete(target.split("/volumes/")[1] ?? "")
+        ? new Response(null, { status: 204 })
+        : this.images.answer(target),
     backend: {
       call: (...given) => this.#call(...given),
-      exchange: () => {
-        const Result = this.volumes.map((name) => ({ name, isShared: false, isEmpty: true }));
+      exchange: ({ path }) => {
+        if (this.isSilent) return Promise.reject(new FleetError("unavailable", "no answer"));
+        const Result = this.#answer(new URL(`http://h1/${path}`));
         const body = new Response(`${JSON.stringify({ Result })}\n`).body!;
         return Promise.resolve(answerConnection({ status: 200, contentType: "text/plain", body }));
       },
@@ -84,12 +98,24 @@ export class World implements AsyncDisposable {
   });
   readonly store = this.#api.store;
 
-  constructor() {
+  constructor({ hasDisk = false } = {}) {
     this.change((tx) => {
       const node = tx.get("node", "node1")!;
-      const Description = { Hostname: "h1", Levels: levelsOf(FEATURES) };
+      const disk = hasDisk && { Volumes: { Level: DATA_LEVEL } };
+      const Description = { Hostname: "h1", Levels: levelsOf(FEATURES), ...disk };
       tx.update("node", { ...node, Description, Status: { State: "ready", Addr: "10.0.0.1" } });
     });
+  }
+
+  put(name: string): void {
+    this.disk.set(name, { name, isShared: false, isEmpty: false, birth: `b${++this.#ids}` });
+  }
+
+  #answer({ pathname, searchParams }: URL): unknown {
+    if (pathname === "/volume-remove") return this.disk.delete(searchParams.get("name")!);
+    if (pathname === "/data-users") return this.users;
+    const unused = this.volumes.map((name) => ({ name, isShared: false, isEmpty: true }));
+    return [...unused, ...this.disk.values()];
   }
 
   /** Makes one entry of the log, within its real limit. */
@@ -110,7 +136,9 @@ export class World implements AsyncDisposable {
       const context = { tx, nowMs: tx.nowMs, newId, managers: [] } as unknown as ControlContext;
       return performAudited(context, method, args, { actor, via: "node1" });
     });
-    this.change(settle);
+    if (/^(stack|service)\./.test(method)) {
+      for (const name of this.change(settle)) if (!this.disk.has(name)) this.put(name);
+    }
     return result;
   };
 
@@ -124,10 +152,10 @@ export class World implements AsyncDisposable {
   }
 
   /** Runs a command line. `text` has all its output. */
-  async run(line: string, { at = "shop", as = "root", remote, ...more }: Place = {}) {
+  async run(line: string, { at = "shop", as = "root", remote, types, ...more }: Place = {}) {
     const TUNNEL = `unix://${this.#socket(as)}`;
     const variables = { FLEET_HOST: remote ? "ssh://h1" : TUNNEL, TUNNEL, ...more.variables };
-    const env = new InFolder({ ...more, variables });
+    const env = new InFolder({ ...more, variables, ...(types && { stdin: types, isTTY: true }) });
     env.folder = `${this.root}/${at}`;
     const code = await runCli(line.split(" "), env);
     return { code, text: env.out.text + env.err.text };
@@ -250,19 +278,27 @@ export class World implements AsyncDisposable {
   }
 }
 
-function settle(tx: Transaction): void {
+/** Returns the names of the data that is new. */
+function settle(tx: Transaction): string[] {
   for (const job of [...tx.all("deployment")]) {
     if (job.Step === "stop") advance(tx, job.ID);
     if (job.Step !== "judge") continue;
     const Services = job.Services.map((one) => ({ ...one, State: "ready" as const }));
     tx.update("deployment", { ...job, Services, Step: "done", Result: "converged" });
   }
-  const At = timeText(tx.nowMs);
+  const [At, made] = [timeText(tx.nowMs), [] as string[]];
   for (const { Spec } of tx.all("service")) {
     for (const { Source: ID, ReadOnly } of mountsOf(Spec)) {
       if (!ID || ReadOnly || tx.get("volume", ID)) continue;
-      const Users = [{ Slot: `${Spec.Name}.1`, At, Stack: "shop" }];
+      const Users = [{
+        Slot: `${Spec.Name}.1`,
+        At,
+        Stack: "shop",
+        Lasting: followsCompose(Spec.Labels),
+      }];
       tx.create("volume", { ID, Places: [{ NodeID: "node1", UsedAt: At, Filled: true, Users }] });
+      made.push(ID);
     }
   }
+  return made;
 }

@@ -1,7 +1,8 @@
 import { FleetError } from "../../../base/errors.ts";
 import { performNoted } from "../../../core/control/audit.ts";
 import type { Asker, ControlContext } from "../../../core/control/context.ts";
-import type { Handlers } from "../../../core/control/feature.ts";
+import { giveUpData } from "../../../core/control/feature.ts";
+import type { DataOnNode, Handlers } from "../../../core/control/feature.ts";
 import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
 import { withoutSubnets } from "../../../core/control/networks.ts";
 import type { Transaction } from "../../../core/store/transaction.ts";
@@ -51,6 +52,8 @@ interface Methods {
       job?: Partial<Pick<Deployment, "Goal" | "TimeoutMs" | "FailsFast">>;
       data?: readonly StackData[];
       edits?: FileEdits;
+      /** The lost data that the person gives up. */
+      givenUp?: readonly DataOnNode[];
     };
     result: { number: number; deployment: Deployment };
   };
@@ -83,6 +86,7 @@ export const methods: Handlers<keyof Methods> = {
     const { tx } = context;
     const { name, author, version, services, writes = [] } = args;
     write(context, args, asker);
+    giveUpData(context, args.givenUp ?? [], asker);
     const names = services.map(({ Name }) => Name);
     const isIdle = writes.length === 0 && !services.some(({ Changed }) => Changed);
     const all = [...names, ...args.others ?? []];

@@ -56,7 +56,7 @@ export function withData(
   });
 }
 
-function withMounts(spec: ServiceSpec, change: (mount: Mount) => Mount): ServiceSpec {
+export function withMounts(spec: ServiceSpec, change: (mount: Mount) => Mount): ServiceSpec {
   if (mountsOf(spec).length === 0) return spec;
   const task = spec.TaskTemplate;
   const ContainerSpec = { ...task?.ContainerSpec, Mounts: mountsOf(spec).map(change) };

@@ -91,6 +91,8 @@ export const DeployRequest = obj({
   Takeover: opt(Takeover),
   /** The repository that deploys. It removes only services that it has deployed. */
   Repo: opt(str),
+  /** The volumes and folders without whose data the services may start, if it is lost. */
+  StartEmpty: opt(list(str)),
   ...logFields,
 });
 export type DeployRequest = Infer<typeof DeployRequest>;
@@ -128,6 +130,41 @@ export interface DeployAnswer {
   readonly Pulls: readonly string[];
   /** Absent if nothing was deployed. */
   readonly Deployment?: Deployment;
+}
+
+export const DownRequest = obj({
+  /** The keys of services in the compose file. None means all, with the stack's networks. */
+  Services: opt(list(str)),
+  /** Whether their volumes are removed too. The answer then waits until the tasks have stopped. */
+  Volumes: opt(bool),
+  /** Volumes that stay, besides those that the stack's newest file declares as external. */
+  External: opt(list(str)),
+});
+export type DownRequest = Infer<typeof DownRequest>;
+
+/** A volume or folder that a service finds again after `fleet down`. */
+export interface KeptData {
+  readonly Name: string;
+  readonly NodeID: string;
+  readonly Node: string;
+  readonly IsMissing?: boolean;
+}
+
+/** What `fleet down --volumes` has done with a volume on a node. */
+export interface Removal {
+  readonly Name: string;
+  readonly Node: string;
+  /** Why it was not removed. */
+  readonly Stays?: string;
+  /** Set if another try can remove it. */
+  readonly HasFailed?: boolean;
+}
+
+export interface DownAnswer {
+  /** Absent if the stack had no services and networks. */
+  readonly Deployment?: Deployment;
+  readonly Kept: readonly KeptData[];
+  readonly Removals: readonly Removal[];
 }
 
 /** A version as lists show it. */

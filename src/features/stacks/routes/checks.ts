@@ -14,7 +14,7 @@ import { missingFlags, policyRefusal } from "../../../model/host_access.ts";
 import { EXTERNAL_DRIVER } from "../../../model/node_networks.ts";
 import { isPaused } from "../../../model/service.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
-import { commonMounts } from "../../../model/task_data.ts";
+import { commonMounts, dataTitle } from "../../../model/task_data.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
 import { changedNetworks } from "../core/changed_networks.ts";
@@ -23,9 +23,17 @@ import { undoneChanges } from "../core/edits.ts";
 import { withConstraints } from "../core/job.ts";
 import { currentDeployment } from "../core/methods.ts";
 import type { FreedSubnet } from "../core/methods.ts";
+import { lostData, startingEmpty } from "../core/lost_data.ts";
+import type { Loss } from "../core/lost_data.ts";
 import { dataOf } from "../core/migration.ts";
 import { imageOf, missingImages, missingObjects } from "../core/missing.ts";
 import { dataChanges, withData } from "../core/mounts.ts";
+import { neededData } from "../core/needed_data.ts";
+import type { Need } from "../core/needed_data.ts";
+import { outsideUser } from "../core/own_data.ts";
+import { newlyWritten, secondWriters } from "../core/second_writers.ts";
+import type { UsersByNode } from "../../../model/plain_user.ts";
+import { lostRefusal, startWithout } from "../model/lost_data.ts";
 import { placementProblem } from "../core/placement.ts";
 import { missingData, notRestored } from "../core/planned_files.ts";
 import { writesOf } from "../core/writes.ts";
@@ -35,6 +43,7 @@ import type { Rehearsal } from "./rehearsal.ts";
 import { wholeStackPruned } from "../model/request.ts";
 import { deployersReachHosts, hostAccessOf } from "../../../api/access/host_access.ts";
 import { controlFeatures } from "../../../core/control/feature.ts";
+import type { DataOnNode } from "../../../core/control/feature.ts";
 import { fileIds } from "../../../model/file_versions.ts";
 import { referencesOf } from "../../../core/stack/references.ts";
 import type { PlannedFile } from "../core/writes.ts";
@@ -45,6 +54,14 @@ export interface CheckedPlan extends Pick<Rehearsal, "writes" | "warnings" | "do
   readonly held: ReadonlyMap<string, string>;
   /** Why the deployment cannot be made. Missing rights come first. */
   readonly refusals: readonly FleetError[];
+  /** The data of the services, and the part of it to which new tasks would write. */
+  readonly needs: readonly Need[];
+  readonly written: readonly Need[];
+  /** The lost data, with or without the person's consent. */
+  readonly lost: readonly Loss[];
+  readonly givenUp: readonly DataOnNode[];
+  /** The refusal for lost data without consent. It is the last of `refusals`. */
+  readonly unconsented: FleetError | undefined;
 }
 
 interface Findings {
@@ -54,9 +71,32 @@ interface Findings {
   readonly freed: readonly FreedSubnet[];
   /** Sentences about external volumes. */
   readonly lacking: readonly string[];
+  readonly users: UsersByNode;
 }
 
 export function checkPlan(view: View, wish: Wish, draft: Draft, found: Findings): CheckedPlan {
+  const { stack, request: { StartEmpty = [] }, person } = wish;
+  const first = checkWrites(view, wish, draft, found, []);
+  const givenUp = first.lost.filter(({ Name }) => StartEmpty.includes(Name));
+  if (givenUp.length === 0) return first;
+  const forbidden = givenUp.flatMap(({ Name }) => {
+    const user = person && person.role !== "administrator" && outsideUser(view, stack, Name);
+    return !user ? [] : new FleetError(
+      "forbidden",
+      `${user} also uses ${dataTitle(Name)}: only administrators may let ${stack} start without it`,
+    );
+  });
+  const next = checkWrites(view, wish, draft, found, givenUp);
+  return { ...next, lost: first.lost, refusals: [...forbidden, ...next.refusals] };
+}
+
+function checkWrites(
+  view: View,
+  wish: Wish,
+  draft: Draft,
+  found: Findings,
+  givenUp: readonly Loss[],
+): CheckedPlan {
   const { stack, request, person, from } = wish;
   const { Prune, Folder, Takeover, DryRun } = request;
   const { desired, files, observed, current } = draft;
@@ -66,9 +106,10 @@ export function checkPlan(view: View, wish: Wish, draft: Draft, found: Findings)
     ...{ observed, fromFiles, imagePaths: found.imagePaths },
     data: [...inherited, ...dataOf(view, stack)],
     declared: draft.plan.services.map(({ spec }) => spec),
-  });
+  }).map((one) => startingEmpty(one, givenUp, observed));
   const plan = withRestarts({ ...draft.plan, services: resumed(view, stack, services) });
   const applied = { ...plan, gone: Prune ? plan.gone : [] };
+  const resets = givenUp.map(({ Name: name, nodeId }) => ({ name, nodeId }));
   const held = heldServices(plan, wish);
   const rehearsed = (chosen: readonly ServicePlan[]) => {
     const sent = chosen.map((one) => asSent(one, wish, held.get(one.name)));
@@ -79,7 +120,7 @@ export function checkPlan(view: View, wish: Wish, draft: Draft, found: Findings)
       return specOf((isHere ? { ...network, Options } : network) as Parameters<typeof specOf>[0]);
     });
     const writes = writesOf(stack, { ...applied, services: sent }, { networks, files });
-    return rehearse(view, writes, person, found.freed);
+    return rehearse(view, writes, person, { freed: found.freed, givenUp: resets });
   };
   const { after, writes, impossible, doubted, ...rehearsal } = rehearsed(plan.services);
   // The version keeps the whole file, and somebody with more rights may deploy it later.
@@ -94,8 +135,17 @@ export function checkPlan(view: View, wish: Wish, draft: Draft, found: Findings)
   const flags = missingFlags(applicantsOf(plan), policy);
   const withFlags = (error: FleetError) =>
     [error.message, ...error instanceof HostAccessError ? flags : []].join(" ");
-  const unplaced = impossible.length > 0 ? [] : plan.services.filter(({ step }) => step !== "none")
-    .flatMap(({ name }) => placementProblem(after, after.byName("service", name)!) ?? []);
+  // Without the rights, a person learns nothing about data and other people's containers.
+  const needs = forbidden.length > 0 ? [] : neededData(after, services.map(({ name }) => name));
+  const [lost, written] = [lostData(after, needs, Date.now()), newlyWritten(needs, plan.services)];
+  const takenOverOn = Takeover && wish.nodeId;
+  const unconsented = lost.length === 0
+    ? undefined
+    : new FleetError("conflict", lostRefusal(lost, request.Repo !== undefined));
+  const unplaced = impossible.length + lost.length > 0
+    ? []
+    : plan.services.filter(({ step }) => step !== "none")
+      .flatMap(({ name }) => placementProblem(after, after.byName("service", name)!) ?? []);
   const as = (kind: FleetError["kind"], sentences: readonly (string | undefined)[]) =>
     sentences.flatMap((sentence) => sentence === undefined ? [] : new FleetError(kind, sentence));
   const missing = [
@@ -124,6 +174,8 @@ export function checkPlan(view: View, wish: Wish, draft: Draft, found: Findings)
     ...missing.length > 0 ? missing : impossible,
     // A service may wait for its node, but a takeover has stopped the app by then.
     ...as("conflict", Takeover?.Containers.length ? unplaced : []),
+    ...as("conflict", secondWriters(after, written, found.users, { stack, takenOverOn })),
+    ...unconsented ? [unconsented] : [],
   ];
   const before = observed.services.map(({ Spec }) => Spec);
   const changesRules = request.Selection && before.length > 0 &&
@@ -140,10 +192,12 @@ export function checkPlan(view: View, wish: Wish, draft: Draft, found: Findings)
     ...from ? notRestored(view, files, from) : [],
     ...undoneChanges(view, { plan: applied, files, current, fromFiles }),
     ...plan.services.flatMap(dataChanges),
+    ...givenUp.map((one) => `${one.Problem}: its services ${startWithout([one])}`),
     ...rehearsal.warnings,
     ...unplaced,
   ];
-  return { plan, held, writes, refusals, warnings, doubted };
+  const data = { needs, written, lost, givenUp: resets, unconsented };
+  return { plan, held, writes, refusals, warnings, doubted, ...data };
 }
 
 /**

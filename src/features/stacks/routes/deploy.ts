@@ -1,6 +1,7 @@
 /** The one way to deploy a stack: read the request, plan it, and hand the plan to the leader. */
 import type { Backend } from "../../../api/backend.ts";
 import type { ComposeReader } from "../../../api/compose_reader.ts";
+import { nodesData } from "../../../api/data_feature.ts";
 import { answerOfNode } from "../../../api/node_answer.ts";
 import type { RouteParts } from "../../../api/routes/parts.ts";
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
@@ -22,6 +23,8 @@ import { shownPlan } from "../core/shown_plan.ts";
 import type { Write } from "../core/writes.ts";
 import type { DeployAnswer, DeployRequest } from "../model/request.ts";
 import type { Source } from "../model/stack.ts";
+import type { LostData } from "../model/lost_data.ts";
+import type { UsersByNode } from "../../../model/plain_user.ts";
 import { checkPlan } from "./checks.ts";
 import { draftPlan } from "./draft.ts";
 import type { Wish } from "./draft.ts";
@@ -44,6 +47,9 @@ export const IN_PROCESS: ComposeReader = { readProject, withoutSecretValues };
 interface Planned {
   readonly answer: DeployAnswer;
   readonly refusals: readonly FleetError[];
+  readonly lost: readonly LostData[];
+  /** The one of `refusals` that the person's consent would lift. */
+  readonly unconsented: FleetError | undefined;
   readonly args: ControlArgs<"stack.deploy">;
 }
 
@@ -157,10 +163,9 @@ async function planner(
         ),
       ),
     ]);
-    const check = () =>
-      look((view) =>
-        checkPlan(view, wish, draft, { services, lacking, freed, imagePaths: images.volumePaths })
-      );
+    const found = { services, lacking, freed, imagePaths: images.volumePaths };
+    let users: UsersByNode = new Map();
+    const check = () => look((view) => checkPlan(view, wish, draft, { ...found, users }));
     let checked = await check();
     while (checked.doubted[0] && freed.length < MAX_FREED) {
       const [{ nodeId, subnet }] = checked.doubted;
@@ -171,7 +176,16 @@ async function planner(
       freed.push({ nodeId, subnet });
       checked = await check();
     }
-    const { plan, writes, refusals, held } = checked;
+    if (checked.needs.length > 0) {
+      const recorded = checked.needs.filter(({ places }) => places.length > 0);
+      const nodes = await nodesData(own, signal);
+      [users] = await Promise.all([
+        nodes.plainUsers(checked.written),
+        nodes.refresh(recorded),
+      ]);
+      checked = await check();
+    }
+    const { plan, writes, refusals, held, unconsented } = checked;
     // A client that has read the files has printed the remarks on them, with their real places.
     const notes = Folder ? [] : read.notes;
     const Warnings = [...new Set([...notes, ...images.warnings, ...checked.warnings])];
@@ -193,6 +207,7 @@ async function planner(
     const { Goal, TimeoutMs } = request;
     const args: Planned["args"] = {
       ...{ name: stack, author, version, writes, freed, data: paths.data },
+      givenUp: checked.givenUp,
       basedOn: current?.Number ?? 0,
       services: plan.services.map(({ name: Name, step }) => (
         { Name, Changed: step !== "none", ...(held.has(Name) && { Held: held.get(Name)! }) }
@@ -208,7 +223,9 @@ async function planner(
     };
     const Plan = shownPlan(plan, request.Prune === true);
     const Pulls = [...images.lacking];
-    return { refusals, args, answer: { Version: 0, Services: [], Warnings, Plan, Pulls } };
+    const lost = checked.lost.map(({ nodeId: _, services: __, ...shown }) => shown);
+    const answer = { Version: 0, Services: [], Warnings, Plan, Pulls };
+    return { refusals, lost, unconsented, args, answer };
   };
 }
 

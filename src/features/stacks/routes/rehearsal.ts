@@ -3,12 +3,13 @@ import { authorised } from "../../../api/access/changes.ts";
 import { FleetError } from "../../../base/errors.ts";
 import { SubnetOnNode } from "../../../core/allocator/subnets.ts";
 import type { ControlContext } from "../../../core/control/context.ts";
+import { giveUpData } from "../../../core/control/feature.ts";
+import type { ControlArgs } from "../../../core/control/methods.ts";
 import { withoutSubnets } from "../../../core/control/networks.ts";
 import { perform } from "../../../core/control/perform.ts";
 import { Transaction } from "../../../core/store/transaction.ts";
 import type { Person } from "../../../model/person.ts";
 import type { View } from "../../../model/view.ts";
-import type { FreedSubnet } from "../core/methods.ts";
 import { withCurrentIds } from "../core/writes.ts";
 import type { Write } from "../core/writes.ts";
 
@@ -31,7 +32,7 @@ export function rehearse(
   view: View,
   given: readonly Write[],
   person: Person | undefined,
-  freed: readonly FreedSubnet[] = [],
+  { freed = [], givenUp = [] }: Pick<ControlArgs<"stack.deploy">, "freed" | "givenUp"> = {},
 ): Rehearsal {
   const after = new Transaction(view, Date.now());
   for (const { nodeId, subnet } of freed) withoutSubnets(after, nodeId, [subnet]);
@@ -67,5 +68,6 @@ export function rehearse(
     isBroken ||= error !== undefined && !write.method.startsWith("service.");
     return write;
   });
+  giveUpData({ tx: after, nowMs: after.nowMs } as ControlContext, givenUp);
   return { after, writes, forbidden, impossible, warnings, doubted };
 }

@@ -1,15 +1,23 @@
-/** Takes a stack down, or removes it with its history. Neither touches a volume or a folder. */
+/** Takes a stack down, or removes it with its history. Data stays unless the request says otherwise. */
+import type { Backend } from "../../../api/backend.ts";
+import { nodesData } from "../../../api/data_feature.ts";
 import type { RouteParts } from "../../../api/routes/parts.ts";
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import { stackService } from "../../../model/compose_labels.ts";
 import { servicesOf } from "../core/data_list.ts";
-import { checkManagersDeploy } from "../core/methods.ts";
+import { checkManagersDeploy, currentDeployment } from "../core/methods.ts";
 import { stackOf } from "../core/old_versions.ts";
+import { dataOfServices } from "../core/own_data.ts";
 import type { Write } from "../core/writes.ts";
+import type { DownAnswer, DownRequest, Removal } from "../model/request.ts";
 import type { Deployment } from "../model/stack.ts";
 import { readAs, together } from "./deploy.ts";
+import { nextRecord } from "./follow.ts";
 import { rehearse } from "./rehearsal.ts";
+import { ownVolumes, removeVolumes } from "./remove_volumes.ts";
 
+/** A verdict that is this late will not come. */
+const LATE_MS = 120_000;
 /** Services are removed first, because they use the other objects. */
 const KINDS = ["service", "secret", "config", "network"] as const;
 
@@ -20,10 +28,11 @@ const KINDS = ["service", "secret", "config", "network"] as const;
 export async function takeDown(
   parts: RouteParts,
   name: string,
-  keys: readonly string[],
+  { Services: keys = [], Volumes, External = [] }: DownRequest,
   signal: AbortSignal,
-): Promise<Deployment | undefined> {
-  const args = await readAs(parts, (view) => {
+): Promise<DownAnswer> {
+  const { own } = parts;
+  const { going, ...args } = await readAs(parts, (view) => {
     checkManagersDeploy(view);
     const all = servicesOf(view, name);
     const chosen = keys.length === 0 ? all : keys.map((key) => {
@@ -42,10 +51,46 @@ export async function takeDown(
       ...networks.map((id): Write => ({ method: "network.remove", args: { id } })),
     ], parts.person);
     if (forbidden.length > 0) throw together(forbidden);
-    return { name, services, networks };
+    return { name, services, networks, going: chosen.map(({ Spec }) => Spec) };
   }, signal);
-  if (args.services.length + args.networks.length === 0) return undefined;
-  return (await parts.own.call("stack.down", args, signal)).deployment;
+  const names = going.map(({ Name = "" }) => Name);
+  const volumes = !Volumes
+    ? []
+    : (await ownVolumes(parts, name, keys.length > 0 ? names : [], signal))
+      .filter((one) => !External.includes(one.name));
+  const kept = async () => (await own.read((view) => dataOfServices(view, going), signal)).value;
+  // The records must know which data is filled, to notice later that it was emptied.
+  const question = (await kept()).map(({ Name, NodeID }) => ({ name: Name, nodeIds: [NodeID] }));
+  await (await nodesData(own, signal)).refresh(question);
+  const isEmpty = args.services.length + args.networks.length === 0;
+  let job = isEmpty ? undefined : (await own.call("stack.down", args, signal)).deployment;
+  let Removals: Removal[] = [];
+  if (volumes.length > 0) {
+    job = await untilStopped(own, name, job, signal);
+    if (!job || job.Result === "converged") {
+      Removals = await removeVolumes(own, name, volumes, signal);
+    }
+  }
+  return { ...(job && { Deployment: job }), Kept: await kept(), Removals };
+}
+
+/** Waits for this `down`, or for an earlier one whose tasks still stop. The leader limits its time. */
+async function untilStopped(
+  own: Backend,
+  stack: string,
+  given: Deployment | undefined,
+  signal: AbortSignal,
+): Promise<Deployment | undefined> {
+  let job = given ?? (await own.read((view) => currentDeployment(view, stack), signal)).value;
+  if (!given && job?.Step !== "stop") return undefined;
+  const untilMs = Date.now() + job!.TimeoutMs + LATE_MS;
+  while (job!.Step === "stop") {
+    if (Date.now() > untilMs) {
+      throw new FleetError("timeout", `no leader has taken ${stack} down: see "fleet doctor"`);
+    }
+    job = await nextRecord(own, job!.ID, job!.Version.Index, signal);
+  }
+  return job;
 }
 
 /**

@@ -26,7 +26,7 @@ import {
 import { bounded } from "../core/keep_version.ts";
 import { checkManagersDeploy } from "../core/methods.ts";
 import { shownProject } from "../model/project.ts";
-import { DeployRequest, logFields } from "../model/request.ts";
+import { DeployRequest, DownRequest, logFields } from "../model/request.ts";
 import type { ListedStack, StackDetails } from "../model/request.ts";
 import { recordId } from "../model/stack.ts";
 import { nextRecord } from "./follow.ts";
@@ -40,8 +40,6 @@ const VersionBody = obj({
 });
 const AbortedBody = obj({ File: str, Reason: str, ...logFields });
 const VerdictBody = obj({ Result: oneOf(["converged", "failed"]), Reason: opt(str) });
-/** The keys of services in the compose file. None means all, with the stack's networks. */
-const DownBody = obj({ Services: opt(list(str)) });
 const ImportBody = obj({
   Networks: list(CreateRequest),
   Secrets: list(SecretSpec),
@@ -132,9 +130,11 @@ export const stackRoutes: readonly Route[] = [
     body: [DeployRequest, "compose file"],
     async serve(c, parts) {
       const { quickPlan } = await import("./deploy.ts");
-      const { answer, refusals } = await quickPlan(parts, stackIn(c), parts.body, c.req.raw.signal);
+      const plan = await quickPlan(parts, stackIn(c), parts.body, c.req.raw.signal);
+      const { answer: { Plan: { Lines }, Warnings: Notes }, lost: Lost } = plan;
+      const refusals = plan.refusals.filter((one) => one !== plan.unconsented);
       const Missing = [...new Set(refusals.map(({ message }) => message))];
-      return c.json({ Lines: answer.Plan.Lines, Notes: answer.Warnings, Missing });
+      return c.json({ Lines, Notes, Missing, Lost });
     },
   }),
   route("POST /fleet/stacks/:stack/deploy", "Deploy a compose file", {
@@ -159,11 +159,10 @@ export const stackRoutes: readonly Route[] = [
   route("POST /fleet/stacks/:stack/down", "Remove a stack's services, and keep its history", {
     right: "deploy",
     dashboard: "operator",
-    body: [DownBody, "services"],
+    body: [DownRequest, "services"],
     async serve(c, parts) {
       const { takeDown } = await import("./remove.ts");
-      const keys = parts.body.Services ?? [];
-      return c.json({ Deployment: await takeDown(parts, stackIn(c), keys, c.req.raw.signal) });
+      return c.json(await takeDown(parts, stackIn(c), parts.body, c.req.raw.signal));
     },
   }),
   route("POST /fleet/stacks/:stack/cancel", "Cancel the deployment that is under way", {

@@ -67,8 +67,11 @@ interface Methods {
     args: { id: string; result: Partial<MoveResult> };
     result: boolean;
   };
-  /** Lets tasks that are waiting for a volume's data start without that data. */
-  "volume.reset": { args: { name: string }; result: null };
+  /**
+   * Lets tasks that are waiting for a volume's data start without that data. With `nodeId`,
+   * it only gives up the data that is missing on this node.
+   */
+  "volume.reset": { args: { name: string; nodeId?: string }; result: null };
   "volume.update": { args: { name: string; plan: Partial<CopyPlan> }; result: null };
   /**
    * Records a completed copy of a volume, or the reason why copying failed. `lost` is the id of a

@@ -8,7 +8,7 @@ import { dataOf } from "../../../core/data/task_data.ts";
 import { decodeFromNode } from "../../../model/from_agent.ts";
 import { list, str } from "../../../model/json.ts";
 import type { Task } from "../../../model/task.ts";
-import { dataNames, isUnlisted } from "../../../model/task_data.ts";
+import { dataNames, inParts, isUnlisted } from "../../../model/task_data.ts";
 import { isTerminal } from "../../../model/task_state.ts";
 import { managerBelow, nodeLevel } from "../../../model/levels.ts";
 import type { Applied } from "../../../model/view.ts";
@@ -38,8 +38,6 @@ const ASK_TIMEOUT_MS = 15_000;
 const MAX_ASKED = 16;
 /** A node that lacks a task's data is asked this often, because a disk may have been mounted. */
 const ASK_MISSING_MS = 10_000;
-/** A question names folders up to this length in all. More folders need more questions. */
-const MAX_FOLDERS_CHARS = 2_000;
 /** How often a node is asked for a pending task, before the task is placed without its answer. */
 const MAX_ATTEMPTS = 3;
 const RETRY_MS = 1_000;
@@ -291,13 +289,3 @@ const isPendingWithMounts = ({ Status, Spec }: Task) =>
 /** Whether a change can make a pending task need the answer of a node. */
 const concernsLooks = (change: Applied) =>
   change.table !== "task" || isPendingWithMounts(change.object);
-
-/** Splits the folders into the lists of one or more questions. */
-function inParts(folders: readonly string[]): string[][] {
-  const parts: string[][] = [[]];
-  for (const folder of folders) {
-    if (parts.at(-1)!.join().length > MAX_FOLDERS_CHARS) parts.push([]);
-    parts.at(-1)!.push(folder);
-  }
-  return parts;
-}

@@ -5,6 +5,7 @@ import type { HttpAnswer } from "../../../base/http/answer.ts";
 import { resultLines } from "../../../base/http/result_lines.ts";
 import { NodeVolumes } from "../adapters/node_volumes.ts";
 import type { Quiet } from "../adapters/node_volumes.ts";
+import { plainUsers } from "../adapters/plain_users.ts";
 import type { Store } from "../adapters/received_data.ts";
 import { TcpWitnessDoor } from "../adapters/witness_door.ts";
 import { bool, decode, list, obj, str } from "../../../model/json.ts";
@@ -30,12 +31,14 @@ const Parts = list(obj({ name: str, continues: bool, isSpare: bool }));
 export class OwnVolumes {
   readonly guard: DataGuard;
   readonly #volumes: NodeVolumes;
+  readonly #engine: Host["engine"];
   readonly #tasks: Host["tasks"];
   readonly #logger: Host["logger"];
   readonly #backups: OwnBackups;
   #expiry: ReturnType<typeof setInterval> | undefined;
 
   constructor({ engine, options: { dataDir }, logger, tasks }: Host) {
+    this.#engine = engine;
     this.#tasks = tasks;
     this.#logger = logger;
     this.#volumes = new NodeVolumes(engine, dataDir, logger);
@@ -92,6 +95,9 @@ export class OwnVolumes {
         return this.guard.answer(folders, () => volumes.describe(folders, signal), signal);
       }),
       "data-recall": longCall((query, signal) => this.guard.recall(text(query, "node"), signal)),
+      "data-users": longCall((query, signal) =>
+        plainUsers(this.#engine, { names: names(query), all: true }, signal)
+      ),
       "volume-sizes": longCall(async (query, signal) => {
         const [Volumes, Aside] = await Promise.all([
           volumes.sizes(signal, names(query)),

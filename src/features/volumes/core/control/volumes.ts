@@ -47,7 +47,7 @@ export function forgetVolume(
  */
 export function resetVolume(
   { tx, nowMs }: ControlContext,
-  { name }: ControlArgs<"volume.reset">,
+  { name, nodeId }: ControlArgs<"volume.reset">,
 ): null {
   const found = findVolume(tx, name);
   if (found.Move || found.Job?.Kind === "restore") {
@@ -55,6 +55,12 @@ export function resetVolume(
       "conflict",
       `${dataTitle(name)} is being moved or restored: wait for that`,
     );
+  }
+  if (nodeId !== undefined) {
+    const { GoneAt, Other } = placeOn(found, nodeId) ?? {};
+    if (Other) saveVolume(tx, accepted(found, nodeId, nowMs));
+    else if (GoneAt) saveVolume(tx, withoutPlace(withoutOlderUses(found, nodeId), nodeId));
+    return null;
   }
   const replaced = found.Places.filter(({ NodeID, Other }) => Other && !isAway(tx, NodeID));
   if (replaced.length > 0) {

@@ -1,0 +1,48 @@
+/** The flag and the question with which a person lets a deployment start without lost data. */
+import { kindOf } from "../../src/base/errors.ts";
+import { stackPath, submit } from "../../src/features/stacks/client/deployments.ts";
+import { lostSentence, startWithout } from "../../src/features/stacks/model/lost_data.ts";
+import type { LostData } from "../../src/features/stacks/model/lost_data.ts";
+import type { DeployAnswer, DeployRequest } from "../../src/features/stacks/model/request.ts";
+import { cleanPath } from "../../src/model/task_data.ts";
+import { confirm } from "../confirm.ts";
+import type { VerbContext } from "../verb.ts";
+
+export const START_EMPTY = [
+  "--start-empty <data>",
+  "Start without this volume's or folder's data if its node has lost it",
+] as const;
+
+interface Flags {
+  readonly startEmpty?: readonly string[];
+  readonly yes?: boolean;
+  readonly dryRun?: boolean;
+}
+
+/**
+ * Returns a function that submits requests with the person's consent. If lost data refuses one, it
+ * asks on a terminal, and keeps the answer for later requests. `--yes` is no consent.
+ */
+export function submitter(
+  { client, env, warn }: VerbContext,
+  stack: string,
+  { startEmpty = [], yes, dryRun }: Flags,
+): (request: DeployRequest) => Promise<DeployAnswer> {
+  const names = startEmpty.map((name) =>
+    /^[./]/.test(name) ? cleanPath(name.startsWith("/") ? name : `${env.cwd()}/${name}`) : name
+  );
+  const send = (request: DeployRequest) =>
+    submit(client, stack, { ...request, ...(names.length > 0 && { StartEmpty: names }) });
+  const mayAsk = env.stdin.isTTY && env.stdout.isTTY && !yes && !dryRun;
+  return (body) =>
+    send(body).catch(async (error) => {
+      if (!mayAsk || kindOf(error) !== "conflict") throw error;
+      const plan = await client.post<{ Lost: LostData[] }>(`${stackPath(stack)}/plan`, { body });
+      const lost = plan.Lost.filter(({ Name }) => !names.includes(Name));
+      if (lost.length === 0) throw error;
+      for (const one of lost) warn(lostSentence(one));
+      await confirm(env, `Give this data up, and ${startWithout(lost)}?`, false);
+      names.push(...lost.map(({ Name }) => Name));
+      return await send(body);
+    });
+}

@@ -1,0 +1,148 @@
+/** The second half of `fleet down --volumes`. Whatever may be somebody else's data stays. */
+import type { Backend } from "../../../api/backend.ts";
+import { nodesData } from "../../../api/data_feature.ts";
+import type { RouteParts } from "../../../api/routes/parts.ts";
+import { messageOf } from "../../../base/errors.ts";
+import { defined } from "../../../base/records.ts";
+import { nameOfNode, nameOfPlace } from "../../../core/data/reasons.ts";
+import { desiredStack } from "../../../core/stack/desired.ts";
+import { STACK_LABEL } from "../../../core/stack/naming.ts";
+import { mountsOf } from "../../../core/stack/unnamed_volumes.ts";
+import { servicesMounting } from "../../../model/relations.ts";
+import type { ServiceSpec } from "../../../model/service_spec.ts";
+import { commonMounts, isFolder } from "../../../model/task_data.ts";
+import type { View } from "../../../model/view.ts";
+import { isVolumeName } from "../../../model/volume.ts";
+import type { NodeData } from "../../../model/volume.ts";
+import { isFolderEntry, servicesOf } from "../core/data_list.ts";
+import { currentVersion } from "../core/history.ts";
+import { outsideUser, wasUsedBy } from "../core/own_data.ts";
+import type { UsersByNode } from "../../../model/plain_user.ts";
+import type { Removal } from "../model/request.ts";
+import { IN_PROCESS } from "./deploy.ts";
+
+export interface OwnVolume {
+  readonly name: string;
+  /** It stands for a folder (`o: bind`), which stays as it is. */
+  readonly isBound: boolean;
+}
+
+/**
+ * The named and anonymous volumes of the stack's newest file and of its running services.
+ * @param chosen the services; all if there are none
+ */
+export async function ownVolumes(
+  { own, reader = IN_PROCESS }: RouteParts,
+  stack: string,
+  chosen: readonly string[],
+  signal: AbortSignal,
+): Promise<OwnVolume[]> {
+  const { value: { version, running, listed } } = await own.read((view) => ({
+    version: currentVersion(view, stack),
+    running: servicesOf(view, stack).map(({ Spec }) => Spec),
+    listed: view.get("stack", stack)?.Data.filter((one) => !isFolderEntry(one)) ?? [],
+  }), signal);
+  const { File = "", Project, Overrides, Folder } = version ?? {};
+  const source = { File, ...defined({ Project, Overrides, Folder }) };
+  const desired = version && desiredStack(stack, (await reader.readProject(stack, source)).file);
+  const specs = [...running, ...desired?.services ?? []]
+    .filter(({ Name = "" }) => chosen.length === 0 || chosen.includes(Name));
+  const found = new Map([
+    ...listed.filter(({ Service }) => specs.some(({ Name }) => Name === Service))
+      .map(({ Source }) => [Source, false] as const),
+    ...specs.flatMap((spec) => declared(spec, stack)),
+  ]);
+  for (const { name } of desired?.externalVolumes ?? []) found.delete(name);
+  return [...found].sort().map(([name, isBound]) => ({ name, isBound }));
+}
+
+/** Only the mount of a volume that is not external has the stack's label. */
+const declared = (spec: ServiceSpec, stack: string): (readonly [string, boolean])[] =>
+  mountsOf(spec).filter(({ Source = "", VolumeOptions }) =>
+    isVolumeName(Source) && VolumeOptions?.Labels?.[STACK_LABEL] === stack
+  ).map((mount) => {
+    const [data] = commonMounts({ ContainerSpec: { Mounts: [mount] } });
+    return [mount.Source!, isFolder(data?.name ?? "")];
+  });
+
+/** Removes the volumes on all nodes, with their records, so that the next deployment starts empty. */
+export async function removeVolumes(
+  own: Backend,
+  stack: string,
+  volumes: readonly OwnVolume[],
+  signal: AbortSignal,
+): Promise<Removal[]> {
+  const { value: nodeIds } = await own.read(
+    (view) => [...view.all("node")].map(({ ID }) => ID),
+    signal,
+  );
+  const question = volumes.map(({ name }) => ({ name, nodeIds }));
+  const nodes = await nodesData(own, signal);
+  const [present, users] = await Promise.all([
+    nodes.refresh(question),
+    nodes.plainUsers(question),
+  ]);
+  const done: Removal[] = [];
+  for (const volume of volumes) {
+    const { name } = volume;
+    const { value: steps } = await own.read(
+      (view) => removalsOf(view, stack, volume, { present, users }),
+      signal,
+    );
+    for (const { nodeId, exists, ...step } of steps) {
+      try {
+        if (step.Stays === undefined) {
+          if (exists) await nodes.remove(name, nodeId);
+          await nodes.forget(name, nodeId);
+        }
+        done.push(step);
+      } catch (error) {
+        signal.throwIfAborted();
+        done.push({ ...step, Stays: messageOf(error), HasFailed: true });
+      }
+    }
+  }
+  return done;
+}
+
+interface Answers {
+  readonly present: ReadonlyMap<string, readonly NodeData[]>;
+  readonly users: UsersByNode;
+}
+
+/** One step for each node that has the volume, or a record of it. */
+function removalsOf(
+  view: View,
+  stack: string,
+  { name, isBound }: OwnVolume,
+  { present, users }: Answers,
+): (Removal & { readonly nodeId: string; readonly exists: boolean })[] {
+  const { Places = [], Move, Job } = view.get("volume", name) ?? {};
+  const dataOn = (id: string) => present.get(id)?.find((data) => data.name === name);
+  const ids = [...Places.map(({ NodeID }) => NodeID), ...[...present.keys()].filter(dataOn)];
+  const user = outsideUser(view, stack, name) ?? servicesMounting(view, name)[0]?.Spec.Name;
+  // Data that outlived the rest on a silent node would come back as the stack's newest.
+  const silent = Places.find(({ NodeID }) => view.get("node", NodeID) && !present.has(NodeID));
+  const failure = silent
+    ? `${nameOfPlace(view, silent)} has data of it and does not answer: try again when it is back`
+    : (Move || Job) && "it is being moved, backed up or restored: try again afterwards";
+  return [...new Set(ids)].map((nodeId) => {
+    const [place, data] = [Places.find(({ NodeID }) => NodeID === nodeId), dataOn(nodeId)];
+    const Node = place ? nameOfPlace(view, place) : nameOfNode(view, nodeId);
+    const step = { Name: name, Node, nodeId, exists: data !== undefined };
+    const container = users.get(nodeId)?.find(({ data }) => data === name)?.container;
+    const isOwn = isBound || !data || data.isEmpty ||
+      place && (place.Dismissed || wasUsedBy(stack, place));
+    const Stays = user !== undefined
+      ? `the service ${user} also uses it`
+      : container !== undefined && !isBound
+      ? `the container ${container} also uses it`
+      : data?.isShared
+      ? "its data is on another machine"
+      : isOwn
+      ? undefined
+      : `${stack} has never used it there`;
+    if (Stays !== undefined) return { ...step, Stays };
+    return failure ? { ...step, Stays: failure, HasFailed: true } : step;
+  });
+}

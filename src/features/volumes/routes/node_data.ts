@@ -1,0 +1,115 @@
+/** Asks nodes what they have now, because their last reports can be a minute old. */
+import type { Backend } from "../../../api/backend.ts";
+import type { NodesData, Question } from "../../../api/data_feature.ts";
+import { kindOf } from "../../../base/errors.ts";
+import type { ControlContext } from "../../../core/control/context.ts";
+import { perform } from "../../../core/control/perform.ts";
+import { placeOn } from "../../../core/data/home.ts";
+import { hasDataLevel } from "../../../core/data/looks.ts";
+import { Transaction } from "../../../core/store/transaction.ts";
+import { decodeFromNode } from "../../../model/from_agent.ts";
+import { list } from "../../../model/json.ts";
+import { nodeLevel } from "../../../model/levels.ts";
+import type { Node } from "../../../model/node.ts";
+import { inParts, isUnlisted } from "../../../model/task_data.ts";
+import { NodeData } from "../../../model/volume.ts";
+import { PlainUser } from "../../../model/plain_user.ts";
+import type { UsersByNode } from "../../../model/plain_user.ts";
+import { askNode } from "./ask_node.ts";
+
+/** For all nodes of one question. A node that stays silent checks its tasks' data itself. */
+const ASK_TIMEOUT_MS = 5_000;
+const MAX_ASKED = 16;
+const REMOVE_TIMEOUT_MS = 10 * 60_000;
+
+export const nodesData = (backend: Backend, signal: AbortSignal): NodesData => ({
+  refresh: (question) => refreshData(backend, question, signal),
+  plainUsers: (question) => plainUsers(backend, question, signal),
+  async remove(name, nodeId) {
+    const waiting = AbortSignal.any([signal, AbortSignal.timeout(REMOVE_TIMEOUT_MS)]);
+    await askNode(backend, nodeId, "volume-remove", { name }, waiting).catch((error) => {
+      if (kindOf(error) !== "not-found") throw error;
+    });
+  },
+  async forget(name, nodeId) {
+    // The record must follow the data, even if the client has gone.
+    await backend.call("volume.forget", { name, nodeId }, AbortSignal.timeout(ASK_TIMEOUT_MS));
+  },
+});
+
+/** Returns the answers of the ready nodes that `canAnswer`, by their ids. */
+async function askEach<T>(
+  backend: Backend,
+  question: Question,
+  { canAnswer, signal: given }: { canAnswer: (node: Node) => boolean; signal: AbortSignal },
+  ask: (nodeId: string, names: string[], signal: AbortSignal) => Promise<T>,
+): Promise<Map<string, T>> {
+  const answers = new Map<string, T>();
+  if (question.length === 0) return answers;
+  const ids = new Set(question.flatMap(({ nodeIds }) => nodeIds));
+  const { value: nodes } = await backend.read(
+    (view) => [...ids].flatMap((id) => view.get("node", id) ?? []),
+    given,
+  );
+  const open = nodes.filter((node) => node.Status.State === "ready" && canAnswer(node));
+  const signal = AbortSignal.any([given, AbortSignal.timeout(ASK_TIMEOUT_MS)]);
+  await Promise.all(Array.from({ length: MAX_ASKED }, async () => {
+    while (open.length > 0 && !signal.aborted) {
+      const { ID } = open.pop()!;
+      const names = question.filter(({ nodeIds }) => nodeIds.includes(ID)).map(({ name }) => name);
+      await ask(ID, [...new Set(names)], signal).then((one) => answers.set(ID, one), () => {});
+    }
+  }));
+  given.throwIfAborted();
+  return answers;
+}
+
+/** Stores the answers by the rules of the leader's own reports. */
+function refreshData(
+  backend: Backend,
+  question: Question,
+  signal: AbortSignal,
+): Promise<Map<string, readonly NodeData[]>> {
+  const options = { canAnswer: hasDataLevel, signal };
+  return askEach(backend, question, options, async (nodeId, names, signal) => {
+    const { value: asked } = await backend.read((view) => ({
+      index: view.index,
+      usedAt: Object.fromEntries(
+        [...view.all("volume")].filter((volume) => placeOn(volume, nodeId))
+          .map((volume) => [volume.ID, placeOn(volume, nodeId)!.UsedAt ?? ""]),
+      ),
+    }), signal);
+    const [folders, data] = [names.filter(isUnlisted), [] as NodeData[]];
+    for (const part of inParts(folders)) {
+      const query = { folders: JSON.stringify(part) };
+      const answer = await askNode(backend, nodeId, "data", query, signal);
+      data.push(...decodeFromNode(list(NodeData), answer, "data"));
+    }
+    const report = { nodeId, asked, volumes: [], exact: { data, folders } };
+    const { value: isNews } = await backend.read((view) => {
+      const tx = new Transaction(view, Date.now());
+      perform({ tx, nowMs: tx.nowMs } as ControlContext, "volume.report", report);
+      return tx.size > 0;
+    }, signal);
+    if (isNews) await backend.call("volume.report", report, signal);
+    return data;
+  });
+}
+
+/** Nodes of 0.2.0 do not know this call. */
+function plainUsers(
+  backend: Backend,
+  question: Question,
+  signal: AbortSignal,
+): Promise<UsersByNode> {
+  const canAnswer = (node: Node) => hasDataLevel(node) && nodeLevel(node, "volumes") >= 3;
+  return askEach(backend, question, { canAnswer, signal }, async (nodeId, names, signal) => {
+    const users: PlainUser[] = [];
+    for (const part of inParts(names)) {
+      const query = { names: JSON.stringify(part) };
+      const answer = await askNode(backend, nodeId, "data-users", query, signal);
+      users.push(...decodeFromNode(list(PlainUser), answer, "data-users"));
+    }
+    return users;
+  });
+}

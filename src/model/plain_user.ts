@@ -1,0 +1,19 @@
+import { bool, obj, opt, str } from "./json.ts";
+import type { Infer } from "./json.ts";
+
+/** A container outside fleet that mounts some data, as the node call `data-users` lists it. */
+export const PlainUser = obj({
+  /** The volume or folder of the question. */
+  data: str,
+  container: str,
+  /** Its project of Docker Compose. */
+  project: opt(str),
+  image: str,
+  target: str,
+  /** It runs, and may write to the data. */
+  writes: bool,
+  isLasting: bool,
+});
+export type PlainUser = Infer<typeof PlainUser>;
+
+export type UsersByNode = ReadonlyMap<string, readonly PlainUser[]>;

@@ -1,0 +1,243 @@
+/** No deployment starts without its data or beside another writer, and `down` says what it keeps. */
+import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { timeText } from "../../../src/model/meta.ts";
+import type { PlainUser } from "../../../src/model/plain_user.ts";
+import { STACK, World } from "./world.ts";
+
+const IMAGES_VOLUME = "shop_db.var.lib.pg";
+const file = (mounts: string, more = "") => ({
+  "compose.yaml": `services:
+  db: {image: "postgres:17", volumes: [${mounts}], ${more}}
+volumes: {rows: , outside: {external: true}}
+`,
+});
+
+/** A stack in its second version, whose node has all its data. */
+async function shop(mounts = "rows:/rows", as = "root"): Promise<World> {
+  const world = new World({ hasDisk: true });
+  world.put("outside");
+  for (const more of ["", "environment: [A=2]"]) {
+    world.write(file(mounts, more));
+    await world.fleet("up", { as, remote: as !== "root" });
+  }
+  return world;
+}
+
+const placesOf = (world: World, name: string) => world.store.get("volume", name)?.Places ?? [];
+
+const DOORS = ["up", "up -y", "up --dry-run", "stack deploy shop", "stack rollback -y shop"];
+
+for (const before of ["down", "stop shop_db", "ps"]) {
+  Deno.test(`after fleet ${before}, every deployment finds that a volume is gone`, async () => {
+    await using world = await shop();
+    await world.fleet(before);
+    world.disk.delete("shop_rows");
+    for (const door of DOORS) {
+      assert.match(
+        await world.refused(door),
+        /volume shop_rows of shop_db on h1 is missing or empty: .*mount.*--start-empty shop_rows/,
+      );
+    }
+    await assert.rejects(world.deploy(await world.editor()), /shop_rows .* is missing/);
+    await assert.rejects(world.commit(file("rows:/rows")), /fleet volume reset shop_rows/);
+    const { Lost, Missing } = await world.ask("POST", `${STACK}/plan`, await world.editor());
+    assert.deepEqual([Lost[0].Name, Lost[0].Node, Missing], ["shop_rows", "h1", []]);
+  });
+}
+
+Deno.test("data that is back needs no consent", async () => {
+  await using world = await shop();
+  await world.fleet("down");
+  const data = world.disk.get("shop_rows")!;
+  world.disk.delete("shop_rows");
+  await world.refused("up");
+  world.disk.set("shop_rows", data);
+  await world.fleet("up");
+});
+
+Deno.test("consent covers the named data only, and only in a deployment that is made", async () => {
+  await using world = await shop();
+  await world.fleet("down");
+  for (const name of ["shop_rows", IMAGES_VOLUME]) world.disk.delete(name);
+  assert.match(await world.refused("up --start-empty shop_rows"), /add --start-empty shop_db\.var/);
+  const both = `--start-empty shop_rows --start-empty ${IMAGES_VOLUME}`;
+  assert.match(await world.fleet(`up --dry-run ${both}`), /its services start empty/);
+  world.beforeCall = (method) => assert.notEqual(method, "stack.deploy");
+  await world.refused(`up ${both}`);
+  assert.ok(placesOf(world, "shop_rows")[0]!.GoneAt);
+  world.beforeCall = () => {};
+  await world.fleet(`up ${both}`);
+  assert.equal(placesOf(world, "shop_rows")[0]!.GoneAt, undefined);
+});
+
+Deno.test("consent replaces a task that still runs on the lost data, and only then", async () => {
+  await using world = await shop();
+  assert.match(await world.fleet("up --start-empty shop_rows"), /shop_db is unchanged/);
+  world.disk.delete("shop_rows");
+  assert.match(await world.fleet("up --start-empty shop_rows"), /Updating service shop_db/);
+  assert.match(await world.fleet("up"), /shop_db is unchanged/);
+});
+
+Deno.test("emptied and replaced data is lost too", async () => {
+  await using world = await shop();
+  await world.fleet("down");
+  world.disk.set("shop_rows", { name: "shop_rows", isShared: false, isEmpty: true, birth: "new" });
+  assert.match(await world.refused("up"), /is missing or empty/);
+  world.put("shop_rows");
+  assert.match(await world.refused("up"), /other content .* to start with what is there now/);
+  await world.fleet("up --start-empty shop_rows");
+  assert.match(await world.fleet("up"), /shop_db is unchanged/);
+});
+
+Deno.test("a missing folder is created only with consent", async () => {
+  await using world = await shop("./data:/d");
+  const folder = `${world.root}/shop/data`;
+  await world.fleet("down");
+  world.disk.delete(folder);
+  for (const door of ["up", "stack deploy --rules swarm shop"]) {
+    assert.match(await world.refused(door), /folder .*\/data .*: mount its disk/);
+  }
+  assert.equal(existsSync(folder), false);
+  await world.fleet("stack rollback -y --start-empty ./data shop");
+  assert.equal(world.mount("db", "/d")?.BindOptions?.CreateMountpoint, true);
+});
+
+Deno.test("the refusal names a backup", async () => {
+  await using world = await shop();
+  world.change((tx) => {
+    const LastBackup = { ID: "b", NodeID: "node1", At: timeText(tx.nowMs) };
+    tx.update("volume", { ...tx.get("volume", "shop_rows")!, LastBackup });
+  });
+  world.disk.delete("shop_rows");
+  assert.match(await world.refused("up"), /restore the backup of .*fleet volume restore shop_rows/);
+});
+
+Deno.test("a terminal asks, and --yes is no answer", async () => {
+  await using world = await shop();
+  await world.fleet("down");
+  world.disk.delete("shop_rows");
+  assert.match(await world.refused("up", { types: "n\n" }), /on h1 is missing[^]*nothing was/);
+  assert.match(await world.refused("up -y", { types: "y\n" }), /add --start-empty/);
+  await world.fleet("up", { types: "y\n" });
+});
+
+Deno.test("lost data refuses a deployment before its build", async () => {
+  await using world = await shop();
+  world.disk.delete("shop_rows");
+  world.write({ ...file("rows:/rows", "build: ."), Dockerfile: "FROM scratch" });
+  assert.match(await world.refused("up"), /shop_rows .* is missing/);
+});
+
+Deno.test("a deployer gives up only the data of the own stack", async () => {
+  await using world = await shop("rows:/rows", "dora");
+  const dora = { as: "dora", remote: true };
+  const Mounts = [{ Type: "volume", Source: "shop_rows", Target: "/r" }];
+  const TaskTemplate = { ContainerSpec: { Image: "app:1", Mounts } };
+  await world.ask("POST", "/services/create", { Name: "report", TaskTemplate });
+  world.disk.delete("shop_rows");
+  assert.match(await world.refused("up --start-empty shop_rows", dora), /only administrators/);
+  await world.fleet("service rm report");
+  await world.fleet("up --start-empty shop_rows", dora);
+});
+
+for (const removal of ["down -v", "volume rm shop_rows", "docker volume rm"]) {
+  Deno.test(`${removal} is consent`, async () => {
+    await using world = await shop();
+    await world.fleet("down");
+    if (removal.startsWith("docker")) await world.ask("DELETE", "/volumes/shop_rows");
+    else await world.fleet(removal);
+    assert.equal(world.disk.has("shop_rows"), false);
+    await world.fleet("up");
+  });
+}
+
+Deno.test("down names the node of what it keeps, and the way back to Compose", async () => {
+  await using world = await shop("rows:/rows, ./data:/d");
+  const text = await world.fleet("down");
+  assert.match(text, /folder .*\/data on h1\n.*var\.lib\.pg on h1\n {2}volume shop_rows on h1\n/);
+  assert.match(text, /would start without shop_db\.var\.lib\.pg: "fleet eject"/);
+});
+
+Deno.test("down --volumes removes named and anonymous volumes, and nothing else", async () => {
+  await using world = await shop("rows:/rows, outside:/o, ./data:/d");
+  const text = await world.fleet("down --volumes");
+  assert.deepEqual([...world.disk.keys()].sort(), [`${world.root}/shop/data`, "outside"]);
+  assert.match(text, /Removing volume shop_rows on h1\nKept[^]*volume outside on h1/);
+});
+
+const user = (more: Partial<PlainUser>): PlainUser => ({
+  ...{ data: "shop_rows", container: "old-db-1", project: "old", image: "postgres:16" },
+  ...{ target: "/rows", writes: true, isLasting: true, ...more },
+});
+
+const KEEPERS: Readonly<Record<string, (world: World) => unknown>> = {
+  "another stack has used": (world) =>
+    world.change((tx) => {
+      const volume = tx.get("volume", "shop_rows")!;
+      const [place] = volume.Places;
+      const Users = [...place!.Users!, { Slot: "x_db.1", Stack: "x", At: timeText(tx.nowMs) }];
+      tx.update("volume", { ...volume, Places: [{ ...place!, Users }] });
+    }),
+  "a stopped container mounts": (world) => world.users.push(user({ writes: false })),
+  "the stack has never used": async (world) => {
+    await world.fleet("down");
+    world.change((tx) => tx.remove("volume", "shop_rows"));
+  },
+  "the file now calls external": (world) =>
+    world.write({
+      "compose.yaml": "services: {db: {image: x}}\nvolumes: {a: {external: true, name: shop_rows}}",
+    }),
+};
+
+for (const [what, prepare] of Object.entries(KEEPERS)) {
+  Deno.test(`down --volumes keeps a volume that ${what}`, async () => {
+    await using world = await shop();
+    await prepare(world);
+    await world.fleet("down -v");
+    assert.deepEqual([...world.disk.keys()].sort(), ["outside", "shop_rows"]);
+  });
+}
+
+Deno.test("down --volumes removes nothing while a node with the data is silent", async () => {
+  await using world = await shop();
+  world.isSilent = true;
+  const { code, text } = await world.run("down -v");
+  assert.equal(code, 1);
+  assert.match(text, /shop_rows stays on h1: .* does not answer/);
+  assert.equal(placesOf(world, "shop_rows").length, 1);
+  world.isSilent = false;
+  await world.fleet("down -v", { as: "dora" });
+  assert.deepEqual([...world.disk.keys()], ["outside"]);
+});
+
+Deno.test("a project of Compose with another name keeps a second writer from starting", async () => {
+  await using world = new World({ hasDisk: true });
+  world.put("outside");
+  for (const [mount, data] of [["./data", `${world.root}/shop/data`], ["outside", "outside"]]) {
+    world.write(file(`${mount}:/d`));
+    world.users.splice(0, 1, user({ data: data! }));
+    assert.match(
+      await world.refused("up"),
+      /project old .* on h1.*"fleet up -p old".*"docker compose -p old down"/,
+    );
+  }
+  world.users.splice(0, 1, user({ data: "outside", image: "sonarr", isLasting: false }));
+  assert.match(await world.refused("up"), /docker stop old-db-1/);
+});
+
+Deno.test("neighbours, readers and shared mounts are no second writers", async () => {
+  const shared = "deploy: {labels: {fleet.volumes.shared: rows}}";
+  const cases: [Partial<PlainUser>, string, string?][] = [
+    [{ image: "sonarr" }, "rows:/rows"],
+    [{ writes: false }, "rows:/rows"],
+    [{}, "rows:/rows:ro"],
+    [{}, "rows:/rows", shared],
+  ];
+  for (const [other, mount, more] of cases) {
+    await using world = new World({ hasDisk: true });
+    world.users.push(user(other));
+    world.write(file(mount, more));
+    await world.fleet("up");
+  }
+});
