@@ -210,7 +210,7 @@ Deno.test("a task waits for the data of a removed node, and finds it when the ma
   await cluster.run();
   assert.deepEqual(
     cluster.places("db"),
-    [reason.replace("start empty", "start with older data on n1")],
+    [reason.replace("start empty", "start with the data on n1")],
     "another machine with the same name",
   );
   cluster.join("new", cluster.disks.get("n1"));
@@ -254,6 +254,15 @@ Deno.test("a volume that was made anew does not continue its copy", async () => 
   cluster.perform("volume.update", { name: "data", plan: { Count: 2 } });
   copyAll(cluster);
   cluster.put("n1", "data");
+  await cluster.run();
+  assert.match(cluster.note("db")!, /^volume data was replaced .*: fleet volume reset data$/);
+  cluster.scale("db", 0);
+  await cluster.run();
+  cluster.scale("db", 1);
+  await cluster.run();
+  assert.match(cluster.places("db")[0]!, /other data has taken its place; .* use-copy data; start/);
+  assert.deepEqual(dueTakeOvers(cluster.store, cluster.nowMs), []);
+  cluster.perform("volume.reset", { name: "data" });
   await cluster.run();
   assert.match(cluster.note("db")!, /^volume data was made anew/);
   assert.deepEqual(cluster.store.get("volume", "data")!.Copies!.map(({ From }) => From), ["n2"]);

@@ -59,7 +59,7 @@ Deno.test("a task promises no empty start if a node has data that fleet does not
   cluster.put("n4", "data");
   await cluster.run();
   await cluster.run();
-  assert.match(cluster.places("db")[0]!, /; start with older data on n4: fleet volume reset data$/);
+  assert.match(cluster.places("db")[0]!, /; start with the data on n4: fleet volume reset data$/);
   cluster.perform("volume.reset", { name: "data" });
   await cluster.run();
   assert.deepEqual(cluster.places("db"), ["n4"]);

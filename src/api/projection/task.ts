@@ -55,7 +55,7 @@ export function taskJson(view: View, task: Task): Record<string, unknown> {
     },
     DesiredState: task.DesiredState,
     ...(wait === undefined ? {} : { RestartsAt: task.NotBefore }),
-    ...(waitOf(task) ? { Wait: waitOf(task)! } : {}),
+    ...((task.Wait || task.Status.Fault) && waitOf(task) ? { Wait: waitOf(task)! } : {}),
     ...(task.NetworksAttachments
       ? {
         NetworksAttachments: meshFirst(view, task.NetworksAttachments).map(

@@ -92,6 +92,8 @@ export function isLostForGood(view: View, set: CopiedSet, nowMs: number, lapse?:
   // missing, the copy would replace the rest with older data. A person decides both cases.
   return node.Status.State === "ready" &&
     volumes.every((volume) => placeOn(volume, from)?.GoneAt && !volume.ID.startsWith("/")) &&
+    // A person may have put other data there on purpose.
+    !volumes.some((volume) => placeOn(volume, from)!.Other) &&
     !usersOn(view, names, from).some(({ Status }) => isOnNode(Status.State));
 }
 

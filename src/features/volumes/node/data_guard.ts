@@ -8,7 +8,13 @@ import type { DataRecord } from "../../../model/data_records.ts";
 import type { Assignments } from "../../../model/session.ts";
 import { slotName } from "../../../model/task.ts";
 import type { Task } from "../../../model/task.ts";
-import { dataNames, dataTitle, isUnlisted, writtenSources } from "../../../model/task_data.ts";
+import {
+  dataMounts,
+  dataNames,
+  dataTitle,
+  isUnlisted,
+  writtenSources,
+} from "../../../model/task_data.ts";
 import { compareStates } from "../../../model/task_state.ts";
 import type { NodeData } from "../../../model/volume.ts";
 import type { Wait } from "../../../model/wait.ts";
@@ -65,13 +71,26 @@ export class DataGuard implements AgentData {
 
   /**
    * Data that is sent or saved would count as the right data from then on.
-   * @throws FleetError conflict if some of the data has a flaw
+   * @throws FleetError not-found if some of the data has a flaw
    */
   async checkSource(names: readonly string[], signal: AbortSignal): Promise<void> {
     await this.#ledger.open(signal);
     const { name = "", flaw } = (await this.#look(names, signal)).find(({ flaw }) => flaw) ?? {};
     if (!flaw) return;
-    throw new FleetError("conflict", `${dataTitle(name)} ${FLAWS[flaw.kind]}: see fleet volume ls`);
+    throw new FleetError(
+      "not-found",
+      `${dataTitle(name)} ${FLAWS[flaw.kind]}: see fleet volume ls`,
+    );
+  }
+
+  /**
+   * The engine lists a container only when its start is over.
+   * @throws FleetError conflict while a task that writes to the data runs, or is being started
+   */
+  checkUnused(names: readonly string[]): void {
+    const mounts = [...this.#running].flatMap(dataMounts);
+    const used = mounts.find(({ name, writes }) => writes && names.includes(name));
+    if (used) throw new FleetError("conflict", `a task still uses ${dataTitle(used.name)}`);
   }
 
   /** Adds the flaws to the node's answer about all its volumes and about `folders`. */
@@ -250,6 +269,7 @@ export class DataGuard implements AgentData {
       cancel?.();
       this.#lookSoon = () => {};
       this.#running.clear();
+      await this.#ledger.flush();
     }
   }
 

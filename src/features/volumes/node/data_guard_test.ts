@@ -35,7 +35,10 @@ class Node {
     return this.guard = new DataGuard({
       clock: this.clock,
       logger: { ...silentLogger, faults: this.faults },
-      storage: { read: async () => this.entries, write: (entries) => this.entries = entries },
+      storage: {
+        read: async () => this.entries,
+        write: async (entries) => void (this.entries = entries),
+      },
       look: async () =>
         this.data ? [{ name: "rows", isShared: false, isEmpty: false, ...this.data }] : [],
       secondWriters: async (tasks) => tasks.length > 0 ? this.writers : [],
@@ -169,6 +172,7 @@ Deno.test("a second writer holds a start back, and is a fault while a task runs"
   await assert.rejects(task.start(never), isHeld(/writes to volume rows; .* docker stop shop-db-/));
   node.writers = [];
   await task.start(never);
+  assert.throws(() => node.guard.checkUnused(["rows"]), /a task still uses volume rows/);
   node.writers = writers;
   await node.clock.advance(2_000);
   assert.deepEqual(node.faults.listed(), {

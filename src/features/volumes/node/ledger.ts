@@ -16,7 +16,8 @@ export interface Entries {
 
 export interface LedgerStorage {
   read(signal: AbortSignal): Promise<Entries | undefined>;
-  write(entries: Entries): void;
+  /** Calls do not overlap. */
+  write(entries: Entries): Promise<void>;
 }
 
 /**
@@ -29,6 +30,7 @@ export class Ledger {
   #entries: Entries | undefined;
   /** The newest assignment that came before the stored entries were read; null for none at all. */
   #early: DataAssignment | null | undefined;
+  #writing: Promise<void> | undefined;
 
   constructor(storage: LedgerStorage, faults?: Faults) {
     this.#storage = storage;
@@ -67,11 +69,23 @@ export class Ledger {
   #store(entries: Entries): void {
     if (JSON.stringify(entries) === JSON.stringify(this.#entries)) return;
     this.#entries = entries;
-    try {
-      this.#storage.write(entries);
-    } catch (error) {
-      this.#faults?.note("state-unstored", error);
+    this.#writing ??= this.#write();
+  }
+
+  /** Changes during a write need only one more. After a failure, the next change tries again. */
+  async #write(): Promise<void> {
+    for (let written: Entries | undefined; written !== this.#entries;) {
+      written = this.#entries!;
+      await this.#storage.write(written).catch((error: unknown) =>
+        this.#faults?.note("state-unstored", error)
+      );
     }
+    this.#writing = undefined;
+  }
+
+  /** Resolves when all changes are on the disk. */
+  async flush(): Promise<void> {
+    await this.#writing;
   }
 
   #seen(name: string): Seen | undefined {

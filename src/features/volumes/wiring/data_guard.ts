@@ -1,9 +1,10 @@
+import { dirname } from "node:path";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
 import { realClock } from "../../../adapters/host/real_clock.ts";
 import type { Logger } from "../../../base/log.ts";
 import type { NodeVolumes } from "../adapters/node_volumes.ts";
 import { exists } from "../adapters/folders.ts";
-import { readNote, writeNote } from "../adapters/own_folder.ts";
+import { readNote } from "../adapters/own_folder.ts";
 import { secondWriters } from "../adapters/second_writers.ts";
 import { DataGuard } from "../node/data_guard.ts";
 import type { Entries } from "../node/ledger.ts";
@@ -24,7 +25,14 @@ export function openDataGuard(engine: EngineApi, volumes: NodeVolumes, logger: L
         path = `${await volumes.engine.ownFolder(limited(signal))}/ledger.json`;
         return readNote<Entries>(path);
       },
-      write: (entries) => path && writeNote(path, entries),
+      async write(entries) {
+        if (path === undefined) return;
+        await Deno.mkdir(dirname(path), { recursive: true, mode: 0o700 });
+        await Deno.writeTextFile(`${path}.new`, JSON.stringify(entries), { mode: 0o600 });
+        using file = await Deno.open(`${path}.new`);
+        await file.sync();
+        await Deno.rename(`${path}.new`, path);
+      },
     },
     async look(names, signal) {
       await volumes.received.recover(limited(signal));

@@ -124,6 +124,7 @@ export class OwnVolumes {
           ).then(() => ({}))),
       "data-offer": longCall(async (query, signal) => {
         await this.guard.checkSource(names(query), signal);
+        if (quiet(query) === "unused") this.guard.checkUnused(names(query));
         return await volumes.offerAll(names(query), quiet(query), signal);
       }),
       "data-fetch": (query, signal) =>

@@ -71,7 +71,8 @@ export async function followAdvice(world: World, task: Task, latest: LatestData)
     for (const name of words) {
       const machine = latest.machineWith(slotName(task), name);
       // Such advice says that the task gets what the machine has.
-      const isKept = /start with (that other|the) data/.test(task.Status.Err!);
+      const isKept = task.Status.Err!.includes("start with that other data") ||
+        (world.restores.length > 0 && task.Status.Err!.includes("start with the data"));
       if (machine && !isKept) {
         world.fail(`rule 4: "${command}" gives up the data that ${machine} has`);
       }

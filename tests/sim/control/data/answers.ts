@@ -139,6 +139,7 @@ async function offer({ machine, query, signal }: Request) {
   for (const name of names) dirOf(machine, name);
   const quiet = query.get("quiet");
   if (quiet === "unused") { for (const name of names) refuseUsed(machine, name); }
+  if (quiet === "unused") machine.guard!.checkUnused(names);
   const ticket = `${machine.name} ${quiet}`;
   return { port: 1, ticket, certificate: "", sizes: names.map(() => 1), strangers: [] };
 }

@@ -125,7 +125,10 @@ export class Machine {
     return new DataGuard({
       clock: this.world.time,
       logger: silentLogger,
-      storage: { read: async () => disk.ledger, write: (entries) => disk.ledger = entries },
+      storage: {
+        read: async () => disk.ledger,
+        write: async (entries) => void (disk.ledger = entries),
+      },
       look: async (names) => (executor.mustBeUp(), lookAt(this, names)),
       secondWriters: async () => [],
     });

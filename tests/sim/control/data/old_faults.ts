@@ -97,7 +97,8 @@ export const OLD_FAULTS: Readonly<Record<string, OldFault>> = {
   "the node does not check after a restore of the cluster": {
     ...NO_CHECK,
     options: { ...PLAIN, steps: ["move", "restore the cluster"] },
-    failure: /^rule 2: .* starts without/,
+    // Slot 0 is a job's.
+    failure: /^rule 2: \w+\.1 .* starts without/,
   },
   "a stack that is down forgets its data": {
     file: "src/core/data/uses.ts",

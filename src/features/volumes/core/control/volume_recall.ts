@@ -45,7 +45,7 @@ export const isNews = (view: View, { Name, Own, Others }: DataRecord): boolean =
 /** The users that have got this data later than any that the store knows for them. */
 const newerUsers = (volume: Volume | undefined, { Users }: Home): VolumeUser[] =>
   Users.filter(({ Slot, At }) =>
-    At > (homeOf(volume, Slot)?.Users!.find((user) => user.Slot === Slot)!.At ?? "")
+    At > (homeOf(volume, Slot)?.Users?.find((user) => user.Slot === Slot)?.At ?? "")
   );
 
 function withHome(view: View, volume: Volume, home: Home): Volume {

@@ -49,7 +49,7 @@ export function resetVolume(
   { tx, nowMs }: ControlContext,
   { name, nodeId }: ControlArgs<"volume.reset">,
 ): null {
-  const found = findVolume(tx, name);
+  let found = findVolume(tx, name);
   if (found.Move || found.Job?.Kind === "restore") {
     throw new FleetError(
       "conflict",
@@ -65,7 +65,10 @@ export function resetVolume(
   const replaced = found.Places.filter(({ NodeID, Other }) => Other && !isAway(tx, NodeID));
   if (replaced.length > 0) {
     saveVolume(tx, replaced.reduce((each, { NodeID }) => accepted(each, NodeID, nowMs), found));
-    return null;
+    const isLost = ({ NodeID, GoneAt, Other }: VolumePlace) =>
+      isAway(tx, NodeID) || (GoneAt && !Other);
+    if (!found.Places.some(isLost)) return null;
+    found = findVolume(tx, name);
   }
   const places = found.Places.filter(({ Shared, Dismissed }) => !Shared && !Dismissed);
   const isUsed = ({ NodeID }: VolumePlace) =>
