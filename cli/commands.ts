@@ -459,7 +459,7 @@ const RECOVERY: Entries = {
     load: () => import("./recovery/backup.ts"),
   },
   restore: {
-    summary: "Restore a cluster from a backup",
+    summary: "Restore a cluster and its apps from a backup",
     load: () => import("./recovery/restore.ts"),
   },
   address: {

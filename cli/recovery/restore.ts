@@ -1,3 +1,7 @@
+import { FleetError } from "../../src/base/errors.ts";
+import { isRemoteRepository } from "../../src/features/volumes/model/backup_repository.ts";
+import type { CliEnvironment } from "../environment.ts";
+import { restoreFromRepository } from "./from_repository.ts";
 import type { ApiInfo } from "../../src/client/api_types.ts";
 import { ensureAgent } from "../ensure_agent.ts";
 import { defineVerb } from "../verb.ts";
@@ -8,7 +12,16 @@ import { addPassphraseFlag, passphrase, passphraseHeader } from "./passphrase.ts
 
 export const verb = defineVerb({
   define: (command) =>
-    addPassphraseFlag(command.argument("<file>", "A file that fleet backup wrote"))
+    addPassphraseFlag(
+      command.argument("<source>", "The backup repository, or a file that fleet backup wrote"),
+    )
+      .value("--password-file <path>", "File with the repository's password (default a prompt)")
+      .list(
+        "-e, --env <KEY=VALUE>",
+        "Variable with a key of the storage; KEY takes this shell's value",
+      )
+      .value("--snapshot <id>", "The state to take from the repository (default the newest)")
+      .flag("--state-only", "Keep the other nodes and their data, as with a file")
       .value("--advertise-addr <address>", "Address for other nodes (default the backup's)")
       .value("--listen-addr <address>", "Address to listen on (default the backup's)")
       .value("--data-path-addr <address>", "Address for traffic between containers")
@@ -16,18 +29,36 @@ export const verb = defineVerb({
       .flag("-y, --yes", "Do not ask for confirmation")
       .addHelpText(
         "after",
-        "\nThis node becomes the only manager of the backup's cluster. If it has the address of the manager that\n" +
+        "\nFrom a repository, everything comes back after the loss of all machines: this machine takes the old\n" +
+          "leader's place, the other nodes are removed, and each app starts when its data is restored. Run the\n" +
+          "command again after an interruption, or when more machines have joined: it restores nothing twice.\n" +
+          "\nFrom a file, this node becomes the only manager of the cluster. If it has the address of the manager that\n" +
           "made the backup, workers reconnect and their containers keep running. With another address, every\n" +
           "other node must leave (fleet leave --force) and join again. Other managers of the backup must always\n" +
           "do so. Stop the old managers first, or there will be two clusters.",
       )
       .examples(
+        "fleet restore /mnt/nas/backup",
+        "fleet restore -e AWS_ACCESS_KEY_ID -e AWS_SECRET_ACCESS_KEY s3:https://s3.example.com/backup",
         "fleet restore --dry-run cluster.backup",
         "fleet restore cluster.backup",
         "fleet restore --advertise-addr 192.168.10.9 cluster.backup",
       ),
   async run(context, [file = ""], flags) {
     const { client, env, print } = context;
+    if (flags.passwordFile !== undefined || await isRepository(env, file)) {
+      const passwordFile = flags.passwordFile ?? flags.passphraseFile;
+      return await restoreFromRepository(context, file, {
+        ...flags,
+        ...(passwordFile && { passwordFile }),
+      });
+    }
+    if (flags.snapshot !== undefined || flags.env?.length) {
+      throw new FleetError(
+        "invalid",
+        `--snapshot and --env need a repository, and ${file} is none`,
+      );
+    }
     const bytes = await env.readFile(file);
     const word = await passphrase(env, flags, "known");
     await ensureAgent(context);
@@ -69,3 +100,9 @@ export const verb = defineVerb({
     print('"fleet node ls" shows which workers are back; "fleet doctor" shows remaining problems.');
   },
 });
+
+/** A folder of restic has the file `config`. */
+async function isRepository(env: CliEnvironment, source: string): Promise<boolean> {
+  const isFile = (path: string) => env.readFile(path).then(() => true, () => false);
+  return isRemoteRepository(source) ? !await isFile(source) : await isFile(`${source}/config`);
+}

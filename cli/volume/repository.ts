@@ -1,6 +1,6 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { firstLine } from "../read_text.ts";
-import { toRecord } from "../spec/pairs.ts";
+import { storageKeys } from "./storage_keys.ts";
 import { defineVerb } from "../verb.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
 
@@ -29,8 +29,8 @@ export const verb = defineVerb({
       .flag("--remove", "Forget the repository; the backups in it stay")
       .addHelpText(
         "after",
-        "\nVolumes of all nodes are backed up to one repository of restic, which is created if there is none. A folder\n" +
-          "must be the same on all nodes, such as a mounted NFS share. For SFTP, root on each node needs an SSH key.\n" +
+        "\nVolumes of all nodes and the cluster's state go to one repository of restic, which is created if there is none.\n" +
+          "A folder must be the same on all nodes, such as a mounted NFS share. For SFTP, root on each node needs an SSH key.\n" +
           "Nobody can read the backups without the password: a new one is shown once, keep it outside the cluster.",
       )
       .examples(
@@ -52,19 +52,14 @@ export const verb = defineVerb({
       if (format === "json") return printJson({ print }, { URL, Variables });
       return print([URL, ...Variables].join(" "));
     }
-    const given = variables.map((pair) => {
-      if (pair.includes("=")) return pair;
-      const value = env.variable(pair);
-      if (value) return `${pair}=${value}`;
-      throw new FleetError("invalid", `--env ${pair}: this shell has no such variable`);
-    });
+    const Env = storageKeys(env, variables);
     const password = passwordFile === undefined
       ? undefined
       : await firstLine(env, "--password-file", passwordFile);
     const { Created, Password, Problems } = await client.post<Answer>("/fleet/repository", {
       body: {
         URL: url,
-        Env: toRecord(given),
+        Env,
         ...(password === undefined ? {} : { Password: password }),
       },
     });

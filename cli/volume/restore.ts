@@ -131,7 +131,7 @@ async function planOf(
  * Runs the restores, and returns how many failed. They run at once, except that a volume has only
  * one job at a time.
  */
-async function restoreAll(
+export async function restoreAll(
   context: VerbContext,
   restores: readonly PlannedRestore[],
   wish: Wish,

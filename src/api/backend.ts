@@ -2,6 +2,7 @@ import type { Duplex } from "../base/duplex.ts";
 import type { HttpAnswer } from "../base/http/answer.ts";
 import type { LogLevel } from "../base/log.ts";
 import type { ControlArgs, ControlMethod, ControlResult } from "../core/control/methods.ts";
+import type { ControlContext } from "../core/control/context.ts";
 import type { BackupFacts } from "../model/backup.ts";
 import { ClusterSpec } from "../model/cluster.ts";
 import type { ExchangeRequest } from "../model/exchange.ts";
@@ -76,6 +77,8 @@ export interface RestoreRequest {
   readonly listenAddr?: string | undefined;
   readonly advertiseAddr?: string | undefined;
   readonly dataPathAddr?: string | undefined;
+  /** Adds to the restored cluster's first write, which comes before any task starts. */
+  readonly begin?: (tx: ControlContext["tx"], nodeId: string) => void;
 }
 
 /** A request to attach a standalone container (not part of a service) to a cluster network. */

@@ -214,6 +214,12 @@ export const FAULT_KINDS = {
     sentence: "as the leader, it cannot begin a scheduled backup",
     wayOut: "mend that cause; its agent tries again by itself",
   },
+  "state-unsaved": {
+    ...RETRIED,
+    sentence:
+      "as the leader, it cannot save the cluster's state or images in the backup repository",
+    wayOut: "mend that cause; its agent tries again by itself",
+  },
   "backup-unsound": {
     ...EVENT,
     sentence: "it could not remove the snapshot of a failed backup, so a restore may use it",

@@ -37,6 +37,7 @@ const REMEDIES: Partial<Record<Wait["Kind"], Remedy>> = {
   "data-unheard": {
     advice: (wait) => `start ${wait.Node} and its agent again; ${wait.Ways?.[0]?.Text}`,
   },
+  "data-lost": { needsPerson: true, advice: ifLost },
   "data-apart": {
     needsPerson: true,
     advice: () =>

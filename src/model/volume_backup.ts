@@ -8,7 +8,15 @@ import type { Infer } from "./json.ts";
 export const BackupRepository = obj({
   /** The repository's address, in restic's syntax: a folder, `sftp:…`, `s3:…`, `rest:…`. */
   URL: str,
+  /** The password that nodes get. */
   Password: str,
+  /**
+   * The person's password, which seals the cluster's state and stays on the managers. If it is
+   * absent, `Password` is still the person's, and the state is not saved. Needs level 3.
+   */
+  StatePassword: opt(str),
+  /** restic's id of the key that `Password` opens. Needs level 3. */
+  KeyID: opt(str),
   /** Environment variables with credentials for the storage backend, such as AWS_ACCESS_KEY_ID. */
   Env: labels,
   CreatedAt: str,
@@ -126,7 +134,20 @@ export const JobResult = obj({
 });
 export type JobResult = Infer<typeof JobResult>;
 
+/** The data that one node had when all machines were lost. Needs level 3. */
+export const AwaitedData = obj({
+  /** The lost node's name. */
+  Node: str,
+  Slots: list(str),
+  Birth: opt(str),
+  /** The time of its newest snapshot; absent if it has none. */
+  BackupAt: opt(str),
+});
+export type AwaitedData = Infer<typeof AwaitedData>;
+
 export const backupFields = {
+  /** See `core/data/awaited.ts`. */
+  Awaited: opt(list(AwaitedData)),
   BackupPlan: opt(BackupPlan),
   Job: opt(VolumeJob),
   LastBackup: opt(JobResult),

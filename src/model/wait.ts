@@ -17,6 +17,7 @@ export const Wait = obj({
     "data-other", // `Node` has other data in its place.
     "data-writer", // A container outside fleet writes to its data.
     "data-unheard", // The cluster was restored, and `Node` may have newer data than it knows of.
+    "data-lost", // All machines were lost, and the data that `Node` had is not restored yet.
     "data-apart", // Its volumes are on different nodes.
     "data-of-sibling", // Each node has the data of another replica.
   ]),

@@ -17,6 +17,19 @@ export type Handlers<Names extends ControlMethod = ControlMethod> = {
 
 type Context = Pick<ControlContext, "tx" | "newId">;
 
+/** An image in the cluster's registry, with all its platforms. */
+export interface OwnImage {
+  /** As the services name it. */
+  readonly name: string;
+  readonly digest: string;
+  /** The digests of its manifests and layers. */
+  readonly files: readonly string[];
+  /** The ids of the nodes that have all the files. */
+  readonly nodes: readonly string[];
+  /** The services that run it. Empty if only a rollback needs it. */
+  readonly services: readonly string[];
+}
+
 export interface Settled {
   /** Fields to store with the service. */
   readonly stored: Partial<Service>;
@@ -44,6 +57,10 @@ export interface ControlFeature extends StoredFeature {
   giveUpData?(context: ControlContext, data: DataOnNode, asker?: Asker): void;
   /** Corrects what may have changed since the backup from which the cluster was restored. */
   afterRestore?(tx: Transaction): void;
+  /** The images of services that no other registry has, so that backups must keep them. */
+  ownImages?(view: View): OwnImage[];
+  /** Runs after all machines were lost. The only node has got `files` of those images back. */
+  afterLoss?(tx: Transaction, nodeId: string, files: ReadonlySet<string>): void;
   /** Whether some people may change only their own stacks. */
   separatesStacks?(view: View): boolean;
 }

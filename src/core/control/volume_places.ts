@@ -4,6 +4,7 @@ import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import type { VolumePlace } from "../../model/volume.ts";
 import type { Transaction } from "../store/transaction.ts";
+import { withoutFound } from "../data/awaited.ts";
 import { hasCopyOf, placeOn, slotsAtHome } from "../data/home.ts";
 import { dataOf, nextTaskOf } from "../data/task_data.ts";
 import { withPlace } from "../data/uses.ts";
@@ -12,10 +13,12 @@ import { Volume } from "../../model/volume.ts";
 
 /** Stores a volume's record if it has changed, and removes a record with nothing left in it. */
 export function saveVolume(tx: Transaction, changed: Volume): void {
-  const volume = withoutRemovedNodes(tx, changed);
+  const volume = withoutRemovedNodes(tx, withoutFound(tx, changed));
   const stored = tx.get("volume", volume.ID);
-  const { Places, CopyPlan, Move, Copies, BackupPlan, Job } = volume;
-  if (Places.length === 0 && !CopyPlan && !Move && !Copies?.length && !BackupPlan && !Job) {
+  const { Places, CopyPlan, Move, Copies, BackupPlan, Job, Awaited } = volume;
+  if (
+    Places.length === 0 && !CopyPlan && !Move && !Copies?.length && !BackupPlan && !Job && !Awaited
+  ) {
     if (stored) tx.remove("volume", volume.ID);
   } else if (!stored) tx.create("volume", volume);
   else if (textOf(stored) !== textOf(volume)) tx.update("volume", volume);

@@ -55,7 +55,7 @@ function nodeWith(view: View, task: Task, mount: Mount, firstId: string): string
 }
 
 /** The records of a folder and of the folders that contain it, from the inside out. */
-function recordsAround(view: View, path: string): Volume[] {
+export function recordsAround(view: View, path: string): Volume[] {
   const names = path.split("/");
   return names.flatMap((_, i) => view.get("volume", names.slice(0, i + 1).join("/")) ?? [])
     .reverse();

@@ -24,6 +24,7 @@ export const ROUTE_ROLES = {
   "attachments.release": NODES,
   "attachments.started": NODES,
   "attachments.stopped": NODES,
+  "backup.state": NODES,
   "ca.root": ANYONE,
   "ca.issue": ANYONE,
   "ca.renew": ANYONE,

@@ -8,6 +8,7 @@ import { dataNames, dataTitle } from "../../model/task_data.ts";
 import type { View } from "../../model/view.ts";
 import type { VolumePlace } from "../../model/volume.ts";
 import type { Wait } from "../../model/wait.ts";
+import { waitsForRecovery } from "../data/awaited.ts";
 import { restoredNext } from "../data/backup_state.ts";
 import { stackSettlesMs } from "../data/bundle.ts";
 import { isOnlyCopied, placeOn, twinsOf } from "../data/home.ts";
@@ -58,6 +59,8 @@ function busyData(view: View, task: Task): Wait | undefined {
   const volumes = dataNames(task).flatMap((name) => view.get("volume", name) ?? []);
   const busy = switching(view, task) ?? restoredNext(volumes);
   if (busy) return waitsForWork(view, busy);
+  const awaited = waitsForRecovery(view, task, volumes);
+  if (awaited) return awaited;
   const gone = volumes.find(isOnlyCopied);
   return gone &&
     {

@@ -1,3 +1,7 @@
+import { timeMs } from "../../model/meta.ts";
+import { cleanPath } from "../../model/task_data.ts";
+import { placeOn } from "../data/home.ts";
+import { recordsAround } from "../data/project_folders.ts";
 import { runsArchitecture, usualArchitecture } from "../../model/architecture.ts";
 import { explainMismatch, matches, parseConstraints } from "../../model/constraint.ts";
 import type { Constraint } from "../../model/constraint.ts";
@@ -68,7 +72,7 @@ export function filtersFor(view: View, task: Task, nowMs: number): Filter[] {
   for (const feature of engineFeatures(task.Spec)) filters.push(engineFilter(feature));
   for (const need of Object.entries(taskLevels([task]))) filters.push(levelFilter(...need));
   filters.push(...equipmentNeeds(view, task).map(equipmentFilter));
-  for (const path of bindSources(task)) filters.push(pathFilter(path, nowMs));
+  for (const path of bindSources(task)) filters.push(pathFilter(view, path, nowMs));
   if (task.NetworksAttachments?.some(({ Addresses, OnNode }) => Addresses?.length && !OnNode)) {
     filters.push(overlay);
   }
@@ -227,12 +231,19 @@ function constraintFilter(constraint: Constraint): Filter {
 
 /**
  * Refuses nodes that lack the source path of a bind mount. Managers only learn that a node lacks
- * the path when a task fails on that node for this reason. They then avoid the node for a while.
+ * the path when a task fails on that node for this reason. They then avoid the node for a while,
+ * or until a restore or a move has brought the folder there.
  */
-function pathFilter(path: string, nowMs: number): Filter {
+function pathFilter(view: View, path: string, nowMs: number): Filter {
   return {
     dynamic: false,
-    passes: (info) => !info.lacksPath(path, nowMs),
+    passes(info) {
+      const failedMs = info.lackedPathAt(path, nowMs);
+      return failedMs === undefined ||
+        recordsAround(view, cleanPath(path)).some((volume) =>
+          timeMs(placeOn(volume, info.node.ID)?.UsedAt) > failedMs
+        );
+    },
     refusal: () => ({
       what: `path ${path}`,
       cause: "mount",

@@ -201,9 +201,10 @@ export class NodeInfo {
     this.#failures.set(key, times);
   }
 
-  /** Whether a task failed recently because the node lacks this host path. */
-  lacksPath(path: string, nowMs: number): boolean {
-    return (this.#missing?.get(path) ?? 0) > nowMs;
+  /** When a task failed because the node lacks this host path; undefined unless that was recently. */
+  lackedPathAt(path: string, nowMs: number): number | undefined {
+    const untilMs = this.#missing?.get(path) ?? 0;
+    return untilMs > nowMs ? untilMs - FAILURE_WINDOW_MS : undefined;
   }
 
   /** Whether a task failed recently because its image has no variant for the node's platform. */

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { Transaction } from "../store/transaction.ts";
 import fc from "fast-check";
 import { MemoryStore } from "../store/memory_store.ts";
 import type { Node } from "../../model/node.ts";
@@ -170,6 +171,20 @@ Deno.test("a node that lacks a bound path is avoided for a while, with the reaso
     "new: no suitable node (2 nodes lack the path /srv/a)",
   ]);
   assert.deepEqual(decisions(schedule(none, NOW + 5 * 60_000).changes), ["new>a"]);
+  // A restore of the folder, or of the folder around it, ends the wait.
+  for (
+    const [ID, agoMs, expected] of [["/srv/a", 0, true], ["/srv", 0, true], [
+      "/srv/a",
+      2_000,
+      false,
+    ]] as const
+  ) {
+    const store = storeOf(node("a"), refused("t1", "a"), task("new", bound));
+    const tx = new Transaction(store, NOW);
+    tx.create("volume", { ID, Places: [{ NodeID: "a", UsedAt: timeText(NOW - agoMs) }] });
+    store.apply(store.index + 1, tx.changes());
+    assert.equal(decisions(schedule(store, NOW).changes).includes("new>a"), expected);
+  }
   const other = { ContainerSpec: { Mounts: [{ Type: "bind", Source: "/srv/b", Target: "/a" }] } };
   const unconcerned = storeOf(node("a"), refused("t1", "a"), task("new", other));
   assert.deepEqual(decisions(schedule(unconcerned, NOW).changes), ["new>a"]);

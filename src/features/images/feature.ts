@@ -1,5 +1,6 @@
 import type { Feature } from "../feature.ts";
 import { Image } from "./model/image.ts";
+import { keepOnly } from "./core/control.ts";
 import { methods } from "./core/methods.ts";
 import { OwnImages } from "./wiring/images.ts";
 import { dialLoopback } from "./adapters/loopback.ts";
@@ -7,7 +8,7 @@ import { registerImageRoute } from "./leader/route.ts";
 import { imageRoutes } from "./routes/images.ts";
 import { registryRoutes } from "./routes/registries.ts";
 import { checkImages } from "./routes/rights.ts";
-import { findImage } from "./core/catalogue.ts";
+import { findImage, ownImages } from "./core/catalogue.ts";
 
 export const images: Feature<OwnImages> = {
   name: "images",
@@ -25,6 +26,8 @@ export const images: Feature<OwnImages> = {
   nodeCalls: (own) => own.calls(),
   managerCalls: (table, manager, own) => registerImageRoute(table, () => own.leaderOn(manager())),
   lead: (leader, own) => own.lead(leader),
+  ownImages,
+  afterLoss: keepOnly,
   useChecks: [checkImages],
   imageDigest: (view, name, reference) => findImage(view, name, reference)?.Digest,
 };

@@ -15,6 +15,7 @@ import { nodesData } from "./routes/node_data.ts";
 import { volumeRoutes } from "./routes/volumes.ts";
 import { leftoverRoutes } from "./routes/leftovers.ts";
 import { volumeBackupRoutes } from "./routes/backups.ts";
+import { recoveryRoutes } from "./routes/recovery.ts";
 import { restoreRoutes } from "./routes/restores.ts";
 
 export const volumes: Feature<OwnVolumes> = {
@@ -24,9 +25,15 @@ export const volumes: Feature<OwnVolumes> = {
   figures,
   tables: { volume: Volume },
   methods,
-  routes: [...volumeRoutes, ...leftoverRoutes, ...volumeBackupRoutes, ...restoreRoutes],
   nodesData,
   giveUpData: (context, data, asker) => void performNoted(context, "volume.reset", data, asker),
+  routes: [
+    ...volumeRoutes,
+    ...leftoverRoutes,
+    ...volumeBackupRoutes,
+    ...restoreRoutes,
+    ...recoveryRoutes,
+  ],
   audited: { volume: "name" },
   assign(set, view, tasks, nodeId) {
     addAnchors(set, view, tasks);
@@ -46,5 +53,6 @@ export const volumes: Feature<OwnVolumes> = {
     witnessDoor: () => own.witnessDoor(),
   }),
   nodeCalls: (own) => own.calls(),
-  lead: leadVolumes,
+  managerCalls: (table, _, own) => own.state.register(table),
+  lead: (leader, own) => leadVolumes(leader, own.state),
 };

@@ -133,7 +133,11 @@ export async function restore(
       identity,
       credentials,
       (log) => Promise.resolve(backups.fillRestoredLog(log, backup)),
-      (manager) => manager.reorganise((tx) => backups.beginRestored(tx, identity, certificate)),
+      (manager) =>
+        manager.reorganise((tx) => {
+          backups.beginRestored(tx, identity, certificate);
+          request.begin?.(tx, identity.nodeId);
+        }),
     );
   });
   return backups.backupFacts(backup);

@@ -21,6 +21,12 @@ const HISTORY = "SELECT count(*), " +
   "(SELECT sum(abalance) FROM pgbench_accounts) = sum(delta) AND " +
   "(SELECT sum(bbalance) FROM pgbench_branches) = sum(delta) FROM pgbench_history";
 
+/** A project whose PostgreSQL has an image that fleet builds, and its data in `./data`. */
+const SHOP = {
+  "Dockerfile": `FROM ${POSTGRES_IMAGE}\nUSER 999\nCMD ${START.replace("-X /tmp/wal ", "")}\n`,
+  "compose.yaml": "services:\n  db:\n    build: .\n    volumes: [./data:/data]\n",
+};
+
 /** Runs a command on a host as a user would type it, and returns its output. */
 async function typed(lab: FleetLab, host: string, line: string): Promise<string> {
   const { code, stdout, stderr } = await lab.host(host).exec(["sh", "-c", line], {
@@ -56,8 +62,8 @@ async function pages(lab: FleetLab): Promise<string[]> {
   return found.sort();
 }
 
-const asked = (lab: FleetLab, sql: string) =>
-  inTask(lab, "db", `/pg/psql -h /tmp -U postgres -qtAc "${sql}"`);
+const asked = (lab: FleetLab, sql: string, service = "db") =>
+  inTask(lab, service, `/pg/psql -h /tmp -U postgres -qtAc "${sql}"`);
 
 /** The number of transactions in the database; 0 until the database answers. */
 async function transactions(lab: FleetLab): Promise<number> {
@@ -69,13 +75,20 @@ async function transactions(lab: FleetLab): Promise<number> {
 Deno.test("volumes are backed up on a schedule, and restored on the same or new machines", async (t) => {
   const nas = await Deno.makeTempDir({ prefix: "nas-" });
   await Deno.writeTextFile(`${nas}/restic.pass`, "a long password\n");
-  await Deno.writeTextFile(`${nas}/backup.pass`, "a long passphrase\n");
+  await Deno.mkdir(`${nas}/shop`);
+  for (const [name, text] of Object.entries(SHOP)) {
+    await Deno.writeTextFile(`${nas}/shop/${name}`, text);
+  }
   await withFleetLab("volume-backup", 4, async (lab) => {
     const [h1, h2, h3, h4] = ["h1", "h2", "h3", "h4"] as const;
+    // Lab hosts share the machine's folders. A new machine must not find the old one's data.
+    for (const { name, layout: { folder } } of lab.lab.hosts) {
+      await typed(lab, name, `mkdir ${folder}/srv && mount --bind ${folder}/srv /srv`);
+    }
     await typed(lab, h1, `fleet init --advertise-addr ${lab.host(h1).address}`);
     const token = (await lab.fleet(h1, "join-token", "-q", "worker")).trim();
     await lab.fleet(h2, "join", "--token", token, `${lab.host(h1).address}:2377`);
-    await loadPostgresImage([lab.host(h2), lab.host(h4)]);
+    await loadPostgresImage([h1, h2, h4].map((name) => lab.host(name)));
     const create = ["service", "create", "-q", "-d", "--no-resolve-image"];
     const mount = (name: string) => ["--mount", `type=volume,source=${name},target=/data`];
     await lab.fleet(
@@ -164,33 +177,61 @@ Deno.test("volumes are backed up on a schedule, and restored on the same or new 
       await until("the later state is back", async () => await later() >= saved);
     });
 
-    await t.step("a whole cluster comes back on new machines, with its data", async () => {
+    let lostAt = "";
+    const restore = `fleet restore --yes --password-file ${nas}/restic.pass ${nas}/volumes`;
+    await t.step("after the loss of all machines, one command brings back what fits", async () => {
       await typed(
         lab,
         h1,
-        `fleet backup --force --passphrase-file ${nas}/backup.pass ${nas}/cluster.backup`,
+        `mkdir -p /srv/shop/data && cd /srv/shop && chown 999 data && cp ${nas}/shop/* . && fleet up -d`,
       );
+      const order = "CREATE TABLE orders AS SELECT 42 AS id";
+      await until("the shop answers", async () => await asked(lab, "SELECT 1", "shop_db") === "1");
+      await asked(lab, order, "shop_db");
+      await typed(lab, h1, "fleet volume backup /srv/shop/data");
       await lab.host(h1).crash();
       await lab.host(h2).crash();
-      await typed(
-        lab,
-        h3,
-        `fleet restore --yes --passphrase-file ${nas}/backup.pass ${nas}/cluster.backup`,
-      );
-      await typed(lab, h3, "fleet node rm --force h2");
-      const [join] = /fleet join --token.*/.exec(await typed(lab, h3, "fleet join-token worker"))!;
-      await typed(lab, h4, join);
-      await until("the database waits for its data", async () => {
-        const tasks = await lab.fleet(h3, "service", "ps", "--no-trunc", "db");
-        const nodes = await lab.fleet(h3, "node", "ls");
-        return /fleet volume restore db_data/.test(tasks) && /h4 +Ready/.test(nodes);
+      lostAt = new Date().toISOString();
+
+      const { code, stdout, stderr } = await lab.host(h3).exec(["sh", "-c", restore], {
+        timeoutMs: 120_000,
       });
-      const said = await typed(lab, h3, "fleet volume restore --all --yes");
-      console.log(said.trim());
-      await until("all transactions are back", async () => await transactions(lab) >= saved);
-      const isBack = /^1 page1 on (h\d),2 page2 on (?!\1)/;
-      await until("each replica has its data", async () => isBack.test((await pages(lab)).join()));
+      console.log(stdout + stderr);
+      assert.equal(code, 1);
+      assert.match(stdout, /^Removed the lost nodes: h2$/m);
+      assert.match(stdout, /volume db_data of db.1 needs an active node with node.role==worker/);
+      assert.match(stdout, /volume wiki of wiki.\d needs an active node of its own/);
+      // Only the repository had the image that fleet built.
+      const ordered = () => asked(lab, "SELECT id FROM orders", "shop_db");
+      await until("the order is back", async () => await ordered() === "42");
+      await asked(lab, "UPDATE orders SET id = 43", "shop_db");
     });
+
+    await t.step(
+      "the same command continues on a further machine, and repeats nothing",
+      async () => {
+        const [join] = /fleet join --token.*/.exec(
+          await typed(lab, h3, "fleet join-token worker"),
+        )!;
+        await typed(lab, h4, join);
+        const said = await typed(lab, h3, restore);
+        console.log(said.trim());
+        assert.equal(said.match(/^Restored /gm)?.length, 2);
+        await until("all transactions are back", async () => await transactions(lab) >= saved);
+        const isBack = /^1 page1 on (h\d),2 page2 on (?!\1)/;
+        await until(
+          "each replica has its data",
+          async () => isBack.test((await pages(lab)).join()),
+        );
+        assert.equal(await asked(lab, "SELECT id FROM orders", "shop_db"), "43");
+        // No task has tried to start before its restore.
+        assert.doesNotMatch(await lab.fleet(h3, "volume", "ls"), /set aside/);
+        for (const service of ["db", "shop_db"]) {
+          const tasks = await lab.tasks(service, h3);
+          assert.equal(tasks.filter(({ Status }) => Status.Timestamp! > lostAt).length, 1, service);
+        }
+      },
+    );
   });
   await Deno.remove(nas, { recursive: true });
 });

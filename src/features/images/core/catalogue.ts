@@ -1,4 +1,5 @@
 import { fnv32 } from "../../../base/fnv.ts";
+import type { OwnImage } from "../../../core/control/feature.ts";
 import { mayStandIn, pushedAs } from "./stand_in.ts";
 import type { EarlyUpload, Image } from "../model/image.ts";
 import { timeMs } from "../../../model/meta.ts";
@@ -70,6 +71,28 @@ export function usedImages(view: View): Map<string, string[]> {
     for (const { Name, Image } of Services) if (clusterImage(Image)) use(Image, Name);
   }
   return users;
+}
+
+/** The pushed and built images that services run, or that a service's rollback restores. */
+export function ownImages(view: View): OwnImage[] {
+  const found = new Map<string, OwnImage>();
+  for (const { Spec, PreviousSpec } of view.all("service")) {
+    for (const spec of [Spec, PreviousSpec]) {
+      const name = spec?.TaskTemplate?.ContainerSpec?.Image ?? "";
+      const parts = clusterImage(name) || pushedAs(name) ? imagesIn(view, name, Spec.Labels) : [];
+      const [image] = parts;
+      if (!image) continue;
+      const others = found.get(image.Digest)?.services ?? [];
+      found.set(image.Digest, {
+        name: name.replace(/@.*/, ""),
+        digest: image.Digest,
+        files: [...filesOf(view, image)],
+        nodes: image.Nodes.filter((id) => parts.every(({ Nodes }) => Nodes.includes(id))),
+        services: spec === Spec ? [...others, Spec.Name ?? ""] : others,
+      });
+    }
+  }
+  return [...found.values()];
 }
 
 /** Names of the services that refer to this image by tag alone, without a digest. */

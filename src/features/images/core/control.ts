@@ -121,6 +121,18 @@ export function placeImage(
   return null;
 }
 
+/** Records that `files` on one node are all that is left of the cluster's images. */
+export function keepOnly(
+  tx: ControlContext["tx"],
+  nodeId: string,
+  files: ReadonlySet<string>,
+): void {
+  for (const image of [...tx.all("image")]) {
+    const isThere = [image, ...image.Blobs].every(({ Digest }) => files.has(Digest));
+    tx.update("image", { ...image, Nodes: isThere ? [nodeId] : [] });
+  }
+}
+
 /**
  * Removes a tag, or the whole image if `tag` is omitted. Removing the last tag also removes the
  * image. Nodes delete the files later. An image that is part of a multi-platform index remains,

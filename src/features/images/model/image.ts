@@ -2,6 +2,9 @@ import { int, list, obj, opt, str } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
 import { metaFields } from "../../../model/meta.ts";
 
+/** The folder in a node's data directory that has each file under the hex digits of its digest. */
+export const IMAGE_FILES = "images/sha256";
+
 /** A file of an image, named by the digest of its bytes. */
 export const Blob = obj({ Digest: str, Size: int });
 export type Blob = Infer<typeof Blob>;

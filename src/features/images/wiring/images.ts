@@ -20,7 +20,7 @@ import type { Manager } from "../../../roles/manager/manager.ts";
 import { jsonCall, longCall } from "../../../roles/exchange/node_calls.ts";
 import type { NodeCalls } from "../../../roles/exchange/node_calls.ts";
 import { LeaderImages } from "../leader/leader_images.ts";
-import { LeaderStreams } from "../node/leader_stream.ts";
+import { LeaderStreams } from "../../../roles/node/leader_streams.ts";
 import { findImage } from "../core/catalogue.ts";
 import { openPublic } from "../adapters/public_registry.ts";
 import { runHelper } from "../../../adapters/host/run_helper.ts";
@@ -71,7 +71,7 @@ export class OwnImages {
     this.cluster = new NodeImages({
       nodeId: () => node.member().identity.nodeId,
       leader: () => this.leaderOn(node.member().manager),
-      open: (call, signal) => streams.open(call, signal),
+      open: (call, signal) => streams.open("images.ask", call, signal),
       remove: async (name, reference, signal) => {
         const { value: image } = await node.read((view) => findImage(view, name, reference));
         if (!image) {

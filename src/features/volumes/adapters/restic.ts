@@ -28,6 +28,8 @@ const UNREAD_SNAPSHOT = /(?:could not|failed to) load snapshot ([0-9a-f]{8})/;
 interface Run {
   readonly cwd?: string;
   readonly signal: AbortSignal;
+  /** restic's standard input. */
+  readonly input?: Uint8Array;
   /** Receives each line that restic prints. */
   readonly onLine?: (line: string) => void;
   /**
@@ -68,24 +70,28 @@ export class Restic {
     return await this.#once(args, run);
   }
 
-  async #once(args: readonly string[], { cwd, signal, onLine, onBytes }: Run): Promise<string[]> {
+  async #once(args: readonly string[], run: Run): Promise<string[]> {
+    const { cwd, signal, input, onLine, onBytes } = run;
     signal.throwIfAborted();
-    const { url, password, env } = this.#access;
+    const { url, password, key = "", env } = this.#access;
     const child = new Deno.Command("restic", {
       args: ["--cache-dir", this.#cache, "--cleanup-cache", ...args],
       env: {
         ...env,
         RESTIC_REPOSITORY: url,
         RESTIC_PASSWORD: password,
+        RESTIC_KEY_HINT: key,
         RESTIC_PROGRESS_FPS: "1",
         LC_ALL: "C",
       },
       ...(cwd === undefined ? {} : { cwd }),
-      stdin: "null",
+      stdin: input ? "piped" : "null",
       stdout: "piped",
       stderr: "piped",
     }).spawn();
     exposeToOomKiller(child);
+    // If restic ends before it has read its input, its exit code says why.
+    if (input) new Blob([input.slice()]).stream().pipeTo(child.stdin).catch(() => {});
     const giveUp = new AbortController();
     const ended = stopWith(AbortSignal.any([signal, giveUp.signal]), child);
     const wrong = readErrors(child.stderr, giveUp);

@@ -38,25 +38,27 @@ export const taggedNode = (name: string = Deno.hostname()): string => name.repla
 const pair = (...texts: string[]) =>
   texts.map((text) => encodeURIComponent(text).replaceAll("%2F", "/")).join("=");
 
+export const originTags = ({ cluster }: RepositoryAccess, node?: string): string[] => [
+  ...cluster === undefined ? [] : [CLUSTER + plainId(cluster)],
+  NODE + taggedNode(node),
+];
+
 export function tagsOf(
-  { access: { cluster }, node }: {
+  { access, node }: {
     readonly access: RepositoryAccess;
     readonly node?: string | undefined;
   },
   parts: readonly Required<Part>[],
   isPass: boolean,
 ): string[] {
-  const origin = [
-    ...cluster === undefined ? [] : [CLUSTER + plainId(cluster)],
-    NODE + taggedNode(node),
-  ];
+  const origin = originTags(access, node);
   if (isPass) return [PASS, ...origin];
   const slots = parts.flatMap(({ name, slots }) => slots.map((slot) => SLOT + pair(name, slot)));
   if (parts.length === 1) return [WHOLE, ...origin, ...slots];
   return [SET, ...origin, ...parts.map(({ name, path }) => PATH + pair(name, path)), ...slots];
 }
 
-const valuesOf = (tags: Tags, prefix: string) =>
+export const valuesOf = (tags: Tags, prefix: string): string[] =>
   (tags ?? []).filter((tag) => tag.startsWith(prefix)).map((tag) => tag.slice(prefix.length));
 
 export const nodeOf = (tags: Tags): string | undefined => valuesOf(tags, NODE)[0];

@@ -9,9 +9,11 @@ import type {
   VolumeMove,
 } from "../../../model/volume.ts";
 import type { BackupPlan, JobKind, JobResult, VolumeJob } from "../../../model/volume_backup.ts";
+import type { NodesKey } from "../model/recovery.ts";
 import type { RestorePart } from "../model/snapshot.ts";
 import {
   planBackups,
+  recordKey,
   recordPrune,
   removeRepository,
   setRepository,
@@ -114,9 +116,11 @@ interface Methods {
   };
   /** Sets the repository for backups of volumes. */
   "repository.set": {
-    args: { url: string; password: string; env: Readonly<Record<string, string>> };
+    args: { url: string; password: string; env: Readonly<Record<string, string>>; key?: NodesKey };
     result: null;
   };
+  /** Gives nodes their own key of the repository that was set at `createdAt`. */
+  "repository.keyed": { args: { createdAt: string; key: NodesKey }; result: null };
   "repository.remove": { args: Record<string, never>; result: null };
   /** Records that unneeded data was removed from the backup repository. */
   "repository.pruned": { args: Record<string, never>; result: null };
@@ -183,6 +187,7 @@ export const methods: Handlers<keyof Methods> = {
   "volume.doubt": recordDoubt,
   "volume.loss-ended": endLoss,
   "repository.set": setRepository,
+  "repository.keyed": recordKey,
   "repository.remove": removeRepository,
   "repository.pruned": recordPrune,
   "volume.plan-backups": planBackups,

@@ -6,6 +6,8 @@ import { dataFlaw } from "../../../core/data/reasons.ts";
 import { shellWord } from "../../../base/shell_words.ts";
 import { humanDuration } from "../../../base/duration.ts";
 import { absentNodes, nodesOf } from "../../../core/problems/absent_nodes.ts";
+import { managerBelow } from "../../../model/levels.ts";
+import { nodeName } from "../../../model/node.ts";
 import { timeMs } from "../../../model/meta.ts";
 import type { View } from "../../../model/view.ts";
 import { clusterOf } from "../../../model/view.ts";
@@ -30,6 +32,14 @@ export function* problems(view: View, nowMs: number): Iterable<Check> {
   const ofBackups = saved.flatMap((volume) => ofBackup(view, volume, nowMs) ?? []);
   const current = `backups of volumes are up to date (${saved.length})`;
   yield* ofBackups.length > 0 || saved.length === 0 ? ofBackups : [fine("cluster", current)];
+  const old = clusterOf(view)?.BackupRepository && managerBelow(view, "kernel", 3);
+  if (old) {
+    const Sentence = `the backup repository does not get the cluster's state, because manager ${
+      nodeName(old)
+    } has an older version`;
+    const WayOut = "fleet upgrade --all";
+    yield { Kind: "volume-backup", Severity: "notice", Subject: "cluster", Sentence, WayOut };
+  }
   if (clusterOf(view)?.Policy?.Volumes === "stay") return;
   const Sentence = "the tasks of a lost or drained node start elsewhere with empty volumes";
   const WayOut = "fleet policy set --volumes stay";

@@ -84,7 +84,11 @@ export class VolumeBackups {
    */
   #tidying: AbortController | undefined;
 
-  constructor(work: VolumeWork) {
+  readonly #saveState: () => Promise<void> | undefined;
+
+  /** A backup ends after `saveState`, because a recovery needs the services that use the data. */
+  constructor(work: VolumeWork, saveState: () => Promise<void> | undefined = () => undefined) {
+    this.#saveState = saveState;
     this.#work = work;
     this.#requests = new BackupRequests(work, () => this.#running.size === 1);
   }
@@ -234,6 +238,7 @@ export class VolumeBackups {
       throw new FleetError("unavailable", [...reasons].join("; afterwards, "));
     }
     notes.push(...await afterwards());
+    await this.#saveState();
     let reason: "snapshots-stay" | undefined;
     if (this.#running.size === 1) {
       const tidying = this.#tidying = new AbortController();

@@ -2,16 +2,21 @@ import { VolumeBackups } from "./backups.ts";
 import { VolumeCopies } from "./copies.ts";
 import { VolumeMoves } from "./moves.ts";
 import { VolumeReports } from "./reports.ts";
+import { StateBackups } from "./state_backups.ts";
+import type { StateSource } from "./state_backups.ts";
 import { TakeOvers } from "./take_overs.ts";
 import { VolumeWork } from "./work.ts";
 import type { Leader } from "../../../roles/manager/cluster_work.ts";
 
-export function leadVolumes(leader: Leader): void {
+export function leadVolumes(leader: Leader, source?: StateSource): void {
   const { signal } = leader.group;
   const work = new VolumeWork(leader);
   const reports = new VolumeReports(work);
   reports.start(signal);
-  for (const Part of [VolumeMoves, VolumeCopies, VolumeBackups]) new Part(work).start(signal);
+  for (const Part of [VolumeMoves, VolumeCopies]) new Part(work).start(signal);
+  const state = source && new StateBackups(work, leader.nodeId, source);
+  state?.start(signal);
+  new VolumeBackups(work, () => state?.saveChanges()).start(signal);
   new TakeOvers(work, leader).start(signal);
   leader.onHeartbeat((nodeId, { volumes }) => {
     if (volumes !== undefined) reports.told(nodeId, volumes, signal);

@@ -5,6 +5,8 @@ import type { BackupRepository } from "../../../model/volume_backup.ts";
 export interface RepositoryAccess {
   readonly url: string;
   readonly password: string;
+  /** The id of the password's key. Without it, restic tries each key, for half a second each. */
+  readonly key?: string;
   readonly env: Readonly<Record<string, string>>;
   /**
    * Id of this cluster. It marks the cluster's snapshots, because other clusters may use the same
@@ -13,12 +15,13 @@ export interface RepositoryAccess {
   readonly cluster?: string;
 }
 export const accessOf = (
-  { URL, Password, Env }: BackupRepository,
+  { URL, Password, KeyID, Env }: BackupRepository,
   cluster?: string,
 ): RepositoryAccess => ({
   ...(cluster === undefined ? {} : { cluster }),
   url: URL,
   password: Password,
+  ...(KeyID === undefined ? {} : { key: KeyID }),
   env: Env,
 });
 
@@ -41,6 +44,10 @@ const STORAGES = [
   /^(rest|s3|b2|azure|gs|swift):./,
   /^rclone:[\w.+@-]+:/,
 ];
+
+/** Whether the text is the address of a repository that is not a folder. */
+export const isRemoteRepository = (text: string): boolean =>
+  STORAGES.slice(1).some((storage) => storage.test(text));
 
 /** @throws FleetError invalid */
 export function checkRepository(url: string, env: RepositoryAccess["env"]): void {

@@ -1,5 +1,3 @@
-import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
-import { checkNewPassword } from "../core/control/volume_backups.ts";
 import { backupTrouble, goodBackup } from "../../../core/data/backup_state.ts";
 import { hasOwnHistories } from "../core/backups.ts";
 import { labels, obj, opt, str } from "../../../model/json.ts";
@@ -11,7 +9,8 @@ import { KeepRules } from "../../../model/volume_backup.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import { plainText } from "../../../api/routes/query.ts";
 import { learnOf } from "./learn.ts";
-import { askRepository, chosenSnapshot, repositoryNodes, snapshotsOf } from "./repository.ts";
+import { chosenSnapshot, snapshotsOf } from "./repository.ts";
+import { setRepository } from "./set_repository.ts";
 import { nodeIdOf } from "./restores.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
@@ -45,32 +44,12 @@ export const volumeBackupRoutes: readonly Route[] = [
       const password = Password ??
         crypto.getRandomValues(new Uint8Array(PASSWORD_BYTES)).toBase64({ alphabet: "base64url" });
       const access: RepositoryAccess = { url, password, env };
-      const open = (nodeId: string, request: object) =>
-        askRepository(backend, { nodeId, what: "backup-open", request }, signal);
-      const [first, ...others] = await repositoryNodes(backend);
-      const isNew = await open(first!.id, { access }).then(
-        () => false,
-        (error: unknown) => {
-          if (kindOf(error) === "not-found") return true;
-          if (Password !== undefined || kindOf(error) !== "unauthorized") throw error;
-          throw new FleetError(
-            "conflict",
-            `there is a repository at ${
-              shownUrl(url)
-            } already: give its password with --password-file`,
-          );
-        },
+      const { isNew, problems } = await setRepository(
+        backend,
+        access,
+        Password === undefined,
+        signal,
       );
-      if (isNew) {
-        checkNewPassword(password);
-        await open(first!.id, { access, create: true });
-      }
-      await backend.call("repository.set", { url, password, env }, signal);
-      const problems: string[] = [];
-      await Promise.all(others.map(async ({ id, name }) => {
-        await open(id, { access })
-          .catch((error: unknown) => problems.push(`${name}: ${messageOf(error)}`));
-      }));
       return c.json({
         Created: isNew,
         ...(Password === undefined ? { Password: password } : {}),

@@ -13,6 +13,7 @@ import type { VolumeSupport } from "../../../model/node.ts";
 import { isDataName } from "../../../model/task_data.ts";
 import { DATA_LEVEL } from "../../../model/volume.ts";
 import { backupSupport, OwnBackups } from "./volume_backups.ts";
+import { OwnState } from "./state_backups.ts";
 import { longCall } from "../../../roles/exchange/node_calls.ts";
 import type { NodeCalls } from "../../../roles/exchange/node_calls.ts";
 import type { Host } from "../../node_part.ts";
@@ -30,6 +31,7 @@ const Parts = list(obj({ name: str, continues: bool, isSpare: bool }));
 /** Handles the leader's requests about this node's volumes. */
 export class OwnVolumes {
   readonly guard: DataGuard;
+  readonly state: OwnState;
   readonly #volumes: NodeVolumes;
   readonly #engine: Host["engine"];
   readonly #tasks: Host["tasks"];
@@ -37,8 +39,9 @@ export class OwnVolumes {
   readonly #backups: OwnBackups;
   #expiry: ReturnType<typeof setInterval> | undefined;
 
-  constructor({ engine, options: { dataDir }, logger, tasks }: Host) {
+  constructor({ engine, options: { dataDir }, logger, node, tasks }: Host) {
     this.#engine = engine;
+    this.state = new OwnState(node, dataDir);
     this.#tasks = tasks;
     this.#logger = logger;
     this.#volumes = new NodeVolumes(engine, dataDir, logger);
@@ -89,6 +92,7 @@ export class OwnVolumes {
     const volumes = this.#volumes;
     return {
       ...this.#backups.calls(),
+      ...this.state.calls(),
       "volumes": longCall((_, signal) => volumes.withData(signal)),
       "data": longCall((query, signal) => {
         const folders = texts(query, "folders");

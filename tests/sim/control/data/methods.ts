@@ -78,4 +78,5 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
     "stack.conclude",
   ],
   "stores only the time of the weekly prune": ["repository.pruned"],
+  "changes only the password that nodes get for the repository": ["repository.keyed"],
 };

@@ -16,7 +16,7 @@ const MAX_KEPT = 10_000;
 /** Sets the cluster's backup repository. @throws FleetError invalid, unavailable */
 export function setRepository(
   { tx, nowMs }: ControlContext,
-  { url, password, env }: ControlArgs<"repository.set">,
+  { url, password, env, key }: ControlArgs<"repository.set">,
 ): null {
   checkManagersKnow(tx, "volumes");
   checkRepository(url, env);
@@ -25,6 +25,20 @@ export function setRepository(
   const CreatedAt = timeText(nowMs);
   const BackupRepository = { URL: url, Password: password, Env: env, CreatedAt };
   tx.update("cluster", { ...cluster, BackupRepository });
+  return key ? recordKey({ tx }, { createdAt: CreatedAt, key }) : null;
+}
+
+/** From now on, nodes get `key`, and the person's password stays on the managers. */
+export function recordKey(
+  { tx }: Pick<ControlContext, "tx">,
+  { createdAt, key }: ControlArgs<"repository.keyed">,
+): null {
+  checkManagersKnow(tx, "kernel", "backups of the cluster's state", 3);
+  const cluster = findCluster(tx);
+  const old = cluster.BackupRepository;
+  if (old?.CreatedAt !== createdAt || old.StatePassword !== undefined) return null;
+  const keys = { Password: key.password, KeyID: key.id, StatePassword: old.Password };
+  tx.update("cluster", { ...cluster, BackupRepository: { ...old, ...keys } });
   return null;
 }
 

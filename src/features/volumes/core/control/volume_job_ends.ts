@@ -9,6 +9,7 @@ import type { View } from "../../../../model/view.ts";
 import type { Volume, VolumeUser } from "../../../../model/volume.ts";
 import { isReplica } from "../../../../model/volume_backup.ts";
 import type { JobResult } from "../../../../model/volume_backup.ts";
+import { isFilledBy, withoutAwaited } from "../../../../core/data/awaited.ts";
 import { goodBackup, restoredSlots } from "../../../../core/data/backup_state.ts";
 import { nodesInUse } from "../backups.ts";
 import { reasonField } from "../job_reasons.ts";
@@ -156,6 +157,7 @@ function restored(view: View, before: Volume, nowMs: number): Volume {
       : withoutNote(withoutOrigin(volume, id), id);
   }
   const place = { NodeID, UsedAt: At, Saved: true, ...(Users.length > 0 ? { Users } : {}) };
+  volume = withoutAwaited(volume, (data) => isFilledBy(data, slots, nameOfNode(view, NodeID)));
   return { ...withPlace(volume, place), BackupOf: NodeID };
 }
 

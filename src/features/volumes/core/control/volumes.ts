@@ -9,6 +9,7 @@ import type { View } from "../../../../model/view.ts";
 import type { Volume, VolumePlace } from "../../../../model/volume.ts";
 import { checkManagersKnow } from "../../../../core/control/manager_versions.ts";
 import { placeOn, slotsAtHome, timeOfUse } from "../../../../core/data/home.ts";
+import { withoutAwaited } from "../../../../core/data/awaited.ts";
 import { nameOfNode, nameOfPlace } from "../../../../core/data/reasons.ts";
 import { withPlace } from "../../../../core/data/uses.ts";
 import type { ControlContext } from "../../../../core/control/context.ts";
@@ -34,7 +35,7 @@ export function forgetVolume(
   const volume = tx.get("volume", name);
   if (!volume) return null;
   // Once a user has removed the volume from its last node, drop its backup and copy plans.
-  const { BackupPlan: _, CopyPlan: __, ...rest } = volume;
+  const { BackupPlan: _, CopyPlan: __, Awaited: ___, ...rest } = volume;
   saveVolume(tx, withoutPlace(volume.Places.length > 1 ? volume : rest, nodeId));
   return null;
 }
@@ -58,13 +59,16 @@ export function resetVolume(
   }
   if (nodeId !== undefined) {
     const { GoneAt, Other } = placeOn(found, nodeId) ?? {};
-    if (Other) saveVolume(tx, accepted(found, nodeId, nowMs));
-    else if (GoneAt) saveVolume(tx, withoutPlace(withoutOlderUses(found, nodeId), nodeId));
+    const rest = withoutAwaited(found, ({ Node }) => Node === nameOfNode(tx, nodeId));
+    if (Other) saveVolume(tx, accepted(rest, nodeId, nowMs));
+    else if (GoneAt) saveVolume(tx, withoutPlace(withoutOlderUses(rest, nodeId), nodeId));
     return null;
   }
   const replaced = found.Places.filter(({ NodeID, Other }) => Other && !isAway(tx, NodeID));
   if (replaced.length > 0) {
-    saveVolume(tx, replaced.reduce((each, { NodeID }) => accepted(each, NodeID, nowMs), found));
+    const hosts = replaced.map((place) => nameOfPlace(tx, place));
+    const rest = withoutAwaited(found, ({ Node }) => hosts.includes(Node));
+    saveVolume(tx, replaced.reduce((each, { NodeID }) => accepted(each, NodeID, nowMs), rest));
     const isLost = ({ NodeID, GoneAt, Other }: VolumePlace) =>
       isAway(tx, NodeID) || (GoneAt && !Other);
     if (!found.Places.some(isLost)) return null;
@@ -83,7 +87,7 @@ export function resetVolume(
     checkManagersKnow(tx, "kernel", "why tasks wait", 3);
   }
   const isWaited = waiting.some(dataWait);
-  let volume = found;
+  let volume = withoutAwaited(found, () => true);
   for (const { NodeID, GoneAt } of isWaited ? places.filter((place) => !isUsed(place)) : lost) {
     volume = withoutOlderUses(volume, NodeID);
     volume = GoneAt

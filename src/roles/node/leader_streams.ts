@@ -1,8 +1,8 @@
-import type { BulkStream, BulkTarget } from "../../../roles/bulk_streams.ts";
-import { findLeader } from "../../../roles/node/leader_dial.ts";
-import { managerAddresses } from "../../../roles/node/running.ts";
-import type { Running } from "../../../roles/node/running.ts";
-import type { ImageCall } from "../model/calls.ts";
+import type { BulkStream, BulkTarget } from "../bulk_streams.ts";
+import { findLeader } from "./leader_dial.ts";
+import { managerAddresses } from "./running.ts";
+import type { Running } from "./running.ts";
+import type { RouteName } from "../../core/pki/route_roles.ts";
 
 /**
  * The flow-control window: how many bytes the leader may send before this node has read them. The
@@ -24,11 +24,11 @@ export class LeaderStreams {
   }
 
   /** @throws FleetError unavailable, timeout, unauthorized */
-  async open(call: ImageCall, signal: AbortSignal): Promise<BulkStream> {
+  async open(route: RouteName, call: object, signal: AbortSignal): Promise<BulkStream> {
     const running = this.#running();
     const target = running.manager?.leader() ?? (this.#known ??= await this.#find(running, signal));
     try {
-      const { stream, release } = await running.bulk.open(target, "images.ask", call, signal, {
+      const { stream, release } = await running.bulk.open(target, route, call, signal, {
         windowBytes: WINDOW_BYTES,
       });
       stream.signal.addEventListener("abort", () => this.#known = undefined, { once: true });

@@ -1,0 +1,149 @@
+/** `fleet restore REPOSITORY`: the cluster and all its apps come back from the backup repository. */
+import { FleetError } from "../../src/base/errors.ts";
+import { shellWord } from "../../src/base/shell_words.ts";
+import type { ApiInfo } from "../../src/client/api_types.ts";
+import { shownUrl } from "../../src/features/volumes/model/backup_repository.ts";
+import type { FoundState, RecoveryPlan } from "../../src/features/volumes/model/recovery.ts";
+import { confirm } from "../confirm.ts";
+import { ensureAgent } from "../ensure_agent.ts";
+import { settledNodes } from "../node/settled.ts";
+import { firstLine } from "../read_text.ts";
+import { errorLine } from "../several.ts";
+import type { VerbContext } from "../verb.ts";
+import { followJob } from "../volume/follow_job.ts";
+import { restoreAll } from "../volume/restore.ts";
+import { storageKeys } from "../volume/storage_keys.ts";
+import { factsText } from "./facts.ts";
+
+interface Flags {
+  readonly passwordFile?: string;
+  readonly env?: readonly string[];
+  readonly snapshot?: string;
+  readonly stateOnly?: boolean;
+  readonly advertiseAddr?: string;
+  readonly listenAddr?: string;
+  readonly dataPathAddr?: string;
+  readonly dryRun?: boolean;
+  readonly yes?: boolean;
+}
+
+interface Recovered {
+  readonly Removed: readonly string[];
+  readonly Address: string;
+  readonly Warnings: readonly string[];
+}
+
+/** Returns the exit code, which is 1 while something is not back. */
+export async function restoreFromRepository(
+  context: VerbContext,
+  url: string,
+  flags: Flags,
+): Promise<number> {
+  const { client, env, print, warn } = context;
+  await ensureAgent(context);
+  if (!flags.dryRun && await isRecovering(context, url, flags)) {
+    const done =
+      'This cluster awaits no data. To replace it with the state in the repository, run "fleet leave --force" first.';
+    return await restoreData(context, url, done);
+  }
+  const body = {
+    URL: url,
+    Env: storageKeys(env, flags.env ?? []),
+    Password: await passwordOf(context, flags),
+    Snapshot: flags.snapshot,
+  };
+  const found = await client.post<FoundState>("/fleet/repository/state", { body });
+  const { Snapshot: { ID, Node }, Facts } = found;
+  for (const warning of found.Warnings) warn(`warning: ${warning}`);
+  env.stdout.write(factsText(Facts, env.now()));
+  if (flags.dryRun) {
+    print("\nNothing was changed.");
+    return 0;
+  }
+  await confirm(
+    env,
+    flags.stateOnly
+      ? "\nMake this node the only manager of that cluster? All of its old managers must be stopped."
+      : `\nThis machine takes the place of ${Node}, all other nodes are removed, and all data comes from its backups. Are all the old machines gone or stopped?`,
+    flags.yes,
+  );
+  const { Removed, Address, Warnings } = await client.post<Recovered>("/fleet/repository/recover", {
+    body: {
+      ...{ ...body, Snapshot: ID, StateOnly: flags.stateOnly, ListenAddr: flags.listenAddr },
+      ...{ AdvertiseAddr: flags.advertiseAddr, DataPathAddr: flags.dataPathAddr },
+    },
+  });
+  for (const warning of Warnings) warn(`warning: ${warning}`);
+  print(
+    `\nRestored the cluster: this machine is its only manager, with the name and labels of ${Node}.`,
+  );
+  if (Removed.length > 0) print(`Removed the lost nodes: ${Removed.join(", ")}`);
+  if (Address !== Facts.AdvertiseAddr.replace(/^\[|\]?:\d+$/g, "")) {
+    print(`Its address is now ${Address}: point your domains and clients to this machine.`);
+  }
+  if (Facts.Autolock) {
+    print('After a restart it needs the unlock key: "fleet unlock-key" shows it.');
+  }
+  if (!flags.stateOnly) return await restoreData(context, url);
+  print('"fleet node ls" shows which workers are back; "fleet doctor" shows remaining problems.');
+  return 0;
+}
+
+/** @throws FleetError conflict if the node is in a cluster, and the command cannot continue there */
+async function isRecovering({ client }: VerbContext, url: string, flags: Flags): Promise<boolean> {
+  const { Swarm } = await client.get<ApiInfo>("/info");
+  if ((Swarm?.LocalNodeState ?? "inactive") === "inactive") return false;
+  const { URL } = await client.get<{ URL?: string }>("/fleet/repository");
+  if (URL === shownUrl(url) && !flags.stateOnly) return true;
+  throw new FleetError(
+    "conflict",
+    'this node is in a cluster: to replace that cluster, run "fleet leave --force" first',
+  );
+}
+
+async function passwordOf({ env }: VerbContext, { passwordFile }: Flags): Promise<string> {
+  if (passwordFile !== undefined) return await firstLine(env, "--password-file", passwordFile);
+  if (env.stdin.isTTY) {
+    return await env.stdin.readLine({ prompt: "Password of the repository: ", hidden: true }) ?? "";
+  }
+  throw new FleetError("invalid", "the repository needs its password: give --password-file FILE");
+}
+
+/** Restores the awaited data on the nodes that are there, and names what is left. */
+async function restoreData(context: VerbContext, url: string, ifDone?: string): Promise<number> {
+  const { client, print, warn } = context;
+  // This node needs a moment for its first session.
+  await settledNodes({ ...context, warn: () => {} });
+  const planNow = () => client.get<RecoveryPlan>("/fleet/repository/recovery");
+  let plan = await planNow();
+  const isIdle = plan.Restores.length + plan.Running.length === 0;
+  let failures = 0;
+  if (plan.Running.length > 0) {
+    for (const { ID, Name } of plan.Running) {
+      await followJob(context, Name, ID, "restore").catch((error) => warn(errorLine(error)));
+    }
+    plan = await planNow();
+    failures += plan.Running.length;
+  }
+  for (const warning of plan.Restores.flatMap(({ Warnings }) => Warnings)) {
+    warn(`warning: ${warning}`);
+  }
+  failures += await restoreAll(context, plan.Restores, {});
+  const again = `fleet restore ${shellWord(shownUrl(url))}`;
+  const list = (title: string, lines: readonly string[]) =>
+    lines.length > 0 && print([`\n${title}`, ...lines].join("\n  "));
+  list("Not in the backups:", plan.Lost);
+  list("Waiting for more machines:", plan.Waiting);
+  if (plan.Waiting.length > 0) {
+    print(`Join them with the command that "fleet join-token worker" prints, then run: ${again}`);
+  }
+  if (failures > 0) {
+    print(`\nSome data is not restored, and its tasks wait. To try again: ${again}`);
+  }
+  if (failures + plan.Lost.length + plan.Waiting.length > 0) return 1;
+  print(
+    isIdle && ifDone ||
+      'All data is back, and the apps start. "fleet doctor" shows remaining problems.',
+  );
+  return 0;
+}

@@ -1,0 +1,69 @@
+import assert from "node:assert/strict";
+import { runCli } from "../main.ts";
+import { FakeAgent } from "../testing/fake_agent.ts";
+import { FakeEnvironment } from "../testing/fake_environment.ts";
+
+const URL = "s3:https://s3.example.com/backup";
+const Facts = { CreatedAt: "2026-11-20T03:00:00Z", AdvertiseAddr: "10.0.0.1:2377", Autolock: true };
+const EMPTY = { Restores: [], Running: [], Waiting: [], Lost: [] };
+
+/** Runs `fleet restore`, and returns the exit code, the output and the paths of the writes. */
+async function restore(answers: Record<string, unknown>, ...flags: string[]) {
+  const all: Record<string, unknown> = {
+    "/_ping": {},
+    "/info": { Swarm: { LocalNodeState: "inactive" } },
+    "/nodes": [],
+    "/fleet/repository/state": { Snapshot: { ID: "4f2a91c0", Node: "h1" }, Facts, Warnings: [] },
+    "/fleet/repository/recover": { Removed: ["h2"], Address: "10.0.0.9", Warnings: [] },
+    "/fleet/repository/recovery": EMPTY,
+    ...answers,
+  };
+  await using agent = new FakeAgent(({ path }) => all[path]);
+  const env = new FakeEnvironment({
+    variables: { FLEET_HOST: agent.host, AWS_ACCESS_KEY_ID: "key" },
+    files: { "/pass": "a long password\n" },
+  });
+  const words = ["restore", "--password-file", "/pass", "-e", "AWS_ACCESS_KEY_ID", ...flags, URL];
+  const code = await runCli(words, env);
+  return { code, text: env.out.text + env.err.text, writes: agent.writes };
+}
+
+Deno.test("a recovery asks first, and a dry run changes nothing", async () => {
+  for (const [flags, expected] of [[[], 2], [["--dry-run"], 0]] as const) {
+    const { code, writes } = await restore({}, ...flags);
+    assert.deepEqual([code, writes.map(({ path }) => path)], [expected, [
+      "/fleet/repository/state",
+    ]]);
+  }
+});
+
+Deno.test("a recovery restores the state that it has shown, and names what is left", async () => {
+  const plan = { ...EMPTY, Waiting: ["service a needs b"], Lost: ["volume c has no backup"] };
+  const { code, text, writes } = await restore({ "/fleet/repository/recovery": plan }, "--yes");
+  assert.equal(code, 1);
+  const Env = { AWS_ACCESS_KEY_ID: "key" };
+  assert.deepEqual(writes[1]!.body, {
+    URL,
+    Env,
+    Password: "a long password",
+    Snapshot: "4f2a91c0",
+  });
+  assert.match(text, /lost nodes: h2\n.*now 10\.0\.0\.9.*\n.*fleet unlock-key/);
+  assert.match(
+    text,
+    /backups:\n {2}volume c has no backup\n\n.*machines:\n {2}service a needs b\n/,
+  );
+  assert.match(text, /then run: fleet restore s3:https:/);
+});
+
+Deno.test("a recovery replaces no running cluster", async () => {
+  const active = { "/info": { Swarm: { LocalNodeState: "active" } } };
+  for (const [repository, expected] of [[{ URL }, 0], [{}, 1]] as const) {
+    const { code, text, writes } = await restore(
+      { ...active, "/fleet/repository": repository },
+      "-y",
+    );
+    assert.deepEqual([code, writes], [expected, []]);
+    assert.match(text, /run "fleet leave --force" first/);
+  }
+});

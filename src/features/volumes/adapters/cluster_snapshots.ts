@@ -1,0 +1,201 @@
+/** The snapshots of a cluster's own state and images. Older versions of fleet do not list them. */
+import { scrypt } from "node:crypto";
+import { FleetError, kindOf } from "../../../base/errors.ts";
+import { timeMs } from "../../../model/meta.ts";
+import type { KeepRules } from "../../../model/volume_backup.ts";
+import { IMAGE_FILES } from "../../images/model/image.ts";
+import type { RepositoryAccess } from "../model/backup_repository.ts";
+import type { NodesKey, StateSnapshot } from "../model/recovery.ts";
+import { removeTree } from "./folders.ts";
+import { keptByRules } from "./keep_rules.ts";
+import { Restic } from "./restic.ts";
+import { clusterOfTags, isOfCluster, nodeOf, originTags, valuesOf } from "./snapshot_tags.ts";
+
+const STATE = "fleet-state";
+/** A snapshot of one image's files. Its host is the image's id. */
+const IMAGE = "fleet-image";
+/** Followed by the id of an image that a state needs. */
+const NEEDS = "fleet-needs-";
+/** The only file of a state's snapshot, in the format of `fleet backup`. */
+const FILE = "cluster.backup";
+const KEEP: KeepRules = { Last: 10, Daily: 7, Weekly: 4 };
+/** Removing snapshots locks the repository, so it waits until there are this many. */
+const MIN_SURPLUS = 10;
+const MAX_FORGOTTEN = 1_000;
+/** A node can guess the person's password from its own no faster than from restic's keys. */
+const KEY_COST = { N: 2 ** 16, r: 8, p: 2, maxmem: 2 ** 27 };
+const HEX_DIGEST = /^[0-9a-f]{64}$/;
+
+interface Listed {
+  readonly id: string;
+  readonly time: string;
+  readonly hostname: string;
+  readonly tags?: readonly string[] | null;
+}
+
+const isState = ({ tags }: Listed): boolean => tags?.includes(STATE) ?? false;
+const tagArgs = (tags: readonly string[]): string[] => tags.flatMap((tag) => ["--tag", tag]);
+
+/** The ids of a cluster's old states, and of the images that only they need. */
+export function surplusOf(all: readonly Listed[]): string[] {
+  const kept = keptByRules(all.filter(isState), KEEP);
+  const needed = new Set([...kept].flatMap(({ tags }) => valuesOf(tags, NEEDS)));
+  return all.filter((each) => isState(each) ? !kept.has(each) : !needed.has(each.hostname))
+    .map(({ id }) => id);
+}
+
+export class ClusterSnapshots {
+  readonly #access: RepositoryAccess;
+  readonly #dataDir: string;
+  readonly #restic: Restic;
+
+  constructor(access: RepositoryAccess, dataDir: string) {
+    this.#access = access;
+    this.#dataDir = dataDir;
+    this.#restic = this.#open(access);
+  }
+
+  /** Adds the key for nodes, unless it exists. It is derived, so that it is added only once. */
+  async ensureNodesKey(signal: AbortSignal): Promise<NodesKey> {
+    let config = "";
+    const onLine = (line: string) => void (config += line);
+    await this.#restic.command(["cat", "config", "--no-lock"], { signal, onLine });
+    const salt = `fleet nodes ${(JSON.parse(config) as { id: string }).id}`;
+    const password = await new Promise<string>((resolve, reject) =>
+      scrypt(
+        this.#access.password,
+        salt,
+        32,
+        KEY_COST,
+        (error, key) => error ? reject(error) : resolve(key.toString("base64url")),
+      )
+    );
+    const { url, env } = this.#access;
+    const find = async (): Promise<NodesKey> => {
+      const keys = await this.#open({ url, env, password })
+        .json<{ id: string; current: boolean }[]>(["key", "list", "--no-lock"], { signal });
+      return { id: keys.find(({ current }) => current)?.id ?? "", password };
+    };
+    return await find().catch(async (error: unknown) => {
+      if (kindOf(error) !== "unauthorized") throw error;
+      const input = new TextEncoder().encode(`${password}\n`);
+      await this.#restic.command(["key", "add", "--user", "fleet-nodes"], { signal, input });
+      return await find();
+    });
+  }
+
+  /** Saves a sealed state. Returns the images that it needs and the repository lacks. */
+  async saveState(
+    input: Uint8Array,
+    { node, images }: { readonly node: string; readonly images: readonly string[] },
+    signal: AbortSignal,
+  ): Promise<string[]> {
+    const tags = [STATE, ...originTags(this.#access, node), ...images.map((id) => NEEDS + id)];
+    const args = ["backup", "--stdin", "--stdin-filename", FILE, "--host", STATE, ...tagArgs(tags)];
+    await this.#restic.command(args, { signal, input });
+    const saved = images.length === 0 ? [] : await this.#own(signal);
+    return images.filter((id) => !saved.some(({ hostname }) => hostname === id));
+  }
+
+  /** Saves an image of this node's registry. @throws FleetError not-found if a file is missing */
+  async saveImage(id: string, digests: readonly string[], signal: AbortSignal): Promise<void> {
+    const cwd = `${this.#dataDir}/${IMAGE_FILES}`;
+    const files = digests.map((digest) => digest.replace("sha256:", ""));
+    for (const file of files) {
+      // restic would skip a missing file, and succeed.
+      const info = HEX_DIGEST.test(file) && await Deno.stat(`${cwd}/${file}`).catch(() => false);
+      if (!info) throw new FleetError("not-found", `the file ${file} of the image is missing`);
+    }
+    const tags = tagArgs([IMAGE, ...originTags(this.#access)]);
+    const args = ["backup", "--host", id, ...tags, "--", ...files];
+    const [unread] = await this.#restic.command(args, { cwd, signal });
+    if (unread !== undefined) throw new FleetError("unavailable", `restic: ${unread}`);
+  }
+
+  /** Removes this cluster's old snapshots, and with `prune` the data that no snapshot needs. */
+  async tidy(prune: boolean, signal: AbortSignal): Promise<void> {
+    const ids = surplusOf(await this.#own(signal)).slice(0, MAX_FORGOTTEN);
+    if (ids.length >= MIN_SURPLUS) await this.#restic.command(["forget", ...ids], { signal });
+    if (prune) await this.#restic.command(["prune"], { signal });
+  }
+
+  /** The states of all clusters, newest first. */
+  async states(signal: AbortSignal): Promise<StateSnapshot[]> {
+    return (await this.#find(signal)).filter(isState).map(({ id, time, tags }) => ({
+      ID: id.slice(0, 8),
+      Time: time.replace(/\.\d+/, ""),
+      Cluster: clusterOfTags(tags) ?? "",
+      Node: nodeOf(tags) ?? "",
+      Images: valuesOf(tags, NEEDS),
+    }));
+  }
+
+  /** The sealed state in a snapshot. */
+  readState(snapshot: string, signal: AbortSignal): Promise<Uint8Array> {
+    return this.#fetched(snapshot, signal, async (folder) => {
+      const info = await Deno.lstat(`${folder}/${FILE}`).catch(() => undefined);
+      if (info?.isFile) return await Deno.readFile(`${folder}/${FILE}`);
+      throw new FleetError("corrupt", `snapshot ${snapshot} has no ${FILE}`);
+    });
+  }
+
+  /**
+   * Puts images into this node's registry, which checks each file against its digest when it reads
+   * it. Returns the digests of the files, and why an image's snapshot could not be read.
+   */
+  async fetchImages(
+    ids: readonly string[],
+    signal: AbortSignal,
+  ): Promise<{ files: string[]; problems: string[] }> {
+    const [files, problems] = [new Set<string>(), [] as string[]];
+    const all = ids.length === 0 ? [] : await this.#own(signal);
+    for (const id of ids) {
+      const found = all.find(({ hostname }) => hostname === id);
+      if (!found) continue;
+      await this.#fetched(found.id, signal, async (folder) => {
+        for (const { name, isFile } of [...Deno.readDirSync(folder)]) {
+          if (!isFile || !HEX_DIGEST.test(name)) continue;
+          await Deno.rename(`${folder}/${name}`, `${this.#dataDir}/${IMAGE_FILES}/${name}`);
+          files.add(`sha256:${name}`);
+        }
+      }).catch((error: Error) => {
+        signal.throwIfAborted();
+        problems.push(`an image cannot be restored: ${error.message}`);
+      });
+    }
+    return { files: [...files], problems };
+  }
+
+  /** Restores a snapshot into a temporary folder. */
+  async #fetched<T>(
+    snapshot: string,
+    signal: AbortSignal,
+    use: (folder: string) => Promise<T>,
+  ): Promise<T> {
+    // The registry empties its folder of uploads when the agent starts.
+    const folder = await Deno.makeTempDir({ dir: `${this.#dataDir}/images/uploads` });
+    try {
+      const args = ["restore", "--no-lock", snapshot, "--target", folder];
+      const [unread] = await this.#restic.command(args, { signal });
+      if (unread !== undefined) throw new FleetError("unavailable", `restic: ${unread}`);
+      return await use(folder);
+    } finally {
+      await removeTree(folder);
+    }
+  }
+
+  async #own(signal: AbortSignal): Promise<Listed[]> {
+    return (await this.#find(signal)).filter(({ tags }) => isOfCluster(tags, this.#access));
+  }
+
+  /** The snapshots of states and images, newest first. */
+  async #find(signal: AbortSignal): Promise<Listed[]> {
+    const args = ["snapshots", "--no-lock", ...tagArgs([STATE, IMAGE])];
+    const found = await this.#restic.json<Listed[] | null>(args, { signal }) ?? [];
+    return found.sort((a, b) => timeMs(b.time) - timeMs(a.time));
+  }
+
+  #open(access: RepositoryAccess): Restic {
+    return new Restic(access, `${this.#dataDir}/backups/cache`);
+  }
+}

@@ -1,0 +1,117 @@
+/** Decides what a recovery restores next, and says what it cannot bring back. */
+import { shellWord } from "../../../base/shell_words.ts";
+import { controlFeatures } from "../../../core/control/feature.ts";
+import { isFilledBy } from "../../../core/data/awaited.ts";
+import { nextTaskOf, serviceOfSlot } from "../../../core/data/task_data.ts";
+import { matches, parseConstraints } from "../../../model/constraint.ts";
+import { replicasOf } from "../../../model/service.ts";
+import type { ServiceSpec } from "../../../model/service_spec.ts";
+import { cleanPath, dataTitle, isDataName, overlaps } from "../../../model/task_data.ts";
+import type { View } from "../../../model/view.ts";
+import { isReplica } from "../../../model/volume_backup.ts";
+import type { AwaitedData } from "../../../model/volume_backup.ts";
+import type { RecoveryPlan } from "../model/recovery.ts";
+import type { PlannedRestore, Snapshot } from "../model/snapshot.ts";
+import { planRestores } from "./restore_plan.ts";
+
+/** Plans the restores of awaited data. Data that is back is never restored again. */
+export function planRecovery(view: View, snapshots: readonly Snapshot[]): RecoveryPlan {
+  const volumes = [...view.all("volume")].filter(({ Awaited }) => Awaited)
+    .sort((a, b) => a.ID < b.ID ? -1 : 1);
+  const idle = new Map(volumes.filter(({ Job }) => !Job).map((each) => [each.ID, each.Awaited!]));
+  // The data that is back stays in the plan, so that a repetition chooses the same moment of a stack.
+  const usable = snapshots.filter(({ Foreign }) => !Foreign);
+  const Restores = planRestores(view, usable, {}).restores.flatMap((restore): PlannedRestore[] => {
+    const Parts = restore.Parts.filter(({ Name, Slots }) =>
+      idle.get(Name)?.some((data) => isFilledBy(data, Slots, restore.Node))
+    );
+    return Parts.length > 0 ? [{ ...restore, Parts }] : [];
+  });
+  const left = [...idle].flatMap(([name, all]) =>
+    all.filter((data) =>
+      !Restores.some(({ Node, Parts }) =>
+        Parts.some(({ Name, Slots }) => Name === name && isFilledBy(data, Slots, Node))
+      )
+    ).map((data) => ({ name, data }))
+  );
+  const jobs = new Map(
+    volumes.flatMap(({ ID, Job }) => Job?.Kind === "restore" ? [[Job.ID, ID]] : []),
+  );
+  const named = left.flatMap(({ data }) => data.Slots.map(serviceOfSlot));
+  return {
+    Restores,
+    Running: [...jobs].map(([ID, Name]) => ({ ID, Name })),
+    Waiting: [
+      ...left.filter(({ data }) => data.BackupAt).map(({ name, data }) =>
+        `${titleOf(name, data)} needs ${neededNode(view, data)}`
+      ),
+      ...specsOf(view).filter((spec) => !named.includes(spec.Name!) && !hasNode(view, spec))
+        .map((spec) => `service ${spec.Name} needs an active node${constraintsText([spec])}`),
+    ],
+    Lost: [
+      ...left.filter(({ data }) => !data.BackupAt).map(({ name, data }) =>
+        `${titleOf(name, data)} has no backup: to start without it, run fleet volume reset ${
+          shellWord(name)
+        }`
+      ),
+      ...controlFeatures(view).flatMap((feature) => feature.ownImages?.(view) ?? [])
+        .filter(({ nodes, services }) => nodes.length === 0 && services.length > 0)
+        .map(({ name, services }) =>
+          `image ${name} of ${
+            services.join(", ")
+          } has no backup: build it again with fleet up --build, or push it with fleet image push`
+        ),
+    ],
+  };
+}
+
+function titleOf(name: string, { Node, Slots }: AwaitedData): string {
+  return `${dataTitle(name)} of ${Slots.filter(isReplica).join(", ") || Node}`;
+}
+
+function neededNode(view: View, { Node, Slots }: AwaitedData): string {
+  if (!Slots.some(isReplica)) return `a node with the name ${Node}`;
+  const tasks = Slots.flatMap((slot) => nextTaskOf(view, slot) ?? []);
+  const specs = tasks.map(({ ServiceID }) => view.get("service", ServiceID!)!.Spec);
+  const isApart = specs.some((spec) => (replicasOf(spec) ?? 0) > 1);
+  return `an active node${isApart ? " of its own" : ""}${constraintsText(specs)}`;
+}
+
+const constraintsOf = (spec: ServiceSpec): readonly string[] =>
+  spec.TaskTemplate?.Placement?.Constraints ?? [];
+
+function constraintsText(specs: readonly ServiceSpec[]): string {
+  const all = [...new Set(specs.flatMap(constraintsOf))];
+  return all.length > 0 ? ` with ${all.join(" and ")}` : "";
+}
+
+/** The services that want tasks, by name. */
+const specsOf = (view: View): ServiceSpec[] =>
+  [...view.all("service")].map(({ Spec }) => Spec)
+    .filter(({ Mode }) => Mode?.Replicated?.Replicas !== 0)
+    .sort((a, b) => a.Name! < b.Name! ? -1 : 1);
+
+function hasNode(view: View, spec: ServiceSpec): boolean {
+  const constraints = parseConstraints(constraintsOf(spec));
+  return spec.Mode?.Global !== undefined ||
+    [...view.all("node")].some((node) =>
+      (node.Spec.Availability ?? "active") === "active" &&
+      constraints.every((one) => matches(one, node))
+    );
+}
+
+/** The host's paths that services mount and that no restore brings, with the services' names. */
+export function unsavedPaths(view: View): Map<string, string[]> {
+  const awaited = [...view.all("volume")].filter(({ Awaited }) => Awaited).map(({ ID }) => ID);
+  const paths = new Map<string, string[]>();
+  for (const { Name = "", TaskTemplate } of specsOf(view)) {
+    for (const mount of TaskTemplate?.ContainerSpec?.Mounts ?? []) {
+      const { Type = "bind", Source = "", BindOptions } = mount;
+      if (Type !== "bind" || BindOptions?.CreateMountpoint || Source.includes("{{")) continue;
+      const path = cleanPath(Source);
+      if (!isDataName(path) || awaited.some((name) => overlaps(name, path))) continue;
+      paths.set(path, [...paths.get(path) ?? [], Name]);
+    }
+  }
+  return paths;
+}

@@ -1,0 +1,23 @@
+/** Decides how soon a change of the cluster must reach the backup repository. */
+import { sameValue } from "../../../core/dispatcher/assignments.ts";
+import { slotsAtHome } from "../../../core/data/home.ts";
+import type { Applied } from "../../../model/view.ts";
+import type { Volume } from "../../../model/volume.ts";
+
+/** `soon` if a recovery without the change would bring back other apps or other data. */
+export function urgencyOf(change: Applied): "soon" | "later" | "never" {
+  if (change.table === "task") return "never";
+  return change.op !== "update" || isEssential(change) ? "soon" : "later";
+}
+
+function isEssential({ table, object, previous }: Applied): boolean {
+  if (table === "service" || table === "node") return !sameValue(object.Spec, previous?.Spec);
+  if (table === "volume") return !previous || !sameValue(essenceOf(object), essenceOf(previous));
+  return table === "cluster";
+}
+
+function essenceOf(volume: Volume): unknown {
+  const { Places, Awaited, BackupPlan, CopyPlan } = volume;
+  const homes = Places.map(({ NodeID, Birth }) => [NodeID, Birth, slotsAtHome(volume, NodeID)]);
+  return [homes, Awaited, BackupPlan?.Schedule, BackupPlan?.Keep, CopyPlan];
+}

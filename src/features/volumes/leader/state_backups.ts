@@ -1,0 +1,246 @@
+import { FleetError, messageOf } from "../../../base/errors.ts";
+import { Turns } from "../../../base/turns.ts";
+import { controlFeatures } from "../../../core/control/feature.ts";
+import { nameOfNode } from "../../../core/data/reasons.ts";
+import { decodeFromNode } from "../../../model/from_agent.ts";
+import { list, str } from "../../../model/json.ts";
+import { managerBelow, nodeLevel } from "../../../model/levels.ts";
+import { timeMs } from "../../../model/meta.ts";
+import { nodeName } from "../../../model/node.ts";
+import type { Node } from "../../../model/node.ts";
+import { clusterOf } from "../../../model/view.ts";
+import type { Applied } from "../../../model/view.ts";
+import type { BackupRepository } from "../../../model/volume_backup.ts";
+import { nodesForBackups } from "../core/backups.ts";
+import { urgencyOf } from "../core/state_changes.ts";
+import { accessOf } from "../model/backup_repository.ts";
+import type { RepositoryAccess } from "../model/backup_repository.ts";
+import { imageId, NodesKey } from "../model/recovery.ts";
+import { noteFailure } from "./work.ts";
+import type { VolumeWork } from "./work.ts";
+
+/** The time from a change to its backup. A deployment's changes go into one backup. */
+const DELAY_MS = { soon: 10_000, later: 60 * 60_000 };
+/** The least time between two backups of the state, apart from those that end a volume's backup. */
+const GAP_MS = 5 * 60_000;
+const RETRY_MS = 60_000;
+/** The time limits of one request to a node. */
+const STATE_MS = 5 * 60_000;
+const IMAGE_MS = 60 * 60_000;
+const TIDY_EVERY_MS = 60 * 60_000;
+const PRUNE_EVERY_MS = 7 * 24 * 60 * 60_000;
+/** How many nodes are tried for one step. After a failure, the next attempt begins with others. */
+const MAX_NODES = 5;
+const MAX_IMAGES = 200;
+
+/** The parameters of the node calls about the cluster's state and images. */
+export interface StateRequest {
+  readonly access: RepositoryAccess;
+  /** The leader's offer of the sealed state, and its size. */
+  readonly ticket?: string;
+  readonly bytes?: number;
+  /** The leader's name. */
+  readonly node?: string;
+  readonly images?: readonly string[];
+  readonly image?: string;
+  readonly files?: readonly string[];
+  readonly snapshot?: string;
+  readonly prune?: boolean;
+}
+
+export interface StateSource {
+  /** Seals the cluster's state. While `use` runs, a node can fetch it with the ticket. */
+  offer<T>(password: string, use: (ticket: string, bytes: number) => Promise<T>): Promise<T>;
+}
+
+/** Keeps the cluster's state, and the images that only the cluster has, in the backup repository. */
+export class StateBackups {
+  readonly #work: VolumeWork;
+  readonly #leaderId: string;
+  readonly #source: StateSource;
+  readonly #turns = new Turns(1);
+  #signal: AbortSignal = AbortSignal.abort();
+  /** Whether the repository may lack a change that matters. A new leader cannot know. */
+  #isBehind = true;
+  /** Times of the monotonic clock. */
+  #dueMs = Infinity;
+  #earliestMs = -Infinity;
+  #tidyAtMs = 0;
+  #cancel: () => void = () => {};
+  /** Aborted when a job begins, because tidying locks the repository. */
+  #tidying: AbortController | undefined;
+  /** When each node last failed. Entries go at a success, and with their nodes. */
+  readonly #failedMs = new Map<string, number>();
+
+  constructor(work: VolumeWork, leaderId: string, source: StateSource) {
+    this.#work = work;
+    this.#leaderId = leaderId;
+    this.#source = source;
+  }
+
+  start(signal: AbortSignal): void {
+    const { store, clock, logger } = this.#work.options;
+    this.#signal = signal;
+    this.#tidyAtMs = clock.monotonic() + TIDY_EVERY_MS;
+    const unsubscribe = store.onApply((changes) => {
+      if (!this.#repository()) return logger.faults?.end("state-unsaved");
+      for (const change of changes) this.#note(change);
+    });
+    signal.addEventListener("abort", () => {
+      unsubscribe();
+      this.#cancel();
+      logger.faults?.end("state-unsaved");
+    }, { once: true });
+    if (this.#repository()) this.#plan(DELAY_MS.soon);
+  }
+
+  /** Saves now if a change that matters is not saved yet. A failure becomes the leader's fault. */
+  saveChanges(): Promise<void> {
+    return this.#turns.run(async () => {
+      if (this.#isBehind) await this.#attempt();
+    });
+  }
+
+  #repository(): BackupRepository | undefined {
+    return clusterOf(this.#work.options.store)?.BackupRepository;
+  }
+
+  #note(change: Applied): void {
+    if (change.table === "volume" && change.object.Job) this.#tidying?.abort();
+    if (change.table === "node" && change.op === "remove") this.#failedMs.delete(change.object.ID);
+    if (
+      change.table === "cluster" &&
+      change.object.BackupRepository?.CreatedAt !== change.previous?.BackupRepository?.CreatedAt
+    ) {
+      this.#earliestMs = -Infinity;
+    }
+    const urgency = urgencyOf(change);
+    if (urgency === "never") return;
+    this.#isBehind ||= urgency === "soon";
+    this.#plan(this.#isBehind ? DELAY_MS.soon : DELAY_MS.later);
+  }
+
+  /** Brings the next backup forward, as far as the gap allows. */
+  #plan(delayMs: number): void {
+    const { clock } = this.#work.options;
+    const dueMs = Math.max(clock.monotonic() + delayMs, this.#earliestMs);
+    if (dueMs >= this.#dueMs || this.#signal.aborted) return;
+    this.#dueMs = dueMs;
+    this.#cancel();
+    this.#cancel = clock.after(dueMs - clock.monotonic(), () =>
+      void this.#turns.run(async () => {
+        // The backup of a volume may have saved the state meanwhile.
+        if (this.#dueMs === dueMs) await this.#attempt();
+      }));
+  }
+
+  async #attempt(): Promise<void> {
+    const { store, clock, logger } = this.#work.options;
+    const beganMs = clock.monotonic();
+    this.#cancel();
+    this.#dueMs = Infinity;
+    if (!this.#repository() || managerBelow(store, "kernel", 3) || this.#signal.aborted) return;
+    try {
+      await this.#ensureKey();
+      this.#cancel();
+      [this.#isBehind, this.#dueMs, this.#earliestMs] = [false, Infinity, beganMs + GAP_MS];
+      await this.#save();
+      logger.faults?.end("state-unsaved");
+    } catch (error) {
+      if (this.#signal.aborted) return;
+      logger.log("warn", "the cluster's state was not saved", { error: messageOf(error) });
+      logger.faults?.note("state-unsaved", error, clock.monotonic() - beganMs);
+      [this.#isBehind, this.#earliestMs] = [true, clock.monotonic() + RETRY_MS];
+      this.#plan(RETRY_MS);
+      return;
+    }
+    await this.#maybeTidy()
+      .catch((error: unknown) => noteFailure(this.#work.options, "old states stay", error));
+  }
+
+  /** Older versions gave nodes the person's password, which must not seal the state while they do. */
+  async #ensureKey(): Promise<void> {
+    const { StatePassword, CreatedAt: createdAt } = this.#repository()!;
+    if (StatePassword !== undefined) return;
+    const key = decodeFromNode(NodesKey, await this.#ask("backup-key", {}), "backup-key");
+    await this.#work.options.perform("repository.keyed", { createdAt, key });
+  }
+
+  async #save(): Promise<void> {
+    const { store } = this.#work.options;
+    const password = this.#repository()?.StatePassword;
+    if (password === undefined) throw new FleetError("conflict", "the repository has changed");
+    const own = controlFeatures(store).flatMap((feature) => feature.ownImages?.(store) ?? [])
+      .sort((a, b) => b.services.length - a.services.length).slice(0, MAX_IMAGES);
+    const images = own.map(({ digest }) => imageId(digest));
+    const node = nameOfNode(store, this.#leaderId);
+    const answer = await this.#source.offer(
+      password,
+      (ticket, bytes) => this.#ask("backup-state", { ticket, bytes, node, images }),
+    );
+    const lacking = decodeFromNode(list(str), answer, "backup-state");
+    const problems: string[] = [];
+    for (const { name, digest, files, nodes } of own) {
+      const image = imageId(digest);
+      // No attempt can save an image that is lost.
+      if (!lacking.includes(image) || !nodes.some((id) => store.get("node", id))) continue;
+      await this.#ask("backup-image", { image, files }, { among: nodes, limitMs: IMAGE_MS })
+        .catch((error: unknown) => problems.push(`image ${name}: ${messageOf(error)}`));
+    }
+    if (problems.length > 0) throw new FleetError("unavailable", problems.join("; "));
+  }
+
+  async #maybeTidy(): Promise<void> {
+    const { store, clock, perform } = this.#work.options;
+    const repository = this.#repository();
+    if (!repository || clock.monotonic() < this.#tidyAtMs) return;
+    if ([...store.all("volume")].some(({ Job }) => Job)) return;
+    this.#tidyAtMs = clock.monotonic() + TIDY_EVERY_MS;
+    const { signal } = this.#tidying = new AbortController();
+    const prune =
+      clock.now() - timeMs(repository.PrunedAt ?? repository.CreatedAt) > PRUNE_EVERY_MS;
+    await this.#ask("backup-state-tidy", { prune }, { signal, limitMs: IMAGE_MS });
+    if (prune) await perform("repository.pruned", {});
+  }
+
+  /** Asks nodes until one succeeds, because the leader itself may not reach the repository. */
+  async #ask(
+    what: string,
+    more: Omit<StateRequest, "access">,
+    how: { among?: readonly string[]; limitMs?: number; signal?: AbortSignal } = {},
+  ): Promise<unknown> {
+    const { store, clock } = this.#work.options;
+    const cluster = clusterOf(store);
+    if (!cluster?.BackupRepository) throw new FleetError("conflict", "there is no repository");
+    const access = accessOf(cluster.BackupRepository, cluster.ID);
+    const query = { request: JSON.stringify({ access, ...more }) };
+    const rank = ({ ID, Role }: Node) =>
+      this.#failedMs.get(ID) ?? -Number(Role === "manager") - Number(ID === this.#leaderId);
+    const nodes = nodesForBackups(store)
+      .filter((node) => nodeLevel(node, "volumes") >= 3 && (how.among?.includes(node.ID) ?? true))
+      .sort((a, b) => rank(a) - rank(b)).slice(0, MAX_NODES);
+    const wanted = AbortSignal.any([this.#signal, how.signal ?? this.#signal]);
+    const problems: string[] = [];
+    for (const node of nodes) {
+      const late = new AbortController();
+      const giveUp = () => late.abort(new FleetError("timeout", "the repository does not answer"));
+      const cancel = clock.after(how.limitMs ?? STATE_MS, giveUp);
+      try {
+        const signal = AbortSignal.any([wanted, late.signal]);
+        const answer = await this.#work.ask<unknown>(node.ID, what, query, signal);
+        this.#failedMs.delete(node.ID);
+        return answer;
+      } catch (error) {
+        wanted.throwIfAborted();
+        this.#failedMs.set(node.ID, clock.now());
+        problems.push(`${nodeName(node)}: ${messageOf(error)}`);
+      } finally {
+        cancel();
+      }
+    }
+    throw new FleetError(
+      "unavailable",
+      problems.join("; ") || "no node that can do this is ready, upgraded and has restic",
+    );
+  }
+}

@@ -1,0 +1,103 @@
+import assert from "node:assert/strict";
+import { DataCluster } from "../../../../tests/support/data_cluster.ts";
+import { ManualClock } from "../../../../tests/support/manual_clock.ts";
+import { FleetError } from "../../../base/errors.ts";
+import { Faults } from "../../../base/faults.ts";
+import { resultLines } from "../../../base/http/result_lines.ts";
+import { silentLogger } from "../../../base/log.ts";
+import { levelsOf } from "../../../model/levels.ts";
+import { FEATURES } from "../../../wiring/features.ts";
+import { StateBackups } from "./state_backups.ts";
+import type { StateRequest } from "./state_backups.ts";
+import { VolumeWork } from "./work.ts";
+import type { LeaderVolumesOptions } from "./work.ts";
+
+const PASSWORD = "the person's password";
+const MINUTE_MS = 60_000;
+
+/** The manager `n1` and the worker `n2`, with a repository as 0.2.0 has stored it. */
+function world() {
+  const [cluster, clock] = [new DataCluster(["n1", "n2"]), new ManualClock()];
+  const describe = (id: string, Levels: Record<string, number>) =>
+    cluster.updateNode(id, (node) => ({
+      ...node,
+      Role: id === "n1" ? "manager" : "worker",
+      Description: { ...node.Description, Levels },
+    }));
+  for (const id of ["n1", "n2"]) describe(id, levelsOf(FEATURES));
+  cluster.perform("repository.set", { url: "/nas", password: PASSWORD, env: {} });
+  /** Each state in the repository, as `NODE, its password, the password of the seal`. */
+  const saved: string[] = [];
+  const cutOff = new Set<string>();
+  const ask: LeaderVolumesOptions["ask"] = (nodeId, path) => {
+    const [what, query] = path.split("?");
+    const request = JSON.parse(new URLSearchParams(query).get("request")!) as StateRequest;
+    return Promise.resolve(resultLines(async () => {
+      await Promise.resolve();
+      if (cutOff.has(nodeId)) throw new FleetError("not-found", "no repository on this node");
+      if (what === "backup-key") return { id: "k1", password: "for nodes" };
+      if (what === "backup-state") {
+        saved.push(`${nodeId}, ${request.access.password}, ${request.ticket}`);
+      }
+      return [];
+    }));
+  };
+  const perform =
+    ((method, args) => Promise.resolve(cluster.perform(method, args))) as LeaderVolumesOptions[
+      "perform"
+    ];
+  const logger = { ...silentLogger, faults: new Faults(clock) };
+  const work = new VolumeWork({ store: cluster.store, clock, logger, ask, perform });
+  const backups = new StateBackups(work, "n1", { offer: (password, use) => use(password, 1) });
+  backups.start(new AbortController().signal);
+  const pass = async (minutes: number) => {
+    for (let step = 0; step < minutes * 4; step++) await clock.advance(MINUTE_MS / 4);
+  };
+  return { cluster, saved, cutOff, faults: logger.faults, backups, describe, pass };
+}
+
+Deno.test("the state is sealed with the person's password, and nodes get another one", async () => {
+  const { saved, pass } = world();
+  await pass(180);
+  assert.deepEqual(saved, [`n1, for nodes, ${PASSWORD}`]);
+});
+
+Deno.test("changes are saved at most every five minutes, and at once for a volume's backup", async () => {
+  const { cluster, saved, backups, pass } = world();
+  await pass(1);
+  for (let minute = 0; minute < 10; minute++) {
+    cluster.create(`web${minute}`, []);
+    await pass(1);
+  }
+  assert.equal(saved.length, 3);
+  cluster.create("db", ["data"]);
+  await backups.saveChanges();
+  await backups.saveChanges();
+  await pass(30);
+  assert.equal(saved.length, 4);
+  cluster.updateNode("n2", (node) => ({ ...node, Status: { State: "down" } }));
+  await pass(59);
+  assert.equal(saved.length, 4);
+  await pass(2);
+  assert.equal(saved.length, 5);
+});
+
+Deno.test("another node stores the state if the leader cannot, and else the leader has a fault", async () => {
+  const { saved, cutOff, faults, pass } = world();
+  cutOff.add("n1").add("n2");
+  await pass(3);
+  assert.match(faults.listed()["state-unsaved"]!, /^n1: no repository on this node; n2: /);
+  cutOff.delete("n2");
+  await pass(1);
+  assert.deepEqual([saved, faults.listed()], [[`n2, for nodes, ${PASSWORD}`], {}]);
+});
+
+Deno.test("the state is saved only once all managers are upgraded", async () => {
+  const { saved, describe, pass } = world();
+  describe("n1", { kernel: 2, volumes: 2 });
+  await pass(10);
+  assert.deepEqual(saved, []);
+  describe("n1", levelsOf(FEATURES));
+  await pass(1);
+  assert.equal(saved.length, 1);
+});

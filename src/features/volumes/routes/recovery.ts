@@ -1,0 +1,198 @@
+/** Routes that bring a cluster back from its backup repository. */
+import type { Backend } from "../../../api/backend.ts";
+import { route } from "../../../api/routes/route.ts";
+import type { Route } from "../../../api/routes/route.ts";
+import { concatBytes } from "../../../base/concat_bytes.ts";
+import { FleetError, messageOf } from "../../../base/errors.ts";
+import type { HttpAnswer } from "../../../base/http/answer.ts";
+import { resultOf } from "../../../base/http/result_lines.ts";
+import { shellWord } from "../../../base/shell_words.ts";
+import { decodeFromNode } from "../../../model/from_agent.ts";
+import { bool, labels, list, obj, opt, str } from "../../../model/json.ts";
+import type { Infer } from "../../../model/json.ts";
+import { nodeName } from "../../../model/node.ts";
+import { NodeData } from "../../../model/volume.ts";
+import { nodesWithVolumes } from "../core/listing.ts";
+import { planRecovery, unsavedPaths } from "../core/recovery_plan.ts";
+import { beginAfterLoss, readdress } from "../core/total_loss.ts";
+import type { Salvage } from "../core/total_loss.ts";
+import { checkRepository, shownUrl } from "../model/backup_repository.ts";
+import type { RepositoryAccess } from "../model/backup_repository.ts";
+import type { FoundState, RecoveryPlan, StateSnapshot } from "../model/recovery.ts";
+import type { Snapshot } from "../model/snapshot.ts";
+import { askNode } from "./ask_node.ts";
+import { snapshotsOf } from "./repository.ts";
+
+/** How many of the newest states are tried. Any node can add one that does not open. */
+const MAX_TRIED = 5;
+/** The bounds of the search for the host's paths that services mount. */
+const MAX_PATHS = 100;
+const MAX_NODES = 20;
+const PATHS_MS = 15_000;
+
+const stateFields = { URL: str, Password: str, Env: opt(labels), Snapshot: opt(str) };
+const StateBody = obj(stateFields);
+const RecoverBody = obj({
+  ...stateFields,
+  /** Keeps the other nodes and the records of data, as the restore of a file does. */
+  StateOnly: opt(bool),
+  ListenAddr: opt(str),
+  AdvertiseAddr: opt(str),
+  DataPathAddr: opt(str),
+});
+
+export const recoveryRoutes: readonly Route[] = [
+  route("POST /fleet/repository/state", "Describe the cluster's state in a backup repository", {
+    body: [StateBody, "repository"],
+    async serve(c, { backend, body }) {
+      const { found } = await openState(backend, body, c.req.raw.signal);
+      return c.json(found);
+    },
+  }),
+  route("POST /fleet/repository/recover", "Restore a cluster from a backup repository", {
+    body: [RecoverBody, "recovery"],
+    async serve(c, { backend, body }) {
+      const { signal } = c.req.raw;
+      const { found, file, access } = await openState(backend, body, signal);
+      const salvage = body.StateOnly ? undefined : await salvaged(backend, access, found, signal);
+      let Removed: string[] = [];
+      await backend.restore(file, {
+        passphrase: body.Password,
+        listenAddr: body.ListenAddr,
+        advertiseAddr: body.AdvertiseAddr,
+        dataPathAddr: body.DataPathAddr,
+        begin(tx, nodeId) {
+          readdress(tx, access);
+          if (!salvage) return;
+          Removed = [...tx.all("node")].filter(({ ID }) => ID !== nodeId).map(nodeName).sort();
+          beginAfterLoss(tx, nodeId, salvage);
+        },
+      });
+      const Address = backend.localState().nodeAddr;
+      return c.json({ Removed, Address, Warnings: salvage?.problems ?? [] });
+    },
+  }),
+  route("GET /fleet/repository/recovery", "Show what a recovered cluster still lacks", {
+    async serve(c, { backend }) {
+      const { signal } = c.req.raw;
+      const { value: isDue } = await backend.read((view) =>
+        [...view.all("volume")].some(({ Awaited }) => Awaited?.some(({ BackupAt }) => BackupAt))
+      );
+      const snapshots = isDue ? await snapshotsOf(backend, undefined, signal) : [];
+      const { value } = await backend.read((view) => planRecovery(view, snapshots));
+      const Lost = [...value.Lost, ...await missingPaths(backend, signal)];
+      const plan: RecoveryPlan = { ...value, Lost };
+      return c.json(plan);
+    },
+  }),
+];
+
+/** Asks this node, which is in no cluster yet. */
+function askSelf(
+  backend: Backend,
+  what: string,
+  request: object,
+  signal: AbortSignal,
+): Promise<HttpAnswer> {
+  const query = new URLSearchParams({ request: JSON.stringify(request) });
+  return backend.answerSelf(`${what}?${query}`, signal);
+}
+
+/** Reads the newest state that opens. @throws FleetError invalid, not-found, unauthorized */
+async function openState(
+  backend: Backend,
+  { URL: url, Password: password, Env: env = {}, Snapshot: wanted }: Infer<typeof StateBody>,
+  signal: AbortSignal,
+): Promise<{ found: FoundState; file: Uint8Array; access: RepositoryAccess }> {
+  checkRepository(url, env);
+  const access = { url, password, env };
+  const all = await resultOf<StateSnapshot[]>(
+    await askSelf(backend, "backup-states", { access }, signal),
+  );
+  const Warnings: string[] = [];
+  for (const Snapshot of candidates(all, wanted, url).slice(0, MAX_TRIED)) {
+    try {
+      const request = { access, snapshot: Snapshot.ID };
+      const { body } = await askSelf(backend, "backup-state-read", request, signal);
+      const file = concatBytes(await Array.fromAsync(body));
+      const Facts = await backend.backupFacts(file, password);
+      const found = { Snapshot, Facts, Warnings };
+      return { found, file, access: { ...access, cluster: Facts.ClusterID } };
+    } catch (error) {
+      signal.throwIfAborted();
+      Warnings.push(`the state ${Snapshot.ID} of ${Snapshot.Time} is skipped: ${messageOf(error)}`);
+    }
+  }
+  throw new FleetError(
+    "invalid",
+    `no state opens (${
+      Warnings[0]
+    }): give the password that fleet volume repository got, or choose an older state with --snapshot`,
+  );
+}
+
+/** @throws FleetError not-found; invalid if several clusters use the repository */
+function candidates(
+  all: readonly StateSnapshot[],
+  wanted: string | undefined,
+  url: string,
+): readonly StateSnapshot[] {
+  const found = all.filter(({ ID }) => wanted === undefined || ID === wanted.slice(0, 8));
+  const newest = [...Map.groupBy(found, ({ Cluster }) => Cluster).values()].map(([one]) => one!);
+  if (newest.length === 1) return found;
+  if (newest.length > 1) {
+    const choices = newest.map(({ ID, Node, Time }) => `${ID} (manager ${Node}, ${Time})`);
+    throw new FleetError(
+      "invalid",
+      `several clusters use this repository: choose a state with --snapshot, from ${
+        choices.join(", ")
+      }`,
+    );
+  }
+  throw new FleetError(
+    "not-found",
+    wanted === undefined
+      ? `the repository at ${
+        shownUrl(url)
+      } has no state of a cluster: restore a file of fleet backup, or make a new cluster and use fleet volume restore --all`
+      : `the repository has no state ${wanted}: restic snapshots --tag fleet-state lists them`,
+  );
+}
+
+/** Lists the backups of data, and fetches the images, so that the first tasks find them. */
+async function salvaged(
+  backend: Backend,
+  access: RepositoryAccess,
+  { Snapshot: { Images: images } }: FoundState,
+  signal: AbortSignal,
+): Promise<Salvage & { readonly problems: readonly string[] }> {
+  const all = await resultOf<Snapshot[]>(
+    await askSelf(backend, "backup-list", { access, sets: true }, signal),
+  );
+  const fetched = await resultOf<{ files: string[]; problems: string[] }>(
+    await askSelf(backend, "backup-images-fetch", { access, images }, signal),
+  );
+  return { ...fetched, snapshots: all.filter(({ Foreign }) => !Foreign) };
+}
+
+/** Names the mounted paths that no node has. */
+async function missingPaths(backend: Backend, caller: AbortSignal): Promise<string[]> {
+  const { value: [paths, nodes] } = await backend.read((view) =>
+    [[...unsavedPaths(view)].slice(0, MAX_PATHS), nodesWithVolumes(view)] as const
+  );
+  if (paths.length === 0 || nodes.length > MAX_NODES) return [];
+  const signal = AbortSignal.any([caller, AbortSignal.timeout(PATHS_MS)]);
+  const query = { folders: JSON.stringify(paths.map(([path]) => path)) };
+  const answers = await Promise.all(
+    nodes.map(({ id }) =>
+      askNode(backend, id, "data", query, signal)
+        .then((answer) => decodeFromNode(list(NodeData), answer, "data"), () => [])
+    ),
+  );
+  return paths.filter(([path]) => !answers.flat().some(({ name }) => name === path))
+    .map(([path, services]) =>
+      `${services.join(", ")} mounts ${
+        shellWord(path)
+      }, which no backup has: copy it to this machine, and the tasks start within 5 minutes`
+    );
+}
