@@ -36,6 +36,11 @@ export const FAULT_KINDS = {
     sentence: "a container cannot be stopped or removed",
     wayOut: "check its Docker Engine: journalctl -u docker",
   },
+  "container-copied": {
+    ...EVENT,
+    sentence: "another program started a copy of a task's container, which fleet has stopped",
+    wayOut: "update services with fleet up, and not with Watchtower or Portainer's Recreate",
+  },
   "task-stuck": {
     ...RETRIED,
     sentence: "a step of a task fails again and again",

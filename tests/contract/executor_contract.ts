@@ -30,6 +30,8 @@ interface Inspected {
 /** A shell script that exits with code 0 on SIGTERM. */
 const LISTENS = "trap 'exit 0' TERM; while :; do sleep 0.05; done";
 
+const WATCHTOWER = "com.centurylinklabs.watchtower.enable";
+
 let serial = 0;
 
 /** The required behaviour of the Docker executor on any engine, including the fake one. */
@@ -57,6 +59,9 @@ export class ExecutorContract {
       "fails a task whose container another client removes": () => this.#destroyed(),
       "fails a task whose container another client stops": () => this.#stopped(),
       "keeps a task whose container is restarted and renamed": () => this.#restarted(),
+      "stops a copy of a task's container, and the task keeps running": () => this.#duplicated(),
+      "stops a replacement that was made without an agent, and says so": () => this.#replaced(),
+      "stops a late replacement before the next task starts": () => this.#replacedLate(),
       "lets a program end by itself within the grace period": () => this.#grace(),
       "removes a container whose creation was aborted": () => this.#abortedPrepare(),
       "touches only its own containers": () => this.#ownOnly(),
@@ -113,7 +118,7 @@ export class ExecutorContract {
         container: {
           Hostname: "{{.Service.Name}}-{{.Task.Slot}}",
           Env: ["NODE={{.Node.ID}}", "PLAIN=1"],
-          Labels: { mine: "yes", "com.docker.swarm.task.id": "forged" },
+          Labels: { mine: "yes", "com.docker.swarm.task.id": "forged", [WATCHTOWER]: "true" },
           Dir: "/tmp",
           User: "nobody",
           Init: true,
@@ -133,6 +138,7 @@ export class ExecutorContract {
       assert.ok(env.includes(`NODE=${this.#nodeId}`) && env.includes("PLAIN=1"), String(env));
       const labels = config["Labels"] as Record<string, string>;
       assert.equal(labels["mine"], "yes");
+      assert.equal(labels[WATCHTOWER], "false");
       assert.equal(labels["com.docker.swarm.task"], "");
       assert.equal(labels["com.docker.swarm.task.id"], run.task.ID);
       assert.equal(labels["com.docker.swarm.task.name"], `web.1.${run.task.ID}`);
@@ -318,6 +324,67 @@ export class ExecutorContract {
     });
   }
 
+  /** Starts a container with the settings of `own`, as updaters do. Says whether it runs. */
+  async #copy({ Config, HostConfig }: Inspected, name: string): Promise<() => Promise<boolean>> {
+    const { api } = this.#engine;
+    const body = { ...Config, HostConfig };
+    const path = `/containers/create?name=${name}`;
+    const { Id } = await engineJson<{ Id: string }>(api, "POST", path, { body });
+    await engineCall(api, "POST", `/containers/${Id}/start`);
+    return async () =>
+      (await engineJson<Inspected>(api, "GET", `/containers/${Id}/json`)).State.Status !== "exited";
+  }
+
+  #writer(name: string): Task {
+    const Mounts = [{ Type: "volume" as const, Source: "copied", Target: "/data" }];
+    return this.#task(name, { container: { Mounts, StopGracePeriod: 0 } });
+  }
+
+  async #duplicated(): Promise<void> {
+    await this.#with(async ({ drive, inspect }) => {
+      const run = drive(this.#writer("duplicated"));
+      await run.to("running");
+      const runs = await this.#copy((await inspect(run.task))!, `copy-${run.task.ID}`);
+      await until("the copy is stopped", async () => !await runs());
+      assert.equal((await inspect(run.task))?.State.Status, "running");
+      await run.controller.remove(AbortSignal.timeout(5_000));
+      await engineCall(this.#engine.api, "POST", `/containers/copy-${run.task.ID}/start`);
+      await until("the copy of the removed task is stopped", async () => !await runs());
+    });
+  }
+
+  /** Runs a task, and replaces its container while no agent runs. */
+  async #replaceUnseen(name: string) {
+    const task = this.#writer(name);
+    let [own, Status]: [Inspected | undefined, TaskStatus] = [undefined, task.Status];
+    await this.#with(async ({ drive, inspect }) => {
+      const run = drive(task);
+      await run.to("running");
+      [own, Status] = [await inspect(task), run.status];
+    }, { keep: true });
+    await engineCall(this.#engine.api, "DELETE", `/containers/${own!.Id}?force=true`);
+    return { task: { ...task, Status }, runs: await this.#copy(own!, own!.Name.slice(1)) };
+  }
+
+  async #replaced(): Promise<void> {
+    const { task, runs } = await this.#replaceUnseen("replaced");
+    await this.#with(async ({ drive }) => {
+      const run = drive(task);
+      await run.to("failed");
+      assert.equal(await runs(), false);
+      assert.match(run.status.Err ?? "", /such as Watchtower .* fleet stopped the replacement/);
+    }, { isDeaf: true });
+  }
+
+  async #replacedLate(): Promise<void> {
+    const { task, runs } = await this.#replaceUnseen("late");
+    await this.#with(async ({ drive }) => {
+      drive({ ...task, Status: { ...task.Status, State: "failed" } });
+      await drive(this.#writer("next")).to("running");
+      assert.equal(await runs(), false);
+    }, { isDeaf: true });
+  }
+
   async #grace(): Promise<void> {
     await this.#with(async ({ drive }) => {
       const listening = sh("trap 'exit 5' TERM; while :; do sleep 0.05; done");
@@ -388,7 +455,8 @@ export class ExecutorContract {
       drive: (task: Task) => Driven;
       inspect: (task: Task) => Promise<Inspected | undefined>;
     }) => Promise<void>,
-    options: { keep?: boolean } = {},
+    /** With `isDeaf`, the executor gets no events. */
+    options: { keep?: boolean; isDeaf?: boolean } = {},
   ): Promise<void> {
     const { api, filesFolder } = this.#engine;
     const executor = new DockerExecutor({
@@ -399,7 +467,7 @@ export class ExecutorContract {
       files: new TaskFiles(filesFolder, { secret: () => undefined, config: () => undefined }),
     });
     const stop = new AbortController();
-    const running = executor.run(stop.signal);
+    const running = options.isDeaf ? undefined : executor.run(stop.signal);
     const inspect = (task: Task) =>
       engineJson<Inspected>(api, "GET", `/containers/web.1.${task.ID}/json`).catch(() => undefined);
     try {

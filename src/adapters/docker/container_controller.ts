@@ -15,8 +15,8 @@ import {
   EngineError,
   engineGet,
   engineJson,
-  filtersQuery,
   takesAllNetworks,
+  tolerateGone,
 } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 import { withShares } from "./joined_containers.ts";
@@ -35,8 +35,11 @@ import type { TemplateNode } from "../../model/task_template.ts";
 import { checkComposeWriters } from "./compose_check.ts";
 import { checkBirths, checkVolumes } from "./volume_check.ts";
 import type { WantedMount } from "./volume_check.ts";
+import { writtenSources } from "../../model/task_data.ts";
 import { keepsUnhealthy } from "../../model/task_health.ts";
 import type { NodeNetworks } from "./node_networks.ts";
+import { labelledContainers } from "./strays.ts";
+import type { Strays } from "./strays.ts";
 
 const DEFAULT_GRACE_MS = 10_000;
 /**
@@ -58,11 +61,14 @@ const PORT_WAIT_MS = 60_000;
  */
 const RESTART_LOOKS = 8;
 const RESTART_LOOK_MS = 250;
+const REPLACED = "another program, such as Watchtower or Portainer, replaced the container, " +
+  "and fleet stopped the replacement";
 
 export interface ContainerParts {
   readonly engine: EngineApi;
   readonly logger?: Logger;
   readonly events: ContainerEvents;
+  readonly strays: Strays;
   readonly images: Images;
   readonly node: () => TemplateNode;
   /** Writes the task's secrets and configs to the host's tmpfs. */
@@ -114,6 +120,22 @@ export class ContainerController implements Controller {
   constructor(task: Task, parts: ContainerParts) {
     this.#task = task;
     this.#parts = parts;
+    // Only the id tells the task's container from a replacement with the same name and labels.
+    this.#own(task.Status.ContainerStatus?.ContainerID || undefined);
+  }
+
+  #own(id: string | undefined): void {
+    this.#id = id;
+    this.#parts.strays.claim(this.#task.ID, id);
+  }
+
+  /** Stops the copies that other programs have made of the service's containers. */
+  #stopStrays(signal: AbortSignal, isUrgent = false): Promise<void> {
+    const service = this.#task.ServiceAnnotations?.Name ?? "";
+    return this.#parts.strays.stop({ service, isUrgent }, signal).catch((error: unknown) => {
+      signal.throwIfAborted();
+      throw new TemporaryError(messageOf(error));
+    });
   }
 
   async prepare(signal: AbortSignal, report?: (sentence: string) => void): Promise<void> {
@@ -145,7 +167,7 @@ export class ContainerController implements Controller {
           const path = `/containers/create?name=${name}${platform}`;
           const Image = await images.familiarName(wanted, image, signal);
           const request = { body: { ...await withBindTexts(body, this.#task, !several), Image } };
-          this.#id = (await engineJson<{ Id: string }>(engine, "POST", path, request)).Id;
+          this.#own((await engineJson<{ Id: string }>(engine, "POST", path, request)).Id);
           this.#fresh = true;
         } catch (error) {
           if (!(error instanceof EngineError && error.status === 409)) throw error;
@@ -195,6 +217,7 @@ export class ContainerController implements Controller {
       // Restore the task's files: they are on a tmpfs, so a reboot wipes them while the container
       // survives.
       if (before) await restoreFiles(this.#task, node());
+      if (writtenSources(this.#task.Spec).length > 0) await this.#stopStrays(signal);
       await this.#talk(() =>
         starting(async () => {
           signal.throwIfAborted();
@@ -234,6 +257,7 @@ export class ContainerController implements Controller {
   async resume(signal: AbortSignal, births: Readonly<Record<string, string>>): Promise<void> {
     const { engine, events, starting, networks, resumeFiles, node } = this.#parts;
     const { Id } = await this.#mustInspect(signal);
+    await this.#stopStrays(signal);
     await checkBirths(births);
     await checkComposeWriters(engine, this.#task, node().hostname, signal);
     await networks(this.#task, signal);
@@ -272,7 +296,11 @@ export class ContainerController implements Controller {
   async wait(signal: AbortSignal, runs?: (facts: TaskFacts) => void): Promise<Exit> {
     for (;;) {
       const { restarts, ...exit } = await this.#end(signal, runs);
-      if (!restarts || !await this.#runsAgain(signal)) return exit;
+      if (restarts && await this.#runsAgain(signal)) continue;
+      if (!exit.interrupted) return exit;
+      // The task must not end while a replacement runs, because its successor can start anywhere.
+      await this.#stopStrays(signal);
+      return this.#parts.strays.hadStray(this.#task.ID) ? { ...exit, reason: REPLACED } : exit;
     }
   }
 
@@ -327,6 +355,7 @@ export class ContainerController implements Controller {
 
   async shutdown(signal: AbortSignal, maxGraceMs = Infinity): Promise<void> {
     const container = await this.#inspect(signal);
+    if (!container && this.#id !== undefined) await this.#stopStrays(signal, maxGraceMs < Infinity);
     if (!container || !(container.State.Running || container.State.Restarting)) return;
     // A deadline protects data that fails over to another node, so it leaves no time for hooks.
     if (maxGraceMs === Infinity) {
@@ -367,6 +396,7 @@ export class ContainerController implements Controller {
         })
       );
     }
+    this.#parts.strays.release(this.#task.ID);
     await this.#parts.removeFiles(this.#task.ID);
     if (!this.#task.NetworksAttachments?.some(({ OnNode }) => OnNode)) return;
     await this.#talk(async () => await this.#parts.nodeNetworks?.release(this.#task.ID, signal));
@@ -460,7 +490,7 @@ export class ContainerController implements Controller {
         engineGet<Inspection>(engine, `/containers/${key}/json`, signal)
       );
       if (found.Config.Labels?.[LABEL.taskId] !== this.#task.ID) return undefined;
-      this.#id = found.Id;
+      this.#own(found.Id);
       this.#look = { at, found };
       return found;
     } catch (error) {
@@ -471,12 +501,12 @@ export class ContainerController implements Controller {
 
   /** Finds the container by its label, in case a user has renamed it. */
   async #findRenamed(signal: AbortSignal): Promise<Inspection | undefined> {
-    const query = filtersQuery({ label: [`${LABEL.taskId}=${this.#task.ID}`] });
-    const [found] = await this.#talk(() =>
-      engineGet<{ Id: string }[]>(this.#parts.engine, `/containers/json?all=true&${query}`, signal)
-    );
+    const wish = { label: [`${LABEL.taskId}=${this.#task.ID}`], all: true };
+    const all = await this.#talk(() => labelledContainers(this.#parts.engine, wish, signal));
+    // Copies are newer than the task's container.
+    const found = all.at(-1);
     if (!found) return undefined;
-    this.#id = found.Id;
+    this.#own(found.Id);
     return await this.#inspect(signal);
   }
 
@@ -493,18 +523,6 @@ export class ContainerController implements Controller {
       }
       throw error;
     }
-  }
-}
-
-/** Ignores the engine's error if the container is already gone or already being removed. */
-export async function tolerateGone(call: Promise<void>): Promise<void> {
-  try {
-    await call;
-  } catch (error) {
-    if (!(error instanceof EngineError)) throw error;
-    if (error.status === 404) return;
-    if (error.status === 409 && error.message.includes("is already in progress")) return;
-    throw error;
   }
 }
 

@@ -397,3 +397,15 @@ function causes(error: unknown): string {
 function compareVersions(a: readonly number[], b: readonly number[]): number {
   return (a[0] ?? NaN) - (b[0] ?? NaN) || (a[1] ?? NaN) - (b[1] ?? NaN);
 }
+
+/** Ignores the engine's error if the container is already gone or already being removed. */
+export async function tolerateGone(call: Promise<void>): Promise<void> {
+  try {
+    await call;
+  } catch (error) {
+    if (!(error instanceof EngineError)) throw error;
+    if (error.status === 404) return;
+    if (error.status === 409 && error.message.includes("is already in progress")) return;
+    throw error;
+  }
+}

@@ -13,11 +13,11 @@ import type { Task } from "../../model/task.ts";
 import { AttachmentController } from "./attachment_controller.ts";
 import { containerNetworks } from "./container_networks.ts";
 import type { OverlayNetworks } from "./container_networks.ts";
-import { ContainerController, tolerateGone } from "./container_controller.ts";
+import { ContainerController } from "./container_controller.ts";
 import type { ContainerParts } from "./container_controller.ts";
 import { containerRoot, describeEngine, labelsFiles } from "./description.ts";
 import type { EngineInfo } from "./description.ts";
-import { engineCall, engineGet, filtersQuery } from "./engine.ts";
+import { engineCall, engineGet, tolerateGone } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 import { ContainerEvents } from "./events.ts";
 import { Images } from "./images.ts";
@@ -28,6 +28,8 @@ import type { TaskFiles } from "./task_files.ts";
 import type { Levels } from "../../model/levels.ts";
 import { describeEquipment } from "./equipment.ts";
 import { NodeNetworks } from "./node_networks.ts";
+import type { ListedContainer } from "./inspection.ts";
+import { labelledContainers, Strays } from "./strays.ts";
 
 /**
  * Maximum numbers of parallel create and start calls to the engine. More would only slow each call
@@ -97,6 +99,7 @@ export class DockerExecutor implements Executor {
       engine,
       logger,
       events: this.#events,
+      strays: new Strays(engine, logger, nodeId),
       images: new Images(
         engine,
         undefined,
@@ -123,9 +126,9 @@ export class DockerExecutor implements Executor {
     };
   }
 
-  /** Follows the engine's events until `signal` is aborted. */
+  /** Follows the engine's events, and stops copies of the tasks' containers, until `signal` is aborted. */
   async run(signal: AbortSignal): Promise<void> {
-    await this.#events.run(signal);
+    await Promise.all([this.#parts.strays.run(this.#events, signal), this.#events.run(signal)]);
   }
 
   async ping(signal: AbortSignal): Promise<void> {
@@ -162,14 +165,14 @@ export class DockerExecutor implements Executor {
   async taskIds(signal: AbortSignal): Promise<string[]> {
     const containers = await this.#list(`${LABEL.owner}=${this.#options.nodeId}`, signal);
     const ids = new Set(await this.#options.files.taskIds());
-    for (const { Labels } of containers) if (Labels[LABEL.taskId]) ids.add(Labels[LABEL.taskId]!);
+    for (const { Labels } of containers) if (Labels?.[LABEL.taskId]) ids.add(Labels[LABEL.taskId]!);
     return [...ids].sort();
   }
 
   async runningTaskIds(signal: AbortSignal): Promise<string[]> {
     const own = `${LABEL.owner}=${this.#options.nodeId}`;
     const containers = await this.#list(own, signal, false);
-    return [...new Set(containers.flatMap(({ Labels }) => Labels[LABEL.taskId] ?? []))].sort();
+    return [...new Set(containers.flatMap(({ Labels }) => Labels?.[LABEL.taskId] ?? []))].sort();
   }
 
   watchStarts(wake: () => void): () => void {
@@ -179,13 +182,11 @@ export class DockerExecutor implements Executor {
   async removeUnknown(taskId: string, signal: AbortSignal): Promise<void> {
     for (const { Id, Labels } of await this.#list(`${LABEL.taskId}=${taskId}`, signal)) {
       // The task label alone does not prove ownership: Docker's own swarm mode sets it too.
-      if (Labels[LABEL.owner] !== this.#options.nodeId) continue;
+      if (Labels?.[LABEL.owner] !== this.#options.nodeId) continue;
+      // The volumes stay, because this may be a copy that has written to volumes of its own.
+      const path = `/containers/${Id}?force=true`;
       await this.#parts.stopping(() =>
-        tolerateGone(
-          engineCall(this.#options.engine, "DELETE", `/containers/${Id}?force=true&v=true`, {
-            signal,
-          }),
-        )
+        tolerateGone(engineCall(this.#options.engine, "DELETE", path, { signal }))
       );
     }
     await this.#options.files.remove(taskId);
@@ -206,14 +207,8 @@ export class DockerExecutor implements Executor {
     for (const result of results) if (result.status === "rejected") throw result.reason;
   }
 
-  async #list(
-    label: string,
-    signal: AbortSignal,
-    all = true,
-  ): Promise<{ Id: string; Labels: Record<string, string> }[]> {
-    const query = filtersQuery({ label: [label] });
-    const path = `/containers/json?all=${all}&${query}`;
-    return await engineGet(this.#options.engine, path, signal);
+  #list(label: string, signal: AbortSignal, all = true): Promise<ListedContainer[]> {
+    return labelledContainers(this.#options.engine, { label: [label], all }, signal);
   }
 }
 

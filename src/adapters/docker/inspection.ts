@@ -39,6 +39,7 @@ export interface ListedContainer {
   /** In seconds since 1970. */
   readonly Created: number;
   readonly Names?: readonly string[];
+  readonly ImageID?: string;
   readonly State?: string;
   readonly Labels?: Readonly<Record<string, string>> | null;
   readonly Mounts?: readonly ListedMount[] | null;

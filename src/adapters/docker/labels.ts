@@ -19,10 +19,26 @@ export const LABEL = {
   owner: "io.fleet.node",
 } as const;
 
+/**
+ * Makes updaters skip a container, because their replacement would be a second writer. These win
+ * over the service's labels, which may date from the time under Compose.
+ */
+const NO_UPDATES = {
+  "com.centurylinklabs.watchtower.enable": "false",
+  "com.getarcaneapp.arcane.updater": "false",
+  "com.ouroboros.enable": "false",
+  "dd.watch": "false",
+  "dev.quenary.tugtainer.protected": "true",
+  "dockhand.update": "false",
+  "dockupdater.disable": "true",
+  "wud.watch": "false",
+} as const;
+
 export function containerLabels(task: Task): Record<string, string> {
   return {
     ...projectLabels(task.ServiceAnnotations?.Name ?? "", task.ServiceAnnotations?.Labels),
     ...task.Spec.ContainerSpec?.Labels,
+    ...NO_UPDATES,
     [LABEL.task]: "",
     [LABEL.taskId]: task.ID,
     [LABEL.taskName]: taskName(task),

@@ -149,7 +149,7 @@ export class Worker {
     this.#managers.set(
       task.ID,
       new TaskManager(task, status, {
-        controller: executor.controller(task),
+        controller: executor.controller({ ...task, Status: status }),
         clock,
         logger: logger.with(fields),
         ...(drain ? { drain } : {}),

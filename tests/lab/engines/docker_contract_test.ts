@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { Engine, engineCall, engineJson } from "../../../src/adapters/docker/engine.ts";
 import { DockerExecutor } from "../../../src/adapters/docker/executor.ts";
+import { containerLabels } from "../../../src/adapters/docker/labels.ts";
 import { TaskFiles } from "../../../src/adapters/docker/task_files.ts";
 import { realClock } from "../../../src/adapters/host/real_clock.ts";
 import { Lab } from "../../../src/adapters/lab_hosts/lab.ts";
@@ -130,6 +131,10 @@ Deno.test("a real engine runs tasks by the same rules as the fake engine", async
     await t.step(
       "a task that has ended stays ended, even if somebody starts its container",
       () => startedAgain(host),
+    );
+    await t.step(
+      "a restarted agent stops a replacement, but not a container from a commit",
+      () => replaced(host),
     );
     await t.step(
       "tasks end when the engine restarts; the agent keeps running",
@@ -294,6 +299,36 @@ async function startedAgain(host: LabHost): Promise<void> {
   const second = await new Node(host, store).start();
   await until("the container that was started without an agent is stopped", isStopped);
   second.assign([]);
+  await second.stop();
+}
+
+async function replaced(host: LabHost): Promise<void> {
+  const store = new MemoryTaskStore();
+  const first = await new Node(host, store).start();
+  const task = makeTask("replaced");
+  const name = `web.1.${task.ID}`;
+  first.assign([task]);
+  await first.reaches(task.ID, "running");
+  await first.stop();
+  const docker = async (...words: string[]) => {
+    const { code, stdout, stderr } = await host.docker(words);
+    assert.equal(code, 0, stderr);
+    return stdout.trim();
+  };
+  await docker("commit", name, "committed");
+  const own = await docker("run", "-d", "--name", "own", "committed");
+  await docker("rm", "-f", name);
+  const labels = Object.entries(containerLabels(task)).map((pair) => `--label=${pair.join("=")}`);
+  const copy = ["--name", name, "--stop-timeout=0", "-v", "/data", ...labels];
+  await docker("run", "-d", ...copy, "busybox", "sleep", "1000");
+  const volume = await docker("inspect", "-f", "{{(index .Mounts 0).Name}}", name);
+  const second = await new Node(host, store).start();
+  assert.match((await second.reaches(task.ID, "failed")).Err ?? "", /stopped the replacement/);
+  assert.deepEqual(await running(host), [`${own} own`]);
+  await second.worker.removeAll(AbortSignal.timeout(60_000));
+  assert.deepEqual(await running(host), [`${own} own`]);
+  await docker("volume", "rm", volume);
+  await docker("rm", "-f", "own");
   await second.stop();
 }
 

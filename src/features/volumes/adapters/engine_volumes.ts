@@ -12,6 +12,8 @@ import {
 } from "../../../adapters/docker/engine.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
 import type { ListedContainer } from "../../../adapters/docker/inspection.ts";
+import { LABEL } from "../../../adapters/docker/labels.ts";
+import { hasInheritedLabels } from "../../../adapters/docker/strays.ts";
 import type { VolumeSettings } from "../../../adapters/docker/volume_check.ts";
 
 /** A volume of the local driver, whose data is in a folder on this machine. */
@@ -124,6 +126,12 @@ export class EngineVolumes {
   /** Lists the running containers; with `all`, the others too. */
   containers(all: boolean, signal: AbortSignal): Promise<ListedContainer[]> {
     return engineGet(this.#engine, `/containers/json${all ? "?all=1" : ""}`, signal);
+  }
+
+  /** The id of the task whose labels the container was created with. */
+  async taskOf(container: ListedContainer, signal: AbortSignal): Promise<string | undefined> {
+    const isOwn = await hasInheritedLabels(this.#engine, container, signal);
+    return isOwn ? undefined : container.Labels?.[LABEL.taskId];
   }
 
   /**

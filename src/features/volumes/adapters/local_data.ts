@@ -14,6 +14,7 @@ export interface DataUser {
   readonly name: string;
   readonly state: string;
   readonly isTask: boolean;
+  readonly taskId?: string;
 }
 
 /** Finds the folder and the containers behind the name of a volume or folder. */
@@ -112,9 +113,10 @@ export class LocalData {
     const users: DataUser[] = [];
     for (const container of containers) {
       if (!await uses(container)) continue;
-      const { Id: id, Names, State: state = "", Labels } = container;
+      const { Id: id, Names, State: state = "" } = container;
       const name = (Names?.[0] ?? id).replace(/^\//, "");
-      users.push({ id, name, state, isTask: Labels?.[LABEL.taskId] !== undefined });
+      const taskId = await this.#engine.taskOf(container, signal);
+      users.push({ id, name, state, isTask: taskId !== undefined, ...(taskId ? { taskId } : {}) });
     }
     return users;
   }
