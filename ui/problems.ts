@@ -1,6 +1,6 @@
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
-import type { Problem, ProblemList } from "../src/model/problem.ts";
+import type { Problem, ProblemList, Recovery } from "../src/model/problem.ts";
 import type { Loaded } from "./loading.ts";
 
 /** The frame loads the cluster's problems once, for the header and for all pages. */
@@ -9,4 +9,9 @@ export const KnownProblems = createContext<Loaded<ProblemList>>({ kind: "loading
 export function useProblems(): readonly Problem[] {
   const list = useContext(KnownProblems);
   return list.kind === "there" ? list.value.Problems : [];
+}
+
+export function useRecoveries(): readonly Recovery[] {
+  const list = useContext(KnownProblems);
+  return list.kind === "there" ? list.value.Recoveries ?? [] : [];
 }

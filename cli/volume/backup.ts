@@ -42,7 +42,10 @@ export const verb = defineVerb({
       if (included.has(name)) continue;
       try {
         const { ID, Names = [] } = await client.post<Started>(`${path(name)}/backup`, { body });
-        const names = [...new Set([name, ...Names])];
+        // The job has a volume with `o=bind` under its folder's name.
+        const names = Names.length > 0 && !Names.includes(name)
+          ? Names
+          : [...new Set([name, ...Names])];
         for (const each of names) included.add(each);
         if (detach) print(names.join("\n"));
         else await report(context, ID, names);

@@ -135,3 +135,17 @@ Deno.test("a restore of all volumes from an empty repository is an error", async
   assert.equal(await runCli(["volume", "restore", "--yes", "--all"], env), 1);
   assert.equal(env.err.text, "error: the repository has no backups of volumes\n");
 });
+
+Deno.test("Ctrl-C cancels a restore, so that it replaces no data later", async () => {
+  let isCancelled = false;
+  await using agent = new FakeAgent((request) => {
+    if (request.path.endsWith("/cancel-job")) isCancelled = true;
+    if (request.path !== "/fleet/volumes/db_data") return answer(request);
+    if (isCancelled) return { LastRestore: { ID: "job-restore", Problem: "it was cancelled" } };
+    env.interrupt();
+    return { Job: { ID: "job-restore", Phase: "run" } };
+  });
+  const env = new FakeEnvironment({ variables: { HOME: "/home/ann", FLEET_HOST: agent.host } });
+  assert.equal(await runCli(["volume", "restore", "--yes", "db_data"], env), 1);
+  assert.match(env.err.text, /it was cancelled/);
+});

@@ -80,5 +80,6 @@ function noteOf(volume: ListedVolume): string {
     const percent = Total > 0 ? ` (${Math.min(99, Math.floor(100 * Bytes / Total))}%)` : "";
     return `is being moved to ${ToName}${percent}`;
   }
-  return Note ?? CopyProblem ?? BackupProblem ?? "";
+  const also = volume.Aliases ? `also named ${volume.Aliases.join(", ")}` : "";
+  return Note ?? CopyProblem ?? BackupProblem ?? also;
 }

@@ -43,7 +43,7 @@ export const verb = defineVerb({
         "after",
         "\nAll volumes and folders of a snapshot come back together. If replicas wait for lost data, only theirs does.\n" +
           "The data arrives while tasks run. Then they stop, and start again with the restored data. Data that was there\n" +
-          "before is set aside: fleet volume ls shows it, fleet volume prune removes it.",
+          "before is set aside: fleet volume ls shows it, fleet volume prune removes it. Ctrl-C cancels the restore.",
       )
       .examples(
         "fleet volume restore db_data",
@@ -148,11 +148,24 @@ export async function restoreAll(
     );
     open = open.filter((restore) => !now.includes(restore));
     const started = new Map<PlannedRestore, Started>();
+    let isGivenUp = false;
+    const cancel = ({ Parts }: PlannedRestore) =>
+      client.post(`/fleet/volumes/${segment(Parts[0]!.Name)}/cancel-job`).catch((error) => {
+        if (kindOf(error) !== "not-found") warn(errorLine(error));
+      });
+    // Otherwise the data would be replaced after the person has left. A second Ctrl-C ends the wait.
+    const stopListening = context.env.onInterrupt(() => {
+      stopListening();
+      isGivenUp = true;
+      for (const restore of started.keys()) void cancel(restore);
+    });
     for (const restore of now) {
+      if (isGivenUp) break;
       const { NodeID, Parts } = restore;
       const body = NodeID === "" ? wish : { Node: NodeID, Parts };
       await client.post<Started>(`/fleet/volumes/${segment(Parts[0]!.Name)}/restore`, { body })
         .then((answer) => started.set(restore, answer), failed);
+      if (isGivenUp && started.has(restore)) await cancel(restore);
     }
     for (const [restore, { ID, Snapshot }] of started) {
       const [time = ""] = restore.Parts.map(({ Time }) => Time || Snapshot?.Time).sort();
@@ -162,6 +175,8 @@ export async function restoreAll(
         failed,
       );
     }
+    stopListening();
+    if (isGivenUp) return failures + open.length + now.length - started.size;
   }
   return failures;
 }

@@ -13,6 +13,8 @@ const RELEASE_TESTS: readonly string[] = [
   "browser/dashboard_changes",
   "browser/dashboard_devices",
   "browser/dashboard_faults",
+  // CI has the ranking of the ways out in tests/scenario.
+  "browser/dashboard_recovery",
   // CI has the stock client, other clients and Compose, without Swarm beside them.
   "clients/comparison",
   // CI has the proxy under load in domains/domains.

@@ -55,6 +55,10 @@ const remedyOf = (task: Task): Remedy | undefined => REMEDIES[waitOf(task)?.Kind
 /** Why a task waits for its data; undefined if it does not. */
 export const dataWait = (task: Task): string | undefined => remedyOf(task) && task.Status.Err;
 
+/** Whether a task waits for data that is gone, or whose node is. */
+export const waitsForLostData = ({ Wait }: Task): boolean =>
+  Wait?.Ways?.some(({ Kind }) => Kind !== undefined) ?? false;
+
 /** Whether a replica waits because each node has the data of another replica. */
 export const waitsForOwnNode = (task: Task): boolean => waitOf(task)?.Kind === "data-of-sibling";
 

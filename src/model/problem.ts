@@ -1,4 +1,5 @@
 import type { Role } from "./roles.ts";
+import type { Way } from "./wait.ts";
 
 /** Something that was checked, and what was found. */
 interface Statement {
@@ -39,10 +40,22 @@ export interface Action {
 
 export type Check = Problem | Statement;
 
+/** The best way out for an app whose tasks wait for lost data. */
+export interface Recovery {
+  /** `stack/NAME` or `service/NAME`. */
+  readonly ID: string;
+  readonly App: string;
+  /** Names of the waiting services, and of the nodes that had their data. */
+  readonly Services: readonly string[];
+  readonly Nodes: readonly string[];
+  readonly Steps: readonly Way[];
+}
+
 /** The answer to `GET /fleet/problems`. */
 export interface ProblemList {
   readonly Problems: readonly Problem[];
   readonly Fine: readonly Statement[];
+  readonly Recoveries?: readonly Recovery[];
 }
 
 export const fine = (Subject: string, Sentence: string): Check => ({ Subject, Sentence });

@@ -85,6 +85,16 @@ export type VolumePlace = Infer<typeof VolumePlace>;
 export const VolumeCopy = obj({ NodeID: str, From: str, At: str, Bytes: int });
 export type VolumeCopy = Infer<typeof VolumeCopy>;
 
+/** Data that a node has set aside as `NAME@Time`. What was written after `At` is not in it. */
+export const AsideData = obj({
+  NodeID: str,
+  Time: str,
+  At: str,
+  /** What left it: a move, a standby copy, or other data that took its place. */
+  Kind: oneOf(["moved", "copy", "replaced"]),
+});
+export type AsideData = Infer<typeof AsideData>;
+
 /**
  * A move of a volume's data to another node, while the move is in progress. No task may use the
  * data during the `switch` phase.
@@ -150,6 +160,8 @@ export const Volume = obj({
   Copies: opt(list(VolumeCopy)),
   /** Why the last attempt to copy the volume failed. */
   CopyProblem: opt(str),
+  /** Only stored while a task waits for lost data of this volume. Needs level 3. */
+  Aside: opt(list(AsideData)),
   ...backupFields,
 });
 export type Volume = Infer<typeof Volume>;

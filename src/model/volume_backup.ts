@@ -131,6 +131,8 @@ export const JobResult = obj({
    * - `snapshots-stay`: only the removal of old snapshots failed, as in an append-only repository.
    */
   Reason: opt(oneOf(["unread", "other-data", "snapshots-stay"])),
+  /** Set if the job was that of a whole stack. Needs level 3. */
+  Stack: opt(str),
 });
 export type JobResult = Infer<typeof JobResult>;
 

@@ -1,6 +1,32 @@
 import { bool, list, obj, oneOf, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
 
+/** A way out of a wait. For lost data, `Text` says in words what the other fields say. */
+const Way = obj({
+  Text: str,
+  /** The way gives up the data, or shares it. */
+  Risky: opt(bool),
+  /**
+   * The source: a standby copy, a backup, set-aside data, data that the task has left earlier, or
+   * none. `older` is a move if it has `To`, and else a reset.
+   */
+  Kind: opt(oneOf(["copy", "backup", "aside", "older", "reset"])),
+  /** The volumes and folders. The command names the first; a reset names all. */
+  Names: opt(list(str)),
+  /** What was written after this time is lost. */
+  At: opt(str),
+  /** Names of the node with the source, and of the target of a move. */
+  Node: opt(str),
+  To: opt(str),
+  /** The time in the id of set-aside data. */
+  Aside: opt(str),
+  /** Set if the backup is one of this whole stack. */
+  Stack: opt(str),
+  /** What a person must do before the command works. */
+  Needs: opt(str),
+});
+export type Way = Infer<typeof Way>;
+
 /** Why a task waits. Programs decide by `Kind`, and people read {@link sentenceOf}. */
 export const Wait = obj({
   Kind: oneOf([
@@ -28,8 +54,8 @@ export const Wait = obj({
   Services: opt(list(str)),
   /** The command that ends the wait and loses nothing. */
   Command: opt(str),
-  /** Other ways out, the best first. A risky way gives up the data, or shares it. */
-  Ways: opt(list(obj({ Text: str, Risky: opt(bool) }))),
+  /** Other ways out, the best first. */
+  Ways: opt(list(Way)),
 });
 export type Wait = Infer<typeof Wait>;
 

@@ -320,6 +320,7 @@ Deno.test("the advice for a lost node names its backup, and never an empty start
   const advice = async () => (await cluster.run(), cluster.advice("db"));
   cluster.lose("n1");
   assert.equal(await advice(), "start n1 and its agent again; there is no copy or backup");
+  cluster.perform("repository.set", { url: "/nas", password: "a long password", env: {} });
   const LastBackup = { ID: "b", NodeID: "n1", At: timeText(cluster.nowMs) };
   cluster.write((tx) => tx.update("volume", { ...tx.get("volume", "data")!, LastBackup }));
   assert.match(

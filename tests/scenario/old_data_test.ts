@@ -35,7 +35,7 @@ async function lostTwice(nodes: string[]): Promise<DataCluster> {
 Deno.test("after a reset, a task starts empty, and not with data from before a take-over", async () => {
   const cluster = await lostTwice(["n1", "n2", "n3"]);
   assert.deepEqual(cluster.places("db")[0]!.split("; ").slice(1), [
-    "start with older data from n1: fleet volume move --from n1 data n3",
+    "start with older data from n1, left at 00:02 UTC: fleet volume move --from n1 data n3",
     "start empty: fleet volume reset data",
   ]);
   cluster.perform("volume.reset", { name: "data" });
@@ -46,8 +46,8 @@ Deno.test("after a reset, a task starts empty, and not with data from before a t
 Deno.test("a task promises no empty start if only nodes with older data are left", async () => {
   const cluster = await lostTwice(["n1", "n2"]);
   const [reason = ""] = cluster.places("db");
-  assert.match(reason, /; start with older data on n1: fleet volume reset data$/);
-  assert.doesNotMatch(cluster.advice("db"), /reset/);
+  assert.match(reason, /; start with older data from n1, left at .*: fleet volume reset data$/);
+  assert.match(cluster.advice("db"), /lost for good, start with older data from n1/);
   cluster.perform("volume.reset", { name: "data" });
   await cluster.run();
   assert.deepEqual(cluster.places("db"), ["n1"]);

@@ -8,6 +8,7 @@ import { nameOfAside } from "../../src/features/volumes/model/volume_list.ts";
 import { AllBackups, Backups } from "../backups/backups.tsx";
 import { Restore } from "../backups/dialogs.tsx";
 import { backupsPage, volumePath } from "../backups/paths.ts";
+import { Recover } from "../backups/recover.tsx";
 import { BackupPlace } from "../backups/repository.tsx";
 
 const PAGE = "#/volumes";
@@ -23,7 +24,7 @@ const close = () => backTo(PAGE);
 const keyOf = ({ NodeID, Name: name }: ListedVolume) => `${NodeID}/${encodeURIComponent(name)}`;
 
 interface Props {
-  /** A page (`backups`, `saved`) or a dialog (`move`, `copies`, `remove`, `back`). */
+  /** A page (`backups`, `saved`) or a dialog (`move`, `copies`, `remove`, `back`, `recover`). */
   readonly asked: string;
   readonly node: string;
   readonly name: string;
@@ -69,6 +70,7 @@ function Overview({ asked, node, name }: Props) {
         }}
       </WhenLoaded>
       {isOperator() && loaded.kind !== "loading" && <BackupPlace />}
+      {isOperator() && asked === "recover" && <Recover id={`${node}/${name}`} onClose={close} />}
       {isOperator() && asked === "back" && (
         <Restore
           name={name}
@@ -97,6 +99,7 @@ function List(
         <tr key={keyOf(volume)}>
           <td>
             <Name of={volume.Name} />
+            {volume.Aliases && <span class="soft">({volume.Aliases.join(", ")})</span>}
           </td>
           <td>{volume.Node}</td>
           <td class="number">{volume.Bytes === undefined ? "" : bytes(volume.Bytes)}</td>

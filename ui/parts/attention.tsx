@@ -6,8 +6,9 @@ import type { Cause } from "../attention.ts";
 import { inLocalTime, plain } from "../format.ts";
 import { useLoaded } from "../hooks.ts";
 import { readLogLines } from "../log_frames.ts";
-import type { Problem } from "../../src/model/problem.ts";
-import { KnownProblems } from "../problems.ts";
+import type { Problem, Recovery } from "../../src/model/problem.ts";
+import { KnownProblems, useRecoveries } from "../problems.ts";
+import { givesUp, recoveryLabel, recoveryLoss, recoveryPage } from "../recovery_words.ts";
 import { KeptStacks, stackRollback } from "../stack_rows.ts";
 import { toneOfProblems } from "../states.ts";
 import { Icon } from "./icon.tsx";
@@ -54,6 +55,13 @@ export function NeedsAttention({ children }: { children: ComponentChildren }) {
 
 export function Problems({ of }: { of: readonly Problem[] }) {
   const problems = needsAttention(of);
+  const recoveries = useRecoveries().filter(({ Services, Nodes }) =>
+    of.some(({ Kind, Subject }) =>
+      Kind === "node-down"
+        ? Nodes.includes(Subject)
+        : Kind === "data-wait" && Services.includes(Subject)
+    )
+  );
   if (problems.length === 0) return null;
   const withLog = problems.filter((cause) => cause.problems[0]!.LogOf).slice(0, MAX_LOGS);
   return (
@@ -65,6 +73,14 @@ export function Problems({ of }: { of: readonly Problem[] }) {
         {problems.slice(0, MAX_PROBLEMS).map((problem) => (
           <Item key={problem.key} problem={problem} log={withLog.includes(problem)} />
         ))}
+        {recoveries.length > 0 && (
+          <li class="recoveries">
+            <p class="problem-head">
+              <strong>If the data is lost for good</strong>
+            </p>
+            {recoveries.map((one) => <WayOut key={one.ID} recovery={one} />)}
+          </li>
+        )}
       </ul>
       {problems.length > MAX_PROBLEMS && (
         <p class="soft">and {problems.length - MAX_PROBLEMS} more causes</p>
@@ -105,6 +121,29 @@ function Item({ problem: { problems, tasks, actions }, log }: { problem: Cause; 
         </span>
       </p>
     </li>
+  );
+}
+
+function WayOut({ recovery }: { recovery: Recovery }) {
+  const { ID, App, Steps } = recovery;
+  const needs = Steps.find(({ Needs }) => Needs)?.Needs;
+  return (
+    <p class="problem-way" data-recovery={ID}>
+      <span>
+        <b>{App}:</b>{" "}
+        <span class={Steps.some(givesUp) ? "wrong" : "soft"}>
+          {recoveryLoss(recovery)}
+          {needs && ` First ${needs}.`}
+        </span>
+      </span>
+      {isOperator() && !needs && (
+        <span class="buttons">
+          <a class="button" href={recoveryPage(recovery)}>
+            {recoveryLabel(recovery)}… <span class="hidden-text">{App}</span>
+          </a>
+        </span>
+      )}
+    </p>
   );
 }
 

@@ -3,7 +3,6 @@ import { shellWord } from "../../base/shell_words.ts";
 import { folderTies } from "./project_folders.ts";
 import { timeMs } from "../../model/meta.ts";
 import { isAwaited, nodeName } from "../../model/node.ts";
-import type { Node } from "../../model/node.ts";
 import { sharedEntries } from "../../model/shared_data.ts";
 import { slotName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
@@ -12,14 +11,15 @@ import type { View } from "../../model/view.ts";
 import { SHARED_DATA_LABEL } from "../../model/volume.ts";
 import type { Volume, VolumePlace } from "../../model/volume.ts";
 import { sentenceOf } from "../../model/wait.ts";
-import type { Wait } from "../../model/wait.ts";
-import { goodBackup, goodBackupOf } from "./backup_state.ts";
-import { copiedSetOf, copiesOn } from "./copied_sets.ts";
-import { homeOf, isLeft, placeOn } from "./home.ts";
+import type { Wait, Way } from "../../model/wait.ts";
+import { goodBackup } from "./backup_state.ts";
+import { copiedSetOf } from "./copied_sets.ts";
+import { placeOn } from "./home.ts";
 import { whyNotAutomatic } from "./lease_notes.ts";
 import { moveTarget, moveTargets, obstacle } from "./obstacles.ts";
-import { usableCopy } from "./take_overs.ts";
-import { dataOf, serviceOfSlot } from "./task_data.ts";
+import { serviceOfSlot } from "./task_data.ts";
+import { waysOut } from "./ways_out.ts";
+import type { WayOut } from "./ways_out.ts";
 import { siblingsOf } from "./whereabouts.ts";
 import type { Whereabouts } from "./whereabouts.ts";
 
@@ -87,7 +87,7 @@ export function waitsForData(view: View, task: Task, blocked: Blocked, nowMs: nu
     const wait = lost("data-other", "where other data has taken its place");
     const Text = `start with that other data: fleet volume reset ${shellWord(name)}`;
     const ways = wait.Ways!.filter(({ Risky }) => !Risky);
-    return { ...wait, Ways: [...ways, { Text, Risky: true }] };
+    return { ...wait, Ways: [...ways, { Kind: "reset", Names: [name], Node, ...risky(Text) }] };
   }
   if (place.GoneAt) {
     return lost("data-missing", `where it is missing since ${clockText(place.GoneAt, nowMs)}`);
@@ -116,94 +116,64 @@ function moveCommand(view: View, name: string, from: string, to: string): string
 
 /** Adds the ways to go on without the lost data. The way that loses least comes first. */
 function withWaysOut(wait: Wait, view: View, task: Task, blocked: Blocked, nowMs: number): Wait {
-  const { name, nodeId } = blocked;
-  const isReady = view.get("node", nodeId)?.Status.State === "ready";
-  const lost = dataOf(view, task).filter(({ counts }) => counts).flatMap((data) => {
-    const volume = view.get("volume", data.name);
-    const place = placeOn(volume, nodeId);
-    // A restore may have given the slot this data on another node already.
-    if ((homeOf(volume, slotName(task)) ?? place) !== place) return [];
-    return place && !place.Shared && !place.Dismissed && (!isReady || place.GoneAt)
-      ? [volume!]
-      : [];
-  });
-  const ways: { readonly at: string; readonly text: string }[] = [];
-  const set = copiedSetOf(view, name, nodeId);
-  const copy = set && usableCopy(view, set);
-  if (copy) {
-    const what = copy.isOneMoment ? "the copy of" : "copies of different times since";
-    const text = `start from ${what} ${clockText(copy.at, nowMs)} on ${
-      nameOfNode(view, copy.nodeId)
-    }: fleet volume use-copy ${shellWord(name)}`;
-    ways.push({ at: copy.at, text });
-  }
-  const saved = lost.find((volume) => goodBackupOf(volume, slotName(task)));
-  if (saved) {
-    const { At: at } = goodBackupOf(saved, slotName(task))!;
-    const command = `fleet volume restore ${shellWord(saved.ID)}`;
-    ways.push({ at, text: `restore the backup of ${clockText(at, nowMs)}: ${command}` });
-  }
-  const safe = ways.sort((a, b) => a.at > b.at ? -1 : 1).map(({ text }) => ({ Text: text }));
-  const Ways = [...safe, ...olderData(view, task, blocked).map(risky)];
-  const why = copy && !isReady ? whyNotAutomatic(view, set, nowMs) : undefined;
+  const ways = waysOut(view, task, blocked);
+  const isReady = view.get("node", blocked.nodeId)?.Status.State === "ready";
+  const why = !isReady && ways.some(({ kind }) => kind === "copy")
+    ? whyNotAutomatic(view, copiedSetOf(view, blocked.name, blocked.nodeId)!, nowMs)
+    : undefined;
   const Problem = wait.Problem + (why ? `; there is no automatic failover, because ${why}` : "");
-  const reset = (names: readonly string[]) =>
-    `fleet volume reset ${names.map(shellWord).join(" ")}`;
-  const uncopied = set && !copy ? withoutCopy(view, set.names, nodeId) : [];
-  const isLost = (each: string) => !isReady || placeOn(view.get("volume", each), nodeId)?.GoneAt;
-  if (uncopied.length > 0 && uncopied.length < set!.names.length && uncopied.every(isLost)) {
-    const Text = `start from the copy, with ${uncopied.join(", ")} empty: ${reset(uncopied)}`;
-    return { ...wait, Problem, Ways: [...Ways, { Text }] };
+  const Ways = ways.map((way) => worded(view, way, nowMs)).flatMap((way): Way[] => {
+    if (way.Stack === undefined || way.Needs) return [way];
+    // This comes second, because it also takes back the stack's data that is not lost.
+    return [way, { Text: `restore the whole stack: fleet stack restore ${shellWord(way.Stack)}` }];
+  });
+  return { ...wait, Problem, Ways };
+}
+
+function worded(view: View, way: WayOut, nowMs: number): Way {
+  const { names: Names } = way;
+  const [name = ""] = Names;
+  const reset = `fleet volume reset ${Names.map(shellWord).join(" ")}`;
+  if (way.kind === "reset-uncopied") {
+    const Text = `start from the copy, with ${Names.join(", ")} empty: ${reset}`;
+    return { Kind: "reset", Names, Text };
   }
-  const names = lost.length > 0 ? lost.map(({ ID }) => ID) : [name];
-  const last = risky(`start ${afterReset(view, task, lost)}: ${reset(names)}`);
-  return { ...wait, Problem, Ways: [...Ways, last] };
+  if (way.kind === "reset") {
+    const Node = way.olderOn.map((id) => nameOfNode(view, id)).sort().join(" or ");
+    const Text = `start ${
+      Node ? `with ${way.isUnused ? "the" : "older"} data on ${Node}` : "empty"
+    }: ${reset}`;
+    return { Kind: "reset", Names, ...(Node ? { Node } : {}), ...risky(Text) };
+  }
+  const [known, time] = [{ Kind: way.kind, Names, At: way.at }, clockText(way.at, nowMs)];
+  if (way.kind === "backup") {
+    const Text = `restore the backup of ${time}: fleet volume restore ${shellWord(name)}`;
+    const Needs = "add a node with restic that can run the service";
+    const own = { ...known, ...(way.stack ? { Stack: way.stack } : {}) };
+    return way.hasNode ? { ...own, Text } : { ...own, Needs, Text: `${Needs}, and ${Text}` };
+  }
+  const Node = nameOfNode(view, way.nodeId);
+  if (way.kind === "copy") {
+    const what = way.isOneMoment ? "the copy of" : "copies of different times since";
+    const Text = `start from ${what} ${time} on ${Node}: fleet volume use-copy ${shellWord(name)}`;
+    return { ...known, Node, Text };
+  }
+  if (way.kind === "aside") {
+    const { Time: Aside, Kind } = way.data;
+    const what = Kind === "replaced" ? "the replaced data" : "the set-aside data";
+    const then = way.mayRun ? "" : ", and then move it to a node that can run the service";
+    const words = `--node ${shellWord(Node)} ${shellWord(`${name}@${Aside}`)}`;
+    const Text = `restore ${what} of ${time} on ${Node}${then}: fleet volume restore ${words}`;
+    return { ...known, Node, Aside, Text };
+  }
+  const start = `start with older data from ${Node}, left at ${time}`;
+  if (way.toId === undefined) return { ...known, Node, Text: `${start}: ${reset}` };
+  const To = nameOfNode(view, way.toId);
+  const Text = `${start}: ${moveCommand(view, name, way.nodeId, shellWord(To))}`;
+  return { ...known, Node, To, Text };
 }
 
 const risky = (Text: string) => ({ Text, Risky: true });
-
-/** The way back to data that the slot had before a failover or an empty start, if it has any. */
-function olderData(view: View, task: Task, { name, nodeId }: Blocked): string[] {
-  const volume = view.get("volume", name);
-  const older = volume?.Places.findLast(({ NodeID, Users = [], Filled, GoneAt }) =>
-    Filled && !GoneAt && Users.some(({ Slot }) => Slot === slotName(task)) &&
-    isLeft(volume, NodeID) && view.get("node", NodeID)?.Status.State === "ready"
-  );
-  if (!older) return [];
-  const home = view.get("node", nodeId);
-  const target = home?.Status.State === "ready" ? home : moveTarget(view, name, older.NodeID);
-  if (!target) return [];
-  const command = moveCommand(view, name, older.NodeID, shellWord(nodeName(target)));
-  return [`start with older data from ${nameOfPlace(view, older)}: ${command}`];
-}
-
-/** A task can only start empty on a node that has no older data under the same names. */
-function afterReset(view: View, task: Task, lost: readonly Volume[]): string {
-  const nodes = [...view.all("node")].filter((node) =>
-    node.Status.State === "ready" && (node.Spec.Availability ?? "active") === "active" &&
-    !obstacle(view, task, node)
-  );
-  const hasOlder = ({ ID }: Node) => lost.some((volume) => isLeft(volume, ID));
-  // A task without data goes to data that no task is known to have used.
-  const hasUnused = ({ ID }: Node) =>
-    lost.some((volume) => {
-      const { Filled, Users = [], Dismissed } = placeOn(volume, ID) ?? {};
-      return Filled && Users.length === 0 && !Dismissed;
-    });
-  const older = nodes.some(hasUnused) ? nodes.filter(hasUnused) : nodes;
-  if (older.length === 0 || !older.every((node) => hasUnused(node) || hasOlder(node))) {
-    return "empty";
-  }
-  return `with ${older.some(hasUnused) ? "the" : "older"} data on ${
-    older.map(nodeName).sort().join(" or ")
-  }`;
-}
-
-function withoutCopy(view: View, names: readonly string[], from: string): string[] {
-  return names.filter((name) =>
-    ![...view.all("node")].some(({ ID }) => copiesOn(view, { names: [name], from }, ID)[0])
-  );
-}
 
 /** Explains why a task is waiting when its volumes are on different nodes. */
 export function apart(

@@ -1,5 +1,6 @@
 import type { StoredFeature } from "../../model/objects.ts";
 import { nodeChecks } from "./nodes.ts";
+import { recoveries } from "./recoveries.ts";
 import { serviceChecks } from "./services.ts";
 import type { View } from "../../model/view.ts";
 import { managerCounts, quorumCheck } from "../../model/tolerance.ts";
@@ -28,7 +29,9 @@ export function listProblems(view: View, nowMs: number, managers: Managers): Pro
     [...some].sort((a, b) => +(a.Subject > b.Subject) - +(a.Subject < b.Subject))
   );
   const problems = checks.filter((check): check is Problem => "Kind" in check);
+  const Recoveries = recoveries(view, nowMs);
   return {
+    ...(Recoveries.length > 0 ? { Recoveries } : {}),
     Problems: [
       ...problems,
       ...features.flatMap((one) => [...one.lastProblems?.(view, problems) ?? []]),

@@ -16,7 +16,7 @@ import { poorHealth } from "../../model/task_health.ts";
 import { awaitedNodes, nodesOf } from "./absent_nodes.ts";
 
 /** A longer wait for a node is an error. */
-const PENDING_MS = 5_000;
+export const PENDING_MS = 5_000;
 const NAMED_REASONS = 3;
 
 const reasonOf = ({ Status }: Task): string => Status.Err || Status.Message || Status.State;

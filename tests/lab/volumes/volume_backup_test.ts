@@ -232,6 +232,29 @@ Deno.test("volumes are backed up on a schedule, and restored on the same or new 
         }
       },
     );
+
+    await t.step("a folder is the same data by its volume's name and through a link", async () => {
+      const [folder, link] = [`${nas}/folder`, `${nas}/link`];
+      await Deno.mkdir(folder);
+      await Deno.symlink(folder, link);
+      await Deno.writeTextFile(`${folder}/word`, "saved");
+      const add = (name: string, mount: string) =>
+        lab.fleet(
+          h3,
+          ...[...create, "--name", name, "--constraint", "node.role==manager", "--mount", mount],
+          ...["--stop-signal", "KILL", "busybox:latest", "sleep", "100000"],
+        ).then(() => lab.converged(name, 1));
+      const options = ["type=none", "o=bind", `device=${folder}`].map((o) => `volume-opt=${o}`);
+      await add("bound", `source=bound,target=/data,${options}`);
+      assert.match(await typed(lab, h3, "fleet volume backup bound"), /Backed up \S+folder as/);
+      await Deno.writeTextFile(`${folder}/word`, "later");
+      assert.match(await typed(lab, h3, `fleet volume restore -y ${link}/`), /folder of bound.1/);
+      const isBack = async () => await inTask(lab, "bound", "cat /data/word") === "saved";
+      await until("the task has the restored data", isBack);
+      await add("linked", `type=bind,source=${link},target=/data`);
+      const { stderr } = await lab.try(h3, "volume", "restore", "-y", "bound");
+      assert.match(stderr, /linked.1 uses folder \S+ under another name.* fleet stop linked/);
+    });
   });
   await Deno.remove(nas, { recursive: true });
 });

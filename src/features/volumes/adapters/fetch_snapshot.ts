@@ -27,7 +27,9 @@ export async function fetchSnapshot(
   caller: AbortSignal,
 ): Promise<number> {
   const lacks = () => new FleetError("not-found", `snapshot ${snapshot} has no ${dataTitle(name)}`);
-  const part = parts.find((each) => each.name === name);
+  // 0.2.0 saved a folder under the name of a volume with `o=bind`, if a person used that name.
+  const isAlias = isFolder(name) && parts.length === 1 && !isFolder(parts[0]!.name);
+  const part = isAlias ? parts[0] : parts.find((each) => each.name === name);
   if (!part) throw lacks();
   if (isSetIdForbidden()) throw new FleetError("unavailable", SET_ID_FORBIDDEN);
   // The first name of a snapshot asks for the space of all names.

@@ -121,6 +121,28 @@ export class LocalData {
     return users;
   }
 
+  /** The ids of the tasks whose running containers use any of the data. */
+  async taskIds(names: readonly string[], signal: AbortSignal): Promise<string[]> {
+    const data = await Promise.all(names.map((name) => this.locate(name, signal)));
+    const users = await this.users(data.flatMap((each) => each ?? []), signal);
+    return users.flatMap(({ taskId }) => taskId ?? []);
+  }
+
+  /** The volumes with `o=bind`, and those of the `folders`, that are the same data as `name`. */
+  async aliases(name: string, folders: readonly string[], signal: AbortSignal): Promise<string[]> {
+    const bound = (await this.#engine.list(signal)).filter(({ isBound }) => isBound);
+    const all = [...bound, ...folders.filter(isFolder).map((folder) => ({ name: folder, folder }))];
+    const own = isFolder(name) ? name : bound.find((each) => each.name === name)?.folder;
+    if (own === undefined) return [];
+    const mounts = readMounts();
+    const real = async (path: string) =>
+      (await resolvePath(path, mounts).catch(() => ({ path }))).path;
+    const [wanted, ...paths] = await Promise.all(
+      [own, ...all.map(({ folder }) => folder)].map(real),
+    );
+    return all.filter((_, i) => paths[i] === wanted).map((each) => each.name);
+  }
+
   /** @throws FleetError conflict while a running container uses the data */
   async checkUnused(data: LocalVolume, signal: AbortSignal): Promise<void> {
     if ((await this.users([data], signal)).length === 0) return;

@@ -1,6 +1,5 @@
 import { engineFind } from "../../../adapters/docker/engine.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
-import { LABEL } from "../../../adapters/docker/labels.ts";
 import { composeServiceOf, PROJECT_LABEL } from "../../../model/compose_labels.ts";
 import { isLasting } from "../../../model/second_writer.ts";
 import { isFolder } from "../../../model/task_data.ts";
@@ -21,8 +20,9 @@ export async function plainUsers(
   signal: AbortSignal,
 ): Promise<PlainUser[]> {
   const volumes = new EngineVolumes(engine);
-  const others = (await volumes.containers(all, signal))
-    .filter(({ Labels }) => Labels?.[LABEL.taskId] === undefined)
+  const containers = await volumes.containers(all, signal);
+  const taskIds = await Promise.all(containers.map((each) => volumes.taskOf(each, signal)));
+  const others = containers.filter((_, i) => taskIds[i] === undefined)
     .flatMap((container) => (container.Mounts ?? []).map((mount) => ({ container, mount })));
   if (others.length === 0) return [];
   // A volume's folder can be mounted by its path, and a folder through a link or a volume.

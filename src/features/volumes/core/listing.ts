@@ -2,12 +2,13 @@ import { nodeName } from "../../../model/node.ts";
 import { slotName } from "../../../model/task.ts";
 import type { Task } from "../../../model/task.ts";
 import type { View } from "../../../model/view.ts";
-import { cleanPath, dataNames, isFolder } from "../../../model/task_data.ts";
+import { cleanPath, commonMounts, dataNames, isFolder } from "../../../model/task_data.ts";
 import type { ListedVolume } from "../model/volume_list.ts";
 import { backupTrouble, goodBackupAt } from "../../../core/data/backup_state.ts";
 import { copiedSets } from "../../../core/data/copied_sets.ts";
 import { slotsAtHome } from "../../../core/data/home.ts";
 import { dataNote, nameOfNode, nameOfPlace } from "../../../core/data/reasons.ts";
+import { boundVolumes } from "./aliases.ts";
 import { prospects } from "./prospects.ts";
 import { slotsInNeed } from "../../../core/data/slots_in_need.ts";
 
@@ -15,11 +16,17 @@ import { slotsInNeed } from "../../../core/data/slots_in_need.ts";
 export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
   const rows: ListedVolume[] = [];
   const sets = copiedSets(view);
+  const bound = boundVolumes(view);
   for (const volume of [...view.all("volume")].sort((a, b) => a.ID < b.ID ? -1 : 1)) {
     const { ID: Name, Copies = [], CopyPlan, CopyProblem, Move, LastMove } = volume;
+    // The folder's rows stand for a volume with `o=bind`, unless 0.2.0 has given it plans of its own.
+    const isPlanned = CopyPlan ?? volume.BackupPlan?.Schedule;
+    if (view.get("volume", bound.get(Name) ?? "") && !isPlanned) continue;
+    const Aliases = [...bound].flatMap(([alias, folder]) => folder === Name ? [alias] : []).sort();
     const backupProblem = backupTrouble(volume, nowMs);
     const shared = {
       Name,
+      ...(Aliases.length > 0 ? { Aliases } : {}),
       ...(backupProblem === undefined ? {} : { BackupProblem: backupProblem }),
       ...(CopyPlan ? { CopyPlan } : {}),
       ...(CopyProblem === undefined ? {} : { CopyProblem }),
@@ -81,7 +88,11 @@ export function servicesWith(view: View, name: string): string[] {
     // A mount source can be a template, such as `data-{{.Task.Slot}}`, which cannot be compared
     // with the volume's name. In that case, check whether the service's tasks have used the volume.
     const isUser = users.includes(Spec.Name ?? ID);
-    return sources.includes(name) || (isUser && sources.some((source) => source.includes("{{")));
+    const isBound = [Spec, PreviousSpec].some((spec) =>
+      commonMounts(spec?.TaskTemplate).some((mount) => mount.name === name)
+    );
+    return sources.includes(name) || isBound ||
+      (isUser && sources.some((source) => source.includes("{{")));
   }).map(({ Spec, ID }) => Spec.Name ?? ID).sort();
 }
 

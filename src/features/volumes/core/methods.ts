@@ -2,6 +2,7 @@ import type { Handlers } from "../../../core/control/feature.ts";
 import type { DataRecord } from "../../../model/data_records.ts";
 import type { Lapse, NodeLease } from "../../../model/lease.ts";
 import type {
+  AsideData,
   CopyPlan,
   MoveResult,
   NodeData,
@@ -18,6 +19,7 @@ import {
   removeRepository,
   setRepository,
 } from "./control/volume_backups.ts";
+import { recordAside } from "./control/volume_aside.ts";
 import { cancelJob, endJob, progressJob } from "./control/volume_job_ends.ts";
 import { startJob } from "./control/volume_jobs.ts";
 import { endTakeOver, planCopies, recordCopy, takeOver } from "./control/volume_copies.ts";
@@ -47,6 +49,11 @@ interface Methods {
   "volume.looked": { args: { taskIds: readonly string[]; index: number }; result: null };
   /** Records what a node knows about its data, after a restore of the cluster. */
   "volume.recall": { args: { nodeId: string; records: readonly DataRecord[] }; result: null };
+  /** Records the set-aside data of these volumes, on all nodes. */
+  "volume.aside": {
+    args: { lists: readonly { name: string; aside: readonly AsideData[] }[] };
+    result: null;
+  };
   /** Records that a node no longer has a volume. */
   "volume.forget": { args: { name: string; nodeId: string }; result: null };
   /**
@@ -172,6 +179,7 @@ export const methods: Handlers<keyof Methods> = {
   "volume.report": reportVolumes,
   "volume.looked": recordLooks,
   "volume.recall": recallData,
+  "volume.aside": recordAside,
   "volume.forget": forgetVolume,
   "volume.move": moveVolume,
   "volume.cancel": cancelMove,

@@ -28,6 +28,7 @@ import type { BackupRepository, JobKind, VolumeJob } from "../../../model/volume
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import { BackupRequests, hostsOf, RETRY_MS, STOP_LOOK_MS } from "./backup_requests.ts";
 import type { BackupRequest } from "./backup_requests.ts";
+import { refuseOtherNames } from "./other_names.ts";
 import { restore } from "./restores.ts";
 import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
@@ -187,6 +188,7 @@ export class VolumeBackups {
     const volumes = () => names.flatMap((each) => store.get("volume", each) ?? []);
     const isStopped = job.Phase === "stop";
     const stops = isStopped || hasToStop(store, names, nodeId);
+    if (stops && !isStopped) await refuseOtherNames(this.#work, { nodeId, names }, signal);
     const request: BackupRequest = {
       access: accessOf(repository, clusterOf(store)?.ID),
       name,

@@ -417,6 +417,16 @@ Deno.test("a restore replaces nothing until all its data has arrived and is unus
   assert.deepEqual(seen.filter((what) => what.startsWith("volume-adopt")), []);
 });
 
+Deno.test("a restore that a container blocks before the first replacement fails for good", async () => {
+  const { lead, answer, volume, restoreBoth, clock } = world({ Level: DATA_LEVEL });
+  lead();
+  await restoreBoth();
+  for (const what of ["fetch", "fetch", "unused", "unused"]) await answer(`backup-${what}`, 100);
+  await clock.advance(4 * 60_000);
+  await answer("volume-adopt", new FleetError("conflict", "in use"));
+  assert.deepEqual([volume("a").Job, volume("a").LastRestore?.Problem], [undefined, "in use"]);
+});
+
 Deno.test("a scheduled backup that is refused does not hold up the next volume", async () => {
   const { lead, seen, write, clock, refusals } = world();
   const BackupPlan = { Schedule: "@every 1h", Since: new Date(clock.now()).toISOString() };

@@ -1,3 +1,4 @@
+import { AsideSearch } from "./aside_search.ts";
 import { VolumeBackups } from "./backups.ts";
 import { VolumeCopies } from "./copies.ts";
 import { VolumeMoves } from "./moves.ts";
@@ -17,6 +18,7 @@ export function leadVolumes(leader: Leader, source?: StateSource): void {
   const state = source && new StateBackups(work, leader.nodeId, source);
   state?.start(signal);
   new VolumeBackups(work, () => state?.saveChanges()).start(signal);
+  new AsideSearch(work).start(signal);
   new TakeOvers(work, leader).start(signal);
   leader.onHeartbeat((nodeId, { volumes }) => {
     if (volumes !== undefined) reports.told(nodeId, volumes, signal);

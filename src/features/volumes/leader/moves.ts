@@ -7,6 +7,7 @@ import type { Task } from "../../../model/task.ts";
 import { dataNames, dataTitle, isFolder } from "../../../model/task_data.ts";
 import type { VolumeMove } from "../../../model/volume.ts";
 import { isMovedAway, MovedData } from "./moved_data.ts";
+import { refuseOtherNames } from "./other_names.ts";
 import { noteFailure } from "./work.ts";
 import type { Passed, Transferred, VolumeWork } from "./work.ts";
 
@@ -151,6 +152,9 @@ export class VolumeMoves {
     }
     let sent = 0;
     if (move.Phase === "copy") {
+      for (const nodeId of [from, to]) {
+        await refuseOtherNames(this.#work, { nodeId, names }, running.signal);
+      }
       sent = await this.#copy(running);
       await this.#fetchImages(running);
       if (!await perform("volume.progress", { id, move: { Phase: "switch" } })) return;

@@ -11,6 +11,7 @@ import { clusterOf } from "../../../model/view.ts";
 import { accessOf } from "../model/backup_repository.ts";
 import type { VolumeJob } from "../../../model/volume_backup.ts";
 import type { BackupRequests } from "./backup_requests.ts";
+import { refuseOtherNames } from "./other_names.ts";
 import type { VolumeWork } from "./work.ts";
 
 /** How often a restore that is stuck halfway is tried again. It is tried until it ends. */
@@ -26,17 +27,26 @@ export interface Restore {
   readonly signal: AbortSignal;
 }
 
+interface Pause {
+  beganMs?: number;
+  /** Set while this leader knows that the job has replaced nothing, although it is `Replacing`. */
+  isUntouched?: boolean;
+}
+
 /** @throws FleetError if the restore failed, and no task can start with a part of its data */
 export async function restore(run: Restore): Promise<void> {
   const { work, name, job: { ID: id, NodeID }, signal } = run;
   const { store, clock, perform } = work.options;
-  const pause: { beganMs?: number } = {};
+  const pause: Pause = {};
   for (;;) {
     try {
       return await attempt(run, pause);
     } catch (error) {
       const { Replacing, Problem: known } = jobOf(run, name);
       if (!Replacing || !store.get("node", NodeID)) throw error;
+      // A container has started on the data. Waiting for it would replace the data at any later stop.
+      if (pause.isUntouched && kindOf(error) === "conflict") throw error;
+      pause.isUntouched = false;
       const Problem = messageOf(error);
       if (Problem !== known) await perform("volume.job-progress", { name, id, job: { Problem } });
     }
@@ -52,7 +62,7 @@ function jobOf({ work, job, signal }: Restore, name: string): VolumeJob {
   throw new FleetError("canceled", "the restore has ended");
 }
 
-async function attempt(run: Restore, pause: { beganMs?: number }): Promise<void> {
+async function attempt(run: Restore, pause: Pause): Promise<void> {
   const { work, requests, name, job, signal } = run;
   const { store, clock, perform } = work.options;
   const { ID: id, NodeID, Names = [name] } = job;
@@ -67,6 +77,7 @@ async function attempt(run: Restore, pause: { beganMs?: number }): Promise<void>
   let { Bytes } = jobOf(run, name);
   if (Bytes === undefined) {
     Bytes = 0;
+    await refuseOtherNames(work, { nodeId: NodeID, names: Names }, signal);
     for (const each of names) Bytes += await fetchData(run, each);
     if (!await progress({ Bytes })) return;
   }
@@ -76,6 +87,7 @@ async function attempt(run: Restore, pause: { beganMs?: number }): Promise<void>
   if (!jobOf(run, name).Replacing && (isNew || names.length > 1)) {
     for (const each of isNew ? names : []) await whenUnused("backup-unused", { name: each });
     if (!await progress({ Replacing: true })) return;
+    pause.isUntouched = true;
   }
   for (const each of names) {
     const query = { name: each, store: "incoming", at: job.StartedAt };
@@ -85,6 +97,7 @@ async function attempt(run: Restore, pause: { beganMs?: number }): Promise<void>
       await fetchData(run, each);
       await whenUnused("volume-adopt", query);
     });
+    pause.isUntouched = false;
   }
   for (const each of names) {
     await requests.patiently(

@@ -3,6 +3,8 @@ import type { CopyPlan, MoveResult, VolumeMove } from "../../../model/volume.ts"
 /** A volume's data on one node, as lists show it. */
 export interface ListedVolume {
   readonly Name: string;
+  /** For a folder: the volumes with `o=bind` that stand for it. */
+  readonly Aliases?: readonly string[];
   readonly Node: string;
   readonly NodeID: string;
   /** Whether the node is reachable. */

@@ -8,6 +8,7 @@ import { checkRepository, shownUrl } from "../model/backup_repository.ts";
 import { KeepRules } from "../../../model/volume_backup.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import { plainText } from "../../../api/routes/query.ts";
+import { dataNameOf } from "./data_name.ts";
 import { learnOf } from "./learn.ts";
 import { chosenSnapshot, snapshotsOf } from "./repository.ts";
 import { setRepository } from "./set_repository.ts";
@@ -67,7 +68,9 @@ export const volumeBackupRoutes: readonly Route[] = [
     dashboard: "operator",
     query: { volume: plainText },
     async serve(c, { backend, query }) {
-      const name = query.volume || undefined;
+      const name = query.volume
+        ? await dataNameOf(backend, query.volume, c.req.raw.signal)
+        : undefined;
       const found = await snapshotsOf(backend, name, c.req.raw.signal);
       return c.json(found.filter(({ Volume }) => name === undefined || Volume === name));
     },
@@ -76,7 +79,7 @@ export const volumeBackupRoutes: readonly Route[] = [
     dashboard: "operator",
     body: [JobBody, "backup"],
     async serve(c, { backend, body: { Node } }) {
-      const name = c.req.param("name");
+      const name = await dataNameOf(backend, c.req.param("name"), c.req.raw.signal);
       const { signal } = c.req.raw;
       await learnOf(backend, name, signal);
       const args = { name, kind: "backup", ...await nodeIdOf(backend, Node) } as const;
@@ -93,7 +96,7 @@ export const volumeBackupRoutes: readonly Route[] = [
   route("POST /fleet/volumes/:name/check", "Check a snapshot", {
     body: [JobBody, "check"],
     async serve(c, { backend, body: { Node, Snapshot: wanted = "" } }) {
-      const name = c.req.param("name");
+      const name = await dataNameOf(backend, c.req.param("name"), c.req.raw.signal);
       const { signal } = c.req.raw;
       const where = await nodeIdOf(backend, Node);
       const { value: from } = await backend.read((view) => {
@@ -109,7 +112,8 @@ export const volumeBackupRoutes: readonly Route[] = [
   route("POST /fleet/volumes/:name/cancel-job", "Cancel a backup, check or restore", {
     dashboard: "operator",
     async serve(c, { backend }) {
-      await backend.call("volume.cancel-job", { name: c.req.param("name") }, c.req.raw.signal);
+      const name = await dataNameOf(backend, c.req.param("name"), c.req.raw.signal);
+      await backend.call("volume.cancel-job", { name }, c.req.raw.signal);
       return c.body(null, 204);
     },
   }),
@@ -117,7 +121,13 @@ export const volumeBackupRoutes: readonly Route[] = [
     dashboard: "operator",
     body: [PlanBody, "plan"],
     async serve(c, { backend, body: plan }) {
-      const args = { name: c.req.param("name"), plan };
+      const name = await dataNameOf(
+        backend,
+        c.req.param("name"),
+        c.req.raw.signal,
+        (own) => own.BackupPlan?.Schedule,
+      );
+      const args = { name, plan };
       await learnOf(backend, args.name, c.req.raw.signal);
       await backend.call("volume.plan-backups", args, c.req.raw.signal);
       return c.body(null, 204);

@@ -1,5 +1,6 @@
 /** Reads the backup repository through the nodes. */
 import { FleetError, messageOf } from "../../../base/errors.ts";
+import { boundVolumes } from "../core/aliases.ts";
 import { nodesForBackups } from "../core/backups.ts";
 import { nodeName } from "../../../model/node.ts";
 import { dataTitle, isDataName } from "../../../model/task_data.ts";
@@ -51,11 +52,17 @@ export async function snapshotsOf(
     );
   }
   const access = accessOf(repository, cluster.ID);
-  const request = { access, sets: true, ...(name === undefined ? {} : { name }) };
+  const { value: bound } = await backend.read(boundVolumes);
+  const isAll = name === undefined || [...bound.values()].includes(name);
+  const request = { access, sets: true, ...(isAll ? {} : { name }) };
   const problems: string[] = [];
   for (const { id: nodeId, name } of await repositoryNodes(backend)) {
     try {
-      return await askRepository(backend, { nodeId, what: "backup-list", request }, signal);
+      const question = { nodeId, what: "backup-list", request };
+      // 0.2.0 saved a folder under the name of a volume with `o=bind`, if a person used that name.
+      return (await askRepository<Snapshot[]>(backend, question, signal)).map((each) =>
+        each.With?.length ? each : { ...each, Volume: bound.get(each.Volume) ?? each.Volume }
+      );
     } catch (error) {
       signal.throwIfAborted();
       problems.push(`${name}: ${messageOf(error)}`);

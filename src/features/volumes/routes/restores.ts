@@ -13,6 +13,7 @@ import { chosenSnapshot, snapshotsOf } from "./repository.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
 import { askNode } from "./ask_node.ts";
+import { dataNameOf } from "./data_name.ts";
 
 const ASIDE_TIMEOUT_MS = 30_000;
 /** The id of set-aside data. A folder's name can contain `@`, too. */
@@ -46,9 +47,12 @@ export const restoreRoutes: readonly Route[] = [
     dashboard: "operator",
     query: { volumes: plainText, node: plainText, snapshot: plainText },
     async serve(c, { backend, query }) {
-      const names = namesIn(query.volumes || "[]");
+      const names: string[] = [];
+      for (const each of namesIn(query.volumes || "[]")) {
+        names.push(await knownAs(backend, each, c.req.raw.signal));
+      }
       const where = await nodeIdOf(backend, query.node || undefined);
-      const wish = { names, wanted: query.snapshot ?? "", ...where };
+      const wish = { names: [...new Set(names)], wanted: query.snapshot ?? "", ...where };
       const { restores, problems } = await planOf(backend, wish, c.req.raw.signal);
       return c.json({ Restores: restores, Problems: problems.map(({ message }) => message) });
     },
@@ -58,7 +62,9 @@ export const restoreRoutes: readonly Route[] = [
     body: [RestoreBody, "restore"],
     async serve(c, { backend, body: { Node, Snapshot: wanted = "", Parts } }) {
       const { signal } = c.req.raw;
-      const given = c.req.param("name");
+      const given = Parts
+        ? c.req.param("name")
+        : await knownAs(backend, c.req.param("name"), signal);
       const name = ASIDE.exec(given)?.[1] ?? given;
       const where = await nodeIdOf(backend, Node);
       const start = async (nodeId: string, parts: readonly RestorePart[]) => {
@@ -83,6 +89,9 @@ export const restoreRoutes: readonly Route[] = [
     },
   }),
 ];
+
+const knownAs = async (backend: Backend, name: string, signal: AbortSignal): Promise<string> =>
+  ASIDE.test(name) ? name : await dataNameOf(backend, name, signal);
 
 function namesIn(text: string): readonly string[] {
   try {

@@ -21,6 +21,7 @@ import type { AsideVolume, ListedVolume } from "../model/volume_list.ts";
 import type { Backend } from "../../../api/backend.ts";
 import { lookUp } from "../../../api/routes/lookup.ts";
 import { looseBoolean, plainText } from "../../../api/routes/query.ts";
+import { dataNameOf } from "./data_name.ts";
 import { learnOf } from "./learn.ts";
 import { asideRows, NodeLeftovers } from "./leftovers.ts";
 import { route } from "../../../api/routes/route.ts";
@@ -110,7 +111,7 @@ export const volumeRoutes: readonly Route[] = [
     right: "see",
     dashboard: "operator",
     async serve(c, { backend, own }) {
-      const name = c.req.param("name");
+      const name = await dataNameOf(own, c.req.param("name"), c.req.raw.signal);
       await learnOf(own, name, c.req.raw.signal);
       const { value } = await backend.read((view) => ({
         volume: foundVolume(view, name),
@@ -127,12 +128,13 @@ export const volumeRoutes: readonly Route[] = [
     dashboard: "operator",
     body: [MoveBody, "move"],
     async serve(c, { backend, body: { From, To } }) {
-      await learnOf(backend, c.req.param("name"), c.req.raw.signal);
+      const name = await dataNameOf(backend, c.req.param("name"), c.req.raw.signal);
+      await learnOf(backend, name, c.req.raw.signal);
       const { value } = await backend.read((view) => ({
         ...(To === undefined ? {} : { to: lookUp(view, "node", To).ID }),
         ...(From === undefined ? {} : { from: lookUp(view, "node", From).ID }),
       }));
-      const args = { name: c.req.param("name"), ...value };
+      const args = { name, ...value };
       const { id, to } = await backend.call("volume.move", args, c.req.raw.signal);
       const { value: answer } = await backend.read((view) => {
         const moving = [...view.all("volume")].filter(({ Move, LastMove }) =>
@@ -149,13 +151,16 @@ export const volumeRoutes: readonly Route[] = [
   }),
   route("POST /fleet/volumes/:name/cancel", "Cancel a move", {
     async serve(c, { backend }) {
-      await backend.call("volume.cancel", { name: c.req.param("name") }, c.req.raw.signal);
+      const name = await dataNameOf(backend, c.req.param("name"), c.req.raw.signal);
+      await backend.call("volume.cancel", { name }, c.req.raw.signal);
       return c.body(null, 204);
     },
   }),
   route("POST /fleet/volumes/:name/reset", "Let a volume start empty", {
+    dashboard: "operator",
     async serve(c, { backend }) {
-      await backend.call("volume.reset", { name: c.req.param("name") }, c.req.raw.signal);
+      const name = await dataNameOf(backend, c.req.param("name"), c.req.raw.signal);
+      await backend.call("volume.reset", { name }, c.req.raw.signal);
       return c.body(null, 204);
     },
   }),
@@ -163,19 +168,26 @@ export const volumeRoutes: readonly Route[] = [
     dashboard: "operator",
     body: [UpdateBody, "volume"],
     async serve(c, { backend, body: { Copies, EveryMs, TakeOverMs } }) {
-      await learnOf(backend, c.req.param("name"), c.req.raw.signal);
+      const name = await dataNameOf(
+        backend,
+        c.req.param("name"),
+        c.req.raw.signal,
+        (own) => own.CopyPlan,
+      );
+      await learnOf(backend, name, c.req.raw.signal);
       const plan = {
         ...(Copies === undefined ? {} : { Count: Copies }),
         ...(EveryMs === undefined ? {} : { EveryMs }),
         ...(TakeOverMs === undefined ? {} : { TakeOverMs }),
       };
-      await backend.call("volume.update", { name: c.req.param("name"), plan }, c.req.raw.signal);
+      await backend.call("volume.update", { name, plan }, c.req.raw.signal);
       return c.body(null, 204);
     },
   }),
   route("POST /fleet/volumes/:name/use-copy", "Replace a volume's data with a copy", {
+    dashboard: "operator",
     async serve(c, { backend }) {
-      const name = c.req.param("name");
+      const name = await dataNameOf(backend, c.req.param("name"), c.req.raw.signal);
       const { value: copy } = await backend.read((view) =>
         copyToUse(view, foundVolume(view, name))
       );
@@ -202,7 +214,13 @@ export const volumeRoutes: readonly Route[] = [
     dashboard: "operator",
     query: { node: plainText, force: looseBoolean },
     async serve(c, { backend, query }) {
-      const name = c.req.param("name");
+      // The engine's volume with `o=bind` can be removed, unlike its folder.
+      const name = await dataNameOf(
+        backend,
+        c.req.param("name"),
+        c.req.raw.signal,
+        (own) => own.Places[0],
+      );
       const reference = query.node;
       const { value } = await backend.read((view) => {
         const volume = view.get("volume", name);

@@ -3,6 +3,7 @@ import { installCommand, programsOf } from "../../../base/programs.ts";
 import { FleetError } from "../../../base/errors.ts";
 import type { HttpAnswer } from "../../../base/http/answer.ts";
 import { resultLines } from "../../../base/http/result_lines.ts";
+import { AsideTimes } from "../adapters/aside_times.ts";
 import { NodeVolumes } from "../adapters/node_volumes.ts";
 import type { Quiet } from "../adapters/node_volumes.ts";
 import { plainUsers } from "../adapters/plain_users.ts";
@@ -37,6 +38,7 @@ export class OwnVolumes {
   readonly #tasks: Host["tasks"];
   readonly #logger: Host["logger"];
   readonly #backups: OwnBackups;
+  readonly #asideTimes = new AsideTimes();
   #expiry: ReturnType<typeof setInterval> | undefined;
 
   constructor({ engine, options: { dataDir }, logger, node, tasks }: Host) {
@@ -109,6 +111,14 @@ export class OwnVolumes {
         ]);
         return { Volumes, Aside };
       }),
+      "data-aside": longCall(async (query, signal) => {
+        const own = await volumes.engine.ownFolder(signal);
+        return { Aside: await this.#asideTimes.list(own, names(query), signal) };
+      }),
+      "data-aliases": longCall((query, signal) =>
+        volumes.data.aliases(name(query), texts(query, "folders"), signal)
+      ),
+      "data-tasks": longCall((query, signal) => volumes.data.taskIds(names(query), signal)),
       "volume-offer": longCall((query, signal) => volumes.offer(name(query), quiet(query), signal)),
       "volume-fetch": (query, signal) =>
         withProgress(signal, (onBytes, open) =>

@@ -6,6 +6,7 @@ export const LEADER_METHODS: readonly ControlMethod[] = [
   "volume.report",
   "volume.looked",
   "volume.recall",
+  "volume.aside",
   "volume.progress",
   "volume.moved",
   "volume.copied",

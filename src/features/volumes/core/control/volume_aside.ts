@@ -1,0 +1,25 @@
+import { saveVolume } from "../../../../core/control/volume_places.ts";
+import type { ControlContext } from "../../../../core/control/context.ts";
+import { checkManagersKnow } from "../../../../core/control/manager_versions.ts";
+import type { ControlArgs } from "../../../../core/control/methods.ts";
+import type { AsideData } from "../../../../model/volume.ts";
+
+/** The most entries in a volume's `Aside`. */
+const MAX_ASIDE = 16;
+
+/** The entries that a record keeps, newest first. */
+export const keptAside = (all: readonly AsideData[]): AsideData[] =>
+  all.toSorted((a, b) => `${a.At} ${a.Time} ${a.NodeID}` > `${b.At} ${b.Time} ${b.NodeID}` ? -1 : 1)
+    .slice(0, MAX_ASIDE);
+
+/** Replaces the lists of set-aside data. All volumes change at once, so advice is never partial. */
+export function recordAside({ tx }: ControlContext, { lists }: ControlArgs<"volume.aside">): null {
+  checkManagersKnow(tx, "volumes", "set-aside data", 3);
+  for (const { name, aside } of lists) {
+    const stored = tx.get("volume", name);
+    if (!stored) continue;
+    const { Aside: _, ...volume } = stored;
+    saveVolume(tx, aside.length > 0 ? { ...volume, Aside: keptAside(aside) } : volume);
+  }
+  return null;
+}

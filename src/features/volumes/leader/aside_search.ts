@@ -1,0 +1,155 @@
+import { untilBeat } from "../../../base/clock.ts";
+import { companions } from "../../../core/data/companions.ts";
+import { hasDataLevel } from "../../../core/data/looks.ts";
+import { waitsForLostData } from "../../../model/data_waits.ts";
+import { decodeFromNode } from "../../../model/from_agent.ts";
+import { canonical, list, obj, opt, str } from "../../../model/json.ts";
+import { managerBelow, nodeLevel } from "../../../model/levels.ts";
+import type { Node } from "../../../model/node.ts";
+import { dataNames } from "../../../model/task_data.ts";
+import type { Applied, View } from "../../../model/view.ts";
+import { AsideData } from "../../../model/volume.ts";
+import { keptAside } from "../core/control/volume_aside.ts";
+import { nameOfAside } from "../model/volume_list.ts";
+import { noteFailure } from "./work.ts";
+import type { VolumeWork } from "./work.ts";
+
+/** How often the nodes are asked again, because set-aside data expires or is pruned. */
+const ASK_EVERY_MS = 30_000;
+const ASK_TIMEOUT_MS = 60_000;
+const MAX_ASKED = 16;
+/** A question names this many characters of data. More names need more questions. */
+const MAX_NAMES_CHARS = 2_000;
+
+const Answer = obj({ Aside: list(obj({ id: str, kind: opt(str), writtenAt: opt(str) })) });
+const TIME = /^\d{4}-\d\d-\d\dT[\d:.]{8,12}Z$/;
+
+type Found = { readonly name: string; readonly data: AsideData };
+
+/**
+ * Records the set-aside data of the volumes that tasks have lost, so that advice can name it. While
+ * nothing is lost, no node is asked and nothing is stored.
+ */
+export class AsideSearch {
+  readonly #work: VolumeWork;
+  #state: "idle" | "runs" | "again" = "idle";
+
+  constructor(work: VolumeWork) {
+    this.#work = work;
+  }
+
+  start(signal: AbortSignal): void {
+    const { store, clock } = this.#work.options;
+    const unsubscribe = store.onApply((changes) => {
+      if (changes.some(isNews)) this.#maybeSearch(signal);
+    }, ["task", "node"]);
+    let cancel = () => {};
+    const regularly = () => {
+      this.#maybeSearch(signal);
+      cancel = clock.after(untilBeat(clock, ASK_EVERY_MS), regularly);
+    };
+    signal.addEventListener("abort", () => {
+      unsubscribe();
+      cancel();
+    }, { once: true });
+    regularly();
+  }
+
+  #maybeSearch(signal: AbortSignal): void {
+    if (this.#state !== "idle") return void (this.#state = "again");
+    this.#state = "runs";
+    this.#search(signal)
+      .catch((error: unknown) => noteFailure(this.#work.options, "no set-aside data stored", error))
+      .finally(() => {
+        const isAgain = this.#state === "again";
+        this.#state = "idle";
+        if (isAgain && !signal.aborted) this.#maybeSearch(signal);
+      });
+  }
+
+  async #search(signal: AbortSignal): Promise<void> {
+    const { store, perform } = this.#work.options;
+    const names = lostNames(store);
+    const stale = [...store.all("volume")].filter(({ Aside }) => Aside).map(({ ID }) => ID);
+    if (names.length + stale.length === 0 || managerBelow(store, "volumes", 3)) return;
+    const nodes = [...store.all("node")]
+      .filter((node) => names.length > 0 && node.Status.State === "ready" && hasDataLevel(node));
+    const found: Found[] = [];
+    const askNext = async () => {
+      for (let node = nodes.shift(); node; node = nodes.shift()) {
+        found.push(...await this.#ask(node, names, signal));
+      }
+    };
+    await Promise.all(Array.from({ length: MAX_ASKED }, askNext));
+    const text = (aside: readonly AsideData[] = []) =>
+      JSON.stringify(aside.map((each) => canonical(AsideData, each)));
+    const lists = [...new Set([...names, ...stale])].sort().map((name) => ({
+      name,
+      aside: keptAside(found.filter((each) => each.name === name).map(({ data }) => data)),
+    })).filter(({ name, aside }) => text(aside) !== text(store.get("volume", name)?.Aside));
+    if (lists.length > 0) await perform("volume.aside", { lists });
+  }
+
+  /** A node that does not answer keeps its entries. */
+  async #ask(node: Node, names: readonly string[], signal: AbortSignal): Promise<Found[]> {
+    const { store, clock } = this.#work.options;
+    const late = new AbortController();
+    const cancel = clock.after(ASK_TIMEOUT_MS, () => late.abort());
+    const limit = AbortSignal.any([signal, late.signal]);
+    // A node of 0.2.0 lists all that it has, and does not know when the data was last written.
+    const isOld = nodeLevel(node, "volumes") < 3;
+    try {
+      const all = [];
+      for (const part of isOld ? [[]] : inParts(names, MAX_NAMES_CHARS)) {
+        const what = isOld ? "volume-sizes" : "data-aside";
+        const answer = await this.#work.ask(node.ID, what, { names: JSON.stringify(part) }, limit);
+        all.push(...decodeFromNode(Answer, answer, what).Aside);
+      }
+      return all.flatMap(({ id, kind, writtenAt }): Found[] => {
+        const name = nameOfAside(id);
+        const Time = id.slice(name.length + 1);
+        if (!names.includes(name) || !TIME.test(Time)) return [];
+        const At = writtenAt && TIME.test(writtenAt) && writtenAt < Time ? writtenAt : Time;
+        const Kind = kind === undefined ? "replaced" : kind === "moved" ? kind : "copy";
+        return [{ name, data: { NodeID: node.ID, Time, At, Kind } }];
+      });
+    } catch (error) {
+      signal.throwIfAborted();
+      noteFailure(this.#work.options, "a node did not list its set-aside data", error);
+      return names.flatMap((name) =>
+        (store.get("volume", name)?.Aside ?? []).filter(({ NodeID }) => NodeID === node.ID)
+          .map((data) => ({ name, data }))
+      );
+    } finally {
+      cancel();
+    }
+  }
+}
+
+/** Whether a task has lost its data, or a node has come back. */
+function isNews(change: Applied): boolean {
+  if (change.table === "task") {
+    return waitsForLostData(change.object) &&
+      !(change.previous && waitsForLostData(change.previous));
+  }
+  return change.table === "node" && change.object.Status.State === "ready" &&
+    change.previous?.Status.State !== "ready";
+}
+
+/** The data of the tasks that wait for lost data, with all data that belongs to it. */
+function lostNames(view: View): string[] {
+  const own = new Set([...view.waitingTasks()].filter(waitsForLostData).flatMap(dataNames));
+  const all = [...own].flatMap((name) =>
+    (view.get("volume", name)?.Places ?? []).flatMap(({ NodeID }) => companions(view, name, NodeID))
+  );
+  return [...new Set(all)].sort();
+}
+
+function inParts(names: readonly string[], chars: number): string[][] {
+  const parts: string[][] = [[]];
+  for (const name of names) {
+    if (parts.at(-1)!.join().length > chars) parts.push([]);
+    parts.at(-1)!.push(name);
+  }
+  return parts;
+}

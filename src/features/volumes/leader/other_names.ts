@@ -1,0 +1,46 @@
+import { FleetError } from "../../../base/errors.ts";
+import { shellWord } from "../../../base/shell_words.ts";
+import { serviceOfSlot } from "../../../core/data/task_data.ts";
+import { decodeFromNode } from "../../../model/from_agent.ts";
+import { list, str } from "../../../model/json.ts";
+import { nodeLevel } from "../../../model/levels.ts";
+import { slotName } from "../../../model/task.ts";
+import { dataNames, dataTitle } from "../../../model/task_data.ts";
+import { noteFailure } from "./work.ts";
+import type { VolumeWork } from "./work.ts";
+
+/**
+ * Fails before tasks stop for work that another task would block. That task has the data under
+ * another name: through a link, a volume with `o=bind`, or a folder around or inside it.
+ * @throws FleetError conflict
+ */
+export async function refuseOtherNames(
+  work: VolumeWork,
+  { nodeId, names }: { readonly nodeId: string; readonly names: readonly string[] },
+  signal: AbortSignal,
+): Promise<void> {
+  const { store } = work.options;
+  const node = store.get("node", nodeId);
+  if (!node || nodeLevel(node, "volumes") < 3) return;
+  const ids = await work.ask(nodeId, "data-tasks", { names: JSON.stringify(names) }, signal)
+    .then((answer) => decodeFromNode(list(str), answer, "data-tasks"))
+    .catch((error: unknown) => {
+      signal.throwIfAborted();
+      // The work itself tries again, and never touches data that is in use.
+      noteFailure(work.options, "a node did not name the users of its data", error);
+      return [];
+    });
+  const other = ids.flatMap((id) => store.get("task", id) ?? []).find((task) =>
+    task.DesiredState === "running" && !dataNames(task).some((name) => names.includes(name))
+  );
+  if (!other) return;
+  const slot = slotName(other);
+  throw new FleetError(
+    "conflict",
+    `${slot} uses ${
+      names.map(dataTitle).join(" or ")
+    } under another name, and would keep running: stop it first with fleet stop ${
+      shellWord(serviceOfSlot(slot))
+    }`,
+  );
+}

@@ -1,0 +1,63 @@
+import type { Backend } from "../../../api/backend.ts";
+import { decodeFromNode } from "../../../model/from_agent.ts";
+import { list, str } from "../../../model/json.ts";
+import { nodeLevel } from "../../../model/levels.ts";
+import { cleanPath, isDataName, isFolder } from "../../../model/task_data.ts";
+import type { View } from "../../../model/view.ts";
+import type { Volume } from "../../../model/volume.ts";
+import { placeOn } from "../../../core/data/home.ts";
+import { boundVolumes, isTasksName } from "../core/aliases.ts";
+import { askNode } from "./ask_node.ts";
+
+const ASK_TIMEOUT_MS = 10_000;
+/** A question names this many characters of folders at most. */
+const MAX_FOLDERS_CHARS = 4_000;
+
+/**
+ * The name by which tasks know the data that a person calls `given`. The two differ for a volume
+ * with `o=bind`, and for a path through a symbolic link. Work under the other name would stop no
+ * task. `isMeant` says that a record under the given name is meant in any case.
+ */
+export async function dataNameOf(
+  backend: Backend,
+  given: string,
+  caller: AbortSignal,
+  isMeant: (volume: Volume) => unknown = ({ Job, Move }) => Job ?? Move,
+): Promise<string> {
+  const name = isFolder(given) ? cleanPath(given) : given;
+  if (!isDataName(name)) return given;
+  const { value: known } = await backend.read((view) => {
+    const volume = view.get("volume", name);
+    if (volume && isMeant(volume)) return name;
+    return boundVolumes(view).get(name) ?? (isTasksName(view, name) ? name : questions(view, name));
+  });
+  if (typeof known === "string") return known;
+  const signal = AbortSignal.any([caller, AbortSignal.timeout(ASK_TIMEOUT_MS)]);
+  const answers = await Promise.all(known.map(async ({ nodeId, used }) => {
+    let chars = 0;
+    const folders = used.filter((each) =>
+      isFolder(each) && (chars += each.length) <= MAX_FOLDERS_CHARS
+    );
+    const query = { name, folders: JSON.stringify(folders) };
+    const aliases = await askNode(backend, nodeId, "data-aliases", query, signal)
+      .then((answer) => decodeFromNode(list(str), answer, "data-aliases"))
+      // A job on a silent node fails by itself.
+      .catch(() => []);
+    return aliases.filter((alias) => used.includes(alias));
+  }));
+  const found = [...new Set(answers.flat())];
+  return found.length === 1 ? found[0]! : name;
+}
+
+/** The nodes that may have the data under another name, with the names that their tasks use. */
+function questions(view: View, name: string): { nodeId: string; used: string[] }[] {
+  const own = view.get("volume", name);
+  const volumes = [...view.all("volume")];
+  return [...view.all("node")].filter((node) =>
+    node.Status.State === "ready" && nodeLevel(node, "volumes") >= 3 &&
+    (!own?.Places.length || placeOn(own, node.ID))
+  ).map(({ ID: nodeId }) => ({
+    nodeId,
+    used: volumes.filter((volume) => placeOn(volume, nodeId)?.Users?.length).map(({ ID }) => ID),
+  })).filter(({ used }) => used.length > 0);
+}
