@@ -106,6 +106,19 @@ const STACK: Entries = {
     summary: "Deploy an earlier compose file of a stack again",
     load: () => import("./stack/rollback.ts"),
   },
+  backup: {
+    summary: "Back up all data of stacks at one moment, now or on a schedule",
+    load: () => import("./stack/backup.ts"),
+  },
+  backups: { summary: "List the backups of stacks", load: () => import("./stack/backups.ts") },
+  restore: {
+    summary: "Bring back a stack's data and its version from a backup",
+    load: () => import("./stack/restore.ts"),
+  },
+  move: {
+    summary: "Move all data of a stack, and its services, to a node",
+    load: () => import("./stack/move.ts"),
+  },
   rm: {
     summary: "Remove stacks",
     aliases: ["remove", "down"],

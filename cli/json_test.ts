@@ -52,6 +52,7 @@ const SNAPSHOT = { ID: "4f2a91c0", Volume: "checked", Node: "h2", Time: "2026-11
 const ANSWERS: Readonly<Record<string, unknown>> = {
   "/fleet/repository": { URL: "/mnt/nas" },
   "/fleet/repository/snapshots": [SNAPSHOT],
+  "/fleet/repository/stacks": [],
   "/fleet/volumes/checked/check": { ID: "job", Snapshot: SNAPSHOT },
   "/fleet/volumes/checked": { LastCheck: { ID: "job", Bytes: 1 } },
   "/fleet/stacks/shop/versions/latest/record": { Version: 1, Warnings: [], Output: "" },

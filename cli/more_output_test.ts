@@ -227,7 +227,9 @@ Deno.test("every verb is in a golden file", async () => {
   const folder = new URL("./testdata/", import.meta.url);
   let typed = "";
   const own = OWN_GOLDEN.map((noun) => `../${noun}/testdata/output.txt`);
-  for (const name of [...own, "output.txt", "more_output.txt", "volume_backups.txt"]) {
+  for (
+    const name of [...own, "output.txt", "more_output.txt", "volume_backups.txt", "stack_data.txt"]
+  ) {
     typed += await Deno.readTextFile(new URL(name, folder));
   }
   const verbs = leafVerbs();

@@ -69,15 +69,21 @@ export function appState(
   return first("ok") ?? stopped ?? services[0] ?? state("idle", "No services");
 }
 
-/** An app is only as safe as the volume with the oldest backup. */
-export function backupState(volumes: readonly ListedVolume[], now: number): State {
-  if (volumes.length === 0) return state("idle", "no volumes");
+/** An app is only as safe as the volume with the oldest backup, of those that are not left out. */
+export function backupState(
+  all: readonly ListedVolume[],
+  now: number,
+  problems: readonly Problem[] = [],
+): State {
+  if (all.length === 0) return state("idle", "no volumes");
+  const volumes = all.filter(({ LeftOut, BackupProblem }) => !LeftOut || BackupProblem);
   const times = volumes.flatMap(({ BackupAt }) => BackupAt ? Date.parse(BackupAt) : []);
   const share = times.length < volumes.length
     ? `, ${times.length} of ${volumes.length} volumes`
     : "";
   const age = times.length === 0 ? "never" : `${ago(Math.min(...times), now)} ago${share}`;
-  if (volumes.some(({ BackupProblem }) => BackupProblem)) {
+  const hasFailed = problems.some(({ Kind }) => Kind === "stack-backup");
+  if (hasFailed || volumes.some(({ BackupProblem }) => BackupProblem)) {
     return state("bad", `${age}; failed or overdue`);
   }
   return state(share ? "busy" : "ok", age);

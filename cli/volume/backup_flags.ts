@@ -8,10 +8,16 @@ export type BackupFlags = FlagsOf<typeof addBackupFlags>;
 const MIN_EVERY_MS = 5 * 60_000;
 
 export function addBackupFlags<F>(command: FleetCommand<F>) {
+  return addKeepFlags(
+    command
+      .value("--backup <cron>", 'Back up at these times ("0 3 * * *", @daily; "" for never)')
+      .value("--backup-every <duration>", "Back up regularly instead", parseNonNegativeDuration)
+      .value("--time-zone <name>", "Time zone of --backup (default UTC)"),
+  );
+}
+
+export function addKeepFlags<F>(command: FleetCommand<F>) {
   return command
-    .value("--backup <cron>", 'Back up at these times ("0 3 * * *", @daily; "" for never)')
-    .value("--backup-every <duration>", "Back up regularly instead", parseNonNegativeDuration)
-    .value("--time-zone <name>", "Time zone of --backup (default UTC)")
     .value("--keep-last <uint>", "Keep the newest snapshots; 0 drops a rule", parseUint)
     .value(
       "--keep-hourly <uint>",

@@ -9,7 +9,7 @@ import type { VerbContext } from "../verb.ts";
 const LOOK_MS = 200;
 
 /**
- * Waits until a volume's move has ended, and prints its progress.
+ * Waits until a volume's move has ended, and prints its progress. `title` names all that moves.
  * @throws FleetError unavailable if the move failed or its result is unknown
  */
 export async function followMove(
@@ -17,6 +17,7 @@ export async function followMove(
   name: string,
   id: string,
   to: string,
+  title: string = name,
 ): Promise<void> {
   let shown = "";
   for (;;) {
@@ -29,11 +30,13 @@ export async function followMove(
       if (Problem !== undefined) {
         throw new FleetError(
           "unavailable",
-          `${dataTitle(name)} was not moved, its data stays where it was: ${Problem}`,
+          `${
+            title === name ? dataTitle(name) : title
+          } was not moved, its data stays where it was: ${Problem}`,
         );
       }
       print(
-        `Moved ${name} to ${to}: sent ${bytesText(Bytes)}, of which ${
+        `Moved ${title} to ${to}: sent ${bytesText(Bytes)}, of which ${
           bytesText(LastBytes)
         } during a pause of ${(PauseMs / 1000).toFixed(1)} s`,
       );
@@ -42,8 +45,8 @@ export async function followMove(
     const { Bytes = 0, Total = 0, Phase, StartedAt } = Move;
     const percent = Total > 0 ? `${Math.min(99, Math.floor(100 * Bytes / Total))}%` : "";
     const line = Phase === "switch"
-      ? `${name}: its tasks are stopped, copying the rest`
-      : `${name}: copying ${percent}`.trim();
+      ? `${title}: its tasks are stopped, copying the rest`
+      : `${title}: copying ${percent}`.trim();
     if (line !== shown) {
       const since = humanDuration(env.now() - Date.parse(StartedAt));
       warn(Phase === "switch" || !env.stdout.isTTY ? line : `${line} (${since})`);

@@ -46,6 +46,12 @@ groups:
         annotations:
           summary: "Volume {{ $labels.volume }} has no current backup"
           description: "fleet doctor says why."
+      - alert: FleetStackBackupMissing
+        expr: fleet_stack_backup_missing > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Stack {{ $labels.stack }} has no current backup"
+          description: "fleet doctor says why."
       - alert: FleetRepoNotFollowed
         expr: fleet_repo_troubles > 0
         for: 5m

@@ -15,6 +15,8 @@ const RELEASE_TESTS: readonly string[] = [
   "browser/dashboard_faults",
   // CI has the ranking of the ways out in tests/scenario.
   "browser/dashboard_recovery",
+  // CI has the same routes in tests/scenario.
+  "browser/dashboard_stack_data",
   // CI has the stock client, other clients and Compose, without Swarm beside them.
   "clients/comparison",
   // CI has the proxy under load in domains/domains.
@@ -42,6 +44,8 @@ const RELEASE_TESTS: readonly string[] = [
   // CI has IPVS and ESP on Debian's kernel in vm/mesh_kernel.
   "vm/engines",
   "vm/service",
+  // CI backs up and restores a stack on two nodes in volumes/volumes.
+  "volumes/stack_backup",
 ];
 
 /** The jobs of `deno task test release`. */

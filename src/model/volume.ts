@@ -113,6 +113,8 @@ export const VolumeMove = obj({
   /** Bytes sent so far, out of `Total`. */
   Bytes: opt(int),
   Total: opt(int),
+  /** The moves of one stack stop their tasks together, and fail together until then. Needs level 3. */
+  Stack: opt(str),
 });
 export type VolumeMove = Infer<typeof VolumeMove>;
 

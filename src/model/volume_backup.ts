@@ -100,6 +100,10 @@ export const VolumeJob = obj({
   Phase: oneOf(["wait", "run", "stop"]),
   Bytes: opt(int),
   Total: opt(int),
+  /** Set if this only reserves the volume for the job of a whole stack. Needs level 3. */
+  Stack: opt(str),
+  /** All nodes on which a stack's job keeps the tasks stopped, because replicas share a name. */
+  Nodes: opt(list(str)),
 });
 export type VolumeJob = Infer<typeof VolumeJob>;
 

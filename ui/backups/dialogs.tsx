@@ -1,3 +1,4 @@
+import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import type { ListedVolume } from "../../src/features/volumes/model/volume_list.ts";
 import type { BackupPlan } from "../../src/model/volume_backup.ts";
@@ -43,7 +44,19 @@ export function BackUp({ name, data, onClose }: Props & { data: readonly ListedV
 const RULES = ["Last", "Hourly", "Daily", "Weekly", "Monthly", "Yearly"] as const;
 
 /** Proposes no rules for keeping, because they would delete backups that exist. */
-export function PlanBackups({ name, plan, onClose }: Props & { plan: BackupPlan | undefined }) {
+export function PlanBackups(
+  {
+    name,
+    plan,
+    onClose,
+    children,
+    save = (body) => send("POST", `${volumePath(name)}/plan-backups`, body),
+  }: Props & {
+    plan: BackupPlan | undefined;
+    save?: (body: object) => Promise<void>;
+    children?: ComponentChildren;
+  },
+) {
   const [times, field] = useForm({
     Schedule: plan?.Schedule ?? "0 3 * * *",
     Zone: plan?.Zone ?? (plan?.Schedule ? "UTC" : Intl.DateTimeFormat().resolvedOptions().timeZone),
@@ -62,8 +75,9 @@ export function PlanBackups({ name, plan, onClose }: Props & { plan: BackupPlan 
       wide
       missing={RULES.every((rule) => /^\d*$/.test(counts[rule])) ? "" : "Enter whole numbers."}
       onClose={onClose}
-      onConfirm={() => send("POST", `${volumePath(name)}/plan-backups`, { ...times, Keep })}
+      onConfirm={() => save({ ...times, Keep })}
     >
+      {children}
       <div class="form">
         <Field label="Schedule (empty for none)" {...field("Schedule")} />
         <Field label="Time zone" {...field("Zone")} />

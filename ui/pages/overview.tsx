@@ -116,7 +116,9 @@ function Figures({ apps, knowsData }: { apps: readonly App[]; knowsData: boolean
   const nodes = store.list("node").map((node) =>
     nodeState(node, store.cluster?.silent.includes(node.id)).tone
   );
-  const backups = [...new Set(apps.flatMap(({ volumes }) => volumes))].map((
+  const backups = [...new Set(apps.flatMap(({ volumes }) => volumes))].filter(({ LeftOut }) =>
+    !LeftOut
+  ).map((
     { BackupAt, BackupProblem },
   ) => BackupProblem ? "bad" : BackupAt ? "ok" : "busy");
   return (

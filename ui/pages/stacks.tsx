@@ -7,6 +7,7 @@ import type { StackRow } from "../stack_rows.ts";
 import { Repos } from "../repos/repos.tsx";
 import { Addresses, AppActions, appFacts, useApps } from "../parts/app_facts.tsx";
 import { Problems } from "../parts/attention.tsx";
+import { StackData } from "../backups/stack_data.tsx";
 import { StackChange } from "./stack_changes.tsx";
 import { ServiceCells } from "./services.tsx";
 import { StackEditor } from "./stack_editor.tsx";
@@ -136,6 +137,7 @@ export function Stack(
           ))}
         </Table>
       </section>
+      <StackData name={name} asked={asked} />
       {!isUrgent && mayDeploy(name) && record}
       <section class="card">
         <h2>History</h2>

@@ -1,7 +1,16 @@
-import { CircleStop, ExternalLink, Play, RotateCw, ScrollText } from "lucide";
+import {
+  Archive,
+  ArchiveRestore,
+  CircleStop,
+  ExternalLink,
+  Play,
+  RotateCw,
+  ScrollText,
+  Truck,
+} from "lucide";
 import type { ServiceRow } from "../../src/api/ui/rows.ts";
 import type { ListedVolume } from "../../src/features/volumes/model/volume_list.ts";
-import { getJson, mayMaintain } from "../api.ts";
+import { getJson, isOperator, mayDeploy, mayMaintain } from "../api.ts";
 import { appAddresses, backupState, isLocal, listApps, withoutScheme } from "../apps.ts";
 import type { App } from "../apps.ts";
 import { ago } from "../format.ts";
@@ -52,9 +61,9 @@ export function Addresses({ of, most = 12 }: { of: readonly ServiceRow[]; most?:
 }
 
 /** The last deployment and the last backup, as rows for `Facts`. */
-export function appFacts({ kept, services, volumes, path }: App, knowsData: boolean) {
+export function appFacts({ kept, services, volumes, path, problems }: App, knowsData: boolean) {
   const file = kept?.Versions[0];
-  const backup = backupState(volumes, Date.now());
+  const backup = backupState(volumes, Date.now(), problems);
   const result = file?.Result && file.Result !== "converged" ? `: ${file.Result}` : "";
   return {
     ...(file
@@ -82,12 +91,19 @@ export function appFacts({ kept, services, volumes, path }: App, knowsData: bool
 
 /** Links to an app's logs, and to the dialogs that apply to it now. */
 export function AppActions(
-  { app: { name, path, services }, quiet }: { app: App; quiet?: boolean },
+  { app: { name, path, services, volumes }, quiet }: { app: App; quiet?: boolean },
 ) {
   const look = quiet ? "button quiet" : "button";
   const actions = (Object.keys(UPKEEP) as Upkeep[]).filter((action) =>
     services.some((one) => mayMaintain(one.stack) && !whySpared(action, one, store.count(one.id)))
   );
+  // The stack's own page has these beside its data.
+  const hasData = quiet && path.startsWith("stack/") && volumes.length > 0;
+  const ofData = [
+    ["backup", "Back up", Archive, mayDeploy(name)],
+    ["restore", "Restore", ArchiveRestore, mayDeploy(name)],
+    ["move", "Move", Truck, isOperator() && store.list("node").length > 1],
+  ] as const;
   return (
     <>
       <a class={look} href={`#/logs/${path}`} aria-label={`Logs of ${name}`}>
@@ -104,6 +120,14 @@ export function AppActions(
           {UPKEEP[action]}…
         </a>
       ))}
+      {ofData.map(([page, label, icon, isAllowed]) =>
+        hasData && isAllowed && (
+          <a key={page} class={look} href={`#/${path}/${page}`} aria-label={`${label} ${name}`}>
+            <Icon of={icon} />
+            {label}…
+          </a>
+        )
+      )}
     </>
   );
 }

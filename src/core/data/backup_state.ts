@@ -40,7 +40,10 @@ export function goodBackupAt(volume: Volume, place: VolumePlace): JobResult | un
  * The first time after `afterMs` at which a backup is due, in milliseconds since 1970; undefined
  * without a schedule.
  */
-export function nextBackupMs({ BackupPlan: plan }: Volume, afterMs: number): number | undefined {
+export function nextBackupMs(
+  { BackupPlan: plan }: Pick<Volume, "BackupPlan">,
+  afterMs: number,
+): number | undefined {
   if (plan?.Schedule === undefined) return undefined;
   return cronRule(plan.Schedule, plan.Zone ?? "UTC").next(afterMs);
 }
@@ -59,7 +62,11 @@ export function backupTrouble(volume: Volume, nowMs: number): string | undefined
   const failed = failedBackup(volume);
   if (failed) return `the last backup of one node's data failed: ${failed.Problem}`;
   if (!plan || (Job?.Kind === "backup" && Job.Phase !== "wait")) return undefined;
-  const due = nextBackupMs(volume, timeMs(goodBackup(volume)?.At ?? plan.Since));
+  return lateness(nextBackupMs(volume, timeMs(goodBackup(volume)?.At ?? plan.Since)), nowMs);
+}
+
+/** The warning about a backup that was due at `due`, if it is too late. */
+export function lateness(due: number | undefined, nowMs: number): string | undefined {
   if (due === undefined || due + LATE_MS > nowMs) return undefined;
   const since = new Date(due).toISOString().slice(0, 16).replace("T", " ");
   return `a backup is overdue since ${since} UTC`;
@@ -71,7 +78,8 @@ export function isStopped(volume: Volume, task: Task): boolean {
   if (Job?.Phase !== "stop") return false;
   const slot = slotName(task);
   // The scheduler asks again when it has chosen a node for a task without data.
-  if ((task.NodeID ?? homeOf(volume, slot)?.NodeID) === Job.NodeID) return true;
+  const nodeId = task.NodeID ?? homeOf(volume, slot)?.NodeID ?? "";
+  if ((Job.Nodes ?? [Job.NodeID]).includes(nodeId)) return true;
   // A restore also stops those tasks on other nodes that will use the restored data afterwards.
   return Job.Kind === "restore" && restoredSlots(volume).includes(slot);
 }

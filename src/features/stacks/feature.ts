@@ -3,6 +3,7 @@ import { noteEdit } from "./core/edits.ts";
 import { methods } from "./core/methods.ts";
 import { stackOf } from "./core/old_versions.ts";
 import { failedDeployments } from "./core/problems.ts";
+import { stackRestorer } from "./core/revival.ts";
 import { stackReconcilers } from "./leader/loops.ts";
 import { keptParts } from "./model/parts.ts";
 import { Deployment, Edit, Stack, Version } from "./model/stack.ts";
@@ -17,6 +18,7 @@ export const stacks: Feature = {
   methods,
   audited: { stack: "name" },
   afterEdit: noteEdit,
+  stackRestorer,
   afterConfigRemoval: forgetHistory,
   // A rollback restores configs and the project's files, but no old password.
   keeps: (view, kind, object) =>

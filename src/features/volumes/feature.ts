@@ -17,13 +17,17 @@ import { leftoverRoutes } from "./routes/leftovers.ts";
 import { volumeBackupRoutes } from "./routes/backups.ts";
 import { recoveryRoutes } from "./routes/recovery.ts";
 import { restoreRoutes } from "./routes/restores.ts";
+import { stackDataRoutes } from "./routes/stack_data.ts";
+import { dropStackJobs, refuseDuringRestore } from "./core/control/stack_jobs.ts";
+import { stackEvent, stackFigures, stackProblems } from "./core/stack_schedules.ts";
+import { StackBackups } from "./model/stack_backup.ts";
 
 export const volumes: Feature<OwnVolumes> = {
   name: "volumes",
   level: 3,
-  problems,
-  figures,
-  tables: { volume: Volume },
+  problems: (view, nowMs) => [...problems(view, nowMs), ...stackProblems(view, nowMs)],
+  figures: [...figures, ...stackFigures],
+  tables: { volume: Volume, backup: StackBackups },
   methods,
   nodesData,
   giveUpData: (context, data, asker) => void performNoted(context, "volume.reset", data, asker),
@@ -33,6 +37,7 @@ export const volumes: Feature<OwnVolumes> = {
     ...volumeBackupRoutes,
     ...restoreRoutes,
     ...recoveryRoutes,
+    ...stackDataRoutes,
   ],
   audited: { volume: "name" },
   assign(set, view, tasks, nodeId) {
@@ -40,11 +45,13 @@ export const volumes: Feature<OwnVolumes> = {
     addData(set, view, tasks, nodeId);
   },
   reach: (view, change) => [...anchorReach(view, change), ...dataReach(view, change)],
+  settle: refuseDuringRestore,
   afterRestore(tx) {
+    dropStackJobs(tx);
     doubtVolumes(tx);
     doubtNodes(tx);
   },
-  events: { volume: (change) => backupEvent(change) ?? dataEvent(change) },
+  events: { volume: (change) => backupEvent(change) ?? dataEvent(change), backup: stackEvent },
   open: (host) => new OwnVolumes(host),
   ports: (own) => ({
     volumeSupport: () => own.support(),

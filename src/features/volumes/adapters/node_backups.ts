@@ -4,15 +4,18 @@ import { NewestWins } from "../../../base/newest_wins.ts";
 import type { CommandMoment } from "../model/backup_labels.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import type { Snapshot } from "../model/snapshot.ts";
+import type { StackBackup } from "../model/stack_backup.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
 import { Gate } from "./gate.ts";
 import { runCommands } from "./container_commands.ts";
 import type { CommandLabels } from "./container_commands.ts";
 import { fetchSnapshot } from "./fetch_snapshot.ts";
 import { flush } from "./folders.ts";
+import type { Meet } from "./moments.ts";
 import type { NodeVolumes } from "./node_volumes.ts";
 import { endOrphans, Restic } from "./restic.ts";
-import { tagsOf } from "./snapshot_tags.ts";
+import { StackRecords } from "./stack_records.ts";
+import { taggedNode, tagsOf } from "./snapshot_tags.ts";
 import { Snapshots } from "./snapshots.ts";
 import type { Tidying } from "./snapshots.ts";
 import type { Faults } from "../../../base/faults.ts";
@@ -36,6 +39,10 @@ export interface Backup {
   /** This node's name in the cluster, which can differ from its host name. */
   readonly node?: string | undefined;
   readonly labels: CommandLabels;
+  /** Set if the snapshot is one part of this stack's backup. */
+  readonly stack?: string | undefined;
+  /** Set if the containers must be frozen together with those of other nodes. */
+  readonly meet?: Meet;
 }
 
 const dataOf = ({ name, others = [], slots = {} }: Backup) =>
@@ -98,6 +105,7 @@ export class NodeBackups {
    * saves it, or keep the repository locked.
    */
   readonly #steps = new NewestWins();
+  readonly records: StackRecords = new StackRecords((access) => this.#restic(access));
 
   constructor(engine: EngineApi, volumes: NodeVolumes, dataDir: string, faults?: Faults) {
     this.#faults = faults;
@@ -225,7 +233,8 @@ export class NodeBackups {
       // Remove a snapshot that is incomplete or not of one moment. Otherwise the next restore would
       // mistake it for the newest good snapshot.
       const wrong = await saving?.catch(() => undefined);
-      if (!wrong) throw error;
+      // A part of a stack's backup is never offered without its record.
+      if (!wrong || backup.stack !== undefined) throw error;
       const id = wrong.saved.snapshot.slice(0, 8);
       await this.#snapshots(backup.access).discard(id, this.#folder).catch((cause) => {
         this.#faults?.note("backup-unsound", id);
@@ -253,11 +262,11 @@ export class NodeBackups {
       // end the process.
       saving.catch(() => {});
       await Promise.race([gate.reached, saving]);
+      await backup.meet?.("ready", signal);
       const beganMs = performance.now();
       return await this.#volumes.readAll(namesOf(backup), "freeze", async (_, frozen) => {
         frozen.addEventListener("abort", () => stop.abort(frozen.reason), { once: true });
-        await gate.open();
-        await saving;
+        await Promise.all([gate.open(), saving, backup.meet?.("frozen", frozen)]);
         // If there is no container to freeze, `readAll` passes `signal` through as `frozen`.
         // Nothing was paused in that case.
         return frozen === signal ? 0 : Math.round(performance.now() - beganMs);
@@ -278,17 +287,19 @@ export class NodeBackups {
   }
 
   async #save(backup: Backup, run: Run, signal: AbortSignal): Promise<Outcome> {
-    const { access, name } = backup;
+    const { access, name, stack } = backup;
     const { folders, isPass = false, parent, gate } = run;
     let summary: Summary | undefined;
     const parts = dataOf(backup).map((data, i) => ({ ...data, path: folders[i]! }));
     const tags = tagsOf(backup, parts, isPass).flatMap((tag) => ["--tag", tag]);
-    const args = ["backup", "--json", "--host", name, ...tags];
+    // Older versions take the host for a volume's name, so a part's host must not be one.
+    const host = stack === undefined ? name : `${stack}@${taggedNode(backup.node)}`;
+    const args = ["backup", "--json", "--host", host, ...tags];
     if (parent !== "") args.push("--parent", parent);
     if (gate !== undefined) args.push("--exclude-file", gate);
     // A single folder is saved under its base name, which older versions of fleet can restore too.
     const [first, ...others] = folders as [string, ...string[]];
-    const paths = others.length === 0 ? [basename(first)] : folders;
+    const paths = others.length === 0 && stack === undefined ? [basename(first)] : folders;
     const unread = await this.#restic(access).command([...args, "--", ...paths], {
       cwd: dirname(first),
       signal,
@@ -326,11 +337,13 @@ export class NodeBackups {
   /** See {@link Snapshots.tidy}. */
   tidy(backup: Backup, tidying: Tidying, caller: AbortSignal): Promise<void> {
     const step = (signal: AbortSignal) =>
-      this.#snapshots(backup.access).tidy(
-        { data: dataOf(backup), node: backup.node },
-        tidying,
-        signal,
-      );
+      backup.stack !== undefined
+        ? this.#snapshots(backup.access).tidyStack(backup.stack, tidying, signal)
+        : this.#snapshots(backup.access).tidy(
+          { data: dataOf(backup), node: backup.node },
+          tidying,
+          signal,
+        );
     return this.#steps.run(backup.name, caller, step);
   }
 
@@ -352,6 +365,11 @@ export class NodeBackups {
     sets = false,
   ): Promise<Snapshot[]> {
     return this.#snapshots(access).list(name, sets, signal);
+  }
+
+  /** See {@link Snapshots.stacks}. */
+  stacks(access: RepositoryAccess, signal: AbortSignal): Promise<StackBackup[]> {
+    return this.#snapshots(access).stacks(signal);
   }
 
   /** See {@link fetchSnapshot}. */

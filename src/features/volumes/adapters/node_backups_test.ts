@@ -2,12 +2,9 @@ import assert from "node:assert/strict";
 import { serveBackups } from "../../../../tests/support/backup_server.ts";
 import { FILL_WITH_MODES, LIST_WITH_MODES } from "../../../../tests/support/special_modes.ts";
 import { until } from "../../../../tests/support/until.ts";
-import { silentLogger } from "../../../base/log.ts";
-import { EngineError } from "../../../adapters/docker/engine.ts";
-import type { EngineApi, EngineCall } from "../../../adapters/docker/engine.ts";
 import { must } from "../../../adapters/lab_hosts/process.ts";
 import { NodeBackups } from "./node_backups.ts";
-import { NodeVolumes } from "./node_volumes.ts";
+import { withBackups } from "../../../../tests/support/backup_node.ts";
 import { needing } from "../../../../tests/support/needs.ts";
 import { Faults } from "../../../base/faults.ts";
 import { ManualClock } from "../../../../tests/support/manual_clock.ts";
@@ -16,78 +13,7 @@ const { test } = needing("mount rights", "restic", "python3");
 
 const signal = new AbortController().signal;
 
-const PASSWORD = "a long password";
 const HOUR_MS = 3_600_000;
-
-/** A fake engine with its data in `folder`, and one container that uses the volume `db_data`. */
-class OneContainer implements EngineApi {
-  readonly socket = "/fake.sock";
-  readonly calls: string[] = [];
-  running = true;
-  labels: Record<string, string> = {};
-  /** Called with each command that runs in the container. Returns the command's exit code. */
-  onExec: (command: string[]) => number = () => 0;
-  onPause: () => Promise<void> = () => Promise.resolve();
-  #code = 0;
-
-  constructor(readonly folder: string) {}
-
-  version = () => Promise.resolve("1.41");
-
-  async request(method: string, path: string, { body }: EngineCall = {}): Promise<Response> {
-    if (path.endsWith("/pause")) await this.onPause();
-    return (this.#answer(method, path, body as { Cmd: string[]; Name: string }));
-  }
-
-  #answer(method: string, path: string, body: { Cmd: string[]; Name: string }): Response {
-    const volume = (name: string) => ({
-      Name: name,
-      Driver: "local",
-      Mountpoint: `${this.folder}/volumes/${name}/_data`,
-    });
-    this.calls.push(`${method} ${path.replace(/\?.*/, "")}`);
-    if (path === "/info") return Response.json({ DockerRootDir: this.folder });
-    if (path === "/volumes/create") {
-      Deno.mkdirSync(volume(body.Name).Mountpoint, { recursive: true });
-      return Response.json(volume(body.Name));
-    }
-    if (path.startsWith("/volumes?")) return Response.json({ Volumes: [volume("db_data")] });
-    if (path.startsWith("/volumes/")) return Response.json(volume(path.slice(9)));
-    if (path.startsWith("/containers/json")) {
-      const Mounts = [{ Type: "volume", Name: "db_data" }];
-      return Response.json(
-        this.running
-          ? [{ Id: "c1", State: "running", Names: ["/db"], Labels: this.labels, Mounts }]
-          : [],
-      );
-    }
-    if (path === "/containers/c1/exec") {
-      this.#code = this.onExec(body.Cmd);
-      return Response.json({ Id: "e1" });
-    }
-    if (path === "/exec/e1/start") return new Response("\x01\0\0\0\0\0\0\x05oops\n");
-    if (path === "/exec/e1/json") return Response.json({ ExitCode: this.#code });
-    if (path.endsWith("pause")) return new Response(null, { status: 204 });
-    throw new EngineError(404, "page not found");
-  }
-}
-
-/**
- * The path of an empty restic repository. Tests copy this repository, because creating a new
- * repository is slow.
- */
-let empty: Promise<string> | undefined;
-
-async function createEmpty(): Promise<string> {
-  const folder = await Deno.makeTempDir({ prefix: "fleet-restic-" });
-  addEventListener("unload", () => Deno.removeSync(folder, { recursive: true }));
-  const engine = new OneContainer(folder);
-  const backups = new NodeBackups(engine, new NodeVolumes(engine, folder, silentLogger), folder);
-  const access = { url: `${folder}/repository`, password: PASSWORD, env: {} };
-  await backups.start();
-  assert.equal(await backups.open(access, true, signal), true);
-  return access.url;
-}
 
 /**
  * Counts the locks of a repository. Ignores the temporary files that restic creates while it is
@@ -96,35 +22,6 @@ async function createEmpty(): Promise<string> {
 const locksIn = (repository: string) =>
   [...Deno.readDirSync(`${repository}/locks`)].filter(({ name }) => /^[0-9a-f]{64}$/.test(name))
     .length;
-
-async function withBackups(
-  test: (world: {
-    engine: OneContainer;
-    volumes: NodeVolumes;
-    backups: NodeBackups;
-    backup: Parameters<NodeBackups["save"]>[0];
-    data: string;
-    folder: string;
-  }) => Promise<void>,
-): Promise<void> {
-  // /tmp can be a tmpfs, where writes to a memory-mapped file never change the file's time.
-  const folder = await Deno.makeTempDir({ dir: "/var/tmp", prefix: "fleet-restic-" });
-  try {
-    const engine = new OneContainer(folder);
-    const data = `${folder}/volumes/db_data/_data`;
-    await Deno.mkdir(data, { recursive: true });
-    const volumes = new NodeVolumes(engine, folder, silentLogger);
-    const backups = new NodeBackups(engine, volumes, folder);
-    const access = { url: `${folder}/repository`, password: PASSWORD, env: {} };
-    const backup = { access, name: "db_data", labels: { services: {} } };
-    await backups.start();
-    await new Deno.Command("cp", { args: ["-r", await (empty ??= createEmpty()), access.url] })
-      .output();
-    await test({ engine, volumes, backups, backup, data, folder });
-  } finally {
-    await Deno.remove(folder, { recursive: true });
-  }
-}
 
 test("a volume is restored as it was at the moment of the backup", () =>
   withBackups(async ({ engine, volumes, backups, backup, data }) => {

@@ -12,6 +12,15 @@ export const SET = "fleet-set";
 export const PASS = "fleet-pass";
 /** Marks a failed backup's snapshot that could not be removed. Its host is that snapshot's short id. */
 export const VOID = "fleet-void";
+/** One node's data in a stack's backup. It counts only once a {@link RECORD} names it. */
+export const PART = "fleet-part";
+/** The last snapshot of a stack's backup. It has what the stack ran, and names all parts. */
+export const RECORD = "fleet-app";
+/** Followed by the stack's name, on all snapshots of its backups. */
+export const STACK = "fleet-stack-";
+/** Followed by the short id of each part of a record, and by the number of the stack's version. */
+export const HAS = "fleet-has-";
+export const VERSION = "fleet-version-";
 const CLUSTER = "fleet-cluster-";
 /** The node that had the data, because a volume can have different data on each node. */
 const NODE = "fleet-node-";
@@ -38,24 +47,29 @@ export const taggedNode = (name: string = Deno.hostname()): string => name.repla
 const pair = (...texts: string[]) =>
   texts.map((text) => encodeURIComponent(text).replaceAll("%2F", "/")).join("=");
 
-export const originTags = ({ cluster }: RepositoryAccess, node?: string): string[] => [
+export interface Origin {
+  readonly access: RepositoryAccess;
+  readonly node?: string | undefined;
+  readonly stack?: string | undefined;
+}
+
+export const originTags = (
+  { cluster }: RepositoryAccess,
+  node?: string,
+  stack?: string,
+): string[] => [
   ...cluster === undefined ? [] : [CLUSTER + plainId(cluster)],
   NODE + taggedNode(node),
+  ...stack === undefined ? [] : [STACK + stack],
 ];
 
-export function tagsOf(
-  { access, node }: {
-    readonly access: RepositoryAccess;
-    readonly node?: string | undefined;
-  },
-  parts: readonly Required<Part>[],
-  isPass: boolean,
-): string[] {
-  const origin = originTags(access, node);
+export function tagsOf(from: Origin, parts: readonly Required<Part>[], isPass: boolean): string[] {
+  const origin = originTags(from.access, from.node, from.stack);
   if (isPass) return [PASS, ...origin];
   const slots = parts.flatMap(({ name, slots }) => slots.map((slot) => SLOT + pair(name, slot)));
-  if (parts.length === 1) return [WHOLE, ...origin, ...slots];
-  return [SET, ...origin, ...parts.map(({ name, path }) => PATH + pair(name, path)), ...slots];
+  if (parts.length === 1 && from.stack === undefined) return [WHOLE, ...origin, ...slots];
+  const kind = from.stack === undefined ? SET : PART;
+  return [kind, ...origin, ...parts.map(({ name, path }) => PATH + pair(name, path)), ...slots];
 }
 
 export const valuesOf = (tags: Tags, prefix: string): string[] =>
@@ -75,6 +89,8 @@ export function partsOf(
 ): Part[] {
   const slotsOf = (name: string) =>
     pairsOf(tags, SLOT).filter(([each]) => each === name).map(([, slot]) => slot);
-  if (!tags?.includes(SET)) return [{ name: hostname, slots: slotsOf(hostname) }];
+  if (!tags?.includes(SET) && !tags?.includes(PART)) {
+    return [{ name: hostname, slots: slotsOf(hostname) }];
+  }
   return pairsOf(tags, PATH).map(([name, path]) => ({ name, path, slots: slotsOf(name) }));
 }

@@ -3,17 +3,25 @@ import { timeMs } from "../../../model/meta.ts";
 import { kinship } from "../../../model/volume_backup.ts";
 import type { KeepRules } from "../../../model/volume_backup.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
+import { linkedBySlots } from "../model/snapshot.ts";
 import type { Snapshot } from "../model/snapshot.ts";
+import type { StackBackup } from "../model/stack_backup.ts";
 import { keptByRules } from "./keep_rules.ts";
 import type { Restic } from "./restic.ts";
 import {
   clusterOfTags,
+  HAS,
   isOfCluster,
   nodeOf,
+  PART,
   partsOf,
   PASS,
+  RECORD,
   SET,
+  STACK,
   taggedNode,
+  valuesOf,
+  VERSION,
   VOID,
   WHOLE,
 } from "./snapshot_tags.ts";
@@ -57,6 +65,24 @@ function sortOut(found: readonly Listed[]): { sound: Listed[]; waste: Listed[] }
     sound: found.filter((each) => !marks.includes(each) && !failed.includes(each)),
     waste: [...failed, ...spent],
   };
+}
+
+/** A stack's backup: its record, and the snapshots of its data. */
+interface Moment extends Listed {
+  readonly stack: string;
+  readonly parts: readonly Listed[];
+}
+
+/** The backups of stacks that lack no part, newest first. */
+function wholeMoments(found: readonly Listed[]): Moment[] {
+  const byId = new Map(found.map((each) => [shortId(each.id), each]));
+  return found.filter(({ tags }) => tags?.includes(RECORD)).flatMap((record) => {
+    const [[stack], ids] = [valuesOf(record.tags, STACK), valuesOf(record.tags, HAS)];
+    const parts = ids.flatMap((id) => byId.get(id) ?? []);
+    return stack && ids.length > 0 && parts.length === ids.length
+      ? { ...record, stack, parts }
+      : [];
+  }).sort((a, b) => timeMs(b.time) - timeMs(a.time));
 }
 
 /** Lists and removes the snapshots of a backup repository, and removes its stale locks. */
@@ -104,7 +130,32 @@ export class Snapshots {
       }
     }
     const old = [...surplus].filter(([each, count]) => count === partsOf(each).length);
-    const ids = [...waste, ...passes, ...old.map(([each]) => each)].map(({ id }) => id);
+    await this.#forget([...waste, ...passes, ...old.map(([each]) => each)], prune, signal);
+  }
+
+  /** Removes a stack's old backups as wholes, and what its failed backups have left. */
+  async tidyStack(
+    stack: string,
+    { keep, prune, hosts }: Tidying,
+    signal: AbortSignal,
+  ): Promise<void> {
+    await this.clearLocks(hosts, Date.now(), signal);
+    const all = (await this.#find([STACK + stack], signal))
+      .filter(({ tags }) => isOfCluster(tags, this.#access));
+    const whole = wholeMoments(all);
+    const kept = keptByRules(whole, keep);
+    // restic skips a snapshot that it cannot read now. So a record that lacks a part keeps the rest.
+    const records = all.filter(({ id, tags }) =>
+      tags?.includes(RECORD) && !whole.some((moment) => moment.id === id && !kept.has(moment))
+    );
+    const needed = new Set(
+      records.flatMap(({ id, tags }) => [shortId(id), ...valuesOf(tags, HAS)]),
+    );
+    await this.#forget(all.filter(({ id }) => !needed.has(shortId(id))), prune, signal);
+  }
+
+  async #forget(snapshots: readonly Listed[], prune: boolean, signal: AbortSignal): Promise<void> {
+    const ids = snapshots.map(({ id }) => id);
     while (ids.length > 0) {
       await this.#restic.command(["forget", ...ids.splice(0, MAX_FORGOTTEN)], { signal });
     }
@@ -162,10 +213,20 @@ export class Snapshots {
    * the snapshots of several names are listed too, with an entry for each of their names.
    */
   async list(name: string | undefined, sets: boolean, signal: AbortSignal): Promise<Snapshot[]> {
-    const found = await this.#find(sets ? [WHOLE, SET, VOID] : [WHOLE, VOID], signal);
-    return sortOut(found).sound.sort((a, b) => timeMs(b.time) - timeMs(a.time)).flatMap((each) => {
-      const { id, time, summary, tags } = each;
-      const [parts, Node] = [partsOf(each), nodeOf(tags)];
+    const found = await this.#find(sets ? [WHOLE, SET, VOID, PART, RECORD] : [WHOLE, VOID], signal);
+    const single = sortOut(found).sound
+      .filter(({ tags }) => !tags?.includes(PART) && !tags?.includes(RECORD))
+      .map((each) => ({ each, parts: partsOf(each), moment: {} }));
+    // One task's data can come back without the other data that its stack had on the node.
+    const ofStacks = wholeMoments(found).flatMap(({ id, stack, parts }) =>
+      parts.flatMap((each) =>
+        linkedBySlots(partsOf(each))
+          .map((parts) => ({ each, parts, moment: { Stack: stack, Moment: shortId(id) } }))
+      )
+    );
+    const all = [...single, ...ofStacks].sort((a, b) => timeMs(b.each.time) - timeMs(a.each.time));
+    return all.flatMap(({ each: { id, time, summary, tags }, parts, moment }) => {
+      const Node = nodeOf(tags);
       const names = parts.map(({ name }) => name);
       const Bytes = summary?.total_bytes_processed;
       return name !== undefined && !names.includes(name) ? [] : parts.map((part) => ({
@@ -175,9 +236,25 @@ export class Snapshots {
         ...(parts.length > 1 ? { With: names.filter((other) => other !== part.name) } : {}),
         ...(part.slots.length > 0 ? { Slots: part.slots } : {}),
         ...(isOfCluster(tags, this.#access) ? {} : { Foreign: true }),
+        ...moment,
         Time: time.replace(/\.\d+/, ""),
         ...(Bytes === undefined ? {} : { Bytes }),
       }));
+    });
+  }
+
+  /** The whole backups of all stacks, newest first. */
+  async stacks(signal: AbortSignal): Promise<StackBackup[]> {
+    return wholeMoments(await this.#find([PART, RECORD], signal)).map((moment) => {
+      const { id, stack: Stack, tags, parts } = moment;
+      const Version = Number(valuesOf(tags, VERSION)[0]);
+      return {
+        ...{ ID: shortId(id), Stack, Time: parts[0]!.time.replace(/\.\d+/, "") },
+        ...(Number.isSafeInteger(Version) && { Version }),
+        Names: [...new Set(parts.flatMap(partsOf).map(({ name }) => name))].sort(),
+        Nodes: parts.flatMap((part) => nodeOf(part.tags) ?? []).sort(),
+        ...(!isOfCluster(tags, this.#access) && { Foreign: true }),
+      };
     });
   }
 

@@ -1,4 +1,5 @@
 import { FleetError } from "../../../base/errors.ts";
+import { nodeLevel } from "../../../model/levels.ts";
 import { timeMs } from "../../../model/meta.ts";
 import { nodeName } from "../../../model/node.ts";
 import type { Node } from "../../../model/node.ts";
@@ -16,7 +17,7 @@ import { hasDataLevel } from "../../../core/data/looks.ts";
 import { nameOfNode } from "../../../core/data/reasons.ts";
 
 /** How long after a failure a scheduled backup is tried again. */
-const RETRY_MS = 60 * 60_000;
+export const RETRY_MS = 60 * 60_000;
 
 /**
  * The nodes on which tasks use the volume, or will use it when their service starts again. Each
@@ -153,7 +154,7 @@ export function nodesForBackups(view: View): Node[] {
   return [...view.all("node")].filter(({ Status, Description }) =>
     Status.State === "ready" && Description?.Volumes !== undefined &&
     Description.Volumes.BackupProblem === undefined
-  ).sort((a, b) => Number(hasDataLevel(b)) - Number(hasDataLevel(a)) || (a.ID < b.ID ? -1 : 1));
+  ).sort((a, b) => nodeLevel(b, "volumes") - nodeLevel(a, "volumes") || (a.ID < b.ID ? -1 : 1));
 }
 
 /**

@@ -17,6 +17,7 @@ export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
   const rows: ListedVolume[] = [];
   const sets = copiedSets(view);
   const bound = boundVolumes(view);
+  const leftOut = new Set([...view.all("backup")].flatMap(({ Exclude = [] }) => Exclude));
   for (const volume of [...view.all("volume")].sort((a, b) => a.ID < b.ID ? -1 : 1)) {
     const { ID: Name, Copies = [], CopyPlan, CopyProblem, Move, LastMove } = volume;
     // The folder's rows stand for a volume with `o=bind`, unless 0.2.0 has given it plans of its own.
@@ -28,6 +29,7 @@ export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
       Name,
       ...(Aliases.length > 0 ? { Aliases } : {}),
       ...(backupProblem === undefined ? {} : { BackupProblem: backupProblem }),
+      ...(leftOut.has(Name) ? { LeftOut: true } : {}),
       ...(CopyPlan ? { CopyPlan } : {}),
       ...(CopyProblem === undefined ? {} : { CopyProblem }),
       ...(LastMove ? { LastMove } : {}),

@@ -1,5 +1,6 @@
 import type { Handlers } from "../../../core/control/feature.ts";
 import type { DataRecord } from "../../../model/data_records.ts";
+import type { Revival } from "../../stacks/model/revival.ts";
 import type { Lapse, NodeLease } from "../../../model/lease.ts";
 import type {
   AsideData,
@@ -12,6 +13,16 @@ import type {
 import type { BackupPlan, JobKind, JobResult, VolumeJob } from "../../../model/volume_backup.ts";
 import type { NodesKey } from "../model/recovery.ts";
 import type { RestorePart } from "../model/snapshot.ts";
+import type { StackJob, StackMoveAnswer, StackPart, StackResult } from "../model/stack_backup.ts";
+import {
+  cancelStackJob,
+  endStackJob,
+  planStackBackups,
+  progressStackJob,
+  startStackBackup,
+  startStackRestore,
+} from "./control/stack_jobs.ts";
+import { cancelStackMove, moveStack } from "./control/stack_moves.ts";
 import {
   planBackups,
   recordKey,
@@ -169,6 +180,52 @@ interface Methods {
     result: null;
   };
   "volume.cancel-job": { args: { name: string }; result: null };
+  /** Changes the schedule of a stack or of `ALL_STACKS`, and the data that backups leave out. */
+  "stack.plan-backups": {
+    args: {
+      name: string;
+      plan?: Partial<Omit<BackupPlan, "Since">>;
+      exclude?: readonly string[];
+      include?: readonly string[];
+    };
+    result: null;
+  };
+  "stack.backup": { args: { name: string; scheduled?: boolean }; result: { id: string } };
+  "stack.restore": {
+    args: {
+      name: string;
+      backup: string;
+      parts: readonly StackPart[];
+      plain?: NonNullable<StackJob["Plain"]>;
+    };
+    result: { id: string };
+  };
+  /** The result is false if the job has ended. A backup keeps the tasks of `stopped` stopped. */
+  "stack.job-progress": {
+    args: {
+      name: string;
+      id: string;
+      job: Partial<Pick<StackJob, "Phase" | "Bytes" | "Problem">>;
+      stopped?: readonly StackPart[];
+    };
+    result: boolean;
+  };
+  "stack.job-ended": {
+    args: {
+      name: string;
+      id: string;
+      result: Partial<Omit<StackResult, "ID" | "At">>;
+      /** The parts of a backup, with their snapshots. */
+      saved?: readonly StackPart[];
+      /** What runs after a restore. */
+      revival?: Revival;
+    };
+    result: null;
+  };
+  "stack.cancel-job": { args: { name: string }; result: null };
+  /** Starts moving all of a stack's data to the node `to`. */
+  "stack.move": { args: { name: string; to: string }; result: StackMoveAnswer };
+  "stack.cancel-move": { args: { name: string }; result: null };
 }
 
 declare module "../../../core/control/methods.ts" {
@@ -203,4 +260,12 @@ export const methods: Handlers<keyof Methods> = {
   "volume.job-progress": progressJob,
   "volume.job-ended": endJob,
   "volume.cancel-job": cancelJob,
+  "stack.plan-backups": planStackBackups,
+  "stack.backup": startStackBackup,
+  "stack.restore": startStackRestore,
+  "stack.job-progress": progressStackJob,
+  "stack.job-ended": endStackJob,
+  "stack.cancel-job": cancelStackJob,
+  "stack.move": moveStack,
+  "stack.cancel-move": cancelStackMove,
 };

@@ -1,5 +1,6 @@
 /** Turns a person's wish for a restore into jobs: which data, from which snapshot, on which node. */
 import { FleetError } from "../../../base/errors.ts";
+import { shellWord } from "../../../base/shell_words.ts";
 import { timeMs } from "../../../model/meta.ts";
 import { dataTitle } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
@@ -35,7 +36,8 @@ export function planRestores(
   snapshots: readonly Snapshot[],
   wish: RestoreWish,
 ): RestorePlan {
-  const ranked = snapshots.toSorted(byRank);
+  const all = snapshots.toSorted(byRank);
+  const ranked = wish.names ? all : ofOneMoment(all);
   const byName = Map.groupBy(ranked, ({ Volume }) => Volume);
   const found = (wish.names ?? [...byName.keys()].sort()).flatMap((name) => {
     const known = { view, name, snapshots: byName.get(name) ?? [] };
@@ -55,10 +57,31 @@ export function planRestores(
     const old = isSet && typeof node === "string" ? nodeWithoutSets(view, node) : undefined;
     if (node instanceof FleetError) problems.push(node);
     else if (old) problems.push(tooOld(old, "restore a snapshot of several volumes"));
-    else restores.push(plannedOn(view, group, node));
+    else restores.push(plannedOn(view, group, node, wish.names ? [] : all));
   }
   return { restores, problems };
 }
+
+/**
+ * Leaves each stack's data only the snapshots of the stack's newest backup, unless all of that data
+ * has newer backups of its own.
+ */
+function ofOneMoment(ranked: readonly Snapshot[]): Snapshot[] {
+  const moments = new Map<string, string>();
+  for (const [stack, all] of Map.groupBy(ranked, ({ Stack }) => Stack)) {
+    const parts = stack === undefined ? [] : all.filter(({ Moment }) => Moment === all[0]!.Moment);
+    if (parts.every((part) => newerThan(part, ranked))) continue;
+    for (const { Volume, Moment } of parts) if (!moments.has(Volume)) moments.set(Volume, Moment!);
+  }
+  return ranked.filter(({ Volume, Moment }) => (moments.get(Volume) ?? Moment) === Moment);
+}
+
+/** A better snapshot of the same data that is no part of a stack's backup. */
+const newerThan = (part: Snapshot, ranked: readonly Snapshot[]): Snapshot | undefined =>
+  ranked.find((other) =>
+    other.Volume === part.Volume && other.Stack === undefined && byRank(other, part) < 0 &&
+    kinship(other.Slots ?? [], part.Slots ?? []) !== "sibling"
+  );
 
 /** Data that a node has set aside as `name@time`. `names` is all data with this time there. */
 interface Aside {
@@ -143,7 +166,8 @@ function grouped(view: View, sources: readonly Source[]): Group[] {
   let groups: Source[][] = [];
   for (const source of sources) {
     const belongs = ({ holding, snapshot }: Source) =>
-      snapshot.ID === source.snapshot.ID ||
+      (snapshot.ID === source.snapshot.ID &&
+        (!snapshot.Stack || !!snapshot.With?.includes(source.holding.name))) ||
       (joinsTasks && shareSlot(holding.slots, source.holding.slots));
     const joined = [source];
     groups = groups.filter((group) => {
@@ -161,7 +185,12 @@ function grouped(view: View, sources: readonly Source[]): Group[] {
   return groups.sort((a, b) => order(a).localeCompare(order(b), "en", { numeric: true }));
 }
 
-function plannedOn(view: View, group: Group, NodeID: string): PlannedRestore {
+function plannedOn(
+  view: View,
+  group: Group,
+  NodeID: string,
+  passedOver: readonly Snapshot[],
+): PlannedRestore {
   const Parts = group.map(({ holding, snapshot: { ID, Time } }) => ({
     Name: holding.name,
     ...(ID === "" ? {} : { Snapshot: ID }),
@@ -173,7 +202,18 @@ function plannedOn(view: View, group: Group, NodeID: string): PlannedRestore {
     slots.length === 0 && !isGlobal && holdingsOf(view, name).length > 0
   );
   const unused = isUnused ? [`no task uses the restored data on ${Node}: they have their own`] : [];
-  return { NodeID, Node, Parts, Warnings: [...warningsOf(view, group), ...unused] };
+  const newer = group.flatMap(({ snapshot }) => {
+    const { Stack, Volume } = snapshot;
+    const other = Stack !== undefined && newerThan(snapshot, passedOver);
+    return other
+      ? `${
+        dataTitle(Volume)
+      } comes from the backup of the stack ${Stack}, to fit its other data; fleet volume restore ${
+        shellWord(Volume)
+      } takes the newer snapshot ${other.ID}`
+      : [];
+  });
+  return { NodeID, Node, Parts, Warnings: [...warningsOf(view, group), ...unused, ...newer] };
 }
 
 function warningsOf(view: View, group: Group): string[] {

@@ -3,18 +3,31 @@ import { NS_PER_MS } from "../../../base/duration.ts";
 import { factsOf, kindOf } from "../../../base/errors.ts";
 import { isTemporary, retry } from "../../../base/retry.ts";
 import { nodesForBackups } from "../core/backups.ts";
+import { tasksWith } from "../core/listing.ts";
+import { obj, str, uint } from "../../../model/json.ts";
+import type { Infer } from "../../../model/json.ts";
 import { dataNames } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
 import type { KeepRules, VolumeJob } from "../../../model/volume_backup.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
+import type { RecordPiece } from "../model/stack_backup.ts";
 import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
 
 const MAX_ATTEMPTS = 5;
 export const RETRY_MS = 5_000;
 /** How long tasks may take to stop, in addition to their service's grace period. */
-const STOP_MS = 3 * 60_000;
+export const STOP_MS = 3 * 60_000;
 export const STOP_LOOK_MS = 200;
+const START_MS = 2 * 60_000;
+/** Time limit for saving the data of a stopped service. */
+export const MAX_STOPPED_MS = 10 * 60_000;
+/** The maximum number of slots that a snapshot names for each volume or folder. */
+export const MAX_NAMED_SLOTS = 20;
+
+/** A node's answer to `backup-save`. The leader validates these values before storing them. */
+export const Saved = obj({ snapshot: str, bytes: uint, added: uint, pauseMs: uint });
+export type Saved = Infer<typeof Saved>;
 
 /** The parameters of a backup-related request to a node. */
 export interface BackupRequest {
@@ -51,6 +64,11 @@ export interface BackupRequest {
   readonly ownHistory?: boolean;
   readonly prune?: boolean;
   readonly hosts?: readonly string[];
+  /** Set for the backup of a whole stack. This and the following need `STACK_LEVEL`. */
+  readonly stack?: string;
+  /** The id under which the nodes freeze their containers together. */
+  readonly moment?: string;
+  readonly piece?: RecordPiece;
 }
 
 export const hostsOf = (view: View): string[] =>
@@ -142,7 +160,7 @@ export class BackupRequests {
    * Gives up when the job's tasks have had enough time to stop.
    */
   async whenUnused<T>(
-    job: VolumeJob,
+    job: Pick<VolumeJob, "Names" | "NodeID">,
     name: string,
     act: () => Promise<T>,
     signal: AbortSignal,
@@ -155,6 +173,29 @@ export class BackupRequests {
       } catch (error) {
         if (kindOf(error) !== "conflict" || clock.monotonic() > giveUpMs) throw error;
       }
+      await sleep(clock, STOP_LOOK_MS, signal);
+    }
+  }
+
+  /** The number of running tasks that use some of the data. */
+  runningWith(names: readonly string[], nodeId: string): number {
+    return new Set(names.flatMap((name) => tasksWith(this.#work.options.store, nodeId, name))).size;
+  }
+
+  /**
+   * Waits for the volume's tasks to start again after a backup, for at most `START_MS`. `tasks` is
+   * the number of tasks that used the volume before the backup. A timeout does not fail the backup,
+   * because the service itself reports tasks that fail to start.
+   */
+  async whenBack(
+    names: readonly string[],
+    nodeId: string,
+    tasks: number,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { clock } = this.#work.options;
+    const giveUpMs = clock.monotonic() + START_MS;
+    while (this.runningWith(names, nodeId) < tasks && clock.monotonic() < giveUpMs) {
       await sleep(clock, STOP_LOOK_MS, signal);
     }
   }

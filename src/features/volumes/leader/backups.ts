@@ -11,12 +11,11 @@ import {
 } from "../core/backups.ts";
 import { companions } from "../../../core/data/companions.ts";
 import { slotsOn } from "../core/holdings.ts";
-import { tasksWith } from "../core/listing.ts";
+import { dueStacks } from "../core/stack_schedules.ts";
 import { hasDataLevel } from "../../../core/data/looks.ts";
 import { nameOfNode } from "../../../core/data/reasons.ts";
 import { decodeFromNode } from "../../../model/from_agent.ts";
-import { obj, str, uint } from "../../../model/json.ts";
-import type { Infer } from "../../../model/json.ts";
+import { str, uint } from "../../../model/json.ts";
 import { timeMs } from "../../../model/meta.ts";
 import { nodeName } from "../../../model/node.ts";
 import { isFolder } from "../../../model/task_data.ts";
@@ -26,10 +25,19 @@ import type { Volume } from "../../../model/volume.ts";
 import { accessOf } from "../model/backup_repository.ts";
 import type { BackupRepository, JobKind, VolumeJob } from "../../../model/volume_backup.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
-import { BackupRequests, hostsOf, RETRY_MS, STOP_LOOK_MS } from "./backup_requests.ts";
+import {
+  BackupRequests,
+  hostsOf,
+  MAX_NAMED_SLOTS,
+  MAX_STOPPED_MS,
+  RETRY_MS,
+  Saved,
+} from "./backup_requests.ts";
 import type { BackupRequest } from "./backup_requests.ts";
 import { refuseOtherNames } from "./other_names.ts";
 import { restore } from "./restores.ts";
+import { backUpStack } from "./stack_backups.ts";
+import { restoreStack } from "./stack_restores.ts";
 import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
 
@@ -40,17 +48,8 @@ const LOOK_EVERY_MS = 10_000;
  */
 const MAX_AT_ONCE: Readonly<Record<JobKind, number>> = { backup: 1, restore: 4, check: 1 };
 const PROGRESS_MS = 2_000;
-/** Time limit for saving the data of a stopped service. */
-const MAX_STOPPED_MS = 10 * 60_000;
-const START_MS = 2 * 60_000;
-/** The maximum number of slots that a snapshot names for each volume or folder. */
-const MAX_NAMED_SLOTS = 20;
 /** How often unreferenced data is pruned from the repository. */
 const PRUNE_EVERY_MS = 7 * 24 * 60 * 60_000;
-
-/** A node's answer to `backup-save`. The leader validates these values before storing them. */
-const Saved = obj({ snapshot: str, bytes: uint, added: uint, pauseMs: uint });
-type Saved = Infer<typeof Saved>;
 
 /** Says if the volume is backed up without the other data of its tasks, because a node is old. */
 function oneByOneNotes(view: View, name: string, { NodeID, Names }: VolumeJob): string[] {
@@ -129,6 +128,10 @@ export class VolumeBackups {
       await perform("volume.start-job", { name, kind: "backup", scheduled: true })
         .catch((error) => logger.faults?.note("backup-unstarted", `${name}: ${messageOf(error)}`));
     }
+    for (const name of dueStacks(store, clock.now())) {
+      await perform("stack.backup", { name, scheduled: true })
+        .catch((error) => logger.faults?.note("backup-unstarted", `${name}: ${messageOf(error)}`));
+    }
   }
 
   /** Aborts cancelled jobs, and starts waiting jobs, oldest first. */
@@ -145,7 +148,11 @@ export class VolumeBackups {
       const control = new AbortController();
       this.#running.set(id, { kind, control });
       this.#tidying?.abort();
-      this.#do(name, Job!, control.signal).catch(async (error: unknown) => {
+      const { Stack } = Job!;
+      const done = Stack === undefined
+        ? this.#do(name, Job!, control.signal)
+        : this.#doStack(Stack, id, control.signal);
+      done.catch(async (error: unknown) => {
         noteFailure(this.#work.options, "the end of a backup was not stored", error);
         // The job is still in the store, so it will run again. Pause before it does. Otherwise,
         // while the managers refuse writes, the job would fail and restart in a tight loop that
@@ -178,6 +185,30 @@ export class VolumeBackups {
       logger.log("warn", `a ${kind} of a volume failed`, { volume: name, error: Problem });
       const reason = factsOf(error)?.isUnread ? "unread" : undefined;
       await perform("volume.job-ended", { name, id, result: { Problem }, reason });
+    }
+  }
+
+  async #doStack(name: string, id: string, signal: AbortSignal): Promise<void> {
+    const { perform, store, logger } = this.#work.options;
+    try {
+      if (store.get("backup", name)?.Job?.Phase === "wait") {
+        if (!await perform("stack.job-progress", { name, id, job: { Phase: "run" } })) return;
+      }
+      const job = store.get("backup", name)?.Job;
+      if (job?.ID !== id) throw new FleetError("canceled", "the job has ended");
+      const run = { work: this.#work, requests: this.#requests, name, job, signal };
+      if (job.Kind === "restore") return await restoreStack(run);
+      await backUpStack(run, {
+        leading: this.#leading,
+        tidy: (nodeId, request) => this.#tidy(nodeId, request, signal),
+      });
+    } catch (error) {
+      if (signal.aborted) return;
+      // Only a write can have failed. The job runs again, because its end would release the data.
+      if (store.get("backup", name)?.Job?.Replacing) throw error;
+      const Problem = messageOf(error);
+      logger.log("warn", "a backup or restore of a stack failed", { stack: name, error: Problem });
+      await perform("stack.job-ended", { name, id, result: { Problem } });
     }
   }
 
@@ -222,7 +253,7 @@ export class VolumeBackups {
         "backup-read",
       );
       if (stops) {
-        const tasks = this.#tasksWith(names, nodeId);
+        const tasks = this.#requests.runningWith(names, nodeId);
         if (!isStopped) await perform("volume.job-progress", { name, id, job: { Phase: "stop" } });
         const beganMs = this.#work.pauseBeganMs(name);
         saved = await this.#requests.whenUnused(
@@ -233,27 +264,18 @@ export class VolumeBackups {
         );
         saved = { ...saved, pauseMs: Math.max(0, clock.now() - beganMs) };
         await perform("volume.job-progress", { name, id, job: { Phase: "run" } });
-        await this.#whenBack(names, nodeId, tasks, signal);
+        await this.#requests.whenBack(names, nodeId, tasks, signal);
       } else saved = await save({ quiet: "freeze", parent });
     } catch (error) {
       const reasons = new Set([messageOf(error), ...await afterwards()]);
       throw new FleetError("unavailable", [...reasons].join("; afterwards, "));
     }
     notes.push(...await afterwards());
-    await this.#saveState();
-    let reason: "snapshots-stay" | undefined;
-    if (this.#running.size === 1) {
-      const tidying = this.#tidying = new AbortController();
-      const limit = AbortSignal.any([signal, tidying.signal]);
-      const ownHistory = volumes().some((volume) => isCountedApart(store, volume));
-      const wish = { ...request, keep: keepRulesOf(store, names), ownHistory };
-      await this.#tidy(nodeId, wish, repository, limit)
-        .catch((error: unknown) => {
-          if (tidying.signal.aborted) return;
-          if (notes.length === 0) reason = "snapshots-stay";
-          notes.push(`old snapshots stay: ${messageOf(error)}`);
-        });
-    }
+    const ownHistory = volumes().some((volume) => isCountedApart(store, volume));
+    const wish = { ...request, keep: keepRulesOf(store, names), ownHistory };
+    const stays = await this.#tidy(nodeId, wish, signal);
+    const reason = stays !== undefined && notes.length === 0 ? "snapshots-stay" : undefined;
+    if (stays !== undefined) notes.push(stays);
     signal.throwIfAborted();
     const { snapshot, bytes, added, pauseMs } = saved;
     const result = {
@@ -289,18 +311,27 @@ export class VolumeBackups {
     }
   }
 
-  /** Removes old snapshots. Call it only while no other job of the cluster uses the repository. */
+  /** Saves the state, and removes old snapshots if no other job runs. Returns why they stay. */
   async #tidy(
     nodeId: string,
     request: BackupRequest,
-    { PrunedAt, CreatedAt }: BackupRepository,
-    signal: AbortSignal,
-  ): Promise<void> {
+    job: AbortSignal,
+  ): Promise<string | undefined> {
     const { store, clock, perform } = this.#work.options;
-    const prune = clock.now() - timeMs(PrunedAt ?? CreatedAt) > PRUNE_EVERY_MS;
+    await this.#saveState();
+    const repository = clusterOf(store)?.BackupRepository;
+    if (this.#running.size !== 1 || !repository) return undefined;
+    const tidying = this.#tidying = new AbortController();
+    const signal = AbortSignal.any([job, tidying.signal]);
+    const prune =
+      clock.now() - timeMs(repository.PrunedAt ?? repository.CreatedAt) > PRUNE_EVERY_MS;
     const hosts = hostsOf(store);
-    await this.#requests.ask(nodeId, "backup-tidy", { ...request, prune, hosts }, signal);
-    if (prune) await perform("repository.pruned", {});
+    try {
+      await this.#requests.ask(nodeId, "backup-tidy", { ...request, prune, hosts }, signal);
+      if (prune) await perform("repository.pruned", {});
+    } catch (error) {
+      if (!tidying.signal.aborted) return `old snapshots stay: ${messageOf(error)}`;
+    }
   }
 
   async #check(
@@ -321,27 +352,5 @@ export class VolumeBackups {
     const read = await this.#requests.ask(nodeId, "backup-check", request, signal, report);
     const Bytes = decodeFromNode(uint, read, "backup-check");
     await perform("volume.job-ended", { name, id, result: { Bytes } });
-  }
-
-  #tasksWith(names: readonly string[], nodeId: string): number {
-    return new Set(names.flatMap((name) => tasksWith(this.#work.options.store, nodeId, name))).size;
-  }
-
-  /**
-   * Waits for the volume's tasks to start again after a backup, for at most `START_MS`. `tasks` is
-   * the number of tasks that used the volume before the backup. A timeout does not fail the backup,
-   * because the service itself reports tasks that fail to start.
-   */
-  async #whenBack(
-    names: readonly string[],
-    nodeId: string,
-    tasks: number,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const { clock } = this.#work.options;
-    const giveUpMs = clock.monotonic() + START_MS;
-    while (this.#tasksWith(names, nodeId) < tasks && clock.monotonic() < giveUpMs) {
-      await sleep(clock, STOP_LOOK_MS, signal);
-    }
   }
 }

@@ -63,6 +63,8 @@ export class VolumeMoves {
   readonly #moved: MovedData;
   /** The abort controller of each running move, keyed by move id. */
   readonly #running = new Map<string, AbortController>();
+  /** The running moves that only wait for the other moves of their stack. */
+  readonly #copied = new Set<string>();
 
   constructor(work: VolumeWork) {
     this.#work = work;
@@ -104,10 +106,27 @@ export class VolumeMoves {
   /**
    * Whether the move's service is down, so that the move must not wait for its turn. Either an
    * earlier leader has stopped the tasks, or the node with the data is lost. In the second case the
-   * move must fail soon, because a volume cannot fail over while it moves.
+   * move must fail soon, because a volume cannot fail over while it moves. The moves of a
+   * stack wait for each other, so none of them waits for its turn once the first runs.
    */
-  #isUrgent({ Phase, From }: VolumeMove): boolean {
-    return Phase === "switch" || this.#isLost(From);
+  #isUrgent(move: VolumeMove): boolean {
+    return move.Phase === "switch" || this.#isLost(move.From) ||
+      this.#movesOfStack(move).some(({ ID }) => this.#running.has(ID));
+  }
+
+  #movesOfStack({ Stack }: VolumeMove): VolumeMove[] {
+    if (Stack === undefined) return [];
+    return [...this.#work.options.store.all("volume")]
+      .flatMap(({ Move }) => Move?.Stack === Stack ? [Move] : []);
+  }
+
+  /** Waits until all moves of the stack have only their last changes left, or one of them fails. */
+  async #whenAllCopied({ move, signal }: Running): Promise<void> {
+    this.#copied.add(move.ID);
+    const isBehind = ({ ID, Phase }: VolumeMove) => Phase === "copy" && !this.#copied.has(ID);
+    while (this.#movesOfStack(move).some(isBehind)) {
+      await sleep(this.#work.options.clock, STOP_LOOK_MS, signal);
+    }
   }
 
   #isLost(nodeId: string): boolean {
@@ -129,6 +148,7 @@ export class VolumeMoves {
       })
       .finally(() => {
         this.#running.delete(id);
+        this.#copied.delete(id);
         this.#look(group);
       });
   }
@@ -157,6 +177,7 @@ export class VolumeMoves {
       }
       sent = await this.#copy(running);
       await this.#fetchImages(running);
+      if (move.Stack !== undefined) await this.#whenAllCopied(running);
       if (!await perform("volume.progress", { id, move: { Phase: "switch" } })) return;
     }
     const beganMs = this.#work.pauseBeganMs(names[0]!);

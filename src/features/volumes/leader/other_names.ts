@@ -1,6 +1,6 @@
 import { FleetError } from "../../../base/errors.ts";
 import { shellWord } from "../../../base/shell_words.ts";
-import { serviceOfSlot } from "../../../core/data/task_data.ts";
+import { serviceOfSlot, STACK_LABEL } from "../../../core/data/task_data.ts";
 import { decodeFromNode } from "../../../model/from_agent.ts";
 import { list, str } from "../../../model/json.ts";
 import { nodeLevel } from "../../../model/levels.ts";
@@ -16,7 +16,12 @@ import type { VolumeWork } from "./work.ts";
  */
 export async function refuseOtherNames(
   work: VolumeWork,
-  { nodeId, names }: { readonly nodeId: string; readonly names: readonly string[] },
+  { nodeId, names, stack }: {
+    readonly nodeId: string;
+    readonly names: readonly string[];
+    /** The stack whose services the work removes anyway. */
+    readonly stack?: string;
+  },
   signal: AbortSignal,
 ): Promise<void> {
   const { store } = work.options;
@@ -31,7 +36,9 @@ export async function refuseOtherNames(
       return [];
     });
   const other = ids.flatMap((id) => store.get("task", id) ?? []).find((task) =>
-    task.DesiredState === "running" && !dataNames(task).some((name) => names.includes(name))
+    task.DesiredState === "running" &&
+    (stack === undefined || task.ServiceAnnotations?.Labels?.[STACK_LABEL] !== stack) &&
+    !dataNames(task).some((name) => names.includes(name))
   );
   if (!other) return;
   const slot = slotName(other);

@@ -15,7 +15,7 @@ import { refuseOtherNames } from "./other_names.ts";
 import type { VolumeWork } from "./work.ts";
 
 /** How often a restore that is stuck halfway is tried again. It is tried until it ends. */
-const STUCK_RETRY_MS = 15_000;
+export const STUCK_RETRY_MS = 15_000;
 
 export interface Restore {
   readonly work: VolumeWork;

@@ -35,7 +35,7 @@ export class VolumeWork {
     path: string,
     query: Readonly<Record<string, string | number | boolean>>,
     signal: AbortSignal,
-    onBytes: (bytes: number) => void = () => {},
+    onBytes: (bytes: number, progress: unknown) => void = () => {},
   ): Promise<T> {
     const pairs = Object.entries(query).map(([key, value]) => [key, String(value)]);
     // Time out if the node stays silent, so that one hung node does not delay the work on other
@@ -54,7 +54,7 @@ export class VolumeWork {
       return await resultOf<T>(answer, (progress) => {
         cancel();
         cancel = watch();
-        onBytes((progress as { Bytes: number }).Bytes);
+        onBytes((progress as { Bytes: number }).Bytes, progress);
       });
     } finally {
       cancel();

@@ -19,6 +19,9 @@ export interface Snapshot {
   readonly Slots?: readonly string[];
   /** Whether another cluster made the snapshot. */
   readonly Foreign?: boolean;
+  /** Set if the snapshot is a part of a stack's backup, whose id is `Moment`. */
+  readonly Stack?: string;
+  readonly Moment?: string;
   readonly Time: string;
   /** Size of the data; only known with restic 0.17 or newer. */
   readonly Bytes?: number;
@@ -47,3 +50,17 @@ export interface PlannedRestore {
 
 const SNAPSHOT = /^[0-9a-f]{8,64}$/;
 export const isSnapshotId = (text: string): boolean => SNAPSHOT.test(text);
+
+/** Splits data into the sets that tasks connect. Each set must be on one node. */
+export function linkedBySlots<T extends { readonly slots: readonly string[] }>(
+  parts: readonly T[],
+): T[][] {
+  let sets: T[][] = [];
+  for (const part of parts) {
+    const linked = sets.filter((set) =>
+      set.some(({ slots }) => slots.some((slot) => part.slots.includes(slot)))
+    );
+    sets = [...sets.filter((set) => !linked.includes(set)), [...linked.flat(), part]];
+  }
+  return sets;
+}

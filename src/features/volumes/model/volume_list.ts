@@ -46,6 +46,8 @@ export interface ListedVolume {
   readonly BackupAt?: string;
   /** Why the volume's backup has failed or is overdue. */
   readonly BackupProblem?: string;
+  /** Set if the backups of its stack leave the volume out. */
+  readonly LeftOut?: boolean;
   readonly Move?: VolumeMove & { readonly ToName: string };
   readonly LastMove?: MoveResult;
   /** A warning to show to users about this data. */

@@ -20,7 +20,7 @@ const PASSWORD_BYTES = 24;
 
 const RepositoryBody = obj({ URL: str, Password: opt(str), Env: opt(labels) });
 const JobBody = obj({ Node: opt(str), Snapshot: opt(str) });
-const PlanBody = obj({
+export const PlanBody = obj({
   Schedule: opt(str),
   Zone: opt(str),
   Keep: opt(KeepRules),

@@ -2,6 +2,7 @@
 import { FleetError, messageOf } from "../../../base/errors.ts";
 import { boundVolumes } from "../core/aliases.ts";
 import { nodesForBackups } from "../core/backups.ts";
+import { nodeLevel } from "../../../model/levels.ts";
 import { nodeName } from "../../../model/node.ts";
 import { dataTitle, isDataName } from "../../../model/task_data.ts";
 import { clusterOf } from "../../../model/view.ts";
@@ -23,9 +24,15 @@ export async function askRepository<T>(
 }
 
 /** The nodes that can use a repository. @throws FleetError unavailable if there is none */
-export async function repositoryNodes(backend: Backend): Promise<{ id: string; name: string }[]> {
+export async function repositoryNodes(
+  backend: Backend,
+  level = 0,
+): Promise<{ id: string; name: string }[]> {
   const { value } = await backend.read((view) =>
-    nodesForBackups(view).map((node) => ({ id: node.ID, name: nodeName(node) }))
+    nodesForBackups(view).filter((node) => nodeLevel(node, "volumes") >= level).map((node) => ({
+      id: node.ID,
+      name: nodeName(node),
+    }))
   );
   if (value.length > 0) return value;
   throw new FleetError("unavailable", "no node has restic: install the package restic");
@@ -43,6 +50,24 @@ export async function snapshotsOf(
   if (name !== undefined && !isDataName(name)) {
     throw new FleetError("invalid", `"${name}" is neither a volume name nor a folder for data`);
   }
+  const { value: bound } = await backend.read(boundVolumes);
+  const isAll = name === undefined || [...bound.values()].includes(name);
+  const wish = { sets: true, ...(isAll ? {} : { name }) };
+  // 0.2.0 saved a folder under the name of a volume with `o=bind`, if a person used that name.
+  return (await askAnyNode<Snapshot[]>(backend, { what: "backup-list", wish }, signal)).map((
+    each,
+  ) => each.With?.length ? each : { ...each, Volume: bound.get(each.Volume) ?? each.Volume });
+}
+
+/**
+ * Asks one node after the other about the repository, until one answers. `level` is what it needs.
+ * @throws FleetError not-found without a repository; unavailable
+ */
+export async function askAnyNode<T>(
+  backend: Backend,
+  { what, wish, level = 0 }: { what: string; wish: object; level?: number },
+  signal: AbortSignal,
+): Promise<T> {
   const { value: cluster } = await backend.read(clusterOf);
   const repository = cluster?.BackupRepository;
   if (!repository) {
@@ -51,18 +76,11 @@ export async function snapshotsOf(
       "the cluster has no backup repository: fleet volume repository URL",
     );
   }
-  const access = accessOf(repository, cluster.ID);
-  const { value: bound } = await backend.read(boundVolumes);
-  const isAll = name === undefined || [...bound.values()].includes(name);
-  const request = { access, sets: true, ...(isAll ? {} : { name }) };
+  const request = { ...wish, access: accessOf(repository, cluster.ID) };
   const problems: string[] = [];
-  for (const { id: nodeId, name } of await repositoryNodes(backend)) {
+  for (const { id: nodeId, name } of await repositoryNodes(backend, level)) {
     try {
-      const question = { nodeId, what: "backup-list", request };
-      // 0.2.0 saved a folder under the name of a volume with `o=bind`, if a person used that name.
-      return (await askRepository<Snapshot[]>(backend, question, signal)).map((each) =>
-        each.With?.length ? each : { ...each, Volume: bound.get(each.Volume) ?? each.Volume }
-      );
+      return await askRepository(backend, { nodeId, what, request }, signal);
     } catch (error) {
       signal.throwIfAborted();
       problems.push(`${name}: ${messageOf(error)}`);

@@ -1,5 +1,7 @@
 import { checkReplaceable } from "../adapters/swap.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
+import { Moments } from "../adapters/moments.ts";
+import { isStackName } from "../../../core/stack/naming.ts";
 import { NodeBackups } from "../adapters/node_backups.ts";
 import type { NodeVolumes } from "../adapters/node_volumes.ts";
 import { FleetError } from "../../../base/errors.ts";
@@ -12,6 +14,7 @@ import { isDataName } from "../../../model/task_data.ts";
 import { checkRepository } from "../model/backup_repository.ts";
 import { isSnapshotId } from "../model/snapshot.ts";
 import { KeepRules } from "../../../model/volume_backup.ts";
+import type { DataGuard } from "../node/data_guard.ts";
 import type { BackupRequest } from "../leader/backup_requests.ts";
 import { longCall } from "../../../roles/exchange/node_calls.ts";
 import type { NodeCall, NodeCalls } from "../../../roles/exchange/node_calls.ts";
@@ -31,8 +34,17 @@ export function backupSupport(): Pick<VolumeSupport, "BackupProblem"> {
 export class OwnBackups {
   readonly #backups: NodeBackups;
   readonly #volumes: NodeVolumes;
+  readonly #guard: DataGuard;
+  readonly #moments = new Moments();
 
-  constructor(engine: EngineApi, volumes: NodeVolumes, dataDir: string, faults?: Faults) {
+  constructor(
+    engine: EngineApi,
+    volumes: NodeVolumes,
+    guard: DataGuard,
+    dataDir: string,
+    faults?: Faults,
+  ) {
+    this.#guard = guard;
     this.#volumes = volumes;
     this.#backups = new NodeBackups(engine, volumes, dataDir, faults);
   }
@@ -56,6 +68,7 @@ export class OwnBackups {
         backups.open(access, create, signal)
       ),
       "backup-read": backupCall(async ({ backup, names, quiet }, signal) => {
+        await this.#guard.checkSource(names, signal);
         // Fail early if the data is in use by a container that the cluster cannot stop. Otherwise
         // tasks would be stopped for a backup that is bound to fail.
         for (const each of quiet === "unused" ? names : []) {
@@ -63,8 +76,22 @@ export class OwnBackups {
         }
         return await backups.readAhead(backup, signal);
       }),
-      "backup-save": backupCall(({ backup, parent, quiet }, signal) =>
-        backups.save(backup, quiet, parent, signal)
+      "backup-save": backupCall(async ({ backup, names, parent, quiet, moment }, signal, say) => {
+        await this.#guard.checkSource(names, signal);
+        const together = moment === undefined ? {} : { meet: this.#moments.join(moment, say) };
+        return await backups.save({ ...backup, ...together }, quiet, parent, signal);
+      }),
+      "moment-pass": longCall((query) =>
+        Promise.resolve().then(() =>
+          this.#moments.pass(query.get("id") ?? "", query.get("step") ?? "")
+        )
+      ),
+      "backup-stacks": backupCall(({ access }, signal) => backups.stacks(access, signal)),
+      "backup-record": backupCall(({ backup, piece }, signal) =>
+        backups.records.write(backup, piece, signal)
+      ),
+      "backup-recall": backupCall(({ access, snapshot, piece }, signal) =>
+        backups.records.read(access, snapshot, piece.offset, signal)
       ),
       "backup-after": backupCall(({ backup, isSaved }, signal) =>
         backups.commandsAfter(backup, isSaved, signal)
@@ -141,9 +168,14 @@ function checkedRequest(query: URLSearchParams) {
       throw new FleetError("invalid", `"${id}" is not a snapshot`);
     }
   }
-  const backup = { access, name, others, slots, node, labels: { services, execLabel } };
+  const { stack, moment, piece = { offset: 0 } } = request;
+  if (stack !== undefined && !isStackName(stack)) {
+    throw new FleetError("invalid", `"${stack}" is not a stack's name`);
+  }
+  const backup = { access, name, others, slots, node, stack, labels: { services, execLabel } };
   const tidying = { keep, prune, hosts, ownHistory };
-  return { access, backup, name, names, snapshot, parent, quiet, isSaved, create, sets, tidying };
+  const more = { isSaved, create, sets, tidying, moment, piece };
+  return { access, backup, name, names, snapshot, parent, quiet, ...more };
 }
 
 function checkedName(name: string): string {

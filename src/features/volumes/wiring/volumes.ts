@@ -48,7 +48,7 @@ export class OwnVolumes {
     this.#logger = logger;
     this.#volumes = new NodeVolumes(engine, dataDir, logger);
     this.guard = openDataGuard(engine, this.#volumes, logger);
-    this.#backups = new OwnBackups(engine, this.#volumes, dataDir, logger.faults);
+    this.#backups = new OwnBackups(engine, this.#volumes, this.guard, dataDir, logger.faults);
   }
 
   /** Questions to and from witnesses share the port of transfers. */

@@ -2,6 +2,7 @@ import { FleetError } from "../../../../base/errors.ts";
 import { cronRule } from "../../../../model/cron_rule.ts";
 import { timeText } from "../../../../model/meta.ts";
 import { checkRepository } from "../../model/backup_repository.ts";
+import type { View } from "../../../../model/view.ts";
 import type { BackupPlan } from "../../../../model/volume_backup.ts";
 import type { Transaction } from "../../../../core/store/transaction.ts";
 import type { ControlContext } from "../../../../core/control/context.ts";
@@ -76,6 +77,21 @@ export function planBackups(
   { name, plan }: ControlArgs<"volume.plan-backups">,
 ): null {
   const { BackupPlan: old, ...volume } = findVolume(tx, name);
+  const next = mergedPlan(tx, old, plan, nowMs);
+  tx.update("volume", { ...volume, ...(next && { BackupPlan: next }) });
+  return null;
+}
+
+/**
+ * The plan after a change, or undefined if nothing is left in it.
+ * @throws FleetError invalid; conflict if no backup repository is set
+ */
+export function mergedPlan(
+  view: View,
+  old: BackupPlan | undefined,
+  plan: Partial<Omit<BackupPlan, "Since">>,
+  nowMs: number,
+): BackupPlan | undefined {
   const merged = { ...old, ...plan, Since: timeText(nowMs) };
   const kept = Object.entries({ ...old?.Keep, ...plan.Keep }).filter(([, count]) => count > 0);
   const wrong = kept.find(([, count]) => count > MAX_KEPT);
@@ -89,14 +105,12 @@ export function planBackups(
     Since: merged.Since,
   };
   if (Schedule) {
-    if (!findCluster(tx).BackupRepository) throw noRepository();
+    if (!findCluster(view).BackupRepository) throw noRepository();
     if (cronRule(Schedule, Zone ?? "UTC").next(nowMs) === undefined) {
       throw new FleetError("invalid", `schedule "${Schedule}" is never due`);
     }
   }
-  const isEmpty = Object.keys(next).length === 1;
-  tx.update("volume", { ...volume, ...(isEmpty ? {} : { BackupPlan: next }) });
-  return null;
+  return Object.keys(next).length === 1 ? undefined : next;
 }
 
 /**

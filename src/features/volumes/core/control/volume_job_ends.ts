@@ -21,6 +21,7 @@ import { withPlace } from "../../../../core/data/uses.ts";
 import type { ControlContext } from "../../../../core/control/context.ts";
 import { find } from "../../../../core/control/lookup.ts";
 import type { ControlArgs } from "../../../../core/control/methods.ts";
+import { perform } from "../../../../core/control/perform.ts";
 import { saveVolume, withoutOrigin, withoutPlace } from "../../../../core/control/volume_places.ts";
 import { findVolume } from "./volumes.ts";
 
@@ -187,6 +188,7 @@ export function cancelJob(
   const { Job } = findVolume(tx, name);
   const title = dataTitle(name);
   if (!Job) throw new FleetError("not-found", `no backup, restore or check of ${title} is running`);
+  if (Job.Stack !== undefined) return perform(context, "stack.cancel-job", { name: Job.Stack });
   if (Job.Replacing && tx.get("node", Job.NodeID)) {
     const other = `, or restore on another node: fleet volume restore --node NODE ${
       shellWord(name)
@@ -206,4 +208,4 @@ export function cancelJob(
 }
 
 /** Sanitizes and truncates a message from a node for storage and display. */
-const sentence = (text: string) => printableSentence(text).slice(0, MAX_SENTENCE);
+export const sentence = (text: string): string => printableSentence(text).slice(0, MAX_SENTENCE);

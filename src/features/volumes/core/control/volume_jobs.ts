@@ -122,12 +122,20 @@ function namesField(names: readonly string[]): Pick<VolumeJob, "Names"> {
   );
 }
 
-function checkIdle({ ID, Job, Move }: Volume): void {
-  if (Job) throw new FleetError("conflict", `a ${Job.Kind} of ${ID} runs already`);
+export function checkIdle({ ID, Job, Move }: Volume): void {
+  if (Job) throw new FleetError("conflict", `a ${Job.Kind} of ${Job.Stack ?? ID} runs already`);
   if (Move) throw new FleetError("conflict", `${dataTitle(ID)} is being moved`);
 }
 
-function checkPresent(view: View, volume: Volume, nodeId: string): void {
+export function checkNoFailover(view: View, { ID, Places }: Volume): void {
+  if (!Places.some(({ Adopting, NodeID }) => Adopting && isReady(view, NodeID))) return;
+  throw new FleetError(
+    "conflict",
+    `${dataTitle(ID)} is failing over to a copy: restore afterwards`,
+  );
+}
+
+export function checkPresent(view: View, volume: Volume, nodeId: string): void {
   const { GoneAt, Adopting } = placeOn(volume, nodeId)!;
   if (!GoneAt && !Adopting) return;
   throw new FleetError(
@@ -140,7 +148,7 @@ function checkPresent(view: View, volume: Volume, nodeId: string): void {
  * Checks that the node holds the same data that earlier backups were made from.
  * @throws FleetError conflict if the node's data might be different
  */
-function checkSameData(view: View, volume: Volume, nodeId: string): void {
+export function checkSameData(view: View, volume: Volume, nodeId: string): void {
   const { ID: name, BackupOf, SavedSlots } = volume;
   const { Saved, AnewAt, Backup } = placeOn(volume, nodeId)!;
   const isApart = hasOwnHistories(view, volume);
@@ -182,12 +190,7 @@ function startRestore(context: ControlContext, wish: Wish, job: NewJob): void {
   for (const [i, { Name: name, Snapshot, Time, Slots }] of Parts.entries()) {
     const { Job: _, ...idle } = volumes[i]!;
     checkIdle(mayFollow(volumes[i]!, Parts) ? idle : volumes[i]!);
-    if (idle.Places.some(({ Adopting, NodeID }) => Adopting && isReady(tx, NodeID))) {
-      throw new FleetError(
-        "conflict",
-        `${dataTitle(name)} is failing over to a copy: restore afterwards`,
-      );
-    }
+    checkNoFailover(tx, idle);
     checkNobodyElse(tx, { name, slots: Slots }, node);
     const Job: VolumeJob = {
       ...{ ...job, NodeID, Slots, ...namesField(names) },
@@ -239,7 +242,7 @@ function checkNode(view: View, volume: Volume): string {
 }
 
 /** @throws FleetError not-found, unavailable */
-function workingNode(view: View, id: string, needsRestic = true): Node {
+export function workingNode(view: View, id: string, needsRestic = true): Node {
   const node = find(view, "node", id);
   if (node.Status.State !== "ready") {
     throw new FleetError("unavailable", `node ${nodeName(node)} is ${node.Status.State}`);
@@ -265,7 +268,7 @@ function checkedTime(time: string): string {
 }
 
 /** Returns the volume to restore or check, and creates its record if there is none. */
-function volumeToFill({ tx }: ControlContext, name: string): Volume {
+export function volumeToFill({ tx }: ControlContext, name: string): Volume {
   if (!tx.get("volume", name)) tx.create("volume", { ID: name, Places: [] });
   return tx.get("volume", name)!;
 }

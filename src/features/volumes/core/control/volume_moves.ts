@@ -235,9 +235,10 @@ export function progressMove(
  * remove any data.
  */
 export function endMove(
-  { tx, nowMs }: ControlContext,
+  context: ControlContext,
   { id, result: { Problem, ...result } }: ControlArgs<"volume.moved">,
 ): boolean {
+  const { tx, nowMs } = context;
   const volumes = movedWith(tx, id);
   for (const volume of volumes) {
     const { Move, ...rest } = volume;
@@ -280,6 +281,12 @@ export function endMove(
       Copies,
       Places,
     });
+  }
+  const Stack = volumes[0]?.Move?.Stack;
+  if (Problem !== undefined && Stack !== undefined) {
+    const other = [...tx.all("volume")]
+      .find(({ Move }) => Move?.Stack === Stack && Move.Phase === "copy");
+    if (other) endMove(context, { id: other.Move!.ID, result: { Problem } });
   }
   return volumes.length > 0;
 }

@@ -1,0 +1,122 @@
+import { FleetError } from "../../src/base/errors.ts";
+import { STACK_LABEL } from "../../src/core/stack/naming.ts";
+import { dataTitle } from "../../src/model/task_data.ts";
+import { NEVER } from "../../src/features/volumes/model/stack_backup.ts";
+import type { StackDataStatus } from "../../src/features/volumes/model/stack_backup.ts";
+import { bytesText } from "../render/text.ts";
+import { errorLine, forEachReference } from "../several.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
+import { addKeepFlags, backupPlan } from "../volume/backup_flags.ts";
+import { dataStatus, followStackJob, stackPath } from "./follow_data.ts";
+
+export const verb = defineVerb({
+  define: (command) =>
+    addKeepFlags(
+      command.argument("[stack...]", "Names")
+        .flag("--all", "All stacks; with --schedule also those that are deployed later")
+        .list("--exclude <volume>", "Leave this volume or folder out of this and all later backups")
+        .list("--include <volume>", "Take it in again")
+        .flag("-d, --detach", "Return at once; the backups continue")
+        .flag("--cancel", "Cancel the running backup")
+        .value(
+          "--schedule <cron>",
+          'Back up at these times, not now ("0 3 * * *", "@every 6h", never; "" removes it)',
+        )
+        .value("--time-zone <name>", "Time zone of --schedule (default UTC)"),
+    )
+      .addHelpText(
+        "after",
+        "\nA backup has all volumes and folders of the stack from one moment, and the version that ran.\n" +
+          "Most of the data is read while tasks use it. Then the containers on all nodes are frozen together while\n" +
+          "the last changes are read, for a few seconds. The repository is set with fleet volume repository.",
+      )
+      .examples(
+        "fleet stack backup shop",
+        "fleet stack backup --exclude media shop",
+        "fleet stack backup --all --schedule '0 3 * * *' --keep-daily 7 --keep-weekly 5",
+      ),
+  async run(context, args, flags) {
+    const { client, print, warn } = context;
+    const { all, exclude: Exclude = [], include: Include = [], schedule, cancel, detach } = flags;
+    const selects = Exclude.length + Include.length > 0;
+    if (all ? args.length > 0 : args.length === 0) {
+      throw new FleetError("invalid", "name stacks, or add --all without names");
+    }
+    if ((selects && args.length !== 1) || (cancel && all)) {
+      throw new FleetError("invalid", "name one stack for --exclude, --include or --cancel");
+    }
+    if (cancel) {
+      return await forEachReference(
+        context,
+        args,
+        (one) => client.post(`${stackPath(one)}/cancel-job`),
+      );
+    }
+    const plan = backupPlan({ ...flags, ...(schedule !== undefined && { backup: schedule }) });
+    if (plan && all) {
+      await client.post("/fleet/repository/plan-backups", { body: plan });
+      return print("Saved the plan for all stacks that have no schedule of their own");
+    }
+    for (const stack of plan || selects ? args : []) {
+      await client.post(`${stackPath(stack)}/plan-backups`, {
+        body: { ...plan, Exclude, Include },
+      });
+      if (plan) print(planText(await dataStatus(context, stack)));
+    }
+    if (plan) return;
+    let failures = 0;
+    for (const stack of all ? await stacksWithData(context) : args) {
+      try {
+        const { ID } = await client.post<{ ID: string }>(`${stackPath(stack)}/backup`);
+        if (detach) print(stack);
+        else await report(context, stack, ID);
+      } catch (error) {
+        warn(errorLine(error));
+        failures++;
+      }
+    }
+    return failures > 0 ? 1 : 0;
+  },
+});
+
+/** `shop is backed up at "0 3 * * *" (UTC), keeps 7 daily, and leaves out shop_media`. */
+export function planText({ Name, Plan, IsCommon, Data }: StackDataStatus): string {
+  const { Schedule = NEVER, Zone = "UTC", Keep = {} } = Plan ?? {};
+  const rules = Object.entries(Keep).map(([rule, count]) => `${count} ${rule.toLowerCase()}`);
+  const left = new Set(Data.filter(({ Excluded }) => Excluded).map((one) => one.Name));
+  return [
+    Schedule === NEVER
+      ? `${Name} has no schedule`
+      : `${Name} has the ${IsCommon ? "common " : ""}schedule "${Schedule}" (${Zone})`,
+    `keeps ${rules.join(", ") || "all backups"}`,
+    ...left.size > 0 ? [`leaves out ${[...left].join(", ")}`] : [],
+  ].join("; ");
+}
+
+async function stacksWithData(context: VerbContext): Promise<string[]> {
+  const services = await context.client
+    .get<{ Spec: { Labels?: Record<string, string> } }[]>("/services");
+  const names = new Set(services.flatMap(({ Spec }) => Spec.Labels?.[STACK_LABEL] ?? []));
+  const all = await Promise.all([...names].sort().map((name) => dataStatus(context, name)));
+  const found = all.filter(({ Data }) => Data.some(({ Excluded }) => !Excluded));
+  if (found.length > 0) return found.map(({ Name }) => Name);
+  throw new FleetError("not-found", "no running stack has volumes or folders");
+}
+
+async function report(context: VerbContext, stack: string, id: string): Promise<void> {
+  const done = await followStackJob(context, stack, id, "backup");
+  const { Backup, StackVersion, Names = [], LeftOut = [], Elsewhere = [], Note } = done;
+  const { Bytes = 0, Added = 0, PauseMs = 0 } = done;
+  context.print(
+    `Backed up ${stack}${StackVersion ? `, version ${StackVersion},` : ""} as ${Backup}: ${
+      Names.join(", ")
+    }; ${bytesText(Bytes)}, of which ${bytesText(Added)} were new; pause of ${
+      (PauseMs / 1000).toFixed(1)
+    } s`,
+  );
+  if (LeftOut.length > 0) context.print(`Left out: ${LeftOut.join(", ")}`);
+  for (const name of Elsewhere) {
+    context.warn(`warning: ${dataTitle(name)} is not on a node's own disk, and not in the backup`);
+  }
+  if (Note !== undefined) context.warn(`warning: ${Note}`);
+}

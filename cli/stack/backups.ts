@@ -1,0 +1,43 @@
+import type { StackBackup } from "../../src/features/volumes/model/stack_backup.ts";
+import { addFormatFlags } from "../list_flags.ts";
+import { renderList } from "../render/list.ts";
+import type { ListShape } from "../render/list.ts";
+import { ago, timeText } from "../render/text.ts";
+import { defineVerb } from "../verb.ts";
+import { planText } from "./backup.ts";
+import { dataStatus, stackPath } from "./follow_data.ts";
+
+const SHAPE: ListShape = {
+  headers: {
+    ID: "BACKUP",
+    Stack: "STACK",
+    Time: "TIME",
+    Age: "AGE",
+    Version: "VERSION",
+    Nodes: "NODES",
+    Data: "DATA",
+  },
+  id: "ID",
+};
+
+export const verb = defineVerb({
+  define: (command) =>
+    addFormatFlags(command.argument("[stack]", "Name (default all)"))
+      .examples("fleet stack backups", "fleet stack backups shop"),
+  async run(context, [stack], flags) {
+    const { client, env, warn } = context;
+    const found = await client.get<StackBackup[]>(
+      stack === undefined ? "/fleet/repository/stacks" : `${stackPath(stack)}/backups`,
+    );
+    const rows = found.map(({ ID, Stack, Time, Version = "", Nodes, Names, Foreign }) => ({
+      ...{ ID, Stack, Time: timeText(Time), Age: ago(Time, env.now()), Version: String(Version) },
+      Nodes: Nodes.join(", ") + (Foreign ? " (another cluster)" : ""),
+      Data: Names.join(", "),
+    }));
+    env.stdout.write(renderList(SHAPE, rows, flags));
+    if (stack === undefined || flags.quiet || flags.format !== undefined) return;
+    const status = await dataStatus(context, stack);
+    warn(planText(status));
+    if (status.Problem !== undefined) warn(`warning: ${status.Problem}`);
+  },
+});

@@ -1,0 +1,52 @@
+import { FleetError } from "../../src/base/errors.ts";
+import { nodeReference } from "../../src/client/nodes.ts";
+import type { StackMoveAnswer } from "../../src/features/volumes/model/stack_backup.ts";
+import { confirm } from "../confirm.ts";
+import { errorLine } from "../several.ts";
+import { defineVerb } from "../verb.ts";
+import { followMove } from "../volume/follow_move.ts";
+import { showPlan, stackPath } from "./follow_data.ts";
+
+export const verb = defineVerb({
+  define: (command) =>
+    command.argument("<stack>", "Name").argument("[node]", "Where the data goes")
+      .flag("--dry-run", "Only say what would move, and what cannot")
+      .flag("-d, --detach", "Return at once; the move continues")
+      .flag("--cancel", "Cancel the move; the data stays where it is")
+      .flag("-y, --yes", "Do not ask if some of the data must stay")
+      .addHelpText(
+        "after",
+        "\nCopies all volumes and folders while tasks use them. Then the tasks stop, the last changes follow, and the\n" +
+          "tasks start on the other node. If a part cannot move, nothing moves. Only data that belongs to several nodes\n" +
+          "stays: that of a global service, or of replicas.",
+      )
+      .examples("fleet stack move shop h2", "fleet stack move --dry-run shop h2"),
+  async run(context, [stack = "", node], { dryRun, detach, cancel, yes }) {
+    const { client, env, print, warn } = context;
+    if (cancel) {
+      await client.post(`${stackPath(stack)}/cancel-move`);
+      return print(stack);
+    }
+    if (node === undefined) throw new FleetError("invalid", `name the node that ${stack} goes to`);
+    const Node = await nodeReference(client, node);
+    const ask = (DryRun: boolean) =>
+      client.post<StackMoveAnswer>(`${stackPath(stack)}/move`, { body: { Node, DryRun } });
+    const plan = await ask(true);
+    showPlan(context, plan);
+    const stays = plan.Warnings.length > 0;
+    if (plan.Moves.length === 0) {
+      if (stays) throw new FleetError("conflict", `none of the data of ${stack} can move`);
+      return print(`${stack} has no data on other nodes than ${node}`);
+    }
+    if (dryRun) return;
+    if (stays) await confirm(env, `Move the other data of ${stack}?`, yes);
+    const { Moves } = await ask(false);
+    if (detach) return;
+    const ends = await Promise.allSettled(
+      Moves.map(({ ID, Names }) => followMove(context, Names[0]!, ID, node, Names.join(", "))),
+    );
+    const failures = ends.filter((end) => end.status === "rejected");
+    for (const { reason } of failures) warn(errorLine(reason));
+    return failures.length > 0 ? 1 : 0;
+  },
+});

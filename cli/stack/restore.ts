@@ -1,0 +1,65 @@
+import type { Deployment } from "../../src/features/stacks/model/stack.ts";
+import type { StackRestoreAnswer } from "../../src/features/volumes/model/stack_backup.ts";
+import { confirm } from "../confirm.ts";
+import { bytesText, timeText } from "../render/text.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
+import { followDeployment } from "./follow.ts";
+import { followStackJob, showPlan, stackPath } from "./follow_data.ts";
+
+interface Flags {
+  readonly backup?: string | undefined;
+  readonly dryRun?: boolean | undefined;
+  readonly detach?: boolean | undefined;
+  readonly yes?: boolean | undefined;
+}
+
+export const verb = defineVerb({
+  define: (command) =>
+    command.argument("<stack>", "Name")
+      .value("--backup <id>", "One of fleet stack backups (default the newest)")
+      .flag("--dry-run", "Only say what the restore would do")
+      .flag("-d, --detach", "Return at once; the restore continues")
+      .flag("--cancel", "Cancel the running restore, if it has not begun to replace the data")
+      .flag("-y, --yes", "Do not ask")
+      .addHelpText(
+        "after",
+        "\nBrings back the data and the version of a backup. The data arrives while the services run. Then they are\n" +
+          "removed, and the services of the backup start with its data. Data that was there before is set aside:\n" +
+          "fleet volume ls shows it, fleet volume prune removes it.",
+      )
+      .examples("fleet stack restore shop", "fleet stack restore --backup 4f2a91c0 shop"),
+  async run(context, [stack = ""], flags) {
+    if (!flags.cancel) return await restoreStack(context, stack, flags);
+    await context.client.post(`${stackPath(stack)}/cancel-job`);
+    context.print(stack);
+  },
+});
+
+/** Says what the restore does, asks, and waits for the services. Returns the exit code. */
+async function restoreStack(
+  context: VerbContext,
+  stack: string,
+  flags: Flags,
+): Promise<number> {
+  const { client, env, print } = context;
+  const ask = (body: object) =>
+    client.post<StackRestoreAnswer>(`${stackPath(stack)}/restore`, { body });
+  const plan = await ask({ Backup: flags.backup ?? "", DryRun: true });
+  const { ID: Backup, Time, Version, Foreign } = plan.Backup;
+  const about = [Version ? `version ${Version}` : [], Foreign ? "from another cluster" : []].flat();
+  print([`Backup ${Backup} of ${timeText(Time)}`, ...about].join(", "));
+  showPlan(context, plan);
+  if (flags.dryRun) return 0;
+  await confirm(env, `Replace the data and the services of ${stack}?`, flags.yes);
+  const { ID } = await ask({ Backup });
+  if (flags.detach) return 0;
+  const { Bytes = 0, StackVersion } = await followStackJob(context, stack, ID!, "restore");
+  print(
+    `Restored ${stack}${StackVersion ? ` as version ${StackVersion}` : ""}: ${
+      bytesText(Bytes)
+    }, as of ${timeText(Time)}; fleet volume ls shows the data that was set aside`,
+  );
+  if (!StackVersion) return 0;
+  const path = `${stackPath(stack)}/deployments/${StackVersion}`;
+  return await followDeployment(context, await client.get<Deployment>(path), {});
+}

@@ -1,0 +1,22 @@
+/** What a backup reads of a stack, and what a restore gives back. */
+import type { ServiceSpec } from "../../../model/service_spec.ts";
+import type { View } from "../../../model/view.ts";
+import type { Source, Stack, Version } from "./stack.ts";
+
+export interface Revival {
+  readonly specs: readonly ServiceSpec[];
+  readonly data: Stack["Data"];
+  /** Becomes the newest version. Without it, the history stays as it is. */
+  readonly version?: Source & Pick<Version, "Warnings" | "Output">;
+}
+
+export const storedStack = (view: View, stack: string): Stack | undefined =>
+  view.get("stack", stack);
+
+export const versionInUse = (view: View, stack: string): Version | undefined =>
+  [...view.all("version")].filter(({ Stack, Aborted }) => Stack === stack && Aborted === undefined)
+    .sort((a, b) => b.Number - a.Number)[0];
+
+/** Whether a deployment of the stack waits for its verdict. */
+export const isDeploying = (view: View, stack: string): boolean =>
+  view.get("deployment", storedStack(view, stack)?.Current ?? "")?.Step === "judge";

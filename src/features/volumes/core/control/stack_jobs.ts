@@ -1,0 +1,323 @@
+/** Starts, continues and ends the backups and restores of stacks. */
+import { FleetError, messageOf } from "../../../../base/errors.ts";
+import type { Asker, ControlContext } from "../../../../core/control/context.ts";
+import { controlFeatures } from "../../../../core/control/feature.ts";
+import type { Settled } from "../../../../core/control/feature.ts";
+import { findCluster } from "../../../../core/control/lookup.ts";
+import { checkManagersKnow } from "../../../../core/control/manager_versions.ts";
+import type { ControlArgs } from "../../../../core/control/methods.ts";
+import { saveVolume } from "../../../../core/control/volume_places.ts";
+import type { Transaction } from "../../../../core/store/transaction.ts";
+import { nodeLevel } from "../../../../model/levels.ts";
+import { timeText } from "../../../../model/meta.ts";
+import type { ServiceSpec } from "../../../../model/service_spec.ts";
+import { dataTitle } from "../../../../model/task_data.ts";
+import type { View } from "../../../../model/view.ts";
+import type { Volume } from "../../../../model/volume.ts";
+import type { VolumeJob } from "../../../../model/volume_backup.ts";
+import { ALL_STACKS, NEVER, STACK_LEVEL } from "../../model/stack_backup.ts";
+import type { StackBackups, StackJob, StackPart, StackResult } from "../../model/stack_backup.ts";
+import { tooOld } from "../backups.ts";
+import { isReady } from "../holdings.ts";
+import {
+  checkStackExists,
+  folderAround,
+  meantName,
+  namesOf,
+  stackHoldings,
+  stackOf,
+} from "../stack_data.ts";
+import { mergedPlan, noRepository } from "./volume_backups.ts";
+import { endJob, sentence } from "./volume_job_ends.ts";
+import {
+  checkIdle,
+  checkNoFailover,
+  checkPresent,
+  checkSameData,
+  volumeToFill,
+  workingNode,
+} from "./volume_jobs.ts";
+import { findVolume } from "./volumes.ts";
+
+/** The maximum number of parts in one job. */
+const MAX_PARTS = 500;
+
+type Fields = {
+  readonly [K in Exclude<keyof StackBackups, "ID">]?: StackBackups[K] | undefined;
+};
+
+/** @throws FleetError unavailable */
+export const checkManagersKnowStacks = (view: View): void =>
+  checkManagersKnow(view, "volumes", "the data of whole stacks", STACK_LEVEL);
+
+/** Changes a stack's record. `undefined` removes a field. */
+function put(tx: Transaction, ID: string, fields: Fields): void {
+  const old = tx.get("backup", ID);
+  const all = Object.entries({ ...old, ID, ...fields }).filter(([, value]) => value !== undefined);
+  tx[old ? "update" : "create"]("backup", Object.fromEntries(all) as StackBackups);
+}
+
+/** Changes a schedule and the names to leave out. @throws FleetError invalid, not-found, conflict */
+export function planStackBackups(
+  { tx, nowMs }: ControlContext,
+  { name, plan, exclude = [], include = [] }: ControlArgs<"stack.plan-backups">,
+): null {
+  checkManagersKnowStacks(tx);
+  if (name !== ALL_STACKS) checkStackExists(tx, name);
+  const old = tx.get("backup", name);
+  const names = [...new Set(stackHoldings(tx, name).map((one) => one.name))];
+  const meant = (given: string) => meantName(tx, name, given, [...names, ...old?.Exclude ?? []]);
+  const [added, dropped] = [exclude.map(meant), include.map(meant)];
+  const Exclude = [...new Set([...old?.Exclude ?? [], ...added])]
+    .filter((one) => !dropped.includes(one)).sort();
+  const included = names.filter((one) => !Exclude.includes(one));
+  for (const inner of added) {
+    const outer = folderAround(inner, included);
+    if (outer === undefined) continue;
+    throw new FleetError("invalid", `${inner} is a part of ${outer}: leave out both, or neither`);
+  }
+  if (added.length > 0 && included.length === 0) {
+    throw new FleetError("invalid", `that would leave out all data of ${name}: keep some in`);
+  }
+  const isNever = (plan?.Schedule ?? old?.Plan?.Schedule) === NEVER;
+  const merged = plan &&
+    mergedPlan(tx, old?.Plan, isNever ? { ...plan, Schedule: "" } : plan, nowMs);
+  const next = isNever && name !== ALL_STACKS
+    ? { Since: timeText(nowMs), ...merged, Schedule: NEVER }
+    : merged;
+  put(tx, name, { ...(plan && { Plan: next }), Exclude: Exclude.length > 0 ? Exclude : undefined });
+  return null;
+}
+
+/**
+ * A scheduled backup that cannot start is recorded as failed.
+ * @throws FleetError conflict, invalid, not-found, unavailable
+ */
+export function startStackBackup(
+  context: ControlContext,
+  { name, scheduled = false }: ControlArgs<"stack.backup">,
+  asker?: Asker,
+): { id: string } {
+  const { tx, nowMs } = context;
+  checkManagersKnowStacks(tx);
+  checkStackExists(tx, name);
+  const [ID, StartedAt] = [context.newId(), timeText(nowMs)];
+  const { Exclude = [], Job: open } = tx.get("backup", name) ?? {};
+  const all = stackHoldings(tx, name);
+  const included = all.map((one) => one.name).filter((one) => !Exclude.includes(one));
+  const isSaved = (one: string) => included.includes(one) || !!folderAround(one, included);
+  const holdings = all.filter((one) => isSaved(one.name));
+  const volumes = holdings.map((one) => findVolume(tx, one.name));
+  // The backup stays due, and starts after the other work.
+  if (scheduled && (open || volumes.some(({ Job, Move }) => Job ?? Move))) return { id: ID };
+  const Parts = holdings.map(({ name: Name, slots: Slots, place }) => (
+    { Name, NodeID: place.NodeID, Slots }
+  ));
+  try {
+    if (open) throw busy(name, open);
+    if (!findCluster(tx).BackupRepository) throw noRepository();
+    if (holdings.length === 0) {
+      throw new FleetError("not-found", `the stack ${name} has no data to back up on any node`);
+    }
+    for (const [i, { name: each, host, place: { NodeID } }] of holdings.entries()) {
+      if (!isReady(tx, NodeID)) {
+        throw new FleetError(
+          "unavailable",
+          `${dataTitle(each)} is on ${host}, which is not ready: see fleet node ls`,
+        );
+      }
+      checkIdle(volumes[i]!);
+      checkPresent(tx, volumes[i]!, NodeID);
+      if (scheduled) checkSameData(tx, volumes[i]!, NodeID);
+    }
+    checkParts(tx, name, Parts, "back up stacks");
+  } catch (error) {
+    if (!scheduled) throw error;
+    const LastBackup = { ID, At: StartedAt, Problem: sentence(messageOf(error)) };
+    put(tx, name, { TriedAt: StartedAt, LastBackup });
+    return { id: ID };
+  }
+  const LeftOut = [...new Set(all.map((one) => one.name))].filter((one) => !isSaved(one));
+  const job = { ID, Kind: "backup", StartedAt, Author: asker?.actor ?? "", Phase: "wait" } as const;
+  put(tx, name, { TriedAt: StartedAt });
+  storeJob(context, name, { ...job, Parts, LeftOut, ...(scheduled && { Scheduled: true }) });
+  return { id: ID };
+}
+
+const busy = (stack: string, { Kind }: StackJob): FleetError =>
+  new FleetError(
+    "conflict",
+    `a ${Kind} of ${stack} runs already: wait for it, or run fleet stack ${Kind} --cancel ${stack}`,
+  );
+
+function checkParts(view: View, stack: string, parts: readonly StackPart[], what: string): void {
+  for (const id of new Set(parts.map(({ NodeID }) => NodeID))) {
+    const node = workingNode(view, id);
+    if (nodeLevel(node, "volumes") < STACK_LEVEL) throw tooOld(node, what);
+  }
+  if (parts.length <= MAX_PARTS) return;
+  throw new FleetError(
+    "invalid",
+    `${stack} has more than ${MAX_PARTS} volumes and folders on its nodes: split the stack`,
+  );
+}
+
+/**
+ * Starts a restore. It takes the place of one that is stuck.
+ * @throws FleetError conflict, not-found, unavailable
+ */
+export function startStackRestore(
+  context: ControlContext,
+  { name, backup: Backup, parts: Parts, plain }: ControlArgs<"stack.restore">,
+  asker?: Asker,
+): { id: string } {
+  const { tx, nowMs } = context;
+  checkManagersKnowStacks(tx);
+  const open = tx.get("backup", name)?.Job;
+  if (open && open.Problem === undefined) throw busy(name, open);
+  if (open) dropJob(tx, name);
+  checkParts(tx, name, Parts, "restore stacks");
+  for (const each of namesOf(Parts)) {
+    const volume = volumeToFill(context, each);
+    checkIdle(volume);
+    checkNoFailover(tx, volume);
+  }
+  const job: StackJob = {
+    ...{ ID: context.newId(), Kind: "restore", StartedAt: timeText(nowMs), Phase: "wait" },
+    ...{ Author: asker?.actor ?? "", Parts, Backup, ...(plain && { Plain: plain }) },
+    ...(open && { Replacing: true, StoppedAt: open.StoppedAt ?? open.StartedAt }),
+  };
+  storeJob(context, name, job, open ? Parts : []);
+  return { id: job.ID };
+}
+
+/** Stores the job, and marks its volumes. No task may use the data of the parts `stopped`. */
+function storeJob(
+  { tx }: ControlContext,
+  Stack: string,
+  job: StackJob,
+  stopped: readonly Pick<StackPart, "Name" | "NodeID">[] = [],
+): void {
+  put(tx, Stack, { Job: job });
+  const { ID, Kind, StartedAt, Phase } = job;
+  for (const [name, parts] of Map.groupBy(job.Parts, ({ Name }) => Name)) {
+    const Nodes = stopped.filter(({ Name }) => Name === name).map(({ NodeID }) => NodeID);
+    const Job: VolumeJob = {
+      ...{ ID, Kind, StartedAt, Stack, NodeID: Nodes[0] ?? parts[0]!.NodeID },
+      ...(Kind === "restore" && { Slots: parts.flatMap(({ Slots }) => Slots) }),
+      ...Nodes.length > 0 ? { Phase: "stop", Nodes } : { Phase: Phase === "wait" ? Phase : "run" },
+    };
+    tx.update("volume", { ...findVolume(tx, name), Job });
+  }
+}
+
+function dropJob(tx: Transaction, stack: string): void {
+  for (const { Job, ...volume } of [...tx.all("volume")]) {
+    if (Job?.Stack === stack) saveVolume(tx, volume);
+  }
+  put(tx, stack, { Job: undefined });
+}
+
+const jobOf = (view: View, stack: string, id: string): StackJob | undefined => {
+  const job = view.get("backup", stack)?.Job;
+  return job?.ID === id ? job : undefined;
+};
+
+/** The phase `stop` of a restore removes the stack's services. Returns false if the job has ended. */
+export function progressStackJob(
+  context: ControlContext,
+  { name, id, job: change, stopped = [] }: ControlArgs<"stack.job-progress">,
+): boolean {
+  const { tx, nowMs } = context;
+  const old = jobOf(tx, name, id);
+  if (!old) return false;
+  const { Problem: _, ...rest } = old;
+  const stops = change.Phase === "stop";
+  const job: StackJob = {
+    ...{ ...(stops && { StoppedAt: timeText(nowMs) }), ...rest, ...change },
+    ...(change.Problem !== undefined && { Problem: sentence(change.Problem) }),
+    ...(stops && old.Kind === "restore" && { Replacing: true }),
+  };
+  if (job.Replacing) restorerOf(tx).takeDown(context, name);
+  storeJob(context, name, job, job.Replacing ? job.Parts : stopped);
+  return true;
+}
+
+/** Refuses services while a restore replaces the data, because they are not the data's version. */
+export function refuseDuringRestore(
+  { tx }: Pick<ControlContext, "tx">,
+  Spec: ServiceSpec,
+): Settled {
+  const stack = stackOf({ Spec });
+  if (!tx.get("backup", stack)?.Job?.Replacing) return { stored: {}, warnings: [] };
+  throw new FleetError("conflict", `the stack ${stack} is being restored: deploy it afterwards`);
+}
+
+/** Records a job's result. After a restore, the same entry of the log creates the services. */
+export function endStackJob(
+  context: ControlContext,
+  { name, id, result, saved = [], revival }: ControlArgs<"stack.job-ended">,
+): null {
+  const { tx, nowMs } = context;
+  const job = jobOf(tx, name, id);
+  if (!job) return null;
+  const lost = saved.find((part) => hasVanished(tx.get("volume", part.Name), part, job));
+  const Problem = result.Problem ??
+    (lost && `${dataTitle(lost.Name)} disappeared while it was saved`);
+  put(tx, name, { Job: undefined });
+  const StackVersion = revival
+    ? restorerOf(tx).revive(context, name, job.Author, revival)
+    : result.StackVersion;
+  const whole: StackResult = {
+    ...{ ID: id, At: timeText(nowMs), ...result, Names: namesOf(job.Parts) },
+    ...(job.Backup && { Backup: job.Backup }),
+    ...(job.LeftOut?.length && { LeftOut: job.LeftOut }),
+    ...(StackVersion && { StackVersion }),
+    ...(Problem !== undefined && { Problem: sentence(Problem) }),
+    ...(result.Note !== undefined && { Note: sentence(result.Note) }),
+  };
+  const done = job.Phase === "start" ? job.Parts : Problem === undefined ? saved : [];
+  // Each part ends as the job of a single volume does.
+  for (const { Name, NodeID, Slots, Snapshot = "" } of done) {
+    const { Kind, StartedAt } = job;
+    const Job = { ID: id, Kind, StartedAt, NodeID, Slots, Snapshot, Phase: "run" } as const;
+    tx.update("volume", { ...volumeToFill(context, Name), Job });
+    endJob(context, { name: Name, id, result: { Stack: name } });
+  }
+  dropJob(tx, name);
+  if (job.Kind === "restore") put(tx, name, { LastRestore: whole });
+  else put(tx, name, { LastBackup: whole, ...(Problem === undefined && { GoodBackup: whole }) });
+  return null;
+}
+
+function hasVanished(volume: Volume | undefined, part: StackPart, job: StackJob): boolean {
+  const place = volume?.Places.find(({ NodeID }) => NodeID === part.NodeID);
+  return !place || !!place.GoneAt || (place.AnewAt ?? "") > job.StartedAt;
+}
+
+const restorerOf = (view: View) =>
+  controlFeatures(view).find(({ stackRestorer }) => stackRestorer)!.stackRestorer!;
+
+/** @throws FleetError not-found; conflict if a restore has begun to replace the data */
+export function cancelStackJob(
+  context: ControlContext,
+  { name }: ControlArgs<"stack.cancel-job">,
+): null {
+  const { tx } = context;
+  const job = tx.get("backup", name)?.Job;
+  if (!job) throw new FleetError("not-found", `no backup or restore of ${name} is running`);
+  const isHopeless = job.Parts.some(({ NodeID }) => !tx.get("node", NodeID));
+  if (job.Replacing && job.Phase !== "start" && !isHopeless) {
+    const other = job.Problem === undefined ? "" : `, or run fleet stack restore ${name} again`;
+    throw new FleetError(
+      "conflict",
+      `the restore of ${name} has begun to replace the data, and services must not start with a part of it: let it finish${other}`,
+    );
+  }
+  return endStackJob(context, { name, id: job.ID, result: { Problem: "it was cancelled" } });
+}
+
+/** The jobs in a backup of the cluster may have ended since. */
+export function dropStackJobs(tx: Transaction): void {
+  for (const { ID, Job } of [...tx.all("backup")]) if (Job) put(tx, ID, { Job: undefined });
+}

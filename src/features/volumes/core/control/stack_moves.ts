@@ -1,0 +1,123 @@
+/** Moves all of a stack's data to one node. */
+import { FleetError, messageOf } from "../../../../base/errors.ts";
+import type { ControlContext } from "../../../../core/control/context.ts";
+import { find } from "../../../../core/control/lookup.ts";
+import type { ControlArgs } from "../../../../core/control/methods.ts";
+import { companions } from "../../../../core/data/companions.ts";
+import { nameOfNode } from "../../../../core/data/reasons.ts";
+import { serviceOfSlot } from "../../../../core/data/task_data.ts";
+import { Transaction } from "../../../../core/store/transaction.ts";
+import { nodeName } from "../../../../model/node.ts";
+import { dataTitle } from "../../../../model/task_data.ts";
+import { isReplica } from "../../../../model/volume_backup.ts";
+import { isDeploying } from "../../../stacks/model/revival.ts";
+import type { StackMoveAnswer } from "../../model/stack_backup.ts";
+import { slotsOn } from "../holdings.ts";
+import { checkStackExists, servicesOf, stackHoldings } from "../stack_data.ts";
+import { checkManagersKnowStacks } from "./stack_jobs.ts";
+import { endMove, moveVolume } from "./volume_moves.ts";
+
+/**
+ * Starts one move for each node that has data, unless any of them is refused. Data that belongs to
+ * several nodes by its nature stays.
+ * @throws FleetError not-found, conflict, unavailable
+ */
+export function moveStack(
+  context: ControlContext,
+  args: ControlArgs<"stack.move">,
+): StackMoveAnswer {
+  const answer = tryStackMove(context, args);
+  if (answer.Problems.length > 0) throw new FleetError("conflict", answer.Problems.join("; "));
+  return answer;
+}
+
+/** Starts the moves that can start, and names all reasons why others cannot. */
+export function tryStackMove(
+  context: ControlContext,
+  { name: stack, to }: ControlArgs<"stack.move">,
+): StackMoveAnswer {
+  const { tx } = context;
+  checkManagersKnowStacks(tx);
+  checkStackExists(tx, stack);
+  const target = find(tx, "node", to);
+  const [there, availability] = [nodeName(target), target.Spec.Availability ?? "active"];
+  const holdings = stackHoldings(tx, stack);
+  const [Warnings, Problems] = [new Set<string>(), new Set<string>()];
+  if (availability !== "active") {
+    Problems.add(`${there} takes no tasks: fleet node update --availability active ${there}`);
+  }
+  // The update would count a task that stops for the move as a failure.
+  if (isDeploying(tx, stack)) Problems.add(`${stack} is being deployed: move it afterwards`);
+  const busy = new Set([...tx.all("volume")].filter(({ Move }) => Move).map(({ ID }) => ID));
+  const tie = (name: string, nodeId: string): string | undefined =>
+    holdings.filter((other) => other.name === name).length > 1
+      ? `several nodes have their own data of ${name}`
+      : slotsOn(tx, name, nodeId).some((slot) => !isReplica(slot))
+      ? `a global service uses ${name}`
+      : undefined;
+  for (const { name, host, place: { NodeID: from } } of holdings) {
+    const { Move } = tx.get("volume", name)!;
+    if (Move && busy.has(name) && (Move.Stack !== stack || Move.To !== to)) {
+      Problems.add(
+        `${dataTitle(name)} is being moved to ${nameOfNode(tx, Move.To)}: wait for that`,
+      );
+    }
+    if (from === to || Move) continue;
+    const [why] = companions(tx, name, from).flatMap((each) => tie(each, from) ?? []);
+    if (why !== undefined) {
+      Warnings.add(`${dataTitle(name)} stays on ${host}, because ${why}`);
+      continue;
+    }
+    // A refused move must leave no trace, because the next ones would report it.
+    const attempt = new Transaction(tx, tx.nowMs);
+    try {
+      if ([...busy].some((other) => tx.get("volume", other)!.Move!.Stack === stack)) {
+        throw new FleetError("conflict", `other data of ${stack} is being moved: wait for that`);
+      }
+      moveVolume({ ...context, tx: attempt }, { name, to });
+      tx.absorb(attempt);
+    } catch (error) {
+      if (!(error instanceof FleetError)) throw error;
+      Problems.add(`${dataTitle(name)} cannot move: ${messageOf(error)}`);
+    }
+  }
+  const moving = [...tx.all("volume")]
+    .filter(({ ID, Move }) => Move && (Move.Stack === stack || !busy.has(ID)))
+    .sort((a, b) => a.ID < b.ID ? -1 : 1);
+  const [Lines, followers] = [[] as string[], new Set<string>()];
+  // The moves from one node become one move, which switches all of its names or none.
+  const Moves = [...Map.groupBy(moving, ({ Move }) => Move!.From)].map(([from, volumes]) => {
+    const { With: _, ...first } = volumes[0]!.Move!;
+    for (const volume of volumes.filter(({ ID }) => !busy.has(ID))) {
+      tx.update("volume", { ...volume, Move: { ...first, Stack: stack } });
+    }
+    const Names = volumes.map(({ ID }) => ID);
+    Lines.push(`${Names.map(dataTitle).join(", ")}: from ${nameOfNode(tx, from)} to ${there}`);
+    for (const slot of Names.flatMap((name) => slotsOn(tx, name, from))) {
+      followers.add(serviceOfSlot(slot));
+    }
+    return { ID: first.ID, Names };
+  });
+  const users = holdings.flatMap(({ slots }) => slots.map(serviceOfSlot));
+  const free = servicesOf(tx, stack).map(({ Spec }) => Spec.Name!).filter((name) =>
+    !users.includes(name)
+  );
+  for (const name of [...followers].filter((name) => tx.byName("service", name)).sort()) {
+    Lines.push(`service ${name}: stops for the last changes, and starts on ${there}`);
+  }
+  if (Moves.length > 0) Lines.push(...free.map((name) => `service ${name}: has no data to follow`));
+  return { Moves, Lines, Warnings: [...Warnings], Problems: [...Problems] };
+}
+
+/** @throws FleetError not-found */
+export function cancelStackMove(
+  context: ControlContext,
+  { name }: ControlArgs<"stack.cancel-move">,
+): null {
+  const ids = [...context.tx.all("volume")].flatMap(({ Move }) =>
+    Move?.Stack === name ? [Move.ID] : []
+  );
+  if (ids.length === 0) throw new FleetError("not-found", `the stack ${name} is not being moved`);
+  for (const id of ids) endMove(context, { id, result: { Problem: "it was cancelled" } });
+  return null;
+}

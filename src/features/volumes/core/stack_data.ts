@@ -1,0 +1,97 @@
+/** Which volumes and folders are a stack's data, and where they are. */
+import { FleetError } from "../../../base/errors.ts";
+import { tasksOn } from "../../../core/data/companions.ts";
+import { dataOf, serviceOfSlot, STACK_LABEL } from "../../../core/data/task_data.ts";
+import { servicesMounting } from "../../../model/relations.ts";
+import type { Service } from "../../../model/service.ts";
+import { slotName } from "../../../model/task.ts";
+import { cleanPath, commonMounts, isFolder } from "../../../model/task_data.ts";
+import type { View } from "../../../model/view.ts";
+import type { VolumePlace } from "../../../model/volume.ts";
+import { storedStack } from "../../stacks/model/revival.ts";
+import { boundVolumes } from "./aliases.ts";
+import { holdingsOf, isWanted } from "./holdings.ts";
+import type { Holding } from "./holdings.ts";
+
+export type PlacedHolding = Holding & { readonly place: VolumePlace; readonly host: string };
+
+export const stackOf = ({ Spec }: { readonly Spec: Pick<Service["Spec"], "Labels"> }): string =>
+  Spec.Labels?.[STACK_LABEL] ?? "";
+
+export const servicesOf = (view: View, stack: string): Service[] =>
+  [...view.all("service")].filter((service) => stackOf(service) === stack)
+    .sort((a, b) => a.Spec.Name! < b.Spec.Name! ? -1 : 1);
+
+/** The services outside the stack that mount the data. */
+export const othersMounting = (view: View, stack: string, name: string): Service[] =>
+  servicesMounting(view, name).filter((service) => stackOf(service) !== stack);
+
+/**
+ * The data that the stack's services use, sorted by name and node. Data that they only read counts
+ * unless it belongs to other services. After `fleet down`, it is the data that they used last.
+ */
+export function stackHoldings(view: View, stack: string): PlacedHolding[] {
+  const services = new Set(servicesOf(view, stack).map(({ Spec }) => Spec.Name));
+  const usedBy = ({ Users = [] }: VolumePlace) =>
+    Users.filter(({ Stack, Slot }) => Stack === stack || services.has(serviceOfSlot(Slot)));
+  const isOwn = ({ name, slots, place }: PlacedHolding): boolean => {
+    const isShared = othersMounting(view, stack, name).length > 0;
+    if (services.size === 0) {
+      return !isShared && usedBy(place).some(({ Slot }) => slots.includes(Slot));
+    }
+    const own = slots.filter((slot) =>
+      services.has(serviceOfSlot(slot)) && isWanted(view, slot, name)
+    );
+    return own.length > 0 &&
+      tasksOn(view, place.NodeID).filter((task) => own.includes(slotName(task)))
+        .flatMap((task) => dataOf(view, task))
+        .some((data) => data.name === name && (data.writes || !isShared));
+  };
+  const mounted = new Set(mountedNames(servicesOf(view, stack).map(({ Spec }) => Spec)));
+  return [...view.all("volume")]
+    .filter(({ ID, Places }) => mounted.has(ID) || Places.some((one) => usedBy(one).length > 0))
+    .flatMap(({ ID }) => holdingsOf(view, ID) as PlacedHolding[]).filter(isOwn)
+    .sort((a, b) => `${a.name} ${a.host}` < `${b.name} ${b.host}` ? -1 : 1);
+}
+
+export const mountedNames = (specs: readonly Service["Spec"][]): string[] => [
+  ...new Set(specs.flatMap(({ TaskTemplate }) => commonMounts(TaskTemplate).map((m) => m.name))),
+];
+
+export const namesOf = (parts: readonly { readonly Name: string }[]): string[] =>
+  [...new Set(parts.map(({ Name }) => Name))].sort();
+
+/** The one of `names` that is a folder around `name`. */
+export const folderAround = (name: string, names: readonly string[]): string | undefined =>
+  names.find((outer) => name.startsWith(`${outer}/`));
+
+/**
+ * The one of `names` that a person means: also by a volume's key or a folder's path in the file.
+ * @throws FleetError not-found
+ */
+export function meantName(
+  view: View,
+  stack: string,
+  given: string,
+  names: readonly string[],
+): string {
+  const listed = storedStack(view, stack)?.Data
+    .find(({ Path }) => Path !== undefined && cleanPath(Path) === cleanPath(given));
+  const bound = boundVolumes(view);
+  const found = [isFolder(given) ? cleanPath(given) : given, `${stack}_${given}`, listed?.Source]
+    .map((name = "") => bound.get(name) ?? name)
+    .find((name) => names.includes(name));
+  if (found !== undefined) return found;
+  const known = names.length > 0 ? `choose from ${names.join(", ")}` : "it has no data yet";
+  throw new FleetError(
+    "not-found",
+    `the stack ${stack} has no volume or folder ${given}: ${known}`,
+  );
+}
+
+/** @throws FleetError not-found */
+export function checkStackExists(view: View, stack: string): void {
+  if (servicesOf(view, stack).length > 0 || storedStack(view, stack)) return;
+  if (view.get("backup", stack) || stackHoldings(view, stack).length > 0) return;
+  throw new FleetError("not-found", `there is no stack ${stack}: see fleet stack ls`);
+}

@@ -1,0 +1,194 @@
+/** Backups and restores of whole stacks: what the store, the repository and the API have of them. */
+import { maybeJson } from "../../../base/parse_json.ts";
+import { bool, decode, int, list, map, obj, oneOf, opt, str } from "../../../model/json.ts";
+import type { Infer } from "../../../model/json.ts";
+import { metaFields } from "../../../model/meta.ts";
+import { NetworkSpec } from "../../../model/network.ts";
+import { SecretSpec } from "../../../model/secret.ts";
+import { ServiceSpec } from "../../../model/service_spec.ts";
+import { BackupPlan } from "../../../model/volume_backup.ts";
+import { Stack, Version } from "../../stacks/model/stack.ts";
+
+/** The level of the feature that all managers and the nodes with the data need. */
+export const STACK_LEVEL = 3;
+/** The id of the record whose plan covers all stacks. */
+export const ALL_STACKS = "*";
+/** The schedule of a stack that the common schedule must skip. */
+export const NEVER = "never";
+
+/** One volume or folder on one node. Replicas have several parts with the same name. */
+export const StackPart = obj({ Name: str, NodeID: str, Slots: list(str), Snapshot: opt(str) });
+export type StackPart = Infer<typeof StackPart>;
+
+/** A backup or a restore of a stack. Its volumes have a job with the same id meanwhile. */
+export const StackJob = obj({
+  ID: str,
+  Kind: oneOf(["backup", "restore"]),
+  StartedAt: str,
+  Author: str,
+  /**
+   * `wait`: the job has not begun. `run`: nodes read or fetch data. `stop`: tasks are stopped for
+   * the job. `start`: all data is restored, and only the services are missing.
+   */
+  Phase: oneOf(["wait", "run", "stop", "start"]),
+  Parts: list(StackPart),
+  Scheduled: opt(bool),
+  /** The names that a backup leaves out. */
+  LeftOut: opt(list(str)),
+  /** The backup that a restore brings back. */
+  Backup: opt(str),
+  /** For each service, the volumes that its nodes must find plain, because a deployer restores. */
+  Plain: opt(map(list(str))),
+  /** Set once a restore has removed the services. Only another restore can then take its place. */
+  Replacing: opt(bool),
+  /** Why a restore with `Replacing` has not finished. The leader keeps trying. */
+  Problem: opt(str),
+  StoppedAt: opt(str),
+  Bytes: opt(int),
+});
+export type StackJob = Infer<typeof StackJob>;
+
+export const StackResult = obj({
+  /** The job's id. */
+  ID: str,
+  At: str,
+  /** Why the job failed; absent after a success. */
+  Problem: opt(str),
+  Note: opt(str),
+  /** Set if the note only says that old backups stay, as in an append-only repository. */
+  BackupsStay: opt(bool),
+  Backup: opt(str),
+  /** The version in the backup, or the version that the restore has added to the history. */
+  StackVersion: opt(int),
+  Names: opt(list(str)),
+  LeftOut: opt(list(str)),
+  /** The data that is not in the backup because it is on a network file system. */
+  Elsewhere: opt(list(str)),
+  Bytes: opt(int),
+  Added: opt(int),
+  PauseMs: opt(int),
+});
+export type StackResult = Infer<typeof StackResult>;
+
+/** Its id is the stack's name, or {@link ALL_STACKS}. */
+export const StackBackups = obj({
+  ...metaFields,
+  Plan: opt(BackupPlan),
+  /** The volumes and folders that all backups leave out. */
+  Exclude: opt(list(str)),
+  /** When the last backup began or was refused. */
+  TriedAt: opt(str),
+  Job: opt(StackJob),
+  LastBackup: opt(StackResult),
+  /** The last successful backup. */
+  GoodBackup: opt(StackResult),
+  LastRestore: opt(StackResult),
+});
+export type StackBackups = Infer<typeof StackBackups>;
+
+declare module "../../../model/objects.ts" {
+  interface Objects {
+    backup: StackBackups;
+  }
+}
+
+/** What a stack runs. Services name their networks, because ids do not outlast `fleet down`. */
+export const StackState = obj({
+  Services: list(ServiceSpec),
+  Networks: list(NetworkSpec),
+  /** The secrets and configs in use. Only the stack's own have a `Spec`, with their data. */
+  Files: list(
+    obj({ Kind: oneOf(["secret", "config"]), Name: str, ID: str, Spec: opt(SecretSpec) }),
+  ),
+  /** Absent if another client has deployed the stack. */
+  Version: opt(Version),
+  Data: Stack.entries.Data,
+});
+export type StackState = Infer<typeof StackState>;
+
+/** The last snapshot of a stack's backup. Without it, the snapshots of the data count for nothing. */
+export const StackRecord = obj({
+  Stack: str,
+  State: StackState,
+  Parts: list(obj({ Name: str, Node: str, Slots: list(str), Snapshot: str })),
+  LeftOut: list(str),
+});
+export type StackRecord = Infer<typeof StackRecord>;
+
+/** The maximum length of a record as JSON, and of each piece in which it travels, in characters. */
+export const MAX_RECORD_CHARS = 32 * 1024 * 1024;
+export const PIECE_CHARS = 200_000;
+
+/** A whole backup of a stack, as lists show it. */
+export const StackBackup = obj({
+  ID: str,
+  Stack: str,
+  Time: str,
+  Version: opt(int),
+  Names: list(str),
+  Nodes: list(str),
+  /** Whether another cluster made the backup. */
+  Foreign: opt(bool),
+});
+export type StackBackup = Infer<typeof StackBackup>;
+
+export interface StackDataStatus {
+  readonly Name: string;
+  readonly Data: readonly {
+    readonly Name: string;
+    readonly Node: string;
+    readonly Excluded: boolean;
+  }[];
+  readonly HasRepository: boolean;
+  /** The plan that applies. `IsCommon` says that its schedule is the one of all stacks. */
+  readonly Plan?: BackupPlan;
+  readonly IsCommon: boolean;
+  readonly Job?: Pick<StackJob, "ID" | "Kind" | "Phase" | "Replacing" | "Problem">;
+  /** The node to which the stack's data is being moved. */
+  readonly MovingTo?: string;
+  readonly LastBackup?: StackResult;
+  readonly GoodBackup?: StackResult;
+  readonly LastRestore?: StackResult;
+  /** Why the backup has failed or is overdue. */
+  readonly Problem?: string;
+}
+
+/** What a restore or a move will do. With `Problems`, it is refused. */
+export interface StackDataPlan {
+  readonly Lines: readonly string[];
+  readonly Warnings: readonly string[];
+  readonly Problems: readonly string[];
+}
+
+export interface StackRestoreAnswer extends StackDataPlan {
+  readonly Backup: StackBackup;
+  /** The job's id; absent after a dry run. */
+  readonly ID?: string;
+}
+
+export interface StackMoveAnswer extends StackDataPlan {
+  /** One move for each node that has data. Their ids mean nothing after a dry run. */
+  readonly Moves: readonly { readonly ID: string; readonly Names: readonly string[] }[];
+}
+
+/** A piece of a record, at `offset`. The last piece names the record's snapshots and version. */
+export interface RecordPiece {
+  readonly offset: number;
+  readonly text?: string;
+  readonly last?: { readonly parts: readonly string[]; readonly version?: number };
+}
+
+/** Reads a record piece by piece. @throws FleetError invalid */
+export async function recordFrom(ask: (offset: number) => Promise<unknown>): Promise<StackRecord> {
+  let text = "";
+  while (text.length <= MAX_RECORD_CHARS) {
+    const { Text, IsLast } = decode(
+      obj({ Text: str, IsLast: bool }),
+      await ask(text.length),
+      "piece",
+    );
+    text += Text;
+    if (IsLast || Text === "") break;
+  }
+  return decode(StackRecord, maybeJson(text), "the backup's record");
+}

@@ -1,0 +1,188 @@
+/** Routes that back up, restore and move whole stacks. */
+import type { Context } from "hono";
+import { checkStack } from "../../../api/access/changes.ts";
+import type { Backend } from "../../../api/backend.ts";
+import { lookUp } from "../../../api/routes/lookup.ts";
+import { read } from "../../../api/routes/read.ts";
+import { route } from "../../../api/routes/route.ts";
+import type { Route } from "../../../api/routes/route.ts";
+import { FleetError } from "../../../base/errors.ts";
+import { checkStackName } from "../../../core/stack/naming.ts";
+import { decodeFromNode } from "../../../model/from_agent.ts";
+import { bool, list, obj, opt, str } from "../../../model/json.ts";
+import type { Person } from "../../../model/person.ts";
+import { checkManagersKnowStacks } from "../core/control/stack_jobs.ts";
+import { tryStackMove } from "../core/control/stack_moves.ts";
+import { checkStackExists } from "../core/stack_data.ts";
+import { stackStatus } from "../core/stack_schedules.ts";
+import { ALL_STACKS, recordFrom, STACK_LEVEL, StackBackup } from "../model/stack_backup.ts";
+import type { StackMoveAnswer, StackRestoreAnswer } from "../model/stack_backup.ts";
+import { PlanBody } from "./backups.ts";
+import { askAnyNode } from "./repository.ts";
+import { isRestricted, rehearsal, rehearseRestore } from "./stack_rehearsal.ts";
+
+const StackPlanBody = obj({
+  ...PlanBody.entries,
+  Exclude: opt(list(str)),
+  Include: opt(list(str)),
+});
+const RestoreBody = obj({ Backup: opt(str), DryRun: opt(bool) });
+const MoveBody = obj({ Node: str, DryRun: opt(bool) });
+
+function stackIn(c: Context): string {
+  const stack = c.req.param("stack") ?? "";
+  checkStackName(stack);
+  return stack;
+}
+
+/** Newest first, with this cluster's backups before those of other clusters. */
+async function stackBackups(own: Backend, signal: AbortSignal): Promise<StackBackup[]> {
+  await own.read(checkManagersKnowStacks, signal);
+  const answer = await askAnyNode(
+    own,
+    { what: "backup-stacks", wish: {}, level: STACK_LEVEL },
+    signal,
+  );
+  return decodeFromNode(list(StackBackup), answer, "backup-stacks")
+    .toSorted((a, b) => Number(a.Foreign ?? false) - Number(b.Foreign ?? false));
+}
+
+/** A stack of another cluster is not a deployer's, even if it has the same name. */
+async function backupsOf(
+  own: Backend,
+  stack: string,
+  person: Person | undefined,
+  signal: AbortSignal,
+): Promise<StackBackup[]> {
+  return (await stackBackups(own, signal))
+    .filter(({ Stack, Foreign }) => Stack === stack && !(Foreign && isRestricted(person)));
+}
+
+/** @throws FleetError not-found, invalid */
+function chosenBackup(all: readonly StackBackup[], stack: string, wanted: string): StackBackup {
+  const [found, other] = all.filter(({ ID }) => ID.startsWith(wanted.slice(0, 8)));
+  if (other && wanted !== "") {
+    throw new FleetError("invalid", `several backups begin with ${wanted}: give the whole id`);
+  }
+  if (found) return found;
+  throw new FleetError(
+    "not-found",
+    `the repository has no backup ${
+      wanted && `${wanted} `
+    }of the stack ${stack}: see fleet stack backups`,
+  );
+}
+
+/** The guard has checked the person's rights to the stack for all routes that change it. */
+export const stackDataRoutes: readonly Route[] = [
+  route("GET /fleet/stacks/:stack/data", "Show a stack's data, its schedule and its last backup", {
+    right: "see",
+    dashboard: "read-only",
+    serve: (c, { backend }) =>
+      read(c, backend, (view) => stackStatus(view, stackIn(c), Date.now())),
+  }),
+  route("GET /fleet/repository/stacks", "List the backups of all stacks", {
+    dashboard: "operator",
+    serve: async (c, { backend }) => c.json(await stackBackups(backend, c.req.raw.signal)),
+  }),
+  route("GET /fleet/stacks/:stack/backups", "List a stack's backups", {
+    right: "deploy",
+    dashboard: "operator",
+    async serve(c, { own, person }) {
+      if (person) checkStack(person, stackIn(c));
+      return c.json(await backupsOf(own, stackIn(c), person, c.req.raw.signal));
+    },
+  }),
+  route("POST /fleet/stacks/:stack/backup", "Back up all of a stack's data at one moment", {
+    right: "deploy",
+    dashboard: "operator",
+    async serve(c, { own }) {
+      await own.read(checkManagersKnowStacks);
+      const { id } = await own.call("stack.backup", { name: stackIn(c) }, c.req.raw.signal);
+      return c.json({ ID: id }, 201);
+    },
+  }),
+  route("POST /fleet/stacks/:stack/restore", "Restore a stack's data and its version", {
+    right: "deploy",
+    dashboard: "operator",
+    body: [RestoreBody, "restore"],
+    async serve(c, { own, person, body: { Backup: wanted = "", DryRun } }) {
+      const [name, { signal }] = [stackIn(c), c.req.raw];
+      const Backup = chosenBackup(await backupsOf(own, name, person, signal), name, wanted);
+      const record = await recordFrom((offset) => {
+        const wish = { snapshot: Backup.ID, piece: { offset } };
+        return askAnyNode(own, { what: "backup-recall", wish, level: STACK_LEVEL }, signal);
+      });
+      const { value: { args, plan }, stale } = await own.read(
+        (view) => rehearseRestore(view, { name, backup: Backup.ID, record, person }),
+        signal,
+      );
+      const answer: StackRestoreAnswer = { Backup, ...plan };
+      if (DryRun) return c.json(answer);
+      if (stale) throw new FleetError("unavailable", "no majority of managers answers: try again");
+      if (plan.Problems.length > 0) throw new FleetError("conflict", plan.Problems.join("; "));
+      const started: StackRestoreAnswer = {
+        ...answer,
+        ID: (await own.call("stack.restore", args, signal)).id,
+      };
+      return c.json(started);
+    },
+  }),
+  route("POST /fleet/stacks/:stack/cancel-job", "Cancel a stack's backup or restore", {
+    right: "deploy",
+    dashboard: "operator",
+    async serve(c, { own }) {
+      await own.read(checkManagersKnowStacks);
+      await own.call("stack.cancel-job", { name: stackIn(c) }, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+  route("POST /fleet/stacks/:stack/plan-backups", "Schedule a stack's backups, or leave data out", {
+    dashboard: "operator",
+    body: [StackPlanBody, "plan"],
+    async serve(c, { backend, body: { Exclude: exclude = [], Include: include = [], ...plan } }) {
+      const args = {
+        name: stackIn(c),
+        exclude,
+        include,
+        ...(Object.keys(plan).length > 0 && { plan }),
+      };
+      await backend.read(checkManagersKnowStacks);
+      await backend.call("stack.plan-backups", args, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+  route("POST /fleet/repository/plan-backups", "Schedule the backups of all stacks", {
+    dashboard: "operator",
+    body: [PlanBody, "plan"],
+    async serve(c, { backend, body: plan }) {
+      await backend.read(checkManagersKnowStacks);
+      await backend.call("stack.plan-backups", { name: ALL_STACKS, plan }, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+  route("POST /fleet/stacks/:stack/move", "Move all of a stack's data to a node", {
+    dashboard: "operator",
+    body: [MoveBody, "move"],
+    async serve(c, { backend, body: { Node, DryRun } }) {
+      const name = stackIn(c);
+      const { value: { to, plan } } = await backend.read((view) => {
+        checkStackExists(view, name);
+        const to = lookUp(view, "node", Node).ID;
+        return { to, plan: tryStackMove(rehearsal(view), { name, to }) };
+      });
+      const answer: StackMoveAnswer = DryRun
+        ? plan
+        : await backend.call("stack.move", { name, to }, c.req.raw.signal);
+      return c.json(answer);
+    },
+  }),
+  route("POST /fleet/stacks/:stack/cancel-move", "Cancel a stack's move", {
+    dashboard: "operator",
+    async serve(c, { backend }) {
+      await backend.read(checkManagersKnowStacks);
+      await backend.call("stack.cancel-move", { name: stackIn(c) }, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+];

@@ -1,0 +1,102 @@
+/** Restores a stack in a transaction that is thrown away, to find all that would refuse it. */
+import { authorised, refusal } from "../../../api/access/changes.ts";
+import { accessFeatures } from "../../../api/access/feature.ts";
+import { deployersReachHosts } from "../../../api/access/host_access.ts";
+import { FleetError } from "../../../base/errors.ts";
+import type { ControlContext } from "../../../core/control/context.ts";
+import type { ControlArgs } from "../../../core/control/methods.ts";
+import { perform } from "../../../core/control/perform.ts";
+import { Transaction } from "../../../core/store/transaction.ts";
+import { STACKS_FOLDER } from "../../../model/bind_settings.ts";
+import { clusterImage } from "../../../model/cluster_image.ts";
+import { coversStack } from "../../../model/person.ts";
+import type { Person } from "../../../model/person.ts";
+import { plainVolumes } from "../../../model/plain_volumes.ts";
+import { dataTitle, isDataName, isFolder } from "../../../model/task_data.ts";
+import type { View } from "../../../model/view.ts";
+import { othersMounting, servicesOf, stackOf } from "../core/stack_data.ts";
+import { planStackRestore } from "../core/stack_restore_plan.ts";
+import { fileWrites, specsToCreate } from "../core/stack_state.ts";
+import type { Write } from "../core/stack_state.ts";
+import type { StackDataPlan, StackRecord } from "../model/stack_backup.ts";
+
+interface Wish {
+  readonly name: string;
+  readonly backup: string;
+  readonly record: StackRecord;
+  readonly person: Person | undefined;
+}
+
+export const isRestricted = (person: Person | undefined): person is Person =>
+  person !== undefined && person.role !== "administrator";
+
+/** A context whose changes nobody stores. */
+export function rehearsal(view: View): ControlContext {
+  const tx = new Transaction(view, Date.now());
+  let ids = 0;
+  return { tx, nowMs: tx.nowMs, newId: () => `planned${++ids}` } as ControlContext;
+}
+
+/** @throws FleetError forbidden, or what the backup's services would be refused with */
+export function rehearseRestore(
+  view: View,
+  { name, backup, record, person }: Wish,
+): { args: ControlArgs<"stack.restore">; plan: StackDataPlan } {
+  const { State, Parts } = record;
+  const isOwn = record.Stack === name && Parts.every(({ Name }) => isDataName(Name)) &&
+    State.Services.every((Spec) => stackOf({ Spec }) === name);
+  if (!isOwn) throw new FleetError("invalid", `backup ${backup} is damaged: choose another one`);
+  if (isRestricted(person)) {
+    for (const { Name } of Parts) {
+      checkOwnData(view, person, name, Name);
+    }
+  }
+  const context = rehearsal(view);
+  const { tx } = context;
+  const make = <W extends Write>({ method, args }: W): W["args"] => {
+    const allowed = person ? authorised(tx, person, method, args) : args;
+    perform(context, method, allowed);
+    return allowed;
+  };
+  // A restore that is stuck refuses services.
+  if (tx.get("backup", name)) tx.remove("backup", name);
+  for (const { ID: id } of servicesOf(view, name)) make({ method: "service.remove", args: { id } });
+  for (const write of fileWrites(tx, name, State)) make(write);
+  const specs = specsToCreate(tx, State)
+    .map((spec) => make({ method: "service.create", args: { spec } }).spec);
+  const { Parts: parts, Problems, ...plan } = planStackRestore(view, tx, record);
+  const plain = Object.fromEntries(specs.map(({ Name, Labels }) => [Name, plainVolumes(Labels)]));
+  const args = { name, backup, parts, ...(isRestricted(person) && { plain }) };
+  if (Problems.length === 0) perform(rehearsal(view), "stack.restore", args);
+  return { args, plan: { ...plan, Problems: [...Problems, ...lostImages(view, record)] } };
+}
+
+/** A deployer must not replace what another stack uses or has used, nor a folder of the host. */
+function checkOwnData(view: View, person: Person, stack: string, name: string): void {
+  const owners = [
+    ...othersMounting(view, stack, name).map(stackOf),
+    ...(view.get("volume", name)?.Places ?? []).flatMap(({ Users = [] }) => Users)
+      .map(({ Stack = stack }) => Stack),
+  ];
+  if (owners.some((owner) => !coversStack(person, owner))) {
+    throw refusal(person, `restore ${dataTitle(name)}, which others use: ask an administrator`);
+  }
+  if (
+    isFolder(name) && !name.startsWith(`${STACKS_FOLDER}/${stack}/`) && !deployersReachHosts(view)
+  ) {
+    throw refusal(person, `restore ${dataTitle(name)} of a host: ask an administrator`);
+  }
+}
+
+/** The cluster's own registry keeps only the images of the versions that are in the store. */
+function lostImages(view: View, { State, Parts: [part] }: StackRecord): string[] {
+  return State.Services.flatMap(({ Name, TaskTemplate }) => {
+    const text = TaskTemplate?.ContainerSpec?.Image ?? "";
+    const image = clusterImage(text);
+    const isThere = !image ||
+      accessFeatures(view).some((one) => one.imageDigest?.(view, image.name, image.reference));
+    return isThere
+      ? []
+      : `the cluster no longer has ${text} of ${Name}: push it again, or deploy the code of then and restore only the data (fleet volume restore --snapshot ${part?.Snapshot} ${part?.Name})`;
+  });
+}

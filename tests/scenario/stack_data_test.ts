@@ -1,0 +1,311 @@
+/** Backups, restores and moves of whole stacks. `tests/lab/volumes` has them on real engines. */
+import assert from "node:assert/strict";
+import { homeOf } from "../../src/core/data/home.ts";
+import { planRestores } from "../../src/features/volumes/core/restore_plan.ts";
+import { stackFigures, stackProblems } from "../../src/features/volumes/core/stack_schedules.ts";
+import type { Person } from "../../src/model/person.ts";
+import { plainVolumes } from "../../src/model/plain_volumes.ts";
+import { makeTask } from "../support/make_task.ts";
+import { SHOP, shopFile, stackDataWorld } from "./stack_data_world.ts";
+
+const HOUR_MS = 3_600_000;
+const DORA: Person = { id: "dora", name: "dora", role: "deployer", stacks: ["shop"] };
+const down = () => ({ Status: { State: "down" as const } });
+
+Deno.test("no node freezes before all are ready, or thaws before all are frozen", async () => {
+  using world = await stackDataWorld();
+  const [ready, freeze] = [world.hold("h3 backup-save"), world.hold("h3 freezes")];
+  const steps = () => world.seen.filter((step) => /freezes|thaws/.test(step));
+  await world.ask(`${SHOP}/backup`, {});
+  assert.deepEqual(steps(), []);
+  await ready();
+  assert.deepEqual(steps(), ["h2 freezes"]);
+  await freeze();
+  assert.deepEqual(steps().slice(2).sort(), ["h2 thaws", "h3 thaws"]);
+  const { Backup, Names, StackVersion } = world.state().GoodBackup!;
+  assert.deepEqual([Backup, StackVersion], [world.backups[0]!.ID, 1]);
+  assert.deepEqual(Names, ["shop_db", "shop_files", "shop_media"]);
+  const { Job, LastBackup } = world.store.get("volume", "shop_db")!;
+  assert.deepEqual([Job, LastBackup?.Stack], [undefined, "shop"]);
+});
+
+Deno.test("a failure or a cancellation thaws all nodes, runs their commands, and leaves no backup", async () => {
+  for (const path of [undefined, `${SHOP}/cancel-job`, "/fleet/volumes/shop_db/cancel-job"]) {
+    using world = await stackDataWorld();
+    if (path) world.hold("h3 freezes");
+    else world.fail("h3 freezes");
+    await world.ask(`${SHOP}/backup`, {});
+    if (path) await world.ask(path, {});
+    assert.equal(
+      world.state().LastBackup?.Problem,
+      path ? "it was cancelled" : "h3: the disk is full",
+    );
+    for (const step of ["h2 thaws", "h2 backup-after", "h3 backup-after"]) {
+      assert(world.seen.includes(step), step);
+    }
+    assert.deepEqual(world.backups, []);
+    assert([...world.store.all("volume")].every(({ Job, LastBackup }) => !Job && !LastBackup));
+  }
+});
+
+Deno.test("a new leader repeats the moment, and so does a deployment during it", async () => {
+  using world = await stackDataWorld();
+  world.hold("h3 freezes");
+  await world.ask(`${SHOP}/backup`, {});
+  const freeze = world.hold("h3 freezes");
+  await world.lead();
+  await world.deploy(shopFile("app:2"));
+  await freeze();
+  assert.deepEqual(world.backups, []);
+  await world.clock.advance(5_000);
+  assert.equal(world.state().LastBackup?.StackVersion, 2);
+  assert.equal(world.backups.length, 1);
+});
+
+Deno.test("a restore removes the services before it replaces data, and creates those of then after it", async () => {
+  using world = await stackDataWorld();
+  await world.ask(`${SHOP}/backup`, {});
+  await world.deploy(shopFile("app:2", { cache: { image: "cache" } }), "second");
+  const { Lines, Warnings } = await world.ask(`${SHOP}/restore`, { DryRun: true });
+  assert.match(Lines.join("\n"), /shop_app: gets app:1 instead of app:2[^]*shop_cache: is removed/);
+  assert.match(Warnings.join(), /secret shop_word gets its value of then/);
+  const ServiceAnnotations = {
+    Name: "shop_cache",
+    Labels: { "com.docker.stack.namespace": "shop" },
+  };
+  world.write((tx) =>
+    tx.create("task", makeTask("t", { ServiceAnnotations, Status: { State: "running" } }))
+  );
+  const [fetch, adopt] = [world.hold("h3 backup-fetch"), world.hold("h3 volume-adopt")];
+  await world.ask(`${SHOP}/restore`, {});
+  assert.equal(world.image(), "app:2");
+  await fetch();
+  assert.equal(world.store.count("service"), 0);
+  assert(!world.seen.includes("h2 volume-adopt"), "a task without data still runs");
+  world.write((tx) => tx.remove("task", "t"));
+  await world.clock.advance(200);
+  assert(world.seen.includes("h2 volume-adopt"));
+  await assert.rejects(world.deploy(shopFile("app:2")), /shop is being restored/);
+  await assert.rejects(world.ask(`${SHOP}/cancel-job`, {}), /has begun to replace the data/);
+  await world.lead();
+  assert.equal(world.store.count("service"), 0);
+  await adopt();
+  assert.deepEqual([world.image(), world.store.count("service")], ["app:1", 2]);
+  assert.equal(world.store.byName("service", "shop_app")!.PreviousSpec, undefined);
+  assert.equal(atob(world.store.byName("secret", "shop_word")!.Spec.Data!), "first");
+  assert.equal(world.state().LastRestore?.StackVersion, 3);
+  assert.match((await world.ask(`${SHOP}/versions/latest`)).File, /app:1/);
+});
+
+Deno.test("a restore that fails before the replacement changes nothing", async () => {
+  using world = await stackDataWorld();
+  await world.ask(`${SHOP}/backup`, {});
+  await world.deploy(shopFile("app:2"), "second");
+  world.fail("h3 backup-fetch");
+  await world.ask(`${SHOP}/restore`, {});
+  assert.equal(world.state().LastRestore?.Problem, "h3: the disk is full");
+  assert.equal(world.image(), "app:2");
+  assert.equal(atob(world.store.byName("secret", "shop_word")!.Spec.Data!), "second");
+});
+
+Deno.test("a restore that loses a node is stuck, until another restore takes its place", async () => {
+  using world = await stackDataWorld();
+  await world.ask(`${SHOP}/backup`, {});
+  world.fail("h3 volume-adopt", "it is gone");
+  await world.ask(`${SHOP}/restore`, {});
+  world.change("node3", down);
+  assert.match(JSON.stringify([...stackProblems(world.store, 0)]), /stack-restore.*h3: it is gone/);
+  assert.equal(world.store.count("service"), 0);
+  const { Lines } = await world.ask(`${SHOP}/restore`, {});
+  assert(Lines.includes("volume shop_db: restored on h1, because h3 is lost"), Lines.join());
+  assert.equal(world.state().LastRestore?.Problem, undefined);
+  assert.equal(homeOf(world.store.get("volume", "shop_db"), "shop_db.1")?.NodeID, "node1");
+  assert.equal(world.image(), "app:1");
+});
+
+Deno.test("each replica gets its own data back, also after the stack was taken down", async () => {
+  using world = await stackDataWorld();
+  const logs = { image: "logs", volumes: ["logs:/logs"], deploy: { replicas: 2 } };
+  await world.deploy(shopFile("app:1", { logs }));
+  world.place("shop_logs", { "shop_logs.1": "node2", "shop_logs.2": "node3" });
+  await world.ask(`${SHOP}/backup`, {});
+  await world.ask(`${SHOP}/down`, {});
+  const adopt = world.hold("h3 volume-adopt");
+  await world.ask(`${SHOP}/restore`, {});
+  const parts = world.state().Job!.Parts.filter(({ Name }) => Name === "shop_logs");
+  assert.equal(new Set(parts.map(({ Snapshot }) => Snapshot)).size, 2);
+  await adopt();
+  assert.deepEqual(world.homes("shop_logs"), ["shop_logs.1 node2", "shop_logs.2 node3"]);
+  assert.equal(world.store.count("service"), 3);
+});
+
+Deno.test("data that is left out stays out of scheduled backups and of restores", async () => {
+  using world = await stackDataWorld();
+  const plan = (body: object) => world.ask(`${SHOP}/plan-backups`, body);
+  await assert.rejects(
+    plan({ Exclude: ["films"] }),
+    /no volume or folder films: choose from shop_db/,
+  );
+  await assert.rejects(plan({ Exclude: ["db", "files", "media"] }), /leave out all data/);
+  await plan({ Exclude: ["media"], Schedule: "@every 1h" });
+  await world.clock.advance(HOUR_MS + 10_000);
+  assert.deepEqual(world.record().LeftOut, ["shop_media"]);
+  assert.deepEqual(world.record().Parts.map(({ Name }) => Name), ["shop_db", "shop_files"]);
+  const warnings = async () =>
+    (await world.ask(`${SHOP}/restore`, { DryRun: true })).Warnings.join();
+  assert.match(await warnings(), /shop_media was left out of the backup, and stays as it is$/);
+  const media = world.store.get("volume", "shop_media");
+  await world.ask(`${SHOP}/restore`, {});
+  assert.equal(world.store.get("volume", "shop_media"), media);
+  world.change("node2", down);
+  assert.match(await warnings(), /is lost too: .*fleet volume reset shop_media/);
+});
+
+Deno.test("one schedule covers future stacks, a stack can differ, and failures are reported", async () => {
+  using world = await stackDataWorld();
+  const stacks = () => world.backups.splice(0).map(({ Stack }) => Stack).sort();
+  const missing = () => stackFigures[1]!.values(world.store, world.clock.now());
+  await world.ask("/fleet/repository/plan-backups", { Schedule: "@every 2h", Keep: { Last: 3 } });
+  await world.deploy(shopFile(), "first", "wiki");
+  await world.deploy(JSON.stringify({ services: { web: { image: "web" } } }), "", "site");
+  world.place("wiki_db", { "wiki_db.1": "node1" });
+  await world.clock.advance(2 * HOUR_MS + 20_000);
+  assert.deepEqual(stacks(), ["shop", "wiki"]);
+  assert.deepEqual(world.requests.get("backup-tidy")?.keep, { Last: 3 });
+  await world.ask(`${SHOP}/backup`, {});
+  assert.deepEqual([stacks(), world.requests.get("backup-tidy")?.keep], [["shop"], {}]);
+  await world.ask("/fleet/stacks/wiki/plan-backups", { Schedule: "never" });
+  world.change("node3", down);
+  await world.clock.advance(2 * HOUR_MS + 20_000);
+  assert.deepEqual([stacks(), missing()], [[], [["shop", 1], ["wiki", 0]]]);
+  assert.match(
+    JSON.stringify([...stackProblems(world.store, 0)]),
+    /shop_db is on h3, which is not ready/,
+  );
+  world.change("node3", () => ({ Status: { State: "ready" } }));
+  await world.clock.advance(HOUR_MS + 20_000);
+  assert.deepEqual([stacks(), missing()], [["shop"], [["shop", 0], ["wiki", 0]]]);
+  const later = [...stackProblems(world.store, world.clock.now() + 4 * HOUR_MS)];
+  assert.match(JSON.stringify(later), /a backup is overdue/);
+});
+
+Deno.test("a schedule does not back up data that was made anew", async () => {
+  using world = await stackDataWorld();
+  await world.ask(`${SHOP}/plan-backups`, { Schedule: "@every 1h" });
+  await world.ask(`${SHOP}/backup`, {});
+  world.write((tx) => {
+    const volume = tx.get("volume", "shop_db")!;
+    tx.update("volume", { ...volume, Places: [{ ...volume.Places[0]!, AnewAt: "2026" }] });
+  });
+  await world.clock.advance(HOUR_MS + 10_000);
+  assert.match(world.state().LastBackup!.Problem!, /may not be what was backed up before/);
+});
+
+Deno.test("a deployer backs up and restores only the own stack and its own data", async () => {
+  using world = await stackDataWorld();
+  await world.ask(`${SHOP}/backup`, {}, DORA);
+  await world.ask(`${SHOP}/restore`, {}, DORA);
+  assert.deepEqual(plainVolumes(world.store.byName("service", "shop_db")!.Spec.Labels), [
+    "shop_db",
+  ]);
+  const other = { ...DORA, stacks: ["wiki"] };
+  for (const path of ["backup", "restore", "cancel-job"]) {
+    await assert.rejects(
+      world.ask(`${SHOP}/${path}`, {}, other),
+      /may only change the stacks wiki/,
+    );
+  }
+  await assert.rejects(world.ask(`${SHOP}/backups`, undefined, other), /may only change/);
+  for (const path of ["move", "plan-backups"]) {
+    await assert.rejects(world.ask(`${SHOP}/${path}`, { Node: "h1" }, DORA), /may not send/);
+  }
+  const volumes = { db: { name: "shop_db" } };
+  const File = JSON.stringify({ services: { a: { image: "a", volumes: ["db:/db"] } }, volumes });
+  await world.deploy(File, "", "wiki");
+  await assert.rejects(world.ask(`${SHOP}/restore`, {}, DORA), /volume shop_db, which others use/);
+  assert.match(
+    (await world.ask(`${SHOP}/restore`, { DryRun: true })).Warnings.join(),
+    /wiki_a, which/,
+  );
+  world.backups[0] = { ...world.backups[0]!, Foreign: true };
+  assert.deepEqual(await world.ask(`${SHOP}/backups`, undefined, DORA), []);
+});
+
+Deno.test("an older node or manager is refused with the way out", async () => {
+  for (const id of ["node3", "node1"]) {
+    using world = await stackDataWorld();
+    world.change(
+      id,
+      ({ Description }) => ({ Description: { ...Description, Levels: { volumes: 2 } } }),
+    );
+    await assert.rejects(world.ask(`${SHOP}/backup`, {}), /h\d has a version .* upgrade it first/);
+  }
+});
+
+Deno.test("a stack's data switches when all of it is copied, and stays if a part fails", async () => {
+  for (const fails of [true, false]) {
+    using world = await stackDataWorld();
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    world.before.set("h3 data-offer", () => promise);
+    assert.equal((await world.ask(`${SHOP}/move`, { Node: "h1" })).Moves.length, 2);
+    await world.clock.advance(1_000);
+    assert.equal(world.store.get("volume", "shop_files")!.Move?.Phase, "copy");
+    if (fails) reject(new Error("no"));
+    else resolve();
+    await world.clock.advance(30_000);
+    const nodes = ["shop_db", "shop_files", "shop_media"].map((name) =>
+      world.homes(name)[0]!.at(-1)
+    );
+    assert.deepEqual(nodes, fails ? ["3", "2", "2"] : ["1", "1", "1"]);
+    assert([...world.store.all("volume")].every(({ Move }) => !Move));
+  }
+});
+
+Deno.test("a move says what stays, and is refused as a whole for any other obstacle", async () => {
+  using world = await stackDataWorld();
+  const logs = { image: "logs", volumes: ["logs:/logs"], deploy: { replicas: 2 } };
+  await world.deploy(shopFile("app:1", { logs }));
+  world.place("shop_logs", { "shop_logs.1": "node2", "shop_logs.2": "node3" });
+  const { Warnings } = await world.ask(`${SHOP}/move`, { Node: "h1", DryRun: true });
+  assert.match(Warnings.join(), /shop_logs stays on h2, because several nodes have their own data/);
+  world.change("node3", down);
+  await assert.rejects(
+    world.ask(`${SHOP}/move`, { Node: "h1" }),
+    /shop_db cannot move: node h3 is down/,
+  );
+  assert([...world.store.all("volume")].every(({ Move }) => !Move));
+});
+
+Deno.test("a restore of all volumes takes a stack's data from one moment", async () => {
+  using world = await stackDataWorld();
+  const at = (ID: string, Volume: string, day: number, more = {}) => {
+    const Slots = [Volume === "shop_db" ? "shop_db.1" : "shop_app.1"];
+    return { ID, Volume, Slots, Time: `2026-01-0${day}T00:00:00Z`, ...more };
+  };
+  const moment = { Stack: "shop", Moment: "m" };
+  const all = [
+    at("a", "shop_db", 1, moment),
+    at("b", "shop_files", 1, moment),
+    at("c", "shop_db", 2),
+  ];
+  const plan = (wish = {}) => planRestores(world.store, all, wish).restores;
+  const ids = (wish = {}) => plan(wish).flatMap(({ Parts }) => Parts.map((one) => one.Snapshot));
+  assert.deepEqual([ids(), ids({ names: ["shop_db"] })], [["a", "b"], ["c"]]);
+  assert.match(plan()[0]!.Warnings.join(), /takes the newer snapshot c/);
+  all.push(at("d", "shop_files", 2));
+  assert.deepEqual(ids(), ["c", "d"]);
+});
+
+Deno.test("data goes where the constraints of then allow, and left-out data elsewhere is named", async () => {
+  using world = await stackDataWorld();
+  const file = JSON.parse(shopFile());
+  file.services.app.deploy = { placement: { constraints: ["node.hostname==h2"] } };
+  await world.deploy(JSON.stringify(file));
+  await world.ask(`${SHOP}/plan-backups`, { Exclude: ["media"] });
+  await world.ask(`${SHOP}/backup`, {});
+  await world.deploy();
+  await world.ask(`${SHOP}/move`, { Node: "h3" });
+  const { Lines, Warnings } = await world.ask(`${SHOP}/restore`, { DryRun: true });
+  assert(Lines.includes("volume shop_files: restored on h2"), Lines.join());
+  assert.match(Warnings.join(), /shop_media is on h3, .* fleet volume move shop_media h2/);
+});

@@ -1,0 +1,109 @@
+/** A node with a real restic repository, for the tests of backups. */
+import assert from "node:assert/strict";
+import { EngineError } from "../../src/adapters/docker/engine.ts";
+import type { EngineApi, EngineCall } from "../../src/adapters/docker/engine.ts";
+import { silentLogger } from "../../src/base/log.ts";
+import { NodeBackups } from "../../src/features/volumes/adapters/node_backups.ts";
+import { NodeVolumes } from "../../src/features/volumes/adapters/node_volumes.ts";
+
+const signal = new AbortController().signal;
+const PASSWORD = "a long password";
+
+/** A fake engine with its data in `folder`, and one container that uses the volume `db_data`. */
+class OneContainer implements EngineApi {
+  readonly socket = "/fake.sock";
+  readonly calls: string[] = [];
+  running = true;
+  labels: Record<string, string> = {};
+  /** Called with each command that runs in the container. Returns the command's exit code. */
+  onExec: (command: string[]) => number = () => 0;
+  onPause: () => Promise<void> = () => Promise.resolve();
+  #code = 0;
+
+  constructor(readonly folder: string) {}
+
+  version = () => Promise.resolve("1.41");
+
+  async request(method: string, path: string, { body }: EngineCall = {}): Promise<Response> {
+    if (path.endsWith("/pause")) await this.onPause();
+    return (this.#answer(method, path, body as { Cmd: string[]; Name: string }));
+  }
+
+  #answer(method: string, path: string, body: { Cmd: string[]; Name: string }): Response {
+    const volume = (name: string) => ({
+      Name: name,
+      Driver: "local",
+      Mountpoint: `${this.folder}/volumes/${name}/_data`,
+    });
+    this.calls.push(`${method} ${path.replace(/\?.*/, "")}`);
+    if (path === "/info") return Response.json({ DockerRootDir: this.folder });
+    if (path === "/volumes/create") {
+      Deno.mkdirSync(volume(body.Name).Mountpoint, { recursive: true });
+      return Response.json(volume(body.Name));
+    }
+    if (path.startsWith("/volumes?")) return Response.json({ Volumes: [volume("db_data")] });
+    if (path.startsWith("/volumes/")) return Response.json(volume(path.slice(9)));
+    if (path.startsWith("/containers/json")) {
+      const Mounts = [{ Type: "volume", Name: "db_data" }];
+      return Response.json(
+        this.running
+          ? [{ Id: "c1", State: "running", Names: ["/db"], Labels: this.labels, Mounts }]
+          : [],
+      );
+    }
+    if (path === "/containers/c1/exec") {
+      this.#code = this.onExec(body.Cmd);
+      return Response.json({ Id: "e1" });
+    }
+    if (path === "/exec/e1/start") return new Response("\x01\0\0\0\0\0\0\x05oops\n");
+    if (path === "/exec/e1/json") return Response.json({ ExitCode: this.#code });
+    if (path.endsWith("pause")) return new Response(null, { status: 204 });
+    throw new EngineError(404, "page not found");
+  }
+}
+
+/**
+ * The path of an empty restic repository. Tests copy this repository, because creating a new
+ * repository is slow.
+ */
+let empty: Promise<string> | undefined;
+
+async function createEmpty(): Promise<string> {
+  const folder = await Deno.makeTempDir({ prefix: "fleet-restic-" });
+  addEventListener("unload", () => Deno.removeSync(folder, { recursive: true }));
+  const engine = new OneContainer(folder);
+  const backups = new NodeBackups(engine, new NodeVolumes(engine, folder, silentLogger), folder);
+  const access = { url: `${folder}/repository`, password: PASSWORD, env: {} };
+  await backups.start();
+  assert.equal(await backups.open(access, true, signal), true);
+  return access.url;
+}
+
+export async function withBackups(
+  test: (world: {
+    engine: OneContainer;
+    volumes: NodeVolumes;
+    backups: NodeBackups;
+    backup: Parameters<NodeBackups["save"]>[0];
+    data: string;
+    folder: string;
+  }) => Promise<void>,
+): Promise<void> {
+  // /tmp can be a tmpfs, where writes to a memory-mapped file never change the file's time.
+  const folder = await Deno.makeTempDir({ dir: "/var/tmp", prefix: "fleet-restic-" });
+  try {
+    const engine = new OneContainer(folder);
+    const data = `${folder}/volumes/db_data/_data`;
+    await Deno.mkdir(data, { recursive: true });
+    const volumes = new NodeVolumes(engine, folder, silentLogger);
+    const backups = new NodeBackups(engine, volumes, folder);
+    const access = { url: `${folder}/repository`, password: PASSWORD, env: {} };
+    const backup = { access, name: "db_data", labels: { services: {} } };
+    await backups.start();
+    await new Deno.Command("cp", { args: ["-r", await (empty ??= createEmpty()), access.url] })
+      .output();
+    await test({ engine, volumes, backups, backup, data, folder });
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+}

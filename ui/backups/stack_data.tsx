@@ -1,0 +1,273 @@
+/** A stack's data on its page: the last backup, the schedule, and the dialogs that act on all of it. */
+import { useState } from "preact/hooks";
+import { NEVER } from "../../src/features/volumes/model/stack_backup.ts";
+import type {
+  StackBackup,
+  StackDataPlan,
+  StackDataStatus,
+  StackMoveAnswer,
+  StackRestoreAnswer,
+} from "../../src/features/volumes/model/stack_backup.ts";
+import { getJson, isOperator, mayDeploy, send } from "../api.ts";
+import { ago, dateTime } from "../format.ts";
+import { backTo, useLoaded, useStore } from "../hooks.ts";
+import { Dialog, Facts, Warnings, WhenLoaded } from "../parts/basics.tsx";
+import { PlanBackups } from "./dialogs.tsx";
+
+const STATUS_EVERY_MS = 1_500;
+const PHASES = {
+  wait: "waits for its turn",
+  run: "runs",
+  stop: "runs, and tasks are stopped",
+  start: "creates the services",
+} as const;
+
+interface Props {
+  readonly status: StackDataStatus;
+  readonly onClose: () => void;
+}
+
+const pathOf = (stack: string): string => `/api/fleet/stacks/${stack}`;
+
+/** `asked` names the dialog that is open. */
+export function StackData({ name, asked }: { name: string; asked: string }) {
+  const load = (signal: AbortSignal) => getJson<StackDataStatus>(`${pathOf(name)}/data`, signal);
+  const loaded = useLoaded(`${name} ${asked}`, load, STATUS_EVERY_MS);
+  if (loaded.kind !== "there") return null;
+  const status = loaded.value;
+  const props = { status, onClose: () => backTo(`#/stack/${name}`) };
+  return (
+    <>
+      {(status.Data.length > 0 || status.GoodBackup || status.Job) && <Card status={status} />}
+      {asked === "backup" && mayDeploy(name) && <BackUp {...props} />}
+      {asked === "restore" && mayDeploy(name) && <Restore {...props} />}
+      {asked === "cancel-job" && mayDeploy(name) && <Cancel {...props} />}
+      {asked === "move" && isOperator() && <Move {...props} />}
+      {asked === "schedule" && isOperator() && <Schedule {...props} />}
+    </>
+  );
+}
+
+function Card({ status }: Pick<Props, "status">) {
+  const { Name: name, Data, Plan, IsCommon, Job, MovingTo, GoodBackup, LastRestore } = status;
+  const link = (page: string, label: string) => (
+    <a class="button" href={`#/stack/${name}/${page}`}>{label}…</a>
+  );
+  const { Schedule = NEVER, Zone = "UTC" } = Plan ?? {};
+  const mayStop = Job
+    ? mayDeploy(name) && (!Job.Replacing || Job.Problem)
+    : MovingTo && isOperator();
+  return (
+    <section class="card" data-stack-data>
+      <h2>Data</h2>
+      <Facts
+        rows={{
+          ...(Job && { Now: <span role="status">A {Job.Kind} {PHASES[Job.Phase]}</span> }),
+          ...(MovingTo && { Now: <span role="status">The data moves to {MovingTo}</span> }),
+          Volumes: (
+            <span class="chips">
+              {Data.map(({ Name, Node, Excluded }) => (
+                <span class="chip" key={Name + Node}>
+                  {Name} <span class="soft">on {Node}{Excluded && ", not in backups"}</span>
+                </span>
+              ))}
+            </span>
+          ),
+          "Whole backup": GoodBackup && `${ago(Date.parse(GoodBackup.At))} ago`,
+          Schedule: Schedule === NEVER
+            ? ""
+            : `${Schedule} (${Zone})${IsCommon ? ", as for all stacks" : ""}`,
+          ...(LastRestore && {
+            "Last restore": LastRestore.Problem === undefined
+              ? `${ago(Date.parse(LastRestore.At))} ago, from backup ${LastRestore.Backup}`
+              : <span class="wrong">failed: {LastRestore.Problem}</span>,
+          }),
+        }}
+      />
+      <div class="buttons">
+        {mayStop && link("cancel-job", `Stop the ${Job?.Kind ?? "move"}`)}
+        {mayDeploy(name) && <>{link("backup", "Back up")}{link("restore", "Restore")}</>}
+        {isOperator() && <>{link("schedule", "Schedule")}{link("move", "Move")}</>}
+      </div>
+    </section>
+  );
+}
+
+const NO_REPOSITORY =
+  "The cluster has no backup repository. An administrator sets it under Volumes.";
+
+function BackUp({ status: { Name: name, Data, HasRepository }, onClose }: Props) {
+  const before = Data.filter(({ Excluded }) => Excluded).map(({ Name }) => Name);
+  const [Exclude, setExclude] = useState(before);
+  const start = async () => {
+    const Include = before.filter((one) => !Exclude.includes(one));
+    if (Include.length > 0 || Exclude.some((one) => !before.includes(one))) {
+      await send("POST", `${pathOf(name)}/plan-backups`, { Exclude, Include });
+    }
+    await send("POST", `${pathOf(name)}/backup`);
+  };
+  return (
+    <Dialog
+      title={`Back up ${name}`}
+      confirm="Back up"
+      missing={HasRepository ? "" : NO_REPOSITORY}
+      onClose={onClose}
+      onConfirm={start}
+    >
+      {[...Map.groupBy(Data, ({ Name }) => Name)].map(([Name, places]) => (
+        <label class="check" key={Name}>
+          <input
+            type="checkbox"
+            checked={!Exclude.includes(Name)}
+            disabled={!isOperator()}
+            onChange={({ currentTarget: { checked } }) =>
+              setExclude(
+                checked
+                  ? Exclude.filter((one) =>
+                    one !== Name
+                  )
+                  : [...Exclude, Name],
+              )}
+          />{" "}
+          {Name}{" "}
+          <span class="soft">
+            on {places.map(({ Node }) => Node).join(", ")}
+          </span>
+        </label>
+      ))}
+      <p class="plan">
+        The backup has this data from one moment, and the version that runs. Tasks pause for a few
+        seconds. Data that you leave out stays out of later backups too.
+      </p>
+    </Dialog>
+  );
+}
+
+/** Loads a plan. The last one stays on the screen while the next loads, and must not be started. */
+function usePlan<T extends StackDataPlan>(path: string, body: object) {
+  const key = JSON.stringify(body);
+  const loaded = useLoaded(key, async () => (
+    { key, plan: await send<T>("POST", path, { ...body, DryRun: true }) }
+  ));
+  const plan = loaded.kind === "there" && loaded.value.key === key ? loaded.value.plan : undefined;
+  const shown = (
+    <WhenLoaded of={loaded} rows={3}>
+      {({ plan: { Lines, Warnings: warnings, Problems } }) => (
+        <>
+          {Problems.length === 0 && Lines.length > 0 && (
+            <ul class="plan">{Lines.map((line) => <li key={line}>{line}</li>)}</ul>
+          )}
+          <Warnings of={[...warnings, ...Problems]} />
+        </>
+      )}
+    </WhenLoaded>
+  );
+  return [plan?.Problems.length === 0 ? plan : undefined, shown] as const;
+}
+
+function Restore({ status: { Name: name }, onClose }: Props) {
+  const [Backup, setBackup] = useState("");
+  const all = useLoaded(
+    name,
+    (signal) => getJson<StackBackup[]>(`${pathOf(name)}/backups`, signal),
+  );
+  const [plan, shown] = usePlan<StackRestoreAnswer>(`${pathOf(name)}/restore`, { Backup });
+  return (
+    <Dialog
+      title={`Restore ${name}`}
+      confirm="Replace data and services"
+      danger
+      wide
+      missing={plan ? "" : "There is no plan for this restore yet."}
+      onClose={onClose}
+      onConfirm={() => send("POST", `${pathOf(name)}/restore`, { Backup: plan!.Backup.ID })}
+    >
+      {all.kind === "there" && all.value.length > 0 && (
+        <label class="field">
+          Backup
+          <select
+            value={Backup || all.value[0]!.ID}
+            onChange={(event) => setBackup(event.currentTarget.value)}
+          >
+            {all.value.map(({ ID, Time, Version, Foreign }) => (
+              <option key={ID} value={ID}>
+                {dateTime(Date.parse(Time))}
+                {Version && `, version ${Version}`}
+                {Foreign && ", from another cluster"}
+              </option>
+            ))}
+          </select>
+        </label>
+      )}
+      {shown}
+      <p>
+        All services of the stack are removed, and those of the backup start with its data. The
+        present data is set aside, and the list of volumes can bring it back.
+      </p>
+    </Dialog>
+  );
+}
+
+function Move({ status: { Name: name, Data }, onClose }: Props) {
+  const nodes = useStore().list("node").filter(({ state }) => state === "ready");
+  const other = nodes.find((node) => Data.some(({ Node }) => Node !== node.name)) ?? nodes[0];
+  const [Node, setNode] = useState(other?.id ?? "");
+  const [plan, shown] = usePlan<StackMoveAnswer>(`${pathOf(name)}/move`, { Node });
+  return (
+    <Dialog
+      title={`Move ${name}`}
+      confirm="Move"
+      wide
+      missing={plan?.Moves.length ? "" : "Nothing can move to this node."}
+      onClose={onClose}
+      onConfirm={() => send("POST", `${pathOf(name)}/move`, { Node })}
+    >
+      <label class="field">
+        To the node
+        <select value={Node} onChange={(event) => setNode(event.currentTarget.value)}>
+          {nodes.map(({ id, name }) => <option key={id} value={id}>{name}</option>)}
+        </select>
+      </label>
+      {shown}
+    </Dialog>
+  );
+}
+
+function Schedule({ status: { Name: name, Plan, IsCommon }, onClose }: Props) {
+  const [isForAll, setForAll] = useState(IsCommon || Plan?.Schedule === undefined);
+  const save = async (plan: object) => {
+    if (isForAll) await send("POST", "/api/fleet/repository/plan-backups", plan);
+    const none = { Last: 0, Hourly: 0, Daily: 0, Weekly: 0, Monthly: 0, Yearly: 0 };
+    const own = isForAll ? { Schedule: "", Zone: "", Keep: none } : plan;
+    await send("POST", `${pathOf(name)}/plan-backups`, own);
+  };
+  return (
+    <PlanBackups name={name} plan={Plan} onClose={onClose} save={save}>
+      <label class="check">
+        <input
+          type="checkbox"
+          checked={isForAll}
+          onChange={(event) => setForAll(event.currentTarget.checked)}
+        />{" "}
+        For all stacks without a schedule of their own, also future ones
+      </label>
+    </PlanBackups>
+  );
+}
+
+function Cancel({ status: { Name: name, Job }, onClose }: Props) {
+  return (
+    <Dialog
+      title={`Stop the ${Job?.Kind ?? "move"} of ${name}`}
+      confirm="Stop"
+      onClose={onClose}
+      onConfirm={() => send("POST", `${pathOf(name)}/${Job ? "cancel-job" : "cancel-move"}`)}
+    >
+      <p class="plan">
+        {Job?.Replacing
+          ? "The services stay removed until you deploy or restore the stack."
+          : "The data and the earlier backups stay as they are."}
+      </p>
+    </Dialog>
+  );
+}
