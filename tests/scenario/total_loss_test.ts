@@ -125,6 +125,22 @@ Deno.test("a repeated recovery follows a running restore, and keeps each restore
   assert.deepEqual(cluster.places("db").sort(), ["n1", "n3"]);
 });
 
+Deno.test("a stack's data comes from one moment, also if a part waits for another machine", async () => {
+  const cluster = new Cluster();
+  cluster.create("a", ["one"], { where: "==n1" });
+  cluster.create("b", ["two"], { where: "!=n1" });
+  await cluster.run();
+  cluster.backUp("one", "n1");
+  cluster.backUp("two", "n2");
+  cluster.snapshots = cluster.snapshots.map((each) => ({ ...each, Stack: "shop", Moment: "m1" }));
+  await cluster.run();
+  cluster.backUp("two", "n2");
+  await cluster.loseAll();
+  await cluster.recover();
+  cluster.join("n3");
+  assert.equal(cluster.plan().Restores[0]!.Parts[0]!.Snapshot, "00000012");
+});
+
 Deno.test("a second loss in the middle of a recovery forgets no data", async () => {
   const cluster = new Cluster("anywhere");
   cluster.create("db", ["data"], { Mode: { Replicated: { Replicas: 2 } } });

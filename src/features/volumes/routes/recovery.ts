@@ -76,7 +76,7 @@ export const recoveryRoutes: readonly Route[] = [
     async serve(c, { backend }) {
       const { signal } = c.req.raw;
       const { value: isDue } = await backend.read((view) =>
-        [...view.all("volume")].some(({ Awaited }) => Awaited?.some(({ BackupAt }) => BackupAt))
+        [...view.all("volume")].some(({ Awaited }) => Awaited)
       );
       const snapshots = isDue ? await snapshotsOf(backend, undefined, signal) : [];
       const { value } = await backend.read((view) => planRecovery(view, snapshots));
