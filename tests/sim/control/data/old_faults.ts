@@ -96,7 +96,12 @@ export const OLD_FAULTS: Readonly<Record<string, OldFault>> = {
   },
   "the node does not check after a restore of the cluster": {
     ...NO_CHECK,
-    options: { ...PLAIN, steps: ["move", "restore the cluster"] },
+    options: {
+      ...PLAIN,
+      services: 1,
+      length: 16,
+      steps: ["move", "restart", "partition", "restore the cluster"],
+    },
     // Slot 0 is a job's.
     failure: /^rule 2: \w+\.1 .* starts without/,
   },
