@@ -202,10 +202,12 @@ export class LatestData {
   }
 
   /** Whether a restored cluster has no way to learn of the data, or a person has ended its wait. */
-  #wasForgotten({ last }: Loss, holders: readonly string[]): boolean {
+  #wasForgotten({ last, name }: Loss, holders: readonly string[]): boolean {
     const { said, machines, restores } = this.#world;
+    const toldMs = Math.min(...this.#dirsWith(last, name).map(({ dir }) => dir.toldMs ?? Infinity));
     return restores.some(({ atMs, backupMs, strangers }) =>
-      atMs >= last.createdMs && machines.some(({ name, disk }) =>
+      atMs >= last.createdMs && backupMs < toldMs + TELL_MS &&
+      machines.some(({ name, disk }) =>
         holders.includes(name) &&
         (strangers.includes(name) || disk.wipedMs.some((wipedMs) => wipedMs >= backupMs) ||
           said.words("node rm", atMs).some(({ machine }) => machine === name))

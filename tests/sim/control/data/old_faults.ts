@@ -96,14 +96,8 @@ export const OLD_FAULTS: Readonly<Record<string, OldFault>> = {
   },
   "the node does not check after a restore of the cluster": {
     ...NO_CHECK,
-    options: {
-      ...PLAIN,
-      services: 1,
-      length: 16,
-      steps: ["move", "restart", "partition", "restore the cluster"],
-    },
-    // Slot 0 is a job's.
-    failure: /^rule 2: \w+\.1 .* starts without/,
+    options: { ...PLAIN, length: 3, steps: ["wiped disk", "restore the cluster"] },
+    failure: /^rule 2: .* starts without/,
   },
   "a stack that is down forgets its data": {
     file: "src/core/data/uses.ts",
