@@ -149,7 +149,11 @@ export class Worker {
     this.#managers.set(
       task.ID,
       new TaskManager(task, status, {
-        controller: executor.controller({ ...task, Status: status }),
+        // The node knows the task's container, and the managers how far it had come before.
+        controller: executor.controller({
+          ...task,
+          Status: { ...status, State: task.Status.State },
+        }),
         clock,
         logger: logger.with(fields),
         ...(drain ? { drain } : {}),

@@ -53,7 +53,7 @@ export class SimNode {
   connected = true;
   /** The leader's work from which the agent last got assignments. */
   assignedBy: LeaderWork | undefined;
-  readonly #store = new MemoryTaskStore();
+  #store = new MemoryTaskStore();
   readonly #clock: Clock;
   readonly #linkClock: Clock;
   readonly #random: SeededRandom;
@@ -148,6 +148,11 @@ export class SimNode {
       if (!powerLoss) return;
       for (const id of this.executor.running()) this.executor.end(id, { code: 137 });
     });
+  }
+
+  /** Loses the stored tasks. The agent must not run. */
+  forgetTasks(): void {
+    this.#store = new MemoryTaskStore();
   }
 
   async settled(): Promise<void> {

@@ -111,7 +111,7 @@ export class DataGuard implements AgentData {
   guard(task: Task, inner: Controller): Controller {
     if (dataNames(task).length === 0 && writtenSources(task.Spec).length === 0) return inner;
     const run = async (start: () => Promise<void>, signal: AbortSignal) => {
-      await this.#check(task, inner, "start", signal);
+      await this.#check(task, inner, "starting", signal);
       this.#running.add(task);
       try {
         await start();
@@ -123,7 +123,7 @@ export class DataGuard implements AgentData {
     return {
       prepare: async (signal, report) => {
         // The engine creates a missing volume together with the container.
-        await this.#check(task, inner, "prepare", signal);
+        await this.#check(task, inner, "preparing", signal);
         await inner.prepare(signal, report);
       },
       start: (signal, runs) => run(() => inner.start(signal, runs), signal),
@@ -151,15 +151,15 @@ export class DataGuard implements AgentData {
   async #check(
     task: Task,
     inner: Controller,
-    step: "prepare" | "start",
+    step: "preparing" | "starting",
     signal: AbortSignal,
   ): Promise<void> {
     // A restored cluster counts tasks as started that have ended long ago.
-    const isOfThePast = step === "prepare" && compareStates(task.Status.State, "preparing") > 0;
+    const isOfThePast = compareStates(task.Status.State, step) > 0;
     let wait: Wait | undefined;
     try {
       wait = await this.#lacking(task, signal) ??
-        (step === "start" ? await this.#shared(task, signal) : undefined);
+        (step === "starting" ? await this.#shared(task, signal) : undefined);
       if (!wait && !isOfThePast) return;
       // An agent that has started anew can find the container.
       const { container } = await inner.facts();

@@ -115,7 +115,8 @@ export const FAULTS: Readonly<Record<string, Step>> = {
   "wiped disk": {
     weight: 0.5,
     async run(world) {
-      const { disk, executor } = await losePower(world);
+      const { disk, executor, node } = await losePower(world);
+      if (world.chance(0.5)) node?.forgetTasks();
       for (const id of [...executor.programs.keys()]) executor.remove(id);
       disk.wipe();
     },
