@@ -431,6 +431,10 @@ const EVERYDAY: Entries = {
     summary: "Remove this folder's compose project, and keep its data",
     load: () => import("./project/down.ts"),
   },
+  eject: {
+    summary: "Hand this folder's project back to Docker Compose, with its data",
+    load: () => import("./project/eject.ts"),
+  },
   ps: { summary: "List the tasks of all nodes", load: () => import("./everyday/list.ts") },
   list: { summary: "The same as ps", load: () => import("./everyday/list.ts") },
   logs: {

@@ -2,7 +2,7 @@
 export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
   "Everyday": ["up", "down", "run", "ps", "logs", "exec", "stop", "start", "restart", "ui"],
   "Finding problems": ["doctor", "diagnose", "notify", "info", "list", "events", "audit"],
-  "Apps": ["stack", "service", "task", "repo", "domain", "floating", "schedule", "import"],
+  "Apps": ["stack", "service", "task", "repo", "domain", "floating", "schedule", "import", "eject"],
   "Data, images and networks": ["volume", "secret", "config", "image", "registry", "network"],
   "Machines": ["init", "join", "leave", "node", "machine", "ssh", "promote", "demote", "address"],
   "Cluster": ["upgrade", "backup", "restore", "recover", "update", "policy", "swarm"],

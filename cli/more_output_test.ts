@@ -180,6 +180,7 @@ const CASES: readonly (readonly string[])[] = [
   ["machine", "rm", "nope"],
   ["machine", "ssh", "nope"],
   ["import", "swarm"],
+  ["eject", "-f", "-"],
   ["agent", "--metrics-addr", "127.0.0.1:9323"],
   ["completion", "powershell"],
   ["completion", "fish"],

@@ -8,6 +8,7 @@ import { EXIT } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
 import { oldContainers, oldNetworks } from "./compose_project.ts";
 import { removeServices } from "./remove_services.ts";
+import { spareVolumes } from "./spare_volumes.ts";
 import { takeoverOf } from "./takeover_plan.ts";
 import { NO_TAKEOVER, readTakeover, writeTakeover } from "./takeover_record.ts";
 import type { Takeover } from "./takeover_record.ts";
@@ -80,6 +81,7 @@ export async function takeOver(
   } finally {
     stopListening();
   }
+  await spareVolumes(context, stack, takeover);
 }
 
 /** Rethrows all errors but the answer with this status. */

@@ -1,5 +1,6 @@
 /** Decides what a takeover keeps, and whether it is safe. No effects. */
 import { FleetError } from "../../src/base/errors.ts";
+import { volumeName } from "../../src/core/stack/unnamed_volumes.ts";
 import { cleanPath, dataTitle, isDataName } from "../../src/model/task_data.ts";
 import { isAnonymous } from "../../src/model/volume.ts";
 import type { OldContainer, OldNetwork } from "./compose_project.ts";
@@ -19,7 +20,10 @@ export function takeoverOf(
     ({ service }) => service,
   );
   for (const [service, [only, ...others]] of services) {
-    const own = only!.mounts.filter(({ Name = "" }) => isAnonymous(Name));
+    // After `fleet eject`, the container has the volumes that fleet has named.
+    const own = only!.mounts.filter(({ Name = "", Destination }) =>
+      isAnonymous(Name) || Name === volumeName({ Name: service }, cleanPath(Destination))
+    );
     if (own.length === 0 || others.length > 0) continue;
     volumes[service] = Object.fromEntries(
       own.map(({ Destination, Name }) => [cleanPath(Destination), Name!]),
@@ -100,7 +104,7 @@ export function checkTakeover(
 
 export function takeoverLines(
   stack: string,
-  { containers, networks }: Takeover,
+  { containers, networks, volumes }: Takeover,
   plan: ShownPlan,
 ): string[] {
   return [
@@ -114,6 +118,9 @@ export function takeoverLines(
       ),
     ]),
     ...networks.map(({ Name }) => `network ${Name}: is replaced by a network of the cluster`),
+    ...Object.keys(volumes).length > 0
+      ? ["A service with anonymous volumes may restart once more, so that no prune removes them."]
+      : [],
     "Files that a container has outside its volumes and folders are removed with it.",
     'The new containers have other names: in scripts, such as backups, use "fleet exec SERVICE".',
   ];

@@ -7,13 +7,15 @@ export const RULES_LABEL = "io.fleet.rules";
 export const STACK_SIZE_LABEL = "io.fleet.stack-size";
 /** Volume label: the compose file gives the volume no name, so fleet has chosen it. */
 export const UNNAMED_LABEL = "io.fleet.unnamed";
+/** Volume label: from Engine 23 on, `docker volume prune` removes only the volumes that have it. */
+export const ANONYMOUS_LABEL = "com.docker.volume.anonymous";
 /** Config label: the stack whose takeover from Docker Compose the config records. */
 export const TAKEOVER_LABEL = "io.fleet.takeover";
 /** Container label: the `container_name` of the service. */
 export const CONTAINER_NAME_LABEL = "io.fleet.container-name";
 
 export const PROJECT_LABEL = "com.docker.compose.project";
-const SERVICE_LABEL = "com.docker.compose.service";
+export const SERVICE_LABEL = "com.docker.compose.service";
 
 export const followsCompose = (labels: Labels | undefined): boolean =>
   labels?.[RULES_LABEL] === "compose";

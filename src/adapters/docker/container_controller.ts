@@ -1,4 +1,5 @@
 import { pause } from "../../base/abortable.ts";
+import { anonymousVolumes, spareFromPrune } from "./anonymous_volumes.ts";
 import { withBindTexts } from "./bind_texts.ts";
 import { exitSentence, TemporaryError } from "../../core/task/controller.ts";
 import type { Controller, Exit, TaskFacts } from "../../core/task/controller.ts";
@@ -30,6 +31,7 @@ import type { Images } from "./images.ts";
 import { hasEnded, publishedPorts, unhealthySentence } from "./inspection.ts";
 import type { Inspection } from "./inspection.ts";
 import { LABEL } from "./labels.ts";
+import { inPlace } from "./relabel.ts";
 import type { Limited } from "./limiter.ts";
 import type { TemplateNode } from "../../model/task_template.ts";
 import { checkComposeWriters } from "./compose_check.ts";
@@ -161,6 +163,7 @@ export class ContainerController implements Controller {
     await this.#talk(() => checkVolumes(engine, this.#task, Mounts, node.hostname, signal));
     await this.#talk(() =>
       creating(async () => {
+        if (anonymousVolumes(this.#task).length > 0) await inPlace(engine);
         signal.throwIfAborted();
         try {
           const platform = settings.platform ? `&platform=${settings.platform}` : "";
@@ -212,6 +215,7 @@ export class ContainerController implements Controller {
 
   async start(signal: AbortSignal, runs?: (facts: TaskFacts) => void): Promise<void> {
     const { engine, starting, restoreFiles, node } = this.#parts;
+    if (await this.#spareVolumes()) await this.prepare(signal);
     const before = this.#fresh ? undefined : await this.#mustInspect(signal);
     if (before === undefined || before.State.Status === "created") {
       // Restore the task's files: they are on a tmpfs, so a reboot wipes them while the container
@@ -354,6 +358,22 @@ export class ContainerController implements Controller {
   }
 
   async shutdown(signal: AbortSignal, maxGraceMs = Infinity): Promise<void> {
+    await this.#stop(signal, maxGraceMs);
+    if (maxGraceMs === Infinity) await this.#spareVolumes().catch(() => {});
+  }
+
+  /** Returns true if the task's container may be gone afterwards; see {@link spareFromPrune}. */
+  async #spareVolumes(): Promise<boolean> {
+    if (anonymousVolumes(this.#task).length === 0) return false;
+    await this.#talk(() =>
+      spareFromPrune(this.#parts, this.#task, (id) => {
+        if (id === this.#id) [this.#id, this.#look, this.#fresh] = [undefined, undefined, false];
+      })
+    );
+    return this.#id === undefined;
+  }
+
+  async #stop(signal: AbortSignal, maxGraceMs = Infinity): Promise<void> {
     const container = await this.#inspect(signal);
     if (!container && this.#id !== undefined) await this.#stopStrays(signal, maxGraceMs < Infinity);
     if (!container || !(container.State.Running || container.State.Restarting)) return;
@@ -397,6 +417,7 @@ export class ContainerController implements Controller {
       );
     }
     this.#parts.strays.release(this.#task.ID);
+    await this.#spareVolumes().catch(() => {});
     await this.#parts.removeFiles(this.#task.ID);
     if (!this.#task.NetworksAttachments?.some(({ OnNode }) => OnNode)) return;
     await this.#talk(async () => await this.#parts.nodeNetworks?.release(this.#task.ID, signal));
@@ -434,7 +455,7 @@ export class ContainerController implements Controller {
 
   async #stopQuietly(): Promise<void> {
     const limitMs = hookLimitMs(this.#task, "pre_stop") + this.#graceMs() + STOP_MARGIN_MS;
-    await this.shutdown(AbortSignal.timeout(limitMs)).catch(() => {});
+    await this.#stop(AbortSignal.timeout(limitMs)).catch(() => {});
   }
 
   /** Inspects the container now and after each of its events, until `done` returns true. */

@@ -60,7 +60,7 @@ export function withVolumeNames(
 }
 
 /** `shop_db.var.lib.mysql`. Other characters are escaped, so that no two paths share a volume. */
-function volumeName({ Name }: ServiceSpec, path: string): string {
+export function volumeName({ Name }: ServiceSpec, path: string): string {
   const escaped = path.replace(/[^\w/]/g, (sign) => `-${sign.charCodeAt(0).toString(16)}-`);
   return `${Name}${escaped.replaceAll("/", ".")}`;
 }

@@ -199,13 +199,15 @@ Deno.test("fleet up takes a project over from Docker Compose and keeps its data"
         File,
       });
       assert.equal(`${Lines.join("\n")}\n`, same);
-      for (const name of ["db", "once"]) {
-        assert.equal((await lab.tasks(`mydiary_${name}`)).length, 1);
-      }
+      // The second task of db has freed its anonymous volumes of the engine's mark.
+      assert.equal((await lab.tasks("mydiary_db")).length, 2);
+      assert.equal((await lab.tasks("mydiary_once")).length, 1);
     });
 
-    await t.step("down keeps the data, and the next up finds it", async () => {
+    await t.step("down and a prune keep the data, and the next up finds it", async () => {
       await fleet("down");
+      await h1.docker(["container", "prune", "-f", "--filter", "label=io.fleet.node"]);
+      await h1.docker(["volume", "prune", "-f"]);
       assert.deepEqual(await lab.containers("mydiary_db"), []);
       await fleet("up");
       await hasItsData();
@@ -224,8 +226,8 @@ Deno.test("fleet up takes a project over from Docker Compose and keeps its data"
           await fleet("service", "inspect", "-f", "{{json .Spec}}", "resting_db"),
           /node\.id/,
         );
-        assert.match(await read("image/starts"), /^\w+\n\w+\n$/);
-        assert.equal((await lab.tasks("resting_db")).length, 1);
+        assert.match(await read("image/starts"), /^(\w+\n){3}$/);
+        assert.equal((await lab.tasks("resting_db")).length, 2);
         await fleet("down", "-p", "resting");
       },
     );

@@ -17,6 +17,8 @@ import { currentVersion, findVersion } from "./history.ts";
 import { advance } from "./job.ts";
 import { keepVersion, MAX_SENTENCE_CHARS } from "./keep_version.ts";
 import type { NewVersion } from "./keep_version.ts";
+import { handBack } from "./handed_back.ts";
+import type { HandedBack } from "./handed_back.ts";
 import { withCurrentIds } from "./writes.ts";
 import type { Write } from "./writes.ts";
 import { newHistoryConfig } from "./history_config.ts";
@@ -64,6 +66,8 @@ interface Methods {
     args: { name: string; services: readonly string[]; networks: readonly string[] };
     result: { deployment: Deployment };
   };
+  /** Records where the folders of a stack are after its way back to Docker Compose. */
+  "stack.eject": { args: HandedBack; result: null };
   /** Stops the updates that the current deployment has begun. */
   "stack.cancel": { args: { name: string }; result: null };
   /** Stores the verdict of a client of 0.2.0. */
@@ -132,6 +136,11 @@ export const methods: Handlers<keyof Methods> = {
       Networks: [...new Set([...open?.Networks ?? [], ...networks])],
     };
     return { deployment: start(tx, { ID: recordId(name, "down"), ...job, Step: "stop" }) };
+  },
+  "stack.eject"({ tx }, folders) {
+    checkManagersDeploy(tx);
+    handBack(tx, folders);
+    return null;
   },
   "stack.cancel"({ tx }, { name }) {
     const open = currentDeployment(tx, name);

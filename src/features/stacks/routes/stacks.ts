@@ -25,6 +25,7 @@ import {
 } from "../core/history.ts";
 import { bounded } from "../core/keep_version.ts";
 import { checkManagersDeploy } from "../core/methods.ts";
+import { EjectRequest } from "../model/eject.ts";
 import { shownProject } from "../model/project.ts";
 import { DeployRequest, DownRequest, logFields } from "../model/request.ts";
 import type { ListedStack, StackDetails } from "../model/request.ts";
@@ -163,6 +164,21 @@ export const stackRoutes: readonly Route[] = [
     async serve(c, parts) {
       const { takeDown } = await import("./remove.ts");
       return c.json(await takeDown(parts, stackIn(c), parts.body, c.req.raw.signal));
+    },
+  }),
+  route("POST /fleet/stacks/:stack/eject/plan", "Plan a stack's way back to Docker Compose", {
+    body: [EjectRequest, "project"],
+    async serve(c, parts) {
+      const { checkedEject } = await import("./eject.ts");
+      return c.json(await checkedEject(parts, stackIn(c), parts.body, c.req.raw.signal));
+    },
+  }),
+  route("POST /fleet/stacks/:stack/eject", "Prepare the data of a stack that is down for Compose", {
+    body: [EjectRequest, "project"],
+    async serve(c, parts) {
+      const { finishEject } = await import("./eject.ts");
+      await finishEject(parts, stackIn(c), parts.body, c.req.raw.signal);
+      return c.body(null, 204);
     },
   }),
   route("POST /fleet/stacks/:stack/cancel", "Cancel the deployment that is under way", {

@@ -14,6 +14,7 @@ import type { EngineApi } from "../../../adapters/docker/engine.ts";
 import type { ListedContainer } from "../../../adapters/docker/inspection.ts";
 import { LABEL } from "../../../adapters/docker/labels.ts";
 import { hasInheritedLabels } from "../../../adapters/docker/strays.ts";
+import { inPlace, lastingLabels, whileInPlace } from "../../../adapters/docker/relabel.ts";
 import type { VolumeSettings } from "../../../adapters/docker/volume_check.ts";
 
 /** A volume of the local driver, whose data is in a folder on this machine. */
@@ -45,6 +46,11 @@ export class EngineVolumes {
     this.#engine = engine;
   }
 
+  /** Runs `step` while no volume's folder is away for new labels. `step` must not call this class. */
+  whileInPlace<T>(step: () => Promise<T>): Promise<T> {
+    return whileInPlace(this.#engine, step);
+  }
+
   /** Lists the named volumes whose data is in a folder. Anonymous volumes are left out. */
   async list(signal: AbortSignal): Promise<LocalVolume[]> {
     return (await this.#named({ driver: ["local"] }, signal)).filter(isLocal).map(localVolume);
@@ -64,6 +70,7 @@ export class EngineVolumes {
     signal: AbortSignal,
     anonymous: readonly string[] = [],
   ): Promise<EngineVolume[]> {
+    await inPlace(this.#engine, signal);
     const { Volumes } = await engineGet<{ Volumes: EngineVolume[] | null }>(
       this.#engine,
       `/volumes?${filtersQuery(filters)}`,
@@ -81,19 +88,20 @@ export class EngineVolumes {
    */
   async find(name: string, signal: AbortSignal): Promise<LocalVolume | undefined> {
     const path = `/volumes/${encodeURIComponent(name)}`;
+    await inPlace(this.#engine, signal);
     const volume = await engineFind<EngineVolume>(this.#engine, path, signal);
     if (volume === undefined) return undefined;
     if (isLocal(volume)) return localVolume(volume);
     throw new FleetError("invalid", `volume ${name} has its data elsewhere, so every node has it`);
   }
 
-  /** Returns the volume with this name, creating it first if necessary. */
+  /** Returns the volume with this name, creating it first if necessary: never as anonymous. */
   async ensure(
     name: string,
     labels: Readonly<Record<string, string>>,
     signal: AbortSignal,
   ): Promise<LocalVolume> {
-    const body = { Name: name, Driver: "local", Labels: labels };
+    const body = { Name: name, Driver: "local", Labels: lastingLabels(labels) };
     return localVolume(
       await engineJson<EngineVolume>(this.#engine, "POST", "/volumes/create", { body, signal }),
     );

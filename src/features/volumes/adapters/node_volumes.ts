@@ -3,6 +3,8 @@ import type { Logger } from "../../../base/log.ts";
 import { dataTitle, isFolder } from "../../../model/task_data.ts";
 import type { NodeData } from "../../../model/volume.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
+import { inPlace, relabel, watchFolders } from "../../../adapters/docker/relabel.ts";
+import { isAnonymous } from "../../../model/volume.ts";
 import { expireAside } from "./aside.ts";
 import { VolumeDoor } from "./door.ts";
 import type { Ticket } from "./door.ts";
@@ -48,10 +50,12 @@ export class NodeVolumes {
   readonly data: LocalData;
   readonly received: ReceivedData;
   readonly door: VolumeDoor;
+  readonly #api: EngineApi;
   readonly #frozen: FrozenContainers;
   readonly #listings = new Listings();
 
   constructor(engine: EngineApi, dataDir: string, logger: Logger) {
+    this.#api = engine;
     this.engine = new EngineVolumes(engine);
     this.data = new LocalData(this.engine, dataDir);
     this.received = new ReceivedData(this.engine, this.data, logger.faults);
@@ -62,12 +66,15 @@ export class NodeVolumes {
   async start(): Promise<void> {
     await this.#frozen.recover();
     // If the engine is not up yet, the leader's first question does this.
-    await this.received.recover(AbortSignal.timeout(RECOVER_TIMEOUT_MS)).catch(() => {});
+    const signal = AbortSignal.timeout(RECOVER_TIMEOUT_MS);
+    await Promise.allSettled([this.received.recover(signal), inPlace(this.#api, signal)]);
   }
 
   /** Describes all named volumes, and those of the `folders` that exist. */
   async describe(folders: readonly string[], signal: AbortSignal): Promise<NodeData[]> {
     await this.received.recover(signal);
+    // The leader names only anonymous volumes that tasks have used. Their stack may be down.
+    for (const name of folders.filter(isAnonymous)) await relabel(this.#api, name).catch(() => {});
     return await this.data.describe(folders, signal);
   }
 
@@ -229,8 +236,14 @@ export class NodeVolumes {
     signal: AbortSignal,
   ): Promise<T> {
     const data = await Promise.all(names.map((name) => this.data.find(name, signal)));
-    const folders = data.map(({ folder }) => folder);
-    if (quiet === "use") return await work(folders, signal);
+    const hasBeenAway = watchFolders(this.#api, names);
+    const read = async (limit: AbortSignal) => {
+      await inPlace(this.#api, limit);
+      const result = await work(data.map(({ folder }) => folder), limit);
+      if (!hasBeenAway()) return result;
+      throw new FleetError("unavailable", `${titles(names)} got new labels meanwhile: try again`);
+    };
+    if (quiet === "use") return await read(signal);
     const running = async () => (await this.data.users(data, signal)).map(({ id }) => id);
     for (let attempt = 0; attempt < MAX_FREEZES; attempt++) {
       const ids = await running();
@@ -238,7 +251,7 @@ export class NodeVolumes {
       const watched = async (limit: AbortSignal) => {
         const before = await this.data.users(data, signal, true);
         if (before.some(({ id, state }) => isAlive(state) && !ids.includes(id))) return undefined;
-        const result = await work(folders, limit);
+        const result = await read(limit);
         checkStill(names, before, await this.data.users(data, signal, true));
         return { result };
       };
@@ -249,6 +262,11 @@ export class NodeVolumes {
       if (done) return done.result;
     }
     throw new FleetError("unavailable", `containers keep starting with ${titles(names)}`);
+  }
+
+  /** Adds labels to a volume, unless a container other than an ended task refers to it. */
+  label(name: string, add: LocalVolume["labels"]): Promise<void> {
+    return relabel(this.#api, name, { add, removesTasks: true });
   }
 
   /** Flushes the volume's data to disk. */

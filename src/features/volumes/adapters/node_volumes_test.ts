@@ -241,6 +241,7 @@ Deno.test("a node lists its volumes in time, also if their sizes take long to me
   await withNode(async (node, root) => {
     await fill(`${root}/volumes/data/_data`, "x");
     await fill(`${root}/fleet-volumes/aside/data@2026/data`, "x");
+    await node.start();
     const { timeout } = AbortSignal;
     const limits: number[] = [];
     AbortSignal.timeout = (ms) => {

@@ -289,7 +289,9 @@ export class ReceivedData {
       }
       const note = { labels: data.labels };
       await forgetSent(own, name);
-      await replaceData(own, { name, at, note, path: data.folder, staged, receipt });
+      await this.#engine.whileInPlace(() =>
+        replaceData(own, { name, at, note, path: data.folder, staged, receipt })
+      );
       await tidy();
       await Deno.remove(marker(place, "separate")).catch(() => {});
     });

@@ -8,8 +8,9 @@ import { NodeVolumes } from "../adapters/node_volumes.ts";
 import type { Quiet } from "../adapters/node_volumes.ts";
 import { plainUsers } from "../adapters/plain_users.ts";
 import type { Store } from "../adapters/received_data.ts";
+import { checkRoom, isRenamed, renameFolder } from "../adapters/renamed_folders.ts";
 import { TcpWitnessDoor } from "../adapters/witness_door.ts";
-import { bool, decode, list, obj, str } from "../../../model/json.ts";
+import { bool, decode, int, list, map, obj, str } from "../../../model/json.ts";
 import type { VolumeSupport } from "../../../model/node.ts";
 import { isDataName } from "../../../model/task_data.ts";
 import { DATA_LEVEL } from "../../../model/volume.ts";
@@ -27,6 +28,7 @@ const EXPIRE_EVERY_MS = 60 * 60_000;
 const STORES: readonly Store[] = ["incoming", "copies"];
 const QUIETS: readonly Quiet[] = ["use", "freeze", "unused"];
 
+const Coming = list(obj({ name: str, to: str, bytes: int }));
 const Parts = list(obj({ name: str, continues: bool, isSpare: bool }));
 
 /** Handles the leader's requests about this node's volumes. */
@@ -164,6 +166,20 @@ export class OwnVolumes {
       ),
       "data-leave": longCall((query, signal) =>
         volumes.leave(name(query), text(query, "move"), signal)
+      ),
+      "data-room": longCall((query, signal) => {
+        const parts = decode(Coming, JSON.parse(text(query, "parts")), "parts");
+        for (const { name, to } of parts) [name, to].forEach(dataName);
+        return checkRoom(volumes, parts, signal);
+      }),
+      "data-rename": longCall((query, signal) =>
+        renameFolder(volumes, name(query), dataName(text(query, "to")), signal)
+      ),
+      "data-renamed": longCall((query, signal) =>
+        isRenamed(volumes, name(query), dataName(text(query, "to")), signal)
+      ),
+      "volume-label": longCall((query) =>
+        volumes.label(name(query), decode(map(str), JSON.parse(text(query, "labels")), "labels"))
       ),
       "data-prune": longCall((query, signal) =>
         volumes.received.removeAside(signal, texts(query, "ids"))

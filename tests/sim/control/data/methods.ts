@@ -78,6 +78,7 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
     "stack.cancel",
     "stack.conclude",
   ],
+  "follows a folder that its node has renamed while the stack is down": ["stack.eject"],
   "stores only the time of the weekly prune": ["repository.pruned"],
   "changes only the password that nodes get for the repository": ["repository.keyed"],
 };

@@ -1,0 +1,147 @@
+/** Starts a project with the real Docker Compose, on the connected node's engine. */
+import { FleetError } from "../../src/base/errors.ts";
+import { shellWord } from "../../src/base/shell_words.ts";
+import { ignoreMissing } from "../../src/client/client.ts";
+import { segment } from "../../src/client/query.ts";
+import type { StackInput } from "../../src/features/stacks/client/stack_input.ts";
+import type { EjectPlan } from "../../src/features/stacks/model/eject.ts";
+import { PROJECT_LABEL, SERVICE_LABEL, stackService } from "../../src/model/compose_labels.ts";
+import type { VerbContext } from "../verb.ts";
+import { oldContainers } from "./compose_project.ts";
+import type { OldNetwork } from "./compose_project.ts";
+import type { ProjectFlags } from "./project_flags.ts";
+
+const PROGRAMS = [["docker", "compose"], ["docker-compose"]] as const;
+/** The node releases a removed stack's ports and networks within this time. */
+const RELEASE_MS = 30_000;
+const RETRY_MS = 250;
+/** The engine's words for a port that is taken. */
+const PORT_TAKEN = /port is already allocated|address already in use/;
+const KEPT_CHARS = 2_000;
+/** An image without files. */
+const PLACEHOLDER = "fleet-placeholder";
+
+export interface Compose {
+  /** The command that starts the project, for messages. */
+  readonly up: string;
+  /** Undefined if Compose is not installed. Resolves to the end of the output if Compose fails. */
+  readonly attempt?: (args: readonly string[], isQuiet?: boolean) => Promise<string | undefined>;
+}
+
+export async function findComposeProgram(
+  { client, env }: VerbContext,
+  { file = [], envFile = [], profile = [], projectName, projectDirectory }: ProjectFlags,
+): Promise<Compose> {
+  const each = (flag: string, values: readonly (string | undefined)[]) =>
+    values.flatMap((value) => value === undefined ? [] : [flag, value]);
+  const flags = [
+    ...[...each("-p", [projectName]), ...each("--project-directory", [projectDirectory])],
+    ...[...each("-f", file), ...each("--env-file", envFile), ...each("--profile", profile)],
+  ];
+  const upOf = (program: readonly string[]) =>
+    [...program, ...flags, "up", "-d"].map(shellWord).join(" ");
+  const variables = { DOCKER_HOST: client.host, DOCKER_CONTEXT: "" };
+  for (const [command, ...first] of PROGRAMS) {
+    const attempt = async (args: readonly string[], isQuiet = false) => {
+      let said = "";
+      const output = (text: string) => {
+        said = (said + text).slice(-KEPT_CHARS);
+        if (!isQuiet) env.stderr.write(text);
+      };
+      const all = [...first, ...flags, ...args];
+      return await env.runProgram(command, all, { variables, output }) === 0
+        ? undefined
+        : said.trim();
+    };
+    const code = await env.runProgram(command, [...first, "version"], { variables, output() {} });
+    if (code === 0) return { up: upOf([command, ...first]), attempt };
+  }
+  return { up: upOf(PROGRAMS[0]) };
+}
+
+/** Builds and pulls the project's images while the app still runs. @throws FleetError */
+export async function fetchImages(
+  { client }: VerbContext,
+  { attempt }: Compose,
+  { file }: StackInput,
+): Promise<void> {
+  const must = async (...args: string[]) => {
+    if (await attempt?.(args) === undefined) return;
+    throw new FleetError(
+      "unavailable",
+      `Docker Compose cannot ${
+        args[0]
+      } an image, so the stack stays: mend that, and run "fleet eject" again`,
+    );
+  };
+  const services = Object.entries(file.services);
+  if (services.some(([, { build }]) => build)) await must("build");
+  for (const [key, { image, build }] of services) {
+    if (build || !image || await client.get(`/images/${image}/json`).catch(ignoreMissing)) continue;
+    await must("pull", key);
+  }
+}
+
+/**
+ * Compose passes anonymous volumes on only from a container that it replaces. So each service with
+ * such volumes gets a container that has them, cannot start, and matches no compose file.
+ */
+export async function placePlaceholders(
+  { client }: VerbContext,
+  { desired: { name: stack }, file }: StackInput,
+  anonymous: EjectPlan["Anonymous"],
+): Promise<void> {
+  const present = (await oldContainers(client, stack)).filter(({ isOneOff }) => !isOneOff);
+  for (const key of Object.keys(file.services)) {
+    const service = stackService(stack, key);
+    const volumes = Object.entries(anonymous[service] ?? {});
+    if (volumes.length === 0 || present.some((one) => one.service === service)) continue;
+    if (!await client.get(`/images/${PLACEHOLDER}/json`).catch(ignoreMissing)) {
+      const query = { fromSrc: "-", repo: PLACEHOLDER };
+      // Two blocks of zeros are an empty tar archive.
+      const bytes = new Uint8Array(1024);
+      await (await client.request("POST", "/images/create", { query, bytes })).text();
+    }
+    await client.post("/containers/create", {
+      query: { name: `${stack}-${key}-1` },
+      body: {
+        Image: PLACEHOLDER,
+        Cmd: ["/use-docker-compose-up"],
+        Labels: {
+          ...{ [PROJECT_LABEL]: stack, [SERVICE_LABEL]: key },
+          "com.docker.compose.oneoff": "False",
+          "com.docker.compose.container-number": "1",
+          "com.docker.compose.config-hash": PLACEHOLDER,
+          "com.docker.compose.version": "2.0.0",
+        },
+        HostConfig: {
+          NetworkMode: "none",
+          Mounts: volumes.map(([Target, Source]) => ({ Type: "volume", Source, Target })),
+        },
+      },
+    });
+  }
+}
+
+/** Waits until the node has released the stack's networks, and runs `up`. Returns false if it fails. */
+export async function startProject(
+  { client, env }: VerbContext,
+  { attempt }: Compose,
+  { desired }: StackInput,
+): Promise<boolean> {
+  const untilMs = env.now() + RELEASE_MS;
+  for (const { Name } of desired.networks) {
+    for (; env.now() < untilMs; await env.sleep(RETRY_MS)) {
+      const found = await client.get<OldNetwork>(`/networks/${segment(Name)}`).catch(ignoreMissing);
+      if (found?.Name !== Name || found.Labels?.[PROJECT_LABEL]) break;
+    }
+  }
+  if (!attempt) return true;
+  for (;; await env.sleep(RETRY_MS)) {
+    const said = await attempt(["up", "-d"]);
+    if (said === undefined) break;
+    if (!PORT_TAKEN.test(said) || env.now() > untilMs) return false;
+  }
+  await client.remove(`/images/${PLACEHOLDER}`).catch(() => {});
+  return true;
+}

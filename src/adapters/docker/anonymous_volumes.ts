@@ -1,0 +1,33 @@
+import { messageOf } from "../../base/errors.ts";
+import type { Logger } from "../../base/log.ts";
+import type { Task } from "../../model/task.ts";
+import { isAnonymous } from "../../model/volume.ts";
+import type { EngineApi } from "./engine.ts";
+import { inPlace, relabel } from "./relabel.ts";
+
+/** The anonymous volumes that a task mounts by their names, as after a takeover from Compose. */
+export const anonymousVolumes = ({ Spec }: Task): string[] =>
+  (Spec.ContainerSpec?.Mounts ?? []).flatMap(({ Type, Source = "" }) =>
+    Type === "volume" && isAnonymous(Source) ? Source : []
+  );
+
+/**
+ * Makes `docker volume prune` spare the task's anonymous volumes. This removes the ended tasks'
+ * containers that refer to them, and the task's own unless it runs. If the labels cannot change
+ * now, the next start or stop tries again.
+ * @throws if a volume's folder is not back in its place
+ */
+export async function spareFromPrune(
+  { engine, logger }: { readonly engine: EngineApi; readonly logger?: Logger },
+  task: Task,
+  onRemoved: (containerId: string) => void,
+): Promise<void> {
+  for (const volume of anonymousVolumes(task)) {
+    await relabel(engine, volume, { removesTasks: true, own: task.ID, onRemoved }).catch(
+      (error: unknown) => {
+        logger?.log("warn", "a volume stays anonymous", { volume, error: messageOf(error) });
+        return inPlace(engine);
+      },
+    );
+  }
+}

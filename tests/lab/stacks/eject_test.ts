@@ -1,0 +1,28 @@
+/** The docs' way back to the real Docker Compose, with PostgreSQL's data on the second host. */
+import assert from "node:assert/strict";
+import { composeShop, loadShopImage } from "../support/compose_shop.ts";
+import { withSharedCluster } from "../support/shared_cluster.ts";
+
+Deno.test("fleet eject hands a stack back to Docker Compose with its data", async () => {
+  await withSharedCluster({ hosts: 2, managers: 1 }, async (lab) => {
+    await loadShopImage(lab);
+    const { sh, write } = await composeShop(lab, "shop");
+    await sh("fleet up");
+    await write("fleet");
+    await sh("fleet volume move shop_wal h2");
+    await write("fleet");
+
+    assert.match(await sh("fleet eject --dry-run"), /shop\/files: moves here from h2/);
+    const said = await sh("fleet eject --yes");
+    assert.match(said, /shop runs under Docker Compose/);
+    assert.doesNotMatch(said, /level=warning/);
+    assert.match(await sh("docker compose ps"), /shop-db-1 .* Up .*8342/);
+    await write("compose");
+    await sh("docker compose up -d --force-recreate");
+    await write("compose");
+
+    await sh("fleet up");
+    await write("fleet");
+    await sh("fleet down");
+  });
+});
