@@ -1,6 +1,6 @@
 import { FleetError, kindOf } from "../../src/base/errors.ts";
 import { isSpared, nameOfAside } from "../../src/features/volumes/model/volume_list.ts";
-import type { AsideVolume } from "../../src/features/volumes/model/volume_list.ts";
+import type { AsideVolume, ListedVolume } from "../../src/features/volumes/model/volume_list.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
 import { confirmOnTerminal } from "../confirm.ts";
 import { bytesText } from "../render/text.ts";
@@ -27,9 +27,17 @@ export const verb = defineVerb({
           "data that may be the only copy, are removed only if you name their NAME@TIME.",
       )
       .examples("fleet volume prune", "fleet volume prune db_data"),
-  async run({ client, env, print, warn }, names, { yes }) {
-    const listed = await client.get<Pruned & { Aside: AsideVolume[] }>("/fleet/volumes");
+  async run({ client, env, print, warn }, given, { yes }) {
+    const listed = await client.get<Pruned & { Aside: AsideVolume[]; Volumes?: ListedVolume[] }>(
+      "/fleet/volumes",
+    );
     for (const problem of listed.Problems) warn(problem);
+    // A volume with `o=bind` is set aside under its folder's name.
+    const names = given.map((name) =>
+      listed.Aside.some((row) => isCalled(row, name))
+        ? name
+        : listed.Volumes?.find(({ Aliases }) => Aliases?.includes(name))?.Name ?? name
+    );
     const chosen = choose(listed.Aside, names, warn);
     if (chosen.length === 0) {
       print("Nothing to delete");
