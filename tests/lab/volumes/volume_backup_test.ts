@@ -243,7 +243,7 @@ Deno.test("volumes are backed up on a schedule, and restored on the same or new 
           h3,
           ...[...create, "--name", name, "--constraint", "node.role==manager", "--mount", mount],
           ...["--stop-signal", "KILL", "busybox:latest", "sleep", "100000"],
-        ).then(() => lab.converged(name, 1));
+        ).then(() => lab.converged(name, 1, undefined, h3));
       const options = ["type=none", "o=bind", `device=${folder}`].map((o) => `volume-opt=${o}`);
       await add("bound", `source=bound,target=/data,${options}`);
       assert.match(await typed(lab, h3, "fleet volume backup bound"), /Backed up \S+folder as/);
