@@ -2,8 +2,6 @@ import type { ContainerStatus, Fault, Task } from "../../model/task.ts";
 import type { NodeDescription } from "../../model/node.ts";
 import type { PortConfig } from "../../model/service_spec.ts";
 import type { PoorHealth } from "../../model/task_health.ts";
-import { sentenceOf } from "../../model/wait.ts";
-import type { Wait } from "../../model/wait.ts";
 
 /** The result of a task's program. */
 export interface Exit {
@@ -94,13 +92,6 @@ export interface Executor {
 /** A transient failure, for example while the engine restarts. The step is retried. */
 export class TemporaryError extends Error {
   override readonly name = "TemporaryError";
-}
-
-/** The node holds back a start. The step is retried, and the task's status has the reason. */
-export class HeldError extends TemporaryError {
-  constructor(readonly wait: Wait) {
-    super(sentenceOf(wait));
-  }
 }
 
 /** A start that the node has ended through no fault of the task. */

@@ -1,6 +1,7 @@
 import { sleep } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
-import { HeldError, TemporaryError } from "../../core/task/controller.ts";
+import { TemporaryError } from "../../core/task/controller.ts";
+import { HeldError } from "../../core/task/held_error.ts";
 import type { Controller } from "../../core/task/controller.ts";
 import { released, step } from "../../core/task/step.ts";
 import { compareStates, isTerminal } from "../../model/task_state.ts";

@@ -2,7 +2,8 @@
 import { sleep, untilBeat } from "../../../base/clock.ts";
 import { FleetError, messageOf } from "../../../base/errors.ts";
 import { shellWord } from "../../../base/shell_words.ts";
-import { HeldError, InterruptedError, TemporaryError } from "../../../core/task/controller.ts";
+import { InterruptedError, TemporaryError } from "../../../core/task/controller.ts";
+import { HeldError } from "../../../core/task/held_error.ts";
 import type { Controller, Executor, Exit } from "../../../core/task/controller.ts";
 import type { DataRecord } from "../../../model/data_records.ts";
 import type { Assignments } from "../../../model/session.ts";
