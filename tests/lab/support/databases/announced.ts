@@ -20,9 +20,11 @@ export const parseTime = (text: string): number =>
  * has given up a node that could still write.
  */
 export function announcedLosses(text: string, writers: Writers, mayTakeOver: boolean): Loss[] {
-  const { database: { data }, mayOverlap } = writers;
+  const { database: { data, stack }, mayOverlap } = writers;
   const own = (pattern: RegExp) =>
-    [...text.matchAll(pattern)].filter(([, names]) => data.some((name) => names!.includes(name)));
+    [...text.matchAll(pattern)].filter(([, names]) =>
+      names!.split(" ")[0] === stack || data.some((name) => names!.includes(name))
+    );
   const copies = own(COPY).map(([, , time, age, unit, more]) => ({
     fromMs: parseTime(time!),
     toMs: more && mayOverlap

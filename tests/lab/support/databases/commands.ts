@@ -82,6 +82,7 @@ async function rejoin(turn: Turn): Promise<void> {
 
 export const COMMANDS: Readonly<Record<string, Step>> = {
   "restart": {
+    aim: "any",
     weight: 3,
     overlaps: true,
     run: ({ site, service }) => site.type(`fleet restart -q ${service}`),
@@ -103,6 +104,7 @@ export const COMMANDS: Readonly<Record<string, Step>> = {
     },
   },
   "stop": {
+    aim: "any",
     overlaps: true,
     async run({ site, service }) {
       await site.type(`fleet stop ${service}`);
@@ -110,6 +112,7 @@ export const COMMANDS: Readonly<Record<string, Step>> = {
     },
   },
   "force": {
+    aim: "any",
     weight: 2,
     overlaps: true,
     run: ({ site, service }) => site.type(`fleet service update -q --force ${service}`),
@@ -144,6 +147,7 @@ export const COMMANDS: Readonly<Record<string, Step>> = {
     },
   },
   "drain-briefly": {
+    aim: "any",
     overlaps: true,
     async run({ site, home }) {
       await site.type(`fleet node drain ${home}`);
@@ -151,6 +155,7 @@ export const COMMANDS: Readonly<Record<string, Step>> = {
     },
   },
   "drain-move": {
+    aim: "any",
     overlaps: true,
     run: ({ site, home }) => site.type(`fleet node drain --wait --move-volumes ${home}`),
   },

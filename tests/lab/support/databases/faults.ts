@@ -24,6 +24,7 @@ async function breakBriefly(turn: Turn, host: string, fault: Fault): Promise<voi
 
 /** A brief fault, mostly of the host with the data. */
 const brief = (fault: Fault): Step => ({
+  aim: "any",
   overlaps: true,
   run(turn) {
     const { site, random, home } = turn;
@@ -150,6 +151,7 @@ async function deleteData(turn: Turn): Promise<void> {
 
 export const FAULTS: Readonly<Record<string, Step>> = {
   "kill-container": {
+    aim: "any",
     weight: 2,
     overlaps: true,
     async run({ site, writers }) {

@@ -8,6 +8,7 @@ import { messageOf } from "../../../../src/base/errors.ts";
 import { SeededRandom } from "../../../../src/base/random.ts";
 import { withFleetLab } from "../fleet_lab.ts";
 import { followDoctor } from "./advice.ts";
+import { APP_STEPS } from "./app_steps.ts";
 import { COMMANDS } from "./commands.ts";
 import { FAULTS } from "./faults.ts";
 import { checkRows, mendNodes } from "./settle.ts";
@@ -18,7 +19,12 @@ import { chance, pick, shuffled } from "./step.ts";
 import type { Step, Turn } from "./step.ts";
 import { VOLUME_COMMANDS } from "./volume_commands.ts";
 
-const STEPS: Readonly<Record<string, Step>> = { ...COMMANDS, ...VOLUME_COMMANDS, ...FAULTS };
+const STEPS: Readonly<Record<string, Step>> = {
+  ...COMMANDS,
+  ...VOLUME_COMMANDS,
+  ...APP_STEPS,
+  ...FAULTS,
+};
 const HOSTS = 4;
 /** The share of the steps that can overlap with the next one, and do. */
 const OVERLAPS = 0.7;
@@ -39,6 +45,9 @@ interface Planned {
   readonly seed: number;
 }
 
+const canAim = ({ aim = "shop" }: Step, { stack, service }: Database): boolean =>
+  ["any", stack, service].includes(aim);
+
 /** Groups of steps that run at the same time. Every kind has its turn before any has the next. */
 function plan({ seed, steps, only }: Options): Planned[][] {
   const random = new SeededRandom(seed);
@@ -51,7 +60,9 @@ function plan({ seed, steps, only }: Options): Planned[][] {
     const [kind = "", service] = deck.pop()!.split(":");
     const database = pick(
       random,
-      DATABASES.filter((each) => each.service === (service ?? each.service)),
+      DATABASES.filter((each) =>
+        each.service === (service ?? each.service) && STEPS[kind] && canAim(STEPS[kind], each)
+      ),
     );
     if (!STEPS[kind] || !database) {
       throw new Error(`no such step: ${kind}; there are ${Object.keys(STEPS).join(", ")}`);
@@ -61,7 +72,8 @@ function plan({ seed, steps, only }: Options): Planned[][] {
     const joins = before && !second && STEPS[before.kind]!.overlaps && STEPS[kind].overlaps &&
       !(before.kind in FAULTS && kind in FAULTS) && chance(random, OVERLAPS);
     // Steps get in each other's way only if they aim at the same data.
-    if (joins) groups.at(-1)!.push({ ...step, database: service ? database : before.database });
+    const follows = joins && !service && canAim(STEPS[kind], before.database);
+    if (joins) groups.at(-1)!.push(follows ? { ...step, database: before.database } : step);
     else groups.push([step]);
   }
   return groups;
@@ -88,6 +100,7 @@ async function runGroup(site: Site, group: readonly Planned[]): Promise<void> {
   if (site.isTurbulent) {
     // A step that was cut short may have left a service stopped or removed.
     await site.until("the stack is deployed", async () => await site.deploy());
+    if (site.hasBlog) await site.until("the blog is up", () => site.up());
     site.isTurbulent = false;
   }
   await checkRows(site);
@@ -98,11 +111,12 @@ async function runGroup(site: Site, group: readonly Planned[]): Promise<void> {
 }
 
 async function showState(site: Site): Promise<void> {
-  const services = DATABASES.map(({ service }) => service).join(" ");
+  const databases = site.writers.map(({ database }) => database);
+  const services = databases.map(({ service }) => service).join(" ");
   const lines = ["node ls", `service ps --no-trunc ${services}`, "volume ls", "doctor --quiet"];
   site.isTurbulent = true;
   for (const line of lines) site.log((await site.try(`fleet ${line}`)).stdout);
-  for (const { service, data } of DATABASES) {
+  for (const { service, data } of databases) {
     for (const name of data) site.log(JSON.stringify(await site.volume(name)) ?? name);
     const { stdout, stderr } = await site.try(`fleet service logs --tail 8 ${service}`);
     site.log(stdout + stderr);
@@ -124,7 +138,7 @@ export async function databaseChaos(name: string, options: Options): Promise<Tot
   log(`seed ${options.seed}, Docker Engine ${await fetchEngine("sid")}`);
   let site!: Site;
   await withFleetLab(name, HOSTS, async (lab) => {
-    site = new Site(lab, log);
+    site = new Site(lab, log, groups.flat().some(({ database }) => database.stack === "blog"));
     try {
       await site.open();
       await checkRows(site);

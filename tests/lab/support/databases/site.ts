@@ -8,10 +8,18 @@ import type { Volume } from "../../../../src/model/volume.ts";
 import { BINARY } from "../fleet_lab.ts";
 import type { FleetLab } from "../fleet_lab.ts";
 import { until } from "../../../support/until.ts";
-import { loadNetworkImage } from "../network_image.ts";
+import { loadNetworkImage, NETWORK_IMAGE } from "../network_image.ts";
 import { loadPostgresImage } from "../postgres_image.ts";
 import { announcedLosses } from "./announced.ts";
-import { COMPOSE_FILE, DATABASES, FOLDER } from "./stack.ts";
+import {
+  APP_IMAGE,
+  BLOG_FOLDER,
+  blogFile,
+  COMPOSE_FILE,
+  DATABASES,
+  DISK,
+  FOLDER,
+} from "./stack.ts";
 import type { Database } from "./stack.ts";
 import { Writers } from "./writers.ts";
 
@@ -33,14 +41,15 @@ export interface ListedNode {
 }
 export const hostOf = (node: ListedNode): string => node.Description?.Hostname ?? "";
 
-/** The cluster with its stack and its writers, and what a person can do there. */
+/** The cluster with its stacks and its writers, and what a person can do there. */
 export class Site {
   readonly lab: FleetLab;
   readonly hosts: readonly string[];
   readonly writers: readonly Writers[];
+  readonly hasBlog: boolean;
   readonly log: (line: string) => void;
   /** The hosts with a fault, each with the way to end it. */
-  readonly faults = new Map<string, () => Promise<void>>();
+  readonly faults = new Map<string, (withDisk: boolean) => Promise<void>>();
   /** Set if a node or its data was lost since the last check. Only then may a copy take over. */
   isStruck = false;
   /** The kinds of command that the doctor has advised, and the person has typed. */
@@ -52,21 +61,24 @@ export class Site {
   /** The managers at the last look at the nodes. */
   managers: readonly string[] = ["h1"];
 
-  constructor(lab: FleetLab, log: (line: string) => void) {
+  constructor(lab: FleetLab, log: (line: string) => void, hasBlog: boolean) {
+    this.hasBlog = hasBlog;
     this.lab = lab;
     this.log = log;
     this.hosts = lab.lab.hosts.map(({ name }) => name);
-    this.writers = DATABASES.map((database) => new Writers(database, lab.lab.hosts));
+    this.writers = DATABASES.filter(({ stack }) => hasBlog || stack === "shop").map((database) =>
+      new Writers(database, lab.lab.hosts)
+    );
   }
 
-  /** Forms the cluster, deploys the stack, creates the tables and starts the writers. */
+  /** Forms the cluster, deploys the stacks, creates the tables and starts the writers. */
   async open(): Promise<void> {
     const { hosts, layout: { folder } } = this.lab.lab;
     await Promise.all([
       loadPostgresImage(hosts),
       loadNetworkImage(hosts, ["sqlite3"]),
       this.lab.form(),
-      ...hosts.map(mountOwnDisk),
+      ...hosts.map((host) => mountOwnDisks(host, true)),
     ]);
     await Deno.writeTextFile(`${folder}/compose.yaml`, COMPOSE_FILE);
     await Deno.writeTextFile(`${folder}/password`, "a long password\n");
@@ -75,13 +87,38 @@ export class Site {
       this.type(`fleet volume repository --password-file ${folder}/password ${folder}/backups`),
       this.deploy(),
     ]);
+    if (this.hasBlog) await this.#openBlog();
     for (const writers of this.writers) {
-      await this.until(
-        "the tables exist",
-        async () => !!await writers.ask(writers.database.schema),
-      );
+      await this.createTables(writers);
       writers.start();
     }
+  }
+
+  /** Deploys two versions, so that there is one to roll back to. */
+  async #openBlog(): Promise<void> {
+    await Promise.all(this.lab.lab.hosts.map(async (host) => {
+      await host.exec(["mkdir", "-m", "777", BLOG_FOLDER]);
+      await host.docker(["create", "--name", "base", NETWORK_IMAGE, "true"]);
+      await host.docker(["commit", "-c", "VOLUME /notes", "base", APP_IMAGE]);
+    }));
+    for (const version of [1, 2]) {
+      await Deno.writeTextFile(this.blogPath, blogFile(version));
+      await this.up();
+    }
+  }
+
+  createTables(writers: Writers): Promise<void> {
+    return this.until("the tables exist", async () => !!await writers.ask(writers.database.schema));
+  }
+
+  get blogPath(): string {
+    return `${this.lab.lab.layout.folder}/blog.yaml`;
+  }
+
+  /** Deploys `blog`. @returns false if another step was in the way */
+  async up(flags = ""): Promise<boolean> {
+    const line = `fleet up -q --wait-timeout 180 ${flags}-f ${this.blogPath}`;
+    return (await this.#expect(line, this.desk)).code === 0;
   }
 
   /** A move takes the folder away, and a task without data cannot start on a host that lacks it. */
@@ -101,10 +138,12 @@ export class Site {
   /** Runs a command that may fail. */
   async try(line: string, host = this.desk): Promise<Output> {
     this.log(`  ${host}$ ${line}`);
-    const output = await capture([BINARY, ...shellWords(line).slice(1)], {
-      env: this.lab.host(host).env(),
-      timeoutMs: this.isTurbulent ? INTERRUPT_MS : PATIENCE_MS,
-    });
+    const argv = [BINARY, ...shellWords(line).slice(1)];
+    const timeoutMs = this.isTurbulent ? INTERRUPT_MS : PATIENCE_MS;
+    // This command looks at the folders of its host.
+    const output = argv[1] === "up"
+      ? await this.lab.host(host).exec(argv, { timeoutMs })
+      : await capture(argv, { env: this.lab.host(host).env(), timeoutMs });
     const text = `${output.stdout}${output.stderr}`;
     for (const writers of this.writers) {
       writers.losses.push(...announcedLosses(text, writers, this.isStruck));
@@ -218,17 +257,20 @@ export class Site {
     const cuts = (how: "cut" | "heal") => async () => {
       for (const other of this.hosts) if (other !== name) await this.lab.lab[how](name, other);
     };
-    this.faults.set(name, fault === "cut off" ? cuts("heal") : () => startAll(host));
+    this.faults.set(
+      name,
+      fault === "cut off" ? cuts("heal") : (withDisk) => startAll(host, withDisk),
+    );
     if (fault === "cut off") await cuts("cut")();
     else if (fault === "kill the agent of") await host.stop("agent", "SIGKILL");
     else if (fault === "kill dockerd on") await host.stop("dockerd", "SIGKILL");
     else await (fault === "crash" ? host.crash() : host.killEngine());
   }
 
-  async heal(): Promise<void> {
+  async heal({ withDisk = true } = {}): Promise<void> {
     for (const [host, end] of this.faults) {
       this.log(`  heal ${host}`);
-      await end();
+      await end(withDisk);
       this.faults.delete(host);
     }
   }
@@ -241,19 +283,27 @@ export type Fault =
   | "kill dockerd on"
   | "kill the engine and containers of";
 
-async function startAll(host: LabHost): Promise<void> {
+async function startAll(host: LabHost, withDisk: boolean): Promise<void> {
   if (!host.isUp()) {
     await host.boot();
-    await mountOwnDisk(host);
+    await mountOwnDisks(host, withDisk);
   }
   await host.startEngine();
   await host.startAgent();
 }
 
 /** Lab hosts share the machine's files. This gives a host its own /srv, which survives a crash. */
-async function mountOwnDisk(host: LabHost): Promise<void> {
-  const disk = `${host.layout.folder}/srv`;
-  await Deno.mkdir(`${host.layout.folder}${FOLDER}`, { recursive: true });
-  const { code, stderr } = await host.exec(["mount", "--bind", disk, "/srv"]);
+async function mountOwnDisks(host: LabHost, withDisk: boolean): Promise<void> {
+  for (const path of [FOLDER, DISK, "/disk"]) {
+    await Deno.mkdir(host.layout.folder + path, { recursive: true });
+  }
+  await mount(host, "/srv", "/srv");
+  if (withDisk) await mountDisk(host);
+}
+
+export const mountDisk = (host: LabHost): Promise<void> => mount(host, "/disk", DISK);
+
+async function mount(host: LabHost, own: string, path: string): Promise<void> {
+  const { code, stderr } = await host.exec(["mount", "--bind", host.layout.folder + own, path]);
   assert.equal(code, 0, stderr);
 }

@@ -1,8 +1,13 @@
-/** The stack `shop`: PostgreSQL on two volumes, and SQLite in a folder of its host. */
+/**
+ * The stack `shop`, by Swarm's rules: PostgreSQL on two volumes, and SQLite in a folder of its host.
+ * The stack `blog`, by Compose's: PostgreSQL on a disk and a volume, and an app with SQLite in its
+ * image's `VOLUME`.
+ */
 import { NETWORK_IMAGE } from "../network_image.ts";
 import { POSTGRES_IMAGE } from "../postgres_image.ts";
 
 export interface Database {
+  readonly stack: "shop" | "blog";
   readonly service: string;
   /** Its volumes or folders. */
   readonly data: readonly string[];
@@ -29,6 +34,7 @@ export const insertion = (id: number): string =>
 export const NO_TABLES = /relation "entries" does not exist|no such table: entries/;
 
 const POSTGRES: Database = {
+  stack: "shop",
   service: "shop_db",
   data: ["shop_data", "shop_wal"],
   client: ["/pg/psql", "-XqtA", "-v", "ON_ERROR_STOP=1", "-h", "127.0.0.1", "-U", "postgres"],
@@ -42,6 +48,7 @@ const POSTGRES: Database = {
 
 export const FOLDER = "/srv/notes";
 const SQLITE: Database = {
+  stack: "shop",
   service: "shop_notes",
   data: [FOLDER],
   client: ["/bin/nc", "127.0.0.1", "7000"],
@@ -52,7 +59,17 @@ const SQLITE: Database = {
   settings: [`${FOLDER}/options`, "-mmpa 1000000"],
 };
 
-export const DATABASES: readonly Database[] = [POSTGRES, SQLITE];
+/** Each host has a disk of its own here. */
+export const DISK = "/srv/disk";
+export const BLOG_FOLDER = `${DISK}/blog`;
+export const APP_IMAGE = "blog-app:1";
+
+export const BLOG: readonly Database[] = [
+  { ...POSTGRES, stack: "blog", service: "blog_db", data: [BLOG_FOLDER, "blog_wal"] },
+  { ...SQLITE, stack: "blog", service: "blog_app", data: ["blog_app.notes"] },
+];
+
+export const DATABASES: readonly Database[] = [POSTGRES, SQLITE, ...BLOG];
 
 /** As in the official image, an empty volume gets a new database, and the server is process 1. */
 const START_POSTGRES = `set -e
@@ -71,34 +88,47 @@ wait`;
 
 const deploy = { restart_policy: { delay: "1s" }, update_config: { monitor: "1s" } };
 
-/** The compose file. It has none of fleet's labels, and no placement. */
+const postgres = {
+  image: POSTGRES_IMAGE,
+  user: "999",
+  entrypoint: ["sh", "-c", START_POSTGRES, "sh"],
+  stop_signal: "SIGINT",
+  healthcheck: {
+    test: ["CMD", ...POSTGRES.client, "-c", "SELECT 1"],
+    interval: "1s",
+    timeout: "30s",
+    retries: 10,
+    start_period: "2m",
+  },
+};
+const sqlite = { entrypoint: ["sh", "-c", START_SQLITE, "sh"], command: ["-bail"] };
+
+/** The compose file of `shop`. Like that of `blog`, it has none of fleet's labels, and no placement. */
 export const COMPOSE_FILE: string = JSON.stringify({
   services: {
-    db: {
-      image: POSTGRES_IMAGE,
-      user: "999",
-      entrypoint: ["sh", "-c", START_POSTGRES, "sh"],
-      stop_signal: "SIGINT",
-      volumes: ["data:/data", "wal:/wal"],
-      secrets: ["password"],
-      healthcheck: {
-        test: ["CMD", ...POSTGRES.client, "-c", "SELECT 1"],
-        interval: "1s",
-        timeout: "30s",
-        retries: 10,
-        start_period: "2m",
-      },
-      deploy,
-    },
+    db: { ...postgres, volumes: ["data:/data", "wal:/wal"], secrets: ["password"], deploy },
     notes: {
-      image: NETWORK_IMAGE,
-      entrypoint: ["sh", "-c", START_SQLITE, "sh"],
-      command: ["-bail"],
-      volumes: [`${FOLDER}:/notes`],
-      secrets: ["password"],
-      deploy,
+      ...{ ...sqlite, image: NETWORK_IMAGE, volumes: [`${FOLDER}:/notes`] },
+      ...{ secrets: ["password"], deploy },
     },
   },
   volumes: { data: {}, wal: {} },
   secrets: { password: { external: true } },
 });
+
+/** The compose file of `blog`. Each version replaces all tasks. `broken` gets its typo. */
+export function blogFile(version: number, broken?: Database): string {
+  const own = (service: string) => ({
+    restart: "always",
+    environment: { VERSION: `${version}` },
+    ...(broken?.service === service && { command: broken.typo.split(" ") }),
+  });
+  return JSON.stringify({
+    name: "blog",
+    services: {
+      db: { ...postgres, volumes: [`${BLOG_FOLDER}:/data`, "wal:/wal"], ...own("blog_db") },
+      app: { ...sqlite, image: APP_IMAGE, depends_on: ["db"], ...own("blog_app") },
+    },
+    volumes: { wal: {} },
+  });
+}

@@ -17,6 +17,8 @@ export interface Turn {
 
 export interface Step {
   readonly run: (turn: Turn) => Promise<unknown>;
+  /** The stack or the service at which it can aim, or `any`. Default: `shop`. */
+  readonly aim?: string;
   /** How often the step is in each round through all steps. Default: 1. */
   readonly weight?: number;
   /** Whether it can run at the same time as another such step. Two faults never overlap. */

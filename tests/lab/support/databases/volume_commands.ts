@@ -51,7 +51,7 @@ export async function ensureCopy({ site, writers, home }: Turn, takeOver: string
   });
 }
 
-const backUp = async (turn: Turn) =>
+export const backUp = async (turn: Turn): Promise<string> =>
   await turn.site.type(`fleet volume backup ${await someData(turn, "--node")}`);
 
 async function restore(turn: Turn): Promise<void> {
@@ -71,6 +71,7 @@ async function restore(turn: Turn): Promise<void> {
 
 export const VOLUME_COMMANDS: Readonly<Record<string, Step>> = {
   "move": {
+    aim: "any",
     weight: 3,
     overlaps: true,
     run: async (turn) =>
@@ -79,6 +80,7 @@ export const VOLUME_COMMANDS: Readonly<Record<string, Step>> = {
       ),
   },
   "cancel": {
+    aim: "any",
     overlaps: true,
     async run(turn) {
       const { site, random, writers } = turn;
@@ -99,7 +101,7 @@ export const VOLUME_COMMANDS: Readonly<Record<string, Step>> = {
       return site.type(`fleet volume update ${plan}`);
     },
   },
-  "backup": { weight: 2, overlaps: true, run: backUp },
-  "restore": { weight: 2, overlaps: true, run: restore },
+  "backup": { aim: "any", weight: 2, overlaps: true, run: backUp },
+  "restore": { aim: "any", weight: 2, overlaps: true, run: restore },
   "prune": { overlaps: true, run: ({ site }) => site.type("fleet volume prune --yes") },
 };
