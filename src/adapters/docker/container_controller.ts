@@ -28,7 +28,7 @@ import type { Logger } from "../../base/log.ts";
 import { settingsOf } from "../../model/container_settings.ts";
 import { hookLimitMs, runHooks } from "./hooks.ts";
 import type { Images } from "./images.ts";
-import { hasEnded, publishedPorts, unhealthySentence } from "./inspection.ts";
+import { hasEnded, healthOf, publishedPorts, unhealthySentence } from "./inspection.ts";
 import type { Inspection } from "./inspection.ts";
 import { LABEL } from "./labels.ts";
 import { inPlace } from "./relabel.ts";
@@ -248,7 +248,7 @@ export class ContainerController implements Controller {
     await this.#until(signal, (now) => {
       if (!now) throw new Error("container was removed while it started");
       if (this.#keepsUnhealthy) return true;
-      const health = now.State.Health?.Status;
+      const health = healthOf(now);
       if (health === undefined || health === "none" || health === "healthy") return true;
       if (hasEnded(now)) throw new Error(exitSentence(exitOf(now)));
       if (health === "unhealthy") throw new Error(unhealthySentence(now));
@@ -338,7 +338,7 @@ export class ContainerController implements Controller {
       const news = `${now.State.StartedAt} ${facts.health?.state}`;
       if (news !== told) runs?.(facts);
       told = news;
-      if (this.#keepsUnhealthy || now.State.Health?.Status !== "unhealthy") return false;
+      if (this.#keepsUnhealthy || healthOf(now) !== "unhealthy") return false;
       sick = unhealthySentence(now);
       await this.#stopQuietly();
       last = await this.#inspect(signal);
@@ -435,7 +435,7 @@ export class ContainerController implements Controller {
   #factsOf(container: Inspection): TaskFacts {
     const facts = factsOf(container);
     if (!this.#keepsUnhealthy || hasEnded(container)) return facts;
-    const state = container.State.Health?.Status;
+    const state = healthOf(container);
     if (state === "starting") return { ...facts, health: { state } };
     if (state !== "unhealthy") return facts;
     return { ...facts, health: { state, reason: unhealthySentence(container) } };

@@ -7,6 +7,7 @@ export interface Inspection {
     readonly Labels?: Readonly<Record<string, string>> | null;
     /** A name or a number, such as `SIGTERM`; absent for the engine's default. */
     readonly StopSignal?: string;
+    readonly Healthcheck?: { readonly Retries?: number } | null;
   };
   readonly State: {
     /** created, running, paused, restarting, removing, exited or dead. */
@@ -23,7 +24,8 @@ export interface Inspection {
     /** Present when there is a health check, whether from the service or from the image. */
     readonly Health?: {
       readonly Status: string;
-      readonly Log?: readonly { readonly Output: string }[] | null;
+      readonly FailingStreak?: number;
+      readonly Log?: readonly { readonly ExitCode?: number; readonly Output: string }[] | null;
     };
   };
   readonly NetworkSettings: {
@@ -92,6 +94,20 @@ export function publishedPorts({ NetworkSettings }: Inspection): PortConfig[] {
     }
   }
   return ports.sort((a, b) => (a.TargetPort ?? 0) - (b.TargetPort ?? 0));
+}
+
+/** The engine's default. */
+const HEALTH_RETRIES = 3;
+
+/**
+ * The engine calls a container unhealthy from a pause until its next good check. Backups and copies
+ * pause containers, so only failed checks count.
+ */
+export function healthOf({ State: { Health }, Config }: Inspection): string | undefined {
+  if (Health?.Status !== "unhealthy") return Health?.Status;
+  const { FailingStreak: streak = Infinity, Log } = Health;
+  if (streak >= (Config.Healthcheck?.Retries || HEALTH_RETRIES)) return "unhealthy";
+  return Log?.some(({ ExitCode }) => ExitCode === 0) ? "healthy" : "starting";
 }
 
 export function unhealthySentence({ State }: Inspection): string {
