@@ -106,7 +106,10 @@ Deno.test("a stack is backed up, restored and moved as one", async (t) => {
     await t.step("the data of a lost node comes back on another one", async () => {
       const last = await shop.backUp("fleet stack backup shop");
       await lab.host("h3").crash();
-      await until("h3 is down", async () => /h3 +Down/.test(await lab.fleet("h2", "node", "ls")));
+      await until("only h3 is down", async () => {
+        const nodes = await lab.fleet("h2", "node", "ls");
+        return /h3 +Down/.test(nodes) && nodes.match(/ Ready /g)?.length === 2;
+      });
       assert.match(
         await typed("fleet stack backup shop", 1),
         /shop_db is on h3, which is not ready/,

@@ -35,7 +35,10 @@ export async function repositoryNodes(
     }))
   );
   if (value.length > 0) return value;
-  throw new FleetError("unavailable", "no node has restic: install the package restic");
+  throw new FleetError(
+    "unavailable",
+    "no ready node has restic: see fleet node ls, or install the package restic",
+  );
 }
 
 /**
