@@ -125,7 +125,7 @@ async function restoreData(context: VerbContext, url: string, ifDone?: string): 
     plan = await planNow();
     failures += plan.Running.length;
   }
-  for (const warning of plan.Restores.flatMap(({ Warnings }) => Warnings)) {
+  for (const warning of new Set(plan.Restores.flatMap(({ Warnings }) => Warnings))) {
     warn(`warning: ${warning}`);
   }
   failures += await restoreAll(context, plan.Restores, {});

@@ -1,6 +1,9 @@
 /** Backups, restores and moves of whole stacks. `tests/lab/volumes` has them on real engines. */
 import assert from "node:assert/strict";
+import type { ControlContext } from "../../src/core/control/context.ts";
 import { homeOf } from "../../src/core/data/home.ts";
+import { forgetVolume } from "../../src/features/volumes/core/control/volumes.ts";
+import { otherVersions } from "../../src/features/volumes/core/recovery_plan.ts";
 import { planRestores } from "../../src/features/volumes/core/restore_plan.ts";
 import { stackFigures, stackProblems } from "../../src/features/volumes/core/stack_schedules.ts";
 import type { Person } from "../../src/model/person.ts";
@@ -201,6 +204,29 @@ Deno.test("a schedule does not back up data that was made anew", async () => {
   assert.match(world.state().LastBackup!.Problem!, /may not be what was backed up before/);
 });
 
+Deno.test("a schedule does not back up a new start after the data was given up", async () => {
+  for (const wasFilled of [true, false]) {
+    using world = await stackDataWorld();
+    world.write((tx) => {
+      const volume = tx.get("volume", "shop_db")!;
+      tx.update("volume", { ...volume, Places: [{ ...volume.Places[0]!, Filled: wasFilled }] });
+    });
+    await world.ask(`${SHOP}/plan-backups`, { Schedule: "@every 1h", Keep: { Last: 1 } });
+    await world.ask(`${SHOP}/backup`, {});
+    world.write((tx) => {
+      forgetVolume({ tx } as ControlContext, { name: "shop_db", nodeId: "node3" });
+    });
+    world.place("shop_db", { "shop_db.1": "node3" });
+    await world.clock.advance(HOUR_MS + 10_000);
+    assert.equal(world.backups.length, wasFilled ? 1 : 2);
+    if (!wasFilled) continue;
+    assert.match(world.state().LastBackup!.Problem!, /shop_db began empty .* stack restore shop/);
+    await world.ask(`${SHOP}/backup`, {});
+    await world.clock.advance(HOUR_MS + 10_000);
+    assert.equal(world.backups.length, 3);
+  }
+});
+
 Deno.test("a deployer backs up and restores only the own stack and its own data", async () => {
   using world = await stackDataWorld();
   await world.ask(`${SHOP}/backup`, {}, DORA);
@@ -294,6 +320,18 @@ Deno.test("a restore of all volumes takes a stack's data from one moment", async
   assert.match(plan()[0]!.Warnings.join(), /takes the newer snapshot c/);
   all.push(at("d", "shop_files", 2));
   assert.deepEqual(ids(), ["c", "d"]);
+});
+
+Deno.test("a recovery says if a stack's data is from another version than the one that will run", async () => {
+  using world = await stackDataWorld();
+  const Time = "2026-01-01T00:00:00Z";
+  const snapshots = [{ ID: "a", Volume: "shop_db", Time, Stack: "shop", Moment: "m" }];
+  const backups = [{ ID: "m", Stack: "shop", Time, Version: 1, Names: [], Nodes: [] }];
+  const [restore] = planRestores(world.store, snapshots, {}).restores;
+  const warnings = () => otherVersions(world.store, restore!, snapshots, backups).join();
+  assert.equal(warnings(), "");
+  await world.deploy(shopFile("app:2"));
+  assert.match(warnings(), /version 2 .* of version 1: .*fleet stack restore --backup m shop/);
 });
 
 Deno.test("data goes where the constraints of then allow, and left-out data elsewhere is named", async () => {

@@ -10,12 +10,18 @@ import { cleanPath, dataTitle, isDataName, overlaps } from "../../../model/task_
 import type { View } from "../../../model/view.ts";
 import { isReplica } from "../../../model/volume_backup.ts";
 import type { AwaitedData } from "../../../model/volume_backup.ts";
+import { versionInUse } from "../../stacks/model/revival.ts";
 import type { RecoveryPlan } from "../model/recovery.ts";
 import type { PlannedRestore, Snapshot } from "../model/snapshot.ts";
+import type { StackBackup } from "../model/stack_backup.ts";
 import { planRestores } from "./restore_plan.ts";
 
 /** Plans the restores of awaited data. Data that is back is never restored again. */
-export function planRecovery(view: View, snapshots: readonly Snapshot[]): RecoveryPlan {
+export function planRecovery(
+  view: View,
+  snapshots: readonly Snapshot[],
+  backups: readonly StackBackup[] = [],
+): RecoveryPlan {
   const volumes = [...view.all("volume")].filter(({ Awaited }) => Awaited)
     .sort((a, b) => a.ID < b.ID ? -1 : 1);
   const idle = new Map(volumes.filter(({ Job }) => !Job).map((each) => [each.ID, each.Awaited!]));
@@ -25,7 +31,8 @@ export function planRecovery(view: View, snapshots: readonly Snapshot[]): Recove
     const Parts = restore.Parts.filter(({ Name, Slots }) =>
       idle.get(Name)?.some((data) => isFilledBy(data, Slots, restore.Node))
     );
-    return Parts.length > 0 ? [{ ...restore, Parts }] : [];
+    const Warnings = [...restore.Warnings, ...otherVersions(view, restore, usable, backups)];
+    return Parts.length > 0 ? [{ ...restore, Parts, Warnings }] : [];
   });
   const left = [...idle].flatMap(([name, all]) =>
     all.filter((data) =>
@@ -63,6 +70,23 @@ export function planRecovery(view: View, snapshots: readonly Snapshot[]): Recove
         ),
     ],
   };
+}
+
+/** Warns of stacks that start with another version than the one that has written the restored data. */
+export function otherVersions(
+  view: View,
+  { Parts }: PlannedRestore,
+  snapshots: readonly Snapshot[],
+  backups: readonly StackBackup[],
+): string[] {
+  const moments = snapshots.filter(({ ID }) => Parts.some(({ Snapshot }) => Snapshot === ID))
+    .map(({ Moment }) => Moment);
+  return backups.filter(({ ID }) => moments.includes(ID)).flatMap(({ ID, Stack, Version }) => {
+    const now = versionInUse(view, Stack)?.Number;
+    return now === undefined || Version === undefined || now === Version
+      ? []
+      : `${Stack} runs version ${now} with the data of version ${Version}: if they do not fit, run fleet stack restore --backup ${ID} ${Stack}`;
+  });
 }
 
 function titleOf(name: string, { Node, Slots }: AwaitedData): string {

@@ -82,6 +82,8 @@ export const StackBackups = obj({
   LastBackup: opt(StackResult),
   /** The last successful backup. */
   GoodBackup: opt(StackResult),
+  /** Its volumes and folders that were not empty. Their own records go when they are given up. */
+  Filled: opt(list(str)),
   LastRestore: opt(StackResult),
 });
 export type StackBackups = Infer<typeof StackBackups>;

@@ -22,6 +22,7 @@ import type { FoundState, RecoveryPlan, StateSnapshot } from "../model/recovery.
 import type { Snapshot } from "../model/snapshot.ts";
 import { askNode } from "./ask_node.ts";
 import { snapshotsOf } from "./repository.ts";
+import { stackBackups } from "./stack_data.ts";
 
 /** How many of the newest states are tried. Any node can add one that does not open. */
 const MAX_TRIED = 5;
@@ -79,7 +80,10 @@ export const recoveryRoutes: readonly Route[] = [
         [...view.all("volume")].some(({ Awaited }) => Awaited)
       );
       const snapshots = isDue ? await snapshotsOf(backend, undefined, signal) : [];
-      const { value } = await backend.read((view) => planRecovery(view, snapshots));
+      const backups = snapshots.some(({ Stack }) => Stack)
+        ? await stackBackups(backend, signal)
+        : [];
+      const { value } = await backend.read((view) => planRecovery(view, snapshots, backups));
       const Lost = [...value.Lost, ...await missingPaths(backend, signal)];
       const plan: RecoveryPlan = { ...value, Lost };
       return c.json(plan);

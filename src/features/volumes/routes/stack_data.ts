@@ -36,7 +36,7 @@ function stackIn(c: Context): string {
 }
 
 /** Newest first, with this cluster's backups before those of other clusters. */
-async function stackBackups(own: Backend, signal: AbortSignal): Promise<StackBackup[]> {
+export async function stackBackups(own: Backend, signal: AbortSignal): Promise<StackBackup[]> {
   await own.read(checkManagersKnowStacks, signal);
   const answer = await askAnyNode(
     own,

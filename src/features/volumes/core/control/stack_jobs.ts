@@ -7,6 +7,7 @@ import { findCluster } from "../../../../core/control/lookup.ts";
 import { checkManagersKnow } from "../../../../core/control/manager_versions.ts";
 import type { ControlArgs } from "../../../../core/control/methods.ts";
 import { saveVolume } from "../../../../core/control/volume_places.ts";
+import { placeOn } from "../../../../core/data/home.ts";
 import type { Transaction } from "../../../../core/store/transaction.ts";
 import { nodeLevel } from "../../../../model/levels.ts";
 import { timeText } from "../../../../model/meta.ts";
@@ -128,7 +129,9 @@ export function startStackBackup(
       }
       checkIdle(volumes[i]!);
       checkPresent(tx, volumes[i]!, NodeID);
-      if (scheduled) checkSameData(tx, volumes[i]!, NodeID);
+      if (!scheduled) continue;
+      checkSameData(tx, volumes[i]!, NodeID);
+      checkNoNewStart(tx, name, volumes[i]!);
     }
     checkParts(tx, name, Parts, "back up stacks");
   } catch (error) {
@@ -142,6 +145,17 @@ export function startStackBackup(
   put(tx, name, { TriedAt: StartedAt });
   storeJob(context, name, { ...job, Parts, LeftOut, ...(scheduled && { Scheduled: true }) });
   return { id: ID };
+}
+
+/** Backups of a new start would push those of the data that was given up out of the repository. */
+function checkNoNewStart(view: View, stack: string, { ID, BackupOf }: Volume): void {
+  if (BackupOf !== undefined || !view.get("backup", stack)?.Filled?.includes(ID)) return;
+  throw new FleetError(
+    "conflict",
+    `${
+      dataTitle(ID)
+    } began empty after the last backup: fleet stack restore ${stack} restores that backup, fleet stack backup ${stack} continues with the present data`,
+  );
 }
 
 const busy = (stack: string, { Kind }: StackJob): FleetError =>
@@ -286,7 +300,13 @@ export function endStackJob(
   }
   dropJob(tx, name);
   if (job.Kind === "restore") put(tx, name, { LastRestore: whole });
-  else put(tx, name, { LastBackup: whole, ...(Problem === undefined && { GoodBackup: whole }) });
+  else {
+    const Filled = namesOf(
+      saved.filter(({ Name, NodeID }) => placeOn(tx.get("volume", Name), NodeID)?.Filled),
+    );
+    const good = Problem === undefined && { GoodBackup: whole, Filled };
+    put(tx, name, { LastBackup: whole, ...good });
+  }
   return null;
 }
 
