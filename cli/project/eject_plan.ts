@@ -81,7 +81,8 @@ export function ejectLines(
       ];
     }),
     ...Left.map(({ Name, Node }) => `${dataTitle(Name)} on ${Node}: Compose does not mount it`),
-    "Files that a container has outside this data are removed with it. The stack's domains end.",
+    "Files that a container has outside this data are removed with it.",
+    "The stack's domains end, and so do its scheduled stack backups. Schedules of single volumes continue.",
     ...Repo
       ? [`The next commit deploys the stack again, unless you run "fleet repo rm ${Repo}".`]
       : [],
