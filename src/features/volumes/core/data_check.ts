@@ -11,6 +11,8 @@ export interface Seen {
   readonly generation: string;
   readonly birth?: string;
   readonly isFilled: boolean;
+  /** Its tasks have emptied it or left it empty before, as they do with a spool. */
+  readonly isSpool?: true;
 }
 
 export const seenOf = ({ Users }: Home, seen: Seen | undefined): Seen | undefined =>

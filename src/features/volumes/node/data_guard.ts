@@ -200,7 +200,8 @@ export class DataGuard implements AgentData {
   async #ended(task: Task, mayEmpty: readonly string[], signal: AbortSignal): Promise<void> {
     if (!this.#running.has(task)) return;
     for (const { name, isEmpty, flaw } of await this.#glance(dataNames(task), signal)) {
-      if (isEmpty && !flaw && mayEmpty.includes(name)) this.#ledger.allowEmpty(name);
+      if (!isEmpty || flaw) continue;
+      if (mayEmpty.includes(name) || this.#ledger.isSpool(name)) this.#ledger.allowEmpty(name);
     }
     this.#running.delete(task);
   }

@@ -138,10 +138,44 @@ Deno.test("a program may empty its own folder when it stops, or while it runs", 
   node.data = empty;
   for (let i = 0; i < 3; i++) await node.clock.advance(60_000);
   await node.end(spool);
+  await node.task().prepare(never);
+  stop.abort();
+  await runs;
+});
+
+Deno.test("data that is wiped under a running task holds the next one back", async () => {
+  const node = new Node();
+  const empty = { birth: "monday", isEmpty: true };
+  const stop = new AbortController();
+  const runs = node.guard.run(node.executor, stop.signal);
   const wiped = await node.start();
   await node.clock.advance(60_000);
   node.data = empty;
   await wiped.shutdown(never);
+  await assert.rejects(node.task().prepare(never), isHeld(/emptied/));
+  stop.abort();
+  await runs;
+});
+
+Deno.test("a spool that has been empty before may be empty whenever its task ends", async () => {
+  const node = new Node();
+  const empty = { birth: "monday", isEmpty: true };
+  const stop = new AbortController();
+  const runs = node.guard.run(node.executor, stop.signal);
+  const updated = await node.start();
+  node.data = empty;
+  for (let i = 0; i < 3; i++) await node.clock.advance(60_000);
+  node.data = { birth: "monday" };
+  await node.clock.advance(60_000);
+  node.data = empty;
+  await updated.shutdown(never);
+  const crashed = await node.start();
+  await node.clock.advance(60_000);
+  node.data = empty;
+  await node.end(crashed);
+  // No task has removed the files that go between two tasks.
+  await node.end(await node.start());
+  node.data = empty;
   await assert.rejects(node.task().prepare(never), isHeld(/emptied/));
   stop.abort();
   await runs;

@@ -146,7 +146,8 @@ export class Ledger {
         result.set(name, { ...data ?? { name, isShared: false, isEmpty: true }, flaw });
       } else if (data && !data.isShared) {
         const isFilled = !data.isEmpty || !!last?.isFilled;
-        seen.set(name, { generation, ...(data.birth ? { birth: data.birth } : {}), isFilled });
+        const birth = data.birth ? { birth: data.birth } : {};
+        seen.set(name, { ...last, generation, ...birth, isFilled });
       }
     }
     this.#store({ ...this.#entries!, seen: Object.fromEntries(seen) });
@@ -157,7 +158,12 @@ export class Ledger {
   allowEmpty(name: string): void {
     const [last, entries] = [this.#seen(name), this.#entries!];
     if (!last) return;
-    this.#store({ ...entries, seen: { ...entries.seen, [name]: { ...last, isFilled: false } } });
+    const now: Seen = { ...last, isFilled: false, isSpool: true };
+    this.#store({ ...entries, seen: { ...entries.seen, [name]: now } });
+  }
+
+  isSpool(name: string): boolean {
+    return this.#seen(name)?.isSpool === true;
   }
 
   /** The records that this node had before the cluster was restored. */
