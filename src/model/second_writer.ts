@@ -23,8 +23,19 @@ const programOf = (image: string): string => image.replace(/@.*/, "").replace(/.
  * another program is a neighbour: people share media or certificates like that on purpose.
  */
 export const isSecondWriter = (task: Writer, other: PlainWriter): boolean =>
-  !other.isLasting || programOf(task.image) === programOf(other.image) ||
-  (STATE_PATH.test(task.target) && STATE_PATH.test(other.target));
+  !other.isLasting || programOf(task.image) === programOf(other.image) || keepState(task, other);
+
+const keepState = (...writers: Writer[]): boolean =>
+  writers.every(({ target }) => STATE_PATH.test(target));
+
+export interface ServiceWriter extends Writer {
+  readonly command: string;
+}
+
+/** Whether two services on the same data are one service twice, unlike an app and its worker. */
+export const isDouble = (a: ServiceWriter, b: ServiceWriter): boolean =>
+  programOf(a.image) === programOf(b.image) && a.command === b.command &&
+  (a.target === b.target || keepState(a, b));
 
 /** @param restart the name of the container's restart policy */
 export const isLasting = (

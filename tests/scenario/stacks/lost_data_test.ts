@@ -226,6 +226,23 @@ Deno.test("a project of Compose with another name keeps a second writer from sta
   assert.match(await world.refused("up"), /docker stop old-db-1/);
 });
 
+Deno.test("a service does not start twice on its data, under a new name or project", async () => {
+  const named = (name: string, more = "") => ({
+    "compose.yaml": `services:
+  ${name}: {image: "postgres:17", volumes: ["./data:/d"], ${more}}
+`,
+  });
+  await using world = new World({ hasDisk: true });
+  world.write(named("db"));
+  await world.fleet("up");
+  assert.match(await world.refused("up -p twin"), /shop_db writes to folder .*"fleet up -p shop"/);
+  world.write(named("postgres"));
+  assert.match(await world.refused("up"), /shop_postgres would be a second .*--remove-orphans/);
+  await world.fleet("up --remove-orphans");
+  world.write(named("dump", "command: [pg_dump]"));
+  await world.fleet("up -p tools");
+});
+
 Deno.test("neighbours, readers and shared mounts are no second writers", async () => {
   const shared = "deploy: {labels: {fleet.volumes.shared: rows}}";
   const cases: [Partial<PlainUser>, string, string?][] = [

@@ -19,6 +19,7 @@ import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
 import { changedNetworks } from "../core/changed_networks.ts";
 import { volumeEntries } from "../core/data_list.ts";
+import { doubles } from "../core/doubles.ts";
 import { undoneChanges } from "../core/edits.ts";
 import { withConstraints } from "../core/job.ts";
 import { currentDeployment } from "../core/methods.ts";
@@ -175,6 +176,7 @@ function checkWrites(
     // A service may wait for its node, but a takeover has stopped the app by then.
     ...as("conflict", Takeover?.Containers.length ? unplaced : []),
     ...as("conflict", secondWriters(after, written, found.users, { stack, takenOverOn })),
+    ...as("conflict", doubles(after, written, plan, stack)),
     ...unconsented ? [unconsented] : [],
   ];
   const before = observed.services.map(({ Spec }) => Spec);

@@ -1,0 +1,56 @@
+/** The services that a deployment would start a second time, under another name, on the same data. */
+import { shellWord } from "../../../base/shell_words.ts";
+import { slotsAtHome } from "../../../core/data/home.ts";
+import { nameOfNode } from "../../../core/data/reasons.ts";
+import { serviceOfSlot } from "../../../core/data/task_data.ts";
+import type { StackPlan } from "../../../core/stack/plan.ts";
+import { servicesMounting } from "../../../model/relations.ts";
+import { isDouble } from "../../../model/second_writer.ts";
+import type { ServiceWriter } from "../../../model/second_writer.ts";
+import type { TaskSpec } from "../../../model/service_spec.ts";
+import { commonMounts, dataTitle } from "../../../model/task_data.ts";
+import type { View } from "../../../model/view.ts";
+import { SHARED_DATA_LABEL } from "../../../model/volume.ts";
+import type { Need } from "./needed_data.ts";
+import { stackOf } from "./old_versions.ts";
+
+/**
+ * Services of one file share data on purpose, and so do those that share it already.
+ * @param view the cluster after the deployment's writes
+ */
+export function doubles(
+  view: View,
+  written: readonly Need[],
+  { services, gone }: Pick<StackPlan, "services" | "gone">,
+  stack: string,
+): string[] {
+  const sentences = written.flatMap(({ name, task, nodeIds }) => {
+    const service = task.ServiceAnnotations?.Name ?? "";
+    const before = services.find((one) => one.name === service)?.current?.Spec.TaskTemplate;
+    const own = writerOf(task.Spec, name);
+    if (!own || writerOf(before, name)) return [];
+    const volume = view.get("volume", name);
+    return servicesMounting(view, name).flatMap((other) => {
+      const [writer, otherStack] = [writerOf(other.Spec.TaskTemplate, name), stackOf(other)];
+      const isOfFile = otherStack === stack && !gone.some(({ ID }) => ID === other.ID);
+      if (isOfFile || !writer || !isDouble(own, writer)) return [];
+      const isOthers = (slot: string) => serviceOfSlot(slot) === other.Spec.Name;
+      const nodeId = volume && nodeIds.find((id) => slotsAtHome(volume, id).some(isOthers));
+      if (nodeId === undefined || other.Spec.Mode?.Replicated?.Replicas === 0) return [];
+      const way = otherStack === stack
+        ? "remove the old service with --remove-orphans (--prune for fleet stack deploy)"
+        : otherStack
+        ? `deploy under its name with "fleet up -p ${shellWord(otherStack)}", or remove it`
+        : "remove it";
+      const data = `${dataTitle(name)} on ${nameOfNode(view, nodeId)}`;
+      return `the service ${other.Spec.Name} writes to ${data}, and ${service} would be a second writer: ${way}; if both may write there, list the mount in the label ${SHARED_DATA_LABEL}`;
+    });
+  });
+  return [...new Set(sentences)];
+}
+
+function writerOf(spec: TaskSpec | undefined, data: string): ServiceWriter | undefined {
+  const mount = commonMounts(spec).find(({ name, writes }) => name === data && writes);
+  const { Image: image = "", Command = [], Args = [] } = spec?.ContainerSpec ?? {};
+  return mount && { image, target: mount.target, command: [...Command, ...Args].join(" ") };
+}
