@@ -73,6 +73,7 @@ function asideNote({ Kind, Until, NeededBy, LastBecause }: AsideVolume): string 
 function noteOf(volume: ListedVolume): string {
   const { Available, Missing, Removed, Move, Note, CopyProblem, BackupProblem } = volume;
   if (Removed) return "the node was removed from the cluster";
+  if (volume.Replaced) return "the data was replaced by other data";
   if (Missing) return "the data is missing on the node";
   if (!Available) return "the node does not answer";
   if (Move) {

@@ -177,6 +177,8 @@ function State({ volume }: { volume: ListedVolume }) {
   }
   const lost = volume.Removed
     ? "the node was removed"
+    : volume.Replaced
+    ? "the data was replaced by other data"
     : volume.Missing
     ? "the data is missing on the node"
     : "the node does not answer";

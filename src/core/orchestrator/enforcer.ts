@@ -14,6 +14,8 @@ import type { Outcome, Situation } from "./outcome.ts";
 import { isOfVersion } from "./restart.ts";
 import { isWanted } from "./slots.ts";
 
+const WRONG_DATA = "not started, because its data on this node is missing, replaced or outdated";
+
 /**
  * Rejects the tasks that may no longer run on a node:
  * - tasks with a volume that must not be used right now;
@@ -27,7 +29,9 @@ export function enforce(situation: Situation, nodeId: string): Outcome {
   const { view, nowMs } = situation;
   const node = view.get("node", nodeId);
   const leaving = leavingWithData(view, nodeId);
-  const changes = [...leaving].map((task) => rejected(task, nowMs, DATA_MOVES));
+  const changes = [...leaving].map((task) =>
+    rejected(task, nowMs, mustLeaveData(view, task) ? DATA_MOVES : WRONG_DATA)
+  );
   if (!node || (node.Spec.Availability ?? "active") !== "active") return outcomeOf(changes);
   if (node.Status.State === "down") return outcomeOf(changes);
   const tasks = [...view.tasksOfNode(nodeId)]
@@ -49,7 +53,8 @@ export function enforce(situation: Situation, nodeId: string): Outcome {
 
 /**
  * Returns the node's tasks that must stop because one of their volumes is being moved, backed up or
- * restored. When a volume is moved, its last changes are copied after these tasks have ended.
+ * restored, or is not the right data. When a volume is moved, its last changes are copied after
+ * these tasks have ended.
  */
 function leavingWithData(view: View, nodeId: string): ReadonlySet<Task> {
   const isLeaving = (task: Task) =>

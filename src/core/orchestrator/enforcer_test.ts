@@ -53,3 +53,20 @@ Deno.test("a node loses unfit tasks even while another task leaves for a volume 
     ["rejected", "rejected"],
   );
 });
+
+Deno.test("a task that its node holds back for lost data does not end with talk of a move", async () => {
+  const cluster = new TestCluster();
+  cluster.addNode("n1");
+  const Mounts = [{ Type: "volume" as const, Source: "data", Target: "/data" }];
+  const TaskTemplate = { ContainerSpec: { Image: "good:1", Mounts } };
+  cluster.addService({ Name: "db", Labels: { "fleet.volumes": "stay" }, TaskTemplate });
+  await cluster.settleWithAgents();
+  cluster.write((tx) => {
+    const [task, volume] = [cluster.tasks("db")[0]!, tx.get("volume", "data")!];
+    const Fault = { Wait: { Kind: "data-busy", Problem: "waits" } } as const;
+    tx.update("task", { ...task, Status: { State: "starting", Fault } });
+    tx.update("volume", { ...volume, Places: [{ ...volume.Places[0]!, GoneAt: task.CreatedAt }] });
+  });
+  cluster.look();
+  assert.match(cluster.tasks("db")[0]!.Status.Err!, /^not started, .* is missing/);
+});

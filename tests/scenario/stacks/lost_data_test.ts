@@ -1,8 +1,10 @@
 /** No deployment starts without its data or beside another writer, and `down` says what it keeps. */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
+import { listVolumes } from "../../../src/features/volumes/core/listing.ts";
 import { timeText } from "../../../src/model/meta.ts";
 import type { PlainUser } from "../../../src/model/plain_user.ts";
+import { clusterOf } from "../../../src/model/view.ts";
 import { STACK, World } from "./world.ts";
 
 const IMAGES_VOLUME = "shop_db.var.lib.pg";
@@ -90,6 +92,16 @@ Deno.test("emptied and replaced data is lost too", async () => {
   assert.match(await world.fleet("up"), /shop_db is unchanged/);
 });
 
+Deno.test("a folder that a build has replaced needs no consent once it is read-only", async () => {
+  await using world = await shop("./dist:/d");
+  const folder = `${world.root}/shop/dist`;
+  world.disk.set(folder, { ...world.disk.get(folder)!, birth: "after the build" });
+  assert.match(await world.refused("up"), /other content .* add ":ro"/);
+  assert.equal(listVolumes(world.store).find(({ Name }) => Name === folder)!.Replaced, true);
+  world.write(file("./dist:/d:ro"));
+  await world.fleet("up");
+});
+
 Deno.test("a missing folder is created only with consent", async () => {
   await using world = await shop("./data:/d");
   const folder = `${world.root}/shop/data`;
@@ -108,6 +120,7 @@ Deno.test("the refusal names a backup", async () => {
   world.change((tx) => {
     const LastBackup = { ID: "b", NodeID: "node1", At: timeText(tx.nowMs) };
     tx.update("volume", { ...tx.get("volume", "shop_rows")!, LastBackup });
+    tx.update("cluster", { ...clusterOf(tx)!, BackupRepository: { URL: "/nas", Password: "p" } });
   });
   world.disk.delete("shop_rows");
   assert.match(await world.refused("up"), /restore the backup of .*fleet volume restore shop_rows/);

@@ -9,6 +9,8 @@ import type { LostData } from "../model/lost_data.ts";
 import { withMounts } from "./mounts.ts";
 import type { Need } from "./needed_data.ts";
 
+const READ_ONLY = 'if a build replaces the folder and the service only reads it, add ":ro" to it';
+
 export interface Loss extends LostData {
   readonly nodeId: string;
   readonly services: readonly string[];
@@ -35,7 +37,11 @@ export function lostData(view: View, needs: readonly Need[], nowMs: number): Los
       return {
         ...{ Name: name, Node, IsOther, nodeId, services },
         Problem: `${dataTitle(name)} of ${services.join(", ")} on ${Node} ${state}`,
-        Ways: [mount, ...Ways.filter(({ Risky }) => !Risky).map(({ Text }) => Text)],
+        Ways: [
+          mount,
+          ...IsOther && isFolder(name) ? [READ_ONLY] : [],
+          ...Ways.filter(({ Risky }) => !Risky).map(({ Text }) => Text),
+        ],
       };
     },
   );

@@ -49,6 +49,7 @@ export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
         NodeID: place.NodeID,
         Available: node?.Status.State === "ready" && !place.GoneAt,
         ...(place.GoneAt ? { Missing: true } : {}),
+        ...(place.Other ? { Replaced: true } : {}),
         ...(node ? {} : { Removed: true }),
         Slots,
         ...(isFolder(Name) ? { UsedBy: slotsAtHome(volume, place.NodeID).sort() } : {}),

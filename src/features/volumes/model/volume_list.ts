@@ -22,6 +22,8 @@ export interface ListedVolume {
   readonly TakeOver?: { readonly Node: string; readonly At: string };
   /** Set if the node has reported that the data is gone. */
   readonly Missing?: boolean;
+  /** Set together with `Missing` if other data has taken its place. */
+  readonly Replaced?: boolean;
   /** Set if the node was removed from the cluster. */
   readonly Removed?: boolean;
   /** Slots of the tasks that use the data now. */
