@@ -120,7 +120,8 @@ Deno.test("the refusal names a backup", async () => {
   world.change((tx) => {
     const LastBackup = { ID: "b", NodeID: "node1", At: timeText(tx.nowMs) };
     tx.update("volume", { ...tx.get("volume", "shop_rows")!, LastBackup });
-    tx.update("cluster", { ...clusterOf(tx)!, BackupRepository: { URL: "/nas", Password: "p" } });
+    const BackupRepository = { URL: "/nas", Password: "p", Env: {}, CreatedAt: LastBackup.At };
+    tx.update("cluster", { ...clusterOf(tx)!, BackupRepository });
   });
   world.disk.delete("shop_rows");
   assert.match(await world.refused("up"), /restore the backup of .*fleet volume restore shop_rows/);
