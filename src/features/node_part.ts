@@ -47,7 +47,8 @@ export interface Ports
     Partial<Pick<Backend, "findPerson" | "registryLogin">>,
     Pick<DockerExecutorOptions, "imageSources" | "imageSupport" | "volumeSupport"> {
   readonly logins?: OpenLogins;
-  readonly routeParts?: FeatureParts;
+  /** Several features can add to these. */
+  readonly routeParts?: Partial<FeatureParts>;
   readonly dialRegistry?: () => Promise<Duplex>;
   readonly floating?: AgentFloating;
   readonly listVolumes?: ListVolumes;

@@ -44,6 +44,7 @@ import { fleetRoutes } from "../api/routes/fleet_routes.ts";
 import { FEATURES } from "./features.ts";
 import { assert } from "../base/assert.ts";
 import { ClusterUi } from "./cluster_ui.ts";
+import type { FeatureParts } from "../api/routes/parts.ts";
 
 /**
  * The time limit for shutting down. After this time, the process exits even if some components are
@@ -107,7 +108,7 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
   const { logins, routeParts } = features.ports;
   assert(logins && routeParts, "the feature accounts is missing");
   const api = apiByUser(node, engine, {
-    ...routeParts,
+    ...routeParts as FeatureParts,
     uiLinks: () => clusterUi.links ?? ui?.links,
     networks: () => local.networks?.state(),
     meter: figures.meter,

@@ -22,8 +22,10 @@ export function openFeatures(host: Host): OpenFeatures {
     const own: Partial<Life> = feature.open?.(host) ?? {};
     return { feature, own };
   });
+  const ports = all.map(({ feature, own }) => feature.ports?.(own));
+  const routeParts = Object.assign({}, ...ports.map((each) => each?.routeParts));
   return {
-    ports: Object.assign({}, ...all.map(({ feature, own }) => feature.ports?.(own))),
+    ports: Object.assign({}, ...ports, { routeParts }),
     nodeCalls: all.map(({ feature, own }) => feature.nodeCalls?.(own) ?? {}),
     managerCalls(table, manager) {
       for (const { feature, own } of all) feature.managerCalls?.(table, manager, own);

@@ -19,6 +19,7 @@ import { decodeChanges, encodeChanges } from "../support/codec.ts";
 import { FEATURES } from "../../src/wiring/features.ts";
 import { fleetRoutes } from "../../src/api/routes/fleet_routes.ts";
 import type { AppOptions } from "../../src/api/app.ts";
+import { fakeSeal } from "../support/fake_seal.ts";
 
 const NOT_HERE = () => Promise.reject(new Error("not part of this"));
 
@@ -154,6 +155,7 @@ export function api(
   const options: AppOptions = {
     actor: "test",
     passwords,
+    recordSeal: fakeSeal,
     history: new EventHistory(backend, now, FEATURES),
     uiLinks: () => undefined,
     networks: () => undefined,

@@ -17,6 +17,7 @@ import { DATA_LEVEL } from "../../src/model/volume.ts";
 import { FEATURES } from "../../src/wiring/features.ts";
 import { ManualClock } from "../support/manual_clock.ts";
 import { api } from "./cluster_api.ts";
+import { fakeSeal } from "../support/fake_seal.ts";
 
 export const SHOP = "/fleet/stacks/shop";
 
@@ -150,7 +151,7 @@ export async function stackDataWorld() {
     leading.abort();
     leading = new AbortController();
     const work = new VolumeWork({
-      ...{ store, clock, logger: silentLogger },
+      ...{ store, clock, logger: silentLogger, seal: fakeSeal },
       ask: (nodeId, path, signal) => Promise.resolve(answer(nodeId, path, signal)),
       perform: (method, args) => backend.call(method, args),
     });

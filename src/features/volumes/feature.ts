@@ -21,6 +21,7 @@ import { stackDataRoutes } from "./routes/stack_data.ts";
 import { dropStackJobs, refuseDuringRestore } from "./core/control/stack_jobs.ts";
 import { stackEvent, stackFigures, stackProblems } from "./core/stack_schedules.ts";
 import { StackBackups } from "./model/stack_backup.ts";
+import { recordSeal } from "./adapters/record_seal.ts";
 
 export const volumes: Feature<OwnVolumes> = {
   name: "volumes",
@@ -57,9 +58,10 @@ export const volumes: Feature<OwnVolumes> = {
     volumeSupport: () => own.support(),
     listVolumes: (signal) => own.names(signal),
     data: own.guard,
+    routeParts: { recordSeal },
     witnessDoor: () => own.witnessDoor(),
   }),
   nodeCalls: (own) => own.calls(),
   managerCalls: (table, _, own) => own.state.register(table),
-  lead: (leader, own) => leadVolumes(leader, own.state),
+  lead: (leader, own) => leadVolumes(leader, own.state, recordSeal),
 };

@@ -1,4 +1,4 @@
-/** Writes and reads the records of stacks' backups. They have secrets, so they touch no disk here. */
+/** Writes and reads the records of stacks' backups. The managers have sealed them. */
 import { FleetError } from "../../../base/errors.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import { isSnapshotId } from "../model/snapshot.ts";
@@ -8,7 +8,7 @@ import type { Restic } from "./restic.ts";
 import { HAS, originTags, RECORD, VERSION } from "./snapshot_tags.ts";
 import type { Origin } from "./snapshot_tags.ts";
 
-const FILE = "stack.json";
+const FILE = "stack.sealed";
 /** Each answer costs a run of restic, so it has more than a request. */
 const ANSWER_CHARS = 3 * PIECE_CHARS;
 

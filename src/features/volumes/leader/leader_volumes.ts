@@ -8,10 +8,11 @@ import type { StateSource } from "./state_backups.ts";
 import { TakeOvers } from "./take_overs.ts";
 import { VolumeWork } from "./work.ts";
 import type { Leader } from "../../../roles/manager/cluster_work.ts";
+import type { RecordSeal } from "../model/stack_backup.ts";
 
-export function leadVolumes(leader: Leader, source?: StateSource): void {
+export function leadVolumes(leader: Leader, source?: StateSource, seal?: RecordSeal): void {
   const { signal } = leader.group;
-  const work = new VolumeWork(leader);
+  const work = new VolumeWork({ ...leader, seal });
   const reports = new VolumeReports(work);
   reports.start(signal);
   for (const Part of [VolumeMoves, VolumeCopies]) new Part(work).start(signal);

@@ -14,7 +14,7 @@ import { planOf } from "../core/stack_schedules.ts";
 import { codeOf, stateOf } from "../core/stack_state.ts";
 import { accessOf } from "../model/backup_repository.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
-import { MAX_RECORD_CHARS, NEVER, PIECE_CHARS } from "../model/stack_backup.ts";
+import { MAX_RECORD_CHARS, NEVER, PIECE_CHARS, sealingPassword } from "../model/stack_backup.ts";
 import type { StackJob, StackPart, StackRecord, StackState } from "../model/stack_backup.ts";
 import { MAX_NAMED_SLOTS, MAX_STOPPED_MS, Saved } from "./backup_requests.ts";
 import type { BackupRequest, BackupRequests } from "./backup_requests.ts";
@@ -229,7 +229,7 @@ async function saveMoment(
 }
 
 /** Makes the snapshots a backup, and returns its id. */
-function writeRecord(
+async function writeRecord(
   { work, requests, name, job, signal }: StackRun,
   { nodeId, request: { access, node = "" } }: Share,
   { parts, state }: Outcome,
@@ -240,8 +240,9 @@ function writeRecord(
       { ...part, Node: nameOfNode(work.options.store, NodeID) }
     )),
   };
-  // Nodes read the record by lines, which must be short.
-  const whole = JSON.stringify(record, null, 1);
+  const { store, seal } = work.options;
+  const password = sealingPassword(clusterOf(store)?.BackupRepository);
+  const whole = await seal!.seal(JSON.stringify(record), password);
   if (whole.length > MAX_RECORD_CHARS) {
     throw new FleetError(
       "invalid",
@@ -252,7 +253,7 @@ function writeRecord(
     parts: [...new Set(parts.map(({ Snapshot }) => Snapshot))],
     ...(state.Version && { version: state.Version.Number }),
   };
-  return requests.patiently(signal, async () => {
+  return await requests.patiently(signal, async () => {
     let answer: unknown;
     for (let offset = 0; offset < whole.length; offset += PIECE_CHARS) {
       const end = offset + PIECE_CHARS;

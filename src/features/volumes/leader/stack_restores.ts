@@ -25,6 +25,7 @@ import { refuseOtherNames } from "./other_names.ts";
 import { STUCK_RETRY_MS } from "./restores.ts";
 import { onAllNodes, repositoryAccess } from "./stack_backups.ts";
 import type { StackRun } from "./stack_backups.ts";
+import { clusterOf } from "../../../model/view.ts";
 
 /** @throws FleetError if the restore failed before it has changed anything */
 export async function restoreStack(run: StackRun): Promise<void> {
@@ -57,8 +58,10 @@ function readRecord({ work, requests, job, signal }: StackRun): Promise<StackRec
   const ids = job.Parts.map(({ NodeID }) => NodeID);
   const nodeId = ids.find((id) => ready.includes(id)) ?? ready[0] ?? ids[0]!;
   const request = { access: repositoryAccess(store), snapshot: job.Backup! };
-  return recordFrom((offset) =>
-    requests.ask(nodeId, "backup-recall", { ...request, piece: { offset } }, signal)
+  return recordFrom(
+    (offset) => requests.ask(nodeId, "backup-recall", { ...request, piece: { offset } }, signal),
+    work.options.seal!,
+    clusterOf(store)?.BackupRepository,
   );
 }
 

@@ -7,6 +7,7 @@ import { bool, int, labels, list, obj, str } from "../../../model/json.ts";
 import { timeMs } from "../../../model/meta.ts";
 import { tunnelAddressOf } from "../../../model/tunnel_plan.ts";
 import type { Leader } from "../../../roles/manager/cluster_work.ts";
+import type { RecordSeal } from "../model/stack_backup.ts";
 
 /**
  * How long a node may stay silent while it handles a volume request. `FETCH_SILENCE_MS` applies
@@ -16,7 +17,11 @@ import type { Leader } from "../../../roles/manager/cluster_work.ts";
 const FETCH_SILENCE_MS = 90_000;
 const SILENCE_MS = 15 * 60_000;
 
-export type LeaderVolumesOptions = Pick<Leader, "store" | "clock" | "logger" | "ask" | "perform">;
+export interface LeaderVolumesOptions
+  extends Pick<Leader, "store" | "clock" | "logger" | "ask" | "perform"> {
+  /** Only the backups and restores of stacks need it. */
+  readonly seal?: RecordSeal | undefined;
+}
 
 /** Helpers shared by the leader's volume operations. */
 export class VolumeWork {

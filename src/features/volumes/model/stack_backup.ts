@@ -1,4 +1,5 @@
 /** Backups and restores of whole stacks: what the store, the repository and the API have of them. */
+import { FleetError } from "../../../base/errors.ts";
 import { maybeJson } from "../../../base/parse_json.ts";
 import { bool, decode, int, list, map, obj, oneOf, opt, str } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
@@ -7,6 +8,7 @@ import { NetworkSpec } from "../../../model/network.ts";
 import { SecretSpec } from "../../../model/secret.ts";
 import { ServiceSpec } from "../../../model/service_spec.ts";
 import { BackupPlan } from "../../../model/volume_backup.ts";
+import type { BackupRepository } from "../../../model/volume_backup.ts";
 import { Stack, Version } from "../../stacks/model/stack.ts";
 
 /** The level of the feature that all managers and the nodes with the data need. */
@@ -180,8 +182,24 @@ export interface RecordPiece {
   readonly last?: { readonly parts: readonly string[]; readonly version?: number };
 }
 
+/** Encrypts records on the managers, because they have secrets and say what a restore runs. */
+export interface RecordSeal {
+  seal(text: string, password: string): Promise<string>;
+  open(sealed: string, password: string): Promise<string>;
+}
+
+type Passwords = Pick<BackupRepository, "Password" | "StatePassword"> | undefined;
+
+/** The person's password. Nodes have it only until the repository has a key for them. */
+export const sealingPassword = (repository: Passwords): string =>
+  repository?.StatePassword ?? repository?.Password ?? "";
+
 /** Reads a record piece by piece. @throws FleetError invalid */
-export async function recordFrom(ask: (offset: number) => Promise<unknown>): Promise<StackRecord> {
+export async function recordFrom(
+  ask: (offset: number) => Promise<unknown>,
+  seal: RecordSeal,
+  repository: Passwords,
+): Promise<StackRecord> {
   let text = "";
   while (text.length <= MAX_RECORD_CHARS) {
     const { Text, IsLast } = decode(
@@ -192,5 +210,11 @@ export async function recordFrom(ask: (offset: number) => Promise<unknown>): Pro
     text += Text;
     if (IsLast || Text === "") break;
   }
-  return decode(StackRecord, maybeJson(text), "the backup's record");
+  const plain = await seal.open(text, sealingPassword(repository)).catch(() => {
+    throw new FleetError(
+      "invalid",
+      "the backup's version was sealed with another password, or was changed: give fleet volume repository the password of that time, or bring back only the data with fleet volume restore --snapshot",
+    );
+  });
+  return decode(StackRecord, maybeJson(plain), "the backup's record");
 }

@@ -74,7 +74,8 @@ export class Ledger {
 
   /** Changes during a write need only one more. After a failure, the next change tries again. */
   async #write(): Promise<void> {
-    for (let written: Entries | undefined; written !== this.#entries;) {
+    let written: Entries | undefined;
+    while (written !== this.#entries) {
       written = this.#entries!;
       await this.#storage.write(written).catch((error: unknown) =>
         this.#faults?.note("state-unstored", error)

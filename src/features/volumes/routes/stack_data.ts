@@ -16,10 +16,17 @@ import { tryStackMove } from "../core/control/stack_moves.ts";
 import { checkStackExists } from "../core/stack_data.ts";
 import { stackStatus } from "../core/stack_schedules.ts";
 import { ALL_STACKS, recordFrom, STACK_LEVEL, StackBackup } from "../model/stack_backup.ts";
-import type { StackMoveAnswer, StackRestoreAnswer } from "../model/stack_backup.ts";
+import type { RecordSeal, StackMoveAnswer, StackRestoreAnswer } from "../model/stack_backup.ts";
 import { PlanBody } from "./backups.ts";
 import { askAnyNode } from "./repository.ts";
 import { isRestricted, rehearsal, rehearseRestore } from "./stack_rehearsal.ts";
+import { clusterOf } from "../../../model/view.ts";
+
+declare module "../../../api/routes/parts.ts" {
+  interface FeatureParts {
+    readonly recordSeal: RecordSeal;
+  }
+}
 
 const StackPlanBody = obj({
   ...PlanBody.entries,
@@ -106,13 +113,18 @@ export const stackDataRoutes: readonly Route[] = [
     right: "deploy",
     dashboard: "operator",
     body: [RestoreBody, "restore"],
-    async serve(c, { own, person, body: { Backup: wanted = "", DryRun } }) {
+    async serve(c, { own, person, recordSeal, body: { Backup: wanted = "", DryRun } }) {
       const [name, { signal }] = [stackIn(c), c.req.raw];
       const Backup = chosenBackup(await backupsOf(own, name, person, signal), name, wanted);
-      const record = await recordFrom((offset) => {
-        const wish = { snapshot: Backup.ID, piece: { offset } };
-        return askAnyNode(own, { what: "backup-recall", wish, level: STACK_LEVEL }, signal);
-      });
+      const { value: keys } = await own.read((view) => clusterOf(view)?.BackupRepository, signal);
+      const record = await recordFrom(
+        (offset) => {
+          const wish = { snapshot: Backup.ID, piece: { offset } };
+          return askAnyNode(own, { what: "backup-recall", wish, level: STACK_LEVEL }, signal);
+        },
+        recordSeal,
+        keys,
+      );
       const { value: { args, plan }, stale } = await own.read(
         (view) => rehearseRestore(view, { name, backup: Backup.ID, record, person }),
         signal,
