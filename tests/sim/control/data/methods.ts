@@ -79,6 +79,16 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
     "stack.conclude",
   ],
   "follows a folder that its node has renamed while the stack is down": ["stack.eject"],
+  "joins the simulated moves, backups and restores; deno task databases has it on real engines": [
+    "stack.backup",
+    "stack.restore",
+    "stack.move",
+    "stack.cancel-job",
+    "stack.cancel-move",
+    "stack.job-ended",
+    "stack.job-progress",
+    "stack.plan-backups",
+  ],
   "stores only the time of the weekly prune": ["repository.pruned"],
   "changes only the password that nodes get for the repository": ["repository.keyed"],
 };
