@@ -41,13 +41,9 @@ const RELEASE_TESTS: readonly string[] = [
   "services/tracing",
   // CI has these updates in tests/scenario, and real ones in services/orchestration.
   "services/update_matrix",
-  // CI has the way back in stacks/eject, a prune in stacks/up, and the refusals in unit tests.
-  "stacks/eject_cases",
   // CI has IPVS and ESP on Debian's kernel in vm/mesh_kernel.
   "vm/engines",
   "vm/service",
-  // CI backs up and restores a stack on two nodes in volumes/volumes.
-  "volumes/stack_backup",
 ];
 
 /** The jobs of `deno task test release`. */

@@ -5,6 +5,7 @@ import { addData, dataReach } from "./core/data_assignment.ts";
 import { doubtNodes } from "./core/control/volume_recall.ts";
 import { methods } from "./core/methods.ts";
 import { doubtVolumes } from "./core/control/volume_backups.ts";
+import { serveState } from "./wiring/state_backups.ts";
 import { OwnVolumes } from "./wiring/volumes.ts";
 import { leadVolumes } from "./leader/leader_volumes.ts";
 import { figures, problems } from "./core/problems.ts";
@@ -62,6 +63,6 @@ export const volumes: Feature<OwnVolumes> = {
     witnessDoor: () => own.witnessDoor(),
   }),
   nodeCalls: (own) => own.calls(),
-  managerCalls: (table, _, own) => own.state.register(table),
+  managerCalls: (table, _, own) => serveState(table, () => own.state),
   lead: (leader, own) => leadVolumes(leader, own.state, recordSeal),
 };

@@ -39,6 +39,7 @@ Deno.test("without a certificate only the root, a join and a renewal by key can 
     ...["attachments.attach", "attachments.find", "attachments.release"],
     ...["attachments.started", "attachments.stopped"],
     ...[
+      "backup.state",
       "ca.root",
       "ca.issue",
       "ca.renew",

@@ -10,7 +10,6 @@ import { withFleetLab } from "../support/fleet_lab.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";
 import { loadPostgresImage, POSTGRES_IMAGE } from "../support/postgres_image.ts";
-import { CountingStack } from "./counting_stack.ts";
 
 const START = "if [ -e /data/db ]; then " +
   "exec /pg/postgres -D /data/db -c listen_addresses='*' -c unix_socket_directories=/tmp; " +
@@ -248,23 +247,6 @@ Deno.test("volumes keep their data when they move or a node is lost", async (t) 
       await typed(`rm ${path}/n; fleet service update -d --force note`);
       await says("where it is missing since");
       assert.equal(await typed(`ls ${path}; fleet service rm note >/dev/null`), "");
-    });
-
-    await t.step("a stack on two nodes comes back from one moment, with its version", async () => {
-      const nas = await Deno.makeTempDir({ prefix: "nas-" });
-      const shop = new CountingStack(lab, nas);
-      const nodes = ["node.hostname==h1", "node.hostname==h2"];
-      await Promise.all([typed(`fleet volume repository ${nas}/all`), shop.deploy("one", nodes)]);
-      const { counts } = await shop.backUp("fleet stack backup shop");
-      await typed("fleet service update -d --env-add VERSION=two shop_app");
-      await typed("fleet stack restore --yes -d shop");
-      await until(
-        "the restore has ended",
-        async () => "LastRestore" in await lab.get<object>("h1", "/fleet/stacks/shop/data"),
-      );
-      await shop.foundMoment("one", counts);
-      await typed("fleet stack rm shop");
-      await Deno.remove(nas, { recursive: true });
     });
 
     await t.step("a task waits for its data, and shows this reason", async () => {

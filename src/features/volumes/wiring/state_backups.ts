@@ -36,14 +36,11 @@ export class OwnState implements StateSource {
     return await use(ticket, sealed.length).finally(() => this.#offers.delete(ticket));
   }
 
-  register(table: RouteTable): void {
-    table.streamRoute("backup.state", rolesOf("backup.state"), async (stream) => {
-      const sealed = this.#offers.get((stream.meta as { ticket?: unknown } | null)?.ticket);
-      if (!sealed) throw new FleetError("forbidden", "no state is offered with this ticket");
-      for (let at = 0; at < sealed.length; at += MESSAGE_BYTES) {
-        await stream.send(sealed.subarray(at, at + MESSAGE_BYTES));
-      }
-    });
+  /** @throws FleetError forbidden */
+  offered(ticket: unknown): Uint8Array {
+    const sealed = this.#offers.get(ticket);
+    if (sealed) return sealed;
+    throw new FleetError("forbidden", "no state is offered with this ticket");
   }
 
   calls(): NodeCalls {
@@ -95,4 +92,13 @@ export class OwnState implements StateSource {
       release();
     }
   }
+}
+
+export function serveState(table: RouteTable, state: () => OwnState): void {
+  table.streamRoute("backup.state", rolesOf("backup.state"), async (stream) => {
+    const sealed = state().offered((stream.meta as { ticket?: unknown } | null)?.ticket);
+    for (let at = 0; at < sealed.length; at += MESSAGE_BYTES) {
+      await stream.send(sealed.subarray(at, at + MESSAGE_BYTES));
+    }
+  });
 }
