@@ -227,6 +227,22 @@ Deno.test("a schedule does not back up a new start after the data was given up",
   }
 });
 
+Deno.test("a backup keeps the data of a service that is down while the others run", async () => {
+  using world = await stackDataWorld();
+  const { ID: id } = world.store.byName("service", "shop_db")!;
+  world.write((tx) => tx.remove("service", id));
+  const saved = async () => {
+    await world.ask(`${SHOP}/backup`, {});
+    return world.record().Parts.map(({ Name }) => Name);
+  };
+  assert.deepEqual(await saved(), ["shop_db", "shop_files", "shop_media"]);
+  await world.ask(`${SHOP}/restore`, {});
+  assert.deepEqual([world.state().Job, world.state().LastRestore!.Problem], [undefined, undefined]);
+  assert.deepEqual(world.homes("shop_db"), ["shop_db.1 node3"]);
+  world.change("node3", () => ({ Status: { State: "down" } }));
+  assert.deepEqual(await saved(), ["shop_files", "shop_media"]);
+});
+
 Deno.test("a deployer backs up and restores only the own stack and its own data", async () => {
   using world = await stackDataWorld();
   await world.ask(`${SHOP}/backup`, {}, DORA);

@@ -10,7 +10,7 @@ import type { View } from "../../../model/view.ts";
 import type { VolumePlace } from "../../../model/volume.ts";
 import { storedStack } from "../../stacks/model/revival.ts";
 import { boundVolumes } from "./aliases.ts";
-import { holdingsOf, isWanted } from "./holdings.ts";
+import { holdingsOf, isReady, isWanted } from "./holdings.ts";
 import type { Holding } from "./holdings.ts";
 
 export type PlacedHolding = Holding & { readonly place: VolumePlace; readonly host: string };
@@ -28,7 +28,7 @@ export const othersMounting = (view: View, stack: string, name: string): Service
 
 /**
  * The data that the stack's services use, sorted by name and node. Data that they only read counts
- * unless it belongs to other services. After `fleet down`, it is the data that they used last.
+ * unless it belongs to other services. So does the data that removed services used last.
  */
 export function stackHoldings(view: View, stack: string): PlacedHolding[] {
   const services = new Set(servicesOf(view, stack).map(({ Spec }) => Spec.Name));
@@ -36,9 +36,11 @@ export function stackHoldings(view: View, stack: string): PlacedHolding[] {
     Users.filter(({ Stack, Slot }) => Stack === stack || services.has(serviceOfSlot(Slot)));
   const isOwn = ({ name, slots, place }: PlacedHolding): boolean => {
     const isShared = othersMounting(view, stack, name).length > 0;
-    if (services.size === 0) {
-      return !isShared && usedBy(place).some(({ Slot }) => slots.includes(Slot));
-    }
+    const isOfRemoved = !isShared &&
+      usedBy(place).some(({ Slot }) => slots.includes(Slot) && !services.has(serviceOfSlot(Slot)));
+    if (services.size === 0) return isOfRemoved;
+    // Lost data that no service needs must not hold up the work on the rest.
+    if (isOfRemoved && !place.GoneAt && isReady(view, place.NodeID)) return true;
     const own = slots.filter((slot) =>
       services.has(serviceOfSlot(slot)) && isWanted(view, slot, name)
     );
