@@ -8,7 +8,8 @@ const ON_H2 = SHOP.replace(
   "    user:",
   '    deploy: { placement: { constraints: ["node.hostname==${NODE:-h2}"] } }\n    user:',
 );
-const PRUNE = "docker system prune -f --volumes";
+/** Debian 12's client speaks an older API, under which a prune removes named volumes too. */
+const PRUNE = "DOCKER_API_VERSION=1.42 docker system prune -f --volumes";
 
 Deno.test("the way back to Docker Compose", async (t) => {
   await withFleetLab("eject", 2, async (lab) => {
@@ -33,7 +34,7 @@ Deno.test("the way back to Docker Compose", async (t) => {
       await sh(`fleet stop first_db; ${PRUNE}; fleet start first_db`);
       await write("fleet");
       await sh(`fleet volume move ${volume} h2; fleet down`);
-      await lab.docker("h2", ...PRUNE.split(" ").slice(1));
+      assert.equal((await h2.exec(["sh", "-c", PRUNE])).code, 0);
 
       // Compose alone starts an empty app, and eject does not mistake it for the stack.
       await sh("mkdir -m 777 files; docker compose up -d");

@@ -207,7 +207,8 @@ Deno.test("fleet up takes a project over from Docker Compose and keeps its data"
     await t.step("down and a prune keep the data, and the next up finds it", async () => {
       await fleet("down");
       await h1.docker(["container", "prune", "-f", "--filter", "label=io.fleet.node"]);
-      await h1.docker(["volume", "prune", "-f"]);
+      // Debian 12's client speaks an older API, under which a prune removes named volumes too.
+      await h1.docker(["volume", "prune", "-f"], { env: { DOCKER_API_VERSION: "1.42" } });
       assert.deepEqual(await lab.containers("mydiary_db"), []);
       await fleet("up");
       await hasItsData();
