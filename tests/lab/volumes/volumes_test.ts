@@ -297,7 +297,9 @@ Deno.test("volumes keep their data when they move or a node is lost", async (t) 
     );
 
     await t.step("a manager from an older backup keeps the newest data in use", async () => {
-      await asked(lab, "CREATE TABLE newest (n integer)");
+      // A copy can have frozen the database for a moment.
+      const create = "CREATE TABLE IF NOT EXISTS newest (n integer)";
+      await until("the database has written", async () => await asked(lab, create) === "");
       await lab.host("h1").stop("agent", "SIGKILL");
       await Deno.remove(lab.host("h1").layout.dataDir, { recursive: true });
       await lab.host(other).boot();
