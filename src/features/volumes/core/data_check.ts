@@ -46,7 +46,7 @@ export const FLAWS: Readonly<Record<DataFlaw, string>> = {
 };
 
 export const waitsForFlaw = (name: string, flaw: DataFlaw): Wait =>
-  held(`waits for ${dataTitle(name)}, which ${FLAWS[flaw]}`);
+  held(`${dataTitle(name)} ${FLAWS[flaw]}`);
 
 /** Why a slot must not use these records' data, whatever the disk has. */
 export function waitsForNewer(

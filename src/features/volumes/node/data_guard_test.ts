@@ -82,7 +82,7 @@ const isHeld = (text: RegExp) => (error: unknown) =>
   error instanceof HeldError && text.test(error.message);
 
 const DAMAGES: Record<string, [Partial<NodeData> | undefined, RegExp]> = {
-  "deleted": [undefined, /volume rows, which is missing/],
+  "deleted": [undefined, /^volume rows is missing/],
   "emptied": [{ birth: "monday", isEmpty: true }, /missing on its node, or was emptied/],
   "unmounted": [{ birth: "mount point", isEmpty: true }, /missing/],
   "replaced": [{ birth: "tuesday" }, /replaced by other data/],
