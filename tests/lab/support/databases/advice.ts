@@ -16,6 +16,8 @@ function advisedCommands(report: string): string[][] {
     .map(([, line]) => [...line!.matchAll(COMMAND)].map(([command]) => command.trim()))
     // The word "fleet" also begins plain sentences.
     .map((texts) => texts.filter((text) => Object.hasOwn(COMMANDS, text.split(" ")[1]!)))
+    // No machine gets a new address here.
+    .map((texts) => texts.filter((text) => !text.includes("NEW-ADDRESS")))
     .filter((commands) => commands.length > 0);
 }
 
