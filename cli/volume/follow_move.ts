@@ -9,7 +9,7 @@ import type { VerbContext } from "../verb.ts";
 const LOOK_MS = 200;
 
 /**
- * Waits until a volume's move has ended, and prints its progress. `title` names all that moves.
+ * Waits until a volume's move has ended, and prints its progress. `title` names the moving data.
  * @throws FleetError unavailable if the move failed or its result is unknown
  */
 export async function followMove(

@@ -121,7 +121,7 @@ export function placeImage(
   return null;
 }
 
-/** Records that `files` on one node are all that is left of the cluster's images. */
+/** Records that only one node has images left, and that `files` lists them. */
 export function keepOnly(
   tx: ControlContext["tx"],
   nodeId: string,

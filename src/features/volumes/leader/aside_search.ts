@@ -96,7 +96,7 @@ export class AsideSearch {
     const late = new AbortController();
     const cancel = clock.after(ASK_TIMEOUT_MS, () => late.abort());
     const limit = AbortSignal.any([signal, late.signal]);
-    // A node of 0.2.0 lists all that it has, and does not know when the data was last written.
+    // A node of 0.2.0 lists all its data, and does not know when it was last written.
     const isOld = nodeLevel(node, "volumes") < 3;
     try {
       const all = [];

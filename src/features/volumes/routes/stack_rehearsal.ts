@@ -1,4 +1,4 @@
-/** Restores a stack in a transaction that is thrown away, to find all that would refuse it. */
+/** Restores a stack in a transaction that is thrown away, to find each reason for a refusal. */
 import { authorised, refusal } from "../../../api/access/changes.ts";
 import { accessFeatures } from "../../../api/access/feature.ts";
 import { deployersReachHosts } from "../../../api/access/host_access.ts";
