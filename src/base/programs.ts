@@ -85,7 +85,7 @@ export const PROGRAMS: readonly Program[] = [
     name: "conntrack",
     packages: packaged("conntrack-tools", { debian: "conntrack" }),
     users: ["agent"],
-    without: "UDP clients of a removed task reach another task only after a while",
+    without: "UDP clients that keep their source port stay cut off after an update or a crash",
     optional: true,
   },
   {

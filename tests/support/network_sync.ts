@@ -15,6 +15,7 @@ import type { ChangeWatch } from "../../src/roles/agent/audit_need.ts";
 import { NetworkSync } from "../../src/roles/agent/network_sync.ts";
 import { PeerWatch } from "../../src/roles/agent/peer_watch.ts";
 import { NOTHING_OBSERVED } from "./observed_state.ts";
+import type { Flow } from "../../src/core/network/balancing/stale_flows.ts";
 
 export const FACTS = {
   nodeId: "n1",
@@ -41,6 +42,13 @@ export const ASSIGNED: Assignments = {
     },
   }],
 };
+
+/** A flow to UDP port 514 of the node, which the kernel sends to `real`. */
+function flowTo(real: string): Flow {
+  const [client, asked] = ["192.168.1.50", FACTS.dataPathAddr];
+  const ports = { port: 514, realPort: 514 };
+  return { protocol: "udp", client, asked, real, seenAs: client, isLocal: true, ...ports };
+}
 
 /**
  * Sets up a fake host that executes operations instantly. `failures` is the number of initial
@@ -76,11 +84,11 @@ export function setUp(options: { failures?: number; foreign?: boolean; watch?: C
       return Promise.resolve(script);
     },
     shortenMemory: () => Promise.resolve(true),
-    forget: (addresses: readonly string[]) => {
-      forgotten.push(...addresses);
+    forget: (stale: readonly Flow[]) => {
+      forgotten.push(...stale.map(({ real }) => real));
       return Promise.resolve();
     },
-    unanswered: () => Promise.resolve(["10.0.0.7", "172.17.0.2"]),
+    flows: () => Promise.resolve(["10.0.0.7", "172.17.0.2", FACTS.dataPathAddr].map(flowTo)),
     portUsers: () => Promise.resolve(new Map<string, string>()),
     applyEncryption: () => Promise.resolve(0),
     applyIpvs: (services: readonly IpvsService[]) => {

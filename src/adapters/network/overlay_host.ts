@@ -11,6 +11,8 @@ import type { EngineApi } from "../docker/engine.ts";
 import { taskPorts } from "../docker/host_ports.ts";
 import { portUsers } from "../host/port_users.ts";
 import type { UsedPort } from "../host/port_users.ts";
+import type { Flow } from "../../core/network/balancing/stale_flows.ts";
+import { forgetFlows, listFlows } from "./conntrack.ts";
 import { EspHost } from "./esp_host.ts";
 import type { IpvsHost } from "./ipvs_host.ts";
 import {
@@ -19,7 +21,6 @@ import {
   parseForwarding,
   parseLinks,
   parseNeighbours,
-  parseTranslated,
 } from "./parse.ts";
 import { batchFailures, batchLines, explain, isDoneAlready } from "./render.ts";
 import { answers } from "./answers.ts";
@@ -42,20 +43,6 @@ const GATEWAY_MODE = "com.docker.network.bridge.gateway_mode_ipv4";
 const OPEN_MODE = "nat-unprotected";
 /** Matches the output of `nft list tables` when the engine uses nftables for its firewall. */
 const ENGINE_TABLE = /^table ip docker-bridges$/m;
-/**
- * Maximum number of addresses whose conntrack entries one call of `forget` deletes. The entries of
- * any further addresses are left to expire.
- */
-const MAX_FORGOTTEN = 64;
-/**
- * Selects all UDP entries of conntrack, and the TCP entries that have seen no reply yet (SYN_SENT).
- * SYN_RECV is excluded, because the client already has a reply. If a SYN_RECV entry were deleted,
- * the client's next packet would reach another task, which would reset the connection.
- */
-const UNANSWERED = [
-  ["-p", "udp"],
-  ["-p", "tcp", "--state", "SYN_SENT"],
-];
 /** The engine's iptables chain for user-defined rules. The engine never changes these rules. */
 const USER_CHAIN = "DOCKER-USER";
 /**
@@ -216,28 +203,12 @@ export class OverlayHost {
     return false;
   }
 
-  /**
-   * Deletes the conntrack entries of removed tasks for all UDP flows, and for TCP connections that
-   * are still waiting for their first reply. Otherwise the kernel would keep sending the clients'
-   * retries to the removed tasks.
-   */
-  async forget(addresses: readonly string[], signal: AbortSignal): Promise<void> {
-    const there = new Set(await this.unanswered(signal));
-    const waited = addresses.filter((address) => there.has(address)).slice(0, MAX_FORGOTTEN);
-    for (const address of waited) {
-      // Ignore a failure: `conntrack -D` fails when it finds no entry.
-      for (const which of UNANSWERED) {
-        await runTool(["conntrack", "-D", ...which, "-r", address], signal);
-      }
-    }
+  flows(signal: AbortSignal): Promise<Flow[]> {
+    return listFlows(signal);
   }
 
-  /** The backend addresses of all UDP flows, and of the TCP connections that have no reply yet. */
-  async unanswered(signal: AbortSignal): Promise<string[]> {
-    const listed = await Promise.all(
-      UNANSWERED.map((which) => runTool(["conntrack", "-L", ...which], signal)),
-    );
-    return parseTranslated(listed.map(({ stdout }) => stdout).join("\n"));
+  forget(flows: readonly Flow[], signal: AbortSignal): Promise<void> {
+    return forgetFlows(flows, signal);
   }
 
   /** The programs that listen at these ports on this machine, by `protocol/port`. */

@@ -207,18 +207,3 @@ function rows<T>(text: string): T[] {
   if (text.trim() === "") return [];
   return (JSON.parse(text) as T[]).filter((row) => Object.keys(row as object).length > 0);
 }
-
-/**
- * Parses the output of `conntrack -L`, and returns the real destinations of DNAT connections,
- * without duplicates.
- */
-export function parseTranslated(text: string): string[] {
-  const found = new Set<string>();
-  for (const line of text.split("\n")) {
-    // A line lists the addresses of the request, then those of the reply. After DNAT, the reply's
-    // `src` differs from the request's `dst`.
-    const [, asked, answers] = /\bdst=(\S+) .*?\bsrc=(\S+)/.exec(line) ?? [];
-    if (answers !== undefined && answers !== asked) found.add(answers);
-  }
-  return [...found];
-}

@@ -1,10 +1,10 @@
-import { inCidr } from "../../base/cidr.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
-import type { MeshKind } from "../../core/network/balancing/balancer.ts";
+import type { MeshKind, RealServer } from "../../core/network/balancing/balancer.ts";
 import type { DesiredState } from "../../core/network/desired.ts";
 import { ipvsServices, planIpvs } from "../../core/network/balancing/ipvs.ts";
 import type { IpvsService } from "../../core/network/balancing/ipvs.ts";
+import { type Flow, staleFlows } from "../../core/network/balancing/stale_flows.ts";
 import { nftBridgeRules, NO_BRIDGE_RULES } from "../../core/network/nftables/bridge.ts";
 import { nftMemoryScript } from "../../core/network/nftables/memory.ts";
 import { nftPatch } from "../../core/network/nftables/patch.ts";
@@ -34,13 +34,10 @@ export interface RulesHost {
    * refuses the script.
    */
   shortenMemory(script: string, signal: AbortSignal): Promise<boolean>;
-  /**
-   * Deletes the conntrack entries for these addresses: those of unanswered TCP connections and
-   * those of all UDP traffic.
-   */
-  forget(addresses: readonly string[], signal: AbortSignal): Promise<void>;
-  /** Addresses that have unanswered TCP connections or any UDP traffic in conntrack. */
-  unanswered(signal: AbortSignal): Promise<readonly string[]>;
+  /** The conntrack entries of UDP flows and of unanswered TCP connections. */
+  flows(signal: AbortSignal): Promise<readonly Flow[]>;
+  /** Deletes the conntrack entries of these flows. */
+  forget(flows: readonly Flow[], signal: AbortSignal): Promise<void>;
 }
 
 /**
@@ -50,9 +47,8 @@ export interface RulesHost {
 export const NOT_LISTED = "not listed";
 
 /**
- * After a task is removed, its conntrack entries are deleted again in this many audits (periodic
- * checks of the kernel's state). By the last of these audits, clients have given up or found
- * another task.
+ * After a change, this many audits (periodic checks of the kernel's state) look for stale conntrack
+ * entries again, because packets in flight can create them.
  */
 const LOOKS_AFTER = 12;
 
@@ -77,15 +73,11 @@ export class MeshRules {
   /** Ends with the last write of the rules. Writes take turns. */
   #written: Promise<unknown> = Promise.resolve();
   #isReweighed = false;
-  /**
-   * Addresses of tasks that get traffic or are draining; undefined right after the agent's start.
-   */
-  #balanced: ReadonlySet<string> | undefined;
-  /**
-   * Addresses of recently removed tasks. Each audit (a periodic check of the kernel's state)
-   * deletes their conntrack entries again. The value is the number of audits left for the address.
-   */
-  readonly #out = new Map<string, number>();
+  /** The state at the last call of `letGo`. */
+  #flowsFor: DesiredState | undefined;
+  /** Whether the kernel may have lacked rules or IPVS services since then. */
+  #isRewritten = false;
+  #looksLeft = 0;
 
   constructor({ host, logger }: { readonly host: RulesHost; readonly logger: Logger }) {
     this.#host = host;
@@ -119,7 +111,7 @@ export class MeshRules {
   async apply(
     desired: DesiredState,
     observed: ObservedState,
-    how: { readonly fresh: boolean; readonly renew: boolean },
+    how: { readonly fresh: boolean; readonly renew: boolean; readonly audit?: boolean },
     signal: AbortSignal,
   ): Promise<Pick<ObservedState, "ruleset" | "ipvs">> {
     this.observe(observed);
@@ -132,6 +124,7 @@ export class MeshRules {
       // service, so that service must already exist.
       if (ipvs && (isStale || planIpvs(ipvs, observed.ipvs ?? []).length > 0)) {
         await this.#host.applyIpvs(ipvs, signal);
+        this.#isRewritten ||= how.audit === true;
       }
       const listing = await this.#applyRules(desired, observed, how, signal);
       return isStale ? NOT_LISTED : listing;
@@ -255,71 +248,45 @@ export class MeshRules {
       }
     }
     const listing = await this.#host.applyRuleset(script, signal);
+    this.#isRewritten = true;
     this.#script = script;
     return listing;
   }
 
-  /**
-   * Deletes the conntrack entries of clients that are waiting for a reply from a removed task. A
-   * client retransmits its packet after a few seconds, and the stale entry would route that packet
-   * to the removed task again instead of to another task. Entries of draining tasks are kept:
-   * without these entries, the rest of a response would not reach its client. The tasks of a silent
-   * node count as removed.
-   */
-  async letGo(
-    { networks, balancers, published, avoided }: DesiredState,
-    audit: boolean,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const now = new Set(
-      [...balancers, ...published].flatMap(({ reals }) => reals.map(({ address }) => address))
-        .filter((address) => !avoided?.has(address)),
-    );
-    const known = this.#balanced;
-    this.#balanced = now;
-    if (audit) await this.#letGoAgain(now, signal);
+  /** Deletes the conntrack entries that keep clients from the present tasks (`stale_flows.ts`). */
+  async letGo(desired: DesiredState, audit: boolean, signal: AbortSignal): Promise<void> {
+    const before = this.#flowsFor;
+    this.#flowsFor = desired;
+    const [had, has] = [before ? routesOf(before) : new Set<string>(), routesOf(desired)];
+    const added = [...has.difference(had)];
+    // Other new routes can wait for an audit: the kernel keeps no entry for a refused client.
+    const isUrgent = this.#isRewritten || !had.isSubsetOf(has) ||
+      added.some((route) => route.startsWith("udp"));
+    this.#isRewritten = false;
+    if (isUrgent || added.length > 0) this.#looksLeft = LOOKS_AFTER;
+    if (!isUrgent && !(audit && this.#looksLeft-- > 0)) return;
+    if (desired.networks.length === 0 && !before?.networks.length) return;
     try {
-      // A restarted agent does not know which tasks were removed, yet clients of those tasks keep
-      // retrying for minutes. So if an address on these networks has unanswered connections, assume
-      // that it may belong to a removed task.
-      const before = known ??
-        (networks.length === 0 ? [] : await this.#host.unanswered(signal)).filter((address) =>
-          networks.some(({ subnet }) => inCidr(address, subnet))
-        );
-      const out = [...before].filter((address) => !now.has(address));
-      if (out.length === 0) return;
-      for (const address of out) this.#out.set(address, LOOKS_AFTER);
-      await this.#host.forget(out, signal);
+      const stale = staleFlows(desired, await this.#host.flows(signal), before?.networks);
+      if (stale.length > 0) await this.#host.forget(stale, signal);
     } catch (error) {
-      this.#noteForgetting(error, signal);
-    }
-  }
-
-  /**
-   * Deletes the conntrack entries of recently removed tasks again, because packets in flight may
-   * have recreated the entries. Runs at each audit (a periodic check of the kernel's state).
-   */
-  async #letGoAgain(now: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
-    for (const [address, left] of this.#out) {
-      if (left === 0 || now.has(address)) this.#out.delete(address);
-      else this.#out.set(address, left - 1);
-    }
-    if (this.#out.size === 0) return;
-    try {
-      await this.#host.forget([...this.#out.keys()], signal);
-    } catch (error) {
-      this.#noteForgetting(error, signal);
-    }
-  }
-
-  #noteForgetting(error: unknown, signal: AbortSignal): void {
-    signal.throwIfAborted();
-    this.#logger.log(
-      "debug",
-      "conntrack entries of removed tasks were not deleted; they expire by themselves",
-      {
+      signal.throwIfAborted();
+      this.#logger.log("debug", "stale conntrack entries were not deleted", {
         error: messageOf(error),
-      },
-    );
+      });
+    }
   }
+}
+
+/** One text for each way from a virtual address or a published port to a task. */
+function routesOf({ balancers, published, avoided }: DesiredState): Set<string> {
+  const routes = (from: string, reals: readonly RealServer[]): string[] =>
+    reals.filter(({ address }) => !avoided?.has(address))
+      .map(({ address, weight }) => `${from} ${address} ${weight}`);
+  return new Set([
+    ...balancers.flatMap(({ address, reals }) => routes(address, reals)),
+    ...published.flatMap(({ protocol, published, target, addresses, reals }) =>
+      routes(`${protocol} ${published} ${target} ${addresses}`, reals)
+    ),
+  ]);
 }

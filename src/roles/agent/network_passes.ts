@@ -284,7 +284,7 @@ export class NetworkPasses {
     // A peer may have fallen silent since this pass began.
     const newest = this.#loop.wanted();
     const weighed = newest.avoided === picture.avoided ? desired : reweighed(desired, newest);
-    const inForce = await this.#rules.apply(weighed, observed, { fresh, renew }, signal);
+    const inForce = await this.#rules.apply(weighed, observed, { fresh, renew, audit }, signal);
     this.#relayProblems = relayAll(this.#options.relays, taken);
     await this.#rules.letGo(desired, audit, signal);
     this.#balancing = countBalancing(desired);

@@ -544,3 +544,23 @@ for (const engine of ["hangs", "is down"]) {
     await end();
   });
 }
+
+Deno.test("network sync: a UDP client from a gap is released by a new task, and by restored rules", async () => {
+  const { sync, clock, host, forgotten, end } = setUp();
+  const released = (): boolean => forgotten.splice(0).includes(FACTS.dataPathAddr);
+  const served = publishing({ name: "syslog", published: 514, since: "1" });
+  sync.apply({ ...served, update: served.update.filter(({ kind }) => kind !== "endpoint") });
+  await clock.settle();
+  strictEqual(released(), false);
+  sync.apply(served);
+  await clock.settle();
+  strictEqual(released(), true);
+  await clock.advance(600_000);
+  released();
+  await clock.advance(20_000);
+  strictEqual(released(), false, "an idle node does not read conntrack");
+  host.change({ ...host.state(), ruleset: "" });
+  await clock.advance(10_000);
+  strictEqual(released(), true);
+  await end();
+});

@@ -31,6 +31,10 @@ async function on(lab: FleetLab, host: string, script: string): Promise<string> 
   return stdout;
 }
 
+/** A command that sends one datagram from the port `from`, and prints the answer if one comes. */
+const steadyClient = (address: string, port: number, from: number): string =>
+  `perl -MSocket -e 'socket(S,2,2,17); bind(S,sockaddr_in(${from},INADDR_ANY)); send(S,"x",0,sockaddr_in(${port},inet_aton("${address}"))); vec($r,fileno(S),1)=1; select($r,undef,undef,0.3) and recv(S,$b,99,0); print $b'`;
+
 const distinct = (text: string) => new Set(text.split("\n").filter(Boolean));
 
 Deno.test("published ports answer on every node", async (t) => {
@@ -225,6 +229,20 @@ networks:
         const after = [await ask("h2", one), await ask("h2", other)];
         return after[0] !== "" && after[0] === after[1];
       });
+    });
+
+    await t.step("a UDP client that keeps its source port is answered after a gap", async () => {
+      const ask = (): Promise<string> =>
+        on(lab, "h1", steadyClient(lab.host("h2").address, 9100, 5100));
+      await lab.fleet("h1", "service", "scale", "echo=0");
+      await until("no task answers", async () => await ask() === "");
+      await until("the kernel has an untranslated entry", async () => {
+        await ask();
+        const listed = await on(lab, "h2", "conntrack -L -p udp --sport 5100");
+        return listed.includes(`src=${lab.host("h2").address}`);
+      });
+      await lab.fleet("h1", "service", "scale", "--detach", "echo=1");
+      await until("the new task answers", async () => await ask() !== "", 25_000);
       await lab.fleet("h1", "service", "rm", "echo");
     });
 
