@@ -38,7 +38,9 @@ export function submitter(
     send(body).catch(async (error) => {
       if (!mayAsk || kindOf(error) !== "conflict") throw error;
       const plan = await client.post<{ Lost: LostData[] }>(`${stackPath(stack)}/plan`, { body });
-      const lost = plan.Lost.filter(({ Name }) => !names.includes(Name));
+      const lost = plan.Lost.filter(({ Name }) =>
+        !names.some((given) => Name === given || Name === `${stack}_${given}`)
+      );
       if (lost.length === 0) throw error;
       for (const one of lost) warn(lostSentence(one));
       await confirm(env, `Give this data up, and ${startWithout(lost)}?`, false);

@@ -34,6 +34,7 @@ const REMEDIES: Partial<Record<Wait["Kind"], Remedy>> = {
     advice: (wait) => `put the data back on ${wait.Node}; ${wait.Ways?.at(-1)?.Text}`,
   },
   "data-writer": { advice: () => "stop that container" },
+  "data-unmounted": { advice: ({ Ways }) => Ways?.[0]?.Text ?? "" },
   "data-unheard": {
     advice: (wait) => `start ${wait.Node} and its agent again; ${wait.Ways?.[0]?.Text}`,
   },

@@ -13,6 +13,8 @@ export const PlainUser = obj({
   /** It runs, and may write to the data. */
   writes: bool,
   isLasting: bool,
+  /** It mounts a folder inside or around the data. */
+  isPart: opt(bool),
 });
 export type PlainUser = Infer<typeof PlainUser>;
 

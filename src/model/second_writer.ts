@@ -1,4 +1,6 @@
-/** Which containers outside fleet keep a task from starting, because they write to its data. */
+/** Which containers keep a task from starting, because they write to its data. */
+import type { TaskSpec } from "./service_spec.ts";
+import { commonMounts } from "./task_data.ts";
 
 /** A container's writable mount of some data. */
 export interface Writer {
@@ -10,10 +12,14 @@ export interface Writer {
 export interface PlainWriter extends Writer {
   /** It has a restart policy or is a service of Compose, unlike one of `docker compose run`. */
   readonly isLasting: boolean;
+  /** It mounts a folder inside or around the data. */
+  readonly isPart?: boolean | undefined;
 }
 
 /** Databases keep their files here, also those whose images have different names. */
 const STATE_PATH = /^\/(var\/lib|data\/db|bitnami)(\/|$)/;
+/** Only databases use these paths, and none of them survives a second server on its files. */
+const DATABASE_PATH = /^\/(var\/lib|bitnami)\/(postgres|pgsql|mysql|maria|mongo)|^\/data\/db(\/|$)/;
 
 /** The last part of an image's name, without its tag or digest. */
 const programOf = (image: string): string => image.replace(/@.*/, "").replace(/.*\/|:[^/]*$/g, "");
@@ -21,15 +27,28 @@ const programOf = (image: string): string => image.replace(/@.*/, "").replace(/.
 /**
  * Whether a running container that writes to a task's data can damage it. A lasting container of
  * another program is a neighbour: people share media or certificates like that on purpose.
+ * So is a file manager or a shell that mounts the folder around the data.
  */
 export const isSecondWriter = (task: Writer, other: PlainWriter): boolean =>
-  !other.isLasting || programOf(task.image) === programOf(other.image) || keepState(task, other);
+  other.isPart
+    ? areDatabases(task, other)
+    : !other.isLasting || programOf(task.image) === programOf(other.image) ||
+      keepState(task, other);
+
+export const areDatabases = (...writers: Writer[]): boolean =>
+  writers.every(({ target }) => DATABASE_PATH.test(target));
 
 const keepState = (...writers: Writer[]): boolean =>
   writers.every(({ target }) => STATE_PATH.test(target));
 
 export interface ServiceWriter extends Writer {
   readonly command: string;
+}
+
+export function writerOf(spec: TaskSpec | undefined, data: string): ServiceWriter | undefined {
+  const mount = commonMounts(spec).find(({ name, writes }) => name === data && writes);
+  const { Image: image = "", Command = [], Args = [] } = spec?.ContainerSpec ?? {};
+  return mount && { image, target: mount.target, command: [...Command, ...Args].join(" ") };
 }
 
 /** Whether two services on the same data are one service twice, unlike an app and its worker. */

@@ -227,6 +227,15 @@ Deno.test("a schedule does not back up a new start after the data was given up",
   }
 });
 
+Deno.test("a volume that was removed and restored knows its backup", async () => {
+  using world = await stackDataWorld();
+  await world.ask(`${SHOP}/backup`, {});
+  world.write((tx) => tx.remove("volume", "shop_db"));
+  await world.ask(`${SHOP}/restore`, {});
+  const { At, Stack } = world.store.get("volume", "shop_db")!.LastBackup ?? {};
+  assert.deepEqual([At, Stack], [world.state().GoodBackup!.At, "shop"]);
+});
+
 Deno.test("a backup keeps the data of a service that is down while the others run", async () => {
   using world = await stackDataWorld();
   const { ID: id } = world.store.byName("service", "shop_db")!;

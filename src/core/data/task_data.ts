@@ -1,7 +1,7 @@
 import { ownLabel } from "../../model/own_labels.ts";
 import { servicesMounting } from "../../model/relations.ts";
 import type { Task } from "../../model/task.ts";
-import { commonMounts, dataMounts, isFolder } from "../../model/task_data.ts";
+import { commonMounts, dataMounts, isFolder, isScratch } from "../../model/task_data.ts";
 import type { DataMount } from "../../model/task_data.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
@@ -76,7 +76,7 @@ export function staysWithData(view: View, task: Task): boolean {
 /** The names of the data without which the task must not start. */
 export const neededNames = (view: View, task: Task): string[] =>
   staysWithData(view, task)
-    ? dataOf(view, task).filter(({ counts }) => counts).map(({ name }) => name)
+    ? dataOf(view, task).filter((data) => data.counts && !isScratch(data)).map(({ name }) => name)
     : [];
 
 /** The service's name in a slot's name, such as `db` in `db.1`. */

@@ -92,13 +92,27 @@ Deno.test("emptied and replaced data is lost too", async () => {
   assert.match(await world.fleet("up"), /shop_db is unchanged/);
 });
 
+Deno.test("consent can name a volume as the file does", async () => {
+  await using world = await shop();
+  world.disk.delete("shop_rows");
+  assert.match(await world.fleet("up --start-empty rows"), /Updating service shop_db/);
+});
+
+Deno.test("a cache that is gone needs no consent", async () => {
+  await using world = await shop("rows:/app/cache");
+  world.disk.delete("shop_rows");
+  await world.fleet("up");
+  await world.fleet("down");
+  await world.fleet("up");
+});
+
 Deno.test("a folder that a build has replaced needs no consent once it is read-only", async () => {
-  await using world = await shop("./dist:/d");
-  const folder = `${world.root}/shop/dist`;
+  await using world = await shop("./site:/d");
+  const folder = `${world.root}/shop/site`;
   world.disk.set(folder, { ...world.disk.get(folder)!, birth: "after the build" });
   assert.match(await world.refused("up"), /other content .* add ":ro"/);
   assert.equal(listVolumes(world.store).find(({ Name }) => Name === folder)!.Replaced, true);
-  world.write(file("./dist:/d:ro"));
+  world.write(file("./site:/d:ro"));
   await world.fleet("up");
 });
 

@@ -5,10 +5,8 @@ import { nameOfNode } from "../../../core/data/reasons.ts";
 import { serviceOfSlot } from "../../../core/data/task_data.ts";
 import type { StackPlan } from "../../../core/stack/plan.ts";
 import { servicesMounting } from "../../../model/relations.ts";
-import { isDouble } from "../../../model/second_writer.ts";
-import type { ServiceWriter } from "../../../model/second_writer.ts";
-import type { TaskSpec } from "../../../model/service_spec.ts";
-import { commonMounts, dataTitle } from "../../../model/task_data.ts";
+import { isDouble, writerOf } from "../../../model/second_writer.ts";
+import { dataTitle } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
 import { SHARED_DATA_LABEL } from "../../../model/volume.ts";
 import type { Need } from "./needed_data.ts";
@@ -47,10 +45,4 @@ export function doubles(
     });
   });
   return [...new Set(sentences)];
-}
-
-function writerOf(spec: TaskSpec | undefined, data: string): ServiceWriter | undefined {
-  const mount = commonMounts(spec).find(({ name, writes }) => name === data && writes);
-  const { Image: image = "", Command = [], Args = [] } = spec?.ContainerSpec ?? {};
-  return mount && { image, target: mount.target, command: [...Command, ...Args].join(" ") };
 }

@@ -78,7 +78,9 @@ interface Findings {
 export function checkPlan(view: View, wish: Wish, draft: Draft, found: Findings): CheckedPlan {
   const { stack, request: { StartEmpty = [] }, person } = wish;
   const first = checkWrites(view, wish, draft, found, []);
-  const givenUp = first.lost.filter(({ Name }) => StartEmpty.includes(Name));
+  const givenUp = first.lost.filter(({ Name }) =>
+    StartEmpty.some((given) => Name === given || Name === `${stack}_${given}`)
+  );
   if (givenUp.length === 0) return first;
   const forbidden = givenUp.flatMap(({ Name }) => {
     const user = person && person.role !== "administrator" && outsideUser(view, stack, Name);

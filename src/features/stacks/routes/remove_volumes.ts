@@ -130,7 +130,8 @@ function removalsOf(
     const [place, data] = [Places.find(({ NodeID }) => NodeID === nodeId), dataOn(nodeId)];
     const Node = place ? nameOfPlace(view, place) : nameOfNode(view, nodeId);
     const step = { Name: name, Node, nodeId, exists: data !== undefined };
-    const container = users.get(nodeId)?.find(({ data }) => data === name)?.container;
+    const container = users.get(nodeId)?.find(({ data, isPart }) => data === name && !isPart)
+      ?.container;
     const isOwn = isBound || !data || data.isEmpty ||
       place && (place.Dismissed || wasUsedBy(stack, place));
     const Stays = user !== undefined

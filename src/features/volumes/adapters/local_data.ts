@@ -1,5 +1,11 @@
 import { FleetError } from "../../../base/errors.ts";
-import { dataTitle, isDataName, isFolder, overlaps } from "../../../model/task_data.ts";
+import {
+  dataTitle,
+  isBuildFolder,
+  isDataName,
+  isFolder,
+  overlaps,
+} from "../../../model/task_data.ts";
 import type { NodeData } from "../../../model/volume.ts";
 import { LABEL } from "../../../adapters/docker/labels.ts";
 import { checkFolder } from "./engine_volumes.ts";
@@ -179,7 +185,7 @@ async function stateOf(
       if (!info.isFile && !info.isDirectory) return SHARED;
       // A program can replace a single file by a rename, so a file's birth says nothing.
       if (info.isFile) return { isShared: false, isEmpty: info.size === 0 };
-      const birth = birthOf(info);
+      const birth = isBuildFolder(given) ? undefined : birthOf(info);
       return { isShared: false, isEmpty: !await hasEntries(path), ...(birth ? { birth } : {}) };
     });
   } catch (error) {

@@ -99,3 +99,13 @@ export async function resolvePath(given: string, known = readMounts()): Promise<
   }
   return { path, isNetwork: isNetworkType(mountOf(mounts, path).type) };
 }
+
+/** Those of the folders that are on a network file system. One that does not answer is left out. */
+export async function onNetwork(folders: readonly string[]): Promise<string[]> {
+  const mounts = readMounts();
+  if (!mounts.some(({ type }) => type === "autofs" || isNetworkType(type))) return [];
+  const found = await Promise.all(
+    folders.map((folder) => resolvePath(folder, mounts).catch(() => undefined)),
+  );
+  return folders.filter((_, i) => found[i]?.isNetwork);
+}

@@ -381,6 +381,14 @@ Deno.test("a volume that cannot be examined does not count as empty", () =>
     assert.deepEqual(await node.withData(never()), ["data"]);
   }));
 
+Deno.test("a folder that builds replace has no identity", () =>
+  withNode(async (node, root) => {
+    const folders = [`${root}/app/data`, `${root}/app/dist`];
+    for (const folder of folders) await fill(folder, "files");
+    const found = await node.data.describe(folders, never(), true);
+    assert.deepEqual(found.map(({ birth }) => birth !== undefined), [true, false]);
+  }));
+
 withMounts.test("data that cannot be deleted is not reported as deleted", (t) =>
   withNode(async (node, root) => {
     const failsOn = (folder: string, act: () => Promise<unknown>) =>

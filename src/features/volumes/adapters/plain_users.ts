@@ -2,7 +2,7 @@ import { engineFind } from "../../../adapters/docker/engine.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
 import { composeServiceOf, PROJECT_LABEL } from "../../../model/compose_labels.ts";
 import { isLasting } from "../../../model/second_writer.ts";
-import { isFolder } from "../../../model/task_data.ts";
+import { isDataName, isFolder, overlaps } from "../../../model/task_data.ts";
 import type { PlainUser } from "../../../model/plain_user.ts";
 import { EngineVolumes } from "./engine_volumes.ts";
 import { readMounts, resolvePath } from "./mounts.ts";
@@ -36,7 +36,9 @@ export async function plainUsers(
   const found: PlainUser[] = [];
   for (const { container: { Id, Names, Labels }, mount } of others) {
     const place = await placeOf(mount.Name || mount.Source || "");
-    const same = names.filter((_, i) => places[i] === place);
+    const same = names.filter((_, i) =>
+      places[i] === place || (isDataName(place) && overlaps(places[i]!, place))
+    );
     const more = same[0] && await engineFind<Inspected>(engine, `/containers/${Id}/json`, signal);
     if (!more) continue;
     const project = composeServiceOf(Labels) && Labels![PROJECT_LABEL];
@@ -45,6 +47,7 @@ export async function plainUsers(
       ...{ image: more.Config.Image, target: mount.Destination ?? "" },
       writes: more.State.Running && mount.RW === true,
       isLasting: isLasting(Labels, more.HostConfig.RestartPolicy?.Name),
+      ...(places[names.indexOf(data)] !== place && { isPart: true }),
     })));
   }
   return found;

@@ -48,6 +48,14 @@ export const FLAWS: Readonly<Record<DataFlaw, string>> = {
 export const waitsForFlaw = (name: string, flaw: DataFlaw): Wait =>
   held(`${dataTitle(name)} ${FLAWS[flaw]}`);
 
+export const waitsForMount = (folder: string): Wait => ({
+  Kind: "data-unmounted",
+  Problem: `waits, because the network file system with folder ${folder} is not mounted`,
+  Ways: [{
+    Text: "mount it on the task's node, or put a file into the folder to start without it",
+  }],
+});
+
 /** Why a slot must not use these records' data, whatever the disk has. */
 export function waitsForNewer(
   slot: string,

@@ -13,6 +13,7 @@ import {
   dataMounts,
   dataNames,
   dataTitle,
+  isFolder,
   isUnlisted,
   writtenSources,
 } from "../../../model/task_data.ts";
@@ -21,10 +22,11 @@ import type { NodeData } from "../../../model/volume.ts";
 import type { Wait } from "../../../model/wait.ts";
 import type { AgentData } from "../../../roles/agent/agent.ts";
 import type { Runtime } from "../../../roles/runtime.ts";
-import { FLAWS, waitsForFlaw, waitsForNewer } from "../core/data_check.ts";
+import { FLAWS, waitsForFlaw, waitsForMount, waitsForNewer } from "../core/data_check.ts";
 import { Ledger } from "./ledger.ts";
 import type { LedgerStorage } from "./ledger.ts";
 import { sameValue } from "../../../core/dispatcher/assignments.ts";
+import { waitsForDouble } from "../core/task_writers.ts";
 
 const LOOK_EVERY_MS = 60_000;
 /** One look covers the starts and the new records of this time. */
@@ -47,6 +49,8 @@ export interface DataPorts extends Runtime {
   readonly storage: LedgerStorage;
   /** Describes those of the volumes and folders that exist. */
   look(names: readonly string[], signal: AbortSignal): Promise<NodeData[]>;
+  /** Those of the folders that are on a network file system now. */
+  onNetwork(folders: readonly string[]): Promise<string[]>;
   secondWriters(tasks: readonly Task[], signal: AbortSignal): Promise<SecondWriter[]>;
 }
 
@@ -113,6 +117,9 @@ export class DataGuard implements AgentData {
     if (dataNames(task).length === 0 && writtenSources(task.Spec).length === 0) return inner;
     const run = async (start: () => Promise<void>, signal: AbortSignal) => {
       await this.#check(task, inner, "starting", signal);
+      // Nothing may be awaited between this check and the next line.
+      const double = waitsForDouble(task, this.#running);
+      if (double) throw new HeldError(double);
       this.#running.add(task);
       try {
         await start();
@@ -159,7 +166,7 @@ export class DataGuard implements AgentData {
     const isOfThePast = compareStates(task.Status.State, step) > 0;
     let wait: Wait | undefined;
     try {
-      wait = await this.#lacking(task, signal) ??
+      wait = await this.#lacking(task, signal) ?? await this.#unmounted(task, signal) ??
         (step === "starting" ? await this.#shared(task, signal) : undefined);
       if (!wait && !isOfThePast) return;
       // An agent that has started anew can find the container.
@@ -185,6 +192,28 @@ export class DataGuard implements AgentData {
     if (!sameValue(records, ledger.recordsOf(needs))) return await this.#lacking(task, signal);
     return waitsForNewer(slotName(task), records, ledger.unheard) ??
       (flaw && waitsForFlaw(name, flaw.kind));
+  }
+
+  /** The leader has no record of data on a network file system, because every node has it. */
+  async #unmounted(task: Task, signal: AbortSignal): Promise<Wait | undefined> {
+    const local = await this.#noteRemote([task]);
+    const moved = local.filter((folder) => this.#ledger.wasRemote(folder));
+    if (moved.length === 0) return undefined;
+    const filled = (await this.#ports.look(moved, signal)).filter(({ isEmpty }) => !isEmpty);
+    const empty = moved.find((folder) => !filled.some(({ name }) => name === folder));
+    if (empty) return waitsForMount(empty);
+    this.#ledger.noteRemote([], moved);
+    return undefined;
+  }
+
+  /** Remembers which of the tasks' folders are on a network file system, and returns the others. */
+  async #noteRemote(tasks: readonly Task[]): Promise<string[]> {
+    const folders = tasks.flatMap(dataMounts).filter(({ name, writes }) => writes && isFolder(name))
+      .map(({ name }) => name);
+    if (folders.length === 0) return [];
+    const remote = await this.#ports.onNetwork(folders);
+    this.#ledger.noteRemote(remote);
+    return folders.filter((folder) => !remote.includes(folder));
   }
 
   async #shared(task: Task, signal: AbortSignal): Promise<Wait | undefined> {
@@ -256,6 +285,7 @@ export class DataGuard implements AgentData {
         await this.#ledger.open(signal).catch(() => {});
         this.#lookSoon();
         await sleep(clock, untilBeat(clock, LOOK_EVERY_MS), signal);
+        await this.#noteRemote([...this.#running]).catch(() => {});
         const empty = (await this.#glance(this.#used(), signal)).filter((data) => data.isEmpty);
         this.#emptyLooks = new Map(
           empty.map(({ name }) => [name, (this.#emptyLooks.get(name) ?? 0) + 1]),

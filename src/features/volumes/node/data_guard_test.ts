@@ -40,8 +40,9 @@ class Node {
         read: async () => this.entries,
         write: async (entries) => void (this.entries = entries),
       },
-      look: async () =>
-        this.data ? [{ name: "rows", isShared: false, isEmpty: false, ...this.data }] : [],
+      onNetwork: async (folders) => this.data?.isShared ? [...folders] : [],
+      look: async ([name = ""]) =>
+        this.data ? [{ name, isShared: false, isEmpty: false, ...this.data }] : [],
       secondWriters: async (tasks) => tasks.length > 0 ? this.writers : [],
     });
   }
@@ -218,4 +219,43 @@ Deno.test("a second writer holds a start back, and is a fault while a task runs"
   assert.deepEqual(node.faults.listed(), {});
   stop.abort();
   await runs;
+});
+
+Deno.test("a folder of a network file system is awaited, until it has files of its own", async () => {
+  const node = new Node();
+  node.tell({ records: [], needs: {} });
+  const Spec = { ContainerSpec: { Mounts: [{ Source: "/mnt/nas/photos", Target: "/data" }] } };
+  const prepare = () => node.task({ Spec }).prepare(never);
+  node.data = { isShared: true };
+  await prepare();
+  node.tell({ records: [], needs: { other: [] } });
+  for (const data of [undefined, { isEmpty: true }]) {
+    await node.clock.advance(1);
+    node.newGuard();
+    node.data = data;
+    await assert.rejects(prepare(), isHeld(/with folder \/mnt\/nas\/photos is not mounted; mount/));
+  }
+  node.data = { isEmpty: false };
+  await prepare();
+  node.data = { isEmpty: true };
+  await prepare();
+});
+
+Deno.test("a database does not start while another service runs it on the same data", async () => {
+  const node = new Node();
+  const taskOf = (Name: string, Target: string, Args: string[] = []) => {
+    const Mounts = [{ Type: "volume" as const, Source: "rows", Target }];
+    const Spec = { ContainerSpec: { Image: "postgres:17", Args, Mounts } };
+    return node.task({ ServiceID: Name, ServiceAnnotations: { Name }, Spec });
+  };
+  const [first, second] = [taskOf("a", "/var/lib/postgresql"), taskOf("b", "/var/lib/postgresql")];
+  const others = [taskOf("c", "/var/lib/postgresql", ["pg_dump"]), taskOf("d", "/files")];
+  for (const task of [first, second, ...others]) await task.prepare(never);
+  await Promise.all([
+    first.start(never),
+    assert.rejects(second.start(never), isHeld(/service a runs the same database .* fleet stop a/)),
+    ...others.map((task) => task.start(never)),
+  ]);
+  await node.end(first);
+  await second.start(never);
 });

@@ -6,12 +6,16 @@ import type { NodeData } from "../../../model/volume.ts";
 import { flawOf, isKnown, seenOf } from "../core/data_check.ts";
 import type { Seen } from "../core/data_check.ts";
 
-/** Everything in it is bounded by the leader's records of this node. */
+const MAX_REMOTE = 1_000;
+
+/** All but `remote` is bounded by the leader's records of this node. */
 export interface Entries {
   readonly current?: DataAssignment | undefined;
   /** The last assignment of a leader that knew the data, while the present leader may not. */
   readonly before?: DataAssignment | undefined;
   readonly seen: Readonly<Record<string, Seen>>;
+  /** The tasks' folders that were last seen on a network file system. */
+  readonly remote?: readonly string[] | undefined;
 }
 
 export interface LedgerStorage {
@@ -55,15 +59,15 @@ export class Ledger {
 
   #take(current: DataAssignment | null): void {
     if (!this.#entries) return void (this.#early = current);
-    const { seen, before = this.#entries.current } = this.#entries;
+    const { seen, remote, before = this.#entries.current } = this.#entries;
     if (!current || current.unheard.length > 0) {
-      return this.#store({ current: current ?? undefined, before, seen });
+      return this.#store({ current: current ?? undefined, before, seen, remote });
     }
     const kept = current.records.flatMap(({ Name, Own }) => {
       const own = seenOf(Own, this.#seen(Name));
       return own ? [[Name, own] as const] : [];
     });
-    this.#store({ current, seen: Object.fromEntries(kept) });
+    this.#store({ current, seen: Object.fromEntries(kept), remote });
   }
 
   #store(entries: Entries): void {
@@ -161,6 +165,18 @@ export class Ledger {
     if (!last) return;
     const now: Seen = { ...last, isFilled: false, isSpool: true };
     this.#store({ ...entries, seen: { ...entries.seen, [name]: now } });
+  }
+
+  noteRemote(remote: readonly string[], local: readonly string[] = []): void {
+    const entries = this.#entries!;
+    const all = [...new Set([...entries.remote ?? [], ...remote])];
+    if (all.length === 0) return;
+    const kept = all.filter((folder) => !local.includes(folder)).slice(-MAX_REMOTE);
+    this.#store({ ...entries, remote: kept });
+  }
+
+  wasRemote(folder: string): boolean {
+    return this.#entries!.remote?.includes(folder) ?? false;
   }
 
   isSpool(name: string): boolean {

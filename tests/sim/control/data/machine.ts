@@ -130,6 +130,7 @@ export class Machine {
         write: async (entries) => void (disk.ledger = entries),
       },
       look: async (names) => (executor.mustBeUp(), lookAt(this, names)),
+      onNetwork: async () => [],
       secondWriters: async () => [],
     });
   }

@@ -29,7 +29,7 @@ import {
   stackOf,
 } from "../stack_data.ts";
 import { mergedPlan, noRepository } from "./volume_backups.ts";
-import { endJob, sentence } from "./volume_job_ends.ts";
+import { endJob, sentence, withBackupResult } from "./volume_job_ends.ts";
 import {
   checkIdle,
   checkNoFailover,
@@ -297,6 +297,7 @@ export function endStackJob(
     const Job = { ID: id, Kind, StartedAt, NodeID, Slots, Snapshot, Phase: "run" } as const;
     tx.update("volume", { ...volumeToFill(context, Name), Job });
     endJob(context, { name: Name, id, result: { Stack: name } });
+    if (Kind === "restore") recallBackup(tx, name, Name, NodeID);
   }
   dropJob(tx, name);
   if (job.Kind === "restore") put(tx, name, { LastRestore: whole });
@@ -308,6 +309,15 @@ export function endStackJob(
     put(tx, name, { LastBackup: whole, ...good });
   }
   return null;
+}
+
+/** A volume that was removed has forgotten its backups. The ways out of a later loss need them. */
+function recallBackup(tx: Transaction, Stack: string, name: string, NodeID: string): void {
+  const [volume, good] = [tx.get("volume", name), tx.get("backup", Stack)?.GoodBackup];
+  if (!volume || volume.LastBackup || !placeOn(volume, NodeID) || !good?.Names?.includes(name)) {
+    return;
+  }
+  tx.update("volume", withBackupResult(tx, volume, { ID: good.ID, NodeID, At: good.At, Stack }));
 }
 
 function hasVanished(volume: Volume | undefined, part: StackPart, job: StackJob): boolean {

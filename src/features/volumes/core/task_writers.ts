@@ -1,0 +1,30 @@
+/** Finds a database that runs twice on one node, as two services on the same data. */
+import { areDatabases, isDouble, writerOf } from "../../../model/second_writer.ts";
+import { isListedAsShared } from "../../../model/shared_data.ts";
+import type { Task } from "../../../model/task.ts";
+import { dataMounts, dataTitle } from "../../../model/task_data.ts";
+import type { Wait } from "../../../model/wait.ts";
+
+/** A deployment refuses this earlier, but Docker's own commands create services without one. */
+export function waitsForDouble(task: Task, running: Iterable<Task>): Wait | undefined {
+  const others = [...running].filter(({ ServiceID }) => ServiceID !== task.ServiceID);
+  for (const mount of dataMounts(task)) {
+    const own = writerOf(task.Spec, mount.name);
+    if (!own || isListedAsShared(task.ServiceAnnotations?.Labels, mount)) continue;
+    const double = others.find(({ Spec }) => {
+      const other = writerOf(Spec, mount.name);
+      return other && areDatabases(own, other) && isDouble(own, other);
+    });
+    if (!double) continue;
+    const name = double.ServiceAnnotations?.Name;
+    return {
+      Kind: "data-writer",
+      Problem: `waits, because the service ${name} runs the same database on ${
+        dataTitle(mount.name)
+      }`,
+      Command: `fleet stop ${name}`,
+      Ways: [{ Text: "or give one of the two its own data" }],
+    };
+  }
+  return undefined;
+}
