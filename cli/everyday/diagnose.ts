@@ -13,6 +13,7 @@ import { masked } from "./list.ts";
 import { chosenServices } from "./services.ts";
 import { portHosts } from "../../src/model/port_addresses.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
+import { errorWithRestarts } from "../../src/model/task_restarts.ts";
 
 const DEFAULT_LINES = 20;
 
@@ -93,7 +94,8 @@ export const verb = defineVerb({
 /** The tasks' error messages, untruncated and without duplicates, newest first. */
 function reasonsOf(tasks: readonly ApiTask[]): string[] {
   const sorted = tasks.toSorted((a, b) => a.CreatedAt < b.CreatedAt ? 1 : -1);
-  return [...new Set(sorted.flatMap(({ Status }) => Status?.Err ? [`  ${Status.Err}\n`] : []))];
+  const reasons = sorted.flatMap(({ Status }) => (Status && errorWithRestarts(Status)) || []);
+  return [...new Set(reasons)].map((reason) => `  ${reason}\n`);
 }
 
 /**

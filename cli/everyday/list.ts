@@ -13,6 +13,7 @@ import { ago, shortId, title } from "../render/text.ts";
 import { defineVerb } from "../verb.ts";
 import { poorHealth } from "../../src/model/task_health.ts";
 import { portHosts } from "../../src/model/port_addresses.ts";
+import { errorWithRestarts, shownState } from "../../src/model/task_restarts.ts";
 
 const SHAPE = {
   headers: {
@@ -82,7 +83,7 @@ function rowOf(
   const service = services.get(task.ServiceID ?? "");
   const node = nodes.get(task.NodeID ?? "");
   const nodeName = node?.Spec.Name || node?.Description?.Hostname || "";
-  const state = task.Status?.State ?? "";
+  const state = task.Status ? shownState(task.Status) : "";
   const message = task.Status?.Message ?? "";
   const waits = state === "pending" || task.RestartsAt !== undefined;
   return {
@@ -95,7 +96,7 @@ function rowOf(
     State: `${title(state)} ${ago(task.Status?.Timestamp, nowMs)}`.trimEnd(),
     Ports: portsOf(task, service),
     Env: (task.Spec?.ContainerSpec?.Env ?? []).map(masked).join(" "),
-    Error: task.Status?.Err || (waits ? message : ""),
+    Error: (task.Status && errorWithRestarts(task.Status)) || (waits ? message : ""),
   };
 }
 
@@ -112,7 +113,7 @@ function addressOf(task: ApiTask, node: ApiNode | undefined): string {
  */
 function healthOf(task: ApiTask, state: string): string {
   const poor = task.Status && poorHealth(task.Status);
-  if (poor) return poor;
+  if (poor && poor !== "down") return poor;
   const test = task.Spec?.ContainerSpec?.Healthcheck?.Test;
   if (!test || test.length === 0 || test[0] === "NONE") return "-";
   if (state === "running") return "healthy";

@@ -6,6 +6,7 @@ import { renderList } from "./list.ts";
 import { naturalCompare } from "./natural_sort.ts";
 import { ago, ellipsis, shortId, title } from "./text.ts";
 import { portHosts } from "../../src/model/port_addresses.ts";
+import { errorWithRestarts, shownState } from "../../src/model/task_restarts.ts";
 
 const TASK_LIST: ListShape = {
   headers: {
@@ -77,7 +78,8 @@ function taskRow(
   const full = options.noTrunc === true;
   // `--quiet` prints full ids for scripts, like Docker's client.
   const fullId = full || options.quiet === true;
-  const { Err, Message = "" } = task.Status ?? {};
+  const { Message = "" } = task.Status ?? {};
+  const Err = task.Status && errorWithRestarts(task.Status);
   // Never truncate the progress message of an image pull, because the percentage is at its end.
   const isPull = !Err && progressOf(task.Status ?? {}) !== undefined;
   const error = Err || (isPull || task.RestartsAt ? Message : "");
@@ -89,7 +91,7 @@ function taskRow(
     Image: full ? image : imageText(image),
     Node: names.node(task.NodeID ?? ""),
     DesiredState: title(task.DesiredState ?? ""),
-    CurrentState: `${title(task.Status?.State ?? "")} ${since}`.trimEnd(),
+    CurrentState: `${title(task.Status ? shownState(task.Status) : "")} ${since}`.trimEnd(),
     Error: error === "" ? "" : `"${full || isPull ? error : ellipsis(error, MAX_ERROR)}"`,
     Ports: hostPorts(task),
   };

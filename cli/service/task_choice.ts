@@ -4,6 +4,7 @@ import { ignoreMissing } from "../../src/client/client.ts";
 import type { ApiClient } from "../../src/client/client.ts";
 import { orDidYouMean } from "../nearest.ts";
 import { segment } from "../../src/client/query.ts";
+import { isUp } from "../../src/model/task_restarts.ts";
 
 /** An error message lists at most this many running tasks. */
 const MAX_NAMED = 5;
@@ -96,7 +97,7 @@ async function running(client: ApiClient, service: ApiService): Promise<RunningT
 
 function inContainer(task: ApiTask): RunningTask | undefined {
   const container = task.Status?.ContainerStatus?.ContainerID;
-  return task.Status?.State === "running" && container ? { task, container } : undefined;
+  return task.Status && isUp(task.Status) && container ? { task, container } : undefined;
 }
 
 function find<T>(client: ApiClient, kind: string, reference: string): Promise<T | undefined> {

@@ -117,12 +117,12 @@ function checked(description: Description): Description {
 }
 
 function checkedUpdate({ taskId, status }: TaskStatusUpdate): TaskStatusUpdate {
-  const { Timestamp, ContainerStatus, PortStatus } = status;
+  const { Timestamp, ContainerStatus, PortStatus, Restarts } = status;
   const wrong = (what: string) => new FleetError("invalid", `status of task ${taskId}: ${what}`);
   if (!/^[0-9A-Za-z_-]{1,64}$/.test(taskId)) throw new FleetError("invalid", "taskId: no id");
-  if (Timestamp !== undefined && (Timestamp.length > 64 || Number.isNaN(Date.parse(Timestamp)))) {
-    throw wrong("Timestamp: expected a time");
-  }
+  const isTime = (text: string) => text.length <= 64 && !Number.isNaN(Date.parse(text));
+  if (Timestamp !== undefined && !isTime(Timestamp)) throw wrong("Timestamp: expected a time");
+  if (Restarts && !isTime(Restarts.At)) throw wrong("Restarts.At: expected a time");
   if (!CONTAINER_ID.test(ContainerStatus?.ContainerID ?? "")) throw wrong("ContainerID: no id");
   const { Ports = [] } = PortStatus ?? {};
   if (Ports.length <= MAX_PORTS) return { taskId, status: status as Status };

@@ -5,6 +5,7 @@ import { compareStates } from "./task_state.ts";
 import type { Task } from "./task.ts";
 import type { View } from "./view.ts";
 import { finishedTasks, resumes } from "./task_endings.ts";
+import { isUp } from "./task_restarts.ts";
 
 /** The part of the cluster's state that the counts depend on. */
 export interface CountedView extends Pick<View, "tasksOfService"> {
@@ -74,7 +75,7 @@ export function replicaCount(view: CountedView, service: Service): ReplicaCount 
 }
 
 export const isRunning = (view: CountedView, task: Task): boolean =>
-  task.Status.State === "running" && onLiveNode(view, task);
+  isUp(task.Status) && onLiveNode(view, task);
 
 /** Returns false if the task's node is down. The last reported status of such a task is stale. */
 function onLiveNode(view: CountedView, task: Task): boolean {

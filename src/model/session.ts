@@ -57,6 +57,8 @@ export type FromDispatcher =
     readonly trustRoot?: string;
     /** Absent unless the cluster uses WireGuard. */
     readonly tunnel?: TunnelPlan;
+    /** All managers know `TaskStatus.Restarts`, so the node may restart containers by itself. */
+    readonly countsRestarts?: true;
   }
   /** Acknowledges the first `count` status messages of this session. */
   | { readonly type: "ack"; readonly count: number }

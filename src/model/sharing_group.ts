@@ -5,6 +5,7 @@ import type { ServiceSpec } from "./service_spec.ts";
 import { MAX_SHARING, memberNames, ownerNames } from "./sharing.ts";
 import type { Task } from "./task.ts";
 import type { View } from "./view.ts";
+import { isDown } from "./task_restarts.ts";
 
 const stackOf = ({ Labels }: ServiceSpec): string => Labels?.["com.docker.stack.namespace"] ?? "";
 
@@ -74,11 +75,13 @@ export function ownerTasks(view: View, owner: Service): Task[] {
     .sort((a, b) => a.CreatedAt + a.ID < b.CreatedAt + b.ID ? 1 : -1);
 }
 
-/** Whether the task's container runs, and is meant to. */
-export const hasNamespaces = ({ Status, DesiredState }: Task): boolean =>
+/** Whether the task's container has started, and is meant to run. */
+const isStarted = ({ Status, DesiredState }: Task): boolean =>
   (DesiredState === "running" || DesiredState === "complete") &&
   (Status.State === "running" || (Status.State === "starting" && !!Status.ContainerStatus));
 
+export const hasNamespaces = (task: Task): boolean => isStarted(task) && !isDown(task.Status);
+
 /** Whether members can mount the volumes of the task's container. */
 export const hasVolumes = (task: Task): boolean =>
-  hasNamespaces(task) || task.Status.State === "complete";
+  isStarted(task) || task.Status.State === "complete";

@@ -27,6 +27,19 @@ export const Fault = obj({
 });
 export type Fault = Infer<typeof Fault>;
 
+/** The crashes after which the node has kept a task; see `task_restarts.ts`. */
+export const Restarts = obj({
+  /** How often the node has started the container again after a crash. */
+  Count: int,
+  /** The crashes since the last long run, which determine the back-off. */
+  InARow: int,
+  /** The last crash: its time, the length of its run, and its error unless the exit code was 0. */
+  At: str,
+  RanMs: int,
+  Err: opt(str),
+});
+export type Restarts = Infer<typeof Restarts>;
+
 export const TaskStatus = obj({
   /** When the agent observed this state, or when a manager set the state. */
   Timestamp: opt(str),
@@ -35,6 +48,8 @@ export const TaskStatus = obj({
   Err: opt(str),
   /** Internal. Absent while the node or a manager lacks level 3. */
   Fault: opt(Fault),
+  /** Absent while the node or a manager lacks level 3. */
+  Restarts: opt(Restarts),
   ContainerStatus: opt(ContainerStatus),
   PortStatus: opt(obj({ Ports: opt(list(PortConfig)) })),
   /** Internal: when the leader stored the status, by the leader's clock. */
@@ -125,6 +140,8 @@ export const Task = obj({
    * start at this time.
    */
   RunningAt: opt(str),
+  /** Internal: when the leader first recorded `Status.Restarts`. */
+  CrashedAt: opt(str),
   /**
    * Internal: marks the task to be moved for rebalancing. `At` is when the mark was set, and `To`
    * is the preferred target node.

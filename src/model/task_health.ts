@@ -6,6 +6,7 @@ import { FleetError } from "../base/errors.ts";
 import type { ContainerSpec } from "./container_spec.ts";
 import { ownLabel } from "./own_labels.ts";
 import type { Task, TaskStatus } from "./task.ts";
+import { isDown } from "./task_restarts.ts";
 
 /** Container label: `keep` as with Docker Compose, or `replace`, which is the default. */
 export const UNHEALTHY_LABEL = "fleet.unhealthy";
@@ -24,8 +25,9 @@ export function checkUnhealthyLabel(spec: ContainerSpec | undefined): void {
 }
 
 /** Why a running task is not healthy; undefined for all other tasks. */
-export function poorHealth({ State, Message }: TaskStatus): PoorHealth | undefined {
+export function poorHealth({ State, Message }: TaskStatus): PoorHealth | "down" | undefined {
   if (State !== "running") return undefined;
+  if (isDown({ State, Message })) return "down";
   if (Message === HEALTH_MESSAGES.starting) return "starting";
   return Message === HEALTH_MESSAGES.unhealthy ? "unhealthy" : undefined;
 }

@@ -67,6 +67,13 @@ export class FakeExecutor implements AgentExecutor {
     program.onEnd?.(exit);
   }
 
+  /** Starts an ended program again, as `docker start` does. */
+  startByHand(taskId: string): void {
+    const program = this.programs.get(taskId)!;
+    program.state = "running";
+    program.starts++;
+  }
+
   running(): string[] {
     return [...this.programs].filter(([, { state }]) => state === "running").map(([id]) => id)
       .sort();
@@ -141,15 +148,17 @@ class FakeController implements Controller {
   }
 
   async resume(signal: AbortSignal): Promise<void> {
+    this.node.mustBeUp();
     if (this.#program) this.#program.state = "created";
     await this.start(signal);
   }
 
-  async wait(signal: AbortSignal): Promise<Exit> {
+  async wait(signal: AbortSignal, runs?: (facts: TaskFacts) => void): Promise<Exit> {
     this.node.mustBeUp();
     const program = this.#program;
     if (!program) return { code: 137, reason: "container was removed" };
     if (program.state === "ended") return program.exit;
+    runs?.(this.#facts());
     return new Promise((resolve, reject) => {
       signal.addEventListener("abort", () => reject(signal.reason), { once: true });
       program.onEnd = resolve;
@@ -168,11 +177,17 @@ class FakeController implements Controller {
   }
 
   async facts(): Promise<TaskFacts> {
+    return this.#facts();
+  }
+
+  #facts(): TaskFacts {
     const program = this.#program;
     if (!program) return {};
-    return {
-      container: { ContainerID: fakeContainerId(this.task.ID), ExitCode: program.exit.code },
-    };
+    const ContainerID = fakeContainerId(this.task.ID);
+    // A first run has no process id, which keeps the statuses of most tests short.
+    const isRestarted = program.state === "running" && program.starts > 1;
+    const process = isRestarted ? { PID: program.starts } : {};
+    return { container: { ContainerID, ExitCode: program.exit.code, ...process } };
   }
 
   get #program(): FakeProgram | undefined {

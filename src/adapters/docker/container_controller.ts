@@ -22,7 +22,7 @@ import {
 import type { EngineApi } from "./engine.ts";
 import { withShares } from "./joined_containers.ts";
 import type { ContainerEvents } from "./events.ts";
-import { endedBy } from "./ending.ts";
+import { endedBy, engineBegan } from "./ending.ts";
 import { areHandedOver, isPortTaken } from "./host_ports.ts";
 import type { Logger } from "../../base/log.ts";
 import { settingsOf } from "../../model/container_settings.ts";
@@ -42,6 +42,7 @@ import { keepsUnhealthy } from "../../model/task_health.ts";
 import type { NodeNetworks } from "./node_networks.ts";
 import { labelledContainers } from "./strays.ts";
 import type { Strays } from "./strays.ts";
+import { timeMs } from "../../model/meta.ts";
 
 const DEFAULT_GRACE_MS = 10_000;
 /**
@@ -111,6 +112,8 @@ export class ContainerController implements Controller {
   #fresh = false;
   /** A step that is tried again does not repeat its hooks. */
   readonly #hooksDone = new Set<"post_start" | "pre_stop">();
+  /** Whether a signal through the engine has ended the last run. */
+  #wasSignalled = false;
   /** When the wait for ports held by other tasks began. */
   #portsSinceMs: number | undefined;
   /**
@@ -214,7 +217,7 @@ export class ContainerController implements Controller {
   }
 
   async start(signal: AbortSignal, runs?: (facts: TaskFacts) => void): Promise<void> {
-    const { engine, starting, restoreFiles, node } = this.#parts;
+    const { restoreFiles, node } = this.#parts;
     if (await this.#spareVolumes()) await this.prepare(signal);
     const before = this.#fresh ? undefined : await this.#mustInspect(signal);
     if (before === undefined || before.State.Status === "created") {
@@ -222,24 +225,34 @@ export class ContainerController implements Controller {
       // survives.
       if (before) await restoreFiles(this.#task, node());
       if (writtenSources(this.#task.Spec).length > 0) await this.#stopStrays(signal);
-      await this.#talk(() =>
-        starting(async () => {
-          signal.throwIfAborted();
-          this.#fresh = false;
-          this.#look = undefined;
-          this.#parts.events.expectStart(this.#id ?? "");
-          try {
-            await engineCall(engine, "POST", `/containers/${this.#id}/start`);
-          } catch (error) {
-            if (isPortTaken(error)) await this.#waitForPorts(error, signal);
-            throw error;
-          }
-        })
-      );
+      await this.#launch(signal);
     } else if (hasEnded(before)) {
       // The container has already started and ended: `wait` reports how it ended.
       return;
     }
+    await this.#untilServing(signal, runs);
+  }
+
+  async #launch(signal: AbortSignal): Promise<void> {
+    const { engine, starting } = this.#parts;
+    await this.#talk(() =>
+      starting(async () => {
+        signal.throwIfAborted();
+        this.#fresh = false;
+        this.#look = undefined;
+        this.#parts.events.expectStart(this.#id ?? "");
+        try {
+          await engineCall(engine, "POST", `/containers/${this.#id}/start`);
+        } catch (error) {
+          if (isPortTaken(error)) await this.#waitForPorts(error, signal);
+          throw error;
+        }
+      })
+    );
+  }
+
+  /** Runs the hooks of a start, and waits for the health check if the task needs that. */
+  async #untilServing(signal: AbortSignal, runs?: (facts: TaskFacts) => void): Promise<void> {
     await this.#runHooks("post_start", signal).catch(async (error: unknown) => {
       if (!signal.aborted && !(error instanceof TemporaryError)) await this.#stopQuietly();
       throw error;
@@ -259,21 +272,25 @@ export class ContainerController implements Controller {
   }
 
   async resume(signal: AbortSignal, births: Readonly<Record<string, string>>): Promise<void> {
-    const { engine, events, starting, networks, resumeFiles, node } = this.#parts;
-    const { Id } = await this.#mustInspect(signal);
-    await this.#stopStrays(signal);
+    const { engine, networks, resumeFiles, node } = this.#parts;
+    await this.#mustInspect(signal);
+    if (writtenSources(this.#task.Spec).length > 0) await this.#stopStrays(signal);
     await checkBirths(births);
-    await checkComposeWriters(engine, this.#task, node().hostname, signal);
+    await this.#talk(() => checkComposeWriters(engine, this.#task, node().hostname, signal));
     await networks(this.#task, signal);
     await resumeFiles(this.#task, node());
-    await starting(async () => {
-      signal.throwIfAborted();
-      this.#look = undefined;
-      events.expectStart(Id);
-      await engineCall(engine, "POST", `/containers/${Id}/start`);
-    });
     this.#hooksDone.clear();
-    await this.start(signal);
+    this.#portsSinceMs = undefined;
+    await this.#launch(signal);
+    try {
+      await this.#untilServing(signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      // A program that ends during its hooks or health checks has crashed again: `wait` says how.
+      const now = await this.#inspect(signal);
+      const by = now && hasEnded(now) && await this.#talk(() => endedBy(engine, now, signal));
+      if (by !== "itself") throw error;
+    }
   }
 
   /**
@@ -304,7 +321,9 @@ export class ContainerController implements Controller {
       if (!exit.interrupted) return exit;
       // The task must not end while a replacement runs, because its successor can start anywhere.
       await this.#stopStrays(signal);
-      return this.#parts.strays.hadStray(this.#task.ID) ? { ...exit, reason: REPLACED } : exit;
+      return this.#parts.strays.hadStray(this.#task.ID)
+        ? { ...exit, reason: REPLACED, final: true }
+        : exit;
     }
   }
 
@@ -344,14 +363,20 @@ export class ContainerController implements Controller {
       last = await this.#inspect(signal);
       return true;
     });
-    if (sick !== undefined) return { code: last?.State.ExitCode ?? KILLED, reason: sick };
-    if (!last) return { code: KILLED, reason: "container was removed", interrupted: true };
+    if (sick !== undefined) {
+      return { code: last?.State.ExitCode ?? KILLED, reason: sick, unhealthy: true };
+    }
+    if (!last) {
+      return { code: KILLED, reason: "container was removed", interrupted: true, final: true };
+    }
     const ended = last;
     const by = ended.State.Status === "created"
       ? "itself"
       : await this.#talk(() => endedBy(this.#parts.engine, ended, signal));
+    this.#wasSignalled = by === "restart" || by === "kill";
     return {
       ...exitOf(ended),
+      ...(this.#wasSignalled ? { byPerson: true } : {}),
       ...(by === "itself" ? {} : { interrupted: true }),
       ...(by === "restart" ? { restarts: true } : {}),
     };
@@ -424,8 +449,16 @@ export class ContainerController implements Controller {
   }
 
   async facts(): Promise<TaskFacts> {
-    const container = await this.#inspect(AbortSignal.timeout(FACTS_TIMEOUT_MS));
-    return container ? this.#factsOf(container) : {};
+    const signal = AbortSignal.timeout(FACTS_TIMEOUT_MS);
+    const container = await this.#inspect(signal);
+    if (!container) return {};
+    const facts = this.#factsOf(container);
+    if (!this.#wasSignalled || !hasEnded(container)) return facts;
+    // Engine 20.10 still answers while it stops the containers for its own shutdown.
+    const beganMs = await engineBegan(this.#parts.engine, signal).catch(() => undefined) ?? 0;
+    return beganMs >= timeMs(container.State.FinishedAt)
+      ? { ...facts, isEngineNewer: true }
+      : facts;
   }
 
   get #keepsUnhealthy(): boolean {

@@ -20,16 +20,17 @@ const KILL = "9";
  * Uses the engine's event history to determine what ended the container's program:
  * - `itself`: the program exited on its own.
  * - `restart`: `docker restart` or `docker stop`, so a start may follow at once.
- * - `other`: `docker kill`, or a shutdown of the engine.
+ * - `kill`: `docker kill`.
+ * - `engine`: a shutdown of the engine.
  *
  * An engine shutdown also wipes the history, so any container that ended before the engine last
- * started is reported as `other`.
+ * started is reported as `engine`.
  */
 export async function endedBy(
   engine: EngineApi,
   { Id, Config, State }: Inspection,
   signal: AbortSignal,
-): Promise<"itself" | "restart" | "other"> {
+): Promise<"itself" | "restart" | "kill" | "engine"> {
   const events: EngineEvent[] = [];
   const filters = filtersQuery({
     type: ["container"],
@@ -54,17 +55,20 @@ export async function endedBy(
       const number = Actor?.Attributes?.["signal"] ?? "";
       return Action === "kill" && mayEnd(number) ? [number] : [];
     });
-    return first === undefined ? "itself" : first === KILL ? "other" : "restart";
+    return first === undefined ? "itself" : first === KILL ? "kill" : "restart";
   }
   const begun = await engineBegan(engine, signal);
-  return begun === undefined || timeMs(State.FinishedAt) <= begun ? "other" : "itself";
+  return begun === undefined || timeMs(State.FinishedAt) <= begun ? "engine" : "itself";
 }
 
 /**
  * Returns the engine's start time in milliseconds. The engine recreates its default network at
  * every start, so this function uses that network's creation time.
  */
-async function engineBegan(engine: EngineApi, signal: AbortSignal): Promise<number | undefined> {
+export async function engineBegan(
+  engine: EngineApi,
+  signal: AbortSignal,
+): Promise<number | undefined> {
   const bridge = await engineFind<{ Created: string }>(engine, "/networks/bridge", signal);
   return bridge && timeMs(bridge.Created);
 }

@@ -25,7 +25,7 @@ Deno.test("signals that ask a program to reload, or say that a terminal has anot
   assert.equal(await endOf([1, 10, 12]), "itself");
   assert.equal(await endOf([28], "SIGTERM"), "itself");
   assert.equal(await endOf([1, 15]), "restart");
-  assert.equal(await endOf([9]), "other");
+  assert.equal(await endOf([9]), "kill");
 });
 
 Deno.test("docker stop and docker restart are recognised whatever stop signal the image has", async () => {

@@ -95,7 +95,8 @@ export class TaskFiles {
   /**
    * Writes the task's secrets and configs. Idempotent. `root` is the host user to which the
    * container's root user is mapped. The uid and gid of `root` are added to those that the spec
-   * gives each file, so that the file has the right owner inside the container.
+   * gives each file, so that the file has the right owner inside the container. With `hasRun`,
+   * only the missing files are written and returned.
    * @throws FleetError not-found when a secret or config has not arrived, unavailable without a
    * tmpfs, invalid for an owner that is not a number or a template that cannot be expanded
    */
@@ -117,9 +118,13 @@ export class TaskFiles {
       await Deno.chown(folder, root.uid, root.gid);
     }
     const mounted: MountedFile[] = [];
-    for (const item of wanted) {
+    // After a crash the files are still there, and an agent without a manager may lack the secrets.
+    const kept = hasRun ? await namesIn(folder) : [];
+    for (const [i, item] of wanted.entries()) {
+      const file = `${item.kind}-${item.id}-${i}`;
+      if (kept.includes(file)) continue;
       const found = this.#find(item);
-      const source = `${folder}/${item.kind}-${item.id}-${mounted.length}`;
+      const source = `${folder}/${file}`;
       const data = found.template ? this.#expanded(found, item, wanted, task, node) : found.data;
       await writeAs(source, data, item, root);
       const name = item.file?.Name || item.name || found.name;

@@ -14,6 +14,8 @@ import type { Gathering } from "./task_log.ts";
 const RETRY_MS = 1_000;
 const MAX_RETRY_MS = 30_000;
 
+const pidOf = ({ Status }: Task): number | undefined => Status.ContainerStatus?.PID;
+
 /** New lines of one task; reading from the task pauses until these lines are consumed. */
 interface Waiting {
   readonly lines: readonly LogLine[];
@@ -37,9 +39,9 @@ export async function* followed(gathering: Gathering): AsyncGenerator<Uint8Array
   const ended = new Set<string>();
   /**
    * Tasks that are waiting to retry a failed log request, each with a controller that ends the
-   * wait.
+   * wait, and with the process whose log has ended.
    */
-  const pauses = new Map<string, AbortController>();
+  const pauses = new Map<string, { early: AbortController; pid: number | undefined }>();
   const controller = new AbortController();
   const inner = AbortSignal.any([signal, controller.signal]);
   let look = true;
@@ -52,14 +54,14 @@ export async function* followed(gathering: Gathering): AsyncGenerator<Uint8Array
     (await backend.read((view) => selection.tasks(view).find((task) => task.ID === ID))).value;
   /**
    * Whether the task's log should be requested again. Before returning true, waits for `waitMs`;
-   * the wait is cut short if the task ends.
+   * the wait is cut short if the task ends, or if its container starts again.
    */
   const mayRetry = async (task: Task, waitMs: number) => {
     const now = await find(task).catch(() => task);
     if (!now || isTerminal(now.Status.State)) return false;
     if (compareStates(now.DesiredState, "complete") > 0) return false;
     const early = new AbortController();
-    pauses.set(task.ID, early);
+    pauses.set(task.ID, { early, pid: pidOf(now) });
     await pause(waitMs, AbortSignal.any([inner, early.signal]));
     pauses.delete(task.ID);
     return !inner.aborted && await find(task).catch(() => task) !== undefined;
@@ -100,8 +102,12 @@ export async function* followed(gathering: Gathering): AsyncGenerator<Uint8Array
       reading.add(ID);
       void pump(task);
     }
-    const live = new Set(tasks.flatMap(({ ID, Status }) => isTerminal(Status.State) ? [] : [ID]));
-    for (const [ID, early] of pauses) if (!live.has(ID)) early.abort();
+    const live = new Map(
+      tasks.filter(({ Status }) => !isTerminal(Status.State)).map((task) => [task.ID, pidOf(task)]),
+    );
+    for (const [ID, { early, pid }] of pauses) {
+      if (!live.has(ID) || (live.get(ID) || pid) !== pid) early.abort();
+    }
     const there = new Set(tasks.map(({ ID }) => ID));
     for (const set of [ended, seen]) {
       for (const ID of set.keys()) if (!there.has(ID) && !reading.has(ID)) set.delete(ID);

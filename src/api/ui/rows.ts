@@ -16,6 +16,7 @@ import type { ReplicaCount } from "../../model/service_status.ts";
 import { isStopped } from "../../model/stopped.ts";
 import { mayFinish } from "../../model/task_endings.ts";
 import type { DeepReadonly } from "../../model/json.ts";
+import { errorWithRestarts, shownState } from "../../model/task_restarts.ts";
 
 /**
  * A node as the dashboard shows it. The dashboard receives one small row for each object in the
@@ -204,10 +205,10 @@ function taskRow(task: Task) {
     serviceName: task.ServiceAnnotations?.Name ?? task.Name ?? "",
     slot: task.Slot ?? 0,
     node: task.NodeID ?? "",
-    state: status.State as string,
+    state: shownState(status),
     desired: task.DesiredState,
     /** Why the task failed or is still waiting, worded as in `service ps`. */
-    error: cut(status.Err),
+    error: cut(errorWithRestarts(status)),
     message: cut(restartWait(task) ?? status.Message),
     since: timeMs(status.Timestamp ?? task.UpdatedAt),
     created: timeMs(task.CreatedAt),

@@ -2,6 +2,7 @@ import { FleetError } from "../../base/errors.ts";
 import type { ControlContext } from "./context.ts";
 import { find } from "./lookup.ts";
 import type { ControlArgs, ControlResult } from "./methods.ts";
+import { isUp, shownState } from "../../model/task_restarts.ts";
 
 /**
  * Changes nothing. The call exists so that the audit log shows who opened a terminal in which task.
@@ -12,8 +13,8 @@ export function openTerminal(
   { id }: ControlArgs<"terminal.open">,
 ): ControlResult<"terminal.open"> {
   const task = find(tx, "task", id);
-  if (task.Status.State !== "running") {
-    throw new FleetError("conflict", `task ${id} does not run: it is ${task.Status.State}`);
+  if (!isUp(task.Status)) {
+    throw new FleetError("conflict", `task ${id} does not run: it is ${shownState(task.Status)}`);
   }
   return null;
 }

@@ -42,6 +42,7 @@ import { subnet6Of } from "../../model/ipv6_addresses.ts";
 import { isExternal } from "../../model/node_networks.ts";
 import { replicaName } from "../../model/compose_labels.ts";
 import { isOnNode } from "../../model/task_transitions.ts";
+import { takesTraffic } from "../../model/task_restarts.ts";
 
 /**
  * The endpoints of each network that a node has needed. Computed once per state of the store and
@@ -230,7 +231,8 @@ function phaseOf(view: View, task: Task): Phase {
   const nodeDown = view.get("node", task.NodeID ?? "")?.Status.State === "down";
   const runs = !nodeDown && task.Status.State === "running";
   const stays = compareStates(task.DesiredState, "shutdown") < 0;
-  return runs ? stays ? "serving" : "draining" : "idle";
+  if (!runs) return "idle";
+  return !stays ? "draining" : takesTraffic(task.Status) ? "serving" : "idle";
 }
 
 function endpointAssignment(view: View, task: Task): Assignment {

@@ -7,6 +7,7 @@ import type { Task, TaskStatus } from "../../model/task.ts";
 import { mayMove } from "../../model/task_transitions.ts";
 import type { Change, View } from "../../model/view.ts";
 import { poorHealth } from "../../model/task_health.ts";
+import { isDown } from "../../model/task_restarts.ts";
 
 /**
  * Status messages from agents are truncated to this many characters. Every manager keeps these
@@ -55,10 +56,13 @@ export function applyStatusUpdates(
     const status = isTaken ? withoutClaim(said, task.Status) : said;
     if (!mayMove("agent", task.Status.State, status.State)) continue;
     if (isKnown(status, task.Status)) continue;
+    const Status = { ...trimmed(view, status), AppliedAt: now };
+    const hasRun = status.State === "running" || Status.Restarts !== undefined;
     changed.set(taskId, {
       ...task,
-      Status: { ...trimmed(view, status), AppliedAt: now },
-      ...(status.State === "running" && task.RunningAt === undefined ? { RunningAt: now } : {}),
+      Status,
+      ...(Status.Restarts && task.CrashedAt === undefined ? { CrashedAt: now } : {}),
+      ...(hasRun && task.RunningAt === undefined ? { RunningAt: now } : {}),
     });
   }
   return [...changed.values()].map((object) => ({ op: "update", table: "task", object }));
@@ -74,13 +78,15 @@ function withoutClaim(said: TaskStatus, before: TaskStatus): TaskStatus {
   return { ...said, ContainerStatus: { ...rest, ...(id ? { ContainerID: id } : {}) } };
 }
 
-function trimmed(view: View, { Fault, ...status }: TaskStatus): TaskStatus {
+function trimmed(view: View, { Fault, Restarts, ...status }: TaskStatus): TaskStatus {
   const { Message, Err } = status;
-  const isStored = Fault && JSON.stringify(Fault).length <= MAX_SENTENCE &&
-    managerBelow(view, "kernel", 3) === undefined;
+  const isLevel3 = (Fault || Restarts) && managerBelow(view, "kernel", 3) === undefined;
+  const isStored = isLevel3 && Fault && JSON.stringify(Fault).length <= MAX_SENTENCE;
+  const lastErr = Restarts?.Err && { Err: Restarts.Err.slice(0, MAX_SENTENCE) };
   return {
     ...status,
     ...(isStored ? { Fault } : {}),
+    ...(isLevel3 && Restarts ? { Restarts: { ...Restarts, ...lastErr } } : {}),
     ...(Message === undefined ? {} : { Message: Message.slice(0, MAX_SENTENCE) }),
     ...(Err === undefined ? {} : { Err: Err.slice(0, MAX_SENTENCE) }),
   };
@@ -88,9 +94,10 @@ function trimmed(view: View, { Fault, ...status }: TaskStatus): TaskStatus {
 
 /** Whether the reported status `a` adds nothing to the stored status `b`. */
 export function isKnown(a: TaskStatus, b: TaskStatus): boolean {
-  const isSameMessage = a.Message === b.Message || progressOf(a) === undefined;
+  const isSameMessage = a.Message === b.Message || (progressOf(a) === undefined && !isDown(a));
   return a.State === b.State && isSameMessage && a.Err === b.Err &&
     poorHealth(a) === poorHealth(b) &&
+    a.Restarts?.Count === b.Restarts?.Count && a.Restarts?.At === b.Restarts?.At &&
     a.ContainerStatus?.ContainerID === b.ContainerStatus?.ContainerID &&
     a.ContainerStatus?.PID === b.ContainerStatus?.PID &&
     (a.PortStatus === b.PortStatus ||

@@ -8,6 +8,7 @@ import type { Task } from "../../model/task.ts";
 import { compareStates, isTerminal } from "../../model/task_state.ts";
 import { isOfVersion } from "./restart.ts";
 import { keepsSpecOfRun } from "../../model/task_endings.ts";
+import { takesTraffic } from "../../model/task_restarts.ts";
 
 /**
  * Whether a task must be replaced to match its service's spec (SwarmKit's IsTaskDirty). Service
@@ -57,8 +58,11 @@ function differs(service: Service, task: Task, pulled: boolean): boolean {
 export function isOutdated(service: Service, task: Task, node: Node | undefined): boolean {
   if (isDirty(service, task, node)) return true;
   const { State } = task.Status;
-  return isRollingOut(service) && !isOfVersion(service, task) && State !== "running" &&
-    (isTerminal(State) || (task.RestartCount ?? 0) > 0) && !keepsSpecOfRun(service, task);
+  const isFailing = State === "running"
+    ? !takesTraffic(task.Status)
+    : isTerminal(State) || (task.RestartCount ?? 0) > 0;
+  return isRollingOut(service) && !isOfVersion(service, task) && isFailing &&
+    !keepsSpecOfRun(service, task);
 }
 
 /**

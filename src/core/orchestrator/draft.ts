@@ -109,6 +109,14 @@ export class Draft {
     return next;
   }
 
+  /** Changes fields of a stored task other than its states. */
+  amend(task: Task): Task {
+    assertTransition("orchestrator", this.current(task), task);
+    this.#planned.set(task.ID, task);
+    this.#touched.add(task.ID);
+    return task;
+  }
+
   /**
    * Drops all task changes that this pass has planned. Used when a rollout is paused or rolled
    * back, so that the next pass plans the tasks from the service's new state.

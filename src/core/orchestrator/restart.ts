@@ -4,7 +4,10 @@ import { timeMs, timeText } from "../../model/meta.ts";
 import type { Service } from "../../model/service.ts";
 import type { Task } from "../../model/task.ts";
 import { isEvicted } from "../../model/task.ts";
-import { resumes, runsAtMostOnce } from "../../model/task_endings.ts";
+import { RESUME_LABEL, resumes, runsAtMostOnce } from "../../model/task_endings.ts";
+import { attemptsOf } from "../../model/task_restarts.ts";
+import { RULES_LABEL } from "../../model/compose_labels.ts";
+import { ownLabel, withOwnLabel } from "../../model/own_labels.ts";
 
 /** In a crash loop the restart delay grows by this factor each time, up to the limit. */
 const BACKOFF_FACTOR = 2;
@@ -25,6 +28,8 @@ const MAX_ATTEMPT_TIMES = 200;
 const BACKOFF_RESET_MS = 10_000;
 /** How long a replacement waits for its predecessor to stop, in addition to the grace period. */
 const OLD_TASK_TIMEOUT_MS = 60_000;
+const POLICY_KEYS = ["Condition", "Delay", "MaxAttempts", "Window"] as const;
+const RESTART_LABELS = [RESUME_LABEL, RULES_LABEL];
 
 /**
  * When a task reached its current state, in milliseconds since 1970. Uses the leader's timestamp if
@@ -48,7 +53,7 @@ export function mayRestart(service: Service, task: Task): boolean {
   }
   if (policy.Condition === "on-failure" && task.Status.State === "complete") return false;
   if (policy.MaxAttempts === 0 || !isOfVersion(service, task)) return true;
-  if (policy.Window === 0) return (task.Attempts ?? 0) < policy.MaxAttempts;
+  if (policy.Window === 0) return attemptsOf(task) < policy.MaxAttempts;
   const since = stateSinceMs(task) - policy.Window / NS_PER_MS;
   return attemptTimes(task, since).length < Math.min(policy.MaxAttempts, MAX_ATTEMPT_TIMES);
 }
@@ -81,7 +86,7 @@ export function restartFields(service: Service, task: Task, nowMs: number): Part
   return {
     Replaces: task.ID,
     RestartCount: inARow,
-    Attempts: (isOfVersion(service, task) ? task.Attempts ?? 0 : 0) + 1,
+    Attempts: (isOfVersion(service, task) ? attemptsOf(task) : 0) + 1,
     ...(counted ? { AttemptTimes: [...times, timeText(nowMs)].slice(-MAX_ATTEMPT_TIMES) } : {}),
     NotBefore: timeText(nowMs + restartDelayMs(service, inARow)),
   };
@@ -92,15 +97,39 @@ export function moveFields(service: Service, task: Task): Partial<Task> {
   return {
     Replaces: task.ID,
     ...(task.RestartCount === undefined ? {} : { RestartCount: task.RestartCount }),
-    ...(task.Attempts === undefined || !isOfVersion(service, task) ? {} : {
-      Attempts: task.Attempts,
+    ...(attemptsOf(task) === 0 || !isOfVersion(service, task) ? {} : {
+      Attempts: attemptsOf(task),
       ...(task.AttemptTimes === undefined ? {} : { AttemptTimes: task.AttemptTimes }),
     }),
   };
 }
 
+/**
+ * The task with the service's rules for restarts, because its node applies them and a change of
+ * them replaces no task. Returns `task` itself if it has them.
+ */
+export function withRestartRules(service: Service, task: Task): Task {
+  const { RestartPolicy } = service.Spec.TaskTemplate ?? {};
+  const old = task.Spec.RestartPolicy;
+  const isSame = POLICY_KEYS.every((key) => old?.[key] === RestartPolicy?.[key]);
+  if (isSame && hasRestartLabels(service, task)) return task;
+  const { RestartPolicy: _, ...Spec } = task.Spec;
+  const Labels = RESTART_LABELS.reduce(
+    (labels, name) => withOwnLabel(labels, name, ownLabel(service.Spec.Labels, name)),
+    task.ServiceAnnotations?.Labels ?? {},
+  );
+  return {
+    ...task,
+    Spec: { ...Spec, ...(RestartPolicy && { RestartPolicy }) },
+    ServiceAnnotations: { ...task.ServiceAnnotations, Labels },
+  };
+}
+
+const hasRestartLabels = ({ Spec }: Service, { ServiceAnnotations: own }: Task): boolean =>
+  RESTART_LABELS.every((name) => ownLabel(Spec.Labels, name) === ownLabel(own?.Labels, name));
+
 function ranLong(task: Task): boolean {
-  return task.RunningAt !== undefined &&
+  return task.RunningAt !== undefined && (task.Status.Restarts?.InARow ?? 0) <= 1 &&
     stateSinceMs(task) - timeMs(task.RunningAt) >= BACKOFF_RESET_MS;
 }
 

@@ -10,6 +10,7 @@ import { isOfVersion, mayRestart, moveFields, restartFields, stateSinceMs } from
 import { createWaiting, workingState } from "./supervise.ts";
 import type { SlotState } from "./supervise.ts";
 import { hasFixedAddress } from "../../model/endpoint_options.ts";
+import { isUp, takesTraffic } from "../../model/task_restarts.ts";
 
 /** The state of one slot's rollout, which determines the slot's next step. */
 export interface Stage {
@@ -201,7 +202,7 @@ export function advance(
   const ahead = stages.filter((stage) => isAhead(draft, stage));
   // Slots without a running task go first, because updating them interrupts nothing. Retries go
   // last.
-  const serving = (stage: Stage) => stage.stale.some(({ Status }) => Status.State === "running");
+  const serving = (stage: Stage) => stage.stale.some(({ Status }) => takesTraffic(Status));
   const rank = (stage: Stage) => isRetry(draft, stage) ? 2 : Number(serving(stage));
   ahead.sort((a, b) => rank(a) - rank(b));
   for (const stage of ahead) {
@@ -251,7 +252,7 @@ function begin(draft: Draft, stage: Stage, pace: Pace, place: Place): boolean {
     ? replaces(old)
     : { ...moveFields(draft.service, old), ...preference(draft, old) };
   const startFirst = startsFirst(draft, stage, pace);
-  const stopNow = !startFirst && !stale.some(({ Status }) => Status.State === "running");
+  const stopNow = !startFirst && !stale.some(({ Status }) => takesTraffic(Status));
   if (stopNow) { for (const task of stale) draft.raise(task, "shutdown"); }
   const due = timeMs(fields.NotBefore) <= draft.nowMs;
   if (!due) draft.wakeAt(timeMs(fields.NotBefore));
@@ -308,7 +309,7 @@ function proceed(draft: Draft, stage: Stage, pace: Pace, place: Place): boolean 
     else return false;
     return due;
   }
-  if (kept.Status.State === "running") stopAll(draft, stale);
+  if (isUp(kept.Status)) stopAll(draft, stale);
   else if (!startFirst && findsNoRoom(kept)) waitInstead(draft, stage, kept, place);
   return false;
 }
@@ -319,7 +320,7 @@ function proceed(draft: Draft, stage: Stage, pace: Pace, place: Place): boolean 
  * for the old task to stop, and can therefore reuse the old task's resources.
  */
 function waitInstead(draft: Draft, { slot, stale }: Stage, kept: Task, place: Place): void {
-  if (!stale.some(({ Status }) => Status.State === "running")) return;
+  if (!stale.some(({ Status }) => takesTraffic(Status))) return;
   draft.raise(kept, "shutdown");
   createWaiting(draft, slot, place, { ...moveFields(draft.service, kept), ...replaces(stale[0]) });
 }
@@ -370,7 +371,7 @@ function isPrepared(task: Task): boolean {
  * task.
  */
 function mayStopEarly({ stale, misplaced }: Stage, kept: Task): boolean {
-  if (!stale.some(({ Status }) => Status.State === "running")) return true;
+  if (!stale.some(({ Status }) => takesTraffic(Status))) return true;
   return misplaced && findsNoRoom(kept);
 }
 

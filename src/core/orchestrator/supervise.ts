@@ -18,6 +18,7 @@ import {
   moveFields,
   restartFields,
   stopDeadlineMs,
+  withRestartRules,
 } from "./restart.ts";
 import { isGone, isStopping, isWanted, occupantsOf } from "./slots.ts";
 import type { Slot } from "./slots.ts";
@@ -79,7 +80,7 @@ export function superviseSlot(
   for (const task of slot.tasks) {
     if (!isWanted(task)) continue;
     if (isTerminal(task.Status.State) || isLost(task) || follows(task)) over.push(task);
-    else live.push(task);
+    else live.push(withCurrentRules(draft, task));
   }
   // An owner that has ended runs again on its members' node, because they need its volumes there.
   const [newest] = slot.tasks;
@@ -100,6 +101,13 @@ export function superviseSlot(
   letGo(draft, slot, live);
   const idle = live.length === 0 && endedForGood(draft.service, slot) ? "for good" : undefined;
   return { key: slot.key, tasks: slot.tasks, live, idle };
+}
+
+/** A task that an update must replace keeps its own rules until then. */
+function withCurrentRules(draft: Draft, task: Task): Task {
+  const next = withRestartRules(draft.service, task);
+  const isKept = next === task || task.JobIteration || hasOldSpec(draft.service, task);
+  return isKept ? task : draft.amend(next);
 }
 
 /**

@@ -19,6 +19,7 @@ import type { Pace, Stage, StageRules } from "./rollout.ts";
 import type { SlotState } from "./supervise.ts";
 import { isScheduledRestart } from "./runs.ts";
 import { keepStopped } from "../../model/stopped.ts";
+import { isUp } from "../../model/task_restarts.ts";
 
 type Config = Required<UpdateConfig>;
 
@@ -93,7 +94,7 @@ function monitorMs(config: Config): number {
 function withdraw(draft: Draft, { stale, fresh, misplaced }: Stage): void {
   if (misplaced) return;
   for (const task of fresh.slice(1)) draft.raise(task, "shutdown");
-  const isRunning = ({ Status }: Task): boolean => Status.State === "running";
+  const isRunning = ({ Status }: Task): boolean => isUp(Status);
   const kept = fresh[0] && isRunning(fresh[0]) ? fresh[0] : stale.findLast(isRunning);
   if (!kept) return;
   for (const task of [...stale, ...fresh]) if (task !== kept) draft.raise(task, "shutdown");
@@ -116,10 +117,12 @@ function failedTask(draft: Draft, stages: readonly Stage[], config: Config): Tas
 }
 
 /**
- * True if the task failed before it reached the running state, or within `withinMs` of reaching it.
- * A successful exit also counts as a failure if the restart condition is "any".
+ * True if the task failed before it reached the running state, or within `withinMs` of reaching it,
+ * even if its node has restarted it. A successful exit also counts as a failure if the restart
+ * condition is "any".
  */
 function isFailure(service: Service, task: Task, withinMs: number): boolean {
+  if (task.CrashedAt && timeMs(task.CrashedAt) - timeMs(task.RunningAt) < withinMs) return true;
   const { State } = task.Status;
   const early = State === "complete" && restartPolicyOf(service.Spec).Condition === "any";
   if (State !== "failed" && State !== "rejected" && !early) return false;

@@ -4,6 +4,7 @@ import type { Task } from "../../model/task.ts";
 import type { Service } from "../../model/service.ts";
 import { modeOf, replicasOf } from "../../model/service.ts";
 import { compareStates } from "../../model/task_state.ts";
+import { isUp, withCrashes } from "../../model/task_restarts.ts";
 
 /** A slot that failed within `SERIES_MS` has recovered when its task has run for `STEADY_MS`. */
 const STEADY_MS = 10_000;
@@ -20,7 +21,7 @@ export const logOf = (task: Task | undefined): string | undefined =>
 
 /** The last failed task of each slot that has not recovered, and does not wait for a node. */
 export function failures(view: View, { ID, Spec }: Service, nowMs: number): Task[] {
-  const tasks = [...view.tasksOfService(ID)];
+  const tasks = withCrashes(view.tasksOfService(ID));
   const mode = modeOf(Spec);
   const replicas = mode === "replicated" ? replicasOf(Spec) : Infinity;
   if (replicas === 0 || !tasks.some(isFailed)) return [];
@@ -40,7 +41,7 @@ export function failures(view: View, { ID, Spec }: Service, nowMs: number): Task
     const isPast = (task: Task) =>
       task.Status.State === "complete" ||
       (task.Status.State === "pending" && task.DesiredState !== "ready") ||
-      (task.Status.State === "running" &&
+      (isUp(task.Status) &&
         (nowMs - sinceMs(task) >= STEADY_MS || nowMs - sinceMs(failed) > SERIES_MS));
     const node = view.get("node", failed.NodeID ?? "");
     const isActive = node?.Status.State === "ready" &&

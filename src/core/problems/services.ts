@@ -14,6 +14,7 @@ import { action, fine } from "../../model/problem.ts";
 import type { Action, Check, Problem } from "../../model/problem.ts";
 import { poorHealth } from "../../model/task_health.ts";
 import { awaitedNodes, nodesOf } from "./absent_nodes.ts";
+import { withCrashes } from "../../model/task_restarts.ts";
 
 /** A longer wait for a node is an error. */
 export const PENDING_MS = 5_000;
@@ -34,7 +35,7 @@ export function* serviceChecks(view: View, service: Service, nowMs: number): Ite
   const back = service.PreviousSpec && update?.State !== "rollback_paused"
     ? [{ ...action("Roll back…", `${Page}/rollback`, "maintainer"), Stack }]
     : [];
-  const tasks = [...view.tasksOfService(ID)];
+  const tasks = withCrashes(view.tasksOfService(ID));
   const isLate = (task: Task) => nowMs - sinceMs(task) > PENDING_MS;
   const pending = tasks.filter((task) =>
     task.Status.State === "pending" && isWanted(task) &&

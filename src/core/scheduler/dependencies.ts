@@ -9,6 +9,7 @@ import type { Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
 import { keepsUnhealthy, poorHealth } from "../../model/task_health.ts";
 import type { Wait } from "../../model/wait.ts";
+import { isDown } from "../../model/task_restarts.ts";
 
 /**
  * Returns why a service's tasks must not start yet; undefined if they may.
@@ -86,7 +87,8 @@ function lackOf(view: View, service: Service, condition: Condition): string | un
   const needsHealth = condition === "service_healthy";
   const runsAtOnce = keepsUnhealthy(service.Spec.TaskTemplate?.ContainerSpec);
   const least = needsHealth || runsAtOnce ? "running" : "starting";
-  const isSick = ({ Status }: Task) => needsHealth && poorHealth(Status) !== undefined;
+  const isSick = ({ Status }: Task) =>
+    needsHealth ? poorHealth(Status) !== undefined : isDown(Status);
   const met = tasks.filter((task) => !isSick(task)).some(({ Status: { State } }) =>
     State === "complete" || (!isTerminal(State) && compareStates(State, least) >= 0)
   );

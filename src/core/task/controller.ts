@@ -13,7 +13,16 @@ export interface Exit {
   readonly reason?: string;
   /** The program did not exit by itself: a user stopped it, or the engine shut down. */
   readonly interrupted?: true;
+  /** The interruption was `docker stop` or `docker kill`. */
+  readonly byPerson?: boolean;
+  /** The node has stopped the program, because its health check failed. */
+  readonly unhealthy?: true;
+  /** The task can never run again: its container is gone, or its lease has run out. */
+  readonly final?: true;
 }
+
+export const isSuccess = ({ code, reason, interrupted }: Exit): boolean =>
+  code === 0 && reason === undefined && !interrupted;
 
 /**
  * The error message for a task that did not succeed. Exit codes are reported in Swarm's wording.
@@ -31,6 +40,8 @@ export interface TaskFacts {
   readonly ports?: readonly PortConfig[];
   /** Set if the container runs although it is not healthy. */
   readonly health?: { readonly state: PoorHealth; readonly reason?: string };
+  /** The engine has restarted since a signal ended the program, so the signal may be its own. */
+  readonly isEngineNewer?: true;
 }
 
 /**

@@ -1,15 +1,12 @@
 /** Which tasks a node starts by itself while it has heard from no manager. */
-import { NS_PER_MS } from "../../base/duration.ts";
-import { restartPolicyOf } from "../../model/defaults.ts";
 import { hasFixedAddress } from "../../model/endpoint_options.ts";
 import { readsProxyFolder } from "../../model/proxy_folder.ts";
 import { partOf } from "../../model/packed_files.ts";
-import type { ServiceSpec } from "../../model/service_spec.ts";
 import type { Assignment } from "../../model/session.ts";
 import type { Task } from "../../model/task.ts";
 import { dataTitle, writtenSources } from "../../model/task_data.ts";
 import { runsAtMostOnce } from "../../model/task_endings.ts";
-import type { Exit } from "./controller.ts";
+import { specOf } from "./restart.ts";
 
 /** Assignments by `kind/id`. */
 export type AssignmentSet = ReadonlyMap<string, Assignment>;
@@ -45,15 +42,14 @@ export function withoutKeys(items: readonly Assignment[]): Assignment[] {
   });
 }
 
-const specOf = ({ Spec, ServiceAnnotations }: Task): ServiceSpec => ({
-  Labels: ServiceAnnotations?.Labels ?? {},
-  TaskTemplate: Spec,
-});
-
 /** Why a task must not start at all: the managers may be alive, and may have replaced it. */
-export function reasonNotToStart(task: Task, last: AssignmentSet): string | undefined {
+export function reasonNotToStart(
+  task: Task,
+  last: AssignmentSet,
+  isLeased = false,
+): string | undefined {
   const [written] = writtenSources(task.Spec);
-  if (written !== undefined && !last.has(`anchor/${task.ID}`)) {
+  if (written !== undefined && !isLeased && !last.has(`anchor/${task.ID}`)) {
     return `another node may now use its data, such as ${dataTitle(written)}`;
   }
   if (hasFixedAddress(task.Spec)) return "another node may have taken over its fixed address";
@@ -79,21 +75,3 @@ export function reasonNotToResume(task: Task, last: AssignmentSet): string | und
   }
   return reasonNotToStart(task, last);
 }
-
-/** Whether the restart policy starts a resumed task again. A task that a person stopped stays so. */
-export function restartsAlone(task: Task, exit: Exit, restarts: number): boolean {
-  const { Condition, MaxAttempts } = restartPolicyOf(specOf(task));
-  if (exit.interrupted || Condition === "none") return false;
-  if (Condition === "on-failure" && exit.code === 0 && exit.reason === undefined) return false;
-  return MaxAttempts === 0 || (task.Attempts ?? 0) + restarts < MaxAttempts;
-}
-
-const MIN_PAUSE_MS = 1_000;
-const MAX_PAUSE_MS = 60_000;
-
-/** The pause before a further start: the policy's delay, or a backoff if that is longer. */
-export const resumePauseMs = (task: Task, restarts: number): number =>
-  Math.max(
-    restartPolicyOf(specOf(task)).Delay / NS_PER_MS,
-    Math.min(MIN_PAUSE_MS * 2 ** restarts, MAX_PAUSE_MS),
-  );

@@ -2,10 +2,23 @@ import { compareStates, isTerminal } from "../../model/task_state.ts";
 import type { TaskState } from "../../model/task_state.ts";
 import { timeText } from "../../model/meta.ts";
 import { holdOf, INTERRUPTED } from "../../model/task.ts";
-import type { Task, TaskStatus } from "../../model/task.ts";
-import type { Controller, TaskFacts } from "./controller.ts";
-import { exitSentence, InterruptedError, StartError, TemporaryError } from "./controller.ts";
+import type { Restarts, Task, TaskStatus } from "../../model/task.ts";
+import type { Controller, Exit, TaskFacts } from "./controller.ts";
+import {
+  exitSentence,
+  InterruptedError,
+  isSuccess,
+  StartError,
+  TemporaryError,
+} from "./controller.ts";
 import { HEALTH_MESSAGES, poorHealth } from "../../model/task_health.ts";
+import { DOWN } from "../../model/task_restarts.ts";
+
+/** The exit that ends the task, or else the record of a task whose program runs again. */
+export interface AfterExit {
+  readonly exit?: Exit;
+  readonly restarts?: Restarts | undefined;
+}
 
 /**
  * Advances a task by exactly one lifecycle step and returns its new status, or `undefined` when
@@ -33,6 +46,8 @@ export async function step(
     readonly drain?: (task: Task, status: TaskStatus, signal: AbortSignal) => Promise<void>;
     /** Called before a prepared task is started; resolves once the task may use its data. */
     readonly untilFree?: (task: Task, signal: AbortSignal) => Promise<void>;
+    /** Called when the program has ended. It can start the program again. */
+    readonly afterExit?: (exit: Exit, signal: AbortSignal) => Promise<AfterExit>;
   },
 ): Promise<TaskStatus | undefined> {
   const state: TaskState = status.State;
@@ -84,18 +99,23 @@ export async function step(
             ...failure(error),
           }),
       });
-    case "running":
+    case "running": {
+      // A reboot must not turn the program's own end into an interruption, which is resumed.
+      const ended: Promise<Exit> = status.Message === DOWN.exited
+        ? Promise.resolve({ code: status.ContainerStatus?.ExitCode || 1 })
+        : controller.wait(signal, runs);
       // No `await`: a task runs for long, and the memory of this call is freed meanwhile.
-      return controller.wait(signal, runs).then(async (exit) => {
-        const facts = await factsOf(controller);
+      return ended.then(async (first) => {
+        const { exit, restarts } = await options.afterExit?.(first, signal) ?? { exit: first };
+        const facts = { ...await factsOf(controller), ...(restarts && { Restarts: restarts }) };
+        if (!exit) return next("running", "started", facts);
         if (exit.interrupted) {
           return next("failed", INTERRUPTED, { ...facts, Err: exitSentence(exit) });
         }
-        if (exit.code === 0 && exit.reason === undefined) {
-          return next("complete", "finished", facts);
-        }
+        if (isSuccess(exit)) return next("complete", "finished", facts);
         return next("failed", "started", { ...facts, Err: exitSentence(exit) });
       });
+    }
     default:
       return undefined;
   }

@@ -5,7 +5,7 @@ import type { Random } from "../../base/random.ts";
 import { isKnown } from "../../core/dispatcher/status_updates.ts";
 import type { Controller, Executor } from "../../core/task/controller.ts";
 import type { Assignments, FromAgent, FromDispatcher } from "../../model/session.ts";
-import type { Task } from "../../model/task.ts";
+import type { Task, TaskStatus } from "../../model/task.ts";
 import type { BulkStream } from "../bulk_streams.ts";
 import type { DialEngine } from "../exchange/engine_request.ts";
 import { NodeExchanges } from "../exchange/node.ts";
@@ -30,6 +30,8 @@ import type { ListVolumes } from "./volume_news.ts";
 import { Worker } from "./worker.ts";
 import type { LocalTask } from "./worker.ts";
 import type { Runtime } from "../runtime.ts";
+import { Restarts } from "./restarts.ts";
+import { takesTraffic } from "../../model/task_restarts.ts";
 
 /** One session with the leader. */
 export interface OpenSession {
@@ -159,6 +161,12 @@ export class Agent {
   readonly #draining: Draining | undefined;
   readonly #leases: NodeLeases | undefined;
   readonly #last: LastAssignments | undefined;
+  readonly #restarts: Restarts;
+  /** The node's own tasks whose traffic it has changed since it lost the managers, by id. */
+  readonly #serving = new Map<string, boolean>();
+  /** Whether the open session has brought a complete set of assignments. */
+  #isAssigned = false;
+  #countsRestarts = true;
   #resumption: Resumption | undefined;
   #session: OpenSession | undefined;
   #news: DescriptionNews | undefined;
@@ -196,7 +204,18 @@ export class Agent {
         return this.#resumption?.guard(task, checked) ?? checked;
       },
     );
+    this.#restarts = new Restarts({
+      clock,
+      logger,
+      leases,
+      hasManager: async () => this.#isAssigned && (await leases?.hearsLeader() ?? true),
+      areCounted: () => this.#countsRestarts,
+      assignments: () => this.#last?.items ?? new Map(),
+      tasks: () => this.worker.tasks(),
+      stop: (id, signal) => this.worker.stopContainer(id, signal),
+    });
     this.worker = new Worker({
+      restarts: this.#restarts,
       executor: leases?.guard(resuming) ?? resuming,
       store,
       clock,
@@ -204,6 +223,7 @@ export class Agent {
       onStatus: (taskId, status) => {
         this.#reporter.put(taskId, status);
         this.#resumption?.refresh();
+        if (!this.#isAssigned) this.#followOwnTask(taskId, status);
       },
       ...(draining ? { drain: (task, status, signal) => draining.wait(task, status, signal) } : {}),
     });
@@ -260,9 +280,24 @@ export class Agent {
     this.#options.networks?.apply(assignments, done);
   }
 
-  /** The tasks that have not resumed while no manager answers, by id. */
+  /** Without a manager, nobody else tells the node's balancers which of its tasks run. */
+  #followOwnTask(id: string, status: TaskStatus): void {
+    const item = this.#last?.items.get(`endpoint/${id}`);
+    if (this.#resumption || item?.kind !== "endpoint" || item.endpoint.draining) return;
+    const serving = takesTraffic(status);
+    if (serving === (this.#serving.get(id) ?? item.endpoint.serving)) return;
+    this.#serving.set(id, serving);
+    const update = [{ ...item, endpoint: { ...item.endpoint, serving } }];
+    this.#handOut(
+      { kind: "incremental", appliesTo: 0, resultsIn: 0, update, remove: [] },
+      () => {},
+    );
+  }
+
+  /** The tasks that do not run while no manager answers, by id. */
   waitingTasks(): ReadonlyMap<string, WaitingTask> {
-    return this.#resumption?.waiting ?? new Map();
+    const restarts = this.#isAssigned ? [] : this.#restarts.waiting;
+    return new Map([...this.#resumption?.waiting ?? [], ...restarts]);
   }
 
   /** How this node stands with the managers. */
@@ -327,6 +362,7 @@ export class Agent {
         this.#sessionError = error;
         this.#leases?.sessionFailed(error);
         this.#options.networks?.setAlone?.(true);
+        for (const { task, status } of this.worker.tasks()) this.#followOwnTask(task.ID, status);
         const level = failures >= QUIET_FAILURES ? "warn" : "info";
         logger.log(level, "no session with the managers; trying again", {
           error: messageOf(error),
@@ -390,6 +426,7 @@ export class Agent {
       await group.wait();
     } finally {
       this.#session = undefined;
+      this.#isAssigned = false;
       await group.stop();
     }
   }
@@ -408,6 +445,7 @@ export class Agent {
         case "session": {
           const isFirst = heartbeatPeriodMs === 0;
           heartbeatPeriodMs = message.heartbeatPeriodMs;
+          this.#countsRestarts = message.countsRestarts === true;
           if (isFirst) {
             logger.log("info", "session with the managers", { session: message.sessionId });
             group.go("heartbeat", (inner) => this.#beat(session, () => heartbeatPeriodMs, inner));
@@ -435,6 +473,8 @@ export class Agent {
           if (!this.worker.apply(message.assignments)) {
             throw new FleetError("invalid", "an assignment does not follow the last one");
           }
+          this.#isAssigned = true;
+          this.#serving.clear();
           this.#resumption?.end();
           this.#resumption = undefined;
           this.#last?.apply(message.assignments);

@@ -13,10 +13,11 @@ import type { Worker } from "./worker.ts";
 const GATHER_MS = 250;
 /** Pause after a failed check. */
 const RETRY_MS = 5_000;
+const ENDED = 'stopped a container whose task has ended: "fleet restart" starts its service again';
 
 /**
  * If someone restarts the container of an ended task, stops it again. Such a container must stay
- * stopped, because a replacement task may already be running. Runs until the signal aborts.
+ * stopped, because its addresses and data may belong to another task. Runs until the signal aborts.
  */
 export async function keepEnded(
   { worker, executor, clock, logger }: {
@@ -54,9 +55,7 @@ export async function keepEnded(
             failures.push(error);
             continue;
           }
-          logger.log("warn", "stopped a container whose task has ended: its slot has another one", {
-            task: id,
-          });
+          logger.log("warn", ENDED, { task: id });
         }
         if (failures.length > 0) throw failures[0];
       } catch (error) {

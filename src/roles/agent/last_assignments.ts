@@ -31,11 +31,17 @@ export class LastAssignments {
     this.#parts = parts;
   }
 
+  /** The newest assignments of the kinds that are kept. */
+  get items(): AssignmentSet {
+    return this.#items;
+  }
+
   /** The assignments of the previous agent process, if it has left any. */
   load(): AssignmentSet | undefined {
     try {
       const items = this.#parts.storage.read();
-      return items && new Map(items.map((item) => [`${item.kind}/${item.id}`, item]));
+      for (const item of items ?? []) this.#items.set(`${item.kind}/${item.id}`, item);
+      return items && new Map(this.#items);
     } catch (error) {
       this.#parts.logger.log("warn", `the last assignments cannot be read: ${messageOf(error)}`);
       return undefined;

@@ -61,6 +61,7 @@ class Guard implements Controller {
   #ban: Ban | undefined;
   #isStarting = false;
   #isStopping = false;
+  readonly resume?: NonNullable<Controller["resume"]>;
 
   constructor(task: Task, inner: Controller, parts: Parts, all: Set<Guard>) {
     this.#taskId = task.ID;
@@ -68,6 +69,8 @@ class Guard implements Controller {
     this.#inner = inner;
     this.#parts = parts;
     this.#all = all;
+    if (!inner.resume) return;
+    this.resume = (signal, births) => this.#run(() => inner.resume!(signal, births));
   }
 
   enforce(): void {
@@ -96,17 +99,28 @@ class Guard implements Controller {
     this.#isStopping = false;
   }
 
-  async start(signal: AbortSignal, runs?: (facts: TaskFacts) => void): Promise<void> {
+  /** A container can run although an earlier ban has found it stopped: a person has started it. */
+  #enforceAnew(): void {
+    if (this.#isStopping) return;
+    this.#ban = undefined;
+    this.enforce();
+  }
+
+  start(signal: AbortSignal, runs?: (facts: TaskFacts) => void): Promise<void> {
+    return this.#run(() => this.#inner.start(signal, runs));
+  }
+
+  async #run(start: () => Promise<void>): Promise<void> {
     const ban = this.#parts.banOf(this.#names);
     if (ban || this.#isStopping) {
       // After a restart of the agent, a starting task can have a running container.
-      this.enforce();
+      this.#enforceAnew();
       throw new TemporaryError("the task waits for the lease of its data");
     }
     this.#ban = undefined;
     this.#isStarting = true;
     try {
-      await this.#inner.start(signal, runs);
+      await start();
     } catch (error) {
       const cause = this.#ban as Ban | undefined;
       throw cause && !(error instanceof TemporaryError)
@@ -118,8 +132,11 @@ class Guard implements Controller {
   }
 
   async wait(signal: AbortSignal, runs?: (facts: TaskFacts) => void): Promise<Exit> {
-    const exit = await this.#inner.wait(signal, runs);
-    return this.#ban ? { ...exit, interrupted: true, reason: this.#ban.reason } : exit;
+    const exit = await this.#inner.wait(signal, (facts) => {
+      this.#enforceAnew();
+      runs?.(facts);
+    });
+    return this.#ban ? { ...exit, interrupted: true, final: true, reason: this.#ban.reason } : exit;
   }
 
   prepare(signal: AbortSignal, report?: (sentence: string) => void): Promise<void> {

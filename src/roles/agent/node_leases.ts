@@ -45,7 +45,7 @@ export class NodeLeases {
 
   constructor(parts: Parts) {
     const { signal } = this.#stop;
-    const hearsLeader = () => this.#hearsLeader();
+    const hearsLeader = () => this.hearsLeader();
     const banOf = (names: readonly string[]) => this.#isRemoved ? REMOVED : this.#held.banOf(names);
     this.#parts = parts;
     this.#tasks = new LeasedTasks({ ...parts, signal, banOf });
@@ -87,14 +87,23 @@ export class NodeLeases {
     return this.#isRemoved;
   }
 
+  /** Whether the task cannot run elsewhere before this node's lease has stopped it here. */
+  covers(task: Task): boolean {
+    return !this.#isRemoved && this.#leased(task) !== undefined;
+  }
+
+  #leased(task: Task): string | undefined {
+    return dataNames(task)
+      .find((name) => this.#held.terms?.data.some(({ Name }) => overlaps(name, Name)));
+  }
+
   /** Why only a manager may start this task again after a reboot. */
   veto(task: Task): string | undefined {
     if (this.#isRemoved) return REMOVED.reason;
     if (this.#isUnread && !this.#held.terms && dataNames(task).length > 0) {
       return "the stored lease cannot be read, so its data may have failed over to a copy";
     }
-    const leased = dataNames(task)
-      .find((name) => this.#held.terms?.data.some(({ Name }) => overlaps(name, Name)));
+    const leased = this.#leased(task);
     return leased && `${dataTitle(leased)} may have failed over to a copy`;
   }
 
@@ -150,7 +159,7 @@ export class NodeLeases {
   }
 
   /** Whether the leader answers now. An open session proves nothing: it can be half-open. */
-  #hearsLeader(): Promise<boolean> {
+  hearsLeader(): Promise<boolean> {
     const askedAt = this.#held.now();
     this.#ping ??= this.#parts.ping().then((isHeard) => {
       this.#ping = undefined;

@@ -1,24 +1,23 @@
 import { sleep } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
-import { exitSentence, TemporaryError } from "../../core/task/controller.ts";
+import { TemporaryError } from "../../core/task/controller.ts";
 import type { Controller, Exit, TaskFacts } from "../../core/task/controller.ts";
-import {
-  reasonNotToResume,
-  reasonNotToStart,
-  restartsAlone,
-  resumePauseMs,
-} from "../../core/task/resume.ts";
+import { reasonNotToResume, reasonNotToStart } from "../../core/task/resume.ts";
 import type { AssignmentSet } from "../../core/task/resume.ts";
 import type { Assignment, Assignments } from "../../model/session.ts";
 import { slotName } from "../../model/task.ts";
 import type { Task, TaskStatus } from "../../model/task.ts";
 import type { Runtime } from "../runtime.ts";
+import { takesTraffic } from "../../model/task_restarts.ts";
 
 /** A manager that answers within this time spares the node its stored networks and names. */
 const REPLAY_AFTER_MS = 1_000;
 /** A manager that answers within this time decides about the tasks that a reboot has ended. */
 const RESUME_AFTER_MS = 10_000;
 const GATHER_MS = 100;
+/** The pause before a task tries again to resume. It doubles each time. */
+const FIRST_RETRY_MS = 2_000;
+const LAST_RETRY_MS = 60_000;
 const LOOKING = "the node looks for a manager first";
 
 interface Parts extends Runtime {
@@ -80,7 +79,7 @@ export class Resumption {
       set.set(`task/${id}`, { kind: "task", id, task });
       const item = set.get(`endpoint/${id}`);
       if (item?.kind !== "endpoint" || item.endpoint.draining) continue;
-      const serving = status.State === "running" && !this.#waiting.has(id);
+      const serving = takesTraffic(status) && !this.#waiting.has(id);
       set.set(`endpoint/${id}`, { ...item, endpoint: { ...item.endpoint, serving } });
     }
     return [...set.values()];
@@ -97,6 +96,7 @@ export class Resumption {
         if (reason !== undefined) throw new TemporaryError(reason);
         await inner.start(signal, runs);
       },
+      resume: (signal, births) => inner.resume!(signal, births),
       wait: (signal, runs) => this.#wait(task, inner, signal, runs),
       shutdown: (signal, maxGraceMs) => inner.shutdown(signal, maxGraceMs),
       remove: (signal) => inner.remove(signal),
@@ -112,7 +112,7 @@ export class Resumption {
     runs?: (facts: TaskFacts) => void,
   ): Promise<Exit> {
     let hasRun = false;
-    let exit = await inner.wait(signal, (facts) => {
+    const exit = await inner.wait(signal, (facts) => {
       hasRun = true;
       this.#note(task, undefined);
       runs?.(facts);
@@ -120,14 +120,11 @@ export class Resumption {
     if (hasRun || !exit.interrupted) return exit;
     this.#note(task, LOOKING);
     let pauseMs = this.#resumeAtMs - this.#parts.clock.monotonic();
-    for (let restarts = 0; await this.#isAloneAfter(pauseMs, signal); restarts++) {
-      pauseMs = resumePauseMs(task, restarts);
+    for (let tries = 0; await this.#isAloneAfter(pauseMs, signal); tries++) {
+      pauseMs = Math.min(FIRST_RETRY_MS * 2 ** tries, LAST_RETRY_MS);
       const reason = await this.#resume(task, inner, signal);
       this.#note(task, reason);
-      if (reason !== undefined) continue;
-      exit = await inner.wait(signal, runs);
-      if (!restartsAlone(task, exit, restarts)) break;
-      this.#note(task, `it starts again after its end (${exitSentence(exit)})`);
+      if (reason === undefined) return await inner.wait(signal, runs);
     }
     return exit;
   }

@@ -103,7 +103,7 @@ Deno.test("a resumed task starts again after a crash, but not after a person's s
   assert.deepEqual(serving(), []);
   await clock.advance(6_000);
   assert.deepEqual(serving(), ["web"]);
-  executor.end("web", { code: 143, interrupted: true });
+  executor.end("web", { code: 143, interrupted: true, byPerson: true });
   await clock.advance(60_000);
   assert.deepEqual([executor.running(), serving()], [[], []]);
   await agent.stop();

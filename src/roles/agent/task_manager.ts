@@ -2,11 +2,13 @@ import { sleep } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import { TemporaryError } from "../../core/task/controller.ts";
 import { HeldError } from "../../core/task/held_error.ts";
-import type { Controller } from "../../core/task/controller.ts";
+import type { Controller, Exit } from "../../core/task/controller.ts";
 import { released, step } from "../../core/task/step.ts";
 import { compareStates, isTerminal } from "../../model/task_state.ts";
 import type { Task, TaskStatus } from "../../model/task.ts";
 import type { Runtime } from "../runtime.ts";
+import type { AfterExit } from "../../core/task/step.ts";
+import type { DownTask, Restarts } from "./restarts.ts";
 
 /** Pause before a failed step is repeated. */
 const RETRY_MS = 1_000;
@@ -26,6 +28,8 @@ export interface TaskManagerOptions extends Runtime {
   readonly drain?: (task: Task, status: TaskStatus, signal: AbortSignal) => Promise<void>;
   /** Resolves once a prepared task may use its data. Implemented in `last_writers.ts`. */
   readonly untilFree?: (task: Task, signal: AbortSignal) => Promise<void>;
+  /** If absent, the end of a program is the end of its task. */
+  readonly restarts?: Pick<Restarts, "afterExit"> | undefined;
 }
 
 /** Takes one task through its life cycle, one step after the other. */
@@ -63,9 +67,9 @@ export class TaskManager {
   }
 
   /**
-   * Accepts a newer version of the task; only its desired state matters here. The current step is
-   * aborted only if the task must stop. Permission to start, for example, does not interrupt the
-   * task's preparation.
+   * Accepts a newer version of the task; only its desired state and its restart policy matter here.
+   * The current step is aborted only if the task must stop. Permission to start, for example, does
+   * not interrupt the task's preparation.
    */
   update(task: Task): void {
     const mustStop = shallStop(task) && !shallStop(this.#task);
@@ -83,8 +87,8 @@ export class TaskManager {
     await this.#done;
   }
 
-  /** Stops a container that was started again after its task had ended. */
-  async stopAgain(signal: AbortSignal): Promise<void> {
+  /** Stops the container, whatever the task's state. */
+  async stopContainer(signal: AbortSignal): Promise<void> {
     await this.#options.controller.shutdown(signal);
   }
 
@@ -123,6 +127,7 @@ export class TaskManager {
           signal,
           report: (sentence) => this.#describe(sentence),
           runs: (status) => this.#add(status),
+          afterExit: (exit) => this.#restart(exit, signal),
           ...(drain ? { drain } : {}),
           ...(untilFree ? { untilFree } : {}),
         });
@@ -151,6 +156,17 @@ export class TaskManager {
     }
   }
 
+  async #restart(exit: Exit, signal: AbortSignal): Promise<AfterExit> {
+    const { restarts, controller, untilFree } = this.#options;
+    const own: DownTask = {
+      controller,
+      now: () => ({ task: this.#task, status: this.#status }),
+      report: (status) => this.#add(status),
+      untilFree: async (inner) => await untilFree?.(this.#task, inner),
+    };
+    return await restarts?.afterExit(own, exit, signal) ?? { exit };
+  }
+
   /** Waits for an update or for `close`. */
   #idle(): Promise<void> {
     if (this.#changed || this.#closed) return Promise.resolve();
@@ -173,9 +189,9 @@ export class TaskManager {
     this.#options.onStatus(status);
   }
 
-  /** Reports the status only if it advances the state: a task's state never goes back. */
+  /** Reports the status unless it has an earlier state: a task's state never goes back. */
   #report(next: TaskStatus): void {
-    if (compareStates(next.State, this.#status.State) <= 0) return;
+    if (compareStates(next.State, this.#status.State) < 0) return;
     this.#status = next;
     this.#options.onStatus(next);
   }

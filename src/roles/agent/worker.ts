@@ -12,6 +12,7 @@ import { StatusJournal } from "./status_journal.ts";
 import { TaskManager } from "./task_manager.ts";
 import type { TaskStore } from "./task_store.ts";
 import type { Runtime } from "../runtime.ts";
+import type { TaskManagerOptions } from "./task_manager.ts";
 
 export interface WorkerOptions extends Runtime {
   readonly executor: Executor;
@@ -19,6 +20,7 @@ export interface WorkerOptions extends Runtime {
   readonly onStatus: (taskId: string, status: TaskStatus) => void;
   /** Waits until a running task may be stopped. */
   readonly drain?: (task: Task, status: TaskStatus, signal: AbortSignal) => Promise<void>;
+  readonly restarts?: TaskManagerOptions["restarts"];
 }
 
 /** A task on this node, with its container. */
@@ -158,6 +160,7 @@ export class Worker {
         logger: logger.with(fields),
         ...(drain ? { drain } : {}),
         untilFree: this.#untilFree,
+        restarts: this.#options.restarts,
         onStatus: (next) => {
           if (next.Err !== undefined) {
             logger.log("info", "task did not succeed", {
@@ -227,8 +230,12 @@ export class Worker {
   async stopEnded(id: string, signal: AbortSignal): Promise<boolean> {
     const manager = this.#managers.get(id);
     if (!manager || !isTerminal(manager.status.State)) return false;
-    await manager.stopAgain(signal);
+    await manager.stopContainer(signal);
     return true;
+  }
+
+  async stopContainer(id: string, signal: AbortSignal): Promise<void> {
+    await this.#managers.get(id)?.stopContainer(signal);
   }
 
   /**

@@ -42,6 +42,7 @@ export function commonSettings({ store, managers }: SessionOptions) {
     managers: managers(),
     ...(cluster ? { trustRoot: trustBundle(cluster.RootCA) } : {}),
     ...(tunnel ? { tunnel } : {}),
+    ...((cluster?.Levels?.["kernel"] ?? 0) >= 3 ? { countsRestarts: true as const } : {}),
   };
 }
 

@@ -12,6 +12,7 @@ import { isWanted, readEventQuery } from "../../events/event_query.ts";
 import type { EventQuery } from "../../events/event_query.ts";
 import { mergeEvents } from "../../events/merge_events.ts";
 import { apiPath } from "../../front/route_choice.ts";
+import { isUp } from "../../../model/task_restarts.ts";
 
 type App = (request: Request) => Promise<Response>;
 type LabelsOf = (task: Task) => Record<string, string>;
@@ -57,7 +58,7 @@ export function withClusterContainers(app: App, backend: Backend, labelsOf: Labe
 
 /** The task of a lost node keeps its state, but is no longer wanted. */
 const isShown = (task: Task | undefined, nodeId: string): boolean =>
-  task?.ServiceID !== undefined && task.NodeID !== nodeId && task.Status.State === "running" &&
+  task?.ServiceID !== undefined && task.NodeID !== nodeId && isUp(task.Status) &&
   task.DesiredState === "running" && /^[0-9a-f]{64}$/.test(idOf(task));
 
 const idOf = ({ Status }: Task): string => Status.ContainerStatus?.ContainerID ?? "";

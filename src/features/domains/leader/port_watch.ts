@@ -11,6 +11,7 @@ import type { Leader } from "../../../roles/manager/cluster_work.ts";
 import { withSeenPorts } from "../core/seen_ports.ts";
 import type { SeenTask } from "../core/seen_ports.ts";
 import { TaskPorts } from "../model/task_ports.ts";
+import { isUp } from "../../../model/task_restarts.ts";
 
 /** The pause between looks at a service grows with its newest task's age, within these bounds. */
 const MIN_PAUSE_MS = 1_000;
@@ -83,7 +84,7 @@ export class PortWatch {
     const { store } = this.#options;
     return [...store.tasksOfService(id)].filter((task) => {
       const node = store.get("node", task.NodeID ?? "");
-      return task.Status.State === "running" && task.DesiredState === "running" &&
+      return isUp(task.Status) && task.DesiredState === "running" &&
         node?.Status.State === "ready" && nodeLevel(node, "domains") >= 2;
     }).sort((a, b) => startMs(b) - startMs(a)).filter((_, i, all) =>
       i === 0 || i === all.length - 1

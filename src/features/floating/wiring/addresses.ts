@@ -8,6 +8,7 @@ import type { Host } from "../../node_part.ts";
 import { LanCard } from "../adapters/lan_card.ts";
 import type { Sight } from "../model/floating.ts";
 import { NodeAddresses } from "../node/node_addresses.ts";
+import { takesTraffic } from "../../../model/task_restarts.ts";
 
 const ENGINE_TIMEOUT_MS = 5_000;
 const CHECK_PROBES = 4;
@@ -21,7 +22,7 @@ export function openAddresses({ engine, logger, tasks }: Host): NodeAddresses {
     contact: () => tasks()?.contact() ?? "none",
     runs: (id) =>
       tasks()?.worker.tasks().some(({ task, status }) =>
-        task.ServiceID === id && status.State === "running" && !tasks()?.waitingTasks().has(task.ID)
+        task.ServiceID === id && takesTraffic(status) && !tasks()?.waitingTasks().has(task.ID)
       ) ?? false,
     engineAnswers: () =>
       engineCall(engine, "GET", "/_ping", { signal: AbortSignal.timeout(ENGINE_TIMEOUT_MS) })

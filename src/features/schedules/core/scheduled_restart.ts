@@ -13,6 +13,7 @@ import {
 } from "../../../core/orchestrator/runs.ts";
 import { isLive, nodeKey, slotKey, slotsOf } from "../../../core/orchestrator/slots.ts";
 import type { Slot } from "../../../core/orchestrator/slots.ts";
+import { isUp } from "../../../model/task_restarts.ts";
 
 /**
  * Starts a scheduled run of a service that is not a job. All of its tasks are replaced, as in a
@@ -66,7 +67,7 @@ export function judgeRestart(draft: Draft): void {
   );
   if (newest.length < (global ? 1 : replicasOf(service.Spec))) return;
   if (restartPolicyOf(service.Spec).Condition === "any" || hasStopped(service, slots)) {
-    const serves = newest.every((task) => task.Status.State === "running" || !isLive(task));
+    const serves = newest.every((task) => isUp(task.Status) || !isLive(task));
     if (serves && !isRollingOut(service)) endRun(draft, since, "complete");
   } else if (newest.every(({ Status }) => isTerminal(Status.State))) {
     const failed = newest.some(({ Status }) => Status.State !== "complete");

@@ -17,6 +17,7 @@ import { waitsForOwnNode } from "../../../model/data_waits.ts";
 import type { Leader } from "../../../roles/manager/cluster_work.ts";
 import { cpuNsOf, memoryOf } from "../../../model/container_stats.ts";
 import type { ContainerStats } from "../../../model/container_stats.ts";
+import { isUp } from "../../../model/task_restarts.ts";
 
 /** Time between two measurements; the CPU use is the average over this time. */
 const LOOK_MS = 10_000;
@@ -96,7 +97,7 @@ export class LoadScaler {
   ): Promise<void> {
     const { store, writer, clock, logger } = this.#options;
     const running = [...store.tasksOfService(id)].filter((task) =>
-      task.Status.State === "running" && task.DesiredState === "running"
+      isUp(task.Status) && task.DesiredState === "running"
     ).sort((a, b) => a.ID < b.ID ? -1 : 1);
     const { uses: measured, problem } = await this.#measure(running, before, signal);
     // Wait for the next measurement: a task's CPU usage is computed from two samples.

@@ -11,6 +11,7 @@ import type { Deployment, Progress } from "../model/stack.ts";
 import { MAX_SENTENCE_CHARS } from "./keep_version.ts";
 import { startedMs, stateOf } from "./service_state.ts";
 import type { ServiceState } from "./service_state.ts";
+import { withCrashes } from "../../../model/task_restarts.ts";
 
 /** Tasks must run for this long, unless the service has a monitor time. */
 const STABLE_MS = 5_000;
@@ -24,6 +25,8 @@ const WATCH_MS = 300_000;
 const RECOVERED_MS = 60_000;
 /** A takeover gives up on a service after so many failed tasks, because the project is down. */
 const MAX_TAKEOVER_FAILURES = 4;
+/** So many restarts of a container take about as long, because their back-off begins at 100 ms. */
+const MAX_TAKEOVER_RESTARTS = 7;
 
 interface Look {
   readonly progress: Progress;
@@ -124,7 +127,7 @@ function lookAt(view: View, job: Deployment, before: Progress, nowMs: number): L
     : "waiting";
   const troubled = State === "ready"
     ? undefined
-    : newestError(Reason ? [...view.tasksOfService(service.ID)] : tasks);
+    : newestError(withCrashes(Reason ? view.tasksOfService(service.ID) : tasks));
   const Trouble = troubled &&
     { Task: troubled.ID, Err: troubled.Status.Err!.slice(0, MAX_SENTENCE_CHARS) };
   const progress: Progress = {
@@ -147,13 +150,14 @@ function crashOf(
   { tasks, sinceMs = Infinity }: ServiceState,
   nowMs: number,
 ): string | undefined {
-  const ended = tasks.filter((task) => {
+  const ended = withCrashes(tasks).filter((task) => {
     const { State } = task.Status;
     const isEarly = State === "complete" && !mayFinish(Spec) && !isJobMode(modeOf(Spec));
     return (State === "failed" || State === "rejected" || isEarly) && !isEvicted(task);
   });
   if (!ReachedAt) {
-    return FailsFast && ended.length >= MAX_TAKEOVER_FAILURES
+    const restarts = tasks.reduce((sum, { Status }) => sum + (Status.Restarts?.Count ?? 0), 0);
+    return FailsFast && (ended.length >= MAX_TAKEOVER_FAILURES || restarts >= MAX_TAKEOVER_RESTARTS)
       ? "its tasks keep failing"
       : undefined;
   }

@@ -10,6 +10,7 @@ import { failedForGood, finishedTasks, lastTasks } from "../../../model/task_end
 import { healthFailure, poorHealth } from "../../../model/task_health.ts";
 import type { View } from "../../../model/view.ts";
 import { workingSchedule } from "../../../model/schedule.ts";
+import { isUp } from "../../../model/task_restarts.ts";
 
 export interface ServiceState {
   /** The tasks of the current spec and run, without those on nodes that are down. */
@@ -49,7 +50,7 @@ export function stateOf(view: View, service: Service, isChanged: boolean): Servi
 
 function runsSince({ Spec, Schedule }: Service, tasks: Task[], wanted: Task[]): number | undefined {
   const running = wanted.filter(({ Status, DesiredState }) =>
-    Status.State === "running" && DesiredState === "running"
+    isUp(Status) && DesiredState === "running"
   );
   // A scheduled service rests after a run, whatever its result.
   const ended = (Schedule ? lastTasks : finishedTasks)(Spec, tasks);
@@ -59,7 +60,7 @@ function runsSince({ Spec, Schedule }: Service, tasks: Task[], wanted: Task[]): 
 }
 
 export const startedMs = ({ RunningAt, Status }: Task): number =>
-  timeMs(RunningAt ?? Status.Timestamp);
+  timeMs(Status.Restarts && isUp(Status) ? Status.Timestamp : RunningAt ?? Status.Timestamp);
 
 /** A deployment starts no run of a scheduled job, so it waits for none. */
 function hasCompleted({ Spec, Schedule }: Service, tasks: Task[]): boolean {

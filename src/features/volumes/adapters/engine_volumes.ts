@@ -11,7 +11,7 @@ import {
   filtersQuery,
 } from "../../../adapters/docker/engine.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
-import type { ListedContainer } from "../../../adapters/docker/inspection.ts";
+import type { Inspection, ListedContainer } from "../../../adapters/docker/inspection.ts";
 import { LABEL } from "../../../adapters/docker/labels.ts";
 import { hasInheritedLabels } from "../../../adapters/docker/strays.ts";
 import { inPlace, lastingLabels, whileInPlace } from "../../../adapters/docker/relabel.ts";
@@ -134,6 +134,11 @@ export class EngineVolumes {
   /** Lists the running containers; with `all`, the others too. */
   containers(all: boolean, signal: AbortSignal): Promise<ListedContainer[]> {
     return engineGet(this.#engine, `/containers/json${all ? "?all=1" : ""}`, signal);
+  }
+
+  async startedAt(id: string, signal: AbortSignal): Promise<string> {
+    const found = await engineFind<Inspection>(this.#engine, `/containers/${id}/json`, signal);
+    return found?.State.StartedAt ?? "";
   }
 
   /** The id of the task whose labels the container was created with. */

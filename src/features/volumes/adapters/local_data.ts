@@ -19,6 +19,8 @@ export interface DataUser {
   readonly id: string;
   readonly name: string;
   readonly state: string;
+  /** Only in a list of all containers. A task's container can run briefly between two lists. */
+  readonly startedAt?: string;
   readonly isTask: boolean;
   readonly taskId?: string;
 }
@@ -122,7 +124,9 @@ export class LocalData {
       const { Id: id, Names, State: state = "" } = container;
       const name = (Names?.[0] ?? id).replace(/^\//, "");
       const taskId = await this.#engine.taskOf(container, signal);
-      users.push({ id, name, state, isTask: taskId !== undefined, ...(taskId ? { taskId } : {}) });
+      const run = all ? { startedAt: await this.#engine.startedAt(id, signal) } : {};
+      const task = { isTask: taskId !== undefined, ...(taskId ? { taskId } : {}) };
+      users.push({ id, name, state, ...run, ...task });
     }
     return users;
   }

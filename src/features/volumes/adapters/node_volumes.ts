@@ -307,11 +307,11 @@ function checkStill(
   before: readonly DataUser[],
   after: readonly DataUser[],
 ): void {
-  const stateIn = (list: readonly DataUser[], id: string) =>
-    list.find((user) => user.id === id)?.state;
+  const userIn = (list: readonly DataUser[], id: string) => list.find((user) => user.id === id);
   const changed = [...before, ...after].find(({ id }) => {
-    const [was = "created", is] = [stateIn(before, id), stateIn(after, id)];
-    if (was === is) return false;
+    const [old, now] = [userIn(before, id), userIn(after, id)];
+    const [was = "created", is] = [old?.state, now?.state];
+    if (was === is) return !!old?.startedAt && !!now?.startedAt && old.startedAt !== now.startedAt;
     return isAlive(was) || isAlive(is ?? "") || (was === "created" && is !== undefined);
   });
   if (!changed) return;

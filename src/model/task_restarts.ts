@@ -1,0 +1,58 @@
+/**
+ * A node can start a task's container again. The task's state never goes back, so it stays `running`
+ * between two runs, and its status message says that the program is down.
+ */
+import { timeMs, timeText } from "./meta.ts";
+import type { Task, TaskStatus } from "./task.ts";
+
+export const DOWN = {
+  /** The gap is shorter than a change of all nodes' balancers, so the task keeps its traffic. */
+  restarting: "restarting",
+  waiting: "waits to restart",
+  /** The restart policy allows no other run, and no manager has heard of the end yet. */
+  exited: "exited",
+} as const;
+
+const DOWN_MESSAGES: readonly (string | undefined)[] = Object.values(DOWN);
+
+type Said = { readonly State: string; readonly Message?: string | undefined };
+
+export const isDown = ({ State, Message }: Said): boolean =>
+  State === "running" && DOWN_MESSAGES.includes(Message);
+
+/** Whether the task's program runs. */
+export const isUp = (status: Said): boolean => status.State === "running" && !isDown(status);
+
+export const takesTraffic = (status: Said): boolean =>
+  isUp(status) || (status.State === "running" && status.Message === DOWN.restarting);
+
+/** The state that tables show. */
+export const shownState = (status: Said): string =>
+  !isDown(status) ? status.State : status.Message === DOWN.exited ? "exited" : "restarting";
+
+/** The restarts of a slot with this spec, by new tasks and by the node. */
+export const attemptsOf = ({ Attempts = 0, Status }: Task): number =>
+  Attempts + (Status.Restarts?.Count ?? 0);
+
+/** A task's error, with the number of its restarts. */
+export function errorWithRestarts({ Err, Restarts }: TaskStatus): string | undefined {
+  if (!Restarts?.Count) return Err;
+  const count = `${Restarts.Count} ${Restarts.Count === 1 ? "restart" : "restarts"}`;
+  return `${count}; ${Err ?? `last: ${Restarts.Err ?? "exit (0)"}`}`;
+}
+
+/** The tasks, each followed by its last crash in the form of an ended task with the same id. */
+export function withCrashes(tasks: Iterable<Task>): Task[] {
+  return [...tasks].flatMap((task): Task[] => {
+    const { Restarts, ContainerStatus } = task.Status;
+    if (!Restarts) return [task];
+    const { At, RanMs, Err } = Restarts;
+    const Status: TaskStatus = {
+      ...(Err === undefined ? { State: "complete" } : { State: "failed", Err }),
+      Timestamp: At,
+      ...(ContainerStatus && { ContainerStatus }),
+    };
+    const RunningAt = timeText(Math.max(0, timeMs(At) - Math.max(0, RanMs)));
+    return [task, { ...task, DesiredState: "shutdown", Status, RunningAt }];
+  });
+}

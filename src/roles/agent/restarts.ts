@@ -1,0 +1,208 @@
+import { sleep } from "../../base/clock.ts";
+import { messageOf } from "../../base/errors.ts";
+import {
+  exitSentence,
+  InterruptedError,
+  isSuccess,
+  TemporaryError,
+} from "../../core/task/controller.ts";
+import type { Controller, Exit, TaskFacts } from "../../core/task/controller.ts";
+import { HeldError } from "../../core/task/held_error.ts";
+import {
+  afterRun,
+  afterStart,
+  isBrief,
+  isNodesBusiness,
+  pauseMs,
+  policyRestarts,
+} from "../../core/task/restart.ts";
+import { reasonNotToStart } from "../../core/task/resume.ts";
+import type { AssignmentSet } from "../../core/task/resume.ts";
+import type { AfterExit } from "../../core/task/step.ts";
+import { timeText } from "../../model/meta.ts";
+import { sharesNamespace } from "../../model/sharing.ts";
+import { slotName } from "../../model/task.ts";
+import type { Task, TaskStatus } from "../../model/task.ts";
+import { DOWN, isDown, isUp } from "../../model/task_restarts.ts";
+import type { Runtime } from "../runtime.ts";
+import type { NodeLeases } from "./node_leases.ts";
+import type { WaitingTask } from "./resumption.ts";
+
+/** How often a task that is down looks for a person's `docker start`, and for a manager. */
+const LOOK_MS = 1_000;
+const STOPPED = 'a person has stopped its container: "docker start" runs it again';
+const SPENT = 'its restart policy allows no other run: "docker start" runs it again';
+
+/** A task whose program has ended. */
+export interface DownTask {
+  readonly controller: Controller;
+  now(): { task: Task; status: TaskStatus };
+  report(status: TaskStatus): void;
+  untilFree(signal: AbortSignal): Promise<void>;
+}
+
+interface Parts extends Runtime {
+  readonly leases: Pick<NodeLeases, "covers" | "veto"> | undefined;
+  /** Whether the leader answers now, and the node has its assignments. */
+  readonly hasManager: () => Promise<boolean>;
+  /** False while a manager is too old to see a crash loop inside one task. */
+  readonly areCounted: () => boolean;
+  readonly assignments: () => AssignmentSet;
+  readonly tasks: () => readonly { task: Task; status: TaskStatus }[];
+  readonly stop: (taskId: string, signal: AbortSignal) => Promise<void>;
+}
+
+/** What has become of an attempt to start. */
+type Attempt =
+  | { readonly kind: "runs" }
+  /** `held` can pass by itself, `refused` needs a manager or a person, and `failed` is a crash. */
+  | { readonly kind: "held" | "refused" | "failed"; readonly reason: string };
+
+/**
+ * Starts containers again whose programs have ended: always under Compose's rules, and otherwise
+ * while no manager answers. A start that does not work ends the task once a manager can replace it.
+ */
+export class Restarts {
+  readonly #parts: Parts;
+  readonly #waiting = new Map<string, WaitingTask>();
+  /** The members that the node is stopping, so that they join their owner's new namespaces. */
+  readonly #rejoining = new Set<string>();
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  /** The tasks that wait for more than their back-off, by id. */
+  get waiting(): ReadonlyMap<string, WaitingTask> {
+    return this.#waiting;
+  }
+
+  /** Resolves when the program runs again, or when the task must end. */
+  async afterExit(own: DownTask, exit: Exit, signal: AbortSignal): Promise<AfterExit> {
+    const { ID, ServiceID, DesiredState } = own.now().task;
+    const isRejoining = this.#rejoining.delete(ID);
+    // Only a manager repeats a job.
+    const isServer = ServiceID !== undefined && DesiredState === "running";
+    if (!isServer || exit.final || !own.controller.resume) return { exit };
+    try {
+      return await this.#untilDecided(
+        own,
+        isRejoining ? { ...exit, byPerson: false } : exit,
+        signal,
+      );
+    } finally {
+      this.#waiting.delete(ID);
+    }
+  }
+
+  async #untilDecided(own: DownTask, exit: Exit, signal: AbortSignal): Promise<AfterExit> {
+    const { clock, hasManager, areCounted } = this.#parts;
+    const before = own.now();
+    // An earlier agent has counted the end of a task that is down already.
+    let restarts = isDown(before.status)
+      ? before.status.Restarts
+      : afterRun(before.status, exit, clock.now());
+    let dueMs = clock.monotonic() + pauseMs(before.task, exit, restarts);
+    let hold: string | undefined;
+    for (;;) {
+      const { task } = own.now();
+      const isWanted = policyRestarts(task, exit, restarts);
+      if (!isWanted && isSuccess(exit)) return { exit };
+      const isOwn = isWanted && areCounted() && isNodesBusiness(task, exit);
+      if (!isOwn && await hasManager()) return { exit };
+      const facts = await own.controller.facts().catch((): TaskFacts => ({}));
+      signal.throwIfAborted();
+      if (facts.isEngineNewer) exit = { ...exit, byPerson: false };
+      const runs = !!facts.container?.PID;
+      if (!runs) {
+        const isShort = hold === undefined && isBrief(task, exit, restarts);
+        const Message = !isWanted ? DOWN.exited : isShort ? DOWN.restarting : DOWN.waiting;
+        this.#report(own, exit, isWanted ? hold : SPENT, {
+          Message,
+          ...(restarts && { Restarts: restarts }),
+          ...(facts.container && { ContainerStatus: facts.container }),
+        });
+        const leftMs = isWanted ? dueMs - clock.monotonic() : Infinity;
+        if (leftMs > 0) {
+          await sleep(clock, Math.min(leftMs, LOOK_MS), signal);
+          continue;
+        }
+      }
+      const attempt = await this.#start(own, exit, runs, signal);
+      if (attempt.kind === "runs") {
+        await this.#rejoinMembers(task, signal);
+        return { restarts: afterStart(restarts, exit) };
+      }
+      const failure = { ...exit, reason: attempt.reason };
+      if (attempt.kind !== "held" && await hasManager()) {
+        return { exit: attempt.kind === "failed" ? failure : exit };
+      }
+      hold = attempt.reason;
+      if (attempt.kind === "failed") {
+        // A failed start gets the back-off of a crash, and uses up no attempt of the policy.
+        const now = { Restarts: restarts, Timestamp: timeText(clock.now()) };
+        restarts = afterRun(now, { code: exit.code, reason: hold }, clock.now());
+        dueMs = clock.monotonic() + pauseMs(task, { code: exit.code }, restarts);
+      }
+      await sleep(clock, LOOK_MS, signal);
+    }
+  }
+
+  /** @param runs whether a person has started the container already */
+  async #start(own: DownTask, exit: Exit, runs: boolean, signal: AbortSignal): Promise<Attempt> {
+    const { hasManager, assignments } = this.#parts;
+    const [{ task }, { controller }] = [own.now(), own];
+    const obstacle = runs ? undefined : exit.byPerson ? STOPPED : this.#obstacle(task);
+    if (obstacle !== undefined && !await hasManager()) return { kind: "held", reason: obstacle };
+    const anchor = assignments().get(`anchor/${task.ID}`);
+    try {
+      if (runs) await controller.start(signal);
+      else {
+        await own.untilFree(signal);
+        await controller.resume!(signal, anchor?.kind === "anchor" ? anchor.births : {});
+      }
+      return { kind: "runs" };
+    } catch (error) {
+      signal.throwIfAborted();
+      const isRefusal = error instanceof HeldError || error instanceof InterruptedError;
+      const kind = isRefusal ? "refused" : error instanceof TemporaryError ? "held" : "failed";
+      return { kind, reason: messageOf(error) };
+    }
+  }
+
+  /** Why the task must not start unless a manager answers. A lease does the work of an anchor. */
+  #obstacle(task: Task): string | undefined {
+    const { leases, assignments } = this.#parts;
+    const isLeased = leases?.covers(task) ?? false;
+    return (isLeased ? undefined : leases?.veto(task)) ??
+      reasonNotToStart(task, assignments(), isLeased);
+  }
+
+  #report(own: DownTask, exit: Exit, hold: string | undefined, news: Partial<TaskStatus>): void {
+    const { task, status: { Err: _, PortStatus: __, ...status } } = own.now();
+    const Err = [isSuccess(exit) ? [] : exitSentence(exit), hold ?? []].flat().join("; ");
+    const Timestamp = isDown(status) ? {} : { Timestamp: timeText(this.#parts.clock.now()) };
+    if (hold !== undefined) this.#waiting.set(task.ID, { Name: slotName(task), Reason: hold });
+    own.report({ ...status, ...Timestamp, ...news, ...(Err && { Err }) });
+  }
+
+  /** A started container has new namespaces. A manager would replace the tasks that share them. */
+  async #rejoinMembers(owner: Task, signal: AbortSignal): Promise<void> {
+    const { tasks, hasManager, stop, logger } = this.#parts;
+    const members = tasks().filter(({ task, status }) =>
+      isUp(status) && policyRestarts(task, { code: 0, interrupted: true }, undefined) &&
+      task.Joins?.some(({ TaskID, Service }) =>
+        TaskID === owner.ID && sharesNamespace(task.Spec, Service)
+      )
+    );
+    if (members.length === 0 || await hasManager()) return;
+    for (const { task } of members) {
+      this.#rejoining.add(task.ID);
+      // The owner serves meanwhile.
+      stop(task.ID, signal).catch((error: unknown) => {
+        this.#rejoining.delete(task.ID);
+        if (!signal.aborted) logger.faults?.note("container-stuck", error);
+      });
+    }
+  }
+}
