@@ -13,6 +13,7 @@ import { testEngines } from "./fetch_engine.ts";
 const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>> = {
   deploy: () => import("../tests/bench/deploy.ts"),
   up: () => import("../tests/bench/up.ts"),
+  crash: () => import("../tests/bench/crash.ts"),
   cli: () => import("../tests/bench/cli.ts"),
   lab: () => import("../tests/bench/lab.ts"),
   idle: () => import("../tests/bench/idle.ts"),

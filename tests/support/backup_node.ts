@@ -14,6 +14,8 @@ class OneContainer implements EngineApi {
   readonly socket = "/fake.sock";
   readonly calls: string[] = [];
   running = true;
+  /** If set, the container has exited, and this returns the time of its last start. */
+  lastStart: (() => string) | undefined;
   labels: Record<string, string> = {};
   /** Called with each command that runs in the container. Returns the command's exit code. */
   onExec: (command: string[]) => number = () => 0;
@@ -48,8 +50,13 @@ class OneContainer implements EngineApi {
       return Response.json(
         this.running
           ? [{ Id: "c1", State: "running", Names: ["/db"], Labels: this.labels, Mounts }]
+          : this.lastStart && path.includes("all=1")
+          ? [{ Id: "c1", State: "exited", Names: ["/db"], Labels: this.labels, Mounts }]
           : [],
       );
+    }
+    if (path === "/containers/c1/json" && this.lastStart) {
+      return Response.json({ State: { StartedAt: this.lastStart() } });
     }
     if (path === "/containers/c1/exec") {
       this.#code = this.onExec(body.Cmd);

@@ -8,6 +8,21 @@ import { loadProxyImage } from "../support/proxy_image.ts";
 /** Process 1 of a container, which counts its starts in a volume. */
 const SERVER = "mkdir -p /data; echo start >>/data/index.html; exec httpd -f -p 8000 -h /data";
 
+/** By Compose's rules. Its page has a line for each start, and a line in its pipe ends it. */
+const APP = `
+x-fleet-rules: compose
+services:
+  app:
+    image: busybox:latest
+    command: sh -c 'cat /run/secrets/password | tee -a /index.html; mkfifo /end; httpd -h /; read x </end; exit 3'
+    restart: unless-stopped
+    post_start: [{command: "sh -c 'echo hook >>/hooks'"}]
+    ports: ["8081:80"]
+    secrets: [password]
+    deploy: {placement: {constraints: [node.hostname==h2]}}
+secrets: {password: {external: true}}
+`;
+
 Deno.test("a cluster of two serves without its manager", async (t) => {
   await withFleetLab("alone", 2, async (lab) => {
     const [h1, h2] = [lab.host("h1"), lab.host("h2")];
@@ -60,6 +75,33 @@ Deno.test("a cluster of two serves without its manager", async (t) => {
       "--mount",
       "source=any,target=/data",
     );
+
+    const deployed = await lab.tryWith(
+      "h1",
+      "stack deploy -d --resolve-image never -c - s".split(" "),
+      APP,
+    );
+    assert.equal(deployed.code, 0, deployed.stderr);
+    const appHasStarted = (times: number) =>
+      until(
+        `the app answers after ${times} starts`,
+        async () => await curl(`http://${h2.address}:8081/`) === "not on a disk".repeat(times),
+      );
+    const inApp = async (script: string) =>
+      (await h2.docker(["exec", await onWorker("s_app"), "sh", "-c", script])).stdout;
+
+    await t.step("a crash under Compose's rules keeps the container, and is counted", async () => {
+      await appHasStarted(1);
+      await lab.converged("s_app", 1);
+      await inApp("echo >/end");
+      await appHasStarted(2);
+      await until(
+        "the task shows its restart",
+        async () =>
+          /Running.*1 restart; last: .*exit \(3\)/.test(await lab.fleet("h1", "ps", "s_app")),
+      );
+      assert.equal(await inApp("cat /hooks"), "hook\nhook\n");
+    });
 
     await t.step("an address that cannot float is refused", async () => {
       const refusal = async (text: string) => (await lab.try("h1", "floating", "add", text)).stderr;
@@ -121,6 +163,23 @@ Deno.test("a cluster of two serves without its manager", async (t) => {
       await until("the domain answers", async () => await byDomain() === "start\n");
     });
 
+    await t.step("the node restarts a crashed container, and a person can too", async () => {
+      // The agent is new, so the secret is only in the container's file.
+      await inApp("echo >/end");
+      await appHasStarted(3);
+      const id = await onWorker("s_app");
+      await h2.docker(["kill", id]);
+      await until(
+        "doctor names the stopped container",
+        async () =>
+          /s_app\.1 waits: a person has stopped/.test(
+            (await lab.try("h2", "doctor", "--local")).stdout,
+          ),
+      );
+      await h2.docker(["start", id]);
+      await appHasStarted(4);
+    });
+
     await t.step("tasks resume after a reboot, or say why they wait", async () => {
       await h2.crash();
       await Deno.rename(folder, `${folder}.unmounted`);
@@ -145,6 +204,7 @@ Deno.test("a cluster of two serves without its manager", async (t) => {
     await t.step("the manager returns, keeps what runs and starts the rest", async () => {
       await powerOn(h1);
       await lab.converged("vault", 1);
+      await appHasStarted(5);
       await until("the domain answers", async () => await byDomain() === "start\nstart\n");
       await lab.fleet("h1", "floating", "rm", address);
       await until("no node holds it", async () => await heldBy() === "");

@@ -381,6 +381,13 @@ test("a snapshot is removed if a container started while it was taken", () =>
     assert.deepEqual(await backups.snapshots(backup.access, undefined, signal, true), []);
   }));
 
+test("a snapshot is removed if a crashing container ran while it was taken", () =>
+  withBackups(async ({ engine, backups, backup }) => {
+    let starts = 0;
+    [engine.running, engine.lastStart] = [false, () => String(starts++)];
+    await assert.rejects(backups.save(backup, "unused", "", signal), /started or stopped/);
+  }));
+
 test("a failed backup's snapshot that cannot be removed is not offered, and replaces no good one", () =>
   withBackups(async ({ engine, backups, backup: local }) => {
     let [isAppendOnly, stored] = [true, 0];
