@@ -55,7 +55,7 @@ Deno.test("an update whose container crashes is rolled back", async () => {
   world.programs["app:2"] = () => ({ ends: 2 });
   const record = await world.deploy(file({ deploy, image: "app:2" }));
   assert.equal((await world.follow(record)).ok, false);
-  assert.match(world.record(record).Reason!, /rolled back.*non-zero exit \(1\)/);
+  assert.match(world.record(record).Reason!, /rollback completed.*non-zero exit \(1\)/);
   assert.deepEqual(world.running("shop_web"), ["app:1"]);
 });
 
@@ -73,19 +73,24 @@ Deno.test("on-failure:2 runs three times, and the manager adds no attempt", asyn
 
 Deno.test("a changed restart key reaches the running task", async () => {
   await using world = await StackWorld.start();
-  for (const restart of ["no", "always"]) await world.follow(await world.deploy(file({ restart })));
+  const deploy = async (restart: string) => {
+    await world.deploy(file({ restart }));
+    await world.pass(6);
+  };
+  await deploy("no");
+  await deploy("always");
   crash(world);
   await world.pass(1);
   assert.deepEqual(tasks(world).map(({ Status }) => Status.Restarts?.Count), [1]);
-  await world.follow(await world.deploy(file({ restart: "no" })));
+  await deploy("no");
   crash(world);
   await world.pass(10);
   assert.deepEqual(tasks(world).map(({ Status }) => Status.State), ["failed"]);
 });
 
-Deno.test("a member gets a new task for each new network of its owner", async () => {
+Deno.test("a member gets a new task for each new namespace of its owner", async () => {
   await using world = await StackWorld.start();
-  const client = { image: "client:1", network_mode: "service:web" };
+  const client = { image: "client:1", pid: "service:web" };
   await world.follow(await world.deploy(file({}, { client })));
   crash(world);
   await world.pass(3);

@@ -157,8 +157,10 @@ class FakeController implements Controller {
     this.node.mustBeUp();
     const program = this.#program;
     if (!program) return { code: 137, reason: "container was removed" };
+    const facts = await this.facts();
+    signal.throwIfAborted();
     if (program.state === "ended") return program.exit;
-    runs?.(this.#facts());
+    runs?.(facts);
     return new Promise((resolve, reject) => {
       signal.addEventListener("abort", () => reject(signal.reason), { once: true });
       program.onEnd = resolve;
@@ -177,10 +179,6 @@ class FakeController implements Controller {
   }
 
   async facts(): Promise<TaskFacts> {
-    return this.#facts();
-  }
-
-  #facts(): TaskFacts {
     const program = this.#program;
     if (!program) return {};
     const ContainerID = fakeContainerId(this.task.ID);

@@ -19,6 +19,7 @@ import { clusterOf } from "../../model/view.ts";
 import { traceAssignments } from "./traced_changes.ts";
 import { tunnelPlan } from "../../model/tunnel_plan.ts";
 import type { Runtime } from "../runtime.ts";
+import { managerBelow } from "../../model/levels.ts";
 
 export interface SessionOptions extends Runtime {
   readonly store: MemoryStore;
@@ -37,12 +38,14 @@ const MAX_REFUSALS_LOGGED = 10;
 export function commonSettings({ store, managers }: SessionOptions) {
   const cluster = clusterOf(store);
   const tunnel = tunnelPlan(store);
+  // The recorded level spares a look at all nodes.
+  const isLevel3 = (cluster?.Levels?.["kernel"] ?? 0) >= 3 || !managerBelow(store, "kernel", 3);
   return {
     heartbeatPeriodMs: Sessions.periodMs(store),
     managers: managers(),
     ...(cluster ? { trustRoot: trustBundle(cluster.RootCA) } : {}),
     ...(tunnel ? { tunnel } : {}),
-    ...((cluster?.Levels?.["kernel"] ?? 0) >= 3 ? { countsRestarts: true as const } : {}),
+    ...(isLevel3 ? { countsRestarts: true as const } : {}),
   };
 }
 
