@@ -359,6 +359,10 @@ const NETWORK: Entries = {
       },
     },
   },
+  renumber: {
+    summary: "Give a network in use another or a larger subnet",
+    load: () => import("./network/renumber.ts"),
+  },
   "rotate-keys": {
     summary: "Rotate the keys of encrypted networks now",
     load: () => import("./network/rotate_keys.ts"),

@@ -10,7 +10,7 @@ import { NETWORKS, TASKS } from "./testing/fixture.ts";
 const ACTING = new Set(
   `add address agent approve backup cancel certificate create cut demo demote deploy disable down
   drain edit eject enable end exec heal init join kill leave login logout move net open password pause promote
-  prune push rebalance recover rename reset restart restore resume retry revoke rm rollback
+  prune push rebalance recover rename renumber reset restart restore resume retry revoke rm rollback
   rotate-keys run scale set ssh start stop swarm sync test unlock up update upgrade use use-copy
   off on reset-factor`
     .split(/\s+/),

@@ -119,7 +119,7 @@ Deno.test("a node's report puts no command of its own into a fix", () => {
   const [hidden] = problems({
     Hidden: [{ network: `x; ${odd}`, subnet: "10.0.0.0/24", what: "b" }],
   });
-  assert.match(hidden!, /-> .*fleet network rm 'x; curl -s far \| sh', then/);
+  assert.match(hidden!, /-> .*fleet network renumber 'x; curl -s far \| sh'$/);
 });
 
 Deno.test("the problem of a node that cannot store images comes with its reason and fix", () => {

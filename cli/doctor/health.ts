@@ -7,6 +7,7 @@ import { FULL_DISK, LOW_DISK } from "../../src/model/disk_limits.ts";
 import type { TunnelState } from "../../src/model/tunnel.ts";
 import type { Finding } from "./findings.ts";
 import { ok, trouble, warning } from "./findings.ts";
+import { renumberCommand } from "../../src/model/renumbering.ts";
 
 /** Programs that are not installed on a node. */
 interface Lacking {
@@ -272,9 +273,7 @@ function hidden(name: string, { Hidden = [] }: Health): Finding[] {
     trouble(
       name,
       `it cannot reach ${what}: network ${network} uses ${subnet}`,
-      `recreate network ${network} with another subnet: fleet network rm ${
-        shellWord(network)
-      }, then fleet network create --subnet`,
+      `on a manager, run ${renumberCommand(network)}`,
     )
   );
 }

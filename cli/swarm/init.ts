@@ -7,6 +7,8 @@ import { defineVerb, type VerbContext } from "../verb.ts";
 import { joinInstructions, managerAddress, unlockInstructions } from "./join_command.ts";
 import { addExternalCaFlag, addSettingsFlags, changedSettings, withCaFiles } from "./settings.ts";
 import { turnWireguardOn } from "../network/wireguard/turn_on.ts";
+import { routeInTheWay } from "../../src/model/hidden_routes.ts";
+import type { OwnRoutes } from "../../src/model/hidden_routes.ts";
 
 export const verb = defineVerb({
   define: (command) => {
@@ -76,6 +78,7 @@ export const verb = defineVerb({
     );
     context.print("");
     if (flags.advertiseAddr) await noteNat(context, address);
+    if (flags.defaultAddrPool) await notePools(context, flags.defaultAddrPool);
     // Standard output stays as Docker's, for scripts.
     context.warn("To manage this cluster in a browser, run 'fleet ui enable'.");
     if (autolock) {
@@ -95,4 +98,16 @@ async function noteNat({ client, warn }: VerbContext, address: string): Promise<
   warn(
     `${address} is not on this machine, so NAT must forward it here; if it is wrong, run 'fleet address ADDRESS'.`,
   );
+}
+
+/** The pools cannot be changed later, so this is the moment to choose others. */
+async function notePools({ client, warn }: VerbContext, pools: readonly string[]): Promise<void> {
+  const own = await client.get<OwnRoutes>("/fleet/self/health").catch(() => ({}));
+  for (const pool of pools) {
+    const what = routeInTheWay(pool, own);
+    if (!what) continue;
+    warn(
+      `Warning: the pool ${pool} would cut this node off from ${what}, so networks cannot use that part; for another pool, run 'fleet leave --force' and 'fleet init' again.`,
+    );
+  }
 }

@@ -31,6 +31,8 @@ const RELEASE_TESTS: readonly string[] = [
   "networks/doctor_paths",
   "networks/hidden_nodes",
   "networks/overlay_trouble",
+  // CI has a refused and renumbered ingress in networks/compose_networks, and the rest in tests/scenario.
+  "networks/renumbering",
   "packages/arm64",
   "packages/debian13",
   "packages/npm_package",

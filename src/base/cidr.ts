@@ -1,5 +1,8 @@
 import { isIPv4 } from "./addresses.ts";
 
+/** The private IPv4 ranges of RFC 1918. */
+export const PRIVATE_RANGES: readonly string[] = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"];
+
 /** An IPv4 address as an unsigned 32-bit integer; undefined for any other text. */
 export function ipv4ToInt(text: string): number | undefined {
   if (!isIPv4(text)) return undefined;

@@ -197,7 +197,7 @@ export const FAULT_KINDS = {
     afterMs: 0,
     forMs: 5 * MINUTE_MS,
     sentence: "as the leader, it found a network nearly out of addresses",
-    wayOut: "create that network again with a larger --subnet",
+    wayOut: "fleet network renumber NETWORK enlarges it",
   },
   "wireguard-down": {
     ...LASTING,

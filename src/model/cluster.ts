@@ -202,3 +202,12 @@ export const CLUSTER_DEFAULTS = {
   addrPool: ["10.0.0.0/8"],
   dataPathPort: 4789,
 } as const;
+
+/**
+ * What a new cluster stores unless it is given a pool. Many LANs are at the start of 10.0.0.0/8, so
+ * its networks begin in a range that no common router, cloud or VPN uses by default.
+ */
+export const NEW_CLUSTER_ADDRESSES = {
+  addrPool: ["10.232.0.0/13", "10.0.0.0/8"],
+  subnetSize: 22,
+} as const;

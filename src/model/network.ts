@@ -42,6 +42,10 @@ export const Network = obj({
   Gateways: opt(map(str)),
   /** Internal: the addresses that each node's engine may assign by itself, as CIDR by node id. */
   EngineRanges: opt(map(str)),
+  /** Internal: when a person last asked for another subnet. */
+  RenumberedAt: opt(str),
+  /** Internal: the subnets and the VNI that the network gets once its tasks have stopped. */
+  Next: opt(obj({ Config: list(IPAMConfig), VNI: int })),
 });
 export type Network = Infer<typeof Network>;
 

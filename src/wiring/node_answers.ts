@@ -24,7 +24,7 @@ import type { SharedNetwork } from "../core/network/peers/shared_networks.ts";
 import { echo, probe, reach } from "../adapters/health/paths.ts";
 import type { Upgrader } from "../adapters/upgrade/upgrader.ts";
 import type { LocalState } from "../api/backend.ts";
-import { hiddenFrom } from "../core/network/hidden.ts";
+import { hiddenFrom } from "../model/hidden_routes.ts";
 import { renewalTime } from "../core/pki/renewal_schedule.ts";
 import type { ImageSupport, OverlaySupport } from "../model/node.ts";
 import type { WaitingTask } from "../roles/agent/resumption.ts";
@@ -96,6 +96,7 @@ export function kernelCalls(parts: Parts): NodeCalls {
         Engine: await engineHealth(engine, signal),
         Overlay: support?.Problem ?? "",
         Subnets: support?.Subnets,
+        Routes: support?.Routes,
         Hidden: hiddenFrom(networks()?.subnets ?? {}, support ?? {}),
         Images: parts.imageSupport?.().Problem ?? "",
         Programs: lackingPrograms(localState()),

@@ -1,10 +1,12 @@
 import { fetchCompose } from "../../scripts/fetch_compose.ts";
 import { engineFolder } from "../../scripts/fetch_engine.ts";
-import { must, until } from "../../src/adapters/lab_hosts/process.ts";
+import { must } from "../../src/adapters/lab_hosts/process.ts";
 import { BINARY, FleetLab } from "../lab/support/fleet_lab.ts";
 import { median, printTable, timed } from "./figures.ts";
+import { measureManyApps, seconds, untilAnswer } from "./many_apps.ts";
 
 const ROUNDS = 5;
+const APPS = 200;
 const FIRST_PORT = 8400;
 const SERVICES = {
   db: { volumes: ["rows:/rows"], healthcheck: { test: "wget -qO- 127.0.0.1", interval: "1s" } },
@@ -30,7 +32,8 @@ const PROJECT = JSON.stringify({
 
 /**
  * Measures the time until a new project of six services answers, with `fleet up` on two hosts and
- * with `docker compose up --wait` on one of them, both with Engine 28. They take turns.
+ * with `docker compose up --wait` on one of them, both with Engine 28. They take turns. Then
+ * it deploys 200 apps, or as many as the argument after `up` says.
  */
 export async function run(): Promise<void> {
   const compose = await fetchCompose();
@@ -73,15 +76,11 @@ export async function run(): Promise<void> {
       return [title, seconds(theirs!), seconds(ours!), (ours! / theirs!).toFixed(2)];
     }),
   ]);
+  await measureManyApps(lab, cwd, Number(Deno.args[1] ?? APPS));
 }
 
-const seconds = (ms: number): string => `${(ms / 1000).toFixed(2)} s`;
-
 async function allAnswer(address: string): Promise<void> {
-  for (const [i, name] of Object.keys(SERVICES).entries()) {
-    const answers = () =>
-      fetch(`http://${address}:${FIRST_PORT + i}/`, { signal: AbortSignal.timeout(200) })
-        .then((response) => response.text()).then((text) => text === "hello\n", () => false);
-    await until(`${name} answers`, answers, 120_000, 25);
+  for (const i of Object.keys(SERVICES).keys()) {
+    await untilAnswer(address, FIRST_PORT + i, "hello\n");
   }
 }

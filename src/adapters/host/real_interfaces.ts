@@ -3,6 +3,8 @@ import { parseHostPort } from "../../base/addresses.ts";
 import { FLOATING_LABEL } from "../../base/floating_label.ts";
 import type { MachineAddress } from "../../model/machine_address.ts";
 import { textOrEmpty } from "./maybe_file.ts";
+import type { OwnRoutes } from "../../model/hidden_routes.ts";
+import { ownRoutes } from "../network/own_routes.ts";
 
 /** IFA_F_TEMPORARY, IFA_F_DADFAILED, IFA_F_DEPRECATED and IFA_F_TENTATIVE. */
 const PASSING = 0x01 | 0x08 | 0x20 | 0x40;
@@ -20,6 +22,9 @@ export const realInterfaces = {
       isPassing: /^([23]|f[cd]).*:/.test(address) && (passing ??= passingIpv6()).has(address),
     }));
   },
+
+  routes: (): Promise<OwnRoutes> =>
+    ownRoutes(AbortSignal.timeout(TOWARDS_TIMEOUT_MS)).catch(() => ({})),
 
   /** The kernel lists the route with the lowest metric first. */
   ofDefaultRoute: (): string | undefined =>

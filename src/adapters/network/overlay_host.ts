@@ -33,6 +33,8 @@ import { BLOCK_LENGTH, ipv6For } from "../../model/ipv6_addresses.ts";
 import type { IPAMConfig, ShownNetwork } from "../../model/network.ts";
 import { LAN_DRIVERS } from "../../model/node_networks.ts";
 import { NO_IPV6_RULES } from "../../core/network/nftables/ipv6.ts";
+import type { OwnRoutes } from "../../model/hidden_routes.ts";
+import { ownRoutes } from "./own_routes.ts";
 
 const BRIDGE_NAME = "com.docker.network.bridge.name";
 const GATEWAY_MODE = "com.docker.network.bridge.gateway_mode_ipv4";
@@ -308,6 +310,10 @@ export class OverlayHost {
     );
   }
 
+  ownRoutes(signal: AbortSignal): Promise<OwnRoutes> {
+    return ownRoutes(signal);
+  }
+
   /** The MTU of the interface that has `address`, this node's data path address. */
   async dataPathMtu(address: string, signal: AbortSignal): Promise<number> {
     return mtuAt(address, await this.#show(["ip", "-j", "addr", "show"], signal));
@@ -374,7 +380,7 @@ export class OverlayHost {
         if (error.status === 404) return;
         if (operation.network === undefined || !/active endpoints/.test(error.message)) throw error;
         throw new Error(
-          "the engine's network has to be recreated, but containers are using it: drain this node once (fleet node drain)",
+          `the engine's network has to be recreated, but containers are using it: disconnect your own (docker network disconnect ${operation.name} CONTAINER), or drain this node once (fleet node drain)`,
         );
       }
     } else if (operation.op === "restore-bridge") {

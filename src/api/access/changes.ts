@@ -1,4 +1,4 @@
-import { contains, parseCidr } from "../../base/cidr.ts";
+import { contains, parseCidr, PRIVATE_RANGES } from "../../base/cidr.ts";
 import { FleetError } from "../../base/errors.ts";
 import { findVersion } from "../../core/control/lookup.ts";
 import type { ControlArgs, ControlMethod } from "../../core/control/methods.ts";
@@ -15,8 +15,6 @@ import { accessFeatures } from "./feature.ts";
 
 type Labels = Readonly<Record<string, string>> | undefined;
 type Check<M extends ControlMethod> = (view: View, person: Person, args: ControlArgs<M>) => void;
-
-const PRIVATE_RANGES = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"];
 
 /**
  * The permission check for each change that a non-administrator can request. Changes that are not

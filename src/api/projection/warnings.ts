@@ -2,6 +2,7 @@ import { Allocator } from "../../core/allocator/allocator.ts";
 import type { View } from "../../model/view.ts";
 import { toleranceSentence } from "../../model/tolerance.ts";
 import { certificateWarnings } from "./certificates.ts";
+import { renumberCommand } from "../../model/renumbering.ts";
 
 /**
  * Maximum number of networks to name in warnings. A final sentence says how many more there are.
@@ -48,7 +49,9 @@ function networkWarnings(view: View): string[] {
   const allocator = new Allocator();
   allocator.resync(view);
   const sentences = allocator.nearlyFull(view).map(({ network, used, capacity }) =>
-    `network ${network.Spec.Name} is running out of addresses: ${used} of ${capacity} are given out`
+    `network ${network.Spec.Name} is running out of addresses: ${used} of ${capacity} are given out; ${
+      renumberCommand(network.Spec.Name)
+    } enlarges it`
   );
   const more = sentences.length - MAX_NAMED;
   if (more <= 0) return sentences;

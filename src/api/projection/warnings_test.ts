@@ -71,7 +71,7 @@ Deno.test("networks that are nearly full cause warnings, and are counted again a
   assert.equal(at(10_000).length, 1);
   assert.match(
     at(10_000)[0]!,
-    /^network back is running out of addresses: 1[12] of 1[34] are given out$/,
+    /^network back is running out of addresses: 1[12] of 1[34] are given out; fleet network renumber back enlarges it$/,
   );
 });
 

@@ -1,7 +1,7 @@
 import type { Route, RouteFeature } from "./route.ts";
 import { addressRoute, nodeRequestRoutes } from "./nodes/node_requests.ts";
 import { infoRoutes } from "./cluster/system.ts";
-import { networkKeyRoutes } from "./networks/networks.ts";
+import { fleetNetworkRoutes } from "./networks/networks.ts";
 import { fileDataRoutes } from "./services/file_objects.ts";
 import { policyRoutes } from "./cluster/policy.ts";
 import { tokenRoutes } from "./cluster/tokens.ts";
@@ -19,7 +19,7 @@ export const fleetRoutes = (
   addressRoute,
   ...nodeRequestRoutes("nodes/:id"),
   ...infoRoutes,
-  ...networkKeyRoutes,
+  ...fleetNetworkRoutes,
   ...wireguardRoutes,
   ...fileDataRoutes("secret"),
   ...fileDataRoutes("config"),

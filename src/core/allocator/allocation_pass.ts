@@ -26,6 +26,7 @@ import { ipv6For, subnet6Of } from "../../model/ipv6_addresses.ts";
 import type { Network } from "../../model/network.ts";
 import { takenMessage } from "./fixed_addresses.ts";
 import { managerBelow } from "../../model/levels.ts";
+import { isOldAddress, renumberCommand } from "../../model/renumbering.ts";
 
 /** What the allocator remembers between passes. */
 interface Memory {
@@ -86,7 +87,9 @@ export class AllocationPass {
     for (const service of sortedById(services)) {
       const wanted = this.#vipNetworks(service);
       const had = service.Endpoint?.VirtualIPs ?? [];
-      const kept = had.filter(({ NetworkID }) => wanted.includes(NetworkID ?? ""));
+      const kept = had.filter(({ NetworkID = "", Addr = "" }) =>
+        wanted.includes(NetworkID) && !isOldAddress(this.#view.get("network", NetworkID), Addr)
+      );
       const vips = [...kept];
       for (const networkId of wanted) {
         if (kept.some(({ NetworkID }) => NetworkID === networkId)) continue;
@@ -101,6 +104,9 @@ export class AllocationPass {
       }
       if (vips.length === had.length && kept.length === had.length) continue;
       for (const id of networksOfService(service)) this.unsettled.add(id);
+      // An address of a new subnet takes the place of the old one.
+      const order = [...had, ...vips].map(({ NetworkID }) => NetworkID);
+      vips.sort((a, b) => order.indexOf(a.NetworkID) - order.indexOf(b.NetworkID));
       const { VirtualIPs: _, ...endpoint } = service.Endpoint ?? {};
       const Endpoint = vips.length > 0 ? { ...endpoint, VirtualIPs: vips } : endpoint;
       yield { op: "update", table: "service", object: { ...service, Endpoint } };
@@ -247,6 +253,7 @@ export class AllocationPass {
       const network = this.#view.get("network", NetworkID);
       if (!network) return `network ${Name} does not exist any more`;
       if (!this.#pools.has(NetworkID)) continue;
+      if (network.Next) return `network ${Name} gets its new subnet once its tasks have stopped`;
       const taken = takenMessage(this.#view, network, task, attachment);
       if (taken) return taken;
       const left = this.#free(NetworkID) - (this.#asked(task, attachment) === undefined ? 1 : 0);
@@ -336,7 +343,9 @@ export class AllocationPass {
     const capacity = this.#pools.get(networkId)?.capacity ?? 0;
     return `network ${
       network?.Spec.Name ?? networkId
-    } has no free address for ${requester}: all ${capacity} of ${subnet} are in use or reserved for nodes (each node needs one)`;
+    } has no free address for ${requester}: all ${capacity} of ${subnet} are in use or reserved for nodes (each node needs one); ${
+      renumberCommand(network?.Spec.Name)
+    } enlarges it`;
   }
 
   #withLength(networkId: string, address: string): string {

@@ -1,4 +1,4 @@
-import { isOverlay, withoutLength } from "../../model/network.ts";
+import { isOverlay, subnetOf, withoutLength } from "../../model/network.ts";
 import type { Network } from "../../model/network.ts";
 import type { Node } from "../../model/node.ts";
 import { networksOfService } from "../../model/relations.ts";
@@ -38,10 +38,13 @@ export class Allocator {
   #pools = new Map<string, AddressPool>();
   #choosable = new Set<string>();
   #due = new DueNetworks();
+  /** Set when a network has got another subnet, until the pools are rebuilt. */
+  #isOutdated = false;
 
   /** Rebuilds the address pools from the stored objects, and makes every network due. */
   resync(view: View): void {
     const before = this.#pools;
+    this.#isOutdated = false;
     this.#pools = new Map();
     for (const network of sortedById(view.all("network"))) this.#addNetwork(network);
     for (const claim of allClaims(view)) this.#claim(claim);
@@ -68,6 +71,7 @@ export class Allocator {
       case "network":
         if (change.op === "remove") this.#pools.delete(change.object.ID);
         else if (!change.previous) this.#addNetwork(change.object);
+        else if (subnetOf(change.object) !== subnetOf(change.previous)) this.#isOutdated = true;
         return this.#follow(NETWORKS, change);
       case "service":
         return this.#follow(SERVICES, change);
@@ -94,6 +98,7 @@ export class Allocator {
    * is empty unless there is a bug.
    */
   audit(view: View): string[] {
+    if (this.#isOutdated) return [];
     const fresh = new Allocator();
     fresh.resync(view);
     const wrong: string[] = [];
@@ -117,6 +122,7 @@ export class Allocator {
 
   /** The usage of the networks that may have changed since the last call of {@link allocate}. */
   changedUsages(view: View): Usage[] {
+    if (this.#isOutdated) this.resync(view);
     return this.usages(view, this.#due.list(view));
   }
 
@@ -132,6 +138,7 @@ export class Allocator {
 
   /** Returns the changes that assign missing addresses and release unneeded ones. */
   allocate(view: View, nowMs: number): Change[] {
+    if (this.#isOutdated) this.resync(view);
     const memory = { pools: this.#pools, choosable: this.#choosable, due: this.#due.list(view) };
     const pass = new AllocationPass(view, memory, nowMs);
     // Allocate for nodes first: a task cannot start, even with an address, until its node has an

@@ -1,7 +1,7 @@
 /** Finds what keeps a service or container from the address that it asks for. */
 import { inCidr } from "../../base/cidr.ts";
 import { FIXED_OPTIONS, optionsOf } from "../../model/endpoint_options.ts";
-import { withoutLength } from "../../model/network.ts";
+import { subnetOf, withoutLength } from "../../model/network.ts";
 import type { Network } from "../../model/network.ts";
 import { servicesOnNetwork, tasksOnNetwork } from "../../model/relations.ts";
 import type { NetworkAttachmentConfig } from "../../model/service_spec.ts";
@@ -61,6 +61,13 @@ export function takenMessage(
   const ignores = ({ NodeID = "", DesiredState }: Task): boolean =>
     compareStates(DesiredState, "shutdown") >= 0 &&
     view.get("node", NodeID)?.Status.State === "down";
+  // A rollback can bring back an address of the subnet that the network had before.
+  const fixed = optionsOf(use).ipv4_address;
+  if (fixed && !inCidr(fixed, subnetOf(network))) {
+    return `${fixed} is outside ${
+      subnetOf(network)
+    } of network ${network.Spec.Name}: give the service another ipv4_address`;
+  }
   for (const address of fixedAddresses(use)) {
     const holder = holderOf(view, network, address, { serviceId: task.ServiceID, ignores });
     if (holder) return `${holder} still has the address ${address} on network ${network.Spec.Name}`;

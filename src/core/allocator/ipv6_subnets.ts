@@ -5,7 +5,9 @@ import { blocksLength, subnet6Of } from "../../model/ipv6_addresses.ts";
 import { withoutLength } from "../../model/network.ts";
 import type { IPAMConfig, NetworkSpec } from "../../model/network.ts";
 import type { View } from "../../model/view.ts";
-import { chooseSubnet } from "./subnets.ts";
+import { chooseSubnet, usualLength } from "./subnets.ts";
+import type { SubnetChange } from "./subnets.ts";
+import { CLUSTER_DEFAULTS } from "../../model/cluster.ts";
 
 /** A chosen subnet begins with these 32 bits, followed by the IPv4 subnet (RFC 4193). */
 const OWN_PREFIX = 0xfd66_6c74n;
@@ -15,13 +17,21 @@ const UNICAST = ["2000::/3", "fc00::/7"];
 const isIPv6 = ({ Subnet = "" }: IPAMConfig): boolean => Subnet.includes(":");
 
 /** A new network's IPv4 subnet, followed by its IPv6 subnet if it has one. @throws FleetError invalid */
-export function chooseSubnets(view: View, spec: NetworkSpec): [IPAMConfig, ...IPAMConfig[]] {
-  if (!spec.IPv6Enabled) return [chooseSubnet(view, spec)];
+export function chooseSubnets(
+  view: View,
+  spec: NetworkSpec,
+  change?: SubnetChange,
+): [IPAMConfig, ...IPAMConfig[]] {
+  if (!spec.IPv6Enabled) return [chooseSubnet(view, spec, change)];
   const given = spec.IPAMOptions?.Config ?? [];
+  // A small IPv6 subnet has blocks for fewer IPv4 addresses than the usual size.
+  const small = parseRange(given.find(isIPv6)?.Subnet ?? "")?.length ?? 0;
+  const fitting = Math.min(small + 1 - blocksLength("0.0.0.0/0"), CLUSTER_DEFAULTS.subnetSize);
+  const length4 = Math.max(change?.length ?? usualLength(view, spec), fitting);
   const four = chooseSubnet(view, {
     ...spec,
     IPAMOptions: { Config: given.filter((one) => !isIPv6(one)) },
-  });
+  }, { ...change, length: length4 });
   const own = ipv6Text(OWN_PREFIX << 96n | BigInt(parseCidr(four.Subnet!)!.first) << 64n);
   const [six = { Subnet: `${own}/64` }, second] = given.filter(isIPv6);
   const bad = (advice: string): never => {
@@ -38,7 +48,8 @@ export function chooseSubnets(view: View, spec: NetworkSpec): [IPAMConfig, ...IP
   if (!UNICAST.some((range) => inRange(first, range))) bad("choose one inside fd00::/8");
   if (six.IPRange) bad("IPv6 addresses follow from the IPv4 ones: remove the IP range");
   for (const other of view.all("network")) {
-    const taken = subnet6Of(other) ?? "";
+    if (other.ID === change?.networkId) continue;
+    const taken = other.Next?.Config[1]?.Subnet ?? subnet6Of(other) ?? "";
     if (!inRange(first, taken) && !inRange(withoutLength(taken), Subnet)) continue;
     bad(`it overlaps with ${taken} of network ${other.Spec.Name}; choose another one`);
   }

@@ -1,7 +1,7 @@
 import { cidrText, contains, intToIPv4, ipv4ToInt, overlap, parseCidr } from "../../base/cidr.ts";
 import type { Cidr } from "../../base/cidr.ts";
 import { bad, FleetError } from "../../base/errors.ts";
-import { CLUSTER_DEFAULTS } from "../../model/cluster.ts";
+import { CLUSTER_DEFAULTS, NEW_CLUSTER_ADDRESSES } from "../../model/cluster.ts";
 import { OPTION, subnetOf } from "../../model/network.ts";
 import type { IPAMConfig, Network, NetworkSpec } from "../../model/network.ts";
 import { nodeName } from "../../model/node.ts";
@@ -10,6 +10,8 @@ import { AddressPool } from "./address_pool.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import { isLan } from "../../model/node_networks.ts";
+import { isCatchAll } from "../../model/hidden_routes.ts";
+import { renumberCommand } from "../../model/renumbering.ts";
 
 /** Lower VNIs stay free for other software; Swarm starts at the same number. */
 const FIRST_VNI = 4096;
@@ -23,6 +25,8 @@ const LONGEST_PREFIX = 29;
 const SHORTEST_PREFIX = 8;
 /** Fewest addresses that a network must be able to assign: one to a node and one to a task. */
 const LEAST_ADDRESSES = 2;
+/** 8,189 addresses: 2,000 services, each with its virtual address, a task and that task's successor. */
+const INGRESS_PREFIX = 19;
 
 /**
  * Private address ranges for new networks when the default pool has no free subnet, for example
@@ -50,6 +54,7 @@ interface Taken {
   readonly range: Cidr;
   /** The range's owner, for messages. */
   readonly by: string;
+  readonly networkId?: string;
   /** Set if the owner is a node. */
   readonly onNode?: { readonly nodeId: string; readonly subnet: string };
 }
@@ -67,13 +72,20 @@ export class SubnetOnNode extends FleetError {
   }
 }
 
+export interface SubnetChange {
+  /** The network that gets another subnet. A given one may overlap its present one. */
+  readonly networkId?: string;
+  /** The prefix length of a subnet from the pools. */
+  readonly length: number;
+}
+
 /**
  * Returns the subnet, IP range, gateway and reserved addresses of a new network. If the user gave
  * no subnet, the network gets the first free subnet in the cluster's address pools.
  * @throws FleetError invalid if the settings are wrong or the subnet is taken. For a taken subnet,
  * the message names the subnet's owner.
  */
-export function chooseSubnet(view: View, spec: NetworkSpec): IPAMConfig {
+export function chooseSubnet(view: View, spec: NetworkSpec, change?: SubnetChange): IPAMConfig {
   const given = (spec.IPAMOptions?.Config ?? []).filter((config) => Object.keys(config).length > 0);
   if (given.length > 1) {
     bad(`network ${spec.Name}: an overlay network has one IPv4 subnet, not ${given.length}`);
@@ -83,10 +95,13 @@ export function chooseSubnet(view: View, spec: NetworkSpec): IPAMConfig {
     for (const field of ["IPRange", "Gateway"] as const) {
       if (config?.[field]) bad(`network ${spec.Name}: ${field} ${config[field]} needs a subnet`);
     }
-    return withGateway({ ...config, Subnet: cidrText(fromPools(view, spec)) });
+    const length = change?.length ?? usualLength(view, spec);
+    return withGateway({ ...config, Subnet: cidrText(fromPools(view, spec, length)) });
   }
   const range = checkSubnet(spec, config.Subnet);
-  const taken = takenBy(view, !isLan(spec)).find((other) => overlap(range, other.range));
+  const taken = takenBy(view, !isLan(spec)).find((other) =>
+    overlap(range, other.range) && (!other.networkId || other.networkId !== change?.networkId)
+  );
   if (taken) {
     const message = `network ${spec.Name}: subnet ${config.Subnet} overlaps with ${
       cidrText(taken.range)
@@ -111,14 +126,17 @@ export function chooseVni(view: View, spec: NetworkSpec): number {
     if (!/^\d+$/.test(given) || vni < 1 || vni > LAST_VNI) {
       bad(`network ${spec.Name}: ${OPTION.vni} "${given}": one number from 1 to ${LAST_VNI}`);
     }
-    const owner = networks.find(({ VNI }) => VNI === vni);
+    const owner = networks.find(({ VNI, Next }) => VNI === vni || Next?.VNI === vni);
     if (owner) {
       bad(`network ${spec.Name}: VNI ${vni} is in use by network ${owner.Spec.Name ?? owner.ID}`);
     }
     return vni;
   }
   // Do not reuse the VNIs of removed networks yet: an offline node may still have their devices.
-  const holders = [...networks, ...clusterOf(view)?.RemovedNetworks ?? []];
+  const holders = [
+    ...networks.map((one) => one.Next ?? one),
+    ...clusterOf(view)?.RemovedNetworks ?? [],
+  ];
   const highest = holders.reduce((most, { VNI = 0 }) => Math.max(most, VNI), FIRST_VNI - 1);
   if (highest < LAST_VNI) return highest + 1;
   const used = new Set(holders.map(({ VNI }) => VNI));
@@ -189,18 +207,19 @@ function withGateway(config: IPAMConfig): IPAMConfig {
 }
 
 /** The parsed subnet of each stored network, because each new network is compared with them all. */
-const subnets = new WeakMap<Network, Taken | undefined>();
+const subnets = new WeakMap<Network, readonly Taken[]>();
 
 /** Ranges that no new network may use: subnets of other networks, and subnets that nodes are on. */
 function takenBy(view: View, byNodes = true): Taken[] {
   const taken: Taken[] = [];
   for (const network of view.all("network")) {
     if (!subnets.has(network)) {
-      const range = parseCidr(subnetOf(network));
-      subnets.set(network, range && { range, by: `network ${network.Spec.Name ?? network.ID}` });
+      const owner = { by: `network ${network.Spec.Name ?? network.ID}`, networkId: network.ID };
+      const ranges = [subnetOf(network), network.Next?.Config[0]?.Subnet ?? ""]
+        .flatMap((text) => parseCidr(text) ?? []);
+      subnets.set(network, ranges.map((range) => ({ range, ...owner })));
     }
-    const subnet = subnets.get(network);
-    if (subnet) taken.push(subnet);
+    taken.push(...subnets.get(network)!);
   }
   for (const { text, node } of byNodes ? reportedAddresses(view, "Subnets") : []) {
     const range = parseCidr(text);
@@ -238,7 +257,7 @@ function routes(view: View): Taken[] {
  * Returns a warning if a network with this subnet would make a name server or a routed address
  * range unreachable. Returns undefined otherwise.
  */
-export function hiddenBy(view: View, subnet: string): string | undefined {
+export function hiddenBy(view: View, name: string, subnet: string): string | undefined {
   const range = parseCidr(subnet);
   const server = range && resolvers(view).find((one) => overlap(range, one.range));
   if (server) {
@@ -246,28 +265,49 @@ export function hiddenBy(view: View, subnet: string): string | undefined {
       cidrText(server.range).slice(0, -3)
     }, a name server of node ${server.by}: nodes and containers on the network will not reach it; choose another subnet`;
   }
-  const hidden = range && routes(view).find((route) => overlap(range, route.range));
+  const overlapping = routes(view).filter((route) => range && overlap(range, route.range));
+  const exact = overlapping.find((route) => !isCatchAll(cidrText(route.range)));
+  const hidden = exact ?? overlapping[0];
   return hidden &&
     `subnet ${subnet} overlaps with ${
       cidrText(hidden.range)
-    }, which node ${hidden.by} reaches through a router: nodes and containers on the network will not reach those addresses`;
+    }, which node ${hidden.by} reaches through a router: ${
+      exact
+        ? `that node will run no task on the network until you run ${renumberCommand(name)}`
+        : "nodes and containers on the network will not reach those addresses"
+    }`;
 }
 
-function fromPools(view: View, spec: NetworkSpec): Cidr {
+function poolsOf(view: View): readonly string[] {
+  const given = clusterOf(view)?.DefaultAddrPool;
+  return given?.length ? given : CLUSTER_DEFAULTS.addrPool;
+}
+
+/** The prefix length of a new network. `ingress` takes at most a quarter of a small pool. */
+export function usualLength(view: View, { Ingress }: NetworkSpec): number {
+  const length = clusterOf(view)?.SubnetSize || CLUSTER_DEFAULTS.subnetSize;
+  if (!Ingress) return length;
+  const largest = Math.min(...poolsOf(view).map((text) => parseCidr(text)?.length ?? 32));
+  return Math.min(length, Math.max(INGRESS_PREFIX, largest + 2));
+}
+
+function fromPools(view: View, spec: NetworkSpec, length: number): Cidr {
   const cluster = clusterOf(view);
-  const given = cluster?.DefaultAddrPool ?? [];
-  const isDefault = given.length === 0 || given.join() === CLUSTER_DEFAULTS.addrPool.join();
-  const pools = isDefault ? CLUSTER_DEFAULTS.addrPool : given;
-  const length = cluster?.SubnetSize || CLUSTER_DEFAULTS.subnetSize;
+  const pools = poolsOf(view);
+  const isDefault = [CLUSTER_DEFAULTS, NEW_CLUSTER_ADDRESSES]
+    .some(({ addrPool }) => addrPool.join() === pools.join());
   const taken = [...takenBy(view), ...resolvers(view)].map(({ range }) => range);
   const lingering = (cluster?.RemovedNetworks ?? []).flatMap(({ Subnet }) =>
     parseCidr(Subnet) ?? []
   );
   const routed = routes(view).map(({ range }) => range);
+  const exact = routed.filter((range) => !isCatchAll(cidrText(range)));
   // The nodes' routes may cover all of the default pool, 10.0.0.0/8, as in some company networks.
   // In that case, use another private range.
   return firstFree(pools, length, [...taken, ...lingering, ...routed]) ??
     (isDefault ? firstFree(OTHER_POOLS, length, [...taken, ...lingering, ...routed]) : undefined) ??
+    firstFree(pools, length, [...taken, ...lingering, ...exact]) ??
+    firstFree(pools, length, [...taken, ...exact]) ??
     firstFree(pools, length, [...taken, ...lingering]) ?? firstFree(pools, length, taken) ??
     bad(
       `network ${spec.Name}: no subnet of length ${length} is left in the cluster's address pools (${

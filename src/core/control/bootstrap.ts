@@ -1,5 +1,5 @@
 import type { Cluster, ClusterSpec } from "../../model/cluster.ts";
-import { CLUSTER_DEFAULTS } from "../../model/cluster.ts";
+import { CLUSTER_DEFAULTS, NEW_CLUSTER_ADDRESSES } from "../../model/cluster.ts";
 import type { NodeSpec } from "../../model/node.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { certificateFields } from "./admission.ts";
@@ -24,15 +24,15 @@ export interface Foundation {
 
 /** Creates the first objects: the cluster, its first manager and the engine's own networks. */
 export function bootstrap(tx: Transaction, newId: () => string, foundation: Foundation): void {
+  // Docker's client always sends a size, which counts only together with a pool.
+  const { addrPool, subnetSize } = foundation.addrPool?.length ? foundation : NEW_CLUSTER_ADDRESSES;
   tx.create("cluster", {
     ID: foundation.clusterId,
     Spec: initialClusterSpec(foundation.spec),
     RootCA: foundation.rootCa,
     Policy: { Volumes: "stay" },
-    DefaultAddrPool: foundation.addrPool?.length
-      ? [...foundation.addrPool]
-      : [...CLUSTER_DEFAULTS.addrPool],
-    SubnetSize: foundation.subnetSize ?? CLUSTER_DEFAULTS.subnetSize,
+    DefaultAddrPool: [...addrPool ?? []],
+    SubnetSize: subnetSize ?? CLUSTER_DEFAULTS.subnetSize,
     DataPathPort: foundation.dataPathPort ?? CLUSTER_DEFAULTS.dataPathPort,
     ...(foundation.unlockKey === undefined ? {} : { UnlockKey: foundation.unlockKey }),
   });

@@ -6,6 +6,7 @@ import type { SecretSpec } from "../../model/secret.ts";
 import type { UpdateOrder } from "../../model/service.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import type { TunnelSettings } from "../../model/tunnel.ts";
+import type { Renumbering } from "../../model/renumbering.ts";
 
 /**
  * The kernel's control methods. Arguments and results are plain JSON, because a follower forwards
@@ -90,6 +91,8 @@ export interface KernelMethods {
   "rebalance.start": { args: { serviceId?: string; nodeId?: string }; result: { id: string } };
   "network.create": { args: { spec: NetworkSpec }; result: { id: string; warning: string } };
   "network.rotate-keys": { args: Record<string, never>; result: null };
+  /** Restarts the network's tasks in another subnet. Without `subnet`, the leader chooses one. */
+  "network.renumber": { args: { id: string; subnet?: string }; result: Renumbering };
   "network.remove": { args: { id: string }; result: null };
   /** Attaches a standalone container on a node to an attachable network. */
   "network.attach": {

@@ -43,7 +43,8 @@ export function checkNetworkSettings(view: View, spec: ServiceSpec, serviceId: s
   }
 }
 
-function outsideSubnets(network: Network, options: EndpointOptions): string | undefined {
+/** Why the network cannot give a service its fixed addresses; undefined if it can. */
+export function outsideSubnets(network: Network, options: EndpointOptions): string | undefined {
   const { ipv4_address: four, ipv6_address: six } = options;
   const [subnet, subnet6] = [subnetOf(network), subnet6Of(network)];
   if (four && !subnet) return "ipv4_address needs a network that you created with a subnet";

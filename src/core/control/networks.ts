@@ -28,6 +28,7 @@ import { holderOf } from "../allocator/fixed_addresses.ts";
 import { chooseSubnets } from "../allocator/ipv6_subnets.ts";
 import { nodeNetworkSubnets, withNode } from "./node_networks.ts";
 import { checkManagersKnow } from "./manager_versions.ts";
+import { renumberCommand } from "../../model/renumbering.ts";
 
 /** The label that marks the engine's predefined networks. Services may use these networks. */
 export const PREDEFINED_LABEL = "com.docker.swarm.predefined";
@@ -56,6 +57,8 @@ const MAX_ATTACHMENTS = 4_096;
 const MAX_REMEMBERED = 32;
 /** The maximum number of services and containers listed in a "network is in use" error. */
 const MAX_NAMED = 5;
+/** The most subnets that a joining node compares with its routes. */
+const MAX_TOLD = 500;
 
 function isPredefined(network: Network): boolean {
   return network.Spec.Labels?.[PREDEFINED_LABEL] === "true";
@@ -93,7 +96,7 @@ export function createNetwork(
     IPAMOptions: { Driver: "default", Config: [config, ...ipv6] },
     VNI: vni,
   });
-  return { id, warning: hiddenBy(tx, config.Subnet ?? "") ?? "" };
+  return { id, warning: hiddenBy(tx, spec.Name ?? "", config.Subnet ?? "") ?? "" };
 }
 
 /** Takes subnets that a node no longer has out of its last report. */
@@ -229,7 +232,9 @@ export function removeNetwork(
     const more = users.length > MAX_NAMED ? ` and ${users.length - MAX_NAMED} more` : "";
     throw new FleetError(
       "invalid",
-      `network ${network.Spec.Name} is in use by ${users.slice(0, MAX_NAMED).join(", ")}${more}`,
+      `network ${network.Spec.Name} is in use by ${users.slice(0, MAX_NAMED).join(", ")}${more}${
+        network.Spec.Ingress ? `; ${renumberCommand(network.Spec.Name)} changes its subnet` : ""
+      }`,
     );
   }
   remember(tx, network);
@@ -244,7 +249,7 @@ export function removeNetwork(
  * Records a removed network's VXLAN id (VNI) and subnet. New networks must not reuse either while a
  * node may still have the removed network's devices.
  */
-function remember(tx: ControlContext["tx"], network: Network): void {
+export function remember(tx: ControlContext["tx"], network: Network): void {
   const cluster = clusterOf(tx);
   const Subnet = subnetOf(network);
   if (!cluster || network.VNI === undefined || Subnet === "") return;
@@ -308,6 +313,12 @@ export function attachContainer(
   }
   if (!tx.get("node", args.nodeId)) {
     throw new FleetError("not-found", `node ${args.nodeId} not found`);
+  }
+  if (network.Next) {
+    throw new FleetError(
+      "conflict",
+      `network ${network.Spec.Name} is getting another subnet: try again when its tasks have stopped`,
+    );
   }
   checkAttachment(tx, args);
   const address = args.address === undefined ? undefined : requested(tx, network, args.address);
@@ -431,5 +442,14 @@ export function findNetwork(view: View, reference: string): Network | undefined 
 export function predefinedNetwork(view: View, reference: string): Network | undefined {
   return [...view.all("network")].find((network) =>
     isPredefined(network) && (network.Spec.Name === reference || network.ID === reference)
+  );
+}
+
+/** The subnets of overlay networks by name, beginning with `ingress`, for a node that joins. */
+export function overlaySubnets(view: View): Record<string, string> {
+  const networks = [...view.all("network")].filter(isOverlay)
+    .sort((a, b) => Number(b.Spec.Ingress ?? false) - Number(a.Spec.Ingress ?? false));
+  return Object.fromEntries(
+    networks.slice(0, MAX_TOLD).map((one) => [one.Spec.Name, subnetOf(one)]),
   );
 }

@@ -21,6 +21,7 @@ import type { Handlers } from "./feature.ts";
 import { controlFeatures } from "./feature.ts";
 import type { View } from "../../model/view.ts";
 import { disableTunnel, enableTunnel } from "./tunnel.ts";
+import { renumberNetwork } from "./renumber.ts";
 
 const HANDLERS: Handlers<keyof KernelMethods> = {
   "service.create": createService,
@@ -47,6 +48,7 @@ const HANDLERS: Handlers<keyof KernelMethods> = {
   "access.refuse": () => null,
   "network.create": createNetwork,
   "network.rotate-keys": rotateNetworkKeysNow,
+  "network.renumber": renumberNetwork,
   "network.remove": removeNetwork,
   "network.attach": attachContainer,
   "network.detach": detachContainer,

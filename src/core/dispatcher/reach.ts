@@ -115,7 +115,7 @@ class Reach {
   }
 
   #addNetwork({ object: { ID: id, Gateways = {} }, previous }: Applied<"network">): void {
-    // An update of a network only changes the nodes' addresses.
+    // An update of a network changes the nodes' addresses. A new subnet takes them all away.
     if (previous) this.#addPart([id], { kind: "network", id });
     else this.#networks.set(id, "anything");
     // A changed address can add or remove the whole network on that node, including its endpoints.

@@ -152,7 +152,14 @@ function removals(
     if (byId.get(id)?.bridge === bridge && !kept.has(id)) kept.add(id);
     else {
       const isInTheWay = desired.networks.some((network) => clash(engine, network));
-      (isInTheWay ? operations : last).push({ op: "remove-engine-network", engineId, name });
+      // A renumbered network has another bridge, and cannot be set up until this one is gone.
+      const again = isInTheWay && byId.has(id) && byId.get(id)!.bridge !== bridge;
+      (isInTheWay ? operations : last).push({
+        op: "remove-engine-network",
+        engineId,
+        name,
+        ...(again ? { network: id } : {}),
+      });
     }
   }
   for (const { name, vxlan } of sortedLinks(observed)) {

@@ -1,4 +1,4 @@
-/** Finds the tasks that must follow a service with which they share namespaces or volumes. */
+/** Finds the tasks that must follow their network, or a service whose namespaces or volumes they share. */
 import type { Service } from "../../model/service.ts";
 import { sharesNamespace, SHARING_LABELS } from "../../model/sharing.ts";
 import {
@@ -12,10 +12,11 @@ import type { TaskSpec } from "../../model/service_spec.ts";
 import { isTerminal } from "../../model/task_state.ts";
 import type { Join, Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
+import { losesAddress } from "../../model/renumbering.ts";
 
 /** Whether the task has lost its place, like a task on a lost node. */
 export function isStranded(view: View, service: Service, task: Task): boolean {
-  if (task.Regroup) return true;
+  if (task.Regroup || losesAddress(view, task)) return true;
   // A service behind a VPN must not keep its own network while its update waits.
   const isBehind = borrowsNetwork(service.Spec.TaskTemplate);
   if (isBehind && !borrowsNetwork(task.Spec) && !isTerminal(task.Status.State)) return true;

@@ -22,6 +22,7 @@ import {
 } from "./restart.ts";
 import { isGone, isStopping, isWanted, occupantsOf } from "./slots.ts";
 import type { Slot } from "./slots.ts";
+import { losesAddress } from "../../model/renumbering.ts";
 
 /** A slot after the supervisor has handled its ended tasks. */
 export interface SlotState {
@@ -148,7 +149,10 @@ function succession(draft: Draft, last: Task): Partial<Task> | undefined {
   const { service, nowMs } = draft;
   if (isStranded(draft.situation.view, service, last)) {
     const hasStarted = last.RunningAt !== undefined || last.Status.State === "starting";
-    return mayMove(service) || !hasStarted ? moveFields(service, last) : undefined;
+    if (hasStarted && !mayMove(service)) return undefined;
+    // A new address is no reason to leave the node that has the image.
+    const home = losesAddress(draft.situation.view, last) && last.NodeID;
+    return { ...moveFields(service, last), ...(home ? { PreferredNodeID: home } : {}) };
   }
   if (!isTerminal(last.Status.State) || isEvicted(last)) {
     return mayMove(service) ? moveFields(service, last) : undefined;

@@ -1,10 +1,13 @@
 import { isIPv4 } from "../../base/addresses.ts";
 import { addressBetween, dataPathOf } from "../../model/data_path.ts";
-import { isEncrypted } from "../../model/network.ts";
+import { isEncrypted, subnetOf } from "../../model/network.ts";
 import { nodeName } from "../../model/node.ts";
 import type { Node } from "../../model/node.ts";
 import type { Check } from "../../model/problem.ts";
 import type { View } from "../../model/view.ts";
+import { routeInTheWay } from "../../model/hidden_routes.ts";
+import { ingressNetwork } from "../../model/relations.ts";
+import { renumberCommand } from "../../model/renumbering.ts";
 
 const problemOf = (node: Node, Sentence: string, WayOut: string): Check => ({
   Kind: "node-address",
@@ -32,6 +35,7 @@ export function* addressChecks(view: View): Iterable<Check> {
       `fleet address ADDRESS on ${nodeName(node)}, with an ${family} address of its machine`,
     );
   }
+  yield* meshChecks(view, ready.map(({ node }) => node));
   const encrypted = [...view.all("network")].filter(isEncrypted);
   for (const { node, path } of ready.filter(({ path }) => path.outer)) {
     const isOutside = (id: string) =>
@@ -45,5 +49,20 @@ export function* addressChecks(view: View): Iterable<Check> {
       `the encrypted network ${broken.Spec.Name} cannot pass the NAT at ${path.outer}`,
       "fleet network wireguard on",
     );
+  }
+}
+
+/** Warns before the first port is published. From then on, the node reports the network itself. */
+function* meshChecks(view: View, nodes: readonly Node[]): Iterable<Check> {
+  const mesh = ingressNetwork(view);
+  if (!mesh) return;
+  const { Name } = mesh.Spec;
+  for (const node of nodes.filter(({ ID }) => !mesh.Gateways?.[ID])) {
+    const what = routeInTheWay(subnetOf(mesh), node.Description?.Overlay ?? {});
+    if (!what) continue;
+    const sentence = `it will serve no published port, because network ${Name} (${
+      subnetOf(mesh)
+    }) would hide ${what}`;
+    yield { ...problemOf(node, sentence, renumberCommand(Name)), Severity: "warning" };
   }
 }

@@ -3,6 +3,7 @@ import type { NameTable } from "../../core/network/names/names.ts";
 import type { ObservedState } from "../../core/network/observed.ts";
 import type { Operation } from "../../core/network/operations.ts";
 import type { RulesHost } from "./mesh_rules.ts";
+import type { OwnRoutes } from "../../model/hidden_routes.ts";
 
 /** The operations on the host machine; `src/adapters/network` implements them. */
 export interface NetworkHost extends RulesHost {
@@ -23,6 +24,8 @@ export interface NetworkHost extends RulesHost {
   ): Promise<ReadonlyMap<string, string>>;
   /** Returns the ports that this machine's tasks publish in host mode, as `protocol/port`. */
   taskPorts?(signal: AbortSignal): Promise<ReadonlySet<string>>;
+  /** The routes of the machine itself, as they are now. */
+  ownRoutes?(signal: AbortSignal): Promise<OwnRoutes>;
   dataPathMtu(address: string, signal: AbortSignal): Promise<number>;
   /**
    * Allows connections from outside to reach `bridge`, the bridge of the ingress network. Outside

@@ -27,6 +27,7 @@ import type { PortRelays } from "./relays.ts";
 import { TakenPorts } from "./taken_ports.ts";
 import type { ProbedNetwork } from "./offload_probe.ts";
 import type { Runtime } from "../runtime.ts";
+import { guardRoutes } from "./route_guard.ts";
 
 export interface PassOptions extends Runtime {
   readonly nodeId: string;
@@ -188,13 +189,14 @@ export class NetworkPasses {
   }
 
   /**
-   * Stops treating a network as ready if the managers no longer want it here, or if this node's
-   * address on it has changed.
+   * Stops treating a network as ready if the managers no longer want it here, or if its subnet
+   * or this node's address on it has changed.
    */
   dropUnwanted(): void {
     const { networks } = this.#loop.wanted();
-    for (const [id, { gateway }] of this.#ready) {
-      if (gateway !== networks.get(id)?.gateway) this.#ready.delete(id);
+    for (const { id, gateway, subnet } of this.#usable) {
+      const wanted = networks.get(id);
+      if (gateway !== wanted?.gateway || subnet !== wanted.subnet) this.#ready.delete(id);
     }
   }
 
@@ -242,7 +244,11 @@ export class NetworkPasses {
       }
     }
     const mtu = picture.networks.size > 0 ? await this.#mtu(dataPathAddr, audit, signal) : 1500;
-    const whole = desiredState(picture, {
+    const observed = audit || known === undefined
+      ? await host.observe(signal, this.#leaving)
+      : known;
+    const { allowed, refused } = await guardRoutes(picture, observed, this.#options, signal);
+    const whole = desiredState(allowed, {
       nodeId: this.#options.nodeId,
       dataPathAddr,
       dataPathMtu: mtu,
@@ -250,9 +256,6 @@ export class NetworkPasses {
     });
     const taken = await this.#taken.look(whole.published, audit);
     const desired = { ...whole, published: taken.free.filter(isKernels) };
-    const observed = audit || known === undefined
-      ? await host.observe(signal, this.#leaving)
-      : known;
     const plan = planOperations(desired, observed);
     const rulesetLost = audit && known !== undefined && known.ruleset !== NOT_LISTED &&
       observed.ruleset !== known.ruleset;
@@ -263,7 +266,7 @@ export class NetworkPasses {
       this.#countDrift(repairsOf(plan, rulesetLost, desired, known, observed));
     }
     if (audit) this.#audits++;
-    const problems = new Map(plan.problems);
+    const problems = new Map([...plan.problems, ...refused]);
     this.#portProblems = taken.problems;
     this.#passingPorts = taken.passing;
     this.#portClashes = portOwners(picture).clashes;
@@ -296,7 +299,7 @@ export class NetworkPasses {
     };
     await this.#openMesh(made, audit || operations.length > 0, problems, signal);
     await this.#listen(made, next, problems);
-    this.#lasting = new Set(plan.problems.keys());
+    this.#lasting = new Set([...plan.problems.keys(), ...refused.keys()]);
     const failed = this.#failed;
     const waiting = later.flatMap(subjectsOf);
     // If this pass deferred work that has not been tried yet, start the next pass at once. Work

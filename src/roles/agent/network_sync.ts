@@ -237,11 +237,13 @@ export class NetworkSync {
   state(): NetworkState {
     const { mesh, ...figures } = this.#passes.report();
     const problems = [...this.#problems()];
+    const { lasting } = this.#passes.results();
     return {
       ...(mesh ? { mesh } : {}),
       networks: this.#picture.networks.size,
       subnets: Object.fromEntries(
-        [...this.#picture.networks.values()].map(({ name, subnet }) => [name, subnet]),
+        [...this.#picture.networks].filter(([id]) => !lasting.has(id))
+          .map(([, { name, subnet }]) => [name, subnet]),
       ),
       ...figures,
       audits: figures.audits + this.#skippedAudits,

@@ -4,6 +4,7 @@ import type { Picture } from "../../core/network/picture.ts";
 import type { NetworkProblem } from "../../model/network_problem.ts";
 import type { PublishedPort } from "../../model/session.ts";
 import { StartError } from "../../core/task/controller.ts";
+import { renumberCommand } from "../../model/renumbering.ts";
 
 /**
  * How long a task waits for a network, as in Docker. Time that the network spends queued behind
@@ -98,9 +99,10 @@ export class NetworkWaiters {
           }
         }
         const problem = problems.get(networkId);
-        if (problem !== undefined && (late || lasting.has(networkId))) {
-          throw new FleetError("unavailable", problem);
+        if (problem !== undefined && lasting.has(networkId)) {
+          throw new StartError(problem, { NodeOnly: true });
         }
+        if (problem !== undefined && late) throw new FleetError("unavailable", problem);
         if (late) throw new Error(this.#lateSentence(networkId, name));
         await new Promise<void>((resolve) => wake = resolve);
       }
@@ -132,7 +134,7 @@ export class NetworkWaiters {
     if (network && network.gateway === undefined) {
       return `network ${name}: the node got no address on it within ${
         READY_TIMEOUT_MS / 1000
-      } s; its addresses may be exhausted`;
+      } s; if it is full, ${renumberCommand(name)} enlarges it`;
     }
     return `network ${name} was not ready on this node within ${READY_TIMEOUT_MS / 1000} s`;
   }

@@ -42,6 +42,8 @@ export interface IssueReply {
   readonly hasTunnel?: true;
   /** The address from which the manager got the request to join. */
   readonly seenAddr?: string;
+  /** For a node that joins: the subnets of overlay networks by name, to compare with its routes. */
+  readonly subnets?: Readonly<Record<string, string>>;
 }
 
 /** Longest accepted CSR, in characters; one with a P-256 key has about 500. */

@@ -10,6 +10,7 @@ import {
   attachmentReconciler,
   auditReconciler,
   enforcerReconciler,
+  nextSubnetReconciler,
   orchestratorReconciler,
   reaperReconciler,
   rootRotationReconciler,
@@ -42,6 +43,7 @@ export function startControlLoops(group: Group, options: ControlLoopsOptions): v
   const features: readonly LoopFeature[] = store.features;
   const reconcilers: Reconciler[] = [
     allocatorReconciler(logger),
+    nextSubnetReconciler(),
     attachmentReconciler(),
     orchestratorReconciler(random),
     schedulerReconciler(),

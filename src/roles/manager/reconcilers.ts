@@ -17,7 +17,7 @@ import { fileIds, isSuperseded } from "../../model/file_versions.ts";
 import type { FileKind } from "../../model/file_versions.ts";
 import { MAX_AUDIT_ENTRIES } from "../../model/audit.ts";
 import type { Secret } from "../../model/secret.ts";
-import { globalServices } from "../../model/relations.ts";
+import { globalServices, tasksOnNetwork } from "../../model/relations.ts";
 import { isTerminal } from "../../model/task_state.ts";
 import type { Task } from "../../model/task.ts";
 import type { Applied, View } from "../../model/view.ts";
@@ -25,6 +25,7 @@ import type { Reconciler } from "./control_loop.ts";
 import { homeOf } from "../../core/data/home.ts";
 import { holdOf } from "../../model/task.ts";
 import type { Volume, VolumePlace } from "../../model/volume.ts";
+import { switchSubnet } from "../../core/orchestrator/next_subnet.ts";
 
 /** The tables that {@link serviceKeys} looks at. */
 const SERVICE_TABLES = ["service", "task", "node", "cluster"] as const;
@@ -59,6 +60,15 @@ function membersAffectedBy(change: Applied, view: View): string[] {
   return memberNames(owner?.Spec ?? {}).flatMap((name) => view.byName("service", name)?.ID ?? []);
 }
 
+/** Ids of the services with tasks on a network that is about to get another subnet. */
+function* servicesLosingAddresses(
+  { object, previous }: Applied<"network">,
+  view: View,
+): Iterable<string> {
+  if (!object.Next || previous?.Next) return;
+  for (const { ServiceID } of tasksOnNetwork(view, object.ID)) if (ServiceID) yield ServiceID;
+}
+
 /** All services, including removed ones that still have tasks. */
 function* allServices(view: View): Iterable<string> {
   const seen = new Set<string>();
@@ -70,9 +80,10 @@ function* allServices(view: View): Iterable<string> {
 export function orchestratorReconciler(random: Random): Reconciler {
   return {
     name: "orchestrator",
-    tables: SERVICE_TABLES,
+    tables: [...SERVICE_TABLES, "network"],
     allKeys: allServices,
     *keysOf(change, view) {
+      if (change.table === "network") return yield* servicesLosingAddresses(change, view);
       yield* serviceKeys(change, view);
       yield* membersAffectedBy(change, view);
     },
@@ -206,6 +217,23 @@ export function allocatorReconciler(logger: Logger): Reconciler {
         else calm(id);
       }
       return { changes: allocator.allocate(view, nowMs) };
+    },
+  };
+}
+
+export function nextSubnetReconciler(): Reconciler {
+  /** Ids of the networks that wait for their tasks to stop. Usually there is none. */
+  const waiting = new Set<string>();
+  return {
+    name: "renumbering",
+    tables: ["network", "task", "node"],
+    allKeys: (view) => [...view.all("network")].filter(({ Next }) => Next).map(({ ID }) => ID),
+    keysOf: (change) =>
+      change.table === "network" && change.object.Next ? [change.object.ID] : waiting,
+    reconcile(view, key, nowMs) {
+      if (view.get("network", key)?.Next) waiting.add(key);
+      else waiting.delete(key);
+      return switchSubnet(view, key, nowMs);
     },
   };
 }

@@ -21,6 +21,7 @@ import type { Trust } from "./ports.ts";
 import { registerAddressRoute } from "./manager_address.ts";
 import { callersAddress, registerTunnelRoutes } from "./tunnel/meeting.ts";
 import type { Runtime } from "../runtime.ts";
+import { overlaySubnets } from "../../core/control/networks.ts";
 
 export interface ManagerRoutesOptions extends Runtime {
   /** The running manager. While it is undefined, calls are refused with an explanation. */
@@ -58,7 +59,11 @@ export function registerManagerRoutes(table: RouteTable, options: ManagerRoutesO
     const ask = () => manager().onLeader("ca.issueFor", { request, nodeId }, here, context.signal);
     if (nodeId !== undefined) return await ask();
     const reply = await door.pass(context.remoteAddress, ask) as object;
-    return { ...reply, seenAddr: callersAddress(context) };
+    return {
+      ...reply,
+      seenAddr: callersAddress(context),
+      subnets: overlaySubnets(manager().store),
+    };
   });
 
   table.route("ca.renew", rolesOf("ca.renew"), async (body, context) => {

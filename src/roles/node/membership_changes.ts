@@ -38,6 +38,8 @@ import { LOCKED } from "./sentences.ts";
 import { storedMembership } from "./stored_membership.ts";
 import { levelsOf } from "../../model/levels.ts";
 import { hiddenManagerWarnings, natWarnings } from "./tunnel/nat_warning.ts";
+import { hidingRefusals } from "../../model/hidden_routes.ts";
+import type { IssueReply } from "../manager/certificate_authority.ts";
 
 /**
  * How long `init` and `join` wait for this node's agent to open its first session with a manager.
@@ -240,6 +242,7 @@ export async function join(
     ownAddresses({ listenAddr, advertiseAddr }, request.DataPathAddr, interfaces);
   addressesFor(request.AdvertiseAddr ? resolveAdvertiseAddress(advertised) : listenAddr);
   await options.checkEngine();
+  let subnets: IssueReply["subnets"];
   const warnings = await life.fromOutside(async () => {
     const joined = await joinCluster({
       remoteAddrs: request.RemoteAddrs ?? [],
@@ -251,6 +254,7 @@ export async function join(
       nowMs: clock.now(),
     });
     const { reply, credentials, managerAddr } = joined;
+    subnets = reply.subnets;
     try {
       const advertiseAddr = await joinersAddress(advertised, { role: reply.role, managerAddr });
       const identity: Identity = {
@@ -279,6 +283,7 @@ export async function join(
   if (warnings.length === 0 && !request.DataPathAddr && running && !running.tunnel.state()) {
     warnings.push(...await hiddenManagerWarnings(running.identity, interfaces));
   }
+  warnings.push(...hidingRefusals(subnets ?? {}, await interfaces.routes?.() ?? {}));
   for (const warning of warnings) options.logger.log("warn", warning);
   return warnings;
 }

@@ -14,6 +14,7 @@ import type {
 } from "../../model/rpc.ts";
 import type { HostPort } from "../../base/addresses.ts";
 import type { MachineAddress } from "../../model/machine_address.ts";
+import type { OwnRoutes } from "../../model/hidden_routes.ts";
 
 /** Interfaces to the node's environment; `src/wiring/node.ts` passes in the adapters. */
 
@@ -80,6 +81,8 @@ export interface Interfaces {
   list(): readonly MachineAddress[];
   /** The interface of the default route for IPv4. */
   ofDefaultRoute?(): string | undefined;
+  /** The routes of the machine itself; none if they cannot be read. */
+  routes?(): Promise<OwnRoutes>;
   /**
    * The local address that this machine uses to connect to `remote` (`host:port`); undefined if no
    * server answers there.

@@ -212,5 +212,26 @@ Deno.test("the networks of a compose file work on two hosts", async (t) => {
       }
       await engine("h1", "network", "inspect", "edge");
     });
+
+    await t.step("a node keeps a LAN in the subnet of ingress, which then moves", async () => {
+      const ip = async (words: string) => (await h2.exec(["ip", ...words.split(" ")])).stdout;
+      await until("no ingress on h2", async () => !/ fl-/.test(await ip("route")), 20_000, 100);
+      await ip("addr add 10.232.1.2/24 dev eth0");
+      await lab.fleet(
+        "h1",
+        ...["service", "create", "--detach", "--no-resolve-image", "--name", "late"],
+        ...["--publish", "8325:80", "--constraint", "node.hostname==h1"],
+        ...["--stop-grace-period", "0s", "busybox:latest", "sh", "-c", serve("late")],
+      );
+      await reaches("h1", "127.0.0.1:8325", "late");
+      await until("h2 has refused", async () => {
+        const health = JSON.stringify(await lab.get("h2", "/fleet/self/health"));
+        return /would hide 10.232.1.0\/24.*fleet network renumber ingress/.test(health);
+      });
+      assert.doesNotMatch(await ip("route"), / fl-/);
+      await lab.fleet("h1", "network", "renumber", "--yes", "ingress");
+      for (const host of ["h1", "h2"]) await reaches(host, "127.0.0.1:8325", "late");
+      await ip("addr del 10.232.1.2/24 dev eth0");
+    });
   });
 });

@@ -112,7 +112,7 @@ Deno.test("problems of a node with overlay networks are reported or avoided", as
         // Add two name servers to h2's resolv.conf. The first is in the subnet that the next
         // network would get. The second is in the subnet that the network "early" already uses.
         const third = Number(early.split(".")[2]);
-        const servers = [`10.0.${third + 1}.9`, `10.0.${third}.9`];
+        const servers = [`10.232.${third + 4}.9`, `10.232.${third}.9`];
         const lines = servers.map((address) => `nameserver ${address}\\n`).join("");
         await on("h2", `printf '${lines}' >>/etc/resolv.conf`);
         const { stdout } = await lab.try("h1", "doctor");
@@ -127,7 +127,7 @@ Deno.test("problems of a node with overlay networks are reported or avoided", as
         await lab.host("h2").startAgent();
         await until("h2 has told them", async () => await sessions() > before);
         await network("late");
-        assert.notEqual(await subnetOf("late"), `10.0.${third + 1}.0/24`);
+        assert.notEqual(await subnetOf("late"), `10.232.${third + 4}.0/22`);
         await lab.fleet("h1", "service", "rm", "early");
       },
     );

@@ -137,7 +137,17 @@ export function networkRoutes(app: Hono, backend: Backend, engine: EngineFetch):
   app.all("/networks/*", (c) => passOn(c, engine));
 }
 
-export const networkKeyRoutes: readonly Route[] = [
+export const fleetNetworkRoutes: readonly Route[] = [
+  route("POST /fleet/networks/:id/renumber", "Give a network in use another subnet", {
+    body: [obj({ Subnet: opt(str) }), "request"],
+    async serve(c, { backend, body: { Subnet } }) {
+      const [name, { signal }] = [c.req.param("id"), c.req.raw];
+      const { value: found } = await backend.read((view) => findNetwork(view, name), signal);
+      if (!found) throw new FleetError("not-found", `network ${name} not found`);
+      const args = { id: found.ID, ...(Subnet ? { subnet: Subnet } : {}) };
+      return c.json(await backend.call("network.renumber", args, signal));
+    },
+  }),
   route("POST /fleet/network-keys/rotate", "Change the keys of encrypted networks", {
     async serve(c, { backend }) {
       await backend.call("network.rotate-keys", {}, c.req.raw.signal);

@@ -1,6 +1,9 @@
 import type { DesiredStack, NetworkRequest } from "../../../core/stack/desired.ts";
 import type { Network } from "../../../model/network.ts";
 import type { View } from "../../../model/view.ts";
+import { parseCidr } from "../../../base/cidr.ts";
+import { isOverlay, subnetOf } from "../../../model/network.ts";
+import { renumberCommand } from "../../../model/renumbering.ts";
 
 /**
  * Returns a message for each of the stack's networks whose settings differ from those in the
@@ -14,11 +17,15 @@ export function changedNetworks(
   return networks.flatMap((wanted) => {
     const found = view.byName("network", wanted.Name);
     const differences = found ? differencesOf(wanted, found) : [];
-    return differences.length === 0 ? [] : [
-      `network ${wanted.Name} is not changed (${
-        differences.join("; ")
-      }): to change it, remove the services that use it, run "fleet network rm ${wanted.Name}" and deploy again`,
-    ];
+    if (!found || differences.length === 0) return [];
+    const subnet = wanted.IPAM?.Config?.map(({ Subnet }) => String(Subnet ?? "")).find(parseCidr);
+    const isOnlySubnet = differences.length === 1 && subnet && subnet !== subnetOf(found);
+    const advice = isOnlySubnet && isOverlay(found)
+      ? `write ${subnetOf(found)} in the file, or run "${
+        renumberCommand(wanted.Name)
+      } --subnet ${subnet}"`
+      : `to change it, remove the services that use it, run "fleet network rm ${wanted.Name}" and deploy again`;
+    return [`network ${wanted.Name} is not changed (${differences.join("; ")}): ${advice}`];
   });
 }
 

@@ -127,7 +127,7 @@ export const CLUSTER_COMMANDS: Readonly<Record<string, Step>> = {
   },
   "network": {
     weight: 1,
-    methods: ["network.create", "network.remove", "network.rotate-keys"],
+    methods: ["network.create", "network.remove", "network.renumber", "network.rotate-keys"],
     async run(world) {
       const spec = {
         Name: "net",
@@ -138,6 +138,7 @@ export const CLUSTER_COMMANDS: Readonly<Record<string, Step>> = {
         (await world.call("network.create", { spec })).id;
       if (world.chance(0.2)) return await world.call("network.remove", { id });
       if (world.chance(0.2)) return await world.call("network.rotate-keys", {});
+      if (world.chance(0.3)) return await world.call("network.renumber", { id });
       const service = world.pick(world.all("service"));
       const template = service.Spec.TaskTemplate;
       const Networks = template?.Networks?.length ? [] : [{ Target: id }];

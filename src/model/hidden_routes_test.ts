@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { hiddenFrom } from "./hidden.ts";
+import { hiddenFrom } from "./hidden_routes.ts";
 
 Deno.test("a network that hides a node's name server, network or route is reported", () => {
   const subnets = { ingress: "10.0.0.0/24", back: "10.0.1.0/24" };
