@@ -2,7 +2,6 @@ import { humanDuration } from "../../src/base/duration.ts";
 import type { Suspect } from "../../src/base/errors.ts";
 import { gigabytes } from "../../src/base/quantities.ts";
 import { isInstallCommand } from "../../src/base/programs.ts";
-import { shellWord } from "../../src/base/shell_words.ts";
 import { FULL_DISK, LOW_DISK } from "../../src/model/disk_limits.ts";
 import type { TunnelState } from "../../src/model/tunnel.ts";
 import type { Finding } from "./findings.ts";

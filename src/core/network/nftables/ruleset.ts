@@ -321,13 +321,17 @@ function filterChains({ networks, balancers, peers: all, facts }: DesiredState):
   const ports = `{ ${[...new Set(networks.map(({ port }) => port))].join(", ")} }`;
   const sealed = new Set(networks.filter(({ encryption }) => encryption).map(({ port }) => port));
   return [
+    // A container reaches no network but its own. A set of all subnets in each network's rule would
+    // grow with the square of their number.
+    "  chain own-network {",
+    ...networks.map(({ bridge, subnet }) => `    ip daddr ${subnet} iifname "${bridge}" return`),
+    "    drop",
+    "  }",
     // With this priority, the chain runs before any NAT, so the rules see the original destination
     // address.
     "  chain isolate {",
     "    type filter hook prerouting priority -160; policy accept;",
-    ...networks.map((network) =>
-      `    iifname "${network.bridge}" ip daddr != ${network.subnet} ip daddr { ${subnets} } drop`
-    ),
+    `    iifname { ${bridges} } ip daddr { ${subnets} } jump own-network`,
     ...networks.filter(({ internal }) => internal).map((network) =>
       `    iifname "${network.bridge}" ${
         unless("saddr", network)
