@@ -9,6 +9,8 @@ import { removedSentence } from "../../src/model/node_removal.ts";
 import { isEvicted } from "../../src/model/task.ts";
 import { sentenceOf } from "../../src/model/wait.ts";
 import { LeaseWorld } from "../support/lease_world.ts";
+import { Transaction } from "../../src/core/store/transaction.ts";
+import { volumes } from "../../src/features/volumes/feature.ts";
 
 const MINUTE = 60_000;
 
@@ -146,6 +148,22 @@ Deno.test("a node that cannot reach its witnesses takes no lease", async () => {
   w.cut("n1");
   await w.pass(5 * MINUTE);
   assert(w.writes && !w.hasTakenOver);
+});
+
+Deno.test("a copy takes over in a restored cluster, whose manager has forgotten its duties", async () => {
+  const w = await started(3);
+  await w.stopAgent("n3");
+  w.machines.get("n3")!.storage.write("duties", undefined);
+  await w.startAgent("n3");
+  const tx = new Transaction(w.world.store, w.time.now());
+  volumes.afterRestore!(tx);
+  w.world.apply(...tx.changes());
+  for (const nodeId of w.ids) w.world.call("volume.recall", { nodeId, records: [] });
+  w.lead();
+  await w.pass(MINUTE);
+  w.cut("n1");
+  await w.pass(3 * MINUTE);
+  assert(!w.writes && w.hasTakenOver);
 });
 
 Deno.test("a new leader keeps a lease, and withdraws it with its plan", async () => {

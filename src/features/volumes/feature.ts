@@ -23,6 +23,7 @@ import { dropStackJobs, refuseDuringRestore } from "./core/control/stack_jobs.ts
 import { stackEvent, stackFigures, stackProblems } from "./core/stack_schedules.ts";
 import { StackBackups } from "./model/stack_backup.ts";
 import { recordSeal } from "./adapters/record_seal.ts";
+import { doubtLeases } from "./core/control/volume_leases.ts";
 
 export const volumes: Feature<OwnVolumes> = {
   name: "volumes",
@@ -52,6 +53,7 @@ export const volumes: Feature<OwnVolumes> = {
     dropStackJobs(tx);
     doubtVolumes(tx);
     doubtNodes(tx);
+    doubtLeases(tx);
   },
   events: { volume: (change) => backupEvent(change) ?? dataEvent(change), backup: stackEvent },
   open: (host) => new OwnVolumes(host),

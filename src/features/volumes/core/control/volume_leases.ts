@@ -23,6 +23,18 @@ export function recordLease(
   return null;
 }
 
+/**
+ * Makes the leader of a restored cluster give all leases again. Its own machine has forgotten its
+ * duties as a witness, and no failover could pass it.
+ */
+export function doubtLeases(tx: ControlContext["tx"]): void {
+  for (const node of [...tx.all("node")]) {
+    if (!node.Lease) continue;
+    const { Confirmed: _, ...Lease } = node.Lease;
+    tx.update("node", { ...node, Lease });
+  }
+}
+
 /** Records that a node is no longer a witness for the nodes `holderIds`. */
 export function releaseWitness(
   { tx }: ControlContext,
