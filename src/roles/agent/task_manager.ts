@@ -87,8 +87,8 @@ export class TaskManager {
     await this.#done;
   }
 
-  /** Stops the container, whatever the task's state. */
-  async stopContainer(signal: AbortSignal): Promise<void> {
+  /** Stops the container outside the task's steps, as after the end of the task. */
+  async stopAgain(signal: AbortSignal): Promise<void> {
     await this.#options.controller.shutdown(signal);
   }
 

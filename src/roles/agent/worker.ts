@@ -230,12 +230,12 @@ export class Worker {
   async stopEnded(id: string, signal: AbortSignal): Promise<boolean> {
     const manager = this.#managers.get(id);
     if (!manager || !isTerminal(manager.status.State)) return false;
-    await manager.stopContainer(signal);
+    await manager.stopAgain(signal);
     return true;
   }
 
   async stopContainer(id: string, signal: AbortSignal): Promise<void> {
-    await this.#managers.get(id)?.stopContainer(signal);
+    await this.#managers.get(id)?.stopAgain(signal);
   }
 
   /**

@@ -19,7 +19,6 @@ import { clusterOf } from "../../model/view.ts";
 import { traceAssignments } from "./traced_changes.ts";
 import { tunnelPlan } from "../../model/tunnel_plan.ts";
 import type { Runtime } from "../runtime.ts";
-import { managerBelow } from "../../model/levels.ts";
 
 export interface SessionOptions extends Runtime {
   readonly store: MemoryStore;
@@ -38,8 +37,7 @@ const MAX_REFUSALS_LOGGED = 10;
 export function commonSettings({ store, managers }: SessionOptions) {
   const cluster = clusterOf(store);
   const tunnel = tunnelPlan(store);
-  // The recorded level spares a look at all nodes.
-  const isLevel3 = (cluster?.Levels?.["kernel"] ?? 0) >= 3 || !managerBelow(store, "kernel", 3);
+  const isLevel3 = (cluster?.Levels?.["kernel"] ?? 0) >= 3;
   return {
     heartbeatPeriodMs: Sessions.periodMs(store),
     managers: managers(),

@@ -100,6 +100,7 @@ class Run {
           RootCA: { CACert: "", CAKey: "key", JoinTokens: { Worker: "", Manager: "" } },
           DefaultAddrPool: [...CLUSTER_DEFAULTS.addrPool],
           SubnetSize: CLUSTER_DEFAULTS.subnetSize,
+          Levels: { kernel: 3 },
           ...(options.policy === "stay" ? { Policy: { Volumes: "stay" } } : {}),
         })
       );

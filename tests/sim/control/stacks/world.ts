@@ -58,6 +58,7 @@ export class StackWorld {
         RootCA: { CACert: "", JoinTokens: { Worker: "", Manager: "" } },
         DefaultAddrPool: [...CLUSTER_DEFAULTS.addrPool],
         SubnetSize: CLUSTER_DEFAULTS.subnetSize,
+        Levels: { kernel: 3 },
       });
       for (const { id } of world.nodes) {
         const Spec = { Labels: {}, Role: "worker", Availability: "active" } as const;
