@@ -219,6 +219,16 @@ Deno.test("a task waits for the data of a removed node, and finds it when the ma
   assert.equal(cluster.note("db"), undefined);
 });
 
+Deno.test("a task waits if its data was emptied before its machine rejoined", async () => {
+  const cluster = await withDatabase("stay");
+  cluster.lose("n1");
+  cluster.perform("node.remove", { id: "n1", force: true });
+  cluster.put("n1", "data", { ...cluster.disks.get("n1")!.get("data"), isEmpty: true });
+  cluster.join("new", cluster.disks.get("n1"), "n1");
+  await cluster.run();
+  assert.match(cluster.places("db")[0]!, /on n1, where it is missing since/);
+});
+
 Deno.test("a service waits for its deleted volume, but a new service starts afresh", async () => {
   const cluster = await withDatabase("stay");
   cluster.scale("db", 0);

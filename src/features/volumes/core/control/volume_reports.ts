@@ -123,14 +123,18 @@ function formerIdsOf(view: View, nodeId: string, found: ReadonlyMap<string, Node
  * Data that it has lost meanwhile becomes its missing data, and so stays with the rest.
  */
 function rejoined(volume: Volume, formerIds: readonly string[], sighting: Sighting): Volume {
-  const { view, nodeId, data } = sighting;
+  const { view, nodeId, data, nowMs } = sighting;
   const name = nodeName(view.get("node", nodeId)!);
   const isFound = (place: VolumePlace) =>
     data && !data.isEmpty && isFormer(view, place) &&
     (place.Birth && data.birth ? place.Birth === data.birth : place.NodeName === name);
   const old = volume.Places.find(isFound) ??
     volume.Places.find(({ NodeID }) => formerIds.includes(NodeID) && !placeOn(volume, nodeId));
-  return old && old.NodeID !== nodeId ? reunited(volume, old.NodeID, nodeId) : volume;
+  if (!old || old.NodeID === nodeId) return volume;
+  const next = reunited(volume, old.NodeID, nodeId);
+  // The new node does not remember that the data had files, so its own check finds no flaw.
+  const isEmptied = old.Filled && data?.isEmpty && !old.GoneAt;
+  return isEmptied ? withPlace(next, { ...placeOn(next, nodeId)!, GoneAt: timeText(nowMs) }) : next;
 }
 
 /** Updates the volume's place on the node from the node's answer. */
