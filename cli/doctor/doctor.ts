@@ -7,6 +7,8 @@ import { settledNodes } from "../node/settled.ts";
 import { choice } from "../spec/values.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { findingOf, listedFindings, versions } from "./cluster.ts";
+import { isFilling } from "./disks.ts";
+import type { UsedDisk } from "../../src/model/disk_use.ts";
 import { findingsText, ok, trouble, warning } from "./findings.ts";
 import type { Finding } from "./findings.ts";
 import { doctorIngress } from "./ingress.ts";
@@ -55,7 +57,7 @@ export const verb = defineVerb({
 });
 
 async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
-  const { client, env } = context;
+  const { client } = context;
   const found: Finding[] = [];
   const answer = await client.get<ApiInfo>("/info").catch((error: unknown) => {
     if (error instanceof ConnectError) return error;
@@ -72,7 +74,7 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
   }
   if (state === "locked") found.push(trouble(here, "this manager is locked", "fleet unlock"));
   if (local || !Swarm?.ControlAvailable) {
-    const { findings, health } = ask(env, here, () => client.get<Health>("/fleet/self/health"));
+    const { findings, health } = ask(context, here, "self");
     found.push(...await findings);
     if (["active", "pending"].includes(state) && !Swarm?.ControlAvailable) {
       const managers = (Swarm?.RemoteManagers ?? []).map(({ Addr }) => Addr);
@@ -94,7 +96,7 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
     return [
       ...found,
       members,
-      ...await ask(env, here, () => client.get<Health>("/fleet/self/health")).findings,
+      ...await ask(context, here, "self").findings,
       ...others.map((node) =>
         warning(hostname(node), "not checked: the quorum is lost", "fleet recover --dry-run")
       ),
@@ -108,7 +110,7 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
     const who = isReady ? `nodes/${node.ID}` : "self";
     return [{
       node,
-      ...ask(env, hostname(node), () => client.get<Health>(`/fleet/${who}/health`)),
+      ...ask(context, hostname(node), who),
     }];
   });
   const seen = new Map<string, string>();
@@ -125,13 +127,20 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
   return found;
 }
 
-function ask(env: VerbContext["env"], name: string, get: () => Promise<Health>) {
+function ask({ client, env }: VerbContext, name: string, who: string) {
   const started = env.now();
-  const answer = get().then((health) => ({ health, atMs: (started + env.now()) / 2 }));
+  // An older node, or a person without the right, gets the finding without the figures.
+  const measure = () => client.get<UsedDisk[]>(`/fleet/${who}/disks`).catch(() => []);
+  const answer = client.get<Health>(`/fleet/${who}/health`).then((health) => ({
+    health,
+    atMs: (started + env.now()) / 2,
+  }));
   return {
     health: answer.then(({ health }) => health, () => undefined),
     // A report from an older agent or a faulty node may lack fields. Fail only that node's check.
-    findings: answer.then(({ health, atMs }) => examine(name, health, atMs)).catch(
+    findings: answer.then(async ({ health, atMs }) =>
+      examine(name, health, atMs, isFilling(health) ? await measure() : [])
+    ).catch(
       (error): Finding[] => [
         trouble(
           name,

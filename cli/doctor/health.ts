@@ -1,9 +1,10 @@
 import { humanDuration } from "../../src/base/duration.ts";
 import type { Suspect } from "../../src/base/errors.ts";
-import { gigabytes } from "../../src/base/quantities.ts";
 import { isInstallCommand } from "../../src/base/programs.ts";
-import { FULL_DISK, LOW_DISK } from "../../src/model/disk_limits.ts";
+import type { UsedDisk } from "../../src/model/disk_use.ts";
 import type { TunnelState } from "../../src/model/tunnel.ts";
+import { diskFindings } from "./disks.ts";
+import type { DiskReport } from "./disks.ts";
 import type { Finding } from "./findings.ts";
 import { ok, trouble, warning } from "./findings.ts";
 import { renumberCommand } from "../../src/model/renumbering.ts";
@@ -17,17 +18,11 @@ interface Lacking {
   readonly Install: string;
 }
 
-interface Disk {
-  readonly path: string;
-  readonly free: number;
-  readonly total: number;
-}
-
 /** A node's report on itself. */
-export interface Health {
+export interface Health extends DiskReport {
   readonly Version: string;
   readonly TimeMs: number;
-  readonly Engine: { readonly Version: string; readonly Problem: string; readonly Disk?: Disk };
+  readonly Engine: DiskReport["Engine"] & { readonly Version: string; readonly Problem: string };
   /** Why the node cannot have overlay networks; empty when it can. */
   readonly Overlay: string;
   /** Programs that the agent needs and the machine lacks; absent from older agents. */
@@ -63,7 +58,6 @@ export interface Health {
     /** The missing programs that cause `Problems`, by the same keys; absent before 0.3.0. */
     readonly Missing?: Readonly<Record<string, string>>;
   };
-  readonly Disks: readonly Disk[];
   readonly Mtu: number;
   /** The node's end of container traffic; absent from older agents and outside a cluster. */
   readonly DataPath?: {
@@ -109,7 +103,12 @@ const CERTIFICATE_WARNING_MS = 3 * 86_400_000;
 /**
  * Findings from one node's report. `askedMs` is this machine's time halfway through the request.
  */
-export function examine(name: string, health: Health, askedMs: number): Finding[] {
+export function examine(
+  name: string,
+  health: Health,
+  askedMs: number,
+  used: readonly UsedDisk[] = [],
+): Finding[] {
   return [
     engine(name, health),
     ...programs(name, health),
@@ -120,7 +119,7 @@ export function examine(name: string, health: Health, askedMs: number): Finding[
     ...service(name, health),
     ...waiting(name, health),
     ...images(name, health),
-    ...disks(name, health),
+    ...diskFindings(name, health, used),
     ...address(name, health),
     clock(name, health.TimeMs - askedMs),
     ...certificate(name, health, askedMs),
@@ -275,20 +274,6 @@ function hidden(name: string, { Hidden = [] }: Health): Finding[] {
       `on a manager, run ${renumberCommand(network)}`,
     )
   );
-}
-
-function disks(name: string, { Disks, Engine }: Health): Finding[] {
-  const all = Engine.Disk ? [...Disks, Engine.Disk] : Disks;
-  return all.filter(({ total }) => total > 0).map(({ path, free, total }) => {
-    const text = `${path}: ${Math.round((free / total) * 100)}% free (${gigabytes(free)})`;
-    if (free / total < FULL_DISK) {
-      return trouble(name, text, "free some space now: changes will be refused");
-    }
-    if (free / total < LOW_DISK) {
-      return warning(name, text, "docker system prune, or a larger disk");
-    }
-    return ok(name, text);
-  });
 }
 
 function clock(name: string, skewMs: number): Finding {

@@ -21,6 +21,8 @@ const RELEASE_TESTS: readonly string[] = [
   "clients/comparison",
   // CI has the proxy under load in domains/domains.
   "domains/domain_traffic",
+  // CI has the cleanup and the doctor in images/images_full_disk, and logs in docker_contract.
+  "engines/disk_use",
   "engines/engine_settings",
   "engines/engines",
   // CI has power cuts in managers/power_cut, and install.sh in packages/install and machine_add.

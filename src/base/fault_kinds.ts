@@ -95,12 +95,12 @@ export const FAULT_KINDS = {
   "disk-low": {
     ...LASTING,
     sentence: "a disk is filling up",
-    wayOut: "free space there (docker system df shows what uses it), or enlarge the disk",
+    wayOut: "free space there, or enlarge the disk; to see what fills it: fleet doctor",
   },
   "disk-full": {
     ...LASTING,
     sentence: "a disk is nearly full",
-    wayOut: "free space there now, before databases and fleet fail to write",
+    wayOut: "free space there now, before databases fail; to see what fills it: fleet doctor",
   },
   "disk-damage": {
     ...EVENT,

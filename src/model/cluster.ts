@@ -171,6 +171,11 @@ export const Cluster = obj({
    */
   RemovedNetworks: opt(list(obj({ VNI: int, Subnet: str }))),
   Policy: opt(Policy),
+  /**
+   * Applies while the policy has no `ImageCleanup`, and removes no pushed image. Absent in clusters
+   * that were created before 0.3.0.
+   */
+  DefaultImageCleanup: opt(uint),
   Rebalances: opt(list(RebalanceRequest)),
   /**
    * Internal: maps the digest of each compromised manager key to the time by which all certificates

@@ -16,6 +16,9 @@ import {
   mtuOf,
   ownAddresses,
 } from "../adapters/health/machine.ts";
+import { imageFolder } from "../adapters/docker/image_folder.ts";
+import type { EngineFolders } from "../adapters/docker/image_folder.ts";
+import { diskUses } from "../adapters/health/disk_use.ts";
 import type { DayRecorder } from "../adapters/health/day_recorder.ts";
 import { areNamesBlocked } from "../adapters/health/names.ts";
 import { isSetIdForbidden } from "../adapters/host/set_id_bits.ts";
@@ -123,6 +126,7 @@ export function kernelCalls(parts: Parts): NodeCalls {
         RolledBack: upgrader.state().rolledBack,
       };
     }),
+    disks: jsonCall((_, signal) => diskUses(engine, options.dataDir, signal)),
     address: jsonCall(async (query) => ({
       Address: await parts.changeAddress({
         address: query.get("address") ?? "",
@@ -222,9 +226,8 @@ function lackingPrograms({ state, manager }: LocalState) {
 async function engineHealth(engine: Engine, signal: AbortSignal) {
   try {
     const info = await engineGet<
-      {
+      EngineFolders & {
         ServerVersion: string;
-        DockerRootDir: string;
         OperatingSystem?: string;
         Driver?: string;
         CgroupDriver?: string;
@@ -232,6 +235,7 @@ async function engineHealth(engine: Engine, signal: AbortSignal) {
         Swarm?: { LocalNodeState?: string };
       }
     >(engine, "/info", signal);
+    const images = imageFolder(info);
     const swarm = info.Swarm?.LocalNodeState ?? "inactive";
     return {
       Version: info.ServerVersion,
@@ -242,6 +246,7 @@ async function engineHealth(engine: Engine, signal: AbortSignal) {
       }`,
       Problem: swarm === "inactive" ? "" : `the engine's own swarm mode is ${swarm}`,
       Disk: diskOr(info.DockerRootDir),
+      ImageDisk: images === info.DockerRootDir ? undefined : diskOr(images),
     };
   } catch (error) {
     return { Version: "", Problem: messageOf(error), Disk: undefined };

@@ -167,6 +167,12 @@ export class ExecutorContract {
       await run.to("ready");
       const log = (await inspect(run.task))?.HostConfig["LogConfig"];
       assert.deepEqual(log, { Type: "json-file", Config: { "max-size": "10m" } });
+      const plain = drive(this.#task("unlimited"));
+      await plain.to("ready");
+      assert.deepEqual((await inspect(plain.task))?.HostConfig["LogConfig"], {
+        Type: "json-file",
+        Config: { "max-size": "10m", "max-file": "5" },
+      });
     });
   }
 

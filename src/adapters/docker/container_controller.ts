@@ -33,6 +33,7 @@ import type { Inspection } from "./inspection.ts";
 import { LABEL } from "./labels.ts";
 import { inPlace } from "./relabel.ts";
 import type { Limited } from "./limiter.ts";
+import type { LogLimit } from "./log_limit.ts";
 import type { TemplateNode } from "../../model/task_template.ts";
 import { checkComposeWriters } from "./compose_check.ts";
 import { checkBirths, checkVolumes } from "./volume_check.ts";
@@ -87,6 +88,7 @@ export interface ContainerParts {
    */
   readonly networks: (task: Task, signal: AbortSignal) => Promise<ContainerNetworks>;
   readonly nodeNetworks?: NodeNetworks;
+  readonly logLimit?: LogLimit;
   /**
    * Concurrency limits for creating, starting and stopping containers. The engine slows down when
    * it handles too many calls at once.
@@ -158,7 +160,10 @@ export class ContainerController implements Controller {
     const node = this.#parts.node();
     const files = await this.#parts.prepareFiles(this.#task, node);
     const several = await this.#talk(() => takesAllNetworks(engine));
-    const own = containerRequest(this.#task, node, files, networks, several);
+    const plain = containerRequest(this.#task, node, files, networks, several);
+    const own = await this.#talk(async () =>
+      await this.#parts.logLimit?.add(plain, image) ?? plain
+    );
     const body = await this.#talk(() => withShares(engine, this.#task, own, signal));
     const name = encodeURIComponent(taskName(this.#task));
     const { Mounts = [] } = body["HostConfig"] as { Mounts?: readonly WantedMount[] };

@@ -33,6 +33,7 @@ export class ContainerEvents {
   /** Containers that this process is starting; their next `start` event wakes no watcher. */
   readonly #starting = new Set<string>();
   #count = 0;
+  #breaks = 0;
 
   /**
    * `label` (`key=value`) filters the containers; by default all containers are watched. `events`
@@ -60,6 +61,11 @@ export class ContainerEvents {
    */
   get count(): number {
     return this.#count;
+  }
+
+  /** How often the stream has opened or ended, as it does when the engine restarts. */
+  get breaks(): number {
+    return this.#breaks;
   }
 
   /** Calls `wake` at every event of the container, and whenever events may have been missed. */
@@ -122,6 +128,7 @@ export class ContainerEvents {
         away = true;
       },
       onGap: () => {
+        this.#breaks++;
         this.#starting.clear();
         this.#wakeAll();
       },

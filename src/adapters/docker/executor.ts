@@ -24,6 +24,7 @@ import { Images } from "./images.ts";
 import type { ImageSources } from "./images.ts";
 import { LABEL } from "./labels.ts";
 import { limiter } from "./limiter.ts";
+import { LogLimit } from "./log_limit.ts";
 import type { TaskFiles } from "./task_files.ts";
 import type { Levels } from "../../model/levels.ts";
 import { describeEquipment } from "./equipment.ts";
@@ -119,6 +120,7 @@ export class DockerExecutor implements Executor {
       resumeFiles: (task, node) => prepareFiles(task, node, true),
       removeFiles: (taskId) => files.remove(taskId),
       networks: (task, signal) => containerNetworks(task, options.overlays, signal),
+      logLimit: new LogLimit(engine, nodeId, () => this.#events.breaks),
       nodeNetworks: new NodeNetworks(engine),
       creating: limiter(MAX_CREATING, CALL_HOLD_MS),
       starting: limiter(MAX_STARTING, CALL_HOLD_MS),

@@ -123,8 +123,10 @@ export interface ImageSources {
    * can then pull the image from the cluster. Without a digest, asks for a pushed image.
    */
   share(image: string, auth: string | undefined, signal: AbortSignal): Promise<boolean>;
-  /** Called with the image name whenever an image is pulled or tagged on this node for a task. */
+  /** Called with the names and the id of an image that only fleet has brought to this node. */
   pulled?(name: string): void;
+  /** Whether `pulled` was called with this name, and no person has pulled it since. */
+  owns?(name: string): boolean;
   /** Called when a pull has failed because the engine's disk is full. */
   noSpace?(): void;
   /** Called when the cluster's copy has failed, before the pull from the image's registry. */
@@ -384,6 +386,11 @@ export class Images {
     const query = `fromImage=${encodeURIComponent(name)}&tag=${encodeURIComponent(tag)}` +
       (platform ? `&platform=${platform}` : "");
     const headers = registryAuth ? { "x-registry-auth": registryAuth } : {};
+    const reference = name + (tag.includes(":") ? "@" : ":") + tag;
+    // An image that was here before fleet's first pull is a person's. A digest is pulled only if it
+    // is missing.
+    const isOwn = this.#sources.owns !== undefined && (image.includes("@") ||
+      this.#sources.owns(reference) || !await this.#find(reference, signal));
     const response = await this.#engine.request("POST", `/images/create?${query}`, {
       headers,
       signal,
@@ -409,7 +416,10 @@ export class Images {
       const failure = errorDetail?.message || error;
       if (failure) throw new EngineError(500, failure);
     }
-    this.#sources.pulled?.(name + (tag.includes(":") ? "@" : ":") + tag);
+    if (!isOwn) return;
+    this.#sources.pulled?.(reference);
+    const id = image.includes("@") ? undefined : (await this.#find(reference, signal))?.Id;
+    if (id) this.#sources.pulled?.(id);
   }
 }
 

@@ -213,3 +213,20 @@ Deno.test("pull_policy missing pulls only an absent image, and never pulls none"
   for (const policy of ["missing", "missing", "never"] as const) await ensure(policy);
   assert.equal(engine.pulls.length, 1);
 });
+
+Deno.test("an image that a person had before fleet's pull stays the person's", async () => {
+  const engine = new FakeEngine();
+  engine.images.add("theirs:1");
+  const own = new Set<string>();
+  const images = new Images(engine, undefined, undefined, {
+    login: () => Promise.resolve(undefined),
+    share: () => Promise.resolve(false),
+    pulled: (name) => own.add(name),
+    owns: (name) => own.has(name),
+  });
+  for (const name of ["theirs:1", "ours:1"]) {
+    engine.registry.add(name);
+    await images.ensure(name, undefined, never);
+  }
+  assert.deepEqual([own.has("theirs:1"), own.has("ours:1")], [false, true]);
+});

@@ -3,6 +3,8 @@ import type { Faults } from "../../base/faults.ts";
 import { FULL_DISK, LOW_DISK } from "../../model/disk_limits.ts";
 import { engineJson } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
+import { imageFolder } from "../docker/image_folder.ts";
+import type { EngineFolders } from "../docker/image_folder.ts";
 import { realClock } from "../host/real_clock.ts";
 import { disk } from "./machine.ts";
 
@@ -31,14 +33,14 @@ export function judgeDisks(paths: readonly string[], faults: Faults): void {
 /** Watches the disks of the agent's and the engine's data. The returned function ends the watch. */
 export function watchDisks(engine: EngineApi, dataDir: string, faults?: Faults): () => void {
   if (!faults) return () => {};
-  let engineDir: string | undefined;
+  let engineDirs: readonly string[] | undefined;
   let cancel: () => void;
   const look = async () => {
     cancel = realClock.after(untilBeat(realClock, LOOK_MS), () => void look());
-    engineDir ??= await engineJson<{ DockerRootDir?: string }>(engine, "GET", "/info", {
+    engineDirs ??= await engineJson<EngineFolders>(engine, "GET", "/info", {
       signal: AbortSignal.timeout(LOOK_MS / 2),
-    }).then(({ DockerRootDir }) => DockerRootDir, () => undefined);
-    judgeDisks([dataDir, engineDir ?? dataDir], faults);
+    }).then((info) => [info.DockerRootDir, imageFolder(info)], () => undefined);
+    judgeDisks([dataDir, ...engineDirs ?? []], faults);
   };
   void look();
   return () => cancel();

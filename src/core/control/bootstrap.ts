@@ -31,6 +31,7 @@ export function bootstrap(tx: Transaction, newId: () => string, foundation: Foun
     Spec: initialClusterSpec(foundation.spec),
     RootCA: foundation.rootCa,
     Policy: { Volumes: "stay" },
+    DefaultImageCleanup: 80,
     DefaultAddrPool: [...addrPool ?? []],
     SubnetSize: subnetSize ?? CLUSTER_DEFAULTS.subnetSize,
     DataPathPort: foundation.dataPathPort ?? CLUSTER_DEFAULTS.dataPathPort,

@@ -86,6 +86,12 @@ Deno.test("a node with a full disk refuses images by name, and cleans up by itse
       assert.match(stderr, /the disk of h3 is full/);
     });
 
+    await t.step("the doctor names what fills the disk", async () => {
+      const { stdout } = await lab.try("h3", "doctor", "--local");
+      assert.match(stdout, /0% free .*; it holds .*\bimages \d+ MB, .*other files \d+ MB/);
+      assert.match(stdout, /images: remove those that you do not need/);
+    });
+
     await t.step("the node removes only the unused image, and starts a new task", async () => {
       // Disk usage stays above this threshold, so the cleanup considers every image.
       await lab.fleet("h1", "policy", "set", "--image-gc", "20%");

@@ -60,7 +60,7 @@ function settings(view: View): Required<Policy> {
     MovesPerMinute: DEFAULT_MOVES_PER_MINUTE,
     Privileged: false,
     Devices: false,
-    ImageCleanup: 0,
+    ImageCleanup: clusterOf(view)?.DefaultImageCleanup ?? 0,
     Volumes: "anywhere",
     HostAccess: "administrators",
     ViewerEnv: "values",

@@ -24,6 +24,7 @@ export const nodeRequestRoutes = (who: "self" | "nodes/:id"): readonly Route[] =
     ...(who === "self" ? {} : { right: "see", dashboard: "read-only" } as const),
     serve: ask("health"),
   }),
+  route(`GET /fleet/${who}/disks`, "Measure what fills a node's disks", { serve: ask("disks") }),
   route(`GET /fleet/${who}/wireguard`, "Show a node's paths through WireGuard", {
     ...(who === "self" ? {} : { right: "see" } as const),
     serve: ask("wireguard"),

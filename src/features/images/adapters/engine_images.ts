@@ -1,5 +1,8 @@
 import { messageOf } from "../../../base/errors.ts";
-import { unreadableImage, usesContainerd } from "../model/local_image.ts";
+import { usesContainerd } from "../../../model/image_store.ts";
+import { imageFolder } from "../../../adapters/docker/image_folder.ts";
+import type { EngineFolders } from "../../../adapters/docker/image_folder.ts";
+import { unreadableImage } from "../model/local_image.ts";
 import type { LocalImage, PackedImage } from "../model/local_image.ts";
 import { engineGet } from "../../../adapters/docker/engine.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
@@ -7,10 +10,8 @@ import { CLASSIC_DRIVER } from "./classic_store.ts";
 import type { ClassicStore } from "./classic_store.ts";
 import { openPackedImage } from "./containerd_store.ts";
 
-interface EngineInfo {
+interface EngineInfo extends EngineFolders {
   readonly Driver: string;
-  readonly DriverStatus?: readonly (readonly string[])[] | null;
-  readonly DockerRootDir: string;
 }
 
 /**
@@ -25,9 +26,10 @@ export async function openEngineImage(
 ): Promise<LocalImage | PackedImage> {
   const get = <T>(path: string) => engineGet<T>(engine, path, signal);
   try {
-    const { Driver, DriverStatus, DockerRootDir } = await get<EngineInfo>("/info");
+    const info = await get<EngineInfo>("/info");
+    const { Driver, DriverStatus, DockerRootDir } = info;
     const { Id } = await get<{ Id: string }>(`/images/${reference}/json`);
-    if (usesContainerd(DriverStatus)) return await openPackedImage(DockerRootDir, Id);
+    if (usesContainerd(DriverStatus)) return await openPackedImage(imageFolder(info), Id);
     if (Driver !== CLASSIC_DRIVER) throw new Error(`its storage driver is ${Driver}`);
     return await classic.open(DockerRootDir, Id);
   } catch (error) {

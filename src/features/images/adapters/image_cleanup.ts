@@ -1,7 +1,15 @@
-import { dispensable } from "../core/cleanup.ts";
-import type { CleanupFacts, EngineImage } from "../core/cleanup.ts";
-import { engineCall, EngineError, engineGet, isDiskFull } from "../../../adapters/docker/engine.ts";
+import { dispensable, dispensableCache } from "../core/cleanup.ts";
+import type { BuildTime, CacheRecord, CleanupFacts, EngineImage } from "../core/cleanup.ts";
+import {
+  engineCall,
+  EngineError,
+  engineGet,
+  filtersQuery,
+  isDiskFull,
+} from "../../../adapters/docker/engine.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
+import { imageFolder } from "../../../adapters/docker/image_folder.ts";
+import type { EngineFolders } from "../../../adapters/docker/image_folder.ts";
 import { followEvents } from "../../../adapters/docker/event_stream.ts";
 import type { EngineEvent } from "../../../adapters/docker/event_stream.ts";
 
@@ -10,10 +18,13 @@ import type { EngineEvent } from "../../../adapters/docker/event_stream.ts";
  * start another cleanup.
  */
 const MARGIN_PERCENT = 5;
+const RECORDS_PER_CALL = 100;
 
 export interface CleanupOptions extends Omit<CleanupFacts, "used"> {
   /** Start to remove images when this much of the disk is in use. */
   readonly percent: number;
+  /** Runs first, because the build cache holds on to the layers of built images. */
+  readonly cleanCache?: () => Promise<void>;
   readonly diskOf: (path: string) => { readonly free: number; readonly total: number };
 }
 
@@ -22,16 +33,17 @@ export interface CleanupOptions extends Omit<CleanupFacts, "used"> {
  */
 export async function cleanImages(
   engine: EngineApi,
-  { percent, diskOf, ...facts }: CleanupOptions,
+  { percent, diskOf, cleanCache, ...facts }: CleanupOptions,
   signal: AbortSignal,
 ): Promise<string[]> {
   const get = <T>(path: string) => engineGet<T>(engine, path, signal);
-  const { DockerRootDir } = await get<{ DockerRootDir: string }>("/info");
+  const folder = imageFolder(await get<EngineFolders>("/info"));
   const usedPercent = () => {
-    const { free, total } = diskOf(DockerRootDir);
+    const { free, total } = diskOf(folder);
     return 100 * (1 - free / total);
   };
   if (usedPercent() < percent) return [];
+  await cleanCache?.();
   const containers = await get<{ ImageID: string }[]>("/containers/json?all=true");
   const used = new Set(containers.map(({ ImageID }) => ImageID));
   const images = await get<EngineImage[]>("/images/json");
@@ -49,6 +61,23 @@ export async function cleanImages(
     }
   }
   return removed;
+}
+
+/** Removes the build cache that only these builds of fleet have used. */
+export async function cleanBuildCache(
+  engine: EngineApi,
+  { builds, nowMs }: { readonly builds: readonly BuildTime[]; readonly nowMs: number },
+  signal: AbortSignal,
+): Promise<void> {
+  if (builds.length === 0) return;
+  type Usage = { readonly BuildCache?: readonly CacheRecord[] | null };
+  const { BuildCache } = await engineGet<Usage>(engine, "/system/df?type=build-cache", signal);
+  const ids = dispensableCache(BuildCache ?? [], builds, nowMs);
+  for (let at = 0; at < ids.length; at += RECORDS_PER_CALL) {
+    // The engine takes one value for this filter, as a regular expression.
+    const filters = filtersQuery({ id: [ids.slice(at, at + RECORDS_PER_CALL).join("|")] });
+    await engineCall(engine, "POST", `/build/prune?all=true&${filters}`, { signal });
+  }
 }
 
 /**

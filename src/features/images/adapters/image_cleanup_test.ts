@@ -28,7 +28,7 @@ function world(other: number) {
     cleanImages(engine, {
       percent: 80,
       needed: [],
-      pulled: new Map(images.map(({ RepoTags }, i) => [RepoTags[0]!, i])),
+      pulled: new Map(images.flatMap(({ Id }, i) => [[Id, i], [`${Id}:1`, i]])),
       allPulls: new Map(),
       nowMs: Date.now(),
       diskOf: () => ({ total: 100 * GB, free: (100 - other - 4 * images.length) * GB }),
@@ -65,7 +65,7 @@ Deno.test("an image is removed although the engine has no space to store its lis
     },
   };
   const removed = await cleanImages(engine, {
-    ...{ percent: 80, needed: [], pulled: new Map([["a:1", 0]]), nowMs: Date.now() },
+    ...{ percent: 80, needed: [], pulled: new Map([["a:1", 0], ["a", 0]]), nowMs: Date.now() },
     allPulls: new Map(),
     diskOf: () => ({ total: GB, free: 0 }),
   }, never);

@@ -5,7 +5,6 @@ import {
   earlyPlaces,
   filesOf,
   findImage,
-  imagesOfServices,
   isReachable,
   mayHave,
   offersPushed,
@@ -30,6 +29,7 @@ import type { RpcContext, RpcStream } from "../../../model/rpc.ts";
 import { ImageCall } from "../model/calls.ts";
 import type { StoredFiles } from "../model/calls.ts";
 import { MissingImages } from "./missing_images.ts";
+import { neededImages } from "../core/needed_images.ts";
 import { OldImages } from "./old_images.ts";
 import { PublicImages } from "./public_images.ts";
 import type { OpenedImage } from "./public_images.ts";
@@ -153,10 +153,8 @@ export class LeaderImages {
       case "held":
         return [...store.all("image")].filter(({ Nodes }) => Nodes.includes(nodeId))
           .flatMap(({ Digest, Blobs }) => [Digest, ...Blobs.map((blob) => blob.Digest)]);
-      case "needed": {
-        const percent = clusterOf(store)?.Policy?.ImageCleanup ?? 0;
-        return { percent, images: percent === 0 ? [] : imagesOfServices(store) };
-      }
+      case "needed":
+        return neededImages(store, nodeId);
       case "login":
         return await this.#login(nodeId, call.name ?? "");
       case "share":
@@ -164,7 +162,8 @@ export class LeaderImages {
         return this.#uses(nodeId, ({ ContainerSpec }) => ContainerSpec?.Image === call.name) &&
           await this.#public.ensure(call.name ?? "", call.auth);
       case "full":
-        await this.#old.giveUp(nodeId);
+        // The cluster may have the only copy of a pushed image, so a person must ask for this.
+        if (clusterOf(store)?.Policy?.ImageCleanup) await this.#old.giveUp(nodeId);
         return undefined;
       case "lost":
         await this.#lost(nodeId, new Set(call.digests ?? []));

@@ -52,7 +52,7 @@ export interface NeededImages {
   /** Disk usage in percent at which nodes remove unneeded images; 0 means never. */
   readonly percent: number;
   /**
-   * References to the images that services run or can roll back to, as written in their specs.
+   * References to the images that services and stacks run or can roll back to, as in their specs.
    * Empty if `percent` is 0.
    */
   readonly images: readonly string[];

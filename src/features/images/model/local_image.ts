@@ -34,12 +34,6 @@ export interface PackedImage {
   read(digest: string): AsyncIterable<Uint8Array>;
 }
 
-/** Whether an engine uses containerd's image store. The argument is a field of its `/info`. */
-export const usesContainerd = (
-  driverStatus: readonly (readonly string[])[] | null | undefined,
-): boolean =>
-  (driverStatus ?? []).some(([, value]) => value?.startsWith("io.containerd.snapshotter"));
-
 /**
  * The error for an image whose files fleet cannot read from the engine. This error tells the client
  * to let the engine push the image in the normal way instead.

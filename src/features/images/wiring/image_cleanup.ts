@@ -1,5 +1,9 @@
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
-import { cleanImages, followPulls } from "../adapters/image_cleanup.ts";
+import { engineFind } from "../../../adapters/docker/engine.ts";
+import { cleanBuildCache, cleanImages, followPulls } from "../adapters/image_cleanup.ts";
+import { pulledByPerson } from "../core/cleanup.ts";
+import type { BuildTime } from "../core/cleanup.ts";
+import { withoutBuildTag } from "../model/build_tag.ts";
 import { disk } from "../../../adapters/health/machine.ts";
 import { realClock } from "../../../adapters/host/real_clock.ts";
 import type { BlobStore } from "../adapters/blob_store.ts";
@@ -27,6 +31,8 @@ const MIN_AGE_MS = 2 * 60 * 60_000;
  * their age.
  */
 const PRUNE_AGE_MS = 10 * 60_000;
+/** To list its build cache, Engine 20.10 also measures all volumes. */
+const CLEAN_CACHE_EVERY_MS = 60 * 60_000;
 const SWEEP_TIMEOUT_MS = 60_000;
 const CLEAN_TIMEOUT_MS = 4 * 60_000;
 
@@ -36,10 +42,12 @@ export class ImageCleanup {
   readonly #engine: EngineApi;
   readonly #files: BlobStore;
   readonly #logger: Logger;
-  /** When each image was last pulled for a task. Images without an entry are never removed. */
+  /** When each image was last pulled or built by fleet. Images without an entry are never removed. */
   readonly #pulled: SavedMap<number>;
   /** When each image was last pulled by the engine, including pulls by users. */
   readonly #allPulls: SavedMap<number>;
+  readonly #builds: SavedMap<BuildTime>;
+  #cacheDueMs = 0;
   readonly #group = new Group();
   #cluster: NodeImages | undefined;
   #cancelCleaning: () => void = () => {};
@@ -53,6 +61,7 @@ export class ImageCleanup {
     this.#logger = logger;
     this.#pulled = new SavedMap(`${dataDir}/images/pulled.json`);
     this.#allPulls = new SavedMap(`${dataDir}/images/all_pulls.json`);
+    this.#builds = new SavedMap(`${dataDir}/images/builds.json`);
   }
 
   start(cluster: NodeImages): void {
@@ -68,11 +77,26 @@ export class ImageCleanup {
     this.#cancelCleaning();
     await this.#pulled.close();
     await this.#allPulls.close();
+    await this.#builds.close();
   }
 
   /** Remembers an image that was pulled for a task, so that a cleanup may remove it later. */
   pulled(name: string): void {
     this.#pulled.set(name, Date.now());
+  }
+
+  /** Whether fleet has pulled this name or id, and no person has since. */
+  owns(name: string): boolean {
+    const pulls = { pulled: this.#pulled.all, allPulls: this.#allPulls.all };
+    return pulls.pulled.has(name) && !pulledByPerson(pulls)(name);
+  }
+
+  /** Remembers a build of fleet that has just ended, and its image if it has made one. */
+  async built(image: string, tookMs: number, signal: AbortSignal): Promise<void> {
+    const nowMs = Date.now();
+    this.#builds.set(image, [nowMs - tookMs, nowMs]);
+    const found = await engineFind<{ Id: string }>(this.#engine, `/images/${image}/json`, signal);
+    if (found) { for (const name of [found.Id, withoutBuildTag(image)]) this.pulled(name); }
   }
 
   /** Brings the next cleanup forward, because a disk is full. */
@@ -130,9 +154,18 @@ export class ImageCleanup {
     });
   }
 
+  async #cleanCache(signal: AbortSignal): Promise<void> {
+    if (realClock.monotonic() < this.#cacheDueMs) return;
+    this.#cacheDueMs = realClock.monotonic() + CLEAN_CACHE_EVERY_MS;
+    const facts = { builds: [...this.#builds.all.values()], nowMs: Date.now() };
+    await cleanBuildCache(this.#engine, facts, signal).catch((error: unknown) =>
+      this.#logger.log("warn", "old build cache was not removed", { error: messageOf(error) })
+    );
+  }
+
   /**
    * Deletes files that this node does not have to keep. If a disk is nearly full, also removes old
-   * images from the cluster and unneeded images from the engine.
+   * images from the cluster and fleet's unneeded images and build cache from the engine.
    */
   async #clean(): Promise<void> {
     await this.#sweep(MIN_AGE_MS);
@@ -146,7 +179,8 @@ export class ImageCleanup {
     }
     const pulls = { pulled: this.#pulled.all, allPulls: this.#allPulls.all };
     const options = { ...pulls, percent, needed: images, nowMs: Date.now(), diskOf: disk };
-    const removed = await cleanImages(this.#engine, options, signal);
+    const cleanCache = () => this.#cleanCache(signal);
+    const removed = await cleanImages(this.#engine, { ...options, cleanCache }, signal);
     if (removed.length > 0) {
       const names = removed.join(", ");
       this.#logger.log("info", "the disk was getting full: removed images", { images: names });

@@ -65,6 +65,7 @@ export class OwnImages {
     this.#classic = new ClassicStore(`${dataDir}/images/layers.json`, pack);
     this.#local = {
       open: (reference, signal) => openEngineImage(engine, this.#classic, reference, signal),
+      built: (reference, tookMs, signal) => this.#cleanup.built(reference, tookMs, signal),
     };
     this.#host = host;
     const streams = new LeaderStreams(() => node.member());
@@ -111,6 +112,10 @@ export class OwnImages {
 
   pulled(name: string): void {
     this.#cleanup.pulled(name);
+  }
+
+  owns(name: string): boolean {
+    return this.#cleanup.owns(name);
   }
 
   copyFailed(image: string, reason: string): void {

@@ -11,7 +11,7 @@ import type { BuildContext } from "./build_context.ts";
 import { platformsToBuild } from "./build_platforms.ts";
 import { cacheArguments, canReuseBuilds } from "./earlier_build.ts";
 import type { FileContext } from "./file_context.ts";
-import { storeBuild } from "./store_build.ts";
+import { noteBuild, storeBuild } from "./store_build.ts";
 import { withBuildTag } from "../../images/model/build_tag.ts";
 import { BuildLog } from "../../../core/stack/build_log.ts";
 import type { ApiService } from "../../../client/api_types.ts";
@@ -108,11 +108,13 @@ export async function buildImages(
       // change the digest of an unchanged image. `sameInCluster` still recognizes such an image as
       // unchanged, but it cannot compare multi-platform images.
       const reuses = canReuse && platforms.length <= 1;
+      const cache = reuses ? await cacheArguments(builder.agent, running ?? image) : [];
+      const beganMs = performance.now();
       await build(runBuild, builder, {
         ...{ name, image: built, file, lookup, flags, hasBuildKit, log },
         build: { ...entry.build!, platforms: [...platforms] },
-        cache: reuses ? await cacheArguments(builder.agent, running ?? image) : [],
-      });
+        cache,
+      }).finally(() => noteBuild(builder, built, performance.now() - beganMs));
       const stored = await storeBuild(builder, built, { running, compares: reuses, say });
       const { Descriptor, Platforms } = await context.client.get<Distribution>(
         `/distribution/${stored}/json`,

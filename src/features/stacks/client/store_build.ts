@@ -1,6 +1,7 @@
 import { withoutBuildTag } from "../../images/model/build_tag.ts";
 import { ApiError } from "../../../client/client.ts";
 import type { ApiClient } from "../../../client/client.ts";
+import { clusterImage } from "../../../model/cluster_image.ts";
 import type { Builder } from "./engines.ts";
 import { pushImage, storedLine } from "./send_image.ts";
 import { earlierBuild, sameInCluster } from "./earlier_build.ts";
@@ -36,6 +37,16 @@ export async function storeBuild(
     const path = `/images/${built}?force=1&noprune=1`;
     if (built !== image) await builder.client.remove(path).catch(() => {});
   }
+}
+
+/**
+ * Tells the builder's agent about a build, so that its cleanup can tell fleet's images and cache from
+ * a person's. Older agents and plain engines refuse this, and then keep both.
+ */
+export async function noteBuild({ client }: Builder, built: string, tookMs: number): Promise<void> {
+  const { name, reference } = clusterImage(built)!;
+  const query = { ms: String(Math.ceil(tookMs)) };
+  await client.post(`/v2/${name}/built/${reference}`, { query }).catch(() => {});
 }
 
 async function push(

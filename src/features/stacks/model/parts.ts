@@ -47,6 +47,21 @@ export function* keptParts(view: View): Iterable<Parts & { readonly Stack: strin
   }
 }
 
+/** The current version, which `up` starts after a `down`, and the target of a rollback. */
+const RECENT_VERSIONS = 2;
+
+/** The images of each stack's newest versions, and of the newest ones that converged. */
+export function recentImages(view: View): string[] {
+  const versions = [...view.all("version")].filter(({ Parts }) => Parts)
+    .sort((a, b) => b.Number - a.Number);
+  const hasWorked = ({ ID }: Version) => view.get("deployment", ID)?.Result === "converged";
+  return [...Map.groupBy(versions, ({ Stack }) => Stack).values()]
+    .flatMap((all) =>
+      [all, all.filter(hasWorked)].flatMap((some) => some.slice(0, RECENT_VERSIONS))
+    )
+    .flatMap(({ Parts }) => Parts!.Services.map(({ Image }) => Image));
+}
+
 /** The services that made the stack's last deployment fail. */
 export function failedServices(view: View, stack: string): string[] {
   const id = newestVersion(view, stack)?.ID ?? "";

@@ -1,3 +1,4 @@
+import { FleetError } from "../../../../base/errors.ts";
 import { resultLines } from "../../../../base/http/result_lines.ts";
 import { importClassic } from "./import_classic.ts";
 import { importPacked } from "./import_packed.ts";
@@ -25,4 +26,23 @@ export function importImage(
     return withoutBuildTag(target.tag) === target.tag ? layers : { ...layers, Digest };
   });
   return new Response(ReadableStream.from(body), { headers: { "content-type": contentType } });
+}
+
+const MAX_BUILD_MS = 24 * 3_600_000;
+
+/**
+ * Answers `POST /v2/NAME/built/TAG?ms=DURATION`, which fleet sends at the end of each of its builds.
+ * @throws FleetError invalid
+ */
+export async function noteBuild(
+  { local }: RegistryParts,
+  { name, tag }: ImportTarget,
+  { url, signal }: Request,
+): Promise<Response> {
+  const tookMs = Number(new URL(url).searchParams.get("ms"));
+  if (withoutBuildTag(tag) === tag || !(tookMs > 0 && tookMs <= MAX_BUILD_MS)) {
+    throw new FleetError("invalid", "a build needs its private tag, and a duration of up to a day");
+  }
+  await local.built?.(`${IMAGE_REGISTRY}/${name}:${tag}`, tookMs, signal);
+  return Response.json({});
 }

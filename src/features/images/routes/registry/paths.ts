@@ -7,7 +7,7 @@ export type RegistryPath =
   | { readonly kind: "uploads"; readonly name: string }
   | { readonly kind: "upload"; readonly name: string; readonly id: string }
   | { readonly kind: "manifest"; readonly name: string; readonly reference: string }
-  | { readonly kind: "import"; readonly name: string; readonly tag: string }
+  | { readonly kind: "import" | "built"; readonly name: string; readonly tag: string }
   | { readonly kind: "tags"; readonly name: string };
 
 const NAME = /^[a-z0-9]+(?:(?:\.|_|__|-+)[a-z0-9]+)*(?:\/[a-z0-9]+(?:(?:\.|_|__|-+)[a-z0-9]+)*)*$/;
@@ -19,12 +19,12 @@ const MAX_NAME = 255;
 export function registryPath(path: string): RegistryPath | undefined {
   if (path === "/v2/" || path === "/v2") return { kind: "base" };
   const [, name = "", rest = ""] =
-    /^\/v2\/(.+)\/((?:blobs|import|manifests|tags)\/[^/]+(?:\/[^/]*)?)$/.exec(path) ?? [];
+    /^\/v2\/(.+)\/((?:blobs|built|import|manifests|tags)\/[^/]+(?:\/[^/]*)?)$/.exec(path) ?? [];
   if (name.length > MAX_NAME || !NAME.test(name)) return undefined;
   const [what, which = "", id] = rest.split("/");
   if (what === "tags") return which === "list" ? { kind: "tags", name } : undefined;
-  if (what === "import" && id === undefined) {
-    return TAG.test(which) ? { kind: "import", name, tag: which } : undefined;
+  if ((what === "import" || what === "built") && id === undefined) {
+    return TAG.test(which) ? { kind: what, name, tag: which } : undefined;
   }
   if (what === "manifests" && id === undefined) {
     return TAG.test(which) || isDigest(which)

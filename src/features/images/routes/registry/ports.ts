@@ -50,6 +50,8 @@ export interface ClusterImages {
 export interface LocalImages {
   /** @throws FleetError unimplemented if only the engine can read this image */
   open(reference: string, signal: AbortSignal): Promise<LocalImage | PackedImage>;
+  /** Notes a build of fleet, so that a cleanup may remove its image and cache. */
+  built?(reference: string, tookMs: number, signal: AbortSignal): Promise<void>;
 }
 
 /** The repository and tag of an image that is imported from this node's engine. */

@@ -1,7 +1,7 @@
 import { Hono } from "hono";
 import { getBlob } from "./blobs.ts";
 import { failure, refusal } from "./errors.ts";
-import { importImage } from "./import.ts";
+import { importImage, noteBuild } from "./import.ts";
 import { getManifest, putManifest } from "./manifests.ts";
 import { registryPath } from "./paths.ts";
 import type { RegistryPath } from "./paths.ts";
@@ -47,6 +47,8 @@ async function answer(
       return await continueUpload(parts, request, path);
     case "import":
       return method === "POST" ? importImage(parts, path, signal) : undefined;
+    case "built":
+      return method === "POST" ? await noteBuild(parts, path, request) : undefined;
     case "manifest":
       if (isRead) return await getManifest(parts, request, path);
       if (method === "PUT") return await putManifest(parts, request, path);

@@ -1,0 +1,16 @@
+import { nodeLevel } from "../../../model/levels.ts";
+import { clusterOf } from "../../../model/view.ts";
+import type { View } from "../../../model/view.ts";
+import { recentImages } from "../../stacks/model/parts.ts";
+import type { NeededImages } from "../model/calls.ts";
+import { imagesOfServices } from "./catalogue.ts";
+
+/** When a node cleans up, and the images that its engine must keep. */
+export function neededImages(view: View, nodeId: string): NeededImages {
+  const [cluster, node] = [clusterOf(view), view.get("node", nodeId)];
+  // Older nodes can take a person's image for their own, so they clean up only on request.
+  const preset = node && nodeLevel(node, "kernel") >= 3 ? cluster?.DefaultImageCleanup : 0;
+  const percent = cluster?.Policy?.ImageCleanup ?? preset ?? 0;
+  if (percent === 0) return { percent, images: [] };
+  return { percent, images: [...new Set([...imagesOfServices(view), ...recentImages(view)])] };
+}

@@ -1,0 +1,26 @@
+/** What can fill a node's disks. `other` is the rest of a disk's used space. */
+export type UseKind =
+  | "logs"
+  | "images"
+  | "build-cache"
+  | "containers"
+  | "volumes"
+  | "stacks"
+  | "aside"
+  | "copies"
+  | "cluster-images"
+  | "other";
+
+export interface DiskUse {
+  readonly Kind: UseKind;
+  /** Absent if it was not measured in time. `other` then includes it. */
+  readonly Bytes?: number | undefined;
+  /** The name of the container, volume or stack that takes the most. */
+  readonly Largest?: string | undefined;
+}
+
+/** One file system. `Paths` are the folders on it that the node's health report names. */
+export interface UsedDisk {
+  readonly Paths: readonly string[];
+  readonly Uses: readonly DiskUse[];
+}
