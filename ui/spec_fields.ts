@@ -3,6 +3,7 @@ import type { Mount } from "../src/model/container_spec.ts";
 import { SCHEDULE_LABEL } from "../src/model/schedule_labels.ts";
 import type { PortConfig, ServiceSpec } from "../src/model/service_spec.ts";
 import { otherSpelling, ownLabel, withOwnLabel } from "../src/model/own_labels.ts";
+import { inLongRanges, inRanges, mappingText } from "../src/model/port_ranges.ts";
 
 /** The most commonly edited settings of a service, as text. Lists have one entry per line. */
 export interface SpecFields {
@@ -36,7 +37,7 @@ export function fieldsOf(spec: ServiceSpec): SpecFields {
   return {
     image: withoutDigest(container?.Image ?? ""),
     env: (container?.Env ?? []).filter(isLine).join("\n"),
-    ports: (spec.EndpointSpec?.Ports ?? []).map(portLine).join("\n"),
+    ports: inRanges(spec.EndpointSpec?.Ports).map(portLine).join("\n"),
     mounts: (container?.Mounts ?? []).map(mountLine).join("\n"),
     cpuLimit: limits?.NanoCPUs ? String(limits.NanoCPUs / 1e9) : "",
     memoryLimit: limits?.MemoryBytes ? sizeText(limits.MemoryBytes) : "",
@@ -90,7 +91,10 @@ export function withFields(spec: ServiceSpec, fields: SpecFields): ServiceSpec {
       ? {
         EndpointSpec: {
           ...spec.EndpointSpec,
-          Ports: kept(fields.ports, spec.EndpointSpec?.Ports ?? [], portLine, parsePort),
+          // Older managers take only single ports, and a request has no room for very many.
+          Ports: inLongRanges(
+            kept(fields.ports, inRanges(spec.EndpointSpec?.Ports), portLine, parsePort),
+          ),
         },
       }
       : {}),
@@ -177,16 +181,17 @@ function checkedVariable(line: string): string {
   throw new Error(`"${line}" is no variable: write it like NAME=value.`);
 }
 
-function portLine({ PublishedPort, TargetPort, Protocol, PublishMode }: PortConfig): string {
-  return `${PublishedPort ? `${PublishedPort}:` : ""}${TargetPort}/${Protocol ?? "tcp"}${
-    PublishMode === "host" ? " host" : ""
-  }`;
+function portLine(port: PortConfig): string {
+  return mappingText(port).replace(/^:/, "") + (port.PublishMode === "host" ? " host" : "");
 }
 
 function parsePort(line: string): PortConfig {
-  const [, published, target, protocol = "tcp", host] =
-    /^(?:(\d{1,5}):)?(\d{1,5})(?:\/(tcp|udp|sctp))?(\s+host)?$/.exec(line) ?? [];
-  if (!isPort(target) || (published !== undefined && !isPort(published))) {
+  const [, published, to = published, target, last = target, protocol = "tcp", host] =
+    /^(?:(\d+)(?:-(\d+))?:)?(\d+)(?:-(\d+))?(?:\/(tcp|udp|sctp))?(\s+host)?$/.exec(line) ?? [];
+  const Count = Number(last) - Number(target) + 1;
+  const isOuter = published === undefined ||
+    (isPort(published) && isPort(to) && Number(to) - Number(published) + 1 === Count);
+  if (!isPort(target) || !isPort(last) || Count < 1 || !isOuter) {
     throw new Error(`"${line}" is no port: write it like 8080:80/tcp, the outer port first.`);
   }
   return {
@@ -194,6 +199,7 @@ function parsePort(line: string): PortConfig {
     TargetPort: Number(target),
     ...(published === undefined ? {} : { PublishedPort: Number(published) }),
     PublishMode: host ? "host" : "ingress",
+    ...(Count > 1 && { Count }),
   };
 }
 

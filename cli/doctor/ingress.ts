@@ -3,6 +3,7 @@ import { EXIT } from "../exit_codes.ts";
 import { settledNodes } from "../node/settled.ts";
 import { renderTable } from "../render/table.ts";
 import type { VerbContext } from "../verb.ts";
+import { spanText } from "../../src/model/port_ranges.ts";
 
 /** The response to `GET /fleet/doctor/ingress`. */
 export interface Report {
@@ -19,6 +20,7 @@ export interface Report {
     readonly Service: string;
     readonly Protocol: string;
     readonly PublishedPort: number;
+    readonly Count?: number;
     readonly State: "open" | "failed" | "idle" | "untried";
     /** True unless `State` is `failed`, so untested ports count as working. */
     readonly OK: boolean;
@@ -78,5 +80,5 @@ export function reasons({ Nodes, Results }: Report): string[] {
   ].map(text);
 }
 
-const portText = ({ PublishedPort, Protocol, Service }: Report["Results"][number]) =>
-  `${PublishedPort}/${Protocol} (${Service})`;
+const portText = ({ PublishedPort, Count, Protocol, Service }: Report["Results"][number]) =>
+  `${spanText(PublishedPort, Count)}/${Protocol} (${Service})`;

@@ -11,7 +11,7 @@ import { fetchNames } from "../tasks.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { masked } from "./list.ts";
 import { chosenServices } from "./services.ts";
-import { portHosts } from "../../src/model/port_addresses.ts";
+import { portTexts } from "../../src/model/port_addresses.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
 import { errorWithRestarts } from "../../src/model/task_restarts.ts";
 
@@ -47,10 +47,7 @@ export const verb = defineVerb({
       client.get<ApiTask[]>("/tasks", { query: { filters: filtersText([], { service: [ID] }) } }),
       fetchNames(client),
     ]);
-    const hostOf = portHosts(Spec);
-    const ports = (Endpoint?.Ports ?? []).map((port) =>
-      `${hostOf(port)}:${port.PublishedPort ?? ""}->${port.TargetPort}/${port.Protocol ?? "tcp"}`
-    );
+    const ports = portTexts(Endpoint?.Ports, Spec);
     if (format === "json") {
       return printJson(context, {
         Service: Spec.Name,

@@ -12,8 +12,8 @@ import { imageText } from "../render/tasks.ts";
 import { ago, shortId, title } from "../render/text.ts";
 import { defineVerb } from "../verb.ts";
 import { poorHealth } from "../../src/model/task_health.ts";
-import { portHosts } from "../../src/model/port_addresses.ts";
 import { errorWithRestarts, shownState } from "../../src/model/task_restarts.ts";
+import { portTexts } from "../../src/model/port_addresses.ts";
 
 const SHAPE = {
   headers: {
@@ -123,10 +123,7 @@ function healthOf(task: ApiTask, state: string): string {
 function portsOf(task: ApiTask, service: ApiService | undefined): string {
   const host = task.Status?.PortStatus?.Ports ?? [];
   const mesh = (service?.Endpoint?.Ports ?? []).filter(({ PublishMode }) => PublishMode !== "host");
-  const hostOf = portHosts(service?.Spec);
-  return [...host, ...mesh].map((port) =>
-    `${hostOf(port)}:${port.PublishedPort}->${port.TargetPort}/${port.Protocol ?? "tcp"}`
-  ).join(",");
+  return portTexts([...host, ...mesh], service?.Spec).join(",");
 }
 
 const SECRET_NAME = /pass|secret|token|key|credential|auth|private/i;

@@ -6,7 +6,7 @@ import type { ListOptions, ListShape } from "./list.ts";
 import { naturalCompare } from "./natural_sort.ts";
 import { imageText } from "./tasks.ts";
 import { shortId } from "./text.ts";
-import { portHosts } from "../../src/model/port_addresses.ts";
+import { portTexts } from "../../src/model/port_addresses.ts";
 
 const SERVICE_LIST: ListShape = {
   headers: {
@@ -61,34 +61,11 @@ function replicasText(service: ApiService): string {
  * `*:8080-8081->80-81/tcp`.
  */
 export function portsText(ports: readonly PortConfig[], spec?: ServiceSpec): string {
-  const hostOf = portHosts(spec);
-  const ingress = ports
-    .filter((port) => (port.PublishMode ?? "ingress") === "ingress")
-    .map((port) => ({
-      protocol: port.Protocol ?? "tcp",
-      published: port.PublishedPort ?? 0,
-      target: port.TargetPort ?? 0,
-      host: hostOf(port),
-      length: 1,
-    }))
+  const ingress = ports.filter((port) => (port.PublishMode ?? "ingress") === "ingress")
+    .map(({ Name: _, ...port }) => port)
     .sort((a, b) =>
-      compareText(a.protocol, b.protocol) || a.published - b.published || a.target - b.target
+      compareText(a.Protocol ?? "tcp", b.Protocol ?? "tcp") ||
+      (a.PublishedPort ?? 0) - (b.PublishedPort ?? 0) || (a.TargetPort ?? 0) - (b.TargetPort ?? 0)
     );
-  const ranges: typeof ingress = [];
-  for (const port of ingress) {
-    const last = ranges.at(-1);
-    const follows = last && last.host === port.host && last.protocol === port.protocol &&
-      last.published + last.length === port.published && last.target + last.length === port.target;
-    if (follows) last.length++;
-    else ranges.push({ ...port });
-  }
-  const span = (start: number, length: number) =>
-    length === 1 ? `${start}` : `${start}-${start + length - 1}`;
-  return ranges
-    .map((range) =>
-      `${range.host}:${span(range.published, range.length)}->${
-        span(range.target, range.length)
-      }/${range.protocol}`
-    )
-    .join(", ");
+  return portTexts(ingress, spec, 2).join(", ");
 }

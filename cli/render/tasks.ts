@@ -5,8 +5,8 @@ import type { ListShape } from "./list.ts";
 import { renderList } from "./list.ts";
 import { naturalCompare } from "./natural_sort.ts";
 import { ago, ellipsis, shortId, title } from "./text.ts";
-import { portHosts } from "../../src/model/port_addresses.ts";
 import { errorWithRestarts, shownState } from "../../src/model/task_restarts.ts";
+import { portTexts } from "../../src/model/port_addresses.ts";
 
 const TASK_LIST: ListShape = {
   headers: {
@@ -105,10 +105,5 @@ export function imageText(image: string): string {
 }
 
 function hostPorts(task: ApiTask): string {
-  const hostOf = portHosts({ TaskTemplate: task.Spec ?? {} });
-  return (task.Status?.PortStatus?.Ports ?? [])
-    .map((port) =>
-      `${hostOf(port)}:${port.PublishedPort}->${port.TargetPort}/${port.Protocol ?? "tcp"}`
-    )
-    .join(",");
+  return portTexts(task.Status?.PortStatus?.Ports, { TaskTemplate: task.Spec ?? {} }).join(",");
 }

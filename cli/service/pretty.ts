@@ -12,6 +12,8 @@ import type { ApiService } from "../../src/client/api_types.ts";
 import { Blocks } from "../render/blocks.ts";
 import { modeText } from "../render/services.ts";
 import { ago, bytesText } from "../render/text.ts";
+import { inRanges, spanText, withPorts } from "../../src/model/port_ranges.ts";
+import { servedPorts } from "../../src/model/served_ports.ts";
 
 /** A service as readable text. `networks` maps ids to names. */
 export function prettyService(
@@ -43,9 +45,11 @@ export function prettyService(
   );
   out.line("Endpoint Mode", service.Endpoint?.Spec?.Mode ?? spec.EndpointSpec?.Mode);
   out.block("Ports", (ports) => {
-    for (const port of service.Endpoint?.Ports ?? spec.EndpointSpec?.Ports ?? []) {
-      ports.line("PublishedPort", port.PublishedPort).line(" Protocol", port.Protocol)
-        .line(" TargetPort", port.TargetPort).line(" PublishMode", port.PublishMode)
+    const Endpoint = { Ports: service.Endpoint?.Ports ?? spec.EndpointSpec?.Ports ?? [] };
+    for (const port of servedPorts({ Spec: withPorts(spec, inRanges), Endpoint })) {
+      const span = (first: number | undefined) => first && spanText(first, port.Count);
+      ports.line("PublishedPort", span(port.PublishedPort)).line(" Protocol", port.Protocol)
+        .line(" TargetPort", span(port.TargetPort)).line(" PublishMode", port.PublishMode)
         .line(" Source", sourceText(spec, port));
     }
   });

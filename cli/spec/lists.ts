@@ -9,10 +9,11 @@ export function changedList<T>(
   keyOf: (item: T) => string,
 ): T[] {
   const out = (now ?? []).filter((item) => !remove(item));
+  const places = new Map(out.map((item, at) => [keyOf(item), at] as const).reverse());
   for (const item of add) {
-    const at = out.findIndex((other) => keyOf(other) === keyOf(item));
-    if (at < 0) out.push(item);
-    else out[at] = item;
+    const at = places.get(keyOf(item)) ?? out.length;
+    places.set(keyOf(item), at);
+    out[at] = item;
   }
   return out;
 }

@@ -19,6 +19,7 @@ import type { References, ResolvedReferences } from "../../src/core/stack/refere
 import type { UpdateFlags } from "./service_flags.ts";
 import { updateContainer } from "./update_container.ts";
 import { withOwnLabel } from "../../src/model/own_labels.ts";
+import { eachPort, hasRanges, inLongRanges } from "../../src/model/port_ranges.ts";
 
 /**
  * The networks, secrets and configs that the flags refer to.
@@ -191,26 +192,33 @@ function endpoint(now: ServiceSpec["EndpointSpec"], flags: UpdateFlags) {
  * port that is published again later thus gets the default `source=` setting.
  */
 function withoutSources({ Labels = {}, EndpointSpec }: ServiceSpec, flags: UpdateFlags) {
-  const kept = keptPorts(EndpointSpec?.Ports, flags).map(({ PublishedPort }) => PublishedPort);
-  const gone = (EndpointSpec?.Ports ?? []).map(({ PublishedPort }) => PublishedPort)
-    .filter((port) => port !== undefined && !kept.includes(port));
+  if (!flags.publishRm) return Labels;
+  const kept = new Set(
+    keptPorts(EndpointSpec?.Ports, flags).map(({ PublishedPort }) => PublishedPort),
+  );
+  const gone = eachPort(EndpointSpec?.Ports).map(({ PublishedPort }) => PublishedPort)
+    .filter((port) => port !== undefined && !kept.has(port));
   return gone.reduce((labels, port) => withOwnLabel(labels, `${SOURCE_LABEL}.${port}`), Labels);
 }
 
 /** The ports that remain after `--publish-rm`. */
 function keptPorts(now: readonly PortConfig[] | undefined, flags: UpdateFlags): PortConfig[] {
-  let kept = [...now ?? []];
+  let kept = [...eachPort(now)];
   for (const text of flags.publishRm ?? []) {
-    for (const wanted of parsePublish(text)) {
-      const same = (port: PortConfig) =>
-        port.TargetPort === wanted.TargetPort && (port.Protocol ?? "tcp") === wanted.Protocol;
-      const sameMode = (port: PortConfig) =>
-        same(port) && (port.PublishMode ?? "ingress") === wanted.PublishMode;
-      // If `--publish-rm` has no `mode=`, remove the matching ingress port. If there is no such
-      // port, remove the matching host-mode port instead.
-      const match = text.includes("mode=") || kept.some(sameMode) ? sameMode : same;
-      kept = kept.filter((port) => !match(port));
-    }
+    const target = ({ TargetPort, Protocol = "tcp" }: PortConfig) => `${TargetPort}/${Protocol}`;
+    const byTarget = Map.groupBy(kept, target);
+    const gone = new Set(
+      parsePublish(text).flatMap((wanted) => {
+        const same = byTarget.get(target(wanted)) ?? [];
+        const sameMode = same.filter(({ PublishMode = "ingress" }) =>
+          PublishMode === wanted.PublishMode
+        );
+        // If `--publish-rm` has no `mode=`, remove the matching ingress port. If there is no such
+        // port, remove the matching host-mode port instead.
+        return text.includes("mode=") || sameMode.length > 0 ? sameMode : same;
+      }),
+    );
+    kept = kept.filter((port) => !gone.has(port));
   }
   return kept;
 }
@@ -224,10 +232,12 @@ function ports(now: readonly PortConfig[] | undefined, flags: UpdateFlags): Port
       port.PublishMode ?? "ingress",
     ]
       .join("/");
-  return changedList(
+  const changed = changedList(
     keptPorts(now, flags),
     (flags.publishAdd ?? []).flatMap(parsePublish),
     () => false,
     keyOf,
   );
+  // A manager that has sent a range also takes one.
+  return hasRanges(now) ? [...inLongRanges(changed)] : changed;
 }

@@ -188,6 +188,17 @@ export const FAULT_KINDS = {
     sentence: "as the leader, it cannot finish a promotion or demotion",
     wayOut: "start all managers, or undo the change of role",
   },
+  "description-cut": {
+    ...LASTING,
+    sentence: "its description is too long for the managers, so a part is left out",
+    wayOut:
+      "remove labels or plugins from its Docker Engine, or networks and devices from the machine",
+  },
+  "report-refused": {
+    ...EVENT,
+    sentence: "it has refused a report of a node",
+    wayOut: "look at its agent's log: journalctl -u fleet",
+  },
   "foreign-claim": {
     ...EVENT,
     sentence: "it refused a node that claimed the container of another task",

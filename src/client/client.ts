@@ -6,6 +6,7 @@ import type { Duplex } from "../base/duplex.ts";
 import { tlsOptions } from "./client_tls.ts";
 import type { ClientTls } from "./client_tls.ts";
 import type { UpgradedConnection } from "./http_upgrade.ts";
+import { RANGES_HEADER } from "../model/port_ranges.ts";
 
 export const DEFAULT_SOCKET = "/run/fleet/fleet.sock";
 export const DEFAULT_HOST = `unix://${DEFAULT_SOCKET}`;
@@ -125,6 +126,7 @@ export function connect(
     // Creating the client reads the system's certificates, and local commands do not need it.
     if (socket !== undefined) http ??= unixHttpClient(socket);
     const headers = new Headers(options.headers);
+    if (method === "GET" && path.startsWith("/services")) headers.set(RANGES_HEADER, "true");
     if (options.body !== undefined) headers.set("Content-Type", "application/json");
     if (token !== undefined) headers.set("Authorization", `Bearer ${token}`);
     let response: Response;

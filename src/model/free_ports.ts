@@ -2,6 +2,7 @@ import { endpointOf } from "./service.ts";
 import type { Endpoint, Service } from "./service.ts";
 import type { PortConfig, ServiceSpec } from "./service_spec.ts";
 import type { View } from "./view.ts";
+import { eachPort, hasRanges, inRanges } from "./port_ranges.ts";
 
 /**
  * Range of automatically assigned ports, for services that publish a port without choosing its
@@ -16,32 +17,39 @@ export const FREE_PORTS = { first: 30_000, last: 32_767 } as const;
  */
 export function withFreePorts(view: View, spec: ServiceSpec, before?: Service): Endpoint {
   const endpoint = endpointOf(spec);
-  if (!endpoint.Ports?.length) return { ...endpoint, Ports: [] };
+  const { Ports = [] } = endpoint;
+  if (!Ports.some(isOpen)) return endpoint;
   const taken = new Set<string>();
   for (const service of view.all("service")) {
     if (service.ID === before?.ID) continue;
-    for (const port of service.Endpoint?.Ports ?? []) taken.add(portKey(port));
+    for (const port of eachPort(service.Endpoint?.Ports)) taken.add(portKey(port));
   }
-  for (const port of endpoint.Ports ?? []) taken.add(portKey(port));
+  for (const port of eachPort(Ports)) taken.add(portKey(port));
   const withNumbers = (
     ports: readonly PortConfig[],
     choose: (port: PortConfig) => number | undefined,
   ) =>
     ports.map((port) => {
-      if (port.PublishedPort || port.PublishMode === "host") return port;
+      if (!isOpen(port)) return port;
       const chosen = choose(port);
       if (!chosen) return port;
       taken.add(portKey({ ...port, PublishedPort: chosen }));
       return { ...port, PublishedPort: chosen };
     });
   // First give existing ports their previous numbers, so that a new port cannot take those numbers.
+  const had = Map.groupBy(eachPort(before?.Endpoint?.Ports), targetKey);
   const kept = withNumbers(
-    endpoint.Ports ?? [],
-    (port) =>
-      before?.Endpoint?.Ports?.find((other) => isSame(other, port) && !taken.has(portKey(other)))
-        ?.PublishedPort,
+    eachPort(Ports),
+    (port) => had.get(targetKey(port))?.find((other) => !taken.has(portKey(other)))?.PublishedPort,
   );
-  return { ...endpoint, Ports: withNumbers(kept, (port) => freePort(taken, port)) };
+  const lowest = new Map<string, number>();
+  const numbered = withNumbers(kept, ({ Protocol = "tcp" }) => {
+    let PublishedPort = lowest.get(Protocol) ?? FREE_PORTS.first;
+    while (taken.has(portKey({ Protocol, PublishedPort }))) PublishedPort++;
+    lowest.set(Protocol, PublishedPort);
+    return PublishedPort <= FREE_PORTS.last ? PublishedPort : undefined;
+  });
+  return { ...endpoint, Ports: hasRanges(Ports) ? inRanges(numbered) : numbered };
 }
 
 /** Identifies a published port: `8080/tcp`. */
@@ -49,14 +57,8 @@ export function portKey({ PublishedPort, Protocol }: PortConfig): string {
   return `${PublishedPort}/${Protocol ?? "tcp"}`;
 }
 
-function freePort(taken: ReadonlySet<string>, port: PortConfig): number | undefined {
-  for (let candidate: number = FREE_PORTS.first; candidate <= FREE_PORTS.last; candidate++) {
-    if (!taken.has(portKey({ ...port, PublishedPort: candidate }))) return candidate;
-  }
-  return undefined;
-}
+const isOpen = ({ PublishedPort, PublishMode }: PortConfig): boolean =>
+  !PublishedPort && PublishMode !== "host";
 
-function isSame(a: PortConfig, b: PortConfig): boolean {
-  return a.TargetPort === b.TargetPort && (a.Protocol ?? "tcp") === (b.Protocol ?? "tcp") &&
-    (a.PublishMode ?? "ingress") === (b.PublishMode ?? "ingress");
-}
+const targetKey = ({ TargetPort, Protocol = "tcp", PublishMode = "ingress" }: PortConfig): string =>
+  `${TargetPort}/${Protocol} ${PublishMode}`;

@@ -3,9 +3,9 @@ import { parseCidr } from "../base/cidr.ts";
 import type { GenericSchema } from "valibot";
 import { FleetError } from "../base/errors.ts";
 import { printableLine, printableSentence, withTexts } from "../base/printable.ts";
-import { decode, int, list, obj, str } from "./json.ts";
+import { decode, int, obj, str } from "./json.ts";
 import type { Infer } from "./json.ts";
-import { MAX_PROBLEMS } from "./network_problem.ts";
+import { boundedDescription, boundedStatus, MAX_DESCRIPTION } from "./bounded_reports.ts";
 import { NodeDescription } from "./node.ts";
 import type { NodeDescription as Description } from "./node.ts";
 import type { FromAgent, TaskStatusUpdate } from "./session.ts";
@@ -13,17 +13,8 @@ import { MAX_STATUS_BATCH } from "./session.ts";
 import { TaskStatus } from "./task.ts";
 import type { TaskStatus as Status } from "./task.ts";
 
-/**
- * Maximum length of a node's description, in characters of JSON. Even with many plugins and labels,
- * a description only has a few KiB.
- */
-const MAX_DESCRIPTION = 64 * 1024;
 /** Longest DNS name. */
 const MAX_HOSTNAME = 253;
-const MAX_SUBNETS = 256;
-const MAX_RESOLVERS = 16;
-/** Maximum number of ports stored per task. The list is informational, so the rest are dropped. */
-const MAX_PORTS = 1_000;
 /**
  * Matches a full container id or the empty string. Shortened ids are refused, because a prefix
  * could also match a container on another node.
@@ -33,7 +24,6 @@ const CONTAINER_ID = /^(?:[0-9a-f]{64})?$/;
 const Update = obj({ taskId: str, status: TaskStatus });
 const Hello = obj({ description: NodeDescription });
 const Applied = obj({ sequence: int });
-const Statuses = obj({ updates: list(Update) });
 
 /**
  * Decodes a node's message with `schema`. `clean` replaces control characters in the message's
@@ -52,10 +42,11 @@ export function decodeFromNode<S extends GenericSchema>(
 /**
  * Decodes and checks an agent's message before anything uses it. The check protects other machines
  * from a malicious node: the node's description is stored and shown to users, and its address is
- * passed to tools on other nodes.
+ * passed to tools on other nodes. A report that is only too long is cut.
+ * @param skip gets the error of each invalid status; the others then count
  * @throws FleetError invalid, naming the field
  */
-export function decodeFromAgent(raw: unknown): FromAgent {
+export function decodeFromAgent(raw: unknown, skip?: (error: FleetError) => void): FromAgent {
   const { type } = (typeof raw === "object" && raw !== null ? raw : {}) as { type?: unknown };
   switch (type) {
     case "heartbeat": {
@@ -71,18 +62,27 @@ export function decodeFromAgent(raw: unknown): FromAgent {
       return { type, description: checked(decodeFromNode(Hello, raw, "hello").description) };
     case "status": {
       const { updates } = raw as { updates?: unknown };
-      if (Array.isArray(updates) && updates.length > MAX_STATUS_BATCH) {
-        throw new FleetError("invalid", `updates: at most ${MAX_STATUS_BATCH} at once`);
+      if (!Array.isArray(updates) || updates.length > MAX_STATUS_BATCH) {
+        throw new FleetError("invalid", `updates: expected a list of at most ${MAX_STATUS_BATCH}`);
       }
-      const statuses = decodeFromNode(Statuses, raw, "status", printableSentence);
-      return { type, updates: statuses.updates.map(checkedUpdate) };
+      const valid = updates.flatMap((update) => {
+        try {
+          return checkedUpdate(decodeFromNode(Update, update, "status", printableSentence));
+        } catch (error) {
+          if (!skip || !(error instanceof FleetError)) throw error;
+          skip(error);
+          return [];
+        }
+      });
+      return { type, updates: valid };
     }
     default:
       throw new FleetError("invalid", "unknown message");
   }
 }
 
-function checked(description: Description): Description {
+function checked(reported: Description): Description {
+  const description = boundedDescription(reported);
   const size = JSON.stringify(description).length;
   if (size > MAX_DESCRIPTION) {
     throw new FleetError(
@@ -95,41 +95,22 @@ function checked(description: Description): Description {
     throw new FleetError("invalid", "Overlay.Addr: expected an IP address");
   }
   for (const field of ["Subnets", "Routes"] as const) {
-    const subnets = Overlay?.[field] ?? [];
-    if (subnets.length > MAX_SUBNETS || subnets.some((text) => parseCidr(text) === undefined)) {
-      throw new FleetError("invalid", `Overlay.${field}: expected at most ${MAX_SUBNETS} subnets`);
+    if (Overlay?.[field]?.some((text) => parseCidr(text) === undefined)) {
+      throw new FleetError("invalid", `Overlay.${field}: expected subnets`);
     }
   }
-  const resolvers = Overlay?.Resolvers ?? [];
-  if (resolvers.length > MAX_RESOLVERS || !resolvers.every(isIP)) {
-    throw new FleetError(
-      "invalid",
-      `Overlay.Resolvers: expected at most ${MAX_RESOLVERS} addresses`,
-    );
-  }
-  return {
-    ...description,
-    ...(Hostname === undefined ? {} : { Hostname: nameOf(Hostname) }),
-    ...(Overlay?.Problems
-      ? { Overlay: { ...Overlay, Problems: Overlay.Problems.slice(0, MAX_PROBLEMS) } }
-      : {}),
-  };
+  return { ...description, ...(Hostname === undefined ? {} : { Hostname: nameOf(Hostname) }) };
 }
 
 function checkedUpdate({ taskId, status }: TaskStatusUpdate): TaskStatusUpdate {
-  const { Timestamp, ContainerStatus, PortStatus, Restarts } = status;
+  const { Timestamp, ContainerStatus, Restarts } = status;
   const wrong = (what: string) => new FleetError("invalid", `status of task ${taskId}: ${what}`);
   if (!/^[0-9A-Za-z_-]{1,64}$/.test(taskId)) throw new FleetError("invalid", "taskId: no id");
   const isTime = (text: string) => text.length <= 64 && !Number.isNaN(Date.parse(text));
   if (Timestamp !== undefined && !isTime(Timestamp)) throw wrong("Timestamp: expected a time");
   if (Restarts && !isTime(Restarts.At)) throw wrong("Restarts.At: expected a time");
   if (!CONTAINER_ID.test(ContainerStatus?.ContainerID ?? "")) throw wrong("ContainerID: no id");
-  const { Ports = [] } = PortStatus ?? {};
-  if (Ports.length <= MAX_PORTS) return { taskId, status: status as Status };
-  return {
-    taskId,
-    status: { ...status, PortStatus: { Ports: Ports.slice(0, MAX_PORTS) } } as Status,
-  };
+  return { taskId, status: boundedStatus(status as Status) };
 }
 
 /**

@@ -50,7 +50,6 @@ Deno.test("a node's address cannot be a command for tools on other nodes", () =>
   refused(hello({ Addr: 7 }), /Overlay\.Addr: expected string/);
   refused(hello({ Subnets: ["10.0.0.0/24\nflush"] }), /Overlay\.Subnets/);
   refused(hello({ Routes: ["0.0.0.0"] }), /Overlay\.Routes/);
-  refused(hello({ Subnets: Array(300).fill("10.0.0.0/24") }), /Overlay\.Subnets/);
 });
 
 Deno.test("a hostname cannot move the cursor, and a description has a maximum size", () => {
@@ -59,10 +58,26 @@ Deno.test("a hostname cannot move the cursor, and a description has a maximum si
   assert(said.type === "hello");
   assert.equal(said.description.Hostname, "2Jroot--");
   const Labels = Object.fromEntries(Array.from({ length: 9_000 }, (_, i) => [`label${i}`, "x"]));
-  refused(
-    { type: "hello", description: { Engine: { Labels } } },
-    /\d+ characters are more than the 65536/,
+  assert(JSON.stringify(hello({ Engine: { Labels } })).length < 66_000);
+});
+
+Deno.test("a node of 0.2.0 that reports a problem for each of 3,000 ports is accepted", () => {
+  const Problems = Array.from(
+    { length: 3_000 },
+    (_, i) => `port ${i} ${"is not answered ".repeat(9)}`,
   );
+  const Overlay = {
+    Problems,
+    Subnets: Array(300).fill("10.0.0.0/24"),
+    Resolvers: Array(20).fill("9.9.9.9"),
+  };
+  const said = decodeFromAgent({ type: "hello", description: { Overlay } });
+  assert(said.type === "hello");
+  assert.deepEqual(Object.values(said.description.Overlay!).map((list) => list!.length).sort(), [
+    16,
+    16,
+    256,
+  ]);
 });
 
 /** Fills every text field of a schema, so that fields added later are covered as well. */
@@ -101,9 +116,11 @@ Deno.test("no text field of a node's message passes control characters for termi
   });
   const status = filled(TaskStatus as unknown as SchemaFields, evil) as {
     ContainerStatus: Record<string, unknown>;
+    Restarts: Record<string, unknown>;
   };
   status.ContainerStatus["ContainerID"] = "a".repeat(64);
   const Timestamp = "2026-01-01T00:00:00.000Z";
+  status.Restarts["At"] = Timestamp;
   const updates = [{ taskId: "t1", status: { ...status, Timestamp } }];
   for (const message of [{ type: "hello", description }, { type: "status", updates }]) {
     const texts: string[] = [];

@@ -1,5 +1,6 @@
 import { obj, oneOf, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
+import { spanText } from "./port_ranges.ts";
 
 /** Maximum number of network problems that a node can report. */
 export const MAX_PROBLEMS = 16;
@@ -8,7 +9,7 @@ export const MAX_PROBLEMS = 16;
 export const ProblemScope = obj({
   /** `mesh` and `node` affect all ports, `port` affects one, and `ipv6` affects one over IPv6. */
   Kind: oneOf(["mesh", "node", "port", "ipv6", "none"]),
-  /** As in `8080/tcp`. */
+  /** As in `8080/tcp`. A range goes by its first port. */
   Port: opt(str),
   Service: opt(str),
 });
@@ -22,11 +23,16 @@ export interface NetworkProblem {
 }
 
 export function portProblem(
-  { protocol, published }: { readonly protocol: string; readonly published: number },
+  { protocol, published, count }: {
+    readonly protocol: string;
+    readonly published: number;
+    readonly count?: number;
+  },
   Service: string,
   what: string,
   Kind: "port" | "ipv6" = "port",
 ): NetworkProblem {
   const Port = `${published}/${protocol}`;
-  return { sentence: `port ${Port} of service ${Service} ${what}`, scope: { Kind, Port, Service } };
+  const subject = count ? `port range ${spanText(published, count)}/${protocol}` : `port ${Port}`;
+  return { sentence: `${subject} of service ${Service} ${what}`, scope: { Kind, Port, Service } };
 }

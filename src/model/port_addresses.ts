@@ -3,14 +3,26 @@ import { canonicalAddress } from "../base/address_range.ts";
 import { FleetError } from "../base/errors.ts";
 import { ownLabel } from "./own_labels.ts";
 import type { PortConfig, ServiceSpec, TaskSpec } from "./service_spec.ts";
+import {
+  checkPortCount,
+  eachPort,
+  hasRanges,
+  inRanges,
+  inSpan,
+  mappingText,
+} from "./port_ranges.ts";
 
 /**
  * Container label with entries such as `127.0.0.1:8080:80/tcp`, separated by commas. An entry
- * without a published port applies to the ports of that target whose number fleet chooses.
+ * without a published port applies to the ports of that target whose number fleet chooses. An entry
+ * can be a range: `127.0.0.1:10000-13000:10000-13000/udp`.
  */
 export const PORTS_LABEL = "fleet.ports";
 
-const ENTRY = /^(?:\[(.+)\]|([\d.]+)):([1-9]\d*)?:([1-9]\d*)(?:\/(tcp|udp|sctp))?$/;
+const ENTRY =
+  /^(?:\[(.+)\]|([\d.]+)):(?:([1-9]\d*)(?:-(\d+))?)?:([1-9]\d*)(?:-(\d+))?(?:\/(tcp|udp|sctp))?$/;
+
+const MAX_RANGES = 64;
 
 export const isLoopback = (address: string): boolean =>
   address === "::1" || address.startsWith("127.");
@@ -24,7 +36,7 @@ const keyOf = ({ PublishedPort, TargetPort, Protocol }: PortConfig): string =>
   `${PublishedPort || ""}:${TargetPort}/${Protocol || "tcp"}`;
 
 export const portEntry = (address: string, port: PortConfig): string =>
-  `${hostText(address)}:${keyOf(port)}`;
+  `${hostText(address)}:${mappingText(port)}`;
 
 interface Entry {
   readonly address: string;
@@ -36,14 +48,22 @@ function entryTexts(task: TaskSpec | undefined): string[] {
 }
 
 function parseEntry(text: string): Entry | undefined {
-  const [, six, four = "", published = 0, target, Protocol = "tcp"] = ENTRY.exec(text) ?? [];
+  const [, six, four = "", from = 0, to = from, target, last = target, Protocol = "tcp"] =
+    ENTRY.exec(text) ?? [];
   const address = canonicalAddress(six ?? four);
   if (address === undefined || isWildcard(address)) return undefined;
-  return {
-    address,
-    port: { PublishedPort: Number(published), TargetPort: Number(target), Protocol },
-  };
+  const port = { PublishedPort: Number(from), TargetPort: Number(target), Protocol };
+  const Count = Number(last) - port.TargetPort + 1;
+  if (Count < 1 || (from !== 0 && Number(to) - port.PublishedPort + 1 !== Count)) return undefined;
+  return { address, port: Count > 1 ? { ...port, Count } : port };
 }
+
+const entriesOf = (task: TaskSpec | undefined): Entry[] =>
+  entryTexts(task).flatMap((text) => parseEntry(text) ?? []);
+
+/** Whether the label has a range, which a node below level 3 would ignore. */
+export const hasAddressRanges = (task: TaskSpec | undefined): boolean =>
+  hasRanges(entriesOf(task).map(({ port }) => port));
 
 export const hasPortAddresses = (task: TaskSpec | undefined): boolean =>
   entryTexts(task).length > 0;
@@ -55,33 +75,61 @@ export const hasPortAddresses = (task: TaskSpec | undefined): boolean =>
 export function portAddresses(
   { TaskTemplate, EndpointSpec }: Pick<ServiceSpec, "TaskTemplate" | "EndpointSpec">,
 ): (port: PortConfig) => string[] | undefined {
-  const entries = entryTexts(TaskTemplate).flatMap((text) => parseEntry(text) ?? []);
+  const entries = entriesOf(TaskTemplate).map(({ address, port }) => ({ ...port, address }));
   if (entries.length === 0) return () => undefined;
-  const byPort = Map.groupBy(entries, ({ port }) => keyOf(port));
-  const written = new Set(EndpointSpec?.Ports?.map(keyOf));
+  const entriesAt = finder(entries);
+  const writtenAt = finder(EndpointSpec?.Ports ?? []);
   return (port) => {
-    const found = byPort.get(keyOf(port)) ?? byPort.get(
-      keyOf(written.has(keyOf(port)) ? port : { ...port, PublishedPort: 0 }),
-    );
-    return found && [...new Set(found.map(({ address }) => address))];
+    let found = entriesAt(port);
+    if (found.length === 0 && writtenAt(port).length === 0) {
+      found = entriesAt({ ...port, PublishedPort: 0 });
+    }
+    return found.length > 0 ? [...new Set(found.map(({ address }) => address))] : undefined;
   };
+}
+
+/** Returns a look-up for the entries that have a port, or the first port of a range. */
+function finder<P extends PortConfig>(entries: readonly P[]): (port: PortConfig) => P[] {
+  const singles = Map.groupBy(entries.filter(({ Count }) => !Count), keyOf);
+  const ranges = entries.filter(({ Count }) => Count);
+  const shift = ({ PublishedPort, TargetPort = 0 }: PortConfig): number | undefined =>
+    PublishedPort ? PublishedPort - TargetPort : undefined;
+  return (port) => [
+    ...(singles.size > 0 && singles.get(keyOf(port))) || [],
+    ...ranges.filter((range) =>
+      inSpan(port.TargetPort ?? 0, range.TargetPort ?? 0, range.Count) &&
+      shift(range) === shift(port) && (range.Protocol || "tcp") === (port.Protocol || "tcp")
+    ),
+  ];
 }
 
 /** @throws FleetError invalid */
 export function checkPortAddresses(spec: ServiceSpec): void {
+  const texts = entryTexts(spec.TaskTemplate);
+  if (texts.length === 0) return;
+  // Each look-up goes through all ranges.
+  const ranges = entriesOf(spec.TaskTemplate).map(({ port }) => port).filter(({ Count }) => Count);
+  if (ranges.length > MAX_RANGES) {
+    throw new FleetError("invalid", `${PORTS_LABEL}: more than ${MAX_RANGES} ranges: join them`);
+  }
+  checkPortCount(ranges);
   const ports = spec.EndpointSpec?.Ports ?? [];
   const addressesOf = portAddresses(spec);
   const targetOf = (port: PortConfig): string => keyOf({ ...port, PublishedPort: 0 });
-  const written = new Set(ports.map(keyOf));
-  const open = new Set(ports.filter((port) => !addressesOf(port)).map(targetOf));
-  for (const text of entryTexts(spec.TaskTemplate)) {
+  const writtenAt = finder(ports);
+  let open: ReadonlySet<string> | undefined;
+  const isMoved = (port: PortConfig): boolean =>
+    writtenAt(port).length === 0 &&
+    (open ??= new Set(eachPort(ports).filter((one) => !addressesOf(one)).map(targetOf)))
+      .has(targetOf(port));
+  for (const text of texts) {
     const bad = (advice: string): never => {
       throw new FleetError("invalid", `${PORTS_LABEL}: "${text}": ${advice}`);
     };
     const { address, port } = parseEntry(text) ?? bad("write it like 127.0.0.1:8080:80/tcp");
     if (port.Protocol === "sctp" && address.includes(":")) bad("give SCTP an IPv4 address");
     // A new number for a private port must not make the port public.
-    if (!written.has(keyOf(port)) && open.has(targetOf(port))) {
+    if (eachPort([port]).some(isMoved)) {
       bad("the target is published at another port: change or remove this container label too");
     }
   }
@@ -91,4 +139,17 @@ export function checkPortAddresses(spec: ServiceSpec): void {
 export function portHosts(spec: ServiceSpec = {}): (port: PortConfig) => string {
   const addressesOf = portAddresses(spec);
   return (port) => addressesOf(port)?.map(hostText).join("+") ?? "*";
+}
+
+/** The ports as `*:8080->80/tcp`, with one text for each range of at least `least` ports. */
+export function portTexts(
+  ports: readonly PortConfig[] = [],
+  spec?: ServiceSpec,
+  least?: number,
+): string[] {
+  const hostOf = portHosts(spec);
+  const singles = hasPortAddresses(spec?.TaskTemplate) ? eachPort(ports) : ports;
+  return inRanges(singles, least, hostOf).map((port) =>
+    `${hostOf(port)}:${mappingText(port, "->")}`
+  );
 }

@@ -3,6 +3,7 @@ import { followsCompose } from "./compose_labels.ts";
 import type { ServiceSpec } from "./service_spec.ts";
 import { ownLabel } from "./own_labels.ts";
 import { ingressPorts } from "./service.ts";
+import { eachPort, inSpan } from "./port_ranges.ts";
 
 /**
  * Service label that decides which source address tasks see when clients use a published port. If
@@ -32,11 +33,13 @@ const SMTP_PORTS: readonly number[] = [25, 465, 587];
  */
 function mailPorts({ Labels, EndpointSpec }: ServiceSpec): number[] {
   if (!followsCompose(Labels)) return [];
-  return (EndpointSpec?.Ports ?? [])
-    .filter(({ TargetPort = 0, PublishMode }) =>
-      SMTP_PORTS.includes(TargetPort) && PublishMode !== "host"
-    )
-    .flatMap(({ PublishedPort }) => PublishedPort ?? []);
+  return (EndpointSpec?.Ports ?? []).flatMap((
+    { TargetPort = 0, PublishedPort, PublishMode, Count },
+  ) =>
+    PublishMode === "host" || PublishedPort === undefined ? [] : SMTP_PORTS
+      .filter((port) => inSpan(port, TargetPort, Count))
+      .map((port) => PublishedPort && PublishedPort + port - TargetPort)
+  );
 }
 
 const askedSource = ({ Labels }: ServiceSpec, published: number): string | undefined =>
@@ -48,6 +51,11 @@ export function sourceOf(spec: ServiceSpec, published: number): PortSource {
   return PORT_SOURCES.find((source) => source === asked) ??
     (mailPorts(spec).includes(published) ? "node-local" : "masquerade");
 }
+
+/** Whether some of the service's ports may have another source than the rest. */
+export const hasPortSources = (spec: ServiceSpec): boolean =>
+  Object.keys(spec.Labels ?? {}).some((label) => label.includes(`${SOURCE_LABEL}.`)) ||
+  mailPorts(spec).length > 0;
 
 export function mailWarnings(spec: ServiceSpec): string[] {
   const ports = mailPorts(spec).filter((port) => askedSource(spec, port) === undefined);
@@ -81,7 +89,8 @@ export function checkSources(spec: ServiceSpec): void {
       );
     }
   }
-  for (const { Protocol = "tcp", PublishedPort = 0, TargetPort } of ingressPorts(spec)) {
+  if (!Object.values(Labels).includes("proxy")) return;
+  for (const { Protocol = "tcp", PublishedPort = 0, TargetPort } of eachPort(ingressPorts(spec))) {
     if (Protocol === "tcp") continue;
     if (sourceOf(spec, PublishedPort) !== "proxy") continue;
     throw new FleetError(

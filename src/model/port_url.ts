@@ -1,4 +1,5 @@
 import type { PortConfig } from "./service_spec.ts";
+import { spanText } from "./port_ranges.ts";
 
 /** Well-known container ports that no browser opens: SSH, mail, DNS, databases, brokers. */
 const NOT_WEB = [
@@ -25,10 +26,10 @@ const SECURE = [443, 8443, 9443];
 /** Where a published port answers: a URL, or `HOST:PORT` if no browser opens it. */
 export function portUrl(
   host: string,
-  { PublishedPort, TargetPort = 0, Protocol = "tcp" }: PortConfig,
+  { PublishedPort, TargetPort = 0, Protocol = "tcp", Count }: PortConfig,
 ): string {
-  const place = `${host.includes(":") ? `[${host}]` : host}:${PublishedPort}`;
+  const place = `${host.includes(":") ? `[${host}]` : host}:${spanText(PublishedPort ?? 0, Count)}`;
   if (Protocol !== "tcp") return `${place}/${Protocol}`;
-  if (NOT_WEB.includes(TargetPort)) return place;
+  if (Count !== undefined || NOT_WEB.includes(TargetPort)) return place;
   return `${SECURE.includes(TargetPort) ? "https" : "http"}://${place}`;
 }

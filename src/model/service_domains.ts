@@ -8,6 +8,7 @@ import { clusterOf } from "./view.ts";
 import type { View } from "./view.ts";
 import { ownLabel } from "./own_labels.ts";
 import { dashboardOf } from "./dashboard.ts";
+import { hasPort } from "./port_ranges.ts";
 
 /**
  * Service label with one or more domains, separated by spaces. In the entry
@@ -102,9 +103,7 @@ export const replacesProxy = (spec: ServiceSpec, before: ServiceSpec = {}): bool
 
 /** Whether port 80 or 443 is published over TCP, the only protocol that the proxy uses. */
 export const publishesWeb = (ports: readonly PortConfig[] = []): boolean =>
-  ports.some(({ PublishedPort = 0, Protocol = "tcp" }) =>
-    Protocol === "tcp" && WEB_PORTS.includes(PublishedPort)
-  );
+  WEB_PORTS.some((port) => hasPort(ports, "tcp", port));
 
 /**
  * Whether fleet's proxy may serve the domains in this spec's Traefik labels. False if the cluster

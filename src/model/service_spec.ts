@@ -103,6 +103,8 @@ export const PortConfig = obj({
   TargetPort: opt(uint),
   PublishedPort: opt(uint),
   PublishMode: opt(str),
+  /** fleet's own field: the number of consecutive ports from these on; see `port_ranges.ts`. */
+  Count: opt(uint),
 });
 export type PortConfig = Infer<typeof PortConfig>;
 

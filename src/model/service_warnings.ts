@@ -10,6 +10,8 @@ import { mailWarnings } from "./port_source.ts";
 import type { ServiceSpec } from "./service_spec.ts";
 import { makesSameTasks } from "./significant_spec.ts";
 import { isStopped } from "./stopped.ts";
+import { inRanges, MANY_PORTS, mappingText } from "./port_ranges.ts";
+import { ingressPorts } from "./service.ts";
 
 export interface Circumstances {
   /** The spec before an update. */
@@ -30,7 +32,16 @@ export function serviceWarnings(spec: ServiceSpec, { before, policy }: Circumsta
   return [
     ...serviceLabelWarnings(spec),
     ...mailWarnings(spec),
+    ...rangeWarnings(spec).filter((warning) => !rangeWarnings(before).includes(warning)),
     ...startFirst(spec).filter((warning) => !known.includes(warning)),
     ...(isKnown ? [] : replicaWarnings(spec, policy)),
   ];
+}
+
+function rangeWarnings(spec: ServiceSpec = {}): string[] {
+  return inRanges(ingressPorts(spec)).filter(({ Count = 1 }) => Count > MANY_PORTS).map((port) =>
+    `service ${spec.Name}: ${
+      mappingText(port)
+    } answers only over IPv4, because the range has more than ${MANY_PORTS} ports: for IPv6, use the network host`
+  );
 }

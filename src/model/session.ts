@@ -63,6 +63,11 @@ export type FromDispatcher =
   /** Acknowledges the first `count` status messages of this session. */
   | { readonly type: "ack"; readonly count: number }
   | { readonly type: "assignments"; readonly assignments: Assignments }
+  /**
+   * The beginning of `update` of the next `assignments`, which would not fit in one message. Only
+   * nodes of level 3 get it.
+   */
+  | { readonly type: "piece"; readonly update: readonly Assignment[] }
   /** No node sends new connections to this task any more, so the agent may stop it. */
   | { readonly type: "drained"; readonly taskId: string }
   /**
@@ -234,6 +239,8 @@ export interface PublishedPort {
   readonly protocol: "tcp" | "udp" | "sctp";
   readonly published: number;
   readonly target: number;
+  /** Set for a range: the number of consecutive ports. Only nodes of level 3 get it. */
+  readonly count?: number;
   /** If set, only nodes with one of these addresses answer, and only there. */
   readonly addresses?: readonly string[];
   /**

@@ -1,5 +1,6 @@
 import { withDefaults } from "./defaults.ts";
 import type { EndpointSpec, ServiceSpec, TaskSpec } from "./service_spec.ts";
+import { inRanges } from "./port_ranges.ts";
 
 /**
  * Compares specs by their meaning: a field set to its default value is equal to an omitted field.
@@ -48,12 +49,13 @@ export function isSameSpec(a: ServiceSpec, b: ServiceSpec): boolean {
 
 /** The endpoint's mode and ports as a string. Equivalent endpoints yield the same string. */
 export function endpointText(endpoint: EndpointSpec | undefined): string {
-  const ports = (endpoint?.Ports ?? []).map((port) =>
+  const ports = inRanges(endpoint?.Ports).map((port) =>
     [
       port.Protocol ?? "tcp",
       port.TargetPort ?? 0,
       port.PublishedPort ?? 0,
       port.PublishMode ?? "ingress",
+      port.Count ?? 1,
       port.Name ?? "",
     ].join("/")
   );

@@ -16,6 +16,7 @@ import { checkEndpointOptions } from "./endpoint_options.ts";
 import { checkLinks } from "./links.ts";
 import { validateSettings } from "./validate_settings.ts";
 import { badField, FieldError } from "./field_error.ts";
+import { checkPortCount } from "./port_ranges.ts";
 
 const MIN_NANO_CPUS = 1_000_000;
 const MIN_MEMORY = 4 * 1024 * 1024;
@@ -259,7 +260,8 @@ function validateEndpoint(spec: ServiceSpec): void {
   if (mode !== "vip" && mode !== "dnsrr") {
     badField("EndpointSpec.Mode", `invalid mode "${mode}"; use vip or dnsrr`);
   }
-  const seen = new Set<string>();
+  checkPortCount(endpoint.Ports);
+  const seen: Record<string, Set<number>> = {};
   for (const port of endpoint.Ports ?? []) {
     validatePort(port);
     const publish = port.PublishMode ?? "ingress";
@@ -267,9 +269,14 @@ function validateEndpoint(spec: ServiceSpec): void {
       badField("EndpointSpec", "port published with ingress mode can't be used with dnsrr mode");
     }
     if (!port.PublishedPort) continue;
-    const key = `${port.PublishedPort}/${port.Protocol ?? "tcp"}`;
-    if (seen.has(key)) badField("EndpointSpec", `duplicate published ports provided: ${key}`);
-    seen.add(key);
+    const { Protocol = "tcp", PublishedPort: first, Count = 1 } = port;
+    const numbers = seen[Protocol] ??= new Set();
+    for (let number = first; number < first + Count; number++) {
+      if (numbers.has(number)) {
+        badField("EndpointSpec", `duplicate published ports provided: ${number}/${Protocol}`);
+      }
+      numbers.add(number);
+    }
   }
 }
 
@@ -286,6 +293,10 @@ function validatePort(port: PortConfig): void {
   }
   if ((port.PublishedPort ?? 0) > 65535) {
     badPort(`the published port must be at most 65535, not ${port.PublishedPort}`);
+  }
+  const { Count = 1, PublishedPort = 0, TargetPort } = port;
+  if (Count === 0 || Math.max(PublishedPort, TargetPort) + Count > 65536) {
+    badPort(`a range must have at least one port and end at 65535 at most, not Count ${Count}`);
   }
 }
 

@@ -25,6 +25,8 @@ import type { VirtualMachine } from "./support/virtual_machine.ts";
 import { withVms } from "./support/vm_lab.ts";
 import type { VmLab } from "./support/vm_lab.ts";
 import { VM_PREFIX } from "./support/vm_network.ts";
+import { deletions, parseFlows } from "../../src/adapters/network/conntrack.ts";
+import { staleFlows } from "../../src/core/network/balancing/stale_flows.ts";
 
 const TASKS = ["10.0.0.2", "10.0.0.3", "10.0.0.4"];
 const INGRESS: NetworkAssignment = {
@@ -39,7 +41,7 @@ const INGRESS: NetworkAssignment = {
 };
 
 /**
- * Returns the first machine's desired state for a service that has a virtual address and four
+ * Returns the first machine's desired state for a service that has a virtual address and several
  * published ports. `phase` maps a task's address to the task's state.
  */
 function state(phase: (address: string) => "serving" | "draining" | "gone"): DesiredState {
@@ -64,6 +66,8 @@ function state(phase: (address: string) => "serving" | "draining" | "gone"): Des
         { protocol: "tcp", published: 8082, target: 80, source: "node-local" },
         { protocol: "udp", published: 9000, target: 9000 },
         { protocol: "sctp", published: 9100, target: 9101 },
+        { protocol: "tcp", published: 70, target: 70, count: 20, source: "node-local" },
+        { protocol: "udp", published: 20_000, target: 8_990, count: 20 },
       ],
     }]]),
   }, { nodeId: "n1", dataPathAddr: "10.88.0.1", dataPathMtu: 1500, apiPort: 2377 });
@@ -104,9 +108,9 @@ for n in 2 3 4 20; do
 done`;
 
 const NODE = "10,88,0,1";
-/** Sends one datagram and prints the answer. */
-const UDP_CLIENT =
-  `perl -e 'alarm 5; socket(S,2,2,17); send(S,"x",0,pack("S n C4 x8",2,9000,${NODE})); recv(S,$b,99,0); print "$b\\n"'`;
+/** Sends one datagram from the port `from`, and prints the answer. */
+const udpClient = (port = 9000, from = 0, seconds = 5): string =>
+  `perl -e 'socket(S,2,2,17); bind(S,pack("S n x12",2,${from})); send(S,"x",0,pack("S n C4 x8",2,${port},${NODE})); vec($r,fileno(S),1)=1; select($r,undef,undef,${seconds}) and recv(S,$b,99,0); print "$b\\n"'`;
 
 /**
  * Opens an SCTP association, prints the first message, and acknowledges that message. Run this
@@ -154,8 +158,11 @@ async function contract(t: Deno.TestContext, lab: VmLab, mesh: MeshKind): Promis
     const mapped = (address: string) => [`[::ffff:${address}]`];
     assert.deepEqual(counted(await who(8080)), mapped("10.0.0.9"), "masqueraded");
     assert.deepEqual(counted(await who(8082)), mapped(lab.network.gateway), "node-local");
+    assert.deepEqual(counted(await who(80)), mapped(lab.network.gateway), "a range");
+    const shifted = await lab.network.must(times(3, udpClient(20_010)));
+    assert.deepEqual(counted(shifted), ["t2", "t3", "t4"], "a range with other targets");
     const udp = await lab.network.must(
-      times(6, UDP_CLIENT),
+      times(6, udpClient()),
     );
     assert.deepEqual(counted(udp), ["t2", "t3", "t4"], "UDP");
     const sctp = await lab.machines[1]!.must(`modprobe sctp; ${times(6, sctpClient())}`);
@@ -207,6 +214,23 @@ async function contract(t: Deno.TestContext, lab: VmLab, mesh: MeshKind): Promis
       await machine.must("ipvsadm -D -t 192.0.2.1:80; ipvsadm -D -f 7");
     },
   );
+}
+
+/** The lab tests have this case for nftables. */
+async function steadyClient(t: Deno.TestContext, lab: VmLab): Promise<void> {
+  await t.step("ipvs: a UDP client that began without a task reaches the next one", async () => {
+    const machine = lab.machines[0]!;
+    const ask = (seconds: number) => lab.network.must(udpClient(9000, 5100, seconds));
+    assert.equal(await ask(0.2), "\n");
+    const all = state(() => "serving");
+    await enforce(machine, "ipvs", all);
+    await ask(0.2);
+    const listed = await machine.must("conntrack -L -f ipv4 -p udp --sport 5100");
+    const stale = staleFlows(all, parseFlows(listed, new Set([machine.address])));
+    assert.equal(stale.length, 1, listed);
+    await machine.must(`conntrack ${deletions(stale)[0]!.join(" ")}`);
+    assert.match(await ask(5), /^t\d/);
+  });
 }
 
 /** Measures IPVS with the same thousand services that `tests/bench/mesh.ts` uses for nftables. */
@@ -338,6 +362,7 @@ Deno.test("the kernel applies the settings of the mesh and of encrypted networks
       const [vm1] = lab.machines as [VirtualMachine];
       await vm1.must(TASKS_SCRIPT);
       await contract(t, lab, "ipvs");
+      await steadyClient(t, lab);
       await thousand(t, vm1);
       await contract(t, lab, "nftables");
       await encryption(t, lab);

@@ -44,6 +44,7 @@ import type { NodeNetworks } from "./node_networks.ts";
 import { labelledContainers } from "./strays.ts";
 import type { Strays } from "./strays.ts";
 import { timeMs } from "../../model/meta.ts";
+import { eachPort } from "../../model/port_ranges.ts";
 
 const DEFAULT_GRACE_MS = 10_000;
 /**
@@ -306,7 +307,7 @@ export class ContainerController implements Controller {
   async #waitForPorts(error: unknown, signal: AbortSignal): Promise<void> {
     this.#portsSinceMs ??= Date.now();
     if (Date.now() - this.#portsSinceMs > PORT_WAIT_MS) return;
-    const ports = (this.#task.EndpointSpec?.Ports ?? []).flatMap((port) => {
+    const ports = eachPort(this.#task.EndpointSpec?.Ports).flatMap((port) => {
       const { PublishMode, PublishedPort = 0, Protocol = "tcp" } = port;
       const protocol = Protocol as "tcp" | "udp" | "sctp";
       return PublishMode === "host" && PublishedPort > 0 ? [{ protocol, port: PublishedPort }] : [];

@@ -9,6 +9,7 @@ import { containerLabels } from "./labels.ts";
 import { expand, expandHostname, expandVariable } from "../../model/task_template.ts";
 import type { TemplateNode } from "../../model/task_template.ts";
 import { portAddresses } from "../../model/port_addresses.ts";
+import { eachPort } from "../../model/port_ranges.ts";
 
 /** A file or folder on the host, such as a secret's file, mounted at `target`. */
 export interface MountedFile {
@@ -186,8 +187,7 @@ function hostPorts(task: Task): { key: string; published: string; addresses: str
     TaskTemplate: task.Spec,
     EndpointSpec: task.EndpointSpec ?? {},
   });
-  return (task.EndpointSpec?.Ports ?? [])
-    .filter((port) => port.PublishMode === "host")
+  return eachPort(task.EndpointSpec?.Ports?.filter((port) => port.PublishMode === "host"))
     .map((port) => ({
       key: `${port.TargetPort}/${port.Protocol ?? "tcp"}`,
       published: port.PublishedPort ? String(port.PublishedPort) : "",

@@ -2,10 +2,13 @@ import { parseSockets } from "./connections.ts";
 import { isLoopback, isWildcard } from "../../model/port_addresses.ts";
 import { intToIPv4 } from "../../base/cidr.ts";
 import { ipv6Text } from "../../base/address_range.ts";
+import { portFinder } from "../../core/network/port_spans.ts";
 
 export interface UsedPort {
   readonly protocol: "tcp" | "udp" | "sctp";
   readonly port: number;
+  /** Set for a range: the number of consecutive ports. */
+  readonly count?: number;
   /** If set, listeners at other addresses do not count. */
   readonly addresses?: readonly string[];
 }
@@ -32,10 +35,9 @@ export async function portUsers(
 ): Promise<Map<string, string>> {
   const found = new Map<string, string>();
   for (const protocol of ["tcp", "udp"] as const) {
-    const wanted = new Map(
-      ports.filter((p) => p.protocol === protocol).map((p) => [p.port, p.addresses]),
-    );
-    if (wanted.size === 0) continue;
+    const asked = ports.filter((one) => one.protocol === protocol);
+    if (asked.length === 0) continue;
+    const wanted = portFinder(asked.map((one) => ({ ...one, published: one.port })));
     const texts = await Promise.all(
       [protocol, `${protocol}6`].map((name) =>
         Deno.readTextFile(`/proc/self/net/${name}`).catch(() => "")
@@ -44,9 +46,11 @@ export async function portUsers(
     const state = protocol === "tcp" ? LISTEN : BOUND;
     const inodes = new Map<string, number>();
     for (const { local, port, state: is, inode } of texts.flatMap(parseSockets)) {
-      if (is === state && wanted.has(port) && covers(local, wanted.get(port))) {
-        inodes.set(inode, port);
-      }
+      const entry = is === state ? wanted(protocol, port) : undefined;
+      if (!entry || !covers(local, entry.addresses)) continue;
+      // The kernel's own sockets, such as WireGuard's, have no inode.
+      if (inode === "0") found.set(`${protocol}/${port}`, "another program");
+      else inodes.set(inode, port);
     }
     if (inodes.size === 0) continue;
     const owners = await ownersOf(new Set(inodes.keys()));

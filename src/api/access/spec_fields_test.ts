@@ -34,7 +34,7 @@ const FIELDS: Fields = {
   EndpointSpec: { harmless: "Mode" },
   "EndpointSpec.Ports": {
     harmless: "Name Protocol TargetPort PublishMode",
-    stack: "PublishedPort",
+    stack: "PublishedPort Count",
   },
   [TASK]: { harmless: "ForceUpdate", host: "Runtime LogDriver.Name LogDriver.Options" },
   [`${TASK}.Networks`]: NETWORK,

@@ -7,6 +7,7 @@ import { isTerminal } from "../../model/task_state.ts";
 import type { View } from "../../model/view.ts";
 import { withoutEmpty } from "./task_spec.ts";
 import { metaOf } from "../../model/meta.ts";
+import { eachPort } from "../../model/port_ranges.ts";
 
 type Json = Record<string, unknown>;
 
@@ -114,7 +115,7 @@ function servicesOn(view: View, { ID, Spec }: Network): Record<string, unknown> 
 
 /** Published ports in the format of `docker network inspect`. */
 function portsOf({ Endpoint }: Service): string[] {
-  return (Endpoint?.Ports ?? []).filter(({ PublishMode }) =>
+  return eachPort(Endpoint?.Ports).filter(({ PublishMode }) =>
     (PublishMode ?? "ingress") === "ingress"
   )
     .map(({ TargetPort, PublishedPort }) => `Target: ${TargetPort}, Publish: ${PublishedPort}`);

@@ -6,11 +6,16 @@ import { metaOf, timeMs, timeText, ZERO_TIME } from "../../model/meta.ts";
 import { workingScaling } from "../../model/scaling.ts";
 import { workingSchedule } from "../../model/schedule.ts";
 import { taskSpecJson, withoutZero } from "./task_spec.ts";
+import { eachPort, type PortForm, withPorts } from "../../model/port_ranges.ts";
+import { servedPorts } from "../../model/served_ports.ts";
 
 type Json = Record<string, unknown>;
 
-export function serviceSpecJson(spec: ServiceSpec): Json {
-  const { UpdateConfig: update, RollbackConfig: rollback, ...rest } = shownSpec(spec);
+export function serviceSpecJson(spec: ServiceSpec, form: PortForm = eachPort): Json {
+  const { UpdateConfig: update, RollbackConfig: rollback, ...rest } = withPorts(
+    shownSpec(spec),
+    form,
+  );
   return {
     ...rest,
     Labels: spec.Labels ?? {},
@@ -22,13 +27,14 @@ export function serviceSpecJson(spec: ServiceSpec): Json {
   };
 }
 
-export function serviceJson(service: Service): Json {
+/** @param form by default Docker's, with an entry for each port */
+export function serviceJson(service: Service, form: PortForm = eachPort): Json {
   const { UpdateStatus: update, JobStatus: job } = service;
   return {
     ...metaOf(service),
-    Spec: serviceSpecJson(service.Spec),
-    ...(service.PreviousSpec ? { PreviousSpec: serviceSpecJson(service.PreviousSpec) } : {}),
-    Endpoint: endpointJson(service),
+    Spec: serviceSpecJson(service.Spec, form),
+    ...(service.PreviousSpec ? { PreviousSpec: serviceSpecJson(service.PreviousSpec, form) } : {}),
+    Endpoint: endpointJson(service, form),
     ...(update ? { UpdateStatus: update } : {}),
     ...(job
       ? {
@@ -66,9 +72,10 @@ function scheduleJson({ Spec, Schedule: status }: Service): Json {
  * ports and no networks, because Docker's managers allocate nothing for such a service. A port's
  * `Source` field is a fleet extension that says which client address the tasks see.
  */
-function endpointJson({ Endpoint, Spec }: Service): Json {
+function endpointJson(service: Service, form: PortForm): Json {
+  const { Endpoint, Spec } = service;
   const { Ports = [], VirtualIPs, Spec: asked } = Endpoint ?? {};
-  const shown = Ports.map(shownPort).map((port) => {
+  const shown = servedPorts(service).map(shownPort).map((port) => {
     const source = sourceOf(Spec, port.PublishedPort ?? 0);
     return port.PublishMode === "ingress" && source !== "masquerade"
       ? { ...port, Source: source }
@@ -76,9 +83,9 @@ function endpointJson({ Endpoint, Spec }: Service): Json {
   });
   return {
     Spec: Spec.EndpointSpec && (Ports.length > 0 || VirtualIPs?.length)
-      ? shownEndpoint(asked ?? {})
+      ? shownEndpoint(asked?.Ports ? { ...asked, Ports: form(asked.Ports) } : asked ?? {})
       : {},
-    ...(Ports.length > 0 ? { Ports: shown } : {}),
+    ...(Ports.length > 0 ? { Ports: shown.flatMap((port) => form([port])) } : {}),
     ...(VirtualIPs ? { VirtualIPs } : {}),
   };
 }

@@ -17,6 +17,8 @@ import { isStopped } from "../../model/stopped.ts";
 import { mayFinish } from "../../model/task_endings.ts";
 import type { DeepReadonly } from "../../model/json.ts";
 import { errorWithRestarts, shownState } from "../../model/task_restarts.ts";
+import { inRanges, mappingText } from "../../model/port_ranges.ts";
+import { servedPorts } from "../../model/served_ports.ts";
 
 /**
  * A node as the dashboard shows it. The dashboard receives one small row for each object in the
@@ -146,11 +148,11 @@ function serviceRow(service: Service) {
   const [rollbackWarning] = startFirstWarnings(service.PreviousSpec ?? {}, ["rollback"]);
   const hostOf = portHosts(spec);
   const boundTo = portAddresses(spec);
-  const ports = service.Endpoint?.Ports ?? [];
+  const ports = servedPorts(service);
   const portText = (port: PortConfig) =>
-    `${port.PublishedPort ?? "?"}:${port.TargetPort}/${port.Protocol ?? "tcp"}${
-      hostOf(port) === "*" ? "" : ` at ${hostOf(port)}`
-    }${port.PublishMode === "host" ? " on its node" : ""}`;
+    `${mappingText(port, ":", "?")}${hostOf(port) === "*" ? "" : ` at ${hostOf(port)}`}${
+      port.PublishMode === "host" ? " on its node" : ""
+    }`;
   const hostPorts = ports.filter(({ PublishMode }) => PublishMode === "host").map(portText);
   return {
     id: service.ID,
@@ -217,7 +219,7 @@ function taskRow(task: Task) {
     container: status.ContainerStatus?.ContainerID?.slice(0, 12) ?? "",
     /** The first of the ports that it has published on its node. */
     ...(status.PortStatus?.Ports?.length
-      ? { ports: status.PortStatus.Ports.slice(0, MAX_PORTS) }
+      ? { ports: inRanges(status.PortStatus.Ports).slice(0, MAX_PORTS) }
       : {}),
     exit: status.ContainerStatus?.ExitCode ?? null,
     cpus: task.Spec.Resources?.Reservations?.NanoCPUs ?? 0,

@@ -8,7 +8,7 @@ import { blocksLength, ipv6For, subnet6Of } from "../../model/ipv6_addresses.ts"
 import { subnetOf, withoutLength } from "../../model/network.ts";
 import type { Network } from "../../model/network.ts";
 import { isExternal, KEPT_FOR, optionRefusal } from "../../model/node_networks.ts";
-import { isLoopback, portAddresses } from "../../model/port_addresses.ts";
+import { hasPortAddresses, isLoopback, portAddresses } from "../../model/port_addresses.ts";
 import { reportedAddresses } from "../../model/relations.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import type { View } from "../../model/view.ts";
@@ -17,6 +17,7 @@ import { fixedAddresses, holderOf } from "../allocator/fixed_addresses.ts";
 import { checkManagersKnow } from "./manager_versions.ts";
 import { isGoing } from "./networks.ts";
 import { checkLanPolicy } from "./node_networks.ts";
+import { eachPort } from "../../model/port_ranges.ts";
 
 /** @throws FleetError invalid, forbidden, unavailable */
 export function checkNetworkSettings(view: View, spec: ServiceSpec, serviceId: string): void {
@@ -70,8 +71,9 @@ function isHostAddress({ IPAMOptions }: Network, address: string): boolean {
 
 /** Warns of IPv4 addresses of ports that are on no network of any node. */
 export function portAddressWarnings(view: View, spec: ServiceSpec): string[] {
+  if (!hasPortAddresses(spec.TaskTemplate)) return [];
   const addressesOf = portAddresses(spec);
-  return [...new Set(spec.EndpointSpec?.Ports?.flatMap((port) => addressesOf(port) ?? []))]
+  return [...new Set(eachPort(spec.EndpointSpec?.Ports).flatMap((port) => addressesOf(port) ?? []))]
     .filter((address) =>
       !isLoopback(address) && !address.includes(":") &&
       !reportedAddresses(view, "Subnets").some(({ text }) => inCidr(address, text))

@@ -1,13 +1,28 @@
 import { FleetError } from "../../base/errors.ts";
 import { CLUSTER_DEFAULTS } from "../../model/cluster.ts";
 import { encryptedPort } from "../../model/network.ts";
-import { FREE_PORTS, portKey, withFreePorts } from "../../model/free_ports.ts";
+import { FREE_PORTS, withFreePorts } from "../../model/free_ports.ts";
 import { ingressPorts } from "../../model/service.ts";
 import type { Endpoint, Service } from "../../model/service.ts";
-import type { ServiceSpec } from "../../model/service_spec.ts";
+import type { PortConfig, ServiceSpec } from "../../model/service_spec.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import { dashboardOf } from "../../model/dashboard.ts";
+import {
+  eachPort,
+  hasPort,
+  hasRanges,
+  inRanges,
+  inSpan,
+  MANY_PORTS,
+  MIN_RANGE,
+  portCount,
+  withPorts,
+} from "../../model/port_ranges.ts";
+import { managerBelow, nodeLevel } from "../../model/levels.ts";
+import { nodeName } from "../../model/node.ts";
+import { hasAddressRanges } from "../../model/port_addresses.ts";
+import { SOURCE_LABEL } from "../../model/port_source.ts";
 
 /**
  * Builds the service's endpoint. An ingress port without a published number in the spec keeps its
@@ -17,6 +32,7 @@ import { dashboardOf } from "../../model/dashboard.ts";
  */
 export function endpointWithPorts(view: View, spec: ServiceSpec, before?: Service): Endpoint {
   refuseOwnPorts(view, spec);
+  refuseManyPorts(view, spec, before?.Spec);
   const endpoint = withFreePorts(view, spec, before);
   for (const { TargetPort, PublishedPort, PublishMode } of endpoint.Ports ?? []) {
     if (PublishedPort || PublishMode === "host") continue;
@@ -40,16 +56,61 @@ export function checkPublishedPorts(view: View, spec: ServiceSpec, id: string): 
     if (other.ID === id) continue;
     // Unlike the spec, the endpoint also contains the ports that fleet chose.
     for (const taken of other.Endpoint?.Ports ?? other.Spec.EndpointSpec?.Ports ?? []) {
-      const port = wanted.find((port) => portKey(port) === portKey(taken));
-      if (!port || (port.PublishMode === "host" && taken.PublishMode === "host")) continue;
+      const port = wanted.find((port) => clash(port, taken));
+      if (!port) continue;
       throw new FleetError(
         "invalid",
-        `port '${port.PublishedPort}' is already in use by service '${other.Spec.Name}' (${other.ID}) as ${
+        `port '${
+          Math.max(port.PublishedPort!, taken.PublishedPort!)
+        }' is already in use by service '${other.Spec.Name}' (${other.ID}) as ${
           taken.PublishMode === "host" ? "a host-published" : "an ingress"
         } port`,
       );
     }
   }
+}
+
+function clash(a: PortConfig, b: PortConfig): boolean {
+  const [first, other] = [a.PublishedPort, b.PublishedPort];
+  if (!first || !other || (a.PublishMode === "host" && b.PublishMode === "host")) return false;
+  return (inSpan(first, other, b.Count) || inSpan(other, first, a.Count)) &&
+    (a.Protocol ?? "tcp") === (b.Protocol ?? "tcp");
+}
+
+/** The spec as it is stored: with ranges, unless a manager would drop their `Count`. */
+export function withStoredPorts(view: View, spec: ServiceSpec): ServiceSpec {
+  const { Ports = [] } = spec.EndpointSpec ?? {};
+  if (Ports.length < MIN_RANGE && !hasRanges(Ports)) return spec;
+  // `validateServiceSpec` refuses an empty range.
+  if (Ports.some(({ Count }) => Count === 0)) return spec;
+  return withPorts(spec, managerBelow(view, "kernel", 3) ? eachPort : inRanges);
+}
+
+/**
+ * Refuses more ports than a node can carry one by one. A service keeps the ports that it has.
+ * @throws FleetError invalid, or unavailable while a node is too old
+ */
+function refuseManyPorts(view: View, spec: ServiceSpec, before: ServiceSpec = {}): void {
+  const onHost = ({ EndpointSpec }: ServiceSpec): number =>
+    portCount(EndpointSpec?.Ports?.filter(({ PublishMode }) => PublishMode === "host"));
+  if (onHost(spec) > Math.max(MANY_PORTS, onHost(before))) {
+    throw new FleetError(
+      "invalid",
+      `service ${spec.Name} has more than ${MANY_PORTS} ports with mode=host, and the engine starts a process for each: publish them without a mode and set the label ${SOURCE_LABEL}=node-local, or use the network host`,
+    );
+  }
+  const most = Math.max(MANY_PORTS, portCount(before.EndpointSpec?.Ports));
+  if (portCount(spec.EndpointSpec?.Ports) <= most && !hasAddressRanges(spec.TaskTemplate)) return;
+  const old = [...view.all("node")].find((node) =>
+    node.Description && nodeLevel(node, "kernel") < 3
+  );
+  if (!old) return;
+  throw new FleetError(
+    "unavailable",
+    `node ${
+      nodeName(old)
+    } has a version of fleet that does not know ranges of ports: upgrade it first (fleet upgrade --all)`,
+  );
 }
 
 /**
@@ -61,7 +122,7 @@ export function checkPublishedPorts(view: View, spec: ServiceSpec, id: string): 
 function refuseOwnPorts(view: View, spec: ServiceSpec): void {
   refuseDataPath(view, spec);
   const dashboard = dashboardOf(view)?.Port;
-  if (dashboard && publishesTcp(spec.EndpointSpec?.Ports, dashboard)) {
+  if (dashboard && hasPort(spec.EndpointSpec?.Ports, "tcp", dashboard)) {
     throw new FleetError(
       "invalid",
       `port '${dashboard}' is the dashboard's; publish another one, or move the dashboard with fleet ui enable --port`,
@@ -73,13 +134,9 @@ function refuseOwnPorts(view: View, spec: ServiceSpec): void {
     const port = Number(ManagerAddr?.split(":").at(-1));
     if (port) own.add(port);
   }
-  for (const { PublishedPort, Protocol } of ingressPorts(spec)) {
-    if (!PublishedPort || (Protocol ?? "tcp") !== "tcp" || !own.has(PublishedPort)) continue;
-    throw new FleetError(
-      "invalid",
-      `port '${PublishedPort}' is the managers' own; publish another one`,
-    );
-  }
+  const port = [...own].find((port) => hasPort(ingressPorts(spec), "tcp", port));
+  if (port === undefined) return;
+  throw new FleetError("invalid", `port '${port}' is the managers' own; publish another one`);
 }
 
 /**
@@ -89,24 +146,14 @@ function refuseOwnPorts(view: View, spec: ServiceSpec): void {
  */
 function refuseDataPath(view: View, spec: ServiceSpec): void {
   const dataPath = clusterOf(view)?.DataPathPort || CLUSTER_DEFAULTS.dataPathPort;
-  for (const { PublishedPort, Protocol } of spec.EndpointSpec?.Ports ?? []) {
-    if (Protocol !== "udp") continue;
-    if (PublishedPort && PublishedPort === clusterOf(view)?.Tunnel?.Port) {
-      throw new FleetError(
-        "invalid",
-        `port '${PublishedPort}/udp' is WireGuard's between the nodes; publish another one`,
-      );
-    }
-    if (PublishedPort !== dataPath && PublishedPort !== encryptedPort(dataPath)) continue;
-    const whose = PublishedPort === dataPath ? "the networks'" : "the encrypted networks'";
-    throw new FleetError(
-      "invalid",
-      `port '${PublishedPort}/udp' is ${whose} between the nodes (the cluster's data path port is ${dataPath}); publish another one`,
-    );
+  const between = `between the nodes (the cluster's data path port is ${dataPath})`;
+  const own = [
+    [clusterOf(view)?.Tunnel?.Port, "WireGuard's between the nodes"],
+    [dataPath, `the networks' ${between}`],
+    [encryptedPort(dataPath), `the encrypted networks' ${between}`],
+  ] as const;
+  for (const [port, whose] of own) {
+    if (!port || !hasPort(spec.EndpointSpec?.Ports, "udp", port)) continue;
+    throw new FleetError("invalid", `port '${port}/udp' is ${whose}; publish another one`);
   }
 }
-
-export const publishesTcp = (ports: Endpoint["Ports"], port: number): boolean =>
-  (ports ?? []).some(({ PublishedPort, Protocol = "tcp" }) =>
-    Protocol === "tcp" && PublishedPort === port
-  );

@@ -21,7 +21,7 @@ import { find, findVersion } from "./lookup.ts";
 import { makeRoom, settleFeatures } from "./feature.ts";
 import { ensureIngress } from "./networks.ts";
 import { leavesRollout, rollBackService, storeNewSpec } from "./new_spec.ts";
-import { checkPublishedPorts, endpointWithPorts } from "./published_ports.ts";
+import { checkPublishedPorts, endpointWithPorts, withStoredPorts } from "./published_ports.ts";
 import type { ControlArgs, ControlResult } from "./methods.ts";
 import { checkedLabels, uncheckedLabels, withCheckedDomains } from "../../model/checked_labels.ts";
 import { otherSpelling } from "../../model/own_labels.ts";
@@ -178,7 +178,7 @@ export function removeService({ tx }: ControlContext, args: ControlArgs<"service
  * clients set it on the service itself.
  */
 function settle(view: View, spec: ServiceSpec): ServiceSpec {
-  const { Networks: legacy, ...rest } = spec;
+  const { Networks: legacy, ...rest } = withStoredPorts(view, spec);
   const mode = rest.Mode ?? {};
   const filled: ServiceSpec["Mode"] = mode.Global || mode.GlobalJob ? mode : mode.ReplicatedJob
     ? {

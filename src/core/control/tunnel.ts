@@ -27,6 +27,7 @@ import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import type { ControlContext } from "./context.ts";
 import { findCluster } from "./lookup.ts";
+import { hasPort } from "../../model/port_ranges.ts";
 
 type Context = Pick<ControlContext, "tx">;
 
@@ -109,10 +110,10 @@ function checkSubnet(view: View, subnet: string): void {
 
 function checkPort(view: View, cluster: Cluster, port: number): void {
   const dataPort = cluster.DataPathPort || CLUSTER_DEFAULTS.dataPathPort;
-  const published = [...view.all("service")].flatMap(({ Endpoint }) => Endpoint?.Ports ?? [])
-    .filter(({ Protocol }) => Protocol === "udp").map(({ PublishedPort }) => PublishedPort);
+  const published = [...view.all("service")].flatMap(({ Endpoint }) => Endpoint?.Ports ?? []);
   if (
-    port >= 1 && port <= 65_535 && ![dataPort, encryptedPort(dataPort), ...published].includes(port)
+    port >= 1 && port <= 65_535 && ![dataPort, encryptedPort(dataPort)].includes(port) &&
+    !hasPort(published, "udp", port)
   ) return;
   throw new FleetError(
     "invalid",

@@ -43,6 +43,7 @@ import { isExternal } from "../../model/node_networks.ts";
 import { replicaName } from "../../model/compose_labels.ts";
 import { isOnNode } from "../../model/task_transitions.ts";
 import { takesTraffic } from "../../model/task_restarts.ts";
+import { servedPorts } from "../../model/served_ports.ts";
 
 /**
  * The endpoints of each network that a node has needed. Computed once per state of the store and
@@ -137,7 +138,7 @@ export function serviceOf(
 function publishedPorts(service: Service): PublishedPort[] {
   if (ingressPorts(service.Spec).length === 0) return [];
   const addressesOf = portAddresses(service.Spec);
-  return (service.Endpoint?.Ports ?? []).flatMap((port) => {
+  return servedPorts(service).flatMap((port) => {
     const { PublishedPort: published, TargetPort: target, Protocol, PublishMode } = port;
     if ((PublishMode ?? "ingress") !== "ingress" || !published || !target) return [];
     const addresses = addressesOf(port);
@@ -146,6 +147,7 @@ function publishedPorts(service: Service): PublishedPort[] {
       protocol: (Protocol ?? "tcp") as PublishedPort["protocol"],
       published,
       target,
+      ...(port.Count ? { count: port.Count } : {}),
       ...(addresses ? { addresses } : {}),
       ...(source === "masquerade" ? {} : { source }),
     }];

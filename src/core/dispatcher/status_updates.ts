@@ -8,12 +8,7 @@ import { mayMove } from "../../model/task_transitions.ts";
 import type { Change, View } from "../../model/view.ts";
 import { poorHealth } from "../../model/task_health.ts";
 import { isDown } from "../../model/task_restarts.ts";
-
-/**
- * Status messages from agents are truncated to this many characters. Every manager keeps these
- * messages in memory, so they must stay small. Truncating is safe because only people read them.
- */
-const MAX_SENTENCE = 2_000;
+import { MAX_SENTENCE } from "../../model/bounded_reports.ts";
 
 /** A node reported a container as belonging to one task, but another task already owns it. */
 export interface RefusedClaim {

@@ -1,7 +1,7 @@
 import type { Assignment, Assignments, PublishedPort } from "../../model/session.ts";
 
 /** A container port that a service declares by a domain or by publishing it. */
-export interface DeclaredPort extends Pick<PublishedPort, "protocol" | "target"> {
+export interface DeclaredPort extends Pick<PublishedPort, "protocol" | "target" | "count"> {
   readonly serviceId: string;
 }
 
@@ -38,9 +38,10 @@ function portsOf(item: Assignment): DeclaredPort[] {
   if (item.kind !== "task") return [];
   const { ServiceID: serviceId = "", EndpointSpec } = item.task;
   return (EndpointSpec?.Ports ?? []).filter(({ PublishMode }) => PublishMode === "host")
-    .map(({ Protocol, TargetPort: target = 0 }) => ({
+    .map(({ Protocol, TargetPort: target = 0, Count }) => ({
       serviceId,
       protocol: (Protocol || "tcp") as DeclaredPort["protocol"],
       target,
+      ...(Count ? { count: Count } : {}),
     }));
 }

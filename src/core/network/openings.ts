@@ -1,10 +1,12 @@
 import { compareText } from "../../base/compare_text.ts";
 import type { Picture } from "./picture.ts";
+import { targetElements } from "./port_spans.ts";
 
 /** Tasks on the mesh's network, and their ports that this node may connect to. */
 export interface Opening {
   readonly protocol: string;
-  readonly ports: readonly number[];
+  /** Ports, and ranges such as `10000-13000`. */
+  readonly ports: readonly (number | string)[];
   readonly addresses: readonly string[];
 }
 
@@ -16,15 +18,17 @@ export function openingsOn(picture: Picture, networkId: string): Opening[] {
   const declared = [
     ...[...picture.declared?.values() ?? []].flat(),
     ...[...picture.services].flatMap(([serviceId, { ports = [] }]) =>
-      ports.map(({ protocol, target }) => ({ serviceId, protocol, target }))
+      ports.map((port) => ({ ...port, serviceId }))
     ),
     // The kernel refuses all rules if one has an invalid port.
-  ].filter(({ target }) => Number.isInteger(target) && target > 0 && target <= 65_535);
+  ].filter(({ target, count = 1 }) =>
+    Number.isInteger(target) && target > 0 && target + count <= 65_536
+  );
   const tasks = Map.groupBy(picture.endpoints.values(), ({ serviceId }) => serviceId);
   const found = new Map<string, Opening & { readonly addresses: string[] }>();
   for (const own of Map.groupBy(declared, (one) => `${one.serviceId}/${one.protocol}`).values()) {
     const { serviceId, protocol } = own[0]!;
-    const ports = [...new Set(own.map(({ target }) => target))].sort((a, b) => a - b);
+    const ports = targetElements(own);
     const key = `${protocol}/${ports}`;
     const opening = found.get(key) ?? { protocol, ports, addresses: [] };
     for (const place of (tasks.get(serviceId) ?? []).flatMap(({ addresses }) => addresses)) {

@@ -6,6 +6,7 @@ import type {
 } from "../../model/session.ts";
 import { applyToDeclared } from "./declared_ports.ts";
 import type { DeclaredPorts } from "./declared_ports.ts";
+import { asRanges } from "./port_spans.ts";
 
 /** The overlay networks, endpoints and services that the managers sent to this node, by id. */
 export interface Picture {
@@ -53,5 +54,6 @@ export function applyToPicture(before: Picture, assignments: Assignments): Pictu
 
 function withAllPorts(told: ServiceAssignment): ServiceAssignment {
   const { boundPorts, ...service } = told;
-  return boundPorts ? { ...service, ports: [...service.ports ?? [], ...boundPorts] } : told;
+  if (!service.ports && !boundPorts) return told;
+  return { ...service, ports: asRanges([...service.ports ?? [], ...boundPorts ?? []]) };
 }

@@ -4,6 +4,7 @@ import type { GenericResource, PortConfig } from "../../model/service_spec.ts";
 import { compareStates, isTerminal } from "../../model/task_state.ts";
 import { isEvicted } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
+import { eachPort } from "../../model/port_ranges.ts";
 
 /**
  * After this many failures of a service on a node within {@link FAILURE_WINDOW_MS}, other nodes are
@@ -289,7 +290,9 @@ export function versionKey(task: Task): string {
 export function hostPortsOf(task: Task): readonly string[] {
   const ports = task.EndpointSpec?.Ports;
   if (!ports || ports.length === 0) return NONE;
-  return ports.filter(isHostPort).map((port) => `${port.PublishedPort}/${port.Protocol ?? "tcp"}`);
+  return eachPort(ports.filter(isHostPort)).map((port) =>
+    `${port.PublishedPort}/${port.Protocol ?? "tcp"}`
+  );
 }
 
 function isHostPort(port: PortConfig): boolean {

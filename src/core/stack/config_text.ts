@@ -4,6 +4,7 @@ import { escaped, printable } from "../../base/printable.ts";
 import type { Deploy, EnvFile, Healthcheck, Port, ServiceEntry, StackFile } from "./stack_file.ts";
 import { scalarValue } from "./yaml_scalar.ts";
 import { defined, mapValues } from "../../base/records.ts";
+import { MIN_RANGE, runsOf, spanText } from "../../model/port_ranges.ts";
 
 /**
  * Serializes the merged files as one compose file that Docker's client can also read. Declared
@@ -101,17 +102,38 @@ function serviceDocument(entry: ServiceEntry): unknown {
     env_file: (files) => files.map(envFileDocument),
     healthcheck: healthDocument,
     networks: (uses) => mapped(uses, (use) => Object.keys(use).length > 0 ? use : null),
-    ports: (ports) => ports.map(portDocument),
+    ports: portsDocument,
     stop_grace_period: formatDuration,
     ulimits: (limits) => mapped(limits, ({ soft, hard }) => soft === hard ? soft : { soft, hard }),
   }));
 }
 
 /** Docker's client accepts an address only in the short form. */
-function portDocument(port: Port): unknown {
+function portDocument(port: Port, count = 1): unknown {
   const { host_ip: host, published, target, protocol, mode, name } = port;
-  if (!host || mode !== "ingress" || name !== undefined) return port;
-  return `${host.includes(":") ? `[${host}]` : host}:${published ?? ""}:${target}/${protocol}`;
+  if ((!host && count === 1) || mode !== "ingress" || name !== undefined) return port;
+  const outer = published === undefined ? "" : spanText(published, count);
+  const before = host
+    ? `${host.includes(":") ? `[${host}]` : host}:${outer}:`
+    : outer && `${outer}:`;
+  return `${before}${spanText(target, count)}/${protocol}`;
+}
+
+/** Writes a range as one entry, where the short syntax can express it. */
+function portsDocument(ports: readonly Port[]): unknown[] {
+  const runs = runsOf(ports, ({ host_ip, published, target, protocol, mode, name }) => ({
+    kind: `${host_ip} ${published && published - target} ${protocol} ${mode} ${name}`,
+    first: target,
+    count: 1,
+  })).filter(({ items: [first], count }) =>
+    count >= MIN_RANGE && first!.mode === "ingress" && first!.name === undefined &&
+    first!.published !== 0
+  );
+  const joined = new Set(runs.flatMap(({ items }) => items));
+  return [
+    ...ports.filter((port) => !joined.has(port)).map((port) => portDocument(port)),
+    ...runs.map(({ items, count }) => portDocument(items[0]!, count)),
+  ];
 }
 
 function envFileDocument({ path, required, raw }: EnvFile): unknown {

@@ -5,6 +5,7 @@ import { isWildcard, portEntry, PORTS_LABEL } from "../../model/port_addresses.t
 import { rulesOf } from "./rules.ts";
 import type { NetworkUse, Port, ServiceEntry, StackFile } from "./stack_file.ts";
 import { mapValues } from "../../base/records.ts";
+import { inLongRanges } from "../../model/port_ranges.ts";
 
 export const BRIDGE_OPTION = "com.docker.network.bridge.";
 
@@ -36,6 +37,7 @@ const mapping = ({ published, target, protocol, mode }: Port): string =>
 
 /** Joins entries that differ only in their address, because a spec has each port once. */
 export function distinctPorts(ports: readonly Port[]): Port[] {
+  if (!ports.some(({ host_ip }) => host_ip)) return [...ports];
   const groups = Map.groupBy(ports, mapping);
   return ports.filter((port) => {
     const first = groups.get(mapping(port))![0]!;
@@ -50,14 +52,24 @@ export function networkLabels(entry: ServiceEntry, file: StackFile): Record<stri
     isBridge(key, file) && file.networks[key]?.driver_opts?.[`${BRIDGE_OPTION}host_binding_ipv4`] ||
     []
   );
-  const ports = [...Map.groupBy(entry.ports ?? [], mapping).values()]
-    .filter((same) => !same.some(({ host_ip = usual }) => isWildcard(host_ip))).flat()
-    .map(({ host_ip = usual, published = 0, target, protocol }) =>
-      portEntry(host_ip, { PublishedPort: published, TargetPort: target, Protocol: protocol })
-    );
+  const isBound = entry.ports?.some(({ host_ip = usual }) => !isWildcard(host_ip));
+  const ports = [...Map.groupBy(isBound && entry.ports || [], mapping).values()]
+    .filter((same) => !same.some(({ host_ip = usual }) => isWildcard(host_ip))).flat();
+  // Shorter ranges stay single entries, which every version reads.
+  const entries = [...Map.groupBy(ports, ({ host_ip = usual }) => host_ip)].flatMap((
+    [address, own],
+  ) =>
+    inLongRanges(
+      own.map(({ published = 0, target, protocol }) => ({
+        PublishedPort: published,
+        TargetPort: target,
+        Protocol: protocol,
+      })),
+    ).map((port) => portEntry(address, port))
+  );
   return {
     ...(links.size > 0 ? { [LINKS_LABEL]: [...links].join(",") } : {}),
-    ...(ports.length > 0 ? { [PORTS_LABEL]: ports.sort().join(",") } : {}),
+    ...(entries.length > 0 ? { [PORTS_LABEL]: entries.sort().join(",") } : {}),
   };
 }
 

@@ -28,6 +28,7 @@ import { convertRestart, resumeValue, unhealthyValue } from "./convert_life_cycl
 import { attachmentOptions, distinctPorts, networkLabels } from "./convert_networks.ts";
 import { rulesOf } from "./rules.ts";
 import { defined } from "../../base/records.ts";
+import { inRanges } from "../../model/port_ranges.ts";
 
 /**
  * Converts an entry to a service spec as Docker's client does, but also applies keys that Docker's
@@ -292,15 +293,17 @@ function convertRollout(rollout: Rollout | undefined): UpdateConfig | undefined 
 function convertEndpoint({ deploy, ports = [] }: ServiceEntry): EndpointSpec {
   return dropEmpty<EndpointSpec>({
     Mode: deploy?.endpoint_mode,
-    Ports: distinctPorts(ports)
-      .map((port) => ({
-        ...(port.name === undefined ? {} : { Name: port.name }),
-        Protocol: port.protocol,
-        TargetPort: port.target,
-        ...(port.published === undefined ? {} : { PublishedPort: port.published }),
-        PublishMode: port.mode,
-      }))
-      .sort((a, b) => (a.PublishedPort ?? 0) - (b.PublishedPort ?? 0)),
+    Ports: inRanges(
+      distinctPorts(ports)
+        .map((port) => ({
+          ...(port.name === undefined ? {} : { Name: port.name }),
+          Protocol: port.protocol,
+          TargetPort: port.target,
+          ...(port.published === undefined ? {} : { PublishedPort: port.published }),
+          PublishMode: port.mode,
+        }))
+        .sort((a, b) => (a.PublishedPort ?? 0) - (b.PublishedPort ?? 0)),
+    ),
   });
 }
 

@@ -3,6 +3,7 @@ import { modeOf, replicasOf } from "../../model/service.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import { endpointText, significant, trimmed } from "../../model/significant_spec.ts";
 import { isSecretVariable, withoutValue } from "../../model/hidden_values.ts";
+import { inRanges, withPorts } from "../../model/port_ranges.ts";
 
 /**
  * One field that a deployment would change. `before` and `after` are abbreviated values, or "" if
@@ -27,7 +28,10 @@ const MAX_ENTRIES = 10;
  */
 export function specDifferences(before: ServiceSpec, after: ServiceSpec): FieldChange[] {
   // Normalize both specs: the API fills in default values that compose files omit.
-  const [now, next] = [shownSpec(before), shownSpec(after)];
+  const [now, next] = [
+    withPorts(shownSpec(before), inRanges),
+    withPorts(shownSpec(after), inRanges),
+  ];
   const out: FieldChange[] = [];
   const [a, b] = withoutSecrets(now.TaskTemplate ?? {}, next.TaskTemplate ?? {});
   compare("", significant(a, true), significant(b, true), true, out);

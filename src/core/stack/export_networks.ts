@@ -3,10 +3,11 @@ import { ENDPOINT_OPTIONS, optionsOf } from "../../model/endpoint_options.ts";
 import { portAddresses } from "../../model/port_addresses.ts";
 import type { NetworkAttachmentConfig, ServiceSpec } from "../../model/service_spec.ts";
 import type { NetworkUse, Port } from "./stack_file.ts";
+import { eachPort } from "../../model/port_ranges.ts";
 
 export function exportPorts(spec: ServiceSpec): Port[] {
   const addressesOf = portAddresses(spec);
-  return (spec.EndpointSpec?.Ports ?? []).flatMap((port) =>
+  return eachPort(spec.EndpointSpec?.Ports).flatMap((port) =>
     (addressesOf(port) ?? [""]).map((host_ip) => ({
       ...(port.Name ? { name: port.Name } : {}),
       mode: port.PublishMode ?? "ingress",

@@ -3,6 +3,7 @@ import { domainName } from "../../model/domain.ts";
 import { domainsIn, WEB_PORTS } from "../../model/service_domains.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import { portKey } from "../../model/free_ports.ts";
+import { eachPort } from "../../model/port_ranges.ts";
 
 interface Planned {
   readonly spec: ServiceSpec;
@@ -49,7 +50,7 @@ const claimsOf = (spec: ServiceSpec | undefined): string[] => [
 ];
 
 function portsOf(spec: ServiceSpec | undefined): string[] {
-  return (spec?.EndpointSpec?.Ports ?? []).filter((port) => port.PublishedPort).map(portKey);
+  return eachPort(spec?.EndpointSpec?.Ports).filter((port) => port.PublishedPort).map(portKey);
 }
 
 /** The service's domains. Empty if its labels are invalid; the managers will reject the service. */

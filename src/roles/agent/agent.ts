@@ -32,6 +32,7 @@ import type { LocalTask } from "./worker.ts";
 import type { Runtime } from "../runtime.ts";
 import { Restarts } from "./restarts.ts";
 import { takesTraffic } from "../../model/task_restarts.ts";
+import { withWholeAssignments } from "./whole_assignments.ts";
 
 /** One session with the leader. */
 export interface OpenSession {
@@ -439,7 +440,7 @@ export class Agent {
   ): Promise<void> {
     const { logger } = this.#options;
     let heartbeatPeriodMs = 0;
-    for await (const message of session.messages) {
+    for await (const message of withWholeAssignments(session.messages)) {
       signal.throwIfAborted();
       switch (message.type) {
         case "session": {

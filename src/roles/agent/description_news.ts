@@ -4,6 +4,7 @@ import type { Executor } from "../../core/task/controller.ts";
 import type { NodeDescription, TLSInfo } from "../../model/node.ts";
 import type { FromAgent } from "../../model/session.ts";
 import type { Logger } from "../../base/log.ts";
+import { boundedDescription } from "../../model/bounded_reports.ts";
 
 /** How often the node's description is checked for changes, as in Docker. */
 const DESCRIBE_EVERY_MS = 20_000;
@@ -25,6 +26,8 @@ interface DescriptionOptions {
 export class DescriptionNews {
   readonly #options: DescriptionOptions;
   #isOutdated = false;
+  /** The first description, before it was completed and cut. */
+  #known: NodeDescription | undefined;
   #wake: () => void = () => {};
 
   constructor(options: DescriptionOptions) {
@@ -39,18 +42,18 @@ export class DescriptionNews {
 
   /** @throws if the engine does not answer */
   async current(signal: AbortSignal): Promise<NodeDescription> {
-    return this.#completed(await this.#options.executor.describe(signal));
+    return this.#completed(this.#known = await this.#options.executor.describe(signal));
   }
 
   #completed(description: NodeDescription): NodeDescription {
     const { tls, logger } = this.#options;
     const { Faults: _, ...rest } = description;
     const Faults = logger?.faults?.listed() ?? {};
-    return {
+    return boundedDescription({
       ...rest,
       ...(tls ? { TLSInfo: tls.info() } : {}),
       ...(Object.keys(Faults).length > 0 ? { Faults } : {}),
-    };
+    });
   }
 
   /**
@@ -64,7 +67,7 @@ export class DescriptionNews {
     signal: AbortSignal,
   ): Promise<void> {
     const { clock } = this.#options;
-    let known = told;
+    let known = this.#known ?? told;
     let toldText = JSON.stringify(told);
     for (;;) {
       const description = this.#completed(known);

@@ -285,8 +285,8 @@ function routesOf({ balancers, published, avoided }: DesiredState): Set<string> 
       .map(({ address, weight }) => `${from} ${address} ${weight}`);
   return new Set([
     ...balancers.flatMap(({ address, reals }) => routes(address, reals)),
-    ...published.flatMap(({ protocol, published, target, addresses, reals }) =>
-      routes(`${protocol} ${published} ${target} ${addresses}`, reals)
+    ...published.flatMap(({ protocol, published, target, count, except, addresses, reals }) =>
+      routes(`${protocol} ${published} ${target} ${count} ${except} ${addresses}`, reals)
     ),
   ]);
 }

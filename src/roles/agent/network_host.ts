@@ -20,7 +20,11 @@ export interface NetworkHost extends RulesHost {
   applyEncryption(networks: readonly DesiredNetwork[], signal: AbortSignal): Promise<number>;
   /** The programs that listen on these ports on this machine, by `protocol/port`. */
   portUsers(
-    ports: readonly { readonly protocol: "tcp" | "udp" | "sctp"; readonly port: number }[],
+    ports: readonly {
+      readonly protocol: "tcp" | "udp" | "sctp";
+      readonly port: number;
+      readonly count?: number;
+    }[],
   ): Promise<ReadonlyMap<string, string>>;
   /** Returns the ports that this machine's tasks publish in host mode, as `protocol/port`. */
   taskPorts?(signal: AbortSignal): Promise<ReadonlySet<string>>;

@@ -57,6 +57,8 @@ export interface NetworkState {
   readonly balancing: Balancing;
 }
 
+/** The most problems in the node's answer about itself. */
+const MAX_LISTED = 256;
 /** How often the kernel's state is compared with the desired state. */
 const AUDIT_EVERY_MS = 10_000;
 /** Pause after a failure. It doubles with each further failure, up to the time between audits. */
@@ -209,7 +211,7 @@ export class NetworkSync {
   /** The problems for the node's description, each once, and without the one in `told`. */
   described(told?: string): Pick<OverlaySupport, "Problems" | "Scopes"> {
     const scopes = new Map<string, ProblemScope>();
-    for (const { sentence, scope, missing } of this.#problems().values()) {
+    for (const [, { sentence, scope, missing }] of this.#listed()) {
       scopes.set(missing?.message ?? sentence, scope);
     }
     // The managers still count on a lost peer, or it would not be watched.
@@ -225,6 +227,12 @@ export class NetworkSync {
     return Problems.length > 0 ? { Problems, Scopes: Problems.map((one) => scopes.get(one)!) } : {};
   }
 
+  /** The problems to report. Those of single ports come last, so that they hide no other. */
+  #listed(): (readonly [string, NetworkProblem])[] {
+    const rank = ([, { scope }]: readonly [string, NetworkProblem]): number => scope.Port ? 1 : 0;
+    return [...this.#problems()].sort((a, b) => rank(a) - rank(b)).slice(0, MAX_LISTED);
+  }
+
   #problems(): ReadonlyMap<string, NetworkProblem> {
     const found = new Map(this.#passes.problems());
     const scope = { Kind: "node" } as const;
@@ -236,8 +244,8 @@ export class NetworkSync {
 
   state(): NetworkState {
     const { mesh, ...figures } = this.#passes.report();
-    const problems = [...this.#problems()];
     const { lasting } = this.#passes.results();
+    const problems = this.#listed();
     return {
       ...(mesh ? { mesh } : {}),
       networks: this.#picture.networks.size,

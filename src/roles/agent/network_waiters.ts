@@ -119,7 +119,9 @@ export class NetworkWaiters {
    */
   #refuseTakenPorts(ports: readonly PublishedPort[]): void {
     const { takenPorts, passingPorts } = this.#state();
-    for (const { protocol, published } of ports) {
+    for (const { protocol, published, count } of ports) {
+      // A range works without some of its ports.
+      if (count) continue;
       const key = `${protocol}/${published}`;
       const problem = takenPorts.get(key)?.sentence;
       if (passingPorts.has(key)) continue;

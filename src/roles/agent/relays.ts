@@ -1,4 +1,10 @@
-import { NAME_PORT, relayedKey, relayedPorts } from "../../core/network/relay/relayed_ports.ts";
+import {
+  isRelayed,
+  NAME_PORT,
+  relayedKey,
+  relayedPorts,
+  singlePorts,
+} from "../../core/network/relay/relayed_ports.ts";
 import type { RelayedPort } from "../../core/network/relay/relayed_ports.ts";
 import { type NetworkProblem, portProblem } from "../../model/network_problem.ts";
 import type { TakenLook } from "./taken_ports.ts";
@@ -18,33 +24,50 @@ export interface PortRelay {
 /** One relay for each protocol; `src/adapters/network` implements them. */
 export type PortRelays = Readonly<Record<RelayedPort["protocol"], PortRelay>>;
 
+/** The most ports that a node relays. Single ports come before ranges. */
+const MAX_RELAYED = 8_192;
+
 /**
- * Serves the published ports that the agent relays in userspace. Returns a problem for each
- * port that cannot be served, keyed by `protocol/port`. The node should still accept tasks despite
+ * Serves the published ports that the agent relays in userspace. Returns a problem for each port
+ * or range that cannot be served, keyed by `protocol/port`. The node should still accept tasks despite
  * these errors, because other nodes would run into the same errors.
  */
 export function relayAll(
   relays: PortRelays,
   { free, problems }: TakenLook,
 ): ReadonlyMap<string, NetworkProblem> {
-  const ports = relayedPorts(free);
+  const bySize = free.filter(isRelayed).sort((a, b) => (a.count ?? 1) - (b.count ?? 1));
+  let room = MAX_RELAYED;
+  const wanted = bySize.map((server) => {
+    const [first] = relayedPorts([server]);
+    const fits = first !== undefined && (room -= server.count ?? 1) >= 0;
+    return { server, first, fits, ports: fits ? relayedPorts(singlePorts(server)) : [] };
+  });
+  const all = wanted.flatMap(({ ports }) => ports);
   const failures = new Map<string, string>();
   for (const protocol of Object.keys(relays) as (keyof PortRelays)[]) {
-    const served = ports.filter((port) => port.protocol === protocol && !isNames(port));
+    const served = all.filter((port) => port.protocol === protocol && !isNames(port));
     for (const [key, reason] of relays[protocol].serve(served)) failures.set(key, reason);
   }
-  const found = new Map<string, NetworkProblem>();
-  for (const port of ports) {
-    const key = relayedKey(port);
-    const reason = isNames(port)
+  const reasonOf = (port: RelayedPort): string | undefined =>
+    isNames(port)
       ? "the name server of the node's networks listens there"
-      : failures.get(key);
-    if (reason === undefined || problems.has(key)) continue;
-    const [how, kind] = port.header
+      : failures.get(relayedKey(port));
+  const found = new Map<string, NetworkProblem>();
+  for (const { server, first, fits, ports } of wanted) {
+    if (!first || problems.has(relayedKey(first))) continue;
+    const failed = ports.find(reasonOf);
+    if (fits && !failed) continue;
+    const [how, kind] = first.header
       ? ["with the PROXY protocol", "port"] as const
       : ["over IPv6", "ipv6"] as const;
-    const what = `is not answered ${how} on this node: ${reason}`;
-    found.set(key, portProblem(port, port.service, what, kind));
+    const reason = failed
+      ? `${server.count ? `port ${failed.published}: ` : ""}${reasonOf(failed)}`
+      : `the agent relays at most ${MAX_RELAYED} ports; publish fewer`;
+    const what = `is not ${
+      server.count && fits ? "fully " : ""
+    }answered ${how} on this node: ${reason}`;
+    found.set(relayedKey(first), portProblem(server, server.name, what, kind));
   }
   return found;
 }

@@ -4,11 +4,14 @@ import { MAX_STATUS_BATCH } from "../../model/session.ts";
 import type { FromAgent, TaskStatusUpdate } from "../../model/session.ts";
 import { compareStates } from "../../model/task_state.ts";
 import type { TaskStatus } from "../../model/task.ts";
+import { boundedStatus } from "../../model/bounded_reports.ts";
 
 /** How long statuses are buffered, so that a burst becomes one message. */
 const GATHER_MS = 50;
 /** Maximum number of unacknowledged messages. At this limit, further statuses are queued. */
 const MAX_IN_FLIGHT = 8;
+/** A message gets no further status beyond this size. Managers take 8 MiB from a worker. */
+const MAX_BATCH_CHARS = 1024 * 1024;
 
 /**
  * Sends the newest status of each task to the managers. Statuses that were not acknowledged in one
@@ -33,7 +36,7 @@ export class StatusReporter {
   put(taskId: string, status: TaskStatus): void {
     const waiting = this.#unsent.get(taskId);
     if (waiting && compareStates(waiting.State, status.State) > 0) return;
-    this.#unsent.set(taskId, status);
+    this.#unsent.set(taskId, boundedStatus(status));
     this.#wake();
   }
 
@@ -94,8 +97,10 @@ export class StatusReporter {
     }
     await sleeper.sleep(GATHER_MS);
     const updates: TaskStatusUpdate[] = [];
+    let chars = 0;
     for (const [taskId, status] of this.#unsent) {
-      if (updates.length === MAX_STATUS_BATCH) break;
+      if (updates.length === MAX_STATUS_BATCH || chars > MAX_BATCH_CHARS) break;
+      chars += JSON.stringify(status).length;
       updates.push({ taskId, status });
       this.#unsent.delete(taskId);
     }

@@ -60,3 +60,20 @@ Deno.test("only the acknowledgement of its own message answers a ping", async ()
   await running;
   assert.deepEqual([...answers, await unanswered], [true, false]);
 });
+
+Deno.test("long statuses are cut, and no message exceeds what a manager takes", async () => {
+  const clock = new ManualClock();
+  const reporter = new StatusReporter(clock);
+  const Ports = Array.from({ length: 5_000 }, (_, i) => ({ TargetPort: i, PublishedPort: i }));
+  const status = { ...running(1), Err: "x".repeat(1e6), PortStatus: { Ports } };
+  for (let i = 0; i < 100; i++) reporter.put(`t${i}`, status);
+  const sizes: number[] = [];
+  const session = new AbortController();
+  reporter.run(
+    (message) => Promise.resolve(void sizes.push(JSON.stringify(message).length)),
+    session.signal,
+  ).catch(() => {});
+  await clock.advance(1_000);
+  session.abort();
+  assert(sizes.length > 1 && Math.max(...sizes) < 1_200_000, `${sizes}`);
+});

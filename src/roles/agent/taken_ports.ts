@@ -1,17 +1,30 @@
 import type { PublishedServer } from "../../core/network/balancing/balancer.ts";
+import { portFinder } from "../../core/network/port_spans.ts";
 import { type NetworkProblem, portProblem } from "../../model/network_problem.ts";
 
 type Port = {
   readonly protocol: "tcp" | "udp" | "sctp";
   readonly port: number;
+  readonly count?: number;
   readonly addresses?: readonly string[];
 };
+
+/** A port at which a program listens. `held` says whether the mesh had the port first. */
+interface Use {
+  readonly key: string;
+  readonly user: string;
+  readonly port: number;
+  readonly held: boolean;
+}
+
+/** Linux gives clients' sockets a port from here on. For UDP, they look like those of servers. */
+const FIRST_CLIENT_PORT = 32_768;
 
 /** The published ports that the mesh can and cannot serve. */
 export interface TakenLook {
   /** Ports that the mesh may serve. */
   readonly free: readonly PublishedServer[];
-  /** The ports on which another program listens, by `protocol/port`. */
+  /** The ports on which another program listens, by `protocol/port`; one for a range. */
   readonly problems: ReadonlyMap<string, NetworkProblem>;
   /**
    * The keys of {@link problems} whose port is held by a task on this node, in host mode. That task
@@ -24,11 +37,12 @@ export interface TakenLook {
  * Finds published ports that a program on this machine already listens on. The routing mesh does
  * not take over such ports: publishing port 22, for example, must not lock out administrators. If a
  * program starts to listen on a port that the mesh already serves, the mesh keeps the port, and a
- * problem is reported.
+ * problem is reported. The mesh serves a range without the ports that are taken.
  */
 export class TakenPorts {
   readonly #users: (ports: readonly Port[]) => Promise<ReadonlyMap<string, string>>;
-  #held: ReadonlySet<string> = new Set();
+  /** Finds the server that had a port at the last check. */
+  #holder = portFinder<PublishedServer>([]);
   #known = "";
   #looked: ReadonlySet<string> = new Set();
   #found: ReadonlyMap<string, string> = new Map();
@@ -57,13 +71,14 @@ export class TakenPorts {
     published: readonly PublishedServer[],
     audit: boolean,
   ): Promise<TakenLook> {
-    const asked = published.map((server) => [keyOf(server), server.addresses]).join();
+    const asked = published.map((server) => [keyOf(server), server.count, server.addresses]).join();
     const again = (audit && published.length > 0) || this.#passing.size > 0;
     if (asked !== this.#known || again) {
       this.#found = published.length === 0 ? new Map() : await this.#users(
-        published.map(({ protocol, published: port, addresses }) => ({
+        published.map(({ protocol, published: port, count, addresses }) => ({
           protocol,
           port,
+          ...(count ? { count } : {}),
           ...(addresses ? { addresses } : {}),
         })),
       );
@@ -73,21 +88,38 @@ export class TakenPorts {
     }
     this.#looked = new Set(published.map(keyOf));
     const problems = new Map<string, NetworkProblem>();
-    const free = published.filter((server) => {
-      const key = keyOf(server);
-      const user = this.#found.get(key);
-      if (user === undefined) return true;
-      const held = this.#held.has(key);
-      const what = held
-        ? `is answered by the mesh, so ${user} on this node, which listens there, is not reached`
-        : this.#passing.has(key)
-        ? "is still published by another task on this node (mode=host)"
-        : `is in use by ${user} on this node: end that, or publish another port`;
-      problems.set(key, portProblem(server, server.name, what));
-      return held;
+    const serverAt = portFinder(published);
+    const taken = Map.groupBy(
+      [...this.#found].map(([key, user]) => {
+        const [protocol = "", number] = key.split("/");
+        const port = Number(number);
+        return { key, user, protocol, port, held: this.#holder(protocol, port) !== undefined };
+      }).sort((a, b) => a.port - b.port),
+      ({ protocol, port }) => serverAt(protocol, port),
+    );
+    const free = published.flatMap((server) => {
+      const uses = taken.get(server) ?? [];
+      const lost = uses.filter(({ held }) => !held).map(({ port }) => port);
+      const told = uses.filter(({ protocol, port }) =>
+        !server.count || protocol !== "udp" || port < FIRST_CLIENT_PORT
+      );
+      if (told[0]) problems.set(keyOf(server), this.#problem(server, told[0], told.length - 1));
+      if (lost.length === 0) return [server];
+      return server.count ? [{ ...server, except: [...server.except ?? [], ...lost] }] : [];
     });
-    this.#held = new Set(free.map(keyOf));
+    this.#holder = portFinder(free);
     return { free, problems, passing: this.#passing };
+  }
+
+  #problem(server: PublishedServer, { key, user, port, held }: Use, more: number): NetworkProblem {
+    const what = held
+      ? `is answered by the mesh, so ${user} on this node, which listens there, is not reached`
+      : this.#passing.has(key)
+      ? "is still published by another task on this node (mode=host)"
+      : `is in use by ${user} on this node: end that, or publish another port`;
+    const amount = more > 0 ? `${more + 1} taken ports` : "a taken port";
+    const part = server.count ? `has ${amount}; ${port} ` : "";
+    return portProblem(server, server.name, part + what);
   }
 }
 

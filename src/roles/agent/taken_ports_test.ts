@@ -54,3 +54,23 @@ Deno.test("a port that another task is about to release is checked again without
   const after = await taken.look([port(8080)], false);
   assert.deepEqual([after.free.length, after.passing.size], [1, 0], "without an audit");
 });
+
+Deno.test("a range is served without its taken ports, and is one problem", async () => {
+  const users = new Map([["udp/10007", "a (pid 7)"], ["udp/10005", "b (pid 8)"], [
+    "udp/40000",
+    "ntpd",
+  ]]);
+  const taken = new TakenPorts(() => Promise.resolve(new Map(users)));
+  const range: PublishedServer = { ...port(10_000), protocol: "udp", count: 40_000 };
+  const { free, problems } = await taken.look([range], false);
+  assert.deepEqual(free, [{ ...range, except: [10_005, 10_007, 40_000] }]);
+  assert.deepEqual([...problems.keys()], ["udp/10000"]);
+  assert.match(
+    problems.get("udp/10000")!.sentence,
+    /^port range 10000-49999\/udp of service web has 2 taken ports; 10005 is in use by b /,
+  );
+  users.clear();
+  users.set("udp/45000", "a client");
+  const later = await taken.look([range], true);
+  assert.deepEqual([later.free, later.problems.size], [[range], 0]);
+});

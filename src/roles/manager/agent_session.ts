@@ -1,4 +1,4 @@
-import type { ErrorKind } from "../../base/errors.ts";
+import { type ErrorKind, kindOf, messageOf } from "../../base/errors.ts";
 import type { Tracer } from "../../base/tracer.ts";
 import {
   assignmentsOf,
@@ -14,11 +14,14 @@ import type { MemoryStore } from "../../core/store/memory_store.ts";
 import type { ExchangeMessage } from "../../model/exchange.ts";
 import { SESSION_OF_REMOVED } from "../../model/node_removal.ts";
 import type { RpcStream } from "../../model/rpc.ts";
-import type { Assignments, FromDispatcher } from "../../model/session.ts";
+import type { Assignment, Assignments, FromDispatcher } from "../../model/session.ts";
 import { clusterOf } from "../../model/view.ts";
 import { traceAssignments } from "./traced_changes.ts";
 import { tunnelPlan } from "../../model/tunnel_plan.ts";
 import type { Runtime } from "../runtime.ts";
+import { withoutRanges } from "../../core/dispatcher/older_nodes.ts";
+import { MAX_SENTENCE } from "../../model/bounded_reports.ts";
+import { nodeLevel } from "../../model/levels.ts";
 
 export interface SessionOptions extends Runtime {
   readonly store: MemoryStore;
@@ -32,6 +35,8 @@ export interface SessionOptions extends Runtime {
  * maximum number of such warnings per session, so that a dishonest node cannot flood the log.
  */
 const MAX_REFUSALS_LOGGED = 10;
+/** The size of a piece of assignments that exceed the 32 MiB of one message. */
+const PIECE_CHARS = 4 * 1024 * 1024;
 
 /** The part of a session's settings that is the same for every node. */
 export function commonSettings({ store, managers }: SessionOptions) {
@@ -86,10 +91,7 @@ export class AgentSession {
     this.nodeChanged();
     this.#changed = undefined;
     this.#sent = assignmentsOf(this.#options.store, this.nodeId);
-    this.#send({
-      type: "assignments",
-      assignments: completeAssignments(this.#sent, ++this.#sequence),
-    });
+    this.#assign(completeAssignments(this.#sent, ++this.#sequence));
     this.#onTold(this.#sequence);
   }
 
@@ -142,7 +144,7 @@ export class AgentSession {
     const difference = this.#refresh(changed);
     if (difference) {
       this.#sequence = difference.resultsIn;
-      this.#send({ type: "assignments", assignments: difference });
+      this.#assign(difference);
       const { tracer } = this.#options;
       if (tracer) {
         const tasks = difference.update.flatMap((i) => i.kind === "task" ? [i.task] : []);
@@ -174,6 +176,16 @@ export class AgentSession {
     );
   }
 
+  /** Logs a report that was dropped. The session goes on, so that the node hears of changes. */
+  drop(error: unknown): void {
+    this.#options.logger.faults?.note("report-refused", `node ${this.nodeId}`);
+    if (this.#refusals++ >= MAX_REFUSALS_LOGGED) return;
+    this.#options.logger.log("warn", "a report of a node was refused", {
+      node: this.nodeId,
+      error: messageOf(error).slice(0, MAX_SENTENCE),
+    });
+  }
+
   drained(taskId: string): void {
     this.#send({ type: "drained", taskId });
   }
@@ -188,8 +200,36 @@ export class AgentSession {
     this.#stream.cancel(reason, kind);
   }
 
+  #assign(assignments: Assignments): void {
+    const node = this.#options.store.get("node", this.nodeId);
+    if (node && nodeLevel(node, "kernel") < 3) {
+      return this.#send({ type: "assignments", assignments: withoutRanges(assignments) });
+    }
+    if (this.#ended) return;
+    this.#stream.send({ type: "assignments", assignments }).catch((error: unknown) => {
+      if (kindOf(error) !== "invalid") return this.end("the agent does not read");
+      // The stream refuses a long message at once, so no later assignments are ahead of the pieces.
+      for (const update of inPieces(assignments.update)) this.#send({ type: "piece", update });
+      this.#send({ type: "assignments", assignments: { ...assignments, update: [] } });
+    });
+  }
+
   #send(message: FromDispatcher): void {
     if (this.#ended) return;
     this.#stream.send(message).catch(() => this.end("the agent does not read"));
   }
+}
+
+function inPieces(items: readonly Assignment[]): Assignment[][] {
+  const pieces: Assignment[][] = [];
+  let chars = Infinity;
+  for (const item of items) {
+    if (chars > PIECE_CHARS) {
+      pieces.push([]);
+      chars = 0;
+    }
+    chars += JSON.stringify(item).length;
+    pieces.at(-1)!.push(item);
+  }
+  return pieces;
 }

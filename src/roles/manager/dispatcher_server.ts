@@ -1,6 +1,6 @@
 import { parseHostPort } from "../../base/addresses.ts";
 import { sleep } from "../../base/clock.ts";
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { FleetError, kindOf, messageOf } from "../../base/errors.ts";
 import type { Group } from "../../base/group.ts";
 import { newId } from "../../base/ids.ts";
 import type { Meter } from "../../base/meter.ts";
@@ -165,7 +165,8 @@ export class DispatcherServer implements LeaderWork {
     );
     try {
       for await (const raw of stream) {
-        const message = decodeFromAgent(raw);
+        const message = decoded(session, raw);
+        if (!message) continue;
         if (message.type === "heartbeat") this.#heartbeat(session, message);
         else await this.#receive(session, message, addr);
       }
@@ -276,7 +277,11 @@ export class DispatcherServer implements LeaderWork {
                 clock.now(),
                 (claim) => session.refuse(claim),
               )
-            ),
+            ).catch((error: unknown) => {
+              // The task with this status does not fit in an entry of the log.
+              if (kindOf(error) !== "invalid" || part.length > 1) throw error;
+              session.drop(error);
+            }),
         );
         session.acknowledge();
         return;
@@ -442,4 +447,17 @@ function isDraining({ ServiceID, Status, DesiredState }: Task): boolean {
   const runs = Status.State === "running" ||
     (Status.State === "rejected" && Status.Message === REJECTED_BY_ENFORCER);
   return ServiceID !== undefined && runs && compareStates(DesiredState, "shutdown") >= 0;
+}
+
+/** The message, or undefined if it is invalid. Only an invalid first message ends the stream. */
+function decoded(session: AgentSession, raw: unknown): FromAgent | undefined {
+  try {
+    return decodeFromAgent(raw, (error) => session.drop(error));
+  } catch (error) {
+    if (!session.open || kindOf(error) !== "invalid") throw error;
+    session.drop(error);
+    // The node counts the acknowledgements of its statuses.
+    const isStatus = (raw as { type?: unknown } | null)?.type === "status";
+    return isStatus ? { type: "status", updates: [] } : undefined;
+  }
 }

@@ -25,6 +25,8 @@ class Bench {
   /** The errors with which sessions have ended. */
   readonly refusals: string[] = [];
   readonly server: DispatcherServer;
+  /** The nodes' ends of their newest streams. */
+  readonly agents = new Map<string, ReturnType<typeof link>["agent"]>();
 
   constructor(limits: { maxWaitingWrites?: number } = {}) {
     this.server = new DispatcherServer({
@@ -45,6 +47,7 @@ class Bench {
   connect(nodeId: string, remoteAddress = ""): Assignments[] {
     if (!this.cluster.store.get("node", nodeId)) this.cluster.addNode(nodeId);
     const { agent, manager } = link(this.clock, this.#random, nodeId, () => true);
+    this.agents.set(nodeId, agent);
     const told: Assignments[] = [];
     agent.onMessage = (raw) => {
       const message = raw as FromDispatcher;
@@ -147,4 +150,29 @@ Deno.test("a manager that connects to itself by loopback keeps its advertised ad
     await bench.commitAll();
     assert.equal(bench.cluster.store.get("node", nodeId)?.Status.Addr, expected, remote);
   }
+});
+
+Deno.test("a refused report ends no session, and hides no other report", async () => {
+  const bench = new Bench();
+  const task = makeTask("t1", { NodeID: "a", Status: { State: "assigned" } });
+  bench.cluster.write((tx) => tx.create("task", task));
+  bench.connect("a");
+  await bench.clock.advance(50);
+  await bench.commitAll();
+  const agent = bench.agents.get("a")!;
+  const acks: unknown[] = [];
+  agent.onMessage = (raw) => void ((raw as FromDispatcher).type === "ack" && acks.push(raw));
+  const updates = ["king", "running"].map((State) => ({ taskId: "t1", status: { State } }));
+  for (
+    const message of [
+      { type: "hello", description: { Overlay: { Addr: "none" } } },
+      { type: "of a later version" },
+      { type: "status", updates: "all" },
+      { type: "status", updates },
+    ]
+  ) void agent.send(message);
+  await bench.clock.advance(200);
+  await bench.commitAll();
+  assert.deepEqual([bench.refusals, acks.length], [[], 2]);
+  assert.equal(bench.cluster.store.get("task", "t1")?.Status.State, "running");
 });

@@ -243,6 +243,24 @@ networks:
       });
       await lab.fleet("h1", "service", "scale", "--detach", "echo=1");
       await until("the new task answers", async () => await ask() !== "", 25_000);
+    });
+
+    await t.step("20,000 ports are one rule, and Docker's API shows each of them", async () => {
+      await lab.fleet(
+        "h1",
+        ...["service", "update", "--detach", "--publish-rm", "9000/udp"],
+        ...["--publish-add", "9000-28999:9000-28999/udp", "echo"],
+      );
+      await until(
+        "the range answers",
+        async () => await on(lab, "h1", steadyClient(lab.host("h2").address, 9000, 5100)) !== "",
+      );
+      assert((await on(lab, "h2", "nft list table ip fleet")).length < 10_000);
+      const { Endpoint } = await lab.get<{ Endpoint: { Ports: unknown[] } }>(
+        "h1",
+        "/services/echo",
+      );
+      assert.equal(Endpoint.Ports.length, 20_000);
       await lab.fleet("h1", "service", "rm", "echo");
     });
 

@@ -14,6 +14,7 @@ import type { Route } from "../route.ts";
 import type { ProbePort } from "../parts.ts";
 import { portAddresses } from "../../../model/port_addresses.ts";
 import { tunnelAddressOf } from "../../../model/tunnel_plan.ts";
+import { servedPorts } from "../../../model/served_ports.ts";
 
 /** Maximum number of concurrent connection attempts. */
 const PARALLEL = 32;
@@ -25,6 +26,8 @@ interface PublishedPort {
   readonly serviceId: string;
   readonly protocol: string;
   readonly published: number;
+  /** Set for a range. */
+  readonly count: number | undefined;
   readonly nodeLocal: boolean;
   readonly addresses: readonly string[] | undefined;
   /** Nodes with running tasks of the service. */
@@ -71,6 +74,7 @@ export const doctorRoutes: readonly Route[] = [
           Service: port.service,
           Protocol: port.protocol,
           PublishedPort: port.published,
+          ...(port.count ? { Count: port.count } : {}),
           ...results[i]!,
         })),
       });
@@ -101,13 +105,14 @@ function gather(
       task.Status.State === "running" && compareStates(task.DesiredState, "shutdown") < 0
     );
     const addressesOf = portAddresses(service.Spec);
-    for (const port of service.Endpoint?.Ports ?? []) {
+    for (const port of servedPorts(service)) {
       if ((port.PublishMode ?? "ingress") !== "ingress" || !port.PublishedPort) continue;
       ports.push({
         service: service.Spec.Name ?? service.ID,
         serviceId: service.ID,
         protocol: port.Protocol ?? "tcp",
         published: port.PublishedPort,
+        count: port.Count,
         nodeLocal: sourceOf(service.Spec, port.PublishedPort) === "node-local",
         addresses: addressesOf(port),
         servedBy: new Set(serving.map(({ NodeID = "" }) => NodeID)),
@@ -131,7 +136,7 @@ function isWanted({ Spec }: Service): boolean {
  * The result of testing a port on a node. The values other than `open` mean:
  * - `failed`: the user must act.
  * - `idle`: nothing answers, as expected, because no task should serve the port on this node.
- * - `untried`: the port is not TCP, so it cannot be tested. Its node reports no problem, or only a
+ * - `untried`: the port is not a single TCP port, so it cannot be tested. Its node reports no problem, or only a
  *   problem with IPv6.
  */
 type Outcome = "open" | "failed" | "idle" | "untried";
@@ -178,10 +183,14 @@ async function look(
   }
   // Only TCP ports are probed, because a missing reply to a datagram does not prove that a port is
   // broken. For other protocols, rely on the problems that the node itself reports.
-  if (protocol !== "tcp") {
+  // A server opens the ports of a range only when it needs them.
+  if (protocol !== "tcp" || port.count) {
     if (told && !isIpv6Only) return verdict("failed", told);
     if (told) return verdict("untried", told);
-    return { ...verdict("untried", `${protocol}: no problem is known; not tried`), Routine: true };
+    return {
+      ...verdict("untried", `${port.count ? "range" : protocol}: no problem is known; not tried`),
+      Routine: true,
+    };
   }
   const result = await probe(
     !port.addresses && tunnelAddressOf(node) || address,

@@ -31,6 +31,13 @@ import { serviceStatus } from "../../../model/service_status.ts";
 import { keepStopped, STOPPED, stopWarnings } from "../../../model/stopped.ts";
 import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
 import { hasNewSettings } from "../../../model/task_levels.ts";
+import {
+  eachPort,
+  hasRanges,
+  inLongRanges,
+  type PortForm,
+  RANGES_HEADER,
+} from "../../../model/port_ranges.ts";
 
 /** The first API version whose service lists include task counts. */
 const STATUS_VERSION = "1.41";
@@ -49,7 +56,7 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
           runtime: (s, value) => (s.Spec.TaskTemplate?.Runtime || "container") === value,
         })
       ).map((service) => ({
-        ...serviceJson(service),
+        ...serviceJson(service, portForm(c)),
         ...(withStatus ? { ServiceStatus: serviceStatus(view, service) } : {}),
       }));
     }));
@@ -57,8 +64,11 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
   const logins = (c: Context, given: string | undefined) =>
     lookupLogins(backend, given, c.req.raw.signal);
 
-  /** A leader of 0.1.0 does not make this check. */
+  /** An older leader does not make these checks. */
   const checkVersions = async (spec: ServiceSpec): Promise<void> => {
+    if (hasRanges(spec.EndpointSpec?.Ports)) {
+      await backend.read((view) => checkManagersKnow(view, "kernel", "ranges of ports", 3));
+    }
     if (!hasNewSettings(spec)) return;
     await backend.read((view) =>
       checkManagersKnow(view, "kernel", `some settings of ${spec.Name ?? "the service"}`, 2)
@@ -85,7 +95,7 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
       const shown = strictBoolean(c, "insertDefaults")
         ? { ...service, Spec: withDefaults(service.Spec) }
         : service;
-      return serviceJson(shown);
+      return serviceJson(shown, portForm(c));
     }));
 
   app.post("/services/:id/update", async (c) => {
@@ -227,3 +237,5 @@ export function withAuth(spec: ServiceSpec, auth: string | undefined): ServiceSp
     },
   };
 }
+
+const portForm = (c: Context): PortForm => c.req.header(RANGES_HEADER) ? inLongRanges : eachPort;

@@ -2,6 +2,9 @@ import { compareText } from "../../../base/compare_text.ts";
 import { type NetworkProblem, portProblem } from "../../../model/network_problem.ts";
 import type { DesiredNetwork } from "../desired_network.ts";
 import type { Picture } from "../picture.ts";
+import { inSpan } from "../../../model/port_ranges.ts";
+import type { PublishedPort } from "../../../model/session.ts";
+import { overlap } from "../port_spans.ts";
 
 /**
  * Which kernel load balancer is used: nftables alone, or IPVS, which balances the packets that
@@ -46,6 +49,10 @@ export interface PublishedServer {
   readonly protocol: "tcp" | "udp" | "sctp";
   readonly published: number;
   readonly target: number;
+  /** Set for a range: the number of consecutive ports. */
+  readonly count?: number;
+  /** Ports of a range that stay with programs of this node. */
+  readonly except?: readonly number[];
   /** If set, the port answers only at those of these addresses that the node has. */
   readonly addresses?: readonly string[];
   /**
@@ -98,7 +105,7 @@ export function desiredBalancers(
 interface PortOwners {
   /**
    * Maps `protocol/port` to the id of its owner, which is the oldest service that publishes the
-   * port.
+   * port. A range goes by its first port.
    */
   readonly owners: ReadonlyMap<string, string>;
   /**
@@ -119,16 +126,22 @@ export function portOwners({ services }: Picture): PortOwners {
   const byAge = [...services].filter(([, { ports = [] }]) => ports.length > 0).sort((a, b) =>
     compareText(a[1].since ?? "", b[1].since ?? "") || compareText(a[0], b[0])
   );
+  const claims: { readonly id: string; readonly port: PublishedPort }[] = [];
+  const ranges: typeof claims = [];
   for (const [id, { name, ports = [] }] of byAge) {
-    for (const { protocol, published } of ports) {
-      const key = portKey(protocol, published);
-      const owner = owners.get(key);
-      if (owner === undefined) owners.set(key, id);
-      else if (owner !== id) {
+    for (const port of ports) {
+      const key = portKey(port.protocol, port.published);
+      const owner = owners.get(key) ??
+        (port.count ? claims : ranges).find((claim) => overlap(claim.port, port))?.id;
+      if (owner === undefined) {
+        owners.set(key, id);
+        claims.push({ id, port });
+        if (port.count) ranges.push({ id, port });
+      } else if (owner !== id) {
         clashes.set(
           `${key} of ${name}`,
           portProblem(
-            { protocol, published },
+            port,
             name,
             `is not answered: service ${
               services.get(owner)!.name
@@ -173,7 +186,8 @@ export function desiredPublished(
     for (const port of ports) {
       if (owners.get(portKey(port.protocol, port.published)) !== serviceId) continue;
       // The managers' API port is never published, even if a service in the store asks for it.
-      if (port.protocol === "tcp" && port.published === apiPort) continue;
+      const hasApi = port.protocol === "tcp" && inSpan(apiPort, port.published, port.count);
+      if (hasApi && !port.count) continue;
       const behind = (reals.get(serviceId) ?? []).filter(({ nodeId }) =>
         port.source !== "node-local" || nodeId === here
       ).filter(({ address }) =>
@@ -182,7 +196,7 @@ export function desiredPublished(
       ).map(({ address, weight }) => ({ address, weight })).sort((a, b) =>
         a.address < b.address ? -1 : 1
       );
-      found.push({ name, ...port, reals: behind });
+      found.push({ name, ...port, ...(hasApi && { except: [apiPort] }), reals: behind });
     }
   }
   return found.sort((a, b) => a.published - b.published || (a.protocol < b.protocol ? -1 : 1));

@@ -81,7 +81,7 @@ export function vipMarks(balancers: readonly VirtualServer[]): Map<string, numbe
 
 /**
  * Returns the desired IPVS services, sorted by mark. A published port or virtual address gets no
- * service if it has no tasks.
+ * service if it has no tasks. nftables translates ranges.
  */
 export function ipvsServices({ balancers, published }: DesiredState): IpvsService[] {
   const marks = vipMarks(balancers);
@@ -92,7 +92,9 @@ export function ipvsServices({ balancers, published }: DesiredState): IpvsServic
       .sort(byAddress),
   });
   return [
-    ...published.map((server) => service(portMark(server), server, server.target)),
+    ...published.filter(({ count }) => !count).map((server) =>
+      service(portMark(server), server, server.target)
+    ),
     ...balancers.map((server) => service(marks.get(server.address) ?? 0, server, 0)),
   ].filter(({ reals }) => reals.length > 0).sort((a, b) => a.mark - b.mark);
 }

@@ -7,6 +7,7 @@ import { isLoopback } from "../../../model/port_addresses.ts";
 import type { DesiredState } from "../desired.ts";
 import type { DesiredNetwork } from "../desired_network.ts";
 import type { RealServer } from "./balancer.ts";
+import { portFinder } from "../port_spans.ts";
 
 /** The conntrack entry of a UDP flow, or of a TCP connection that has no reply yet. */
 export interface Flow {
@@ -38,7 +39,7 @@ export function staleFlows(
 ): Flow[] {
   const { networks, balancers, published, avoided } = state;
   const vips = new Map(balancers.map((server) => [server.address, server]));
-  const ports = new Map(published.map((one) => [`${one.protocol}/${one.published}`, one]));
+  const serverAt = portFinder(published);
   const gateway = networks.find(({ ingress }) => ingress)?.gateway;
   const all = [...networks, ...former];
 
@@ -52,11 +53,11 @@ export function staleFlows(
     const { protocol, asked, port, real } = flow;
     const vip = vips.get(asked);
     if (vip) return misses(flow, vip.reals, port, vip.source);
-    const server = flow.isLocal || isLoopback(asked) ? ports.get(`${protocol}/${port}`) : undefined;
+    const server = flow.isLocal || isLoopback(asked) ? serverAt(protocol, port) : undefined;
     if (
       server && (server.addresses?.includes(asked) ?? true) &&
       !networks.some(({ subnet }) => inCidr(asked, subnet))
-    ) return misses(flow, server.reals, server.target, gateway);
+    ) return misses(flow, server.reals, server.target + port - server.published, gateway);
     // The service is gone. The engine translates too, but only to its own containers.
     const network = real === asked ? undefined : all.find(({ subnet }) => inCidr(real, subnet));
     return network !== undefined && !network.tasks.includes(real) &&

@@ -3,6 +3,7 @@ import { TABLE } from "./ruleset.ts";
 import { forgedSenders } from "./senders.ts";
 import type { MeshPorts } from "./senders.ts";
 import { betweenTasks } from "./separation.ts";
+import { targetElements } from "../port_spans.ts";
 
 /**
  * Limits for the map in which the bridge's rules remember connections: the maximum number of
@@ -63,9 +64,7 @@ export function nftBridgeScript({ networks, published }: DesiredState): string |
     "  chain preserve {",
   ];
   for (const protocol of ["tcp", "udp", "sctp"]) {
-    const ports = [
-      ...new Set(kept.filter((port) => port.protocol === protocol).map(({ target }) => target)),
-    ].join(", ");
+    const ports = targetElements(kept.filter((port) => port.protocol === protocol)).join(", ");
     if (ports === "") continue;
     const outside = `ether type ip ip saddr != ${subnet} ip daddr ${subnet}`;
     const answer = `ether type ip ip saddr ${subnet} ip daddr != ${subnet}`;

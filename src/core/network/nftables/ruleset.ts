@@ -1,10 +1,16 @@
-import type { MeshKind, PublishedServer, VirtualServer } from "../balancing/balancer.ts";
+import type {
+  MeshKind,
+  PublishedServer,
+  RealServer,
+  VirtualServer,
+} from "../balancing/balancer.ts";
 import type { DesiredState } from "../desired.ts";
 import { OWN_MARKS, portMark, vipMarks } from "../balancing/ipvs.ts";
-import { declaredChain } from "./separation.ts";
+import { declaredChain, setOf } from "./separation.ts";
 import { isLoopback } from "../../../model/port_addresses.ts";
 import { isIPv4 } from "../../../base/addresses.ts";
 import { TUNNEL_DEVICE } from "../../../model/tunnel.ts";
+import { spanText } from "../../../model/port_ranges.ts";
 
 type Protocol = PublishedServer["protocol"];
 
@@ -78,12 +84,31 @@ function publishedChains(published: readonly PublishedServer[]): string[] {
     return [
       `  chain ${publishedChain(server)} {`,
       `    comment "${safe(server.name)}"`,
-      reals.length === 1
+      server.count
+        ? `    meta l4proto ${server.protocol} dnat to ${rangeTarget(server, reals)}`
+        : reals.length === 1
         ? `    meta l4proto ${server.protocol} dnat to ${reals[0]!.address}:${server.target}`
         : `    meta l4proto ${server.protocol} dnat ip addr . port to numgen inc mod ${reals.length} map { ${choice} }`,
       "  }",
     ];
   });
+}
+
+/**
+ * Where the ports of a range lead. Without a port, the kernel keeps the one that the client asked
+ * for. nftables cannot add to a port, so a range with other targets needs a map.
+ */
+function rangeTarget(
+  { protocol, published, target, count = 1 }: PublishedServer,
+  reals: readonly RealServer[],
+): string {
+  const choice = setOf(reals.map(({ address }, i) => `${i} : ${address}`));
+  const task = reals.length === 1
+    ? reals[0]!.address
+    : `numgen inc mod ${reals.length} map ${choice}`;
+  if (published === target) return task;
+  const ports = Array.from({ length: count }, (_, i) => `${published + i} : ${target + i}`);
+  return `${task} : ${protocol} dport map ${setOf(ports)}`;
 }
 
 /**
@@ -191,26 +216,38 @@ function besideIpvs({ networks, published }: DesiredState): string[] {
 }
 
 /**
- * Rules for ports with addresses, with either backend. Loopback addresses count only for the node's
- * own packets, because a neighbour can send a frame with any destination.
+ * Rules for ports with addresses and for ranges, with either backend. Loopback addresses count only
+ * for the node's own packets, because a neighbour can send a frame with any destination.
  */
 function boundRules(
   networks: DesiredState["networks"],
   published: readonly PublishedServer[],
   hook: "prerouting" | "output",
 ): string[] {
-  return PROTOCOLS.flatMap((protocol) => {
-    const choice = served(published).filter((server) => server.protocol === protocol).flatMap((
-      server,
-    ) =>
-      (server.addresses ?? []).filter((address) =>
-        isIPv4(address) && (hook === "output" || !isLoopback(address))
-      )
-        .map((address) => `${address} . ${server.published} : goto ${publishedChain(server)}`)
-    );
+  const addressesOf = ({ addresses = [] }: PublishedServer): string[] =>
+    addresses.filter((address) => isIPv4(address) && (hook === "output" || !isLoopback(address)));
+  const singles = PROTOCOLS.flatMap((protocol) => {
+    const choice = served(published).filter((one) => one.protocol === protocol && !one.count)
+      .flatMap((server) =>
+        addressesOf(server).map((address) =>
+          `${address} . ${server.published} : goto ${publishedChain(server)}`
+        )
+      );
     if (choice.length === 0) return [];
     return [`    ${atNode(networks)} ip daddr . ${protocol} dport vmap { ${choice.join(", ")} }`];
   });
+  const ranges = served(published).filter(({ count }) => count).flatMap((server) => {
+    const { protocol, published, count, except, addresses } = server;
+    if (addresses && addressesOf(server).length === 0) return [];
+    return "    " + [
+      `${protocol} dport ${spanText(published, count)}`,
+      ...(except ? [`${protocol} dport != ${setOf(except)}`] : []),
+      ...(addresses ? [`ip daddr ${setOf(addressesOf(server))}`] : []),
+      atNode(networks, hook === "prerouting" ? LOCALHOST : undefined),
+      `goto ${publishedChain(server)}`,
+    ].join(" ");
+  });
+  return [...singles, ...ranges];
 }
 
 /** The rules for published ports: one map look-up for each protocol in use. */
@@ -222,7 +259,7 @@ function portRules(
 ): string[] {
   return protocols.flatMap((protocol) => {
     const ports = (word === "vmap" ? served(published) : published).filter((server) =>
-      server.protocol === protocol && !server.addresses
+      server.protocol === protocol && !server.addresses && !server.count
     );
     if (ports.length === 0) return [];
     const choice = ports.map((server) => `${server.published} : ${value(server)}`).join(", ");
@@ -297,11 +334,13 @@ function keptSources(
 ): string[] {
   const subnets = [...networks.map(({ subnet }) => subnet), LOCALHOST].join(", ");
   return published.filter(({ source }) => source !== undefined).flatMap((server) => {
-    const byNft =
-      `ct status dnat meta l4proto ${server.protocol} ct original proto-dst ${server.published}`;
+    const byNft = `ct status dnat meta l4proto ${server.protocol} ct original proto-dst ${
+      spanText(server.published, server.count)
+    }`;
     const which = [
-      ...(mesh === "ipvs" ? [`meta mark ${hex(portMark(server))}`] : []),
-      ...(mesh === "nftables" || server.addresses || WITH_CRC.includes(server.protocol)
+      ...(mesh === "ipvs" && !server.count ? [`meta mark ${hex(portMark(server))}`] : []),
+      ...(mesh === "nftables" || server.addresses || server.count ||
+          WITH_CRC.includes(server.protocol)
         ? [byNft]
         : []),
     ];

@@ -1,4 +1,5 @@
 import type { PublishedServer } from "../balancing/balancer.ts";
+import { MANY_PORTS } from "../../../model/port_ranges.ts";
 
 /**
  * A published port that the agent proxies in user space. The agent proxies IPv6 clients, because
@@ -51,7 +52,23 @@ export const isKernels = ({ source }: PublishedServer): boolean => source !== "p
  */
 export const NAME_PORT = 53;
 
-/** The ports that the agent relays; ports without a task are left out. */
+/**
+ * Whether the agent relays the server's ports. Each takes a socket, so a long range answers only
+ * over IPv4.
+ */
+export const isRelayed = (server: PublishedServer): boolean =>
+  (server.count ?? 1) <= MANY_PORTS || !isKernels(server);
+
+/** The server's ports, each as a server of its own. */
+export function singlePorts({ count, except, ...server }: PublishedServer): PublishedServer[] {
+  return Array.from({ length: count ?? 1 }, (_, i) => ({
+    ...server,
+    published: server.published + i,
+    target: server.target + i,
+  })).filter(({ published }) => !except?.includes(published));
+}
+
+/** How the agent relays these single ports; ports without a task are left out. */
 export function relayedPorts(published: readonly PublishedServer[]): RelayedPort[] {
   return published.flatMap((server): RelayedPort[] => {
     const ports = server.protocol === "tcp" ? tcp(server) : others(server);

@@ -5,7 +5,7 @@ import type { ControlContext } from "../../../core/control/context.ts";
 import { findCluster } from "../../../core/control/lookup.ts";
 import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
 import type { ControlArgs } from "../../../core/control/methods.ts";
-import { publishesTcp } from "../../../core/control/published_ports.ts";
+import { hasPort } from "../../../model/port_ranges.ts";
 import { DASHBOARD_PORT, dashboardOf, managerHost } from "../../../model/dashboard.ts";
 import { hostName } from "../../../model/domain.ts";
 import { FREE_PORTS } from "../../../model/free_ports.ts";
@@ -47,7 +47,7 @@ function portProblem(view: View, port: number): string | undefined {
     if (ManagerAddr && parseHostPort(ManagerAddr, 0).port === port) return "is the managers' own";
   }
   for (const { Spec, Endpoint } of view.all("service")) {
-    if (publishesTcp(Endpoint?.Ports, port)) return `is published by service ${Spec.Name}`;
+    if (hasPort(Endpoint?.Ports, "tcp", port)) return `is published by service ${Spec.Name}`;
   }
   return undefined;
 }

@@ -23,6 +23,7 @@ import { selected } from "../core/selection.ts";
 import type { PlannedFile } from "../core/writes.ts";
 import type { DeployRequest } from "../model/request.ts";
 import type { Version } from "../model/stack.ts";
+import { inRanges } from "../../../model/port_ranges.ts";
 
 /** A request, with what was found out about it before the plan. */
 export interface Wish {
@@ -95,7 +96,7 @@ function observe(view: View, wish: Wish, files: readonly PlannedFile[]): Observe
     services: servicesOf(view, wish.stack).map(({ ID, Version, Spec }) => ({
       ...{ ID, Version },
       // The spec as the API shows it, with the defaults that the API always fills in.
-      Spec: serviceSpecJson(Spec) as ServiceSpec,
+      Spec: serviceSpecJson(Spec, inRanges) as ServiceSpec,
       tasks: [...view.tasksOfService(ID)]
         .filter(({ DesiredState }) => DesiredState === "running").length,
       hasFailed: failedForGood(Spec, view.tasksOfService(ID)) !== undefined,

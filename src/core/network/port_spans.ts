@@ -1,0 +1,54 @@
+/** Published ports of a node. An entry with `count` stands for a range. */
+import { inSpan, MIN_RANGE, runsOf, type Span, spanText } from "../../model/port_ranges.ts";
+import type { PublishedPort } from "../../model/session.ts";
+
+type Ports = Pick<PublishedPort, "protocol" | "published" | "count"> & {
+  readonly except?: readonly number[];
+};
+
+/** Joins the single ports that a manager of 0.2.0 sends for a range. */
+export function asRanges(ports: readonly PublishedPort[]): readonly PublishedPort[] {
+  if (ports.length < MIN_RANGE) return ports;
+  return runsOf(ports, ({ protocol, published, target, count = 1, addresses, source }) => ({
+    kind: `${protocol} ${published - target} ${addresses} ${source}`,
+    first: published,
+    count,
+  })).flatMap(({ items, count }) => count < MIN_RANGE ? items : [{ ...items[0]!, count }]);
+}
+
+/** Returns a look-up for the entry that has a port. */
+export function portFinder<T extends Ports>(
+  entries: readonly T[],
+): (protocol: string, port: number) => T | undefined {
+  const ranges = entries.filter(({ count }) => count !== undefined);
+  const singles = new Map(
+    entries.filter(({ count }) => count === undefined)
+      .map((one) => [`${one.protocol}/${one.published}`, one]),
+  );
+  return (protocol, port) =>
+    singles.get(`${protocol}/${port}`) ??
+      ranges.find((one) =>
+        one.protocol === protocol && inSpan(port, one.published, one.count) &&
+        !one.except?.includes(port)
+      );
+}
+
+export const overlap = (a: Ports, b: Ports): boolean =>
+  a.protocol === b.protocol &&
+  (inSpan(a.published, b.published, b.count) || inSpan(b.published, a.published, a.count));
+
+/** The tasks' ports as sorted elements of an nftables set, which must not overlap. */
+export function targetElements(
+  ports: readonly Pick<PublishedPort, "target" | "count">[],
+): (number | string)[] {
+  const spans: Span[] = [];
+  for (const { target, count = 1 } of ports.toSorted((a, b) => a.target - b.target)) {
+    const last = spans.at(-1);
+    if (!last || !inSpan(target, last.first, last.count)) spans.push({ first: target, count });
+    else {spans[spans.length - 1] = {
+        ...last,
+        count: Math.max(last.count, target + count - last.first),
+      };}
+  }
+  return spans.map(({ first, count }) => count === 1 ? first : spanText(first, count));
+}
