@@ -11,6 +11,7 @@ import { isDataName } from "../../../../model/task_data.ts";
 import type { View } from "../../../../model/view.ts";
 import { MAX_VOLUMES } from "../../../../model/volume.ts";
 import type { Volume, VolumeUser } from "../../../../model/volume.ts";
+import { serviceOfSlot } from "../../../../core/data/task_data.ts";
 
 /** Nodes without volumes cannot have got data by a move, a restore or a failover. */
 export function doubtNodes(tx: Transaction): void {
@@ -63,5 +64,10 @@ function withHome(view: View, volume: Volume, home: Home): Volume {
   if (newer.length === 0) return volume;
   const UsedAt = newer.map(({ At }) => At).sort().at(-1)!;
   const name = view.get("node", home.NodeID) ? {} : { NodeName };
-  return withPlace(withoutOrigin(volume, home.NodeID), { ...told, ...name, Users, UsedAt });
+  // A replica that never wrote there has given way to another one since. Both must not stay.
+  const hasGivenWay = ({ Slot, At }: VolumeUser) =>
+    !place?.Filled && !home.Users.some((user) => user.Slot === Slot) &&
+    newer.some((user) => user.At > At && serviceOfSlot(user.Slot) === serviceOfSlot(Slot));
+  const users = Users.filter((user) => !hasGivenWay(user));
+  return withPlace(withoutOrigin(volume, home.NodeID), { ...told, ...name, Users: users, UsedAt });
 }

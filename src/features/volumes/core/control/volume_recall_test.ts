@@ -22,3 +22,15 @@ Deno.test("a node's records count once after a restore, and only if they are new
   cluster.write(doubtNodes);
   assert.equal(homeAfterClaim("2099-01-01T00:00:00Z"), "b");
 });
+
+Deno.test("a replica that has taken the empty place of another does not share it after a restore", () => {
+  const cluster = new DataCluster(["a"], "stay");
+  const user = (Slot: string, year: number) => ({ Slot, At: `${year}-01-01T00:00:00Z` });
+  const Places = [{ NodeID: "a", Users: [user("db.1", 2000)] }];
+  cluster.write((tx) => tx.create("volume", { ID: "rows", Places }));
+  cluster.write(doubtNodes);
+  const Own = { NodeID: "a", NodeName: "a", Users: [user("db.2", 2001)] };
+  const records = [{ Name: "rows", Own, Others: [] }];
+  cluster.write((tx) => recallData({ tx } as ControlContext, { nodeId: "a", records }));
+  assert.deepEqual(cluster.store.get("volume", "rows")!.Places[0]!.Users, Own.Users);
+});
