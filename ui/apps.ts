@@ -112,7 +112,7 @@ export function appAddresses(
     published.flatMap((port) => {
       const at = (node: string, real = port) =>
         (port.hosts ?? [hostOf(node)]).map((host) => portUrl(host, real));
-      if (port.PublishMode !== "host") return port.PublishedPort ? at(self) : [];
+      if (port.PublishMode !== "host" && !port.local) return port.PublishedPort ? at(self) : [];
       return (store.tasksByService.get(id) ?? [])
         .filter(({ state, desired }) => state === "running" && desired === "running")
         .flatMap(({ node, ports = [] }) =>

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { ENGINE_RULES } from "../../src/model/network_problem.ts";
 import { FakeAgent } from "../testing/fake_agent.ts";
 import { runFleet } from "../testing/fake_environment.ts";
 import { answerFixture, SELF } from "../testing/fixture.ts";
@@ -198,4 +199,11 @@ Deno.test("what an older manager cannot tell is not called fine", async () => {
   const { out } = await runFleet(["doctor"], { host: agent.host });
   assert.match(out, /error +cluster: the state of nodes, services and data is not checked/);
   assert.match(out, /ok +h2: engine/);
+});
+
+Deno.test("a flushed firewall is neither in order nor restored, and needs a restart", () => {
+  const Networks = { Mesh: "nftables", Drift: 1, Problems: { [ENGINE_RULES.subject]: "gone" } };
+  const [only, ...more] = problems({ EngineRulesGone: true, Networks });
+  assert.match(only!, /^error: .* rules are gone.* -> systemctl restart docker on /);
+  assert.deepEqual(more, []);
 });

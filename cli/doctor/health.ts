@@ -2,6 +2,7 @@ import { humanDuration } from "../../src/base/duration.ts";
 import type { Suspect } from "../../src/base/errors.ts";
 import { isInstallCommand } from "../../src/base/programs.ts";
 import type { UsedDisk } from "../../src/model/disk_use.ts";
+import { ENGINE_RULES } from "../../src/model/network_problem.ts";
 import type { TunnelState } from "../../src/model/tunnel.ts";
 import { diskFindings } from "./disks.ts";
 import type { DiskReport } from "./disks.ts";
@@ -40,6 +41,8 @@ export interface Health extends DiskReport {
   readonly Images?: string;
   /** Whether containers get no answer from the node's name server; absent from older agents. */
   readonly NamesBlocked?: boolean;
+  /** Whether a flush of the firewall has deleted rules of the engine; absent before 0.3.0. */
+  readonly EngineRulesGone?: boolean;
   /** Whether the agent may not set setuid and setgid bits; absent from older agents. */
   readonly SetIdForbidden?: boolean;
   /** Tasks that have not resumed while no manager answers; absent from older agents. */
@@ -198,14 +201,21 @@ function networks(name: string, health: Health): Finding[] {
       ),
     );
   }
+  if (health.EngineRulesGone) {
+    const { sentence, cure } = ENGINE_RULES;
+    const fix = `${cure} on ${name}, which restarts its containers unless live-restore is set`;
+    found.push(trouble(name, sentence, fix));
+  }
   if (!Networks) return found;
   const { Mesh, Drift, Problems, Missing } = Networks;
   for (const [subject, why] of Object.entries(Problems)) {
-    if (lacks(health, Missing?.[subject])) continue;
+    // `EngineRulesGone` is newer than the agent's last audit.
+    if (subject === ENGINE_RULES.subject || lacks(health, Missing?.[subject])) continue;
     found.push(
       trouble(name, `${subject}: ${why}`, `fleet keeps trying; see the log of ${name}'s agent`),
     );
   }
+  if (health.EngineRulesGone) return found;
   if (Drift > 0) {
     found.push(
       warning(

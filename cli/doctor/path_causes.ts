@@ -31,6 +31,9 @@ export interface Probed {
 }
 
 const WIREGUARD = "fleet network wireguard on";
+/** Plain datagrams do not measure a path. Every path that carries IPv6 has room for this MTU. */
+const SAFE_TUNNEL_MTU = 1200;
+const SAFE_STEP = 100;
 const NO_OFFLOAD = "ethtool -K DEVICE tx-checksum-ip-generic off";
 const VPN_DEVICE = /^(wg|tun)/;
 
@@ -94,22 +97,40 @@ export function hubVerdict({ pair, path }: Tested, all: readonly Tested[]): Find
   );
 }
 
+/** Each node fits its networks to its own interface, and TCP uses the smaller size. */
+const fullSize = ({ from, to }: Pair, { Mtu, Overhead }: NetworkPath): number =>
+  Math.min(Mtu, ...[from, to].map((end) => (end.Mtu || Infinity) - Overhead));
+
+/** The first network that loses full-size packets, and the MTU of its path. */
+function narrowOf(pair: Pair, networks: readonly NetworkPath[]) {
+  const found = networks.find((one) => one.Largest > 0 && one.Largest < fullSize(pair, one));
+  return found && { name: found.Name, mtu: Number(found.Largest) + Number(found.Overhead) };
+}
+
+/** The tunnel has one MTU, so all its narrow paths get the advice of the narrowest. */
+export function tunnelVerdict(one: Tested, all: readonly Tested[]): Finding | undefined {
+  const mtuOf = ({ pair, path }: Tested): number[] => {
+    const narrow = pair.from.Tunnel && path?.Networks.every(({ Answers }) => Answers) &&
+      narrowOf(pair, path.Networks);
+    return narrow ? [narrow.mtu] : [];
+  };
+  if (mtuOf(one).length === 0) return;
+  return { ...one.finding, fix: `${WIREGUARD} --mtu ${Math.min(...all.flatMap(mtuOf))}` };
+}
+
 /** Judges a test through the overlay networks that the pair shares. */
 export function overlayVerdict(pair: Pair, { Networks, Route }: OverlayPath): Finding {
   const { from, to } = pair;
-  // Each node fits its networks to its own interface, and TCP uses the smaller size.
-  const full = ({ Mtu, Overhead }: NetworkPath) =>
-    Math.min(Mtu, ...[from, to].map((end) => (end.Mtu || Infinity) - Overhead));
   const dead = Networks.filter(({ Answers }) => !Answers);
   if (dead.length > 0) return silence(pair, dead.every(({ Encrypted }) => Encrypted), Route);
-  const narrow = Networks.find((one) => one.Largest > 0 && one.Largest < full(one));
+  const narrow = narrowOf(pair, Networks);
   if (narrow) {
-    const mtu = Number(narrow.Largest) + Number(narrow.Overhead);
+    const { name, mtu } = narrow;
     const { To = "ADDRESS", Device = "DEVICE", Gateway } = Route ?? {};
     const route = [To, ...Gateway ? ["via", Gateway] : [], "dev", Device].map(shellWord).join(" ");
     return broken(
       pair,
-      `full-size packets are lost on network ${narrow.Name}: the path has an MTU of only ${mtu}`,
+      `full-size packets are lost on network ${name}: the path has an MTU of only ${mtu}`,
       `ip route replace ${route} mtu ${mtu} on ${from.name}, and keep it in its network settings`,
     );
   }
@@ -128,7 +149,7 @@ export function overlayVerdict(pair: Pair, { Networks, Route }: OverlayPath): Fi
       `iptables -I INPUT -i fl-+ -p icmp -j ACCEPT on ${to.name}`,
     );
   }
-  const sizes = Networks.map((one) => `${full(one)} bytes on ${one.Name}`).join(", ");
+  const sizes = Networks.map((one) => `${fullSize(pair, one)} bytes on ${one.Name}`).join(", ");
   return works(pair, `names and full-size packets pass (${sizes})`);
 }
 
@@ -154,7 +175,11 @@ export function datagramVerdict(
     return broken(
       pair,
       `packets of ${mtu} bytes do not arrive, short ones do`,
-      "the path has a smaller MTU than the interfaces: lower their MTU, or that of the networks (--opt com.docker.network.driver.mtu)",
+      pair.from.Tunnel
+        ? `${WIREGUARD} --mtu ${
+          Math.min(SAFE_TUNNEL_MTU, mtu - SAFE_STEP)
+        }, or less if that does not help`
+        : "the path has a smaller MTU than the interfaces: lower their MTU, or that of the networks (--opt com.docker.network.driver.mtu)",
     );
   }
   return isSure ? silence(pair, false) : addressFault(pair) ?? warning(

@@ -1,6 +1,12 @@
 import assert from "node:assert/strict";
 import type { NetworkPath } from "../../src/model/overlay_path.ts";
-import { datagramVerdict, hubVerdict, managerVerdict, overlayVerdict } from "./path_causes.ts";
+import {
+  datagramVerdict,
+  hubVerdict,
+  managerVerdict,
+  overlayVerdict,
+  tunnelVerdict,
+} from "./path_causes.ts";
 import type { End, Pair } from "./path_causes.ts";
 
 const end = (name: string, Addr: string): End => (
@@ -81,4 +87,16 @@ Deno.test("a hub is blamed only for a silent path that leads through it", () => 
   assert.match(fix({ Device: "eth0", Gateway: "192.0.2.3" }), /-i eth0 -o eth0 -j ACCEPT on c/);
   assert.equal(fix({ Device: "eth0", Gateway: "192.0.2.254" }), "");
   assert.equal(fix({ Device: "wg0" }, false), "");
+});
+
+Deno.test("narrow paths in the tunnel get one stored MTU, which fits them all", () => {
+  const Tunnel = { Addr: "192.0.2.1", Port: 4788, Routes: [] };
+  const tested = [1300, 1200, 1370].map((Largest) => {
+    const pair = { ...PAIR, from: { ...PAIR.from, Tunnel } };
+    const network = { Name: "back", Encrypted: false, Mtu: 1370, Overhead: 50 };
+    const path = { Networks: [{ ...network, Answers: true, Largest, Names: true }] };
+    return { pair, path, finding: overlayVerdict(pair, path) };
+  });
+  const cure = "fleet network wireguard on --mtu 1250";
+  assert.deepEqual(tested.map((one) => tunnelVerdict(one, tested)?.fix), [cure, cure, undefined]);
 });

@@ -8,7 +8,13 @@ import { ok, warning } from "./findings.ts";
 import { compareText } from "../../src/base/compare_text.ts";
 import type { OverlayPath, Reached } from "../../src/model/overlay_path.ts";
 import type { Health } from "./health.ts";
-import { datagramVerdict, hubVerdict, managerVerdict, overlayVerdict } from "./path_causes.ts";
+import {
+  datagramVerdict,
+  hubVerdict,
+  managerVerdict,
+  overlayVerdict,
+  tunnelVerdict,
+} from "./path_causes.ts";
 import type { End, Pair, Probed, Tested } from "./path_causes.ts";
 import { hostname } from "../../src/client/nodes.ts";
 
@@ -90,7 +96,10 @@ async function dataPaths(
     tested.push(await testPair(client, { from, to, dataPort, relay }));
     return undefined;
   }, nodes.length > ALL_PAIRS ? NEIGHBOURS : nodes.length);
-  const found = [...untested, ...tested.map((one) => hubVerdict(one, tested) ?? one.finding)]
+  const found = [
+    ...untested,
+    ...tested.map((one) => hubVerdict(one, tested) ?? tunnelVerdict(one, tested) ?? one.finding),
+  ]
     .filter((finding) => finding !== undefined)
     .sort((a, b) => compareText(a.subject, b.subject));
   if (found.some(({ level }) => level !== "ok")) return found;

@@ -31,7 +31,10 @@ const RELEASE_TESTS: readonly string[] = [
   "networks/changing_addresses",
   "networks/data_path",
   "networks/doctor_paths",
+  // CI has a flush, a reboot and an address that follows a task in networks/without_manager.
+  "networks/healing",
   "networks/hidden_nodes",
+  "networks/home_server",
   "networks/overlay_trouble",
   // CI has a refused and renumbered ingress in networks/compose_networks, and the rest in tests/scenario.
   "networks/renumbering",

@@ -35,6 +35,8 @@ export type ApiNode = Omit<Node, "Role"> & {
   readonly ManagerStatus?: ManagerStatus;
   /** Whole days until the node's certificate expires; negative once it has expired. */
   readonly CertificateDaysLeft?: number;
+  /** Published ports with a problem on this node, as `53/udp`. */
+  readonly ClosedPorts?: readonly string[];
 };
 
 /** `RestartsAt` is set while the task waits out the delay of a restart. */

@@ -22,6 +22,27 @@ export interface NetworkProblem {
   readonly missing?: { readonly program: string; readonly message: string } | undefined;
 }
 
+/** The key of the problem that a flush of the firewall leaves, and its words. */
+export const ENGINE_RULES = {
+  subject: "the engine's firewall",
+  sentence:
+    "the Docker Engine's firewall rules are gone, as after iptables -F or nft flush ruleset, " +
+    "so containers can lack their way out, their ports and their isolation",
+  cure: "systemctl restart docker",
+} as const;
+
+/** The kernel cuts a program's name to 15 characters. */
+export const isResolved = (program: string): boolean => program.startsWith("systemd-resolve");
+
+/** What helps if a program listens at a port that a service publishes. */
+export function takenPortAdvice(program: string): string {
+  return isResolved(program)
+    ? "in the compose file, publish at the node's or a floating address, as in 192.168.1.5:53:53/udp; " +
+      "or set DNSStubListener=no in /etc/systemd/resolved.conf, and run " +
+      "ln -sf /run/systemd/resolve/resolv.conf /etc/resolv.conf && systemctl restart systemd-resolved"
+    : "end that, or publish another port";
+}
+
 export function portProblem(
   { protocol, published, count }: {
     readonly protocol: string;

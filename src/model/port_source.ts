@@ -1,6 +1,6 @@
 import { FleetError } from "../base/errors.ts";
 import { followsCompose } from "./compose_labels.ts";
-import type { ServiceSpec } from "./service_spec.ts";
+import type { PortConfig, ServiceSpec } from "./service_spec.ts";
 import { ownLabel } from "./own_labels.ts";
 import { ingressPorts } from "./service.ts";
 import { eachPort, inSpan } from "./port_ranges.ts";
@@ -56,6 +56,10 @@ export function sourceOf(spec: ServiceSpec, published: number): PortSource {
 export const hasPortSources = (spec: ServiceSpec): boolean =>
   Object.keys(spec.Labels ?? {}).some((label) => label.includes(`${SOURCE_LABEL}.`)) ||
   mailPorts(spec).length > 0;
+
+/** Whether the port answers only on the nodes that run a task of the service. */
+export const isLocalPort = (spec: ServiceSpec, port: PortConfig): boolean =>
+  port.PublishMode === "host" || sourceOf(spec, port.PublishedPort ?? 0) === "node-local";
 
 export function mailWarnings(spec: ServiceSpec): string[] {
   const ports = mailPorts(spec).filter((port) => askedSource(spec, port) === undefined);

@@ -114,6 +114,8 @@ export type Assignment =
     readonly id: string;
     readonly isDrained: boolean;
     readonly proxy?: string;
+    /** The ids of the services whose ports answer only where their tasks run. */
+    readonly follows?: readonly string[];
   }
   | { readonly kind: "web"; readonly id: string; readonly web: WebAssignment }
   | { readonly kind: "certificate"; readonly id: string; readonly pem: string };

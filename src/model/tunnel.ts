@@ -7,6 +7,9 @@ export const TUNNEL_DEVICE = "fl-wg";
 export const TUNNEL_DEFAULTS = { Subnet: "198.19.0.0/23", Port: 4788 } as const;
 export const TUNNEL_PREFIX_LENGTH = 23;
 export const MAX_TUNNEL_NODES = 254;
+/** Containers keep 576 bytes, which every IPv4 host must accept. */
+export const MIN_TUNNEL_MTU = 626;
+export const MAX_TUNNEL_MTU = 1420;
 export const MAX_CARD_ADDRESSES = 6;
 
 export const TunnelSettings = obj({
@@ -15,6 +18,8 @@ export const TunnelSettings = obj({
   Port: uint,
   /** False while the nodes try the tunnel, and containers still use the plain network. */
   Carries: bool,
+  /** The most that a narrow path lets the tunnel carry. Level 3. */
+  Mtu: opt(uint),
 });
 export type TunnelSettings = Infer<typeof TunnelSettings>;
 

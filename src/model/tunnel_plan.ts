@@ -24,7 +24,7 @@ export function tunnelPlan(view: View): TunnelPlan | undefined {
     subnet: settings.Subnet,
     port: settings.Port,
     carries: settings.Carries,
-    mtu: Math.max(MIN_LINK_MTU, linkMtu) - OVERHEAD,
+    mtu: Math.min(Math.max(MIN_LINK_MTU, linkMtu) - OVERHEAD, settings.Mtu ?? Infinity),
     members: nodes.flatMap(memberOf),
   };
 }

@@ -20,6 +20,7 @@ import { imageFolder } from "../adapters/docker/image_folder.ts";
 import type { EngineFolders } from "../adapters/docker/image_folder.ts";
 import { diskUses } from "../adapters/health/disk_use.ts";
 import type { DayRecorder } from "../adapters/health/day_recorder.ts";
+import { areEngineRulesGone } from "../adapters/network/engine_firewall.ts";
 import { areNamesBlocked } from "../adapters/health/names.ts";
 import { isSetIdForbidden } from "../adapters/host/set_id_bits.ts";
 import { testOverlayPath } from "../adapters/health/overlay_path.ts";
@@ -104,6 +105,7 @@ export function kernelCalls(parts: Parts): NodeCalls {
         Images: parts.imageSupport?.().Problem ?? "",
         Programs: lackingPrograms(localState()),
         NamesBlocked: await areNamesBlocked(engine, signal),
+        EngineRulesGone: await areEngineRulesGone(engine, signal),
         Waiting: parts.waitingTasks(),
         SetIdForbidden: isSetIdForbidden(),
         Kernel: kernelFeatures(),

@@ -11,11 +11,16 @@ export const verb = defineVerb({
         "--subnet <cidr>",
         `A /23 for the nodes' addresses (default ${TUNNEL_DEFAULTS.Subnet})`,
       )
+      .value(
+        "--mtu <uint>",
+        "Largest packet in the tunnel, for a narrow path; 0 lets the nodes choose",
+        parseUint,
+      )
       .addHelpText(
         "after",
         "\nTraffic moves only once every node reaches every other. No task restarts.",
       )
       .examples("fleet network wireguard on", "fleet network wireguard on --port 51820"),
-  run: (context, _args, { port, subnet }) =>
-    turnWireguardOn(context, { Port: port, Subnet: subnet }),
+  run: (context, _args, { port, subnet, mtu }) =>
+    turnWireguardOn(context, { Port: port, Subnet: subnet, Mtu: mtu }),
 });

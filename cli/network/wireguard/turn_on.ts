@@ -14,11 +14,25 @@ const POLL_MS = 500;
  */
 export async function turnWireguardOn(
   { client, env, print }: VerbContext,
-  body: { readonly Port?: number | undefined; readonly Subnet?: string | undefined } = {},
+  body: {
+    readonly Port?: number | undefined;
+    readonly Subnet?: string | undefined;
+    readonly Mtu?: number | undefined;
+  } = {},
 ): Promise<void> {
   await client.request("POST", "/fleet/wireguard", { body });
-  const { Carries, Port } = await tunnelSettings(client) ?? {};
-  if (Carries) return print("WireGuard is on already.");
+  const { Carries, Port, Mtu = 0 } = await tunnelSettings(client) ?? {};
+  if (body.Mtu !== undefined && body.Mtu !== Mtu) {
+    if (!Carries) await client.request("DELETE", "/fleet/wireguard");
+    throw new FleetError(
+      "unavailable",
+      "a manager has a version of fleet that does not know WireGuard's MTU: upgrade it first (fleet upgrade --all)",
+    );
+  }
+  if (Carries && body.Mtu === undefined) return print("WireGuard is on already.");
+  if (Carries) {
+    return print(Mtu ? `WireGuard's MTU is at most ${Mtu}.` : "The nodes choose WireGuard's MTU.");
+  }
   for (let waitedMs = 0;; waitedMs += POLL_MS) {
     const ends = await tunnelEnds(client);
     const broken = ends.find(({ Problem }) => Problem);

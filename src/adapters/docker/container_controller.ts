@@ -23,7 +23,7 @@ import type { EngineApi } from "./engine.ts";
 import { withShares } from "./joined_containers.ts";
 import type { ContainerEvents } from "./events.ts";
 import { endedBy, engineBegan } from "./ending.ts";
-import { areHandedOver, isPortTaken } from "./host_ports.ts";
+import { areHandedOver, isPortTaken, refuseResolversPort } from "./host_ports.ts";
 import type { Logger } from "../../base/log.ts";
 import { settingsOf } from "../../model/container_settings.ts";
 import { hookLimitMs, runHooks } from "./hooks.ts";
@@ -312,8 +312,11 @@ export class ContainerController implements Controller {
       const protocol = Protocol as "tcp" | "udp" | "sctp";
       return PublishMode === "host" && PublishedPort > 0 ? [{ protocol, port: PublishedPort }] : [];
     });
-    if (ports.length === 0 || !await areHandedOver(this.#parts.engine, ports, signal)) return;
-    throw new TemporaryError(messageOf(error));
+    if (ports.length === 0) return;
+    if (await areHandedOver(this.#parts.engine, ports, signal)) {
+      throw new TemporaryError(messageOf(error));
+    }
+    await refuseResolversPort(ports);
   }
 
   /**

@@ -1,3 +1,5 @@
+import { StartError } from "../../core/task/controller.ts";
+import { isResolved, takenPortAdvice } from "../../model/network_problem.ts";
 import { portUsers } from "../host/port_users.ts";
 import type { UsedPort } from "../host/port_users.ts";
 import { engineGet } from "./engine.ts";
@@ -53,4 +55,19 @@ export async function areHandedOver(
     const user = users.get(`${protocol}/${port}`);
     return user === undefined || user === "fleet itself";
   });
+}
+
+/**
+ * The engine's error does not say that the machine's own resolver has port 53.
+ * @throws StartError with advice, if systemd-resolved listens at one of the ports
+ */
+export async function refuseResolversPort(ports: readonly UsedPort[]): Promise<void> {
+  const user = [...(await portUsers(ports)).values()].find(isResolved);
+  if (user === undefined) return;
+  throw new StartError(
+    `a published port is in use by ${user} on this node: ${takenPortAdvice(user)}`,
+    {
+      NodeOnly: true,
+    },
+  );
 }

@@ -13,6 +13,7 @@ import { portUsers } from "../host/port_users.ts";
 import type { UsedPort } from "../host/port_users.ts";
 import type { Flow } from "../../core/network/balancing/stale_flows.ts";
 import { forgetFlows, listFlows } from "./conntrack.ts";
+import { observeEngineFirewall, repairForwarding } from "./engine_firewall.ts";
 import { EspHost } from "./esp_host.ts";
 import type { IpvsHost } from "./ipvs_host.ts";
 import {
@@ -43,8 +44,6 @@ const GATEWAY_MODE = "com.docker.network.bridge.gateway_mode_ipv4";
  * engine's firewall uses nftables.
  */
 const OPEN_MODE = "nat-unprotected";
-/** Matches the output of `nft list tables` when the engine uses nftables for its firewall. */
-const ENGINE_TABLE = /^table ip docker-bridges$/m;
 /** The engine's iptables chain for user-defined rules. The engine never changes these rules. */
 const USER_CHAIN = "DOCKER-USER";
 /**
@@ -119,7 +118,10 @@ export class OverlayHost {
       readRules(),
       engineGet<ShownNetwork[]>(this.#engine, "/networks", signal),
     ]);
-    this.#engineFilters = ENGINE_TABLE.test(tables.stdout);
+    const firewall = await observeEngineFirewall(networks, tables.stdout, signal, leaving);
+    this.#engineFilters = firewall.usesNftables;
+    // The next audit tries again, and the loss of the engine's rules is reported anyway.
+    await repairForwarding(firewall, signal).catch(() => signal.throwIfAborted());
     if (!tables.stdout.split("\n").includes(`table ip6 ${TABLE}`)) this.#ipv6Rules = NO_IPV6_RULES;
     // Older versions forward frames past the bridges with this table. Each audit tries again.
     if (tables.stdout.split("\n").includes(`table netdev ${TABLE}`)) {
@@ -132,7 +134,12 @@ export class OverlayHost {
       ...devices,
       ruleset,
       ...(ipvs ? { ipvs } : {}),
-      engineNetworks: ours.map(engineNetwork),
+      engineNetworks: ours.map(engineNetwork).map((network) =>
+        firewall.lost?.masquerading.includes(network.bridge)
+          ? { ...network, routed: true }
+          : network
+      ),
+      ...(firewall.lost ? { engineRulesGone: true } : {}),
       engineFilters: this.#engineFilters,
       foreignNames: new Set(
         networks.filter((network) => !ours.includes(network)).map(({ Name }) => Name),

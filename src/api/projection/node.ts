@@ -6,7 +6,7 @@ import { withoutEmpty } from "./task_spec.ts";
 
 /**
  * A node as Docker's API shows it. For a manager, the result includes its raft status. The
- * certificate's expiry is a fleet extension.
+ * certificate's expiry and the closed ports are fleet extensions.
  */
 export function nodeJson(
   node: Node,
@@ -16,6 +16,8 @@ export function nodeJson(
   // If the status has no message, show why the node cannot have overlay networks.
   const message = node.Status.Message || node.Description?.Overlay?.Problem;
   const member = managers.managers.find(({ nodeId }) => nodeId === node.ID);
+  const ClosedPorts = (node.Description?.Overlay?.Scopes ?? [])
+    .flatMap(({ Kind, Port }) => Kind === "port" && Port ? [Port] : []);
   return {
     ...metaOf(node),
     Spec: {
@@ -45,6 +47,7 @@ export function nodeJson(
         },
       }
       : {}),
+    ...(ClosedPorts.length > 0 ? { ClosedPorts } : {}),
     ...(node.ReportedHostname ? { ReportedHostname: node.ReportedHostname } : {}),
     ...(node.CertificateExpiry === undefined ? {} : {
       CertificateExpiry: node.CertificateExpiry,

@@ -10,6 +10,7 @@ import type { Service } from "../../model/service.ts";
 import type { Task } from "../../model/task.ts";
 import { startFirstWarnings } from "../../model/data_warnings.ts";
 import { withoutLogins } from "../../model/hidden_values.ts";
+import { isLocalPort } from "../../model/port_source.ts";
 import { portAddresses, portHosts } from "../../model/port_addresses.ts";
 import type { PortConfig } from "../../model/service_spec.ts";
 import type { ReplicaCount } from "../../model/service_status.ts";
@@ -137,7 +138,10 @@ function nodeRow(node: Node) {
   };
 }
 
-type BoundPort = PortConfig & { readonly hosts?: readonly string[] | undefined };
+type BoundPort = PortConfig & {
+  readonly hosts?: readonly string[] | undefined;
+  readonly local?: true;
+};
 
 function serviceRow(service: Service) {
   const { Spec: spec, UpdateStatus: update } = service;
@@ -169,10 +173,14 @@ function serviceRow(service: Service) {
     ports: ports.map(portText),
     /** Those of `ports` that bypass the routing mesh, and answer only where a task runs. */
     ...(hostPorts.length > 0 ? { hostPorts } : {}),
-    /** The first of the ports. `hosts` is set if a port answers only at these addresses. */
+    /**
+     * The first of the ports. `hosts` is set if a port answers only at these addresses, and `local`
+     * if it answers only on the nodes of its tasks.
+     */
     published: ports.slice(0, MAX_PORTS).map((port): BoundPort => ({
       ...port,
       hosts: boundTo(port),
+      ...(isLocalPort(spec, port) ? { local: true } : {}),
     })),
     /** The URLs of its domains, without those that only redirect. */
     urls: (service.Domains ?? []).filter(({ To }) => To === undefined)

@@ -17,7 +17,9 @@ import { encryptedPort, subnetOf } from "../../model/network.ts";
 import { nodeName } from "../../model/node.ts";
 import {
   MAX_CARD_ADDRESSES,
+  MAX_TUNNEL_MTU,
   MAX_TUNNEL_NODES,
+  MIN_TUNNEL_MTU,
   TUNNEL_DEFAULTS,
   TUNNEL_DEVICE,
   TUNNEL_PREFIX_LENGTH,
@@ -28,23 +30,27 @@ import type { View } from "../../model/view.ts";
 import type { ControlContext } from "./context.ts";
 import { findCluster } from "./lookup.ts";
 import { hasPort } from "../../model/port_ranges.ts";
+import { checkManagersKnow } from "./manager_versions.ts";
 
 type Context = Pick<ControlContext, "tx">;
 
 const LEVEL = 2;
+const MTU_LEVEL = 3;
 /** 32 bytes in base64, in the only spelling that `wg` accepts. */
 const KEY = /^(?!A{43})[A-Za-z0-9+/]{42}[AEIMQUYcgkosw048]=$/;
 const TOO_MANY =
   `WireGuard connects at most ${MAX_TUNNEL_NODES} nodes: remove others first (fleet node rm)`;
 
 /**
- * Gives the cluster a tunnel, or changes whether it carries the containers' traffic.
+ * Gives the cluster a tunnel, or changes its MTU or whether it carries the containers' traffic.
+ * An MTU of 0 removes the stored one.
  * @throws FleetError invalid, conflict, unavailable
  */
 export function enableTunnel({ tx }: Context, wanted: Partial<TunnelSettings>): null {
   const cluster = findCluster(tx);
   const before = cluster.Tunnel;
-  const Tunnel = { ...TUNNEL_DEFAULTS, Carries: false, ...before, ...wanted };
+  const { Mtu, ...Tunnel } = { ...TUNNEL_DEFAULTS, Carries: false, ...before, ...wanted };
+  if (wanted.Mtu) checkMtu(tx, wanted.Mtu);
   if (!before) {
     checkNodes(tx);
     checkSubnet(tx, Tunnel.Subnet);
@@ -55,8 +61,17 @@ export function enableTunnel({ tx }: Context, wanted: Partial<TunnelSettings>): 
       `WireGuard uses ${before.Subnet} and UDP port ${before.Port}: to change them, first run fleet network wireguard off`,
     );
   }
-  tx.update("cluster", { ...cluster, Tunnel });
+  tx.update("cluster", { ...cluster, Tunnel: Mtu ? { ...Tunnel, Mtu } : Tunnel });
   return null;
+}
+
+function checkMtu(view: View, mtu: number): void {
+  checkManagersKnow(view, "kernel", "WireGuard's MTU", MTU_LEVEL);
+  if (mtu >= MIN_TUNNEL_MTU && mtu <= MAX_TUNNEL_MTU) return;
+  throw new FleetError(
+    "invalid",
+    `WireGuard cannot have an MTU of ${mtu}: name one from ${MIN_TUNNEL_MTU} to ${MAX_TUNNEL_MTU}, or 0 to let the nodes choose`,
+  );
 }
 
 export function disableTunnel({ tx }: Context): null {

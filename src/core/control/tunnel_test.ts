@@ -63,3 +63,17 @@ Deno.test("wireguard: a node keeps its address, and its card cannot harm others"
   disableTunnel(context);
   assert.deepEqual([tunnelPlan(tx), tx.get("node", "a")?.Tunnel], [undefined, undefined]);
 });
+
+Deno.test("wireguard: a stored MTU narrows the tunnel until it is removed", () => {
+  const { context, tx } = world();
+  assert.throws(() => enableTunnel(context, { Mtu: 1300 }), /manager b .* upgrade it first/);
+  tx.update("node", { ...tx.get("node", "b")!, Description: { Levels: { kernel: 3 } } });
+  const mtuAfter = (wanted: Parameters<typeof enableTunnel>[1]) => {
+    enableTunnel(context, wanted);
+    return tunnelPlan(tx)?.mtu;
+  };
+  assert.equal(mtuAfter({ Mtu: 1100 }), 1100);
+  assert.equal(mtuAfter({ Carries: true }), 1100);
+  for (const Mtu of [100, 1500]) assert.throws(() => mtuAfter({ Mtu }), /from 626 to 1420/);
+  assert.equal(mtuAfter({ Mtu: 0 }), 1420);
+});

@@ -10,6 +10,8 @@ export interface ObservedState {
    * from outside only if they were created with {@link EngineNetwork.open} set.
    */
   readonly engineFilters?: boolean;
+  /** True if a flush of the firewall has deleted rules of the engine; see `engine_rules.ts`. */
+  readonly engineRulesGone?: boolean;
   /** Names of the engine networks without fleet's label. */
   readonly foreignNames: ReadonlySet<string>;
   /** fleet's bridges and VXLAN devices, by name. */
@@ -53,7 +55,8 @@ export interface EngineNetwork {
   readonly open?: boolean;
   /**
    * True if the engine does not masquerade packets that leave this network. The engine's
-   * `default-network-opts` setting determines this when the network is created.
+   * `default-network-opts` setting determines this when the network is created. A flush of the
+   * firewall has the same effect.
    */
   readonly routed?: boolean;
 }

@@ -15,6 +15,7 @@ import { assume, planOperations } from "../../core/network/operations.ts";
 import type { Plan } from "../../core/network/operations.ts";
 import { portionOf, subjectsOf } from "../../core/network/portion.ts";
 import type { Picture } from "../../core/network/picture.ts";
+import { ENGINE_RULES } from "../../model/network_problem.ts";
 import type { NetworkProblem } from "../../model/network_problem.ts";
 import { Encryption } from "./encryption.ts";
 import { MeshRules, NOT_LISTED } from "./mesh_rules.ts";
@@ -119,6 +120,7 @@ export class NetworkPasses {
   #relayProblems: ReadonlyMap<string, NetworkProblem> = new Map();
   #portClashes: ReadonlyMap<string, NetworkProblem> = new Map();
   #mtuKnown: number | undefined;
+  #areEngineRulesGone = false;
   /** The ingress network's bridge, as last passed to `openMesh` to allow outside connections. */
   #mesh: string | undefined;
   /** The program for lack of which the last pass could not open the mesh. */
@@ -176,6 +178,10 @@ export class NetworkPasses {
       const { name = id, ingress } = this.#loop.wanted().networks.get(id) ?? {};
       const missing = ingress && this.#meshLacks;
       yield [name, { sentence, scope: { Kind: ingress ? "mesh" : "none" }, missing }];
+    }
+    if (this.#areEngineRulesGone && this.#usable.length > 0) {
+      const { subject, sentence, cure } = ENGINE_RULES;
+      yield [subject, { sentence: `${sentence}: run ${cure}`, scope: { Kind: "none" } }];
     }
     yield* [...this.#portProblems, ...this.#relayProblems, ...this.#portClashes];
     for (
@@ -256,6 +262,7 @@ export class NetworkPasses {
     });
     const taken = await this.#taken.look(whole.published, audit);
     const desired = { ...whole, published: taken.free.filter(isKernels) };
+    if (observed !== known) this.#areEngineRulesGone = observed.engineRulesGone === true;
     const plan = planOperations(desired, observed);
     const rulesetLost = audit && known !== undefined && known.ruleset !== NOT_LISTED &&
       observed.ruleset !== known.ruleset;

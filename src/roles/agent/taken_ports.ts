@@ -1,6 +1,6 @@
 import type { PublishedServer } from "../../core/network/balancing/balancer.ts";
 import { portFinder } from "../../core/network/port_spans.ts";
-import { type NetworkProblem, portProblem } from "../../model/network_problem.ts";
+import { type NetworkProblem, portProblem, takenPortAdvice } from "../../model/network_problem.ts";
 
 type Port = {
   readonly protocol: "tcp" | "udp" | "sctp";
@@ -116,7 +116,7 @@ export class TakenPorts {
       ? `is answered by the mesh, so ${user} on this node, which listens there, is not reached`
       : this.#passing.has(key)
       ? "is still published by another task on this node (mode=host)"
-      : `is in use by ${user} on this node: end that, or publish another port`;
+      : `is in use by ${user} on this node: ${takenPortAdvice(user)}`;
     const amount = more > 0 ? `${more + 1} taken ports` : "a taken port";
     const part = server.count ? `has ${amount}; ${port} ` : "";
     return portProblem(server, server.name, part + what);

@@ -59,6 +59,28 @@ Deno.test("the doctor names the cause of a broken path, and its advice cures it"
       await works();
     });
 
+    await t.step("the cure for a narrow WireGuard path survives a reboot", async () => {
+      const narrow = (host: string) =>
+        on(
+          host,
+          `ethtool -K eth0 tx off; nft 'add table netdev narrow
+          add chain netdev narrow in { type filter hook ingress device eth0 priority 0; }
+          add rule netdev narrow in udp dport 4788 ip length > 1360 drop'`,
+        );
+      await Promise.all(["h1", "h2"].map(narrow));
+      await followAdvice(lab, await doctorSays(lab, "h1", 1, /broken: .* MTU of only 1[23]\d\d/));
+      await works();
+      const h2 = lab.host("h2");
+      await h2.crash();
+      await h2.boot();
+      await on("h2", "ip addr add 10.66.0.2/24 dev eth0");
+      await narrow("h2");
+      await h2.startEngine();
+      await h2.startAgent();
+      await lab.converged("web", 1);
+      await works();
+    });
+
     await t.step("a worker reaches no manager", async () => {
       await lab.host("h1").stop("agent");
       const [found] = await doctorSays(lab, "h2", 1, /h2: it reaches no manager .*refused/);

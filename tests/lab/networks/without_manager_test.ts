@@ -1,5 +1,6 @@
 /** A cluster of two serves at its floating address while its only manager is off. */
 import assert from "node:assert/strict";
+import type { Health } from "../../../cli/doctor/health.ts";
 import { capture } from "../../../src/adapters/lab_hosts/process.ts";
 import { until } from "../../support/until.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";
@@ -156,11 +157,17 @@ Deno.test("a cluster of two serves without its manager", async (t) => {
       assert(tookMs < 5_000);
     });
 
-    await t.step("names and domains outlast a restart of the agent", async () => {
+    await t.step("names and domains outlast a flush and a restart of the agent", async () => {
+      const areRulesGone = async () =>
+        (await lab.get<Health>("h2", "/fleet/self/health")).EngineRulesGone;
+      assert.equal(await areRulesGone(), false);
       await h2.stop("agent");
+      await h2.exec(["sh", "-c", "iptables -F; iptables -t nat -F"]);
       await h2.startAgent();
       await until("names resolve", resolves);
       await until("the domain answers", async () => await byDomain() === "start\n");
+      await until("the port answers", async () => await byPort() === "start\n");
+      assert.equal(await areRulesGone(), true);
     });
 
     await t.step("the node restarts a crashed container, and a person can too", async () => {
@@ -206,6 +213,16 @@ Deno.test("a cluster of two serves without its manager", async (t) => {
       await lab.converged("vault", 1);
       await appHasStarted(5);
       await until("the domain answers", async () => await byDomain() === "start\nstart\n");
+    });
+
+    await t.step("it follows a task whose port answers only on its node", async () => {
+      const other = await heldBy() === "h1" ? "h2" : "h1";
+      await lab.fleet(
+        ...["h1", "service", "create", "-q", "-d", "--no-resolve-image", "--name", "mail"] as const,
+        ...["-p", "published=25,target=8000,mode=host", "--constraint", `node.hostname==${other}`],
+        ...["busybox:latest", "sh", "-c", SERVER],
+      );
+      await until("it answers", async () => await curl(`http://${address}:25/`) === "start\n");
       await lab.fleet("h1", "floating", "rm", address);
       await until("no node holds it", async () => await heldBy() === "");
     });

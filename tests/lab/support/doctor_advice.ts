@@ -26,6 +26,12 @@ export async function doctorSays(
 export async function followAdvice(lab: FleetLab, findings: readonly Finding[]): Promise<void> {
   for (const fix of new Set(findings.map(({ fix = "" }) => fix))) {
     const [, command = fix, host = "h1"] = /^(.*?) on (h\d+)/.exec(fix) ?? [];
+    // Lab hosts have no systemd.
+    if (command === "systemctl restart docker") {
+      await lab.host(host).stop("dockerd");
+      await lab.host(host).startEngine();
+      continue;
+    }
     const { code, stderr } = command.startsWith("fleet ")
       ? await lab.try(host, ...command.split(" ").slice(1))
       : await lab.host(host).exec(["sh", "-c", command]);

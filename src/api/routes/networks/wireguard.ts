@@ -12,7 +12,10 @@ export const wireguardRoutes: readonly Route[] = [
     },
   }),
   route("POST /fleet/wireguard", "Connect the nodes by WireGuard", {
-    body: [obj({ Subnet: opt(str), Port: opt(uint), Carries: opt(bool) }), "settings"],
+    body: [
+      obj({ Subnet: opt(str), Port: opt(uint), Carries: opt(bool), Mtu: opt(uint) }),
+      "settings",
+    ],
     async serve(c, { backend, body }) {
       await backend.call("cluster.wireguard-on", body, c.req.raw.signal);
       return c.body(null, 204);

@@ -5,14 +5,20 @@ export const TICK_MS = 500;
 
 /** How well a node can serve. The numbers travel in claims, and never change. */
 export const FITNESS = { leaving: 0, broken: 1, drained: 2, alone: 3, fit: 4 } as const;
+/** A fitness is one byte. */
+export const MAX_FOLLOWED = 100;
+
+/**
+ * The fitness of a working node that runs tasks of `served` of the address's services. Each service
+ * counts more than a session, because the node serves without one.
+ */
+export const fitnessOf = (served: number, hasSession: boolean): number =>
+  (hasSession ? FITNESS.fit : FITNESS.alone) + 2 * served;
 
 /** The unanswered ticks after which a node takes the address. An unfit node waits one more. */
 const SILENT_TICKS = 4;
-/** How long a fitter node waits, by the holder's fitness. Proxies restart, and sessions return. */
-const PATIENCE_TICKS: Readonly<Record<number, number>> = {
-  [FITNESS.broken]: 6,
-  [FITNESS.alone]: 60,
-};
+/** How long a fitter node waits, because tasks restart and sessions return. */
+const PATIENCE_TICKS = { task: 6, session: 60 } as const;
 /** The holder repeats its claim this often, and in each of this many ticks after any news. */
 const CLAIM_TICKS = 4;
 /** Longer than the kernel keeps the address for a dead agent, which also answers without claims. */
@@ -80,7 +86,7 @@ export class Election {
     if (this.#silent > SILENT_TICKS + Number(fitness < FITNESS.alone)) return true;
     const holder = this.#claim?.fitness ?? Infinity;
     this.#fitterFor = fitness > holder ? this.#fitterFor + 1 : 0;
-    return this.#fitterFor > (PATIENCE_TICKS[holder] ?? 0);
+    return this.#fitterFor > patienceTicks(holder, fitness);
   }
 
   #watchOthers(heard: Heard | undefined, hasClaim: boolean): void {
@@ -88,6 +94,12 @@ export class Election {
     if (hasClaim || now - (this.#other?.last ?? now) > 3 * CLAIM_TICKS) this.#other = undefined;
     else if (heard) this.#other = { mac: heard.mac, since: this.#other?.since ?? now, last: now };
   }
+}
+
+function patienceTicks(holder: number, own: number): number {
+  if (holder === FITNESS.leaving || holder === FITNESS.drained) return 0;
+  const lacksOnlySession = holder >= FITNESS.alone && holder % 2 === 1 && own === holder + 1;
+  return lacksOnlySession ? PATIENCE_TICKS.session : PATIENCE_TICKS.task;
 }
 
 const beats = (a: Required<Heard>, b: Required<Heard>): boolean =>

@@ -7,6 +7,7 @@ import { clusterOf } from "../../../model/view.ts";
 import type { Applied, View } from "../../../model/view.ts";
 import { MAX_MEMBERS } from "../model/floating.ts";
 import type { Floating } from "../model/floating.ts";
+import { followedBy, localPorts } from "./followed.ts";
 
 /** Whether a machine in the subnet can have the address. */
 export function isHostIn(address: string, subnet: string): boolean {
@@ -46,11 +47,13 @@ export function addFloating(set: Map<string, Assignment>, view: View, nodeId: st
   for (const floating of view.all("floating")) {
     if (!idsOf(floating).includes(nodeId)) continue;
     const proxy = clusterOf(view)?.Web?.ServiceID;
+    const follows = followedBy(view, floating.ID).map(({ ID }) => ID);
     set.set(`floating/${floating.ID}`, {
       kind: "floating",
       id: floating.ID,
       isDrained: isDrained(view.get("node", nodeId)),
       ...(proxy !== undefined && view.get("service", proxy) ? { proxy } : {}),
+      ...(follows.length > 0 ? { follows } : {}),
     });
   }
 }
@@ -60,6 +63,7 @@ export function floatingReach(view: View, { table, object, previous }: Applied):
   if (table === "floating") return [...idsOf(object), ...idsOf(previous)];
   if (view.count("floating") === 0) return [];
   if (table === "node") return isDrained(object) === isDrained(previous) ? [] : [object.ID];
-  const isProxy = table === "service" && object.ID === clusterOf(view)?.Web?.ServiceID;
-  return table === "cluster" || isProxy ? [...view.all("floating")].flatMap(idsOf) : [];
+  const isFollowed = table === "service" && (object.ID === clusterOf(view)?.Web?.ServiceID ||
+    [object, previous].some((service) => service && localPorts(service).length > 0));
+  return table === "cluster" || isFollowed ? [...view.all("floating")].flatMap(idsOf) : [];
 }

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { CONTROL_NOW, controlContext } from "../../../../tests/support/control_context.ts";
 import { MAX_MEMBERS } from "../model/floating.ts";
 import type { Member } from "../model/floating.ts";
+import { followedBy } from "./followed.ts";
 import { cloudIn } from "./lan.ts";
 import { checkSights, methods } from "./methods.ts";
 import { problems } from "./problems.ts";
@@ -70,4 +71,23 @@ Deno.test("the nodes' reports become problems", () => {
   assert.equal(kinds(), "floating-unheld");
   assert.equal(kinds({ Stranger: "02:00:00:00:00:09" }), "floating-taken");
   assert.equal(kinds(holds, { Problem: "no link" }), "floating-alone,floating-unable");
+});
+
+Deno.test("an address follows the ports that need their task's node, and its own first", () => {
+  const { tx } = cluster(1).context;
+  const publish = (ID: string, PublishMode: "host" | "ingress", source: string, at?: string) => {
+    const Ports = [{ PublishedPort: 53, TargetPort: 53, PublishMode }];
+    const ContainerSpec = { Labels: at ? { "fleet.ports": `${at}:53:53` } : {} };
+    const Labels = { "fleet.source": source };
+    const Spec = { Name: ID, Labels, TaskTemplate: { ContainerSpec }, EndpointSpec: { Ports } };
+    tx.create("service", { ID, Spec, Endpoint: { Ports } });
+  };
+  publish("web", "ingress", "masquerade");
+  publish("game", "host", "masquerade");
+  publish("mail", "ingress", "node-local");
+  publish("private", "host", "masquerade", "127.0.0.1");
+  publish("dns", "ingress", "node-local", "192.168.1.251");
+  const followed = (address: string) => followedBy(tx, address).map(({ ID }) => ID).join();
+  assert.equal(followed(name), "game,mail");
+  assert.equal(followed("192.168.1.251"), "dns");
 });

@@ -4,12 +4,15 @@ import { timeMs } from "../../../model/meta.ts";
 import { nodeName } from "../../../model/node.ts";
 import { fine } from "../../../model/problem.ts";
 import type { Check, Problem } from "../../../model/problem.ts";
+import { takesTraffic } from "../../../model/task_restarts.ts";
 import type { View } from "../../../model/view.ts";
 import type { Floating, ListedFloating, ListedNode } from "../model/floating.ts";
+import { followedBy } from "./followed.ts";
 import { isDrained } from "./members.ts";
 
 /** For this long after a change, no holder or two are part of a move. */
 const MOVE_MS = 10_000;
+const MAX_NAMED = 3;
 
 const names = (nodes: readonly ListedNode[]) => nodes.map(({ Name }) => Name).join(", ");
 
@@ -27,6 +30,17 @@ function stateOf(view: View, { Members }: Floating) {
       listed,
     ),
   };
+}
+
+/** The names of the followed services that have run for a while, but only on other nodes. */
+function missedBy(view: View, address: string, holderId: string, nowMs: number): string[] {
+  return followedBy(view, address).filter(({ ID }) => {
+    const running = [...view.tasksOfService(ID)].filter(({ Status, DesiredState }) =>
+      takesTraffic(Status) && DesiredState === "running"
+    );
+    return !running.some(({ NodeID }) => NodeID === holderId) &&
+      running.some(({ UpdatedAt }) => nowMs - timeMs(UpdatedAt) >= MOVE_MS);
+  }).map(({ ID, Spec }) => Spec.Name ?? ID).sort();
 }
 
 function* troubles(view: View, floating: Floating, nowMs: number): Iterable<Problem> {
@@ -78,6 +92,17 @@ function* troubles(view: View, floating: Floating, nowMs: number): Iterable<Prob
       "notice",
       `${names(Holders)} holds it, and no other node is ready to take it over`,
       "start, activate or join a second node on its LAN",
+    );
+  }
+  const missed = Holders.length === 1 ? missedBy(view, ID, Holders[0]!.ID, nowMs) : [];
+  if (missed.length > 0) {
+    yield problem(
+      "floating-ports",
+      "warning",
+      `${names(Holders)} holds it, and runs no task of ${
+        missed.slice(0, MAX_NAMED).join(", ")
+      }, whose ports answer only where a task runs`,
+      "run these services together on a node that can hold it, or add a floating address for each and publish its ports there, as in 192.168.1.251:25:25",
     );
   }
   const unable = live.filter(({ Problem }) => Problem).map(({ Name, Problem }) =>

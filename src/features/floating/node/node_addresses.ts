@@ -1,7 +1,7 @@
 import { sleep, untilBeat } from "../../../base/clock.ts";
 import type { Assignment, Assignments } from "../../../model/session.ts";
 import type { Agent } from "../../../roles/agent/agent.ts";
-import { FITNESS, TICK_MS } from "../core/election.ts";
+import { FITNESS, fitnessOf, TICK_MS } from "../core/election.ts";
 import type { Lan } from "../core/lan.ts";
 import type { Sight } from "../model/floating.ts";
 import { WatchedAddress } from "./watched_address.ts";
@@ -19,6 +19,8 @@ interface Parts extends Runtime {
   readonly contact: Agent["contact"];
   /** Whether a task of the service runs on this node. */
   readonly runs: (serviceId: string) => boolean;
+  /** Whether such a task takes new connections. One that is about to stop does not. */
+  readonly serves: (serviceId: string) => boolean;
   /** Resolves within a time limit. */
   readonly engineAnswers: () => Promise<boolean>;
 }
@@ -105,10 +107,10 @@ export class NodeAddresses {
     }
   }
 
-  #fitness({ isDrained, proxy }: Told): number {
-    const { runs, contact } = this.#parts;
+  #fitness({ isDrained, proxy, follows = [] }: Told): number {
+    const { runs, serves, contact } = this.#parts;
     if (!this.#hasEngine || (proxy !== undefined && !runs(proxy))) return FITNESS.broken;
     if (isDrained) return FITNESS.drained;
-    return contact() === "session" ? FITNESS.fit : FITNESS.alone;
+    return fitnessOf(follows.filter(serves).length, contact() === "session");
   }
 }

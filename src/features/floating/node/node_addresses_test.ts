@@ -40,6 +40,7 @@ class Machine {
   hasLink = true;
   hasProxy = true;
   hasEngine = true;
+  served: string[] = [];
   contact: "session" | "none" | "removed" = "session";
   readonly inbox: Heard[] = [];
   readonly mac: string;
@@ -53,6 +54,7 @@ class Machine {
       logger: silentLogger,
       contact: () => this.contact,
       runs: () => this.hasProxy,
+      serves: (id) => this.served.includes(id),
       engineAnswers: async () => this.hasEngine,
       open: () => ({
         mac,
@@ -80,7 +82,15 @@ class Machine {
   }
 
   tell(isDrained = false): void {
-    const update = [{ kind: "floating", id: ADDRESS, isDrained, proxy: "proxy" } as const];
+    const update = [
+      {
+        kind: "floating",
+        id: ADDRESS,
+        isDrained,
+        proxy: "proxy",
+        follows: ["dns", "mail"],
+      } as const,
+    ];
     this.addresses.apply({ kind: "complete", appliesTo: 0, resultsIn: 1, update, remove: [] });
   }
 }
@@ -140,4 +150,33 @@ Deno.test("an address that another device has is reported, and not taken", async
   node.addresses.apply({ kind: "complete", appliesTo: 0, resultsIn: 2, update: [], remove: [] });
   assert.equal(await lan.holdersAfter(1_000), "");
   assert.equal(lan.clock.timers, 0);
+});
+
+for (const contact of ["session", "none"] as const) {
+  Deno.test(`the address follows tasks, but not a short restart (contact: ${contact})`, async () => {
+    const { lan } = await Switch.settled();
+    const [one, two] = lan.machines as [Machine, Machine];
+    for (const machine of lan.machines) machine.contact = contact;
+    two.served = ["dns"];
+    assert.equal(await lan.holdersAfter(5_000), "2");
+    one.served = ["dns"];
+    two.served = [];
+    await lan.clock.advance(2_000);
+    two.served = ["dns"];
+    assert.equal(await lan.holdersAfter(60_000), "2");
+    one.served = ["dns", "mail"];
+    assert.equal(await lan.holdersAfter(5_000), "1");
+    one.tell(true);
+    assert.equal(await lan.holdersAfter(1_600), "2");
+  });
+}
+
+Deno.test("a task counts more than a session, and a session decides between tasks", async () => {
+  const { lan, holder } = await Switch.settled();
+  holder.served = ["mail"];
+  holder.contact = "none";
+  assert.equal(await lan.holdersAfter(60_000), "3");
+  lan.machines[0]!.served = ["mail"];
+  assert.equal(await lan.holdersAfter(20_000), "3");
+  assert.equal(await lan.holdersAfter(15_000), "1");
 });

@@ -15,15 +15,17 @@ const CHECK_PROBES = 4;
 const CHECK_PAUSE_MS = 250;
 
 export function openAddresses({ engine, logger, tasks }: Host): NodeAddresses {
+  const running = (id: string) =>
+    tasks()?.worker.tasks().filter(({ task, status }) =>
+      task.ServiceID === id && takesTraffic(status) && !tasks()?.waitingTasks().has(task.ID)
+    ) ?? [];
   return new NodeAddresses({
     clock: realClock,
     logger,
     open: (address) => new LanCard(address),
     contact: () => tasks()?.contact() ?? "none",
-    runs: (id) =>
-      tasks()?.worker.tasks().some(({ task, status }) =>
-        task.ServiceID === id && takesTraffic(status) && !tasks()?.waitingTasks().has(task.ID)
-      ) ?? false,
+    runs: (id) => running(id).length > 0,
+    serves: (id) => running(id).some(({ task }) => task.DesiredState === "running"),
     engineAnswers: () =>
       engineCall(engine, "GET", "/_ping", { signal: AbortSignal.timeout(ENGINE_TIMEOUT_MS) })
         .then(() => true, () => false),

@@ -1,0 +1,37 @@
+import assert from "node:assert/strict";
+import type { ApiNode, ApiTask } from "../../src/client/api_types.ts";
+import type { PortConfig } from "../../src/model/service_spec.ts";
+import { portPlaces } from "./addresses.ts";
+
+const PORT: PortConfig = { PublishedPort: 25, TargetPort: 25, Protocol: "tcp" };
+const LOCAL = { "fleet.source": "node-local" };
+
+/** The command talks to node 1, and the task runs on node 2. */
+function places(Labels: Record<string, string>, bound?: string, closedOn = 0): string {
+  const nodes = [1, 2].map((n) => ({
+    ID: `${n}`,
+    Spec: { Name: `h${n}` },
+    Status: { Addr: `192.0.2.${n}` },
+    ClosedPorts: n === closedOn ? ["25/tcp"] : [],
+  }));
+  const ContainerSpec = { Labels: bound ? { "fleet.ports": `${bound}:25:25` } : {} };
+  const Spec = { Labels, TaskTemplate: { ContainerSpec }, EndpointSpec: { Ports: [PORT] } };
+  const task = { NodeID: "2", Status: {} } as ApiTask;
+  return portPlaces(
+    { Spec, Endpoint: { Ports: [PORT] } },
+    [task],
+    nodes as unknown as ApiNode[],
+    "1",
+  )
+    .join();
+}
+
+Deno.test("up prints a port only where it answers", () => {
+  assert.equal(places({}), "192.0.2.1:25");
+  assert.equal(places({}, undefined, 1), "192.0.2.2:25");
+  assert.equal(places(LOCAL), "192.0.2.2:25");
+  assert.equal(places({}, "127.0.0.1"), "127.0.0.1:25");
+  assert.equal(places(LOCAL, "127.0.0.1"), "127.0.0.1:25 on h2");
+  assert.equal(places(LOCAL, "192.0.2.1"), "");
+  assert.equal(places(LOCAL, "192.0.2.250"), "192.0.2.250:25");
+});

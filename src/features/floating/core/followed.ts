@@ -1,0 +1,32 @@
+/** The services that an address follows, because their ports answer only where their tasks run. */
+import { compareText } from "../../../base/compare_text.ts";
+import { portAddresses } from "../../../model/port_addresses.ts";
+import { isLocalPort } from "../../../model/port_source.ts";
+import { servedPorts } from "../../../model/served_ports.ts";
+import type { Service } from "../../../model/service.ts";
+import type { PortConfig } from "../../../model/service_spec.ts";
+import { clusterOf } from "../../../model/view.ts";
+import type { View } from "../../../model/view.ts";
+import { MAX_FOLLOWED } from "./election.ts";
+
+export const localPorts = (service: Service): PortConfig[] =>
+  servedPorts(service).filter((port) => port.PublishedPort && isLocalPort(service.Spec, port));
+
+/**
+ * If services publish such ports at this very address, it follows only them. Two addresses can so
+ * follow two services to different nodes.
+ */
+export function followedBy(view: View, address: string): Service[] {
+  const proxy = clusterOf(view)?.Web?.ServiceID;
+  const named: Service[] = [];
+  const others: Service[] = [];
+  for (const service of view.all("service")) {
+    const ports = service.ID === proxy ? [] : localPorts(service);
+    if (ports.length === 0) continue;
+    const bound = ports.map(portAddresses(service.Spec));
+    if (bound.some((addresses) => addresses?.includes(address))) named.push(service);
+    else if (bound.includes(undefined)) others.push(service);
+  }
+  return (named.length > 0 ? named : others).sort((a, b) => compareText(a.ID, b.ID))
+    .slice(0, MAX_FOLLOWED);
+}
