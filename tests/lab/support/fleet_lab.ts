@@ -33,6 +33,7 @@ export interface TaskRow {
     readonly Timestamp?: string;
     readonly Err?: string;
     readonly Message?: string;
+    readonly Restarts?: { readonly Count: number };
     readonly ContainerStatus?: { readonly ContainerID?: string };
   };
 }

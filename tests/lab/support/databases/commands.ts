@@ -21,15 +21,15 @@ async function failAfter(turn: Turn, mistake: () => Promise<unknown>): Promise<v
   const { site, service, home } = turn;
   const { ID: homeId } = (await site.node(home))!;
   const old = new Set((await site.lab.tasks(service, site.desk)).map(({ ID }) => ID));
-  const failed = new Set<string>();
+  const failed = new Map<string, number>();
   await mistake();
-  await site.until(`${FAILURES} tasks fail`, async () => {
+  await site.until(`${FAILURES} starts fail`, async () => {
     for (const { ID, NodeID = homeId, Status } of await site.lab.tasks(service, site.desk)) {
       if (old.has(ID)) continue;
       assert(NodeID === homeId, `a task of ${service} has left its data on ${home}`);
-      if (Status.State === "failed") failed.add(ID);
+      failed.set(ID, (Status.Restarts?.Count ?? 0) + Number(Status.State === "failed"));
     }
-    return failed.size >= FAILURES;
+    return [...failed.values()].reduce((sum, count) => sum + count, 0) >= FAILURES;
   });
   await followDoctor(turn);
 }

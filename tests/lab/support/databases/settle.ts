@@ -2,6 +2,7 @@
 import { hostOf } from "./site.ts";
 import type { Site } from "./site.ts";
 import type { Writers } from "./writers.ts";
+import { isUp } from "../../../../src/model/task_restarts.ts";
 
 /** Whether a host without a fault has acknowledged a row that was sent after `sinceMs`. */
 export const isServedAfter = (site: Site, { last }: Writers, sinceMs: number): boolean =>
@@ -39,7 +40,7 @@ async function isAtRest(site: Site, writers: Writers, sinceMs: number): Promise<
   if (second || !isServedAfter(site, writers, sinceMs)) return false;
   const [task, next] = (await site.lab.tasks(service, site.desk))
     .filter(({ DesiredState }) => ["running", "ready"].includes(DesiredState));
-  return !next && task?.Status.State === "running" && task.DesiredState === "running" &&
+  return !next && task !== undefined && isUp(task.Status) && task.DesiredState === "running" &&
     task.Status.ContainerStatus?.ContainerID === container?.id &&
     writers.last?.container.id === container?.id && await isDataAtRest(site, writers);
 }
