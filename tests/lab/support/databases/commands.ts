@@ -53,9 +53,20 @@ async function typoInData(turn: Turn): Promise<void> {
   site.keepsTypo = false;
 }
 
+/** The cluster forgets a removed node's data, so a new replica would start on half a database. */
+async function removeHalves({ site, writers: { database: { data } }, home }: Turn): Promise<void> {
+  for (const host of site.hosts.filter((each) => each !== home)) {
+    const listed = (await site.lab.host(host).docker(["volume", "ls", "-q"])).stdout.split("\n");
+    const left = data.filter((name) => listed.includes(name));
+    if (left.length === 0 || left.length === data.length) continue;
+    await site.try(`fleet volume rm -f -y --node ${host} ${left.join(" ")}`);
+  }
+}
+
 async function scale(turn: Turn): Promise<void> {
   const { site, random, service, writers } = turn;
   await site.makeFolders();
+  await removeHalves(turn);
   const { code, stderr } = await site.try(`fleet service scale ${service}=2`);
   // Earlier take-overs may have left the first replica's old data on all other hosts.
   assert(code === 0 || stderr.includes("waits for a node of its own"), stderr);
