@@ -45,6 +45,8 @@ const RELEASE_TESTS: readonly string[] = [
   // refusals of older versions are in manager_versions_test.ts and going_back_test.ts.
   "packages/releases",
   "repos/webhook_speed",
+  // CI has the order in virtual time, and a reboot in networks/without_manager.
+  "services/start_order",
   "services/tracing",
   // CI has these updates in tests/scenario, and real ones in services/orchestration.
   "services/update_matrix",

@@ -21,6 +21,10 @@ import { ANNOUNCE_TIMEOUT_MS, workerPath } from "./node_parts.ts";
 import type { NodeParts } from "./node_parts.ts";
 import { levelsOf } from "../model/levels.ts";
 import { FEATURES } from "./features.ts";
+import { callLeader } from "../roles/node/leader_dial.ts";
+import type { Awaited } from "../core/task/start_order.ts";
+
+const ASK_TIMEOUT_MS = 10_000;
 
 /** Timeout for asking the engine which containers would lose their network if this node left. */
 const ENGINE_TIMEOUT_MS = 5_000;
@@ -102,6 +106,10 @@ export async function startAgent(
       managers: () => host.managers(),
       onUnreached: () => host.onUnreached(),
     }),
+    askAwaited: async () => {
+      const limits = { signal: AbortSignal.timeout(ASK_TIMEOUT_MS) };
+      return await callLeader(host.dialer, host.managers(), "tasks.awaited", {}, limits) as Awaited;
+    },
     executor,
     store,
     storage,

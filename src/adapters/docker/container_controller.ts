@@ -149,7 +149,7 @@ export class ContainerController implements Controller {
   async prepare(signal: AbortSignal, report?: (sentence: string) => void): Promise<void> {
     const before = await this.#inspect(signal, true);
     if (before) return await this.#finishMaking(before, signal);
-    const { images, engine, creating } = this.#parts;
+    const { images, engine, creating, logLimit } = this.#parts;
     const spec = this.#task.Spec.ContainerSpec;
     const settings = settingsOf(spec);
     const wanted = spec?.Image ?? "";
@@ -162,9 +162,7 @@ export class ContainerController implements Controller {
     const files = await this.#parts.prepareFiles(this.#task, node);
     const several = await this.#talk(() => takesAllNetworks(engine));
     const plain = containerRequest(this.#task, node, files, networks, several);
-    const own = await this.#talk(async () =>
-      await this.#parts.logLimit?.add(plain, image) ?? plain
-    );
+    const own = await this.#talk(async () => await logLimit?.add(plain, image) ?? plain);
     const body = await this.#talk(() => withShares(engine, this.#task, own, signal));
     const name = encodeURIComponent(taskName(this.#task));
     const { Mounts = [] } = body["HostConfig"] as { Mounts?: readonly WantedMount[] };

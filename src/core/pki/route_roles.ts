@@ -37,6 +37,7 @@ export const ROUTE_ROLES = {
   "node.leave": NODES,
   "tasks.ask": MANAGERS,
   "tasks.answer": NODES,
+  "tasks.awaited": NODES,
   "raft.address": MANAGERS,
   "tunnel.meet": NODES,
   "tunnel.meetFor": MANAGERS,

@@ -38,6 +38,8 @@ export function exitSentence({ code, reason, interrupted }: Exit): string {
 export interface TaskFacts {
   readonly container?: ContainerStatus;
   readonly ports?: readonly PortConfig[];
+  /** Set while a container that stopped in the agent's absence has not started again. */
+  readonly down?: { readonly reason?: string };
   /** Set if the container runs although it is not healthy. */
   readonly health?: { readonly state: PoorHealth; readonly reason?: string };
   /** The engine has restarted since a signal ended the program, so the signal may be its own. */

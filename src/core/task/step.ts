@@ -12,7 +12,7 @@ import {
   TemporaryError,
 } from "./controller.ts";
 import { HEALTH_MESSAGES, poorHealth } from "../../model/task_health.ts";
-import { DOWN } from "../../model/task_restarts.ts";
+import { DOWN, isDown } from "../../model/task_restarts.ts";
 
 /** The exit that ends the task, or else the record of a task whose program runs again. */
 export interface AfterExit {
@@ -61,7 +61,10 @@ export async function step(
     State: to,
     Timestamp: timeText(now()),
   });
-  const runs = (facts: TaskFacts) => options.runs?.({ ...base, ...inStatus(facts) });
+  const runs = (facts: TaskFacts) => {
+    const isBack = isDown(status) && facts.container !== undefined;
+    options.runs?.({ ...isBack ? { ...healthy, Message: "started" } : base, ...inStatus(facts) });
+  };
   if (isTerminal(state)) return undefined;
 
   if (compareStates(task.DesiredState, "shutdown") >= 0) {
@@ -158,8 +161,10 @@ async function factsOf(controller: Controller): Promise<Partial<TaskStatus>> {
   }
 }
 
-function inStatus({ container, ports, health }: TaskFacts): Partial<TaskStatus> {
+function inStatus({ container, ports, health, down }: TaskFacts): Partial<TaskStatus> {
   return {
+    ...(down ? { Message: DOWN.waiting } : {}),
+    ...(down?.reason ? { Err: down.reason } : {}),
     ...(health ? { Message: HEALTH_MESSAGES[health.state] } : {}),
     ...(health?.reason ? { Err: health.reason } : {}),
     ...(container ? { ContainerStatus: container } : {}),

@@ -23,6 +23,8 @@ import { Resumption } from "./resumption.ts";
 import type { WaitingTask } from "./resumption.ts";
 import { wrappedExecutor } from "./wrapped_executor.ts";
 import { NodeLeases } from "./node_leases.ts";
+import { StartOrder } from "./start_order.ts";
+import type { Awaited } from "../../core/task/start_order.ts";
 import { StatusReporter } from "./status_reporter.ts";
 import type { TaskStore } from "./task_store.ts";
 import { tellVolumes } from "./volume_news.ts";
@@ -131,6 +133,8 @@ export interface AgentOptions extends Runtime {
   readonly data?: AgentData | undefined;
   /** If absent, the node takes no lease and is no witness. */
   readonly leases?: LeasePorts | undefined;
+  /** Asks the leader what this node's tasks wait for. If absent, only local dependencies count. */
+  readonly askAwaited?: () => Promise<Awaited>;
   readonly onSession: (session: Extract<FromDispatcher, { type: "session" }>) => void;
   /** This node's certificate; its details are included in the node's description. */
   readonly tls?: OwnCertificate;
@@ -163,6 +167,7 @@ export class Agent {
   readonly #leases: NodeLeases | undefined;
   readonly #last: LastAssignments | undefined;
   readonly #restarts: Restarts;
+  readonly #order: StartOrder;
   /** The node's own tasks whose traffic it has changed since it lost the managers, by id. */
   readonly #serving = new Map<string, boolean>();
   /** Whether the open session has brought a complete set of assignments. */
@@ -215,9 +220,16 @@ export class Agent {
       tasks: () => this.worker.tasks(),
       stop: (id, signal) => this.worker.stopContainer(id, signal),
     });
+    this.#order = new StartOrder({
+      clock,
+      logger,
+      tasks: () => this.worker.tasks().filter(({ task }) => !this.#resumption?.isRefused(task.ID)),
+      ask: () => this.#isAssigned ? options.askAwaited?.() : undefined,
+    });
+    const leased = leases?.guard(resuming) ?? resuming;
     this.worker = new Worker({
       restarts: this.#restarts,
-      executor: leases?.guard(resuming) ?? resuming,
+      executor: wrappedExecutor(leased, (task, inner) => this.#order.guard(task, inner)),
       store,
       clock,
       logger,
@@ -267,6 +279,8 @@ export class Agent {
       ...this.#options,
       tasks: () => this.worker.tasks(),
       veto: (task) => this.#leases?.veto(task),
+      running: (signal) => this.#options.executor.runningTaskIds?.(signal),
+      order: this.#order,
       replay: (assignments) => {
         this.worker.restoreConfigs(assignments);
         this.#handOut(assignments, () => {});
@@ -381,6 +395,7 @@ export class Agent {
     // the attempt must fail before the managers see this node connect.
     const news = this.#news = new DescriptionNews(this.#options);
     const description = await news.current(signal);
+    await this.#resumption?.stopped(signal);
     const session = await transport.open(signal);
     const group = new Group(signal);
     // Close the session when any loop in the group fails. Otherwise the loop that reads the

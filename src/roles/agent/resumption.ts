@@ -8,6 +8,7 @@ import type { Assignment, Assignments } from "../../model/session.ts";
 import { slotName } from "../../model/task.ts";
 import type { Task, TaskStatus } from "../../model/task.ts";
 import type { Runtime } from "../runtime.ts";
+import type { StartOrder } from "./start_order.ts";
 import { takesTraffic } from "../../model/task_restarts.ts";
 
 /** A manager that answers within this time spares the node its stored networks and names. */
@@ -26,6 +27,9 @@ interface Parts extends Runtime {
   readonly replay: (assignments: Assignments) => void;
   /** Why a lease, or the node's removal, keeps a task from resuming. */
   readonly veto: (task: Task) => string | undefined;
+  /** The ids of the tasks whose containers run. */
+  readonly running: (signal: AbortSignal) => Promise<string[]> | undefined;
+  readonly order: StartOrder;
 }
 
 export interface WaitingTask {
@@ -39,6 +43,11 @@ export class Resumption {
   readonly #ended = new AbortController();
   /** The tasks whose programs do not run, by id. */
   readonly #waiting = new Map<string, WaitingTask>();
+  /** The tasks whose last attempt to resume was refused or has failed. */
+  readonly #refused = new Set<string>();
+  /** The stored tasks that this agent has neither started nor seen running. */
+  readonly #unseen = new Set<string>();
+  #stopped: Promise<ReadonlySet<string> | undefined> | undefined;
   readonly #resumeAtMs: number;
   #last: AssignmentSet;
   #cancel: (() => void) | undefined;
@@ -54,10 +63,15 @@ export class Resumption {
     return this.#waiting;
   }
 
+  isRefused(taskId: string): boolean {
+    return this.#refused.has(taskId);
+  }
+
   /** Lets the waiting tasks report their end, so that the managers replace them. */
   end(): void {
     this.#cancel?.();
     this.#last = new Map();
+    this.#parts.order.renew();
     this.#ended.abort();
   }
 
@@ -88,15 +102,20 @@ export class Resumption {
   /** Wraps the controller of a stored task. */
   guard(task: Task, inner: Controller): Controller {
     if (!inner.resume) return inner;
+    this.#unseen.add(task.ID);
     return {
       prepare: (signal, report) => inner.prepare(signal, report),
       start: async (signal, runs) => {
+        this.#unseen.delete(task.ID);
         const reason = this.#ended.signal.aborted ? undefined : reasonNotToStart(task, this.#last);
         this.#note(task, reason);
         if (reason !== undefined) throw new TemporaryError(reason);
         await inner.start(signal, runs);
       },
-      resume: (signal, births) => inner.resume!(signal, births),
+      resume: (signal, births) => {
+        this.#unseen.delete(task.ID);
+        return inner.resume!(signal, births);
+      },
       wait: (signal, runs) => this.#wait(task, inner, signal, runs),
       shutdown: (signal, maxGraceMs) => inner.shutdown(signal, maxGraceMs),
       remove: (signal) => inner.remove(signal),
@@ -111,22 +130,61 @@ export class Resumption {
     signal: AbortSignal,
     runs?: (facts: TaskFacts) => void,
   ): Promise<Exit> {
+    const isListedDown = this.#unseen.has(task.ID) && (await this.stopped(signal)).has(task.ID);
+    if (isListedDown) runs?.({ down: {} });
     let hasRun = false;
     const exit = await inner.wait(signal, (facts) => {
       hasRun = true;
+      this.#unseen.delete(task.ID);
       this.#note(task, undefined);
       runs?.(facts);
     });
-    if (hasRun || !exit.interrupted) return exit;
+    if (hasRun || !exit.interrupted) {
+      // The end counts as a crash only if the task was not down before it.
+      if (isListedDown && !hasRun) runs?.({});
+      return exit;
+    }
+    const { clock, order } = this.#parts;
+    const inOrder = async () => {
+      await order.until(task, (reason) => {
+        this.#note(task, reason);
+        runs?.({ down: { reason } });
+      }, signal);
+    };
     this.#note(task, LOOKING);
-    let pauseMs = this.#resumeAtMs - this.#parts.clock.monotonic();
-    for (let tries = 0; await this.#isAloneAfter(pauseMs, signal); tries++) {
+    if (await this.#isAloneAfter(this.#resumeAtMs - clock.monotonic(), signal)) await inOrder();
+    for (let tries = 0, pauseMs = 0; await this.#isAloneAfter(pauseMs, signal); tries++) {
       pauseMs = Math.min(FIRST_RETRY_MS * 2 ** tries, LAST_RETRY_MS);
       const reason = await this.#resume(task, inner, signal);
       this.#note(task, reason);
-      if (reason === undefined) return await inner.wait(signal, runs);
+      if (reason !== undefined) {
+        this.#refused.add(task.ID);
+        continue;
+      }
+      this.#refused.delete(task.ID);
+      this.#unseen.delete(task.ID);
+      runs?.(await inner.facts().catch(() => ({})));
+      return await inner.wait(signal, runs);
     }
+    await inOrder();
     return exit;
+  }
+
+  /**
+   * Finds the tasks whose containers have stopped. One list answers for all, so the first report to
+   * the managers is true; inspecting hundreds of containers takes many seconds. Tries again at the
+   * next call if the engine does not answer.
+   */
+  async stopped(signal: AbortSignal): Promise<ReadonlySet<string>> {
+    const { running, tasks, order } = this.#parts;
+    this.#stopped ??= running(signal)?.then((ids) => {
+      const stopped = new Set(
+        tasks().filter(({ status }) => status.State === "running").map(({ task }) => task.ID),
+      ).intersection(this.#unseen).difference(new Set(ids));
+      if (stopped.size > 0) order.begin();
+      return stopped;
+    }, () => this.#stopped = undefined);
+    return await this.#stopped ?? new Set();
   }
 
   /** Returns the reason if the task does not run afterwards. */

@@ -6,6 +6,9 @@ import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { silentLogger } from "../../base/log.ts";
 import { SeededRandom } from "../../base/random.ts";
 import { withoutKeys } from "../../core/task/resume.ts";
+import type { Awaited } from "../../core/task/start_order.ts";
+import { DEPENDS_LABEL } from "../../model/dependencies.ts";
+import { isUp } from "../../model/task_restarts.ts";
 import type { Assignment } from "../../model/session.ts";
 import type { Task } from "../../model/task.ts";
 import { Agent } from "./agent.ts";
@@ -20,6 +23,8 @@ const LEASE = { id: "l", witnesses: [], data: [{ Name: "leased", TakeOverMs: 3_6
 async function rebooted(tasks: Task[], more: Assignment[] = []) {
   const [clock, executor, managers] = [new ManualClock(), new FakeExecutor(), new FakeDispatcher()];
   const store = new MemoryTaskStore();
+  Object.assign(executor, { runningTaskIds: async () => executor.running() });
+  const leader: { awaited: Awaited } = { awaited: {} };
   let disk: Assignment[] | undefined;
   let applied: readonly Assignment[] = [];
   const boot = async (terms?: string) => {
@@ -34,6 +39,7 @@ async function rebooted(tasks: Task[], more: Assignment[] = []) {
         door: { open: () => 0, close() {}, ask: async () => false },
         uptimeMs: () => clock.monotonic(),
       },
+      askAwaited: async () => leader.awaited,
       onSession() {},
     });
     await agent.start();
@@ -61,7 +67,7 @@ async function rebooted(tasks: Task[], more: Assignment[] = []) {
     await clock.advance(20_000);
     return tasks.map(({ ID }) => managers.statuses.get(ID)?.State);
   };
-  return { clock, executor, agent, serving, managerReturns };
+  return { clock, executor, agent, serving, managerReturns, managers, leader };
 }
 
 Deno.test("after a reboot tasks resume within the rules, and the others say why not", async () => {
@@ -108,4 +114,58 @@ Deno.test("a resumed task starts again after a crash, but not after a person's s
   assert.deepEqual([executor.running(), serving()], [[], []]);
   await agent.stop();
   assert.equal(clock.timers, 0);
+});
+
+const dependent = (Name: string, on = "", more: Parameters<typeof makeTask>[1] = {}) =>
+  makeTask(Name, {
+    ServiceAnnotations: { Name, Labels: { [DEPENDS_LABEL]: on && `${on}=service_healthy` } },
+    ...more,
+  });
+
+Deno.test("the tasks of a rebooted node do not count as running before they run", async () => {
+  const { clock, agent } = await rebooted([makeTask("a"), makeTask("b")]);
+  const up = () => agent.worker.tasks().filter(({ status }) => isUp(status)).length;
+  assert.equal(up(), 0);
+  await clock.advance(11_000);
+  assert.equal(up(), 2);
+  await agent.stop();
+});
+
+Deno.test("after a reboot dependencies start first, unless they cannot or take too long", async () => {
+  const container = { Secrets: [{ SecretID: "s", SecretName: "key" }] };
+  const { clock, executor, agent } = await rebooted([
+    ...[dependent("web", "api"), dependent("api", "db"), dependent("db")],
+    ...[dependent("reader", "vault"), dependent("vault", "", { container })],
+    ...[dependent("hen", "egg"), dependent("egg", "hen")],
+  ]);
+  const healthy = Promise.withResolvers<void>();
+  const order: string[] = [];
+  executor.onRun = ({ ID }) => void order.push(ID);
+  executor.afterStart = ({ ID }) => ID === "db" ? healthy.promise : undefined;
+  await clock.advance(30_000);
+  assert.deepEqual(order, ["db", "reader"]);
+  assert.match(agent.worker.statusOf("api")?.Err ?? "", /^waiting for db /);
+  healthy.resolve();
+  await clock.advance(2_000);
+  assert.deepEqual(order.slice(2), ["api", "web"]);
+  assert.equal(agent.worker.statusOf("api")?.Err, undefined);
+  await clock.advance(90_000);
+  assert.deepEqual(order.slice(4).sort(), ["egg", "hen"]);
+  await agent.stop();
+});
+
+Deno.test("old and new tasks of a rebooted node wait for a dependency on another node", async () => {
+  const [old, successor] = [dependent("old", "db"), dependent("new", "db")];
+  const { clock, executor, agent, managers, leader } = await rebooted([old]);
+  leader.awaited = { old: ["db"], new: ["db"] };
+  managers.refusal = undefined;
+  await clock.advance(8_000);
+  managers.current.assign([old, successor]);
+  await clock.advance(4_000);
+  assert.deepEqual(executor.running(), []);
+  for (const id of ["old", "new"]) assert.match(managers.statuses.get(id)?.Err ?? "", /for db /);
+  leader.awaited = {};
+  await clock.advance(2_000);
+  assert.deepEqual([managers.statuses.get("old")?.State, executor.running()], ["failed", ["new"]]);
+  await agent.stop();
 });

@@ -3,6 +3,7 @@ import { isControlMethod } from "../../core/control/perform.ts";
 import type { ControlArgs, ControlMethod } from "../../core/control/methods.ts";
 import { rolesOf } from "../../core/pki/route_roles.ts";
 import type { Transaction } from "../../core/store/transaction.ts";
+import { awaitedOnNode } from "../../core/task/start_order.ts";
 import type { Node } from "../../model/node.ts";
 import { nodeRemoval } from "../../model/node_removal.ts";
 import type { RouteTable, RpcContext } from "../../model/rpc.ts";
@@ -112,6 +113,11 @@ export function registerManagerRoutes(table: RouteTable, options: ManagerRoutesO
       await work.serveSession(stream, context);
     },
   );
+
+  table.route("tasks.awaited", rolesOf("tasks.awaited"), (_body, { peer }) => {
+    if (peer.role === "anonymous") throw new FleetError("forbidden", "no certificate");
+    return Promise.resolve(awaitedOnNode(manager().store, peer.nodeId));
+  });
 
   registerRetirement(table, { manager, trust, nowMs: () => clock.now() });
   registerTunnelRoutes(table, manager);

@@ -48,6 +48,7 @@ Deno.test("without a certificate only the root, a join and a renewal by key can 
       "images.ask",
       "node.leave",
       "tasks.answer",
+      "tasks.awaited",
       "tunnel.meet",
     ],
   ]);

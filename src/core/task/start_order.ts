@@ -1,0 +1,53 @@
+/** After a reboot, a task waits for the services that it depends on while they come up. */
+import { dependenciesOf } from "../../model/dependencies.ts";
+import type { ServiceDependency } from "../../model/dependencies.ts";
+import { ownerNames } from "../../model/sharing.ts";
+import type { Task } from "../../model/task.ts";
+import { poorHealth } from "../../model/task_health.ts";
+import { DOWN, isUp } from "../../model/task_restarts.ts";
+import type { View } from "../../model/view.ts";
+import { specOf } from "./restart.ts";
+
+/** The services that must run first. A job that has prepared the task does not run again. */
+export const forerunners = (task: Task): ServiceDependency[] => [
+  ...dependenciesOf(specOf(task))
+    .filter(({ condition }) => condition !== "service_completed_successfully"),
+  ...ownerNames(task.Spec).map((name) => ({ name, condition: "service_started" as const })),
+];
+
+const isComing = ({ DesiredState, Status }: Task): boolean =>
+  (DesiredState === "ready" || DesiredState === "running") && Status.State !== "complete" &&
+  Status.Message !== DOWN.exited;
+
+/**
+ * The names of the task's forerunners that should run, and have no ready task yet. A stopped or
+ * removed service holds up nothing.
+ */
+export function awaitedNames(
+  task: Task,
+  tasksOf: (service: string) => Iterable<Task>,
+  isStale: (task: Task) => boolean = () => false,
+): string[] {
+  return forerunners(task).filter(({ name, condition }) => {
+    const coming = [...tasksOf(name)].filter(isComing);
+    const isReady = (other: Task) =>
+      isUp(other.Status) && !isStale(other) &&
+      (condition !== "service_healthy" || !poorHealth(other.Status));
+    return coming.length > 0 && !coming.some(isReady);
+  }).map(({ name }) => name);
+}
+
+/** The services that tasks wait for, by the task's id. */
+export type Awaited = Readonly<Record<string, readonly string[]>>;
+
+/** The leader's answer to a rebooted node. A node without a session may have lost its power, too. */
+export function awaitedOnNode(view: View, nodeId: string): Awaited {
+  const tasksOf = (name: string) => view.tasksOfService(view.byName("service", name)?.ID ?? "");
+  const isStale = ({ NodeID = "" }: Task) => view.get("node", NodeID)?.Status.State !== "ready";
+  return Object.fromEntries(
+    [...view.tasksOfNode(nodeId)].flatMap((task) => {
+      const names = awaitedNames(task, tasksOf, isStale);
+      return names.length > 0 ? [[task.ID, names]] : [];
+    }),
+  );
+}

@@ -1,0 +1,29 @@
+import assert from "node:assert/strict";
+import { makeTask } from "../../../tests/support/make_task.ts";
+import { DEPENDS_LABEL } from "../../model/dependencies.ts";
+import type { Task } from "../../model/task.ts";
+import type { View } from "../../model/view.ts";
+import { awaitedOnNode } from "./start_order.ts";
+
+function waits(condition: string, db: Partial<Task>, State = "ready"): boolean {
+  const Labels = { [DEPENDS_LABEL]: `db=service_${condition}` };
+  const view = {
+    tasksOfNode: () => [makeTask("web", { ServiceAnnotations: { Name: "web", Labels } })],
+    byName: () => ({ ID: "db" }),
+    tasksOfService: () => [makeTask("db", { Status: { State: "running" }, ...db })],
+    get: () => ({ Status: { State } }),
+  };
+  return "web" in awaitedOnNode(view as unknown as View, "node1");
+}
+
+Deno.test("a task waits only for a dependency that is on its way", () => {
+  const saying = (Message: string) => ({ Status: { State: "running" as const, Message } });
+  assert(!waits("healthy", {}));
+  assert(waits("healthy", saying("health: starting")));
+  assert(!waits("started", saying("health: starting")));
+  assert(waits("started", saying("waits to restart")));
+  assert(waits("started", { Status: { State: "pending" } }));
+  assert(waits("started", {}, "unknown"), "its node may have lost its power, too");
+  assert(!waits("started", { DesiredState: "shutdown", Status: { State: "shutdown" } }));
+  assert(!waits("completed_successfully", { Status: { State: "pending" } }));
+});

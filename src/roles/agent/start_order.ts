@@ -1,0 +1,90 @@
+import { abortable } from "../../base/abortable.ts";
+import type { Controller } from "../../core/task/controller.ts";
+import { HeldError } from "../../core/task/held_error.ts";
+import { awaitedNames, forerunners } from "../../core/task/start_order.ts";
+import type { Awaited } from "../../core/task/start_order.ts";
+import type { Task, TaskStatus } from "../../model/task.ts";
+import type { Wait } from "../../model/wait.ts";
+import type { Runtime } from "../runtime.ts";
+
+/** After this time, all tasks start without their dependencies, as they do with Docker Compose. */
+const MAX_WAIT_MS = 120_000;
+/** Waiting tasks look this often, and share one request to the leader. */
+const LOOK_MS = 500;
+
+interface Parts extends Runtime {
+  /** The node's tasks, without those that cannot start before a manager answers. */
+  readonly tasks: () => readonly { task: Task; status: TaskStatus }[];
+  /** Asks the leader about dependencies on all nodes. Undefined without a session. */
+  readonly ask: () => Promise<Awaited> | undefined;
+}
+
+/** Starts the tasks of a rebooted node in the order of `depends_on`. */
+export class StartOrder {
+  readonly #parts: Parts;
+  #untilMs: number | undefined;
+  #look: Promise<(task: Task) => readonly string[]> | undefined;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  /** Call this when the agent finds that containers have stopped in its absence. */
+  begin(): void {
+    this.#untilMs ??= this.#parts.clock.monotonic() + MAX_WAIT_MS;
+  }
+
+  /** Call this when the first manager answers, because some tasks cannot start before that. */
+  renew(): void {
+    if (this.#untilMs !== undefined) this.#untilMs = this.#parts.clock.monotonic() + MAX_WAIT_MS;
+  }
+
+  /** Resolves when a stopped task may run again. `say` gets the reason for the wait. */
+  async until(task: Task, say: (reason: string) => void, signal: AbortSignal): Promise<void> {
+    for (let wait; (wait = await this.#waitOf(task, signal));) say(wait.Problem);
+  }
+
+  /** Holds back new tasks, with which the managers have replaced those of the absent node. */
+  guard(task: Task, inner: Controller): Controller {
+    if (forerunners(task).length === 0) return inner;
+    return {
+      prepare: (signal, report) => inner.prepare(signal, report),
+      start: async (signal, runs) => {
+        const wait = await this.#waitOf(task, signal);
+        if (wait) throw new HeldError(wait);
+        await inner.start(signal, runs);
+      },
+      ...(inner.resume && { resume: (signal, births) => inner.resume!(signal, births) }),
+      wait: (signal, runs) => inner.wait(signal, runs),
+      shutdown: (signal, maxGraceMs) => inner.shutdown(signal, maxGraceMs),
+      remove: (signal) => inner.remove(signal),
+      facts: () => inner.facts(),
+    };
+  }
+
+  async #waitOf(task: Task, signal: AbortSignal): Promise<Wait | undefined> {
+    const isOver = this.#parts.clock.monotonic() >= (this.#untilMs ?? -Infinity);
+    if (isOver || forerunners(task).length === 0) return undefined;
+    const awaited = await abortable(this.#look ??= this.#nextLook(), signal);
+    const Services = awaited(task);
+    if (Services.length === 0) return undefined;
+    const Problem = `waiting for ${Services.join(", ")} after its node's restart`;
+    return { Kind: "dependency", Problem, Services };
+  }
+
+  /** The node knows its own tasks before the leader does, and only the leader knows the others. */
+  async #nextLook(): Promise<(task: Task) => readonly string[]> {
+    const { clock, tasks, ask } = this.#parts;
+    await new Promise<void>((resolve) => clock.after(LOOK_MS, resolve));
+    this.#look = undefined;
+    const own = Map.groupBy(
+      tasks().map(({ task, status }): Task => ({ ...task, Status: status })),
+      ({ ServiceAnnotations }) => ServiceAnnotations?.Name,
+    );
+    // An older leader does not know this request.
+    const told = await ask()?.catch(() => undefined);
+    return (task) => [
+      ...new Set([...awaitedNames(task, (name) => own.get(name) ?? []), ...told?.[task.ID] ?? []]),
+    ];
+  }
+}
