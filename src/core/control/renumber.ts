@@ -26,6 +26,7 @@ import { checkManagersKnow } from "./manager_versions.ts";
 import type { ControlArgs } from "./methods.ts";
 import { outsideSubnets } from "./network_settings.ts";
 import { isGoing, remember } from "./networks.ts";
+import { isUp } from "../../model/task_restarts.ts";
 
 /** A chosen subnet has room for this many times the addresses that the network needs now. */
 const GROWTH = 4;
@@ -166,7 +167,7 @@ function stoppedWarning(stopped: readonly Task[]): string[] {
 function runningByService(view: View, tasks: readonly Task[]): Record<string, number> {
   const counts: Record<string, number> = {};
   for (const { ServiceID = "", NodeID = "", Status } of tasks) {
-    if (Status.State !== "running" || view.get("node", NodeID)?.Status.State === "down") continue;
+    if (!isUp(Status) || view.get("node", NodeID)?.Status.State === "down") continue;
     if (isJobMode(modeOf(view.get("service", ServiceID)!.Spec))) continue;
     counts[ServiceID] = (counts[ServiceID] ?? 0) + 1;
   }

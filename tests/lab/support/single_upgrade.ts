@@ -79,6 +79,12 @@ ADDRESS=${host.address} DOMAIN='${isFirst ? "" : "--domain web.lan:80"}'\n`;
     assert.equal((await host.docker(["ps", "-aq"])).stdout, before.stdout);
   });
 
+  await t.step("its ingress is as before, and can be enlarged under the proxy", async () => {
+    await run("new network inspect ingress | grep -F 10.0.0.0/24");
+    await run("new network renumber --yes ingress | grep -F /19");
+    await works();
+  });
+
   await t.step("the new version restores the old backup", async () => {
     await run("new leave --force --yes; new restore --yes old.backup");
     await works();
