@@ -12,6 +12,7 @@ const POLL_MS = 500;
 const PATIENCE = { maxFailures: 60, pauseMs: POLL_MS };
 /** The wait ends when no service has come back for this long. */
 const STUCK_MS = 5 * 60_000;
+const TELL_EVERY_MS = 3_000;
 const MAX_NAMED = 3;
 
 export const verb = defineVerb({
@@ -41,7 +42,7 @@ export const verb = defineVerb({
       for (;;) {
         const open = await patiently(env, () => awaited(client, Id, asked), PATIENCE, signal);
         if (open === undefined) return true;
-        if (open !== told) {
+        if (open !== told && env.now() - sinceMs >= TELL_EVERY_MS) {
           warn(`Waiting for ${open}`);
           [told, sinceMs] = [open, env.now()];
         } else if (env.now() - sinceMs > STUCK_MS) {
