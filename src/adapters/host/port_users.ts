@@ -13,6 +13,7 @@ export interface UsedPort {
   readonly addresses?: readonly string[];
 }
 
+const SOCKET = /^socket:\[(\d+)\]$/;
 const LISTEN = 0x0a;
 /** The state of a UDP socket without a peer. */
 const BOUND = 0x07;
@@ -53,9 +54,12 @@ export async function portUsers(
       else inodes.set(inode, port);
     }
     if (inodes.size === 0) continue;
-    const owners = await ownersOf(new Set(inodes.keys()));
+    // The agent relays each published port itself. A search of all processes for each audit would
+    // take longer with each container.
+    const mine = own === Deno.pid ? ownSockets() : new Set<string>();
+    const owners = await ownersOf(new Set(inodes.keys()).difference(mine));
     for (const [inode, port] of inodes) {
-      const isOwn = owners.get(inode)?.endsWith(`(pid ${own})`);
+      const isOwn = mine.has(inode);
       if (isOwn && (protocol === "udp" || isMesh(port))) continue;
       found.set(
         `${protocol}/${port}`,
@@ -78,6 +82,19 @@ function covers(local: string, addresses: readonly string[] | undefined): boolea
   );
 }
 
+/** The inodes of this process's sockets. */
+function ownSockets(): Set<string> {
+  const inodes = new Set<string>();
+  for (const { name } of Deno.readDirSync("/proc/self/fd")) {
+    try {
+      inodes.add(SOCKET.exec(Deno.readLinkSync(`/proc/self/fd/${name}`))?.[1] ?? "");
+    } catch {
+      // The file was closed.
+    }
+  }
+  return inodes;
+}
+
 /** Maps each socket inode to the process that holds the socket open, as `name (pid 7)`. */
 async function ownersOf(inodes: ReadonlySet<string>): Promise<Map<string, string>> {
   const owners = new Map<string, string>();
@@ -88,7 +105,7 @@ async function ownersOf(inodes: ReadonlySet<string>): Promise<Map<string, string
     try {
       for await (const { name } of Deno.readDir(`/proc/${pid}/fd`)) {
         const link = await Deno.readLink(`/proc/${pid}/fd/${name}`).catch(() => "");
-        const inode = /^socket:\[(\d+)\]$/.exec(link)?.[1];
+        const inode = SOCKET.exec(link)?.[1];
         if (inode === undefined || !inodes.has(inode)) continue;
         const command = (await Deno.readTextFile(`/proc/${pid}/comm`)).trim();
         owners.set(inode, `${command.replace(/[^\w.:/@+-]/g, "?")} (pid ${pid})`);
