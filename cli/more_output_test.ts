@@ -163,6 +163,8 @@ const CASES: readonly (readonly string[])[] = [
   ["config", "rm", "site", "nope"],
   ["secret", "create", "other", "/work/site.conf"],
   ["secret", "update", "-d", "tls2", "/work/site.conf"],
+  ["network", "renumber", "back"],
+  ["network", "renumber", "-y", "-d", "--subnet", "10.9.0.0/20", "back"],
   ["network", "rotate-keys"],
   ["network", "wireguard", "on"],
   ["network", "wireguard", "status"],

@@ -256,6 +256,7 @@ const ROUTES: Readonly<Record<string, unknown>> = {
   "POST /fleet/policy": {},
   "GET /fleet/wireguard": { Settings: { Port: 4788, Carries: true } },
   "POST /fleet/wireguard": {},
+  "POST /fleet/networks/net1/renumber": { Subnet: "10.9.0.0/20", Running: {}, Warnings: [] },
   "POST /fleet/network-keys/rotate": {},
   "POST /fleet/ui": {},
   "DELETE /fleet/ui": {},
