@@ -3,7 +3,8 @@ import { BINARY } from "../lab/support/fleet_lab.ts";
 import type { FleetLab } from "../lab/support/fleet_lab.ts";
 import { median, printTable, timed } from "./figures.ts";
 
-const FIRST_PORT = 10_000;
+/** `fetch` refuses some lower ports, such as 10080. */
+const FIRST_PORT = 20_000;
 /** Single deployments vary, so the table also has the median of this many. */
 const SAMPLE = 10;
 
