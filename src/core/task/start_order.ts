@@ -1,6 +1,7 @@
 /** After a reboot, a task waits for the services that it depends on while they come up. */
 import { dependenciesOf } from "../../model/dependencies.ts";
 import type { ServiceDependency } from "../../model/dependencies.ts";
+import { timeMs } from "../../model/meta.ts";
 import { ownerNames } from "../../model/sharing.ts";
 import type { Task } from "../../model/task.ts";
 import { poorHealth } from "../../model/task_health.ts";
@@ -40,10 +41,19 @@ export function awaitedNames(
 /** The services that tasks wait for, by the task's id. */
 export type Awaited = Readonly<Record<string, readonly string[]>>;
 
+/** A node becomes ready with its hello, and its first statuses follow within this time. */
+const FIRST_REPORT_MS = 5_000;
+
 /** The leader's answer to a rebooted node. A node without a session may have lost its power, too. */
-export function awaitedOnNode(view: View, nodeId: string): Awaited {
+export function awaitedOnNode(view: View, nodeId: string, nowMs: number): Awaited {
   const tasksOf = (name: string) => view.tasksOfService(view.byName("service", name)?.ID ?? "");
-  const isStale = ({ NodeID = "" }: Task) => view.get("node", NodeID)?.Status.State !== "ready";
+  const isStale = ({ NodeID = "", Status }: Task) => {
+    const node = view.get("node", NodeID);
+    if (node?.Status.State !== "ready") return true;
+    const sinceMs = timeMs(node.UpdatedAt);
+    return NodeID !== nodeId && nowMs - sinceMs < FIRST_REPORT_MS &&
+      timeMs(Status.AppliedAt) < sinceMs;
+  };
   return Object.fromEntries(
     [...view.tasksOfNode(nodeId)].flatMap((task) => {
       const names = awaitedNames(task, tasksOf, isStale);

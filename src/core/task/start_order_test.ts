@@ -5,15 +5,15 @@ import type { Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
 import { awaitedOnNode } from "./start_order.ts";
 
-function waits(condition: string, db: Partial<Task>, State = "ready"): boolean {
+function waits(condition: string, db: Partial<Task>, State = "ready", nowMs = 60_000): boolean {
   const Labels = { [DEPENDS_LABEL]: `db=service_${condition}` };
   const view = {
     tasksOfNode: () => [makeTask("web", { ServiceAnnotations: { Name: "web", Labels } })],
     byName: () => ({ ID: "db" }),
     tasksOfService: () => [makeTask("db", { Status: { State: "running" }, ...db })],
-    get: () => ({ Status: { State } }),
+    get: () => ({ Status: { State }, UpdatedAt: "1970-01-01T00:00:10Z" }),
   };
-  return "web" in awaitedOnNode(view as unknown as View, "node1");
+  return "web" in awaitedOnNode(view as unknown as View, "node2", nowMs);
 }
 
 Deno.test("a task waits only for a dependency that is on its way", () => {
@@ -24,6 +24,7 @@ Deno.test("a task waits only for a dependency that is on its way", () => {
   assert(waits("started", saying("waits to restart")));
   assert(waits("started", { Status: { State: "pending" } }));
   assert(waits("started", {}, "unknown"), "its node may have lost its power, too");
+  assert(waits("started", {}, "ready", 10_100), "its node has not reported since its hello");
   assert(!waits("started", { DesiredState: "shutdown", Status: { State: "shutdown" } }));
   assert(!waits("completed_successfully", { Status: { State: "pending" } }));
 });

@@ -24,7 +24,7 @@ async function rebooted(tasks: Task[], more: Assignment[] = []) {
   const [clock, executor, managers] = [new ManualClock(), new FakeExecutor(), new FakeDispatcher()];
   const store = new MemoryTaskStore();
   Object.assign(executor, { runningTaskIds: async () => executor.running() });
-  const leader: { awaited: Awaited } = { awaited: {} };
+  const leader: { awaited?: Awaited } = { awaited: {} };
   let disk: Assignment[] | undefined;
   let applied: readonly Assignment[] = [];
   const boot = async (terms?: string) => {
@@ -39,7 +39,7 @@ async function rebooted(tasks: Task[], more: Assignment[] = []) {
         door: { open: () => 0, close() {}, ask: async () => false },
         uptimeMs: () => clock.monotonic(),
       },
-      askAwaited: async () => leader.awaited,
+      askAwaited: async () => leader.awaited ?? Promise.reject(new Error("no answer")),
       onSession() {},
     });
     await agent.start();
@@ -164,6 +164,9 @@ Deno.test("old and new tasks of a rebooted node wait for a dependency on another
   await clock.advance(4_000);
   assert.deepEqual(executor.running(), []);
   for (const id of ["old", "new"]) assert.match(managers.statuses.get(id)?.Err ?? "", /for db /);
+  delete leader.awaited;
+  await clock.advance(2_000);
+  assert.deepEqual(executor.running(), []);
   leader.awaited = {};
   await clock.advance(2_000);
   assert.deepEqual([managers.statuses.get("old")?.State, executor.running()], ["failed", ["new"]]);

@@ -1,4 +1,5 @@
 import { abortable } from "../../base/abortable.ts";
+import { kindOf } from "../../base/errors.ts";
 import type { Controller } from "../../core/task/controller.ts";
 import { HeldError } from "../../core/task/held_error.ts";
 import { awaitedNames, forerunners } from "../../core/task/start_order.ts";
@@ -81,10 +82,14 @@ export class StartOrder {
       tasks().map(({ task, status }): Task => ({ ...task, Status: status })),
       ({ ServiceAnnotations }) => ServiceAnnotations?.Name,
     );
-    // An older leader does not know this request.
-    const told = await ask()?.catch(() => undefined);
-    return (task) => [
-      ...new Set([...awaitedNames(task, (name) => own.get(name) ?? []), ...told?.[task.ID] ?? []]),
-    ];
+    // An older leader does not know this request. After any other failure, the tasks wait on.
+    const told = await (ask() ?? Promise.resolve<Awaited>({}))
+      .catch((error: unknown): Awaited | undefined =>
+        kindOf(error) === "unimplemented" ? {} : undefined
+      );
+    return (task) => {
+      const remote = told ? told[task.ID] ?? [] : forerunners(task).map(({ name }) => name);
+      return [...new Set([...awaitedNames(task, (name) => own.get(name) ?? []), ...remote])];
+    };
   }
 }

@@ -116,7 +116,7 @@ export function registerManagerRoutes(table: RouteTable, options: ManagerRoutesO
 
   table.route("tasks.awaited", rolesOf("tasks.awaited"), (_body, { peer }) => {
     if (peer.role === "anonymous") throw new FleetError("forbidden", "no certificate");
-    return Promise.resolve(awaitedOnNode(manager().store, peer.nodeId));
+    return Promise.resolve(awaitedOnNode(manager().store, peer.nodeId, clock.now()));
   });
 
   registerRetirement(table, { manager, trust, nowMs: () => clock.now() });

@@ -49,8 +49,9 @@ Deno.test("after a power cut, services start in the order of depends_on", async 
     const startsAs = async (...names: string[]) => {
       const order = async () => (await Deno.readTextFile(`${top}/order`)).split("\n").slice(0, -1);
       await until(`${names} start`, async () => (await order()).length >= names.length, 100_000);
-      assert.deepEqual(await order(), names);
+      const seen = await order();
       await Deno.truncate(`${top}/order`);
+      assert.deepEqual(seen, names);
     };
     const listed = () => lab.fleet("h1", "service", "ls", "--format", "{{.Replicas}}");
     const settled = () => until("all run", async () => await listed() === "1/1\n".repeat(3));
