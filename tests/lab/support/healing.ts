@@ -39,7 +39,7 @@ export const composeService = (command: readonly string[], more: object): object
   ...more,
 });
 
-function composeFile(outside: string): object {
+function composeFile(outside: string, floating: string): object {
   const on = (host: string) => ({ placement: { constraints: [`node.hostname==${host}`] } });
   const both = { mode: "global", placement: { constraints: ["node.role==worker"] } };
   const fetches = (name: string, url: string) =>
@@ -56,7 +56,7 @@ function composeFile(outside: string): object {
       }),
       vpn: composeService(udpServer(7000), { ports: ["7000:7000/udp"], deploy: on("h2") }),
       dns: composeService(udpServer(53), {
-        ports: ["5353:53/udp"],
+        ports: [`${floating}:5353:53/udp`],
         deploy: { ...on("h3"), labels: { "fleet.source": "node-local" } },
       }),
       game: composeService(udpServer(7001), {
@@ -157,7 +157,7 @@ async function deploy(lab: FleetLab, floating: string): Promise<void> {
   for (const host of WORKERS) await lab.fleet(host, "join", "--token", token, h1.address);
   await loadNetworkImage(["h1", ...WORKERS].map((name) => lab.host(name)));
   const file = `${h1.layout.folder}/compose.yaml`;
-  await Deno.writeTextFile(file, JSON.stringify(composeFile(outside.address)));
+  await Deno.writeTextFile(file, JSON.stringify(composeFile(outside.address, floating)));
   await lab.fleet("h1", "up", "-p", "app", "-f", file, "--pull", "never");
   // This service follows Swarm's rules.
   await lab.fleet(
