@@ -55,11 +55,12 @@ export async function addressLines(client: ApiClient, stack: string): Promise<st
 
 /** Where the ports of a service answer. A port of all nodes is shown at one, if possible at `own`. */
 export function portPlaces(
-  { Spec, Endpoint }: Pick<ApiService, "Spec" | "Endpoint">,
+  service: Pick<ApiService, "Spec" | "Endpoint">,
   running: readonly ApiTask[],
   nodes: readonly ApiNode[],
   own: string | undefined,
 ): string[] {
+  const { Spec } = service;
   const boundTo = portAddresses(Spec);
   const at = (port: PortConfig, serving: readonly ApiNode[], limit: number): string[] => {
     const open = serving.filter(({ ClosedPorts }) => !ClosedPorts?.includes(portKey(port)));
@@ -80,7 +81,7 @@ export function portPlaces(
     nodes.filter(({ ID }) => tasks.some(({ NodeID }) => NodeID === ID));
   const withTask = nodesOf(running);
   return [
-    ...servedPorts({ Spec, Endpoint }).filter(({ PublishMode }) => PublishMode !== "host").flatMap((
+    ...servedPorts(service).filter(({ PublishMode }) => PublishMode !== "host").flatMap((
       port,
     ) => isLocalPort(Spec, port) ? at(port, withTask, Infinity) : at(port, nodes, 1)),
     ...running.flatMap((task) =>
