@@ -9,6 +9,7 @@ import { taskName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import { endpointSettings } from "./container_networks.ts";
 import type { ContainerEndpoint, ContainerNetworks } from "./container_networks.ts";
+import { exitOf, factsOf, KILLED } from "./container_facts.ts";
 import { containerRequest } from "./container_request.ts";
 import type { MountedFile } from "./container_request.ts";
 import {
@@ -28,7 +29,7 @@ import type { Logger } from "../../base/log.ts";
 import { settingsOf } from "../../model/container_settings.ts";
 import { hookLimitMs, runHooks } from "./hooks.ts";
 import type { Images } from "./images.ts";
-import { hasEnded, healthOf, publishedPorts, unhealthySentence } from "./inspection.ts";
+import { hasEnded, healthOf, unhealthySentence } from "./inspection.ts";
 import type { Inspection } from "./inspection.ts";
 import { LABEL } from "./labels.ts";
 import { inPlace } from "./relabel.ts";
@@ -53,11 +54,6 @@ const DEFAULT_GRACE_MS = 10_000;
  */
 const STOP_MARGIN_MS = 30_000;
 const FACTS_TIMEOUT_MS = 10_000;
-/**
- * The exit code of a killed process. fleet also reports this code for containers that were removed
- * or did not start.
- */
-const KILLED = 137;
 /** How long to wait for a port that is in use by other tasks, which must drain and stop first. */
 const PORT_WAIT_MS = 60_000;
 /**
@@ -585,18 +581,4 @@ export class ContainerController implements Controller {
       throw error;
     }
   }
-}
-
-function factsOf(container: Inspection): TaskFacts {
-  const ports = publishedPorts(container);
-  const { Id: ContainerID, State: { Pid: PID, ExitCode } } = container;
-  return { container: { ContainerID, PID, ExitCode }, ...(ports.length > 0 ? { ports } : {}) };
-}
-
-function exitOf({ State }: Inspection): Exit {
-  if (State.Status === "created") {
-    return { code: State.ExitCode || KILLED, reason: State.Error || "container did not start" };
-  }
-  const reason = State.OOMKilled ? "out of memory" : State.Error || undefined;
-  return { code: State.ExitCode, ...(reason ? { reason } : {}) };
 }
