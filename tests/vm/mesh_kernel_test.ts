@@ -66,7 +66,7 @@ function state(phase: (address: string) => "serving" | "draining" | "gone"): Des
         { protocol: "tcp", published: 8082, target: 80, source: "node-local" },
         { protocol: "udp", published: 9000, target: 9000 },
         { protocol: "sctp", published: 9100, target: 9101 },
-        { protocol: "tcp", published: 70, target: 70, count: 20, source: "node-local" },
+        { protocol: "tcp", published: 61, target: 61, count: 20, source: "node-local" },
         { protocol: "udp", published: 20_000, target: 8_990, count: 20 },
       ],
     }]]),
