@@ -3,9 +3,16 @@ import { addFormatFlags } from "../list_flags.ts";
 import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
 import { defineVerb } from "../verb.ts";
+import { openTo } from "../../src/features/domains/model/open_to.ts";
 
 const SHAPE: ListShape = {
-  headers: { Name: "DOMAIN", Target: "LEADS TO", Certificate: "CERTIFICATE", Problem: "PROBLEM" },
+  headers: {
+    Name: "DOMAIN",
+    Target: "LEADS TO",
+    Certificate: "CERTIFICATE",
+    OpenTo: "OPEN TO",
+    Problem: "PROBLEM",
+  },
   id: "Name",
 };
 
@@ -17,6 +24,7 @@ export const verb = defineVerb({
       Name: domain.Name,
       Target: domain.To ?? `${domain.Service}:${domain.Port}`,
       Certificate: certificateText(domain),
+      OpenTo: openTo(domain),
       Problem: domain.Problem ?? "",
     }));
     env.stdout.write(renderList(SHAPE, rows, flags));

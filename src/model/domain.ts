@@ -2,6 +2,7 @@ import { bad } from "../base/errors.ts";
 import { bool, int, list, obj, oneOf, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
 import { checkLogins } from "./domain_logins.ts";
+import { isAddressOrSubnet, PRIVATE } from "./address_lists.ts";
 
 export const DEFAULT_PORT = 80;
 const MAX_HOST = 253;
@@ -10,6 +11,9 @@ const HOST = /^(\*\.)?(?!-)[a-z0-9-]{1,63}(\.(?!-)[a-z0-9-]{1,63})*$/;
 const PATH = /^\/[\w.~!$&'()*+;=@%/-]*$/;
 const MAX_PATH = 1_024;
 export const MAX_DOMAINS = 100;
+const MAX_ALLOWED = 100;
+/** The level of the kernel at which managers store `Allow`, and nodes obey it. */
+export const ALLOW_LEVEL = 3;
 
 export { checkLogin } from "./domain_logins.ts";
 
@@ -35,6 +39,8 @@ export const Domain = obj({
   To: opt(str),
   /** Logins that may open the site, as `name:hash`; absent if everybody may open it. */
   Logins: opt(list(str)),
+  /** The addresses and subnets that may open the site, or `private`; absent for all. */
+  Allow: opt(list(str)),
 });
 export type Domain = Infer<typeof Domain>;
 
@@ -79,22 +85,24 @@ export function parseDomain(
 
 function optionsIn(text: string, options: readonly string[], path?: string): Partial<Domain> {
   const found: { -readonly [K in keyof Domain]?: Domain[K] } = {};
+  const allowed: string[] = [];
   for (const option of options) {
     if (option === "h2c" || option === "https") found.Scheme = option;
     else if (option === "http-only") found.Plain = true;
     else if (option === "sticky") found.Sticky = true;
     else if (option === "strip" && path) found.Strip = true;
     else if (option.startsWith("to=")) found.To = hostName(option.slice(3));
+    else if (option.startsWith("allow=")) allowed.push(option.slice(6));
     else {
       bad(
         option === "strip"
           ? `domain "${text}": only a domain with a path can be stripped of it`
-          : `domain "${text}": "${option}" is not one of h2c, https, http-only, sticky, strip and to=HOST`,
+          : `domain "${text}": "${option}" is not one of h2c, https, http-only, sticky, strip, allow=ADDRESS and to=HOST`,
       );
     }
   }
   if (found.To?.startsWith("*")) bad(`domain "${text}": to= needs one name`);
-  return found;
+  return allowed.length > 0 ? { ...found, Allow: allowed } : found;
 }
 
 /**
@@ -135,8 +143,15 @@ function checkDomain(domain: Domain): void {
   if (problem !== undefined) bad(`domain ${domain.Host}: ${problem}`);
 }
 
-/** Why the proxy cannot serve a domain's port or path, if it cannot. */
-export function placeProblem({ Path = "/", Port }: Domain): string | undefined {
+/** Why the proxy cannot serve a domain's port, path or addresses, if it cannot. */
+export function placeProblem({ Path = "/", Port, Allow = [] }: Domain): string | undefined {
+  if (Allow.length > MAX_ALLOWED) {
+    return `it allows more than ${MAX_ALLOWED} addresses: name subnets`;
+  }
+  const odd = Allow.find((entry) => entry !== PRIVATE && !isAddressOrSubnet(entry));
+  if (odd !== undefined) {
+    return `"${odd}" is not an address: write ${PRIVATE}, 203.0.113.7 or 192.168.1.0/24`;
+  }
   if (!Number.isInteger(Port) || Port < 1 || Port > 65535) {
     return `${Port} is not a port: use a whole number from 1 to 65535`;
   }

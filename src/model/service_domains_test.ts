@@ -99,7 +99,7 @@ Deno.test("a router with a restriction that fleet does not understand is not ser
     const labels of [
       { [own]: "auth", "traefik.http.middlewares.auth.forwardauth.address": "http://auth" },
       { [own]: "auth@file" },
-      { [own]: "lan", "traefik.http.middlewares.lan.ipallowlist.sourcerange": "10.0.0.0/8" },
+      { [own]: "lan", "traefik.http.middlewares.lan.ipallowlist.ipstrategy.depth": "1" },
       { [own]: "old", "traefik.http.middlewares.old.basicauth.users": "ann:$apr1$a$b" },
       { "traefik.http.routers.a.rule": "Host(`a.lan`) && Headers(`X-Key`, `1`)" },
       { "traefik.http.routers.a.rule": "HostRegexp(`.*`)" },
@@ -194,4 +194,32 @@ Deno.test("huge labels for Traefik are refused in a short remark", () => {
   assert.match(said("(".repeat(100_000)), /its rule is too long/);
   assert.match(said("Host(`a.lan`)", 20_000), /at most 1000 labels/);
   assert.equal(said(`PathPrefix("${"/".repeat(1_000_000)}?")`).length, 500);
+});
+
+Deno.test("both kinds of labels can allow only some addresses", () => {
+  const own = (text: string) => read({ "fleet.domain": text }).domains[0]!.Allow;
+  assert.deepEqual(own("a.lan:80,allow=private,allow=2001:db8::/32"), ["private", "2001:db8::/32"]);
+  for (const odd of ["", "lan", "10.0.0.0/33", "10.0.0.1'"]) {
+    assert.throws(() => own(`a.lan,allow=${odd}`), /is not an address: write private/);
+  }
+  const traefik = (list: string, more = {}) =>
+    read({
+      "traefik.http.routers.a.rule": "Host(`a.lan`)",
+      "traefik.http.routers.a.middlewares": list,
+      "traefik.http.middlewares.lan.ipAllowList.sourceRange": "10.0.0.0/8, ::1",
+      "traefik.http.middlewares.old.ipwhitelist.sourcerange": "192.0.2.7",
+      "traefik.http.middlewares.odd.ipwhitelist.sourcerange": "",
+      ...more,
+    }).domains.map(({ Allow }) => Allow);
+  assert.deepEqual([traefik("lan"), traefik("old")], [[["10.0.0.0/8", "::1"]], [["192.0.2.7"]]]);
+  const second = (middlewares: string) => ({
+    "traefik.http.routers.b.rule": "Host(`a.lan`)",
+    "traefik.http.routers.b.middlewares": middlewares,
+  });
+  assert.deepEqual(traefik("", second("old")), [["192.0.2.7"]]);
+  assert.deepEqual([traefik("lan,old"), traefik("odd"), traefik("lan", second("old"))], [
+    [],
+    [],
+    [],
+  ]);
 });

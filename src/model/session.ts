@@ -266,6 +266,8 @@ export interface WebAssignment {
   readonly config?: string;
   /** Addresses and subnets of the trusted proxies in front of the cluster. */
   readonly trusted?: readonly string[];
+  /** The subnets of the routing mesh, if a site allows only some addresses. */
+  readonly mesh?: readonly string[];
 }
 
 export interface WebSite extends Domain {

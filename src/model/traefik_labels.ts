@@ -51,6 +51,9 @@ function served(all: Labels, routers: readonly Router[], remarks: Set<string>): 
       for (const domain of domainsOf(all, router, middlewares, remarks)) {
         const name = domainName(domain);
         const known = found.get(name);
+        if (known?.Allow && domain.Allow && known.Allow.join() !== domain.Allow.join()) {
+          throw new Error(`another router allows other addresses for ${name}`);
+        }
         // A domain often has two routers, one for HTTP and one for HTTPS. Merge their settings. The
         // domain is HTTP-only (`Plain`) only if all of its routers are.
         const { Plain: _, ...both } = { ...domain, ...known };
@@ -164,6 +167,7 @@ function domainsOf(
     ...(isPlain && !more.secure ? { Plain: true } : {}),
     ...(place.Path !== undefined && more.strip.includes(place.Path) ? { Strip: true } : {}),
     ...(more.logins.length > 0 ? { Logins: more.logins } : {}),
+    ...(more.allow && { Allow: more.allow }),
   }));
 }
 

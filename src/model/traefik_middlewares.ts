@@ -4,7 +4,7 @@ import { checkLogin, withoutLastSlashes } from "./domain.ts";
 const HARMLESS = new Set(["buffering", "compress", "headers", "inflightreq", "ratelimit", "retry"]);
 
 const HARMLESS_KEYS =
-  /^(redirectscheme\.(scheme|permanent|port)|basicauth\.(realm|removeheader|headerfield)|stripprefix\.forceslash)$/;
+  /^(redirectscheme\.(scheme|permanent|port)|basicauth\.(realm|removeheader|headerfield)|stripprefix\.forceslash|ipallowlist\.rejectstatuscode)$/;
 
 const MAX_PREFIXES = 100;
 /** The most characters of middlewares that a service's routers use, counted for each use. */
@@ -14,6 +14,7 @@ interface Effects {
   secure: boolean;
   strip: string[];
   logins: string[];
+  allow?: string[];
 }
 
 const itemsOf = (list: string) => list.split(",").map((item) => item.trim());
@@ -46,6 +47,10 @@ export class Middlewares {
       seen.add(name);
       const settings = this.#settings.get(name);
       if (!settings) throw new Error(`its middleware ${full} is defined elsewhere`);
+      const isList = ([key]: readonly [string, string]) => /^ip(allow|white)list\./.test(key);
+      if (settings.some(isList) && !settings.some(([key]) => key.endsWith(".sourcerange"))) {
+        throw new Error(`its middleware ${name} has no sourcerange`);
+      }
       for (const [key, value] of settings) {
         this.#chars += key.length + value.length;
         if (this.#chars > MAX_CHARS) throw new Error("the service's middlewares are too long");
@@ -63,6 +68,13 @@ export class Middlewares {
         checkLogin(login);
         found.logins.push(login);
       }
+    } else if (/^ip(allow|white)list\.sourcerange$/.test(key)) {
+      if (found.allow) throw new Error("it has two lists of allowed addresses");
+      found.allow = itemsOf(value);
+    } else if (/^ip(allow|white)list\.ipstrategy\./.test(key)) {
+      this.#remarks.add(
+        `Traefik's ipstrategy of ${name} is ignored: name the proxies in front with fleet domain set --trusted-proxies`,
+      );
     } else if (key === "stripprefix.prefixes") {
       found.strip = found.strip.concat(itemsOf(value).map(withoutLastSlashes).filter(Boolean));
       if (found.strip.length > MAX_PREFIXES) {

@@ -10,7 +10,7 @@ import { changeService } from "../change_service.ts";
 import { draftKeyOf, keepDraft, readDraft } from "../draft.ts";
 import { useStore } from "../hooks.ts";
 import { Dialog } from "../parts/basics.tsx";
-import { Field, useForm } from "../parts/field.tsx";
+import { Check, Field, useForm } from "../parts/field.tsx";
 import { currentFile, useStacks } from "../stack_rows.ts";
 
 const DOMAIN_LABEL = "fleet.domain";
@@ -23,10 +23,16 @@ export function AddDomain(
   const services = store.list("service").filter(({ name, stack }) =>
     name !== PROXY_NAME && mayDeploy(stack)
   );
-  const [form, field] = useForm({ id: services[0]?.id ?? "", name: "", port: "" });
+  const [form, field] = useForm({
+    id: services[0]?.id ?? "",
+    name: "",
+    port: "",
+    isPrivate: false,
+  });
   const service = services.find(({ id }) => id === form.id);
   const name = form.name.trim().replace(/^https?:\/\/|\/$/g, "");
-  const domain = [name, form.port.trim()].filter(Boolean).join(":");
+  const domain = [name, form.port.trim()].filter(Boolean).join(":") +
+    (form.isPrivate ? ",allow=private" : "");
   const kept = currentFile(useStacks().find((one) => one.name === service?.stack));
   return (
     <Dialog
@@ -59,6 +65,7 @@ export function AddDomain(
         example="80, or the image's only port"
         {...field("port")}
       />
+      <Check label="Only for private addresses, such as your own network" {...field("isPrivate")} />
       <p class="plan">
         Let the name point to a node, with ports 80 and 443 open. fleet gets the certificate.
         {service?.stack &&

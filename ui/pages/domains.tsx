@@ -3,6 +3,7 @@ import { getJson, isOperator, mayDeploy, send } from "../api.ts";
 import { backTo, showPage, useLoaded } from "../hooks.ts";
 import { Dialog, Empty, Name, Table, WhenLoaded } from "../parts/basics.tsx";
 import { AddDomain } from "./add_domain.tsx";
+import { openTo } from "../../src/features/domains/model/open_to.ts";
 
 const PAGE = "#/domains";
 const LOOK_EVERY_MS = 5_000;
@@ -70,7 +71,7 @@ export function Domains({ id, asked }: { readonly id: string; readonly asked: st
 
 function List({ domains }: { readonly domains: readonly ListedDomain[] }) {
   return (
-    <Table caption="Domains" head={["Domain", "Leads to", "Certificate", "", ""]}>
+    <Table caption="Domains" head={["Domain", "Leads to", "Open to", "Certificate", "", ""]}>
       {domains.map((domain) => {
         const { Name: name, Service, ServiceID, Port, To, Signer, Until = "", Problem } = domain;
         return (
@@ -82,6 +83,7 @@ function List({ domains }: { readonly domains: readonly ListedDomain[] }) {
               {To ??
                 (ServiceID ? <a href={`#/service/${ServiceID}`}>{Service}:{Port}</a> : Service)}
             </td>
+            <td>{openTo(domain)}</td>
             <td>{Signer && `${SIGNERS[Signer]}, until ${Until.slice(0, 10)}`}</td>
             <td>{Problem && <span class="wrong">{Problem}</span>}</td>
             <td class="actions">

@@ -44,7 +44,15 @@ const labels = fc.record({
   host,
   path,
   port: mostly(one("1", "80", "65535"), one("0", "80.5", "1e3", "0x50", "65536")),
-  options: fc.subarray(["strip", "h2c", "https", "http-only", "sticky"]),
+  options: fc.subarray([
+    "strip",
+    "h2c",
+    "https",
+    "http-only",
+    "sticky",
+    "allow=private",
+    "allow=::/0",
+  ]),
   to: mostly(one(""), joined(one(",to="), host)),
   logins: mostly(fc.constant<string[]>([]), fc.array(login, { minLength: 1, maxLength: 2 })),
   isTraefik: fc.boolean(),
@@ -201,6 +209,71 @@ Deno.test("only trusted proxies can name the client and its scheme", async () =>
   assert.match(await via("127.0.0.2", "a.lan", "192.0.2.7", "http"), /308$/);
   assert.equal(await via("127.0.0.3", "b.lan", "10.8.0.3"), "127.0.1.1 127.0.0.3 http 200");
   assert.match(await via("127.0.0.3", "a.lan", "10.8.0.3"), /--trusted-proxies 127.0.0.3 403$/);
+});
+
+Deno.test("a domain with allowed addresses goes by the true client, and by no disguised path", async () => {
+  const domains = [
+    ...["lan.lan,allow=private", "one.lan,allow=127.0.0.4,allow=2001:db8::/32"],
+    ...["app.lan", "app.lan/admin,allow=127.0.0.4", "app.lan/admin-help"],
+    ...["shut.lan,allow=127.0.0.4", "shut.lan/share"],
+  ].map((text) => text.replace(/,|$/, ":8000,http-only$&"));
+  const sites = accepted([{ "fleet.domain": domains.join(" ") }]);
+  await using proxy = await realProxy();
+  const check = async (expected: Record<string, number>) => {
+    await proxy.status("ready");
+    for (const [visit, status] of Object.entries(expected)) {
+      const [source = "", url = "", header = "Accept: */*"] = visit.split(" | ");
+      const [, host = "", path] = /^([^/]+)(.*)/.exec(url)!;
+      const flags = ["--interface", source, "--request-target", path || "/", "-H", header];
+      const answer = await proxy.curl(host, ...flags, "-w", " %{http_code}");
+      assert.equal(Number(answer.slice(-3)), status, `${visit}: ${answer}`);
+    }
+  };
+  const disguised = ["", "/x", ".php", ";x"].map((end) => `app.lan/admin${end}`).concat(
+    ["//admin", "/ADMIN", "/%61dmin", "/./admin", "/x/../admin", "/x/%2e%2e/admin", "/%5cadmin"]
+      .concat("/;x/admin", "/%zz/../admin", "/admin-help/..;/admin").map((path) =>
+        `app.lan${path}`
+      ),
+    ["shut.lan", "shut.lan/share/../x", "shut.lan/share/..%2fx", "shut.lan/share/..%5cx"],
+  );
+  const direct = {
+    "127.0.0.3 | lan.lan": 200,
+    "127.0.0.9 | lan.lan": 403,
+    "127.0.0.4 | one.lan": 200,
+    "127.0.0.3 | one.lan": 403,
+    "127.0.0.3 | one.lan | X-Forwarded-For: 127.0.0.4": 403,
+    "127.0.0.3 | lan.lan | X-Forwarded-For: 127.0.0.3": 403,
+    "127.0.0.3 | lan.lan | Forwarded: for=192.0.2.7": 403,
+    "127.0.0.3 | app.lan/x": 200,
+    "127.0.0.3 | app.lan/admin-help/x": 200,
+    "127.0.0.3 | shut.lan/share/a.b": 200,
+    "127.0.0.4 | app.lan/admin": 200,
+    "127.0.0.4 | app.lan//admin": 200,
+    ...Object.fromEntries(disguised.map((url) => [`127.0.0.3 | ${url}`, 403])),
+  };
+  const more = { config, mesh: ["127.0.0.8/30", "10.0.0.0/20"], tasks: tasksAt(1) };
+  await proxy.start("t1", sites, more);
+  await check(direct);
+  await proxy.apply("t1", sites, { ...more, trusted: ["127.0.0.2"] });
+  const chains = {
+    "192.168.1.5": 200,
+    "fd00::5": 200,
+    "192.0.2.7, 127.0.0.2": 403,
+    "192.168.1.5, 192.0.2.7": 403,
+    "2001:db8::7": 403,
+    // A proxy that is not trusted, one behind the mesh, and one that does not know the client.
+    "192.0.2.7, 192.168.1.5": 403,
+    "10.0.0.2": 403,
+    "unknown": 403,
+  };
+  await check({
+    ...direct,
+    "127.0.0.2 | one.lan | X-Forwarded-For: 192.168.1.5, 2001:db8::7": 200,
+    ...Object.fromEntries(
+      Object.entries(chains)
+        .map(([chain, status]) => [`127.0.0.2 | lan.lan | X-Forwarded-For: ${chain}`, status]),
+    ),
+  });
 });
 
 Deno.test("a sticky browser keeps its task, at every proxy, until the task stops", async () => {

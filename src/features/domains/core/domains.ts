@@ -16,6 +16,7 @@ import { managerBelow } from "../../../model/levels.ts";
 import { ownLabel } from "../../../model/own_labels.ts";
 import type { Settled } from "../../../core/control/feature.ts";
 import { PROXY_NAME } from "../../../model/proxy_folder.ts";
+import { ALLOW_LEVEL } from "../../../model/domain.ts";
 
 type Context = Pick<ControlContext, "tx" | "newId">;
 
@@ -45,6 +46,9 @@ export function settleDomains(
   }
   try {
     checkManagersKnow(tx, "domains");
+    if (domains.some(({ Allow }) => Allow)) {
+      checkManagersKnow(tx, "kernel", "the allowed addresses of domains", ALLOW_LEVEL);
+    }
     if (isOnHost(tx, spec)) {
       throw new FleetError(
         "invalid",

@@ -5,6 +5,7 @@ import { planCertificates } from "./certificate_plan.ts";
 import type { Assignment } from "../../../model/session.ts";
 import type { Task } from "../../../model/task.ts";
 import { addWeb } from "./web_assignments.ts";
+import { openTo } from "../model/open_to.ts";
 
 const TASK = { ContainerSpec: { Image: "app:1" } };
 const spec = (Name: string, Labels: Record<string, string>, more = {}) => ({
@@ -264,4 +265,33 @@ Deno.test("trusted proxies and sticky sessions are refused while a manager is ol
   assert.throws(() => cluster.perform("web.update", { settings }), /not know trusted proxies/);
   const sticky = spec("a", { "fleet.domain": "a.lan,sticky" });
   assert.throws(() => cluster.perform("service.create", { spec: sticky }), /not know sticky/);
+});
+
+Deno.test("an older manager or node never opens a restricted domain to everybody", () => {
+  const cluster = world();
+  const domains = "a.lan,http-only a.lan/admin,http-only,allow=private b.lan,http-only";
+  const create = () =>
+    cluster.perform("service.create", { spec: spec("a", { "fleet.domain": domains }) });
+  const manager = { ...cluster.store.get("node", "n1")!, Role: "manager" as const };
+  cluster.write((tx) => tx.update("node", manager));
+  assert.throws(create, /not know the allowed addresses of domains/);
+  const Description = { Hostname: "n1", Levels: { domains: 2, kernel: 3 } };
+  cluster.write((tx) => tx.update("node", { ...tx.get("node", "n1")!, Description }));
+  cluster.addNode("old", {
+    Role: "worker",
+    Spec: { Role: "worker" },
+    Description: { Levels: { domains: 2, kernel: 2 } },
+  });
+  const { id } = create();
+  const ServiceID = cluster.store.byName("service", "fleet-proxy")!.ID;
+  const served = (NodeID: string) => {
+    const task = { ServiceID, NodeID, DesiredState: "running", Status: { State: "running" } };
+    const set = new Map<string, Assignment>();
+    addWeb(set, cluster.store, [task as Task]);
+    return [...set.values()].flatMap((item) => item.kind === "web" ? item.web.sites : [])
+      .map(({ serviceId }) => serviceId === id);
+  };
+  assert.deepEqual([served("n1"), served("old")], [[true, true, true], [false, false, true]]);
+  const listed = listDomains(cluster.store, 0).map(openTo);
+  assert.deepEqual(listed, ["everybody", "private addresses", "everybody"]);
 });

@@ -7,6 +7,8 @@ import { withAdditions } from "./additions.ts";
 import type { WebServer } from "./state.ts";
 import { backendNames, loginListNames } from "./section_names.ts";
 import { CLAIMS_HTTPS, forwardingRules } from "./trusted_proxies.ts";
+import { allowRules, disguisedPathRules, unknownClientRules } from "./allowed_clients.ts";
+import { PARENT, quoted } from "./haproxy_words.ts";
 
 export interface WebCertificate {
   /** The file's name in the proxy's folder. */
@@ -140,7 +142,7 @@ function globals(folder: string): string[] {
 }
 
 function frontends(
-  { web: { thumbprint, trusted = [] }, certificates, folder, hasIPv6 }: ProxyState,
+  { web: { thumbprint, trusted = [], mesh = [] }, certificates, folder, hasIPv6 }: ProxyState,
   names: ReadonlyMap<WebSite, string>,
 ): string[] {
   const bind = (port: number, options = "") => [
@@ -151,6 +153,8 @@ function frontends(
   const { acls, condition } = answeredChallenges([...names.keys()], token);
   // Strip the port from the host name, and the trailing dot that DNS allows.
   const host = "  http-request set-var(txn.host) req.hdr(host),field(1,:),rtrim(.),lower";
+  const sites = [...names.keys()];
+  const judge = [...unknownClientRules(sites, mesh), ...disguisedPathRules(sites)];
   return [
     "frontend http",
     ...bind(80),
@@ -160,14 +164,14 @@ function frontends(
       `  http-request return status 200 content-type text/plain lf-string "%[path,field(4,/)].${thumbprint}" if ${condition}`,
     ]),
     `  http-request set-var(txn.fleet_loops) bool(true) if ${CLAIMS_HTTPS}`,
-    ...rules(forwardingRules("http", trusted), folder, names),
+    ...rules(forwardingRules("http", trusted, judge), folder, names),
     "",
     // HAProxy refuses to start if this frontend has no certificate.
     ...(certificates.length === 0 ? [] : [
       "frontend https",
       ...bind(443, ` ssl strict-sni crt-list ${folder}/certificates alpn h2,http/1.1`),
       host,
-      ...rules(forwardingRules("https", trusted), folder, names),
+      ...rules(forwardingRules("https", trusted, judge), folder, names),
       "",
     ]),
     "backend nothing",
@@ -205,9 +209,6 @@ function answeredChallenges(
   };
 }
 
-/** The host without its first label, to look up wildcards: `example.com` for `a.example.com`. */
-const PARENT = "var(txn.host),field(2,.,0)";
-
 function rules(
   forwarding: readonly string[],
   folder: string,
@@ -230,8 +231,8 @@ function rules(
     return `  use_backend ${names.get(site)} if ${isHost} ${path} or ${isHost} ${below}`;
   };
   return [
-    "  http-request del-header Forwarded",
     ...forwarding,
+    "  http-request del-header Forwarded",
     "  http-request set-header X-Forwarded-Host %[req.hdr(host)]",
     ...lookUp("var(txn.host)", "hosts"),
     // A site for the exact host takes precedence over a wildcard site with a path, so save the
@@ -287,6 +288,7 @@ function backendLines(site: WebSite, name: string, logins: string, trusts: boole
   if (To !== undefined) {
     return [
       `backend ${name}`,
+      ...allowRules(site),
       ...(Plain && trusts
         ? [`  http-request redirect prefix https://${To} code 308 if ${WAS_HTTPS}`]
         : []),
@@ -299,6 +301,7 @@ function backendLines(site: WebSite, name: string, logins: string, trusts: boole
     serversMark(name, site),
     "  balance leastconn",
     ...(site.Sticky ? stickyLines(site) : []),
+    ...allowRules(site),
     ...secure,
     ...(Logins.length === 0 ? [] : [
       `  http-request auth realm ${quoted(site.Host)} unless { http_auth(${logins}) }`,
@@ -353,8 +356,5 @@ function withServers(
         .map(({ name, line }) => `  server ${name} ${line}`),
     ].join("\n"));
 }
-
-/** Wraps text in single quotes, inside which HAProxy treats only the quote itself as special. */
-const quoted = (text: string): string => `'${text.replace(/'/g, "'\\''")}'`;
 
 const literal = (text: string): string => text.replace(/[.*+?^${}()|[\]\\]/g, "\\$&");

@@ -7,6 +7,7 @@ import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
 import { action, fine } from "../../../model/problem.ts";
 import type { Check, Problem } from "../../../model/problem.ts";
+import { ALLOW_LEVEL } from "../../../model/domain.ts";
 
 /** At most this many working domains are listed. */
 const MAX_NAMED = 50;
@@ -78,22 +79,27 @@ function* unsentEmail(view: View): Iterable<Problem> {
 /** The proxy of an older node keeps serving, but without the newer settings. */
 function* olderProxies(view: View): Iterable<Problem> {
   const { ServiceID = "", TrustedProxies } = clusterOf(view)?.Web ?? {};
-  const isSticky = [...view.all("service")].some(({ Domains }) =>
-    Domains?.some(({ Sticky }) => Sticky)
-  );
-  const ignored = [TrustedProxies && "trusted proxies", isSticky && "sticky sessions"].filter(
-    Boolean,
-  );
-  if (ignored.length === 0) return;
+  const domains = [...view.all("service")].flatMap(({ Domains = [] }) => Domains);
+  const ignored = [
+    TrustedProxies && "trusted proxies",
+    domains.some(({ Sticky }) => Sticky) && "sticky sessions",
+  ].filter(Boolean);
+  const isRestricted = domains.some(({ Allow }) => Allow);
   for (const { NodeID = "", Status } of view.tasksOfService(ServiceID)) {
     const node = view.get("node", NodeID);
-    if (!node || Status.State !== "running" || nodeLevel(node, "domains") >= 2) continue;
+    if (!node || Status.State !== "running") continue;
+    const lacks = [
+      ignored.length > 0 && nodeLevel(node, "domains") < 2 && `ignores ${ignored.join(" and ")}`,
+      isRestricted && nodeLevel(node, "kernel") < ALLOW_LEVEL &&
+      "does not serve domains that allow only some addresses",
+    ].filter(Boolean);
+    if (lacks.length === 0) continue;
     yield {
       Kind: "domain-old-proxy",
       Severity: "warning",
       Subject: nodeName(node),
       Title: "A node's proxy ignores settings",
-      Sentence: `its version of fleet ignores ${ignored.join(" and ")}`,
+      Sentence: `its version of fleet ${lacks.join(", and ")}`,
       WayOut: "fleet upgrade --all",
       Page: `#/node/${NodeID}`,
     };

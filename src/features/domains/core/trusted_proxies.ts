@@ -1,5 +1,5 @@
-import { isIP, isIPv4 } from "../../../base/addresses.ts";
 import { FleetError } from "../../../base/errors.ts";
+import { isAddressOrSubnet } from "../../../model/address_lists.ts";
 
 const MAX_PROXIES = 100;
 /** The most trusted proxies in a row through which a client's address is followed. */
@@ -14,15 +14,13 @@ export function checkedProxies(proxies: readonly string[]): string[] {
     throw new FleetError("invalid", `more than ${MAX_PROXIES} trusted proxies: name their subnets`);
   }
   for (const proxy of proxies) {
-    const [, address = "", bits = "1"] = /^([^/]+)(?:\/(0|[1-9]\d*))?$/.exec(proxy) ?? [];
-    const isSix = isIP(address) && URL.canParse(`http://[${address}]`);
-    if (!(isSix || isIPv4(address)) || Number(bits) > (isSix ? 128 : 32)) {
+    if (!isAddressOrSubnet(proxy)) {
       throw new FleetError(
         "invalid",
         `"${proxy}" is not the address of a proxy: write it as 192.168.1.2 or 10.8.0.0/24`,
       );
     }
-    if (bits === "0") {
+    if (proxy.endsWith("/0")) {
       throw new FleetError(
         "invalid",
         `with ${proxy}, every visitor could claim any address: name only your proxies`,
@@ -35,25 +33,41 @@ export function checkedProxies(proxies: readonly string[]): string[] {
 /**
  * A frontend's rules that tell tasks the client and its scheme. The client is the last address in
  * `X-Forwarded-For` that is not a trusted proxy, because the client itself can write earlier ones.
+ * @param judge rules that see the request before its headers are replaced, with the client in
+ * `txn.fleet_client`, and the number of addresses that trusted proxies have added in `txn.fleet_hops`
  */
-export function forwardingRules(scheme: string, trusted: readonly string[]): string[] {
+export function forwardingRules(
+  scheme: string,
+  trusted: readonly string[],
+  judge: readonly string[] = [],
+): string[] {
   const headers = (client: string, proto: string) => [
     `  http-request set-header X-Forwarded-For %[${client}]`,
     `  http-request set-header X-Real-IP %[${client}]`,
     `  http-request set-header X-Forwarded-Proto ${proto}`,
   ];
-  if (trusted.length === 0) return headers("src", scheme);
+  const begin = [
+    "  http-request set-var(txn.fleet_client) src",
+    "  http-request set-var(txn.fleet_hops) int(0)",
+  ];
+  if (trusted.length === 0) {
+    return [...judge.length > 0 ? begin : [], ...judge, ...headers("src", scheme)];
+  }
   const hops = Array.from({ length: MAX_HOPS }, (_, i) => `req.hdr_ip(x-forwarded-for,-${i + 1})`);
   return [
     ...trusted.map((proxy) => `  acl fleet-trusted var(txn.fleet_client) -m ip ${proxy}`),
-    "  http-request set-var(txn.fleet_client) src",
+    ...begin,
     `  http-request set-var(txn.fleet_scheme) str(${scheme})`,
     `  http-request set-var(txn.fleet_scheme) str(https) if fleet-trusted ${CLAIMS_HTTPS}`,
     // An entry that is no address ends the chain.
-    ...hops.map((hop, i) =>
-      `  http-request set-var(txn.fleet_client) ${hop} if fleet-trusted` +
-      hops.slice(0, i).map((later) => ` { ${later} -m found }`).join("")
-    ),
+    ...hops.flatMap((hop, i) => {
+      const isFound = hops.slice(0, i + 1).map((each) => `{ ${each} -m found }`).join(" ");
+      return [
+        `  http-request set-var(txn.fleet_hops) int(${i + 1}) if fleet-trusted ${isFound}`,
+        `  http-request set-var(txn.fleet_client) ${hop} if fleet-trusted ${isFound}`,
+      ];
+    }),
+    ...judge,
     ...headers("var(txn.fleet_client)", "%[var(txn.fleet_scheme)]"),
   ];
 }

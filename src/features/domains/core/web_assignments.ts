@@ -10,6 +10,9 @@ import { servable } from "../model/servable_domains.ts";
 import type { Service } from "../../../model/service.ts";
 import { DATA_LEVEL } from "../../../model/volume.ts";
 import { DASHBOARD_ID, dashboardOf } from "../../../model/dashboard.ts";
+import { ALLOW_LEVEL } from "../../../model/domain.ts";
+import { nodeLevel } from "../../../model/levels.ts";
+import { subnetOf } from "../../../model/network.ts";
 
 /** The assignments computed from the store at the Raft index `index`. All sessions share them. */
 interface Shared {
@@ -45,7 +48,8 @@ export function addWeb(
     webAssignments(view, proxy, hasDashboard);
   known.assignments.set(hasDashboard, assignments);
   for (const item of assignments) {
-    set.set(`${item.kind}/${item.id}`, level < DATA_LEVEL ? forOlderNode(item) : item);
+    const safe = node && nodeLevel(node, "kernel") >= ALLOW_LEVEL ? item : withoutRestricted(item);
+    set.set(`${item.kind}/${item.id}`, level < DATA_LEVEL ? forOlderNode(safe) : safe);
   }
 }
 
@@ -58,9 +62,15 @@ export function certificateReach(view: View, { table }: Applied): string[] {
 function webAssignments(view: View, proxy: string, hasDashboard: boolean): Assignment[] {
   const { Web = {} } = clusterOf(view) ?? {};
   const account = Web.Accounts?.find(({ Authority }) => Authority === authorityOf(Web));
+  const sites = [...sitesOf(view), ...(hasDashboard ? dashboardSites(view) : [])];
   const web: WebAssignment = {
     proxy,
-    sites: [...sitesOf(view), ...(hasDashboard ? dashboardSites(view) : [])],
+    sites,
+    ...(sites.some(({ Allow }) => Allow) && {
+      mesh: [...view.all("network")].filter(({ Spec }) => Spec.Ingress).map(subnetOf).filter(
+        Boolean,
+      ),
+    }),
     ...(account ? { thumbprint: account.Thumbprint } : {}),
     ...(Web.Config === undefined ? {} : { config: Web.Config }),
     ...(Web.TrustedProxies ? { trusted: Web.TrustedProxies } : {}),
@@ -100,6 +110,19 @@ function forOlderNode(item: Assignment): Assignment {
   const clashes = ({ Host, Path }: WebSite) => Host === "nothing" && Path === undefined;
   if (item.kind !== "web" || !item.web.sites.some(clashes)) return item;
   return { ...item, web: { ...item.web, sites: item.web.sites.filter((site) => !clashes(site)) } };
+}
+
+/**
+ * An older node would serve a restricted site to everybody. So it gets no tasks for the service on
+ * that host. The sites stay, or their requests would reach a shorter path or a wildcard.
+ */
+function withoutRestricted(item: Assignment): Assignment {
+  if (item.kind !== "web" || !item.web.mesh) return item;
+  const keyOf = ({ serviceId, Host }: WebSite) => `${serviceId} ${Host}`;
+  const closed = new Set(item.web.sites.filter(({ Allow }) => Allow).map(keyOf));
+  const sites = item.web.sites
+    .map((site) => closed.has(keyOf(site)) ? { ...site, serviceId: "none" } : site);
+  return { ...item, web: { ...item.web, sites } };
 }
 
 function sitesOf(view: View): WebSite[] {

@@ -17,6 +17,10 @@ export interface ListedDomain {
   readonly Port: number;
   /** The host that browsers are redirected to. */
   readonly To?: string;
+  /** The addresses that may open it; absent if all may. */
+  readonly Allow?: readonly string[];
+  /** The proxy or the dashboard asks for a login. */
+  readonly HasLogin?: true;
   /** Who signed the domain's certificate; absent without a certificate. */
   readonly Signer?: typeof SIGNERS[number];
   readonly Until?: string;
@@ -52,6 +56,8 @@ export function listDomains(view: View, nowMs: number): ListedDomain[] {
         Service: service.Spec.Name ?? service.ID,
         Port: domain.Port,
         ...(domain.To === undefined ? {} : { To: domain.To }),
+        ...(domain.Allow && { Allow: domain.Allow }),
+        ...(domain.Logins && { HasLogin: true }),
         ...(certificate?.Signer ? { Signer: certificate.Signer } : {}),
         ...(certificate?.Until ? { Until: certificate.Until } : {}),
         ...problem,
@@ -71,7 +77,7 @@ export function dashboardDomain(view: View, nowMs: number): ListedDomain | undef
       certificateProblem(view, Name, { certificate, isPlain: false, nowMs })
     : plain("the cluster's proxy was removed: fleet ui enable brings it back");
   return {
-    ...{ Name, ServiceID: "", Service: "dashboard", Port },
+    ...{ Name, ServiceID: "", Service: "dashboard", Port, HasLogin: true },
     ...(certificate?.Signer ? { Signer: certificate.Signer } : {}),
     ...(certificate?.Until ? { Until: certificate.Until } : {}),
     ...problem,

@@ -1,0 +1,92 @@
+/** HAProxy's rules for domains that only some addresses may open. */
+import { PRIVATE, subnetsOf } from "../../../model/address_lists.ts";
+import type { WebSite } from "../../../model/session.ts";
+import { PARENT, quoted } from "./haproxy_words.ts";
+
+const CLIENT = "var(txn.fleet_client)";
+const IS_UNKNOWN = "{ var(txn.fleet_unknown) -m found }";
+const REFUSE = "  http-request return status 403 content-type text/plain lf-string";
+const NOT_ALLOWED = `"Your address %[${CLIENT}] may not open this page."`;
+const UNKNOWN =
+  `"This page is for some addresses only, and %[${CLIENT}] hides yours. If that is your proxy: fleet domain set --trusted-proxies %[${CLIENT}]"`;
+
+/**
+ * Frontend rules that find requests whose visitor is not known. Without them, a tunnel or a proxy in
+ * the LAN would make the whole internet private. So would the routing mesh, which replaces addresses.
+ */
+export function unknownClientRules(sites: readonly WebSite[], mesh: readonly string[]): string[] {
+  if (!sites.some(({ Allow }) => Allow)) return [];
+  const mark = "  http-request set-var(txn.fleet_unknown) bool(true) if";
+  const isPrivate = `{ ${CLIENT} -m ip ${subnetsOf([PRIVATE]).join(" ")} }`;
+  const isDirect = "{ var(txn.fleet_hops) -m int eq 0 }";
+  return [
+    `${mark} ${isPrivate} { req.hdr_cnt(x-forwarded-for),sub(txn.fleet_hops) gt 0 }`,
+    ...["forwarded", "x-real-ip", "cf-connecting-ip"]
+      .map((name) => `${mark} ${isPrivate} ${isDirect} { req.hdr_cnt(${name}) gt 0 }`),
+    ...mesh.map((subnet) => `${mark} { ${CLIENT} -m ip ${subnet} }`),
+  ];
+}
+
+/** Refuses all other clients of a site, in the requests that meet one of the `conditions`. */
+export function allowRules(
+  { Allow }: WebSite,
+  acl = "fleet-allowed",
+  conditions: readonly string[] = [""],
+): string[] {
+  if (!Allow) return [];
+  const refuse = (text: string, why: string) =>
+    conditions.map((condition) => `${REFUSE} ${text} if ${`${condition} ${why}`.trim()}`);
+  return [
+    ...subnetsOf(Allow).map((subnet) => `  acl ${acl} ${CLIENT} -m ip ${subnet}`),
+    ...refuse(UNKNOWN, IS_UNKNOWN),
+    ...refuse(NOT_ALLOWED, `!${acl}`),
+  ];
+}
+
+/**
+ * Frontend rules for a restricted site that shares its service and host with another site. An app
+ * may read `/%41dmin`, `//admin` and `/open/../admin` as `/admin`, although they go to the other site.
+ */
+export function disguisedPathRules(sites: readonly WebSite[]): string[] {
+  const groups = Map.groupBy(sites, ({ serviceId, Host }) => `${serviceId} ${Host}`);
+  const wild = new Set(sites.filter(({ Host }) => Host[0] === "*").map((site) => site.serviceId));
+  const shared = [...groups.values()]
+    .filter((group) => group.length > 1 || wild.has(group[0]!.serviceId));
+  const rules = shared.flatMap((group, i) =>
+    group.flatMap((site, k) => site.Allow ? rulesOf(site, group, `fleet-${i}-${k}`) : [])
+  );
+  return rules.length === 0 ? [] : [
+    // A path that cannot be decoded keeps the first value.
+    "  http-request set-var(txn.fleet_path) str(/../)",
+    `  http-request set-var(txn.fleet_path) 'path,url_dec,lower,regsub("[/\\\\\\\\]+",/,g)'`,
+    `  acl fleet-climbs var(txn.fleet_path) -m reg '/[.]{1,2}([/;]|$)'`,
+    `  acl fleet-climbs path -m reg ';.*/'`,
+    ...rules,
+  ];
+}
+
+function rulesOf(site: WebSite, group: readonly WebSite[], name: string): string[] {
+  const { Host, Path } = site;
+  const isHost = Host.startsWith("*.")
+    ? `{ ${PARENT} -m str ${Host.slice(2)} }`
+    : `{ var(txn.host) -m str ${Host} }`;
+  const climbs = `${isHost} fleet-climbs`;
+  if (Path === undefined) return allowRules(site, name, [climbs]);
+  // Requests that are routed to this path or to a longer one are judged there.
+  const own = group.flatMap((other) => other.Path?.startsWith(Path) ? other.Path : []);
+  const looksAlike = `{ var(txn.fleet_path) -m beg ${quoted(decoded(Path).toLowerCase())} }`;
+  return [
+    ...own.flatMap((path) => [
+      `  acl ${name}-own path ${quoted(path)}`,
+      `  acl ${name}-own path_beg ${quoted(`${path}/`)}`,
+    ]),
+    ...allowRules(site, name, [climbs, `${isHost} ${looksAlike} !${name}-own`]),
+  ];
+}
+
+/** The start of the path, as far as its decoded form is printable ASCII. */
+const decoded = (path: string): string =>
+  path.replace(
+    /%([2-6][\da-f]|7[\da-e])|%.*/gi,
+    (_, hex?: string) => hex ? String.fromCharCode(parseInt(hex, 16)) : "",
+  ).replace(/[/\\]+/g, "/");
