@@ -25,9 +25,16 @@ export const withoutValue = (variable: string): string => variable.replace(/=[^]
 /** Container label with the names of the environment variables that only administrators see. */
 export const SECRET_ENV_LABEL = "io.fleet.secret-env";
 
+/** A container can have tens of thousands of names, and each of its variables is looked up. */
+const secretNames = new WeakMap<Labels, ReadonlySet<string>>();
+
 /** Whether a container with these labels has a secret value in `NAME=value`. */
-export const isSecretVariable = (labels: Labels | undefined, variable: string): boolean =>
-  `,${labels?.[SECRET_ENV_LABEL] ?? ""},`.includes(`,${variable.split("=", 1)[0]},`);
+export function isSecretVariable(labels: Labels | undefined, variable: string): boolean {
+  const names = labels?.[SECRET_ENV_LABEL];
+  if (!labels || !names) return false;
+  if (!secretNames.has(labels)) secretNames.set(labels, new Set(names.split(",")));
+  return secretNames.get(labels)!.has(variable.split("=", 1)[0]!);
+}
 
 /** A container's spec without the values of its secret variables. */
 export function withoutSecretVariables<T extends { Labels?: Labels; Env?: readonly string[] }>(

@@ -11,6 +11,8 @@ export const MIB = 1024 * 1024;
 /** The limits of one mounted file or folder. */
 export const MAX_PACKED_MIB = 4;
 export const MAX_PACKED_ENTRIES = 2_000;
+/** A node opens every folder above each file, so its work grows with the depth. */
+export const MAX_PACKED_DEPTH = 64;
 /** The limit of all services together: a node gets all of its secrets in one message. */
 export const MAX_CLUSTER_PACKED_MIB = 16;
 /** Marks the secrets that hold packed files. The value is the path as the project names it. */

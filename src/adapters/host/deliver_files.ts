@@ -5,12 +5,13 @@
 import { createHash } from "node:crypto";
 import * as fs from "node:fs";
 import { basename, dirname } from "node:path";
-import { MAX_PACKED_MIB, MIB } from "../../model/packed_files.ts";
+import { MAX_PACKED_DEPTH, MAX_PACKED_MIB, MIB } from "../../model/packed_files.ts";
 import type { PackedEntry } from "../../model/packed_files.ts";
+import { FleetError } from "../../base/errors.ts";
 
 const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK } = fs.constants;
-/** The calls below block, so the agent gets a turn after this many files. */
-const FILES_PER_TURN = 50;
+/** The calls below block, so the agent gets a turn after this time. */
+const TURN_MS = 10;
 const UNFINISHED = ".fleet-unfinished";
 
 /** The digest and the attributes of each delivered file, by path. */
@@ -30,12 +31,25 @@ interface Earlier {
  * nothing that a service has written is lost. It is set aside, because it may be the last copy. The
  * folders above `root` are created, and must not be links.
  * @returns the next `files`, and the changed entries that were left out
+ * @throws FleetError invalid if the folders are too deep
  */
 export async function deliverFiles(
   root: string,
   entries: readonly PackedEntry[],
   earlier?: Earlier,
 ): Promise<{ delivered: Delivered; skipped: string[] }> {
+  if ([root, ...entries.map(({ path }) => path)].some(isTooDeep)) {
+    throw new FleetError(
+      "invalid",
+      `the project's files have more than ${MAX_PACKED_DEPTH} levels of folders: put them into the image`,
+    );
+  }
+  let turnMs = performance.now();
+  const takeTurns = async () => {
+    if (performance.now() - turnMs < TURN_MS) return;
+    await new Promise((resolve) => setTimeout(resolve));
+    turnMs = performance.now();
+  };
   const at = (path: string, top = root) => path === "" ? top : `${top}/${path}`;
   const before: Delivered = earlier?.files ?? new Map();
   let aside: string | undefined;
@@ -45,11 +59,12 @@ export async function deliverFiles(
   const wanted = new Set(entries.filter(({ kind }) => kind !== "folder").map(({ path }) => path));
   for (const [path, [digest]] of before) {
     if (wanted.has(path)) continue;
+    await takeTurns();
     inFolder(at(path), false, (name) => digestAt(name) === digest && setAside(name, path));
     delivered.delete(path);
   }
-  for (const [i, entry] of entries.entries()) {
-    if (i % FILES_PER_TURN === 0) await new Promise((resolve) => setTimeout(resolve));
+  for (const entry of entries) {
+    await takeTurns();
     const { path, kind, mode, uid, gid, bytes } = entry;
     const [old, next] = [before.get(path), [digestOf(bytes), `${mode} ${uid} ${gid}`] as const];
     const isDone = inFolder(at(path), path === "", (name) => {
@@ -65,6 +80,8 @@ export async function deliverFiles(
   }
   return { delivered, skipped };
 }
+
+const isTooDeep = (path: string): boolean => path.split("/").length > MAX_PACKED_DEPTH;
 
 /** Calls `act` with a safe name for `path`. Does nothing if a part above it is not a folder. */
 function inFolder<T>(path: string, creates: boolean, act: (name: string) => T): T | undefined {

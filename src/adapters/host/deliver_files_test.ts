@@ -88,3 +88,21 @@ Deno.test("files are set aside on any file system, and no link is followed", asy
     }).finally(() => Deno.remove(aside, { recursive: true }));
   }
 });
+
+Deno.test("folders that are too deep neither travel nor arrive, and the deepest ones give way", () =>
+  inFolder(async (folder) => {
+    const paths = Array.from({ length: 65 }, (_, i) => "a/".repeat(i) + "a");
+    const nested = [TOP, ...paths.map((path) => entry("folder", path))];
+    await assert.rejects(deliverFiles(`${folder}/to`, nested), /more than 64 levels of folders/);
+    assert.deepEqual([...Deno.readDirSync(folder)], []);
+    const files = Array.from({ length: 200 }, (_, i) => entry("file", `${paths[62]}/${i}`));
+    let turns = 0;
+    const timer = setInterval(() => turns++);
+    await deliverFiles(`${folder}/to`, [...nested.slice(0, -1), ...files])
+      .finally(() => clearInterval(timer));
+    assert.ok(turns > 0);
+    const obstacle = async () => (await examinePath(`${folder}/to`, Deno.readFile)).obstacle;
+    assert.equal(await obstacle(), undefined);
+    await Deno.mkdir(`${folder}/to/${paths[64]}`);
+    assert.equal(await obstacle(), "has more than 64 levels of folders");
+  }));

@@ -1,6 +1,12 @@
 import { FleetError } from "../../base/errors.ts";
 import type { FoundPath } from "../../core/stack/project_paths.ts";
-import { MAX_PACKED_ENTRIES, MAX_PACKED_MIB, MIB, pack } from "../../model/packed_files.ts";
+import {
+  MAX_PACKED_DEPTH,
+  MAX_PACKED_ENTRIES,
+  MAX_PACKED_MIB,
+  MIB,
+  pack,
+} from "../../model/packed_files.ts";
 import type { PackedEntry } from "../../model/packed_files.ts";
 
 const PLACEHOLDER = /(^|\/)\.(gitkeep|keep|gitignore|DS_Store)$/;
@@ -30,6 +36,9 @@ export async function examinePath(
       if (!isFile && !isDirectory && !isSymlink) return stuck("has a socket, pipe or device");
       if (isFile) size += one.info.size;
       if (size > MAX_PACKED_MIB * MIB) return stuck(`has more than ${MAX_PACKED_MIB} MiB`);
+      if (one.path.split("/").length > MAX_PACKED_DEPTH) {
+        return stuck(`has more than ${MAX_PACKED_DEPTH} levels of folders`);
+      }
       if (listed.push(one) > MAX_PACKED_ENTRIES) {
         return stuck(`has more than ${MAX_PACKED_ENTRIES} files`);
       }

@@ -17,6 +17,7 @@ import {
   readContainer,
 } from "./route_choice.ts";
 import { STREAM_HEADER, writeResponse, writeWhole } from "./write_response.ts";
+import { MAX_BODY_BYTES, MAX_THROWN_BYTES, maxBodyBytes } from "../body_limits.ts";
 
 export { STREAM_HEADER };
 
@@ -49,20 +50,6 @@ export interface FrontOptions {
   readonly dialRegistry?: (() => Promise<Duplex>) | undefined;
 }
 
-/**
- * The largest request body that fleet's routes accept, except for backups. The limit is generous:
- * the largest body that a client needs to send is a config of 1,000 KiB, encoded in base64.
- */
-const MAX_BODY_BYTES = 8 * 1024 * 1024;
-/** Maximum number of bytes to drain from a refused request's body before closing the connection. */
-const MAX_THROWN_BYTES = 64 * 1024 * 1024;
-/**
- * Size limit for an uploaded backup, which arrives as a single request body. The limit is generous:
- * a backup of 100,000 tasks is about 20 MB.
- */
-const MAX_BACKUP_BYTES = 512 * 1024 * 1024;
-/** A deployment has the content of the project's small folders. */
-const MAX_PROJECT_BYTES = 96 * 1024 * 1024;
 /**
  * How long a client may take to send a request, from the first to the last byte. For a request that
  * goes to the engine, the limit applies only to the head.
@@ -105,11 +92,7 @@ export async function serveConnection(client: Duplex, options: FrontOptions): Pr
         : options.app;
       const path = apiPath(head.target);
       if (!isClusterPath(path) && await passOn(client, head, after, options, relax)) return;
-      const maxBytes = path.startsWith("/fleet/backup/")
-        ? MAX_BACKUP_BYTES
-        : /^\/fleet\/stacks\/[^/]+\/(deploy|plan|import)$/.test(path)
-        ? MAX_PROJECT_BYTES
-        : MAX_BODY_BYTES;
+      const maxBytes = maxBodyBytes(path);
       const body = new BodyReader(client, head, after, maxBytes);
       body.checkLength();
       // Backups and projects have no time limit, because disks and networks can be slow.

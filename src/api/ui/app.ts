@@ -12,7 +12,7 @@ import { errorResponse } from "../error_status.ts";
 import { STREAM_HEADER } from "../front/front.ts";
 import { apiPath } from "../front/route_choice.ts";
 import { dayOfNode, dayOfService } from "./day.ts";
-import { bodyText } from "./body.ts";
+import { personsBody } from "./body.ts";
 import { eventStream } from "./event_stream.ts";
 import { LiveFeed } from "./live_feed.ts";
 import { NewerImages } from "./newer_image.ts";
@@ -34,6 +34,7 @@ import { fleetRoutes } from "../routes/fleet_routes.ts";
 import type { RouteFeature } from "../routes/route.ts";
 import type { OpenLogins } from "./logins.ts";
 import { malformedPath } from "../front/front_request.ts";
+import { MAX_BODY_BYTES, maxBodyBytes } from "../body_limits.ts";
 
 /** A static file of the dashboard, already compressed. */
 export interface UiAsset {
@@ -140,7 +141,7 @@ export function createUi(options: UiOptions): {
     const path = `/fleet/stacks/${encodeURIComponent(c.req.param("name"))}/plan`;
     checkForwarded(routes, session, "POST", path);
     const body = JSON.stringify({
-      File: await bodyText(c.req.raw),
+      File: await personsBody(c.req.raw, MAX_BODY_BYTES),
       Prune: c.req.query("prune") === "1",
       From: Number(c.req.query("from")) || undefined,
     });
@@ -224,7 +225,7 @@ export function createUi(options: UiOptions): {
         method: c.req.method,
         signal: c.req.raw.signal,
         ...(c.req.method === "GET" || c.req.method === "HEAD" ? { headers: sent } : {
-          body: await bodyText(c.req.raw),
+          body: await personsBody(c.req.raw, maxBodyBytes(path)),
           headers: { ...sent, "content-type": "application/json" },
         }),
       }),

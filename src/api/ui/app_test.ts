@@ -297,20 +297,38 @@ Deno.test("a node's answer never becomes a page or script of the dashboard", asy
 Deno.test("the agent does not hold long requests, logged in or not", async () => {
   const { fetch, logIn, close } = setUp();
   const { headers } = await logIn("operator");
-  for (const path of ["/session", "/live/stacks/shop/plan"]) {
+  for (const [path, maxMib] of [["/session", 4], ["/live/stacks/shop/plan", 73]] as const) {
     let sent = 0;
     const body = new ReadableStream<Uint8Array>({
       pull(out) {
         sent += 65_536;
-        if (sent > 64 * 1024 * 1024) out.close();
+        if (sent > 128 * 1024 * 1024) out.close();
         else out.enqueue(new Uint8Array(65_536).fill(32));
       },
     });
     const response = await fetch(path, { method: "POST", headers: { ...SAME, ...headers }, body });
     assert.equal(response.status, 400);
     assert.match(await response.text(), /longer than \d+ bytes/);
-    assert(sent < 4 * 1024 * 1024, `${sent} bytes of ${path} were taken`);
+    assert(sent < maxMib * 1024 * 1024, `${sent} bytes of ${path} were taken`);
   }
+  close();
+});
+
+Deno.test("the dashboard takes bodies as long as the API does, and reads a longer one to its end", async () => {
+  const { fetch, logIn, close } = setUp();
+  const { headers } = await logIn("operator");
+  const post = async (bytes: number) => {
+    let isRead = false;
+    const body = ReadableStream.from(function* () {
+      for (let left = bytes; left > 0; left -= 65_536) yield new Uint8Array(Math.min(left, 65_536));
+      isRead = true;
+    }());
+    const init = { method: "POST", headers: { ...SAME, ...headers }, body };
+    const text = await (await fetch("/api/configs/create", init)).text();
+    return [isRead, /longer than 8388608 bytes/.test(text)];
+  };
+  assert.deepEqual(await post(8 * 1024 * 1024), [true, false]);
+  assert.deepEqual(await post(12 * 1024 * 1024), [true, true]);
   close();
 });
 
