@@ -67,6 +67,19 @@ Deno.test("the engine's events show viewers no hashes, and keep their exact time
   assert.equal(await (await app(new Request("http://fleet/events"))).text(), event("(hidden)"));
 });
 
+Deno.test("only administrators see the commands of hooks and of exec in events", async () => {
+  const events = ["exec_create: psql pg://a:b@db", "exec_start: psql pg://a:b@db", "exec_die"]
+    .map((Action) => `${JSON.stringify({ Action })}\n`);
+  const { appOf } = api({
+    answer: (target) => target.startsWith("/events") ? new Response(events.join("")) : undefined,
+  });
+  for (const role of ["viewer", "maintainer", "deployer", "administrator"] as const) {
+    const app = appOf("vera", { id: "u", name: "vera", role });
+    const seen = await (await app(new Request("http://fleet/events"))).text();
+    assert.equal(seen, role === "administrator" ? events.join("") : events[2]);
+  }
+});
+
 Deno.test("a certificate whose account nobody can look up sees what viewers see", async () => {
   const { backend, appOf } = await shop();
   const findPerson = () => Promise.reject(new FleetError("unavailable", "no leader"));

@@ -422,6 +422,16 @@ Deno.test("after five wrong codes every manager waits, but takes a recovery code
   assert.equal((await logIn(await code())).status, 200);
 });
 
+Deno.test("a wrong code is in the audit log", async () => {
+  const { logIn, root } = await withFactor();
+  await logIn("1");
+  const entries = JSON.stringify(await root("GET", "/fleet/audit"));
+  assert.match(
+    entries,
+    /"ann","Via":"","Action":"user\.log-in".{0,200}the code of the second factor was wrong/,
+  );
+});
+
 Deno.test("changing the password or removing the factor needs a code", async () => {
   const { logIn, post, recovery } = await withFactor();
   const change = { Old: PASSWORD, New: PASSWORD };

@@ -3,7 +3,7 @@ import { NS_PER_MS } from "../../base/duration.ts";
 import { settingsOf } from "../../model/container_settings.ts";
 import type { Task } from "../../model/task.ts";
 import type { EngineApi } from "./engine.ts";
-import { runInContainer } from "./run_in_container.ts";
+import { failureOf } from "./run_in_container.ts";
 import { grantedSettings } from "./setting_request.ts";
 
 type Moment = "post_start" | "pre_stop";
@@ -13,7 +13,6 @@ const POST_START_MS = 600_000;
 const PRE_STOP_MS = 60_000;
 /** The longest delay that a timer takes. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
-const MAX_SHOWN_CHARS = 200;
 
 /** How long all hooks of a moment may take together; 0 if the task has none. */
 export function hookLimitMs({ Spec: { ContainerSpec } }: Task, moment: Moment): number {
@@ -39,13 +38,12 @@ export async function runHooks(
   const bounded = AbortSignal.any([signal, late]);
   for (const [i, hook] of grantedSettings(task)[moment]!.entries()) {
     const name = `${moment} hook ${i + 1}`;
-    const { code, output } = await runInContainer(engine, container, hook, bounded)
+    const failure = await failureOf(engine, container, hook, bounded)
       .catch((error: unknown) => {
         throw late.aborted ? new Error(`${name} did not end within ${limitMs / 1000}s`) : error;
       });
-    if (code === 0) continue;
-    throw new Error(
-      `${name} exited with code ${code}${output && `: ${output.slice(-MAX_SHOWN_CHARS)}`}`,
-    );
+    if (!failure) continue;
+    const { code, output } = failure;
+    throw new Error(`${name} exited with code ${code}${output && `: ${output}`}`);
   }
 }

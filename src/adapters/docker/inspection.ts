@@ -3,7 +3,9 @@ import type { PortConfig } from "../../model/service_spec.ts";
 /** The part of `GET /containers/{id}/json` that fleet reads. */
 export interface Inspection {
   readonly Id: string;
+  readonly Mounts?: readonly ListedMount[] | null;
   readonly Config: {
+    readonly Env?: readonly string[] | null;
     readonly Labels?: Readonly<Record<string, string>> | null;
     /** A name or a number, such as `SIGTERM`; absent for the engine's default. */
     readonly StopSignal?: string;
@@ -65,9 +67,6 @@ interface PortBinding {
   readonly HostPort: string;
 }
 
-/** An error message quotes at most this many characters of a health check's output. */
-const MAX_OUTPUT = 200;
-
 /**
  * Whether the container is stopped and the engine is not restarting it. Also true for a container
  * that has never started.
@@ -108,9 +107,4 @@ export function healthOf({ State: { Health }, Config }: Inspection): string | un
   const { FailingStreak: streak = Infinity, Log } = Health;
   if (streak >= (Config.Healthcheck?.Retries || HEALTH_RETRIES)) return "unhealthy";
   return Log?.some(({ ExitCode }) => ExitCode === 0) ? "healthy" : "starting";
-}
-
-export function unhealthySentence({ State }: Inspection): string {
-  const output = State.Health?.Log?.at(-1)?.Output.trim();
-  return `unhealthy container${output ? `: ${output.slice(0, MAX_OUTPUT)}` : ""}`;
 }

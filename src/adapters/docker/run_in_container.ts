@@ -3,16 +3,40 @@ import { FleetError } from "../../base/errors.ts";
 import { engineGet, engineJson } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 import type { Hook } from "../../model/container_settings.ts";
+import { textFrom } from "./container_text.ts";
+import type { Inspection } from "./inspection.ts";
 
 const MAX_OUTPUT_CHARS = 8_192;
+const MAX_SHOWN_CHARS = 300;
 const EXIT_LOOKS = 50;
 const EXIT_WAIT_MS = 100;
 
 type Command = Omit<Hook, "user"> & { readonly user?: string | undefined };
 
 /**
+ * Like {@link runInContainer}, for the commands of people. Returns nothing if the command has
+ * succeeded. Its `output` can be shown.
+ */
+export async function failureOf(
+  engine: EngineApi,
+  container: string,
+  command: Command,
+  signal: AbortSignal,
+): Promise<{ readonly code: number; readonly output: string } | undefined> {
+  const { code, output } = await runInContainer(engine, container, command, signal);
+  if (code === 0) return undefined;
+  const found = await engineGet<Inspection>(engine, `/containers/${container}/json`, signal)
+    .catch(() => undefined);
+  const more = Object.values(command.environment ?? {});
+  return {
+    code,
+    output: found ? textFrom(found, output, { maxChars: MAX_SHOWN_CHARS, more }) : "",
+  };
+}
+
+/**
  * Runs a command in a container and waits until it has ended. Returns the exit code and the last
- * part of the output.
+ * part of the output, which can have secrets.
  * @throws FleetError unavailable if the engine does not report the exit code
  */
 export async function runInContainer(

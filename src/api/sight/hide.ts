@@ -17,6 +17,8 @@ export const VIEWER_HEADER = "fleet-viewer";
 const WITH_SPECS = /^\/(services|tasks|fleet\/repos)(\/[^/]+)?$/;
 /** The engine's events have a container's labels as their attributes. */
 const LABEL_FIELDS = ["Labels", "Attributes"];
+/** The commands of hooks, health checks and `docker exec` can have passwords. */
+const WITH_COMMAND = /"Action":"exec_(create|start)/;
 /** A repository lists changes as the lines of a plan. */
 const PLAN_FIELDS = ["Waiting", "Changed"];
 
@@ -37,8 +39,8 @@ export async function withinSight(
   const headers = new Headers([...response.headers]);
   headers.delete("content-length");
   const logins = role !== "deployer";
-  if (logins && path === "/events") {
-    return new Response(response.body?.pipeThrough(events()), { headers });
+  if (path === "/events") {
+    return new Response(response.body?.pipeThrough(events(logins)), { headers });
   }
   if (!WITH_SPECS.test(path)) return response;
   const env = role === "viewer" &&
@@ -54,12 +56,18 @@ export function asViewer(app: App, backend: Backend, path: string): App {
   return async (request) => await withinSight(await app(request), asked).catch(errorResponse);
 }
 
-/** Each chunk of the stream of events is one line. */
-function events(): TransformStream<Uint8Array, Uint8Array> {
+/**
+ * Each chunk of the stream of events is one line. The events with a command are left out as a whole,
+ * because a filter on their action would tell the command letter by letter.
+ */
+function events(logins: boolean): TransformStream<Uint8Array, Uint8Array> {
   const [decoder, encoder] = [new TextDecoder(), new TextEncoder()];
   return new TransformStream({
-    transform: (line, out) =>
-      out.enqueue(encoder.encode(hidden(decoder.decode(line), { logins: true, env: false }))),
+    transform(bytes, out) {
+      const line = decoder.decode(bytes);
+      if (WITH_COMMAND.test(line)) return;
+      out.enqueue(logins ? encoder.encode(hidden(line, { logins, env: false })) : bytes);
+    },
   });
 }
 

@@ -6,6 +6,8 @@ import type { DesiredStack } from "./desired.ts";
 import type { StackPlan } from "./plan.ts";
 import { stopWarnings } from "../../model/stopped.ts";
 import { pushWarnings } from "./pushed_images.ts";
+import { getsAgentSocket } from "../../model/bind_settings.ts";
+import type { ServiceSpec } from "../../model/service_spec.ts";
 
 /**
  * The warnings of a stack's labels and data. Start-first is named for unchanged services too,
@@ -26,9 +28,18 @@ export function stackWarnings(
     ...services.flatMap(({ spec, current }) => [
       ...serviceWarnings(spec, { before: current?.Spec, policy }),
       ...stopWarnings(spec),
+      ...socketWarnings(spec, current?.Spec),
       ...pushWarnings(spec, current?.Spec),
       ...startFirstWarnings(spec, ["update", "rollback"]),
     ]),
   ];
   return [...new Set(all)];
+}
+
+/** People know from Compose that the socket controls one machine, and trust `:ro`. */
+function socketWarnings(spec: ServiceSpec, before: ServiceSpec | undefined): string[] {
+  const [has, had] = [spec, before].map((one) => getsAgentSocket(one?.TaskTemplate?.ContainerSpec));
+  return !has || had ? [] : [
+    `service ${spec.Name} mounts docker.sock: on a manager, that controls the whole cluster, also with :ro`,
+  ];
 }

@@ -144,16 +144,22 @@ Deno.test("containers get the settings and devices of their compose file", async
     );
 
     await t.step("a failing post_start and a missing image fail their tasks", async () => {
+      await lab.tryWith("h1", ["secret", "create", "pin", "-"], "864213\n");
       const said = await deploy(
         `x-fleet-rules: compose
 ${BASE}
-  hook: {<<: *base, post_start: [{command: "sh -c 'echo oh; exit 3'"}]}
-  absent: {<<: *base, image: "localhost/absent:1"}`,
+  hook:
+    <<: *base
+    secrets: [pin]
+    environment: {DB_PASSWORD: hunter2}
+    post_start: [{command: "sh -c 'echo oh $$DB_PASSWORD, $$(cat /run/secrets/pin); exit 3'"}]
+  absent: {<<: *base, image: "localhost/absent:1"}
+secrets: {pin: {external: true}}`,
         "-d",
         "f",
       );
       assert.doesNotMatch(said, /Pulling/);
-      await says("f_hook", "post_start hook 1 exited with code 3: oh");
+      await says("f_hook", "post_start hook 1 exited with code 3: oh (hidden), (hidden)");
       await says("f_absent", "pull_policy is never");
       await lab.fleet("h1", "service", "rm", "f_hook", "f_absent");
     });

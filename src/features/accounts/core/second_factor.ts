@@ -7,6 +7,7 @@ import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
 import type { ControlArgs } from "../../../core/control/methods.ts";
 import { timeMs, timeText } from "../../../model/meta.ts";
 import type { View } from "../../../model/view.ts";
+import { auditRefusal } from "../../../core/control/audit.ts";
 
 /** After this many wrong codes in a row, each attempt waits twice as long as the last. */
 const MAX_WRONG = 5;
@@ -45,9 +46,10 @@ export function removeFactor(
 
 /** A wrong code is a result, because an error would undo its count. */
 export function spendCode(
-  { tx, nowMs }: ControlContext,
+  context: ControlContext,
   { id, step, hash }: ControlArgs<"user.check-code">,
 ): { accepted: boolean } {
+  const { tx, nowMs } = context;
   const { WrongCodes, ...user } = find(tx, "user", id);
   const { Factor } = user;
   if (!Factor) return { accepted: false };
@@ -72,5 +74,10 @@ export function spendCode(
     ? { Factor: { ...Factor, Step: step } }
     : { WrongCodes: { Count: Count + 1, At: timeText(nowMs) } };
   tx.update("user", { ...user, ...change });
+  // The waits bound these entries, so they cannot push others out of the log.
+  if (!accepted) {
+    const refusal = "the password was right, but the code of the second factor was wrong";
+    auditRefusal(context, "user.log-in", { id }, { actor: user.Spec.Name }, refusal);
+  }
   return { accepted };
 }

@@ -4,12 +4,10 @@ import { commandsAt } from "../model/backup_labels.ts";
 import type { CommandMoment, ContainerCommand } from "../model/backup_labels.ts";
 import { engineGet } from "../../../adapters/docker/engine.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
-import { runInContainer } from "../../../adapters/docker/run_in_container.ts";
+import { failureOf } from "../../../adapters/docker/run_in_container.ts";
 import type { ListedContainer } from "../../../adapters/docker/inspection.ts";
 
 const SERVICE_NAME = "com.docker.swarm.service.name";
-/** Limit for a command's output in an error message. */
-const MAX_OUTPUT_CHARS = 500;
 const MAX_COMMAND_MS = 4 * 60 * 60_000;
 
 type Labels = Readonly<Record<string, string>>;
@@ -53,18 +51,19 @@ async function runIn(
 ): Promise<void> {
   const signal = AbortSignal.any([stopped, AbortSignal.timeout(MAX_COMMAND_MS)]);
   const words = shellWords(line);
-  const { code, output } = await runInContainer(
+  const failure = await failureOf(
     engine,
     id,
     { command: shell ? ["sh", "-c", line] : words, user },
     signal,
   );
-  if (code === 0) return;
+  if (!failure) return;
+  const { code, output } = failure;
   throw new FleetError(
     "conflict",
     // Leave out the arguments: they can contain a password.
     `the command "${words[0] ?? ""}" in container ${name} ended with code ${code}${
-      output === "" ? "" : `: ${output.slice(-MAX_OUTPUT_CHARS).replace(/\s+/g, " ").trim()}`
+      output && `: ${output}`
     }`,
   );
 }

@@ -166,7 +166,7 @@ test("commands in labels run before and after a backup, and a failure is reporte
     engine.labels = { "io.fleet.backup.before": "fails" };
     await assert.rejects(
       backups.readAhead(backup, signal),
-      /the command "fails" in container db ended with code 3: oops/,
+      /the command "fails" in container db ended with code 3: oops \(hidden\)/,
     );
   }));
 

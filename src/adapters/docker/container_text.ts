@@ -1,0 +1,35 @@
+/** The one way from a container's output into a message. */
+import { secretValues, shownText } from "../../model/container_text.ts";
+import type { Inspection } from "./inspection.ts";
+import { isSecretFile } from "./task_files.ts";
+
+const MAX_CHARS = 200;
+
+/** @param more further secret values */
+export function textFrom(
+  { Config: { Env, Labels }, Mounts }: Inspection,
+  output: string,
+  { keep = "end", maxChars = MAX_CHARS, more = [] }: {
+    readonly keep?: "start" | "end";
+    readonly maxChars?: number;
+    readonly more?: readonly string[];
+  } = {},
+): string {
+  try {
+    // These files are in memory, and they outlast the agent and the managers.
+    const files = (Mounts ?? []).flatMap(({ Source = "" }) =>
+      isSecretFile(Source) ? Deno.readTextFileSync(Source) : []
+    );
+    const secrets = [...secretValues(Env ?? [], Labels ?? undefined), ...files, ...more];
+    return shownText(output.trim(), secrets, { maxChars, keep });
+  } catch {
+    // Without the secrets, no part of the output is known to be harmless.
+    return "";
+  }
+}
+
+export function unhealthySentence(container: Inspection): string {
+  const output = container.State.Health?.Log?.at(-1)?.Output ?? "";
+  const text = textFrom(container, output, { keep: "start" });
+  return `unhealthy container${text && `: ${text}`}`;
+}

@@ -1,0 +1,68 @@
+/** Makes a text from a container fit for a message, which viewers, logs and chats get. */
+import { HIDDEN, isSecretVariable } from "./hidden_values.ts";
+
+/** Shorter values, such as `1` or `on`, are in every text. */
+const MIN_CHARS = 4;
+/** Long values are found piece by piece, so that a cut through one leaves little of it. */
+const PIECE_CHARS = 32;
+/** How much of the output is searched for URLs. */
+const SEARCHED_CHARS = 4_096;
+const SECRET_NAME = /pass|pwd|secret|token|key|credential|auth|salt|dsn/i;
+const URL_PASSWORD = /:\/\/[^\s/:@]{0,256}:([^\s/]{1,256})@/dg;
+
+/** The values of the variables that are marked as secret, or have such a name or a password. */
+export const secretValues = (
+  env: readonly string[],
+  labels: Readonly<Record<string, string>> | undefined,
+): string[] =>
+  env.flatMap((variable) => {
+    const at = variable.indexOf("=");
+    const [name, value] = [variable.slice(0, at), variable.slice(at + 1)];
+    const isSecret = at > 0 && (SECRET_NAME.test(name) || isSecretVariable(labels, variable));
+    return isSecret ? [value] : passwordsIn(value);
+  });
+
+const passwordsIn = (text: string): string[] =>
+  [...text.matchAll(URL_PASSWORD)].map((found) => found[1]!);
+
+/** A program prints a secret as a whole, a line or a setting of it, or inside a URL. */
+function formsOf(secret: string): string[] {
+  const lines = secret.split("\n").map((line) => line.trim());
+  const settings = lines.flatMap((line) => /^[^=:]*[=:]\s*["']?([^"']+)/.exec(line)?.[1] ?? []);
+  const plain = [...lines, ...settings, ...passwordsIn(secret)];
+  return [...plain, ...plain.map((one) => encodeURIComponent(one.toWellFormed()))];
+}
+
+function* piecesOf(value: string): Iterable<string> {
+  for (let at = 0; at + PIECE_CHARS < value.length; at += PIECE_CHARS) {
+    yield value.slice(at, at + PIECE_CHARS);
+  }
+  if (value.length >= MIN_CHARS) yield value.slice(-PIECE_CHARS);
+}
+
+/**
+ * The first or last `maxChars` of `output` on one line, without the secrets and without passwords
+ * in URLs. The work grows with the size of the secrets, and not with their number times the text.
+ */
+export function shownText(
+  output: string,
+  secrets: readonly string[],
+  { maxChars, keep }: { readonly maxChars: number; readonly keep: "start" | "end" },
+): string {
+  const text = keep === "start" ? output.slice(0, SEARCHED_CHARS) : output.slice(-SEARCHED_CHARS);
+  const isHidden = new Uint8Array(text.length);
+  for (const found of text.matchAll(URL_PASSWORD)) isHidden.fill(1, ...found.indices![1]!);
+  const pieces = new Set(secrets.flatMap(formsOf).flatMap((form) => [...piecesOf(form)]));
+  const from = keep === "start" ? 0 : Math.max(0, text.length - maxChars);
+  const to = Math.min(from + maxChars, text.length);
+  for (let at = Math.max(0, from - PIECE_CHARS); at < to; at++) {
+    for (let length = MIN_CHARS; length <= PIECE_CHARS; length++) {
+      if (pieces.has(text.slice(at, at + length))) isHidden.fill(1, at, at + length);
+    }
+  }
+  let shown = "";
+  for (let at = from; at < to; at++) {
+    shown += !isHidden[at] ? text[at] : at === from || !isHidden[at - 1] ? HIDDEN : "";
+  }
+  return shown.replace(/\s+/g, " ").trim();
+}
