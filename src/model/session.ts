@@ -218,6 +218,7 @@ export interface EndpointAssignment {
  */
 export interface ServiceAssignment {
   readonly name: string;
+  readonly stack?: string;
   readonly networks: readonly {
     readonly networkId: string;
     readonly aliases: readonly string[];
@@ -231,8 +232,8 @@ export interface ServiceAssignment {
   /** Ports with `addresses`. An older node ignores this list, and would open those in `ports`. */
   readonly boundPorts?: readonly PublishedPort[];
   /**
-   * When the service was created; only set with `ports`. If two services publish the same port, the
-   * older service gets it.
+   * When the service was created. If two services publish the same port, or have the same short
+   * name, the older service gets it. Managers of 0.2.0 set it only with `ports`.
    */
   readonly since?: string;
 }

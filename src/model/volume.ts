@@ -214,6 +214,8 @@ export const NodeData = obj({
   isEmpty: bool,
   /** When the folder was created. A new value shows that the volume was deleted and made anew. */
   birth: opt(v.pipe(str, v.maxLength(64))),
+  /** The project of Docker Compose that has made the volume. */
+  project: opt(v.pipe(str, v.maxLength(256))),
   /** The result of the node's own check, which holds only for this generation of the data. */
   flaw: opt(obj({ kind: DataFlaw, generation: str })),
 });

@@ -2,6 +2,7 @@ import { PLAIN_VOLUMES_LABEL, plainVolumes } from "../../model/plain_volumes.ts"
 import type { Task } from "../../model/task.ts";
 import { engineFind } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
+import { PROJECT_LABEL } from "../../model/compose_labels.ts";
 
 /** The fields of a mount in the create request that this check reads. */
 export interface WantedMount {
@@ -29,7 +30,7 @@ const STACK_LABEL = "com.docker.stack.namespace";
  * Rejects an existing volume whose options differ from those of the task's mount. The engine
  * applies a mount's options only when it creates the volume. Without this check, an NFS volume
  * whose address has changed would silently keep using the old server. Also rejects a volume with a
- * driver or options if a person without host access has added it to the service.
+ * driver or options, or of another project of Compose, if a person without host access has added it to the service.
  * @throws Error naming the volume, the node, the difference and the fix
  */
 export async function checkVolumes(
@@ -52,6 +53,12 @@ export async function checkVolumes(
     if (volume && mustBePlain && !isPlain(volume.Driver, volume.Options)) {
       throw new Error(
         `volume ${name} on node ${hostname} has a driver or options, which only administrators may use: give the volume a new name, or ask for "fleet service update --label-rm ${PLAIN_VOLUMES_LABEL} ${service}"`,
+      );
+    }
+    const project = volume?.Labels?.[PROJECT_LABEL];
+    if (mustBePlain && project && project !== stackOf(task.ServiceAnnotations)) {
+      throw new Error(
+        `volume ${name} on node ${hostname} belongs to the project ${project} of Docker Compose: give the volume a new name, or ask for "fleet service update --label-rm ${PLAIN_VOLUMES_LABEL} ${service}"`,
       );
     }
     const difference = volume && differenceOf(mount, volume);

@@ -40,3 +40,11 @@ Deno.test("a volume that a deployer added is refused if it has a driver or optio
   // Services of administrators and of older versions have no mark.
   await check(undefined, bound);
 });
+
+Deno.test("a volume that a deployer added is refused if another project of Compose has made it", async () => {
+  const of = (project: string) => ({ Labels: { "com.docker.compose.project": project } });
+  const mark = { ...STACK, "io.fleet.plain-volumes": "data" };
+  await rejects(check(undefined, of("shop_eu"), mark), /belongs to the project shop_eu/);
+  await check(undefined, of("shop"), mark);
+  await check(undefined, of("shop_eu"), STACK);
+});

@@ -12,9 +12,13 @@ import { checkNotRepos, stackOf } from "./uses.ts";
 import { coversStack } from "../../model/person.ts";
 import type { Person } from "../../model/person.ts";
 import { accessFeatures } from "./feature.ts";
+import { inRange, parseRange } from "../../base/address_range.ts";
+import { OWN_SUBNETS_6 } from "../../core/allocator/ipv6_subnets.ts";
+import { withoutLength } from "../../model/network.ts";
 
 type Labels = Readonly<Record<string, string>> | undefined;
 type Check<M extends ControlMethod> = (view: View, person: Person, args: ControlArgs<M>) => void;
+const MIN_LENGTH_6 = 48;
 
 /**
  * The permission check for each change that a non-administrator can request. Changes that are not
@@ -145,12 +149,22 @@ function checkSubnet(view: View, person: Person, subnet: string): void {
       `give a network the public addresses ${subnet}: choose a subnet inside fd00::/8`,
     );
   }
+  if (subnet.includes(":") && takesOthersRoom(subnet)) {
+    throw refusal(
+      person,
+      `give a network ${subnet}, which leaves other networks no room: choose a /${MIN_LENGTH_6} or a smaller subnet outside ${OWN_SUBNETS_6}`,
+    );
+  }
   const range = parseCidr(subnet);
   if (!range || deployersReachHosts(view)) return;
   if (PRIVATE_RANGES.some((text) => contains(parseCidr(text)!, range))) return;
   const advice = `choose a subnet inside one of ${PRIVATE_RANGES.join(", ")}`;
   throw refusal(person, `give a network the public addresses ${subnet}: ${advice}`);
 }
+
+const takesOthersRoom = (subnet: string): boolean =>
+  (parseRange(subnet)?.length ?? Infinity) < MIN_LENGTH_6 ||
+  inRange(withoutLength(subnet), OWN_SUBNETS_6);
 
 function checkUpdate(view: View, person: Person, args: ControlArgs<"service.update">): void {
   const service = view.get("service", args.id);

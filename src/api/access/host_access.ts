@@ -15,13 +15,16 @@ const LOG_DRIVERS = new Set(["", "json-file", "local", "journald", "none"]);
 /** Log options that name no file and no address, whatever the engine's default driver is. */
 const LOG_OPTION = /^(max-(size|file|buffer-size)|compress|mode|tag|(labels|env)(-regex)?)$/;
 
+/** The `ulimit` `nice` that stands for the usual priority. */
+const NICE_OF_ALL = 20;
+
 /** A setting that reaches the host. */
 interface HostAccess {
   /** The description for error messages. */
   readonly what: string;
   /** The parts of the setting that the description leaves out. */
   readonly detail?: unknown;
-  /** Set if only the engine uses the access, so that the service's program gains nothing. */
+  /** Set if the service's program cannot become root by it, as if only the engine uses it. */
   readonly isEngines?: boolean;
 }
 
@@ -102,6 +105,23 @@ function* ofContainer(container: ContainerSpec): Generator<HostAccess, undefined
   for (const detail of devicesOf(container)) yield { what: `the device ${detail.host}`, detail };
   yield* settingAccesses(container);
   for (const name of container.CapabilityAdd ?? []) yield { what: `the capability ${name}` };
+  // These give no root, but they let a program starve or outlive the engine and the agent.
+  for (const detail of container.Ulimits ?? []) {
+    const { Name, Hard = 0, Soft = 0 } = detail;
+    const free = Name === "rtprio" ? 0 : Name === "nice" ? NICE_OF_ALL : Infinity;
+    const isHigher = [Hard, Soft].some((limit) => (limit < 0 ? Infinity : limit) > free);
+    if (isHigher) {
+      yield {
+        what: `a priority above its hosts' programs (ulimit ${Name})`,
+        detail,
+        isEngines: true,
+      };
+    }
+  }
+  const { OomScoreAdj: detail = 0 } = container;
+  if (detail < 0) {
+    yield { what: "memory before its hosts' programs (oom_score_adj)", detail, isEngines: true };
+  }
   const { CredentialSpec, SELinuxContext, Seccomp, AppArmor } = container.Privileges ?? {};
   if (CredentialSpec) yield { what: "credentials of its hosts", detail: CredentialSpec };
   if (SELinuxContext) yield { what: "its own SELinux context", detail: SELinuxContext };

@@ -14,6 +14,7 @@ import { isUpkeep } from "./upkeep.ts";
 import { checkUses, stackOf } from "./uses.ts";
 import type { Person } from "../../model/person.ts";
 import { accessFeatures } from "./feature.ts";
+import { checkSharedNames } from "./shared_names.ts";
 
 /** Its message ends with the command that allows the access, so a caller can add flags. */
 export class HostAccessError extends FleetError {}
@@ -30,6 +31,7 @@ function checkResult(view: View, person: Person, spec: ServiceSpec, before?: Ser
     ? person
     : { ...person, stacks: [stack] };
   checkUses(view, giver, spec, before);
+  checkSharedNames(view, person, spec, before);
   for (const { useChecks = [], specChecks = [] } of accessFeatures(view)) {
     for (const check of useChecks) check(view, giver, spec, before);
     for (const check of specChecks) check(view, person, spec, before);

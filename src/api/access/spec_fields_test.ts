@@ -20,7 +20,7 @@ const ROLLOUT = {
   // An automatic rollback restores all fields of another spec.
   host: "FailureAction",
 };
-const NETWORK = { harmless: "Aliases DriverOpts", host: "Target" };
+const NETWORK = { harmless: "DriverOpts", stack: "Aliases", host: "Target" };
 const FILE = "File.Name File.UID File.GID File.Mode";
 
 /** The names of fields, with spaces, by their parent. A field has its most dangerous class. */
@@ -53,12 +53,12 @@ const FIELDS: Fields = {
   },
   [CONTAINER]: {
     // The engine accepts only sysctls of the container's own namespaces.
-    harmless: "Command Args Hostname Env Dir User Groups Init StopSignal TTY OpenStdin ReadOnly " +
-      "StopGracePeriod Hosts Isolation Sysctls CapabilityDrop OomScoreAdj PullOptions.RegistryAuth",
-    stack: "Image",
-    host: "Labels CapabilityAdd",
+    harmless: "Command Args Env Dir User Groups Init StopSignal TTY OpenStdin ReadOnly " +
+      "StopGracePeriod Hosts Isolation Sysctls CapabilityDrop PullOptions.RegistryAuth",
+    stack: "Image Hostname",
+    host: "Labels CapabilityAdd OomScoreAdj",
   },
-  [`${CONTAINER}.Ulimits`]: { harmless: "Name Hard Soft" },
+  [`${CONTAINER}.Ulimits`]: { host: "Name Hard Soft" },
   [`${CONTAINER}.DNSConfig`]: { harmless: "Nameservers Search Options" },
   [`${CONTAINER}.Healthcheck`]: {
     harmless: "Test Interval Timeout StartPeriod StartInterval Retries",

@@ -10,7 +10,8 @@ import type { SubnetChange } from "./subnets.ts";
 import { CLUSTER_DEFAULTS } from "../../model/cluster.ts";
 
 /** A chosen subnet begins with these 32 bits, followed by the IPv4 subnet (RFC 4193). */
-const OWN_PREFIX = 0xfd66_6c74n;
+export const OWN_SUBNETS_6 = "fd66:6c74::/32";
+const OWN_PREFIX = parseRange(OWN_SUBNETS_6)!.prefix;
 const SHORTEST_PREFIX = 16;
 const UNICAST = ["2000::/3", "fc00::/7"];
 

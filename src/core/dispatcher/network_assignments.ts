@@ -54,6 +54,8 @@ interface OnNetworks {
   readonly endpoints: Map<string, readonly (readonly [key: string, Assignment])[]>;
 }
 
+const STACK_LABEL = "com.docker.stack.namespace";
+
 const cache = new WeakMap<View, OnNetworks>();
 /**
  * Caches the endpoint assignment of each task, by phase. Changing a task creates a new object and
@@ -115,6 +117,7 @@ export function serviceOf(
   const ports = published.length > 0 && isKnown(ingressNetwork(view)?.ID ?? "") ? published : [];
   if (on.length === 0 && ports.length === 0) return undefined;
   const boundPorts = ports.filter(({ addresses }) => addresses);
+  const stack = service.Spec.Labels?.[STACK_LABEL];
   const assignment: ServiceAssignment = {
     name: service.Spec.Name ?? service.ID,
     networks: on.map(({ Target = "", Aliases = [], ...use }) => {
@@ -127,9 +130,9 @@ export function serviceOf(
         ...(vip?.Addr ? { vip: withoutLength(vip.Addr) } : {}),
       };
     }),
-    ...(ports.length > 0
-      ? { ports: ports.filter(({ addresses }) => !addresses), since: service.CreatedAt }
-      : {}),
+    ...(ports.length > 0 ? { ports: ports.filter(({ addresses }) => !addresses) } : {}),
+    ...(stack && { stack }),
+    ...(ports.length > 0 || stack ? { since: service.CreatedAt } : {}),
     ...(boundPorts.length > 0 ? { boundPorts } : {}),
   };
   return { kind: "service", id: service.ID, service: assignment };

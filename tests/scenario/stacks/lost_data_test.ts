@@ -92,6 +92,14 @@ Deno.test("emptied and replaced data is lost too", async () => {
   assert.match(await world.fleet("up"), /shop_db is unchanged/);
 });
 
+Deno.test("a deployer's down --volumes keeps the volume of another project of Compose", async () => {
+  await using world = await shop("rows:/rows", "dora");
+  world.disk.set("shop_rows", { ...world.disk.get("shop_rows")!, project: "shop_eu" });
+  const said = await world.fleet("down -v", { as: "dora", remote: true });
+  assert.match(said, /shop_rows.* belongs to the project shop_eu/);
+  assert.ok(world.disk.has("shop_rows"));
+});
+
 Deno.test("consent can name a volume as the file does", async () => {
   await using world = await shop();
   world.disk.delete("shop_rows");

@@ -24,11 +24,11 @@ export function nameTable(told: Picture): NameTable {
 
 function servicesOn({ services }: Picture, networkId: string): ServiceNames[] {
   const found: ServiceNames[] = [];
-  for (const { name, networks } of services.values()) {
+  for (const { name, stack, since, networks } of services.values()) {
     for (const network of networks) {
       if (network.networkId !== networkId) continue;
       const vips = [network.fixed ?? network.vip ?? []].flat();
-      found.push({ name, aliases: network.aliases, vips });
+      found.push({ name, aliases: network.aliases, vips, ...(stack && { stack, since }) });
     }
   }
   return found.sort((a, b) => a.name < b.name ? -1 : 1);

@@ -1,12 +1,14 @@
 /**
  * Service discovery as a pure function: the answer depends only on the querying container and the
  * name. The rules are those of Docker Swarm (service names and aliases, `tasks.<service>`, task
- * names, `<name>.<network>`); the wire format and forwarding are in `src/adapters/dns/`.
+ * names, `<name>.<network>`); the wire format and forwarding are in `src/adapters/dns/`. Unlike in
+ * Swarm, a name goes first to the asker's own stack, and then to the stack whose name it bears.
  */
 
 import { parseRange, within } from "../../../base/address_range.ts";
 import type { Range } from "../../../base/address_range.ts";
 import { addressOfReverseName } from "./reverse_names.ts";
+import { isShortName, stacksInName } from "../../../model/stack_names.ts";
 
 /**
  * All names that a node can resolve: the names on the overlay networks that the node is attached
@@ -36,6 +38,9 @@ export interface NetworkNames {
 
 export interface ServiceNames {
   readonly name: string;
+  readonly stack?: string;
+  /** When the service was created. */
+  readonly since?: string | undefined;
   /** The service's aliases on this network. */
   readonly aliases: readonly string[];
   /**
@@ -118,6 +123,8 @@ interface Found {
    * container's names.
    */
   readonly own?: boolean;
+  /** Set for a service's short name: when that service was created. */
+  readonly since?: string;
 }
 
 interface NetworkIndex {
@@ -129,10 +136,16 @@ interface NetworkIndex {
   readonly internal: boolean;
 }
 
+interface SharedIndex extends NetworkIndex {
+  /** The names of one stack, which is given in lower case. */
+  readonly byStack: ReadonlyMap<string, NetworkIndex>;
+}
+
 interface Asker {
+  readonly stack: string | undefined;
   /** The name behind each alias. */
   readonly links: ReadonlyMap<string, string> | undefined;
-  readonly networks: readonly NetworkIndex[];
+  readonly networks: readonly SharedIndex[];
   readonly confined: boolean;
   readonly nameservers?: readonly string[];
 }
@@ -143,15 +156,19 @@ export class NameIndex {
   readonly #networks: readonly NetworkIndex[];
 
   constructor(table: NameTable) {
-    const indexed = table.networks.map((network) => ({ network, index: indexNetwork(network) }));
+    const indexed = table.networks.map((network) => ({ network, index: withStacks(network) }));
     this.#networks = indexed.map(({ index }) => index);
-    const joined = new Map<string, NetworkIndex[]>();
+    const joined = new Map<string, SharedIndex[]>();
+    const stacks = stacksByService(table.networks.flatMap(({ services }) => services));
     for (const { network, index } of indexed) {
       const early = earlyNames(network);
-      for (const { owner } of network.endpoints) {
+      for (const { owner, service = "" } of network.endpoints) {
         const of = joined.get(owner) ?? [];
         const byName = early.get(owner);
-        if (byName) of.unshift({ ...index, byName });
+        if (byName) {
+          const own = { ...index, byName };
+          of.unshift({ ...own, byStack: new Map([[stacks.get(service) ?? "", own]]) });
+        }
         if (!of.includes(index)) of.push(index);
         joined.set(owner, of);
       }
@@ -160,6 +177,7 @@ export class NameIndex {
       for (const endpoint of network.endpoints) {
         for (const address of endpoint.addresses) {
           this.#askers.set(address, {
+            stack: stacks.get(endpoint.service ?? ""),
             networks: joined.get(endpoint.owner) ?? [],
             links: endpoint.links && new Map(endpoint.links.map(aliasAndName)),
             confined: endpoint.confined ?? false,
@@ -181,7 +199,7 @@ export class NameIndex {
     const name = (asked.endsWith(".") ? asked.slice(0, -1) : asked).toLowerCase();
     const reverse = addressOfReverseName(name);
     if (reverse !== undefined) return this.#reverse(asker, networks, reverse, question.type);
-    const found = find(networks, who?.links?.get(name) ?? name);
+    const found = findFor(who?.stack, networks, who?.links?.get(name) ?? name);
     if (found) return ofType(found, question.type);
     // Do not forward an unqualified name that exists on another network, because that would leak
     // the name to outside servers.
@@ -248,6 +266,23 @@ function aliasAndName(link: string): [string, string] {
   return [alias, name];
 }
 
+const stacksByService = (services: readonly ServiceNames[]): Map<string, string> =>
+  new Map(services.flatMap(({ name, stack }) => stack ? [[name, stack.toLowerCase()]] : []));
+
+function withStacks(network: NetworkNames): SharedIndex {
+  const [whole, stacks] = [indexNetwork(network), stacksByService(network.services)];
+  const endpoints = Map.groupBy(network.endpoints, ({ service = "" }) => stacks.get(service));
+  const byStack = new Map<string, NetworkIndex>();
+  for (const [stack, services] of Map.groupBy(network.services, ({ name }) => stacks.get(name))) {
+    if (stack === undefined) continue;
+    const own = endpoints.get(stack) ?? [];
+    const isAll = services.length === network.services.length &&
+      own.length === network.endpoints.length;
+    byStack.set(stack, isAll ? whole : indexNetwork({ ...network, services, endpoints: own }));
+  }
+  return { ...whole, byStack };
+}
+
 function indexNetwork(network: NetworkNames): NetworkIndex {
   const byName = new Map<string, Found>();
   const byAddress = new Map<string, string[]>();
@@ -284,8 +319,10 @@ function indexNetwork(network: NetworkNames): NetworkIndex {
     add(services, service.name, whole);
     add(tasks, TASKS_PREFIX + service.name, { addresses: of, ttl: TASK_TTL });
     for (const alias of service.aliases) {
-      add(aliases, alias, whole);
-      add(tasks, TASKS_PREFIX + alias, { addresses: of, ttl: TASK_TTL });
+      const { name, stack, since } = service;
+      const age = since && isShortName(alias, name, stack) ? { since } : {};
+      add(aliases, alias, { ...whole, ...age });
+      add(tasks, TASKS_PREFIX + alias, { addresses: of, ttl: TASK_TTL, ...age });
     }
     for (const vip of service.vips) point(vip, service.name);
   }
@@ -306,17 +343,32 @@ function indexNetwork(network: NetworkNames): NetworkIndex {
   };
 }
 
+/** A name that people give twice has both addresses. Short names meet by accident: the older stays. */
 function add(names: Map<string, Found>, name: string, found: Found): void {
   const key = name.toLowerCase();
   const before = names.get(key);
-  names.set(
-    key,
-    before === undefined ? found : {
-      ...found,
-      addresses: [...new Set([...before.addresses, ...found.addresses])],
-      ttl: Math.min(before.ttl, found.ttl),
-    },
-  );
+  if (!before) return void names.set(key, found);
+  if (before.since && found.since) return void names.set(key, older(before, found));
+  const { since: _, ...rest } = found;
+  const addresses = [...new Set([...before.addresses, ...found.addresses])];
+  names.set(key, { ...rest, addresses, ttl: Math.min(before.ttl, found.ttl) });
+}
+
+const older = (a: Found, b: Found): Found => b.since! < a.since! ? b : a;
+
+function findFor(
+  asker: string | undefined,
+  networks: readonly SharedIndex[],
+  name: string,
+): Found | undefined {
+  const bare = name.startsWith(TASKS_PREFIX) ? name.slice(TASKS_PREFIX.length) : name;
+  // In `db.back`, the first part names a service and not a stack.
+  const bearers = bare.includes(".") ? [] : stacksInName(bare);
+  for (const stack of asker ? [asker, ...bearers] : bearers) {
+    const found = find(networks.flatMap(({ byStack }) => byStack.get(stack) ?? []), name);
+    if (found) return found;
+  }
+  return find(networks, name);
 }
 
 /**
@@ -326,12 +378,9 @@ function add(names: Map<string, Found>, name: string, found: Found): void {
  * `back`.
  */
 function find(networks: readonly NetworkIndex[], name: string): Found | undefined {
-  let own: Found | undefined;
-  for (const network of networks) {
-    const found = network.byName.get(name);
-    if (found && !found.own) return found;
-    own ??= found;
-  }
+  const all = networks.flatMap(({ byName }) => byName.get(name) ?? []);
+  const [own, services] = [all.find(({ own }) => own), all.filter(({ own }) => !own)];
+  if (services.length > 0) return services.find(({ since }) => !since) ?? services.reduce(older);
   for (let dot = name.indexOf("."); dot > 0; dot = name.indexOf(".", dot + 1)) {
     const on = name.slice(dot + 1);
     for (const network of networks) {

@@ -68,7 +68,7 @@ export async function takeDown(
   if (volumes.length > 0) {
     job = await untilStopped(own, name, job, signal);
     if (!job || job.Result === "converged") {
-      Removals = await removeVolumes(own, name, volumes, signal);
+      Removals = await removeVolumes(parts, name, volumes, signal);
     }
   }
   return { ...(job && { Deployment: job }), Kept: await kept(), Removals };

@@ -1,5 +1,4 @@
 /** The second half of `fleet down --volumes`. Whatever may be somebody else's data stays. */
-import type { Backend } from "../../../api/backend.ts";
 import { nodesData } from "../../../api/data_feature.ts";
 import type { RouteParts } from "../../../api/routes/parts.ts";
 import { messageOf } from "../../../base/errors.ts";
@@ -67,7 +66,7 @@ const declared = (spec: ServiceSpec, stack: string): (readonly [string, boolean]
 
 /** Removes the volumes on all nodes, with their records, so that the next deployment starts empty. */
 export async function removeVolumes(
-  own: Backend,
+  { own, person }: RouteParts,
   stack: string,
   volumes: readonly OwnVolume[],
   signal: AbortSignal,
@@ -86,7 +85,7 @@ export async function removeVolumes(
   for (const volume of volumes) {
     const { name } = volume;
     const { value: steps } = await own.read(
-      (view) => removalsOf(view, stack, volume, { present, users }),
+      (view) => removalsOf(view, stack, volume, { present, users, person }),
       signal,
     );
     for (const { nodeId, exists, ...step } of steps) {
@@ -108,6 +107,7 @@ export async function removeVolumes(
 interface Answers {
   readonly present: ReadonlyMap<string, readonly NodeData[]>;
   readonly users: UsersByNode;
+  readonly person: RouteParts["person"];
 }
 
 /** One step for each node that has the volume, or a record of it. */
@@ -115,7 +115,7 @@ function removalsOf(
   view: View,
   stack: string,
   { name, isBound }: OwnVolume,
-  { present, users }: Answers,
+  { present, users, person }: Answers,
 ): (Removal & { readonly nodeId: string; readonly exists: boolean })[] {
   const { Places = [], Move, Job } = view.get("volume", name) ?? {};
   const dataOn = (id: string) => present.get(id)?.find((data) => data.name === name);
@@ -138,6 +138,8 @@ function removalsOf(
       ? `the service ${user} also uses it`
       : container !== undefined && !isBound
       ? `the container ${container} also uses it`
+      : data?.project && person && person.role !== "administrator" && data.project !== stack
+      ? `it belongs to the project ${data.project} of Docker Compose`
       : data?.isShared
       ? "its data is on another machine"
       : isOwn

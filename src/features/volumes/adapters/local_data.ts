@@ -13,6 +13,7 @@ import type { EngineVolumes, LocalVolume } from "./engine_volumes.ts";
 import { exists, LOST_AND_FOUND } from "./folders.ts";
 import { isNetworkType, mountsInside, readMounts, resolvePath, touching } from "./mounts.ts";
 import type { ListedContainer } from "../../../adapters/docker/inspection.ts";
+import { PROJECT_LABEL } from "../../../model/compose_labels.ts";
 
 /** A container that mounts some data. */
 export interface DataUser {
@@ -49,7 +50,7 @@ export class LocalData {
       if (only && !folders.includes(name)) continue;
       const state = volume && await stateOf(volume.folder, volume.isBound);
       if (!volume) found.push({ name, ...SHARED });
-      else if (state) found.push({ name, ...state });
+      else if (state) found.push({ name, ...state, ...projectOf(volume) });
       // The volumes of an engine on another machine cannot be seen, so they count as filled.
       else if (!volume.isBound) found.push({ name, isShared: false, isEmpty: isHere(volume) });
     }
@@ -161,6 +162,11 @@ export class LocalData {
 }
 
 const SHARED = { isShared: true, isEmpty: false };
+
+function projectOf({ labels }: LocalVolume): Pick<NodeData, "project"> {
+  const project = labels[PROJECT_LABEL]?.slice(0, 256);
+  return project ? { project } : {};
+}
 
 const isHere = ({ folder }: LocalVolume): boolean => exists(folder.replace(/\/[^/]*$/, ""));
 
