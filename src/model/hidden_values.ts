@@ -1,4 +1,5 @@
 import { mapValues } from "../base/records.ts";
+import { perObject } from "../base/per_object.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -26,15 +27,11 @@ export const withoutValue = (variable: string): string => variable.replace(/=[^]
 export const SECRET_ENV_LABEL = "io.fleet.secret-env";
 
 /** A container can have tens of thousands of names, and each of its variables is looked up. */
-const secretNames = new WeakMap<Labels, ReadonlySet<string>>();
+const secretNames = perObject((labels: Labels) => new Set(labels[SECRET_ENV_LABEL]?.split(",")));
 
 /** Whether a container with these labels has a secret value in `NAME=value`. */
-export function isSecretVariable(labels: Labels | undefined, variable: string): boolean {
-  const names = labels?.[SECRET_ENV_LABEL];
-  if (!labels || !names) return false;
-  if (!secretNames.has(labels)) secretNames.set(labels, new Set(names.split(",")));
-  return secretNames.get(labels)!.has(variable.split("=", 1)[0]!);
-}
+export const isSecretVariable = (labels: Labels | undefined, variable: string): boolean =>
+  !!labels && secretNames(labels).has(variable.split("=", 1)[0]!);
 
 /** A container's spec without the values of its secret variables. */
 export function withoutSecretVariables<T extends { Labels?: Labels; Env?: readonly string[] }>(

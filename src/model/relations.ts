@@ -10,6 +10,7 @@ import type { Service } from "./service.ts";
 import type { Task } from "./task.ts";
 import { commonMounts } from "./task_data.ts";
 import type { View } from "./view.ts";
+import { perObject } from "../base/per_object.ts";
 
 // No id contains a space, so these keys cannot be mistaken for one.
 const MESHED = "is meshed";
@@ -29,13 +30,14 @@ export function indexKeys(table: TableName, object: Objects[TableName]): readonl
   return NONE;
 }
 
-function serviceKeys(service: Service): string[] {
+/** A transaction asks for the keys of all its services at each look-up. */
+const serviceKeys = perObject((service: Service): readonly string[] => {
   const keys = networksOfService(service);
   for (const { name } of commonMounts(service.Spec.TaskTemplate)) keys.push(`${MOUNTS} ${name}`);
   if (isMeshed(service)) keys.push(MESHED);
   if (modeOf(service.Spec).startsWith("global")) keys.push(GLOBAL);
   return keys;
-}
+});
 
 function networkKeys({ Gateways = {}, Spec }: Network): string[] {
   return [...Object.keys(Gateways), ...(Spec.Ingress ? [INGRESS] : [])];

@@ -7,6 +7,7 @@ import type { TaskSpec } from "./service_spec.ts";
 import type { Task } from "./task.ts";
 import { expand } from "./task_template.ts";
 import { isAnonymous, isVolumeName } from "./volume.ts";
+import { perObject } from "../base/per_object.ts";
 
 export interface DataMount {
   /** A volume's name, or a folder's absolute path. */
@@ -101,7 +102,10 @@ const PER_NODE = /\.Node\./;
  * a network file system.
  */
 export function dataMounts(task: Task): DataMount[] {
-  return mountsOf(task.Spec, (source) => {
+  const mounts = task.Spec.ContainerSpec?.Mounts;
+  if (!mounts?.length) return [];
+  if (!hasTemplates(mounts)) return commonMounts(task.Spec);
+  return mountsOf(mounts, (source) => {
     try {
       return expand(source, task, NO_NODE);
     } catch {
@@ -116,12 +120,18 @@ export const dataNames = (task: Task): string[] => dataMounts(task).map(({ name 
 
 /** Like {@link dataMounts}, for the data that has the same name in all tasks of a service. */
 export function commonMounts(spec: TaskSpec | undefined): DataMount[] {
-  return mountsOf(spec, (source) => source.includes("{{") ? "" : source);
+  const mounts = spec?.ContainerSpec?.Mounts;
+  return mounts?.length ? [...withoutTemplates(mounts)] : [];
 }
 
-function mountsOf(spec: TaskSpec | undefined, fill: (source: string) => string): DataMount[] {
-  const mounts = spec?.ContainerSpec?.Mounts;
-  if (!mounts?.length) return [];
+const hasTemplates = perObject((mounts: readonly Mount[]) =>
+  mounts.some((mount) => localSource(mount).includes("{{"))
+);
+const withoutTemplates = perObject((mounts: readonly Mount[]) =>
+  mountsOf(mounts, (source) => source.includes("{{") ? "" : source)
+);
+
+function mountsOf(mounts: readonly Mount[], fill: (source: string) => string): DataMount[] {
   const found = mounts.flatMap((mount): DataMount[] => {
     const source = localSource(mount);
     if (PER_TASK.test(source) || PER_NODE.test(source)) return [];
@@ -130,9 +140,11 @@ function mountsOf(spec: TaskSpec | undefined, fill: (source: string) => string):
     return isDataName(name) ? [{ name, target: mount.Target ?? "", writes: !mount.ReadOnly }] : [];
   }).sort((a, b) => Number(b.writes) - Number(a.writes));
   // A folder inside another of the task's folders is copied and moved as a part of that folder.
-  return found.filter(({ name }, i) =>
-    found.findIndex((other) => other.name === name) === i &&
-    !found.some((other) => other.writes && isInside(name, other.name))
+  const written = new Set(found.filter(({ writes }) => writes).map(({ name }) => name));
+  const isPart = (name: string) =>
+    [...name.matchAll(/\//g)].some(({ index }) => written.has(name.slice(0, index)));
+  return [...Map.groupBy(found, ({ name }) => name)].flatMap(([name, [first]]) =>
+    isPart(name) ? [] : first!
   );
 }
 

@@ -1,6 +1,7 @@
 import type { Mount } from "../../model/container_spec.ts";
 import { plainVolumes } from "../../model/plain_volumes.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
+import { perObject } from "../../base/per_object.ts";
 
 const mountsOf = (spec: ServiceSpec | undefined): Mount[] =>
   (spec?.TaskTemplate?.ContainerSpec?.Mounts ?? [])
@@ -8,6 +9,10 @@ const mountsOf = (spec: ServiceSpec | undefined): Mount[] =>
 
 export const volumesOf = (spec: ServiceSpec): string[] =>
   mountsOf(spec).map(({ Source = "" }) => Source);
+
+const volumeSet = perObject((spec: ServiceSpec) => new Set(volumesOf(spec)));
+
+export const hasVolume = (spec: ServiceSpec, name: string): boolean => volumeSet(spec).has(name);
 
 /** The volumes in which `spec` reaches more than `before` does. */
 export function addedVolumes(spec: ServiceSpec, before: ServiceSpec | undefined): string[] {

@@ -9,6 +9,7 @@ import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import { settingAccesses } from "../../model/setting_access.ts";
 import { isNodeNetwork } from "../../model/node_networks.ts";
+import { perObject } from "../../base/per_object.ts";
 
 /** Log drivers that write only to the engine's own files or to the journal. */
 const LOG_DRIVERS = new Set(["", "json-file", "local", "journald", "none"]);
@@ -74,7 +75,7 @@ function* ownAccesses(view: View, spec: ServiceSpec): Generator<HostAccess, unde
   if (NetworkAttachmentSpec) {
     yield { what: "a container of its hosts", detail: NetworkAttachmentSpec };
   }
-  yield* ofContainer(ContainerSpec);
+  yield* containerAccesses(ContainerSpec);
   for (const { Target = "" } of [...Networks, ...spec.Networks ?? []]) {
     const network = (view.get("network", Target) ?? view.byName("network", Target))?.Spec;
     if (network && isNodeNetwork(network)) yield { what: `its hosts' network ${network.Name}` };
@@ -94,6 +95,8 @@ function* ownAccesses(view: View, spec: ServiceSpec): Generator<HostAccess, unde
     isEngines: !hasFiles,
   };
 }
+
+const containerAccesses = perObject((container: ContainerSpec) => [...ofContainer(container)]);
 
 function* ofContainer(container: ContainerSpec): Generator<HostAccess, undefined> {
   for (const mount of container.Mounts ?? []) {

@@ -5,10 +5,11 @@ import { STACK_LABEL } from "../../core/stack/naming.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import type { View } from "../../model/view.ts";
 import { ownLabel } from "../../model/own_labels.ts";
-import { addedVolumes, volumesOf } from "./added_volumes.ts";
+import { addedVolumes, hasVolume } from "./added_volumes.ts";
 import { coversStack } from "../../model/person.ts";
 import type { Person } from "../../model/person.ts";
 import { isRepoSecret } from "../../model/repo_names.ts";
+import { perObject } from "../../base/per_object.ts";
 
 type Labels = Readonly<Record<string, string>> | undefined;
 
@@ -45,8 +46,10 @@ export function checkUses(
       `the ${kind} ${name} does not belong to the stacks of ${person.name}: an administrator shares it by the label ${SHARED_LABEL}=${stack}`,
     );
   }
-  for (const name of addedVolumes(spec, before)) {
-    checkVolumeReaders(view, person, name);
+  const volumes = new Set(addedVolumes(spec, before));
+  const accessOf = perObject((other: ServiceSpec) => hostAccessOf(view, other));
+  for (const name of volumes) {
+    checkVolumeReaders(view, person, name, accessOf);
     if (isFreeVolume(view, person, stack, name)) continue;
     throw new FleetError(
       "forbidden",
@@ -61,18 +64,23 @@ export function checkUses(
  * the host. The check is skipped if the cluster's policy gives all deployers host access anyway.
  * @throws FleetError forbidden
  */
-function checkVolumeReaders(view: View, person: Person, name: string): void {
+function checkVolumeReaders(
+  view: View,
+  person: Person,
+  name: string,
+  accessOf: (spec: ServiceSpec) => string | undefined,
+): void {
   if (deployersReachHosts(view)) return;
   const users = new Set(
     (view.get("volume", name)?.Places ?? []).flatMap(({ Users = [] }) => Users)
       .map(({ Slot }) => Slot.slice(0, Slot.lastIndexOf("."))),
   );
-  const specs = [...view.all("service")].flatMap((
-    { Spec, PreviousSpec = {} },
-  ) => [Spec, PreviousSpec]);
+  const specs = [...view.all("service")].flatMap(({ Spec, PreviousSpec }) =>
+    PreviousSpec ? [Spec, PreviousSpec] : Spec
+  );
   for (const Spec of specs) {
-    if (!volumesOf(Spec).includes(name) && !users.has(Spec.Name ?? "")) continue;
-    const access = hostAccessOf(view, Spec);
+    if (!hasVolume(Spec, name) && !users.has(Spec.Name ?? "")) continue;
+    const access = accessOf(Spec);
     if (access === undefined) continue;
     throw new FleetError(
       "forbidden",
@@ -136,7 +144,7 @@ function isFreeVolume(view: View, person: Person, stack: string, name: string): 
   if (!name.startsWith(`${stack}_`) || /[{,]/.test(name)) return false;
   const own = new Set<string>();
   for (const { Spec } of view.all("service")) {
-    if (!volumesOf(Spec).includes(name)) continue;
+    if (!hasVolume(Spec, name)) continue;
     if (!coversStack(person, stackOf(Spec.Labels))) return false;
     own.add(Spec.Name ?? "");
   }

@@ -22,6 +22,7 @@ export function doubles(
   { services, gone }: Pick<StackPlan, "services" | "gone">,
   stack: string,
 ): string[] {
+  const goneIds = new Set(gone.map(({ ID }) => ID));
   const sentences = written.flatMap(({ name, task, nodeIds }) => {
     const service = task.ServiceAnnotations?.Name ?? "";
     const before = services.find((one) => one.name === service)?.current?.Spec.TaskTemplate;
@@ -29,9 +30,10 @@ export function doubles(
     if (!own || writerOf(before, name)) return [];
     const volume = view.get("volume", name);
     return servicesMounting(view, name).flatMap((other) => {
-      const [writer, otherStack] = [writerOf(other.Spec.TaskTemplate, name), stackOf(other)];
-      const isOfFile = otherStack === stack && !gone.some(({ ID }) => ID === other.ID);
-      if (isOfFile || !writer || !isDouble(own, writer)) return [];
+      const otherStack = stackOf(other);
+      const isOfFile = otherStack === stack && !goneIds.has(other.ID);
+      const writer = isOfFile ? undefined : writerOf(other.Spec.TaskTemplate, name);
+      if (!writer || !isDouble(own, writer)) return [];
       const isOthers = (slot: string) => serviceOfSlot(slot) === other.Spec.Name;
       const nodeId = volume && nodeIds.find((id) => slotsAtHome(volume, id).some(isOthers));
       if (nodeId === undefined || other.Spec.Mode?.Replicated?.Replicas === 0) return [];

@@ -65,6 +65,9 @@ export interface CheckedPlan extends Pick<Rehearsal, "writes" | "warnings" | "do
   readonly unconsented: FleetError | undefined;
 }
 
+/** Each trial looks at all other services. Further services count as placed. */
+const MAX_TRIED_SERVICES = 100;
+
 interface Findings {
   /** The services of the draft, with their images. */
   readonly services: readonly ServicePlan[];
@@ -147,7 +150,7 @@ function checkWrites(
     : new FleetError("conflict", lostRefusal(lost, request.Repo !== undefined));
   const unplaced = impossible.length + lost.length > 0
     ? []
-    : plan.services.filter(({ step }) => step !== "none")
+    : plan.services.filter(({ step }) => step !== "none").slice(0, MAX_TRIED_SERVICES)
       .flatMap(({ name }) => placementProblem(after, after.byName("service", name)!) ?? []);
   const as = (kind: FleetError["kind"], sentences: readonly (string | undefined)[]) =>
     sentences.flatMap((sentence) => sentence === undefined ? [] : new FleetError(kind, sentence));
