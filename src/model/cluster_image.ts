@@ -5,6 +5,7 @@ import { repositoryOf } from "./registry_login.ts";
  * node. Engines accept plain HTTP from loopback addresses without any settings.
  */
 export const IMAGE_REGISTRY = "127.0.0.1:2378";
+export const REGISTRY_PORT = Number(IMAGE_REGISTRY.split(":")[1]);
 
 const DIGEST = /^sha256:[0-9a-f]{64}$/;
 

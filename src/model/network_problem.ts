@@ -57,3 +57,6 @@ export function portProblem(
   const subject = count ? `port range ${spanText(published, count)}/${protocol}` : `port ${Port}`;
   return { sentence: `${subject} of service ${Service} ${what}`, scope: { Kind, Port, Service } };
 }
+
+/** The user of a port at which the agent serves something other than the mesh. */
+export const FLEET_ITSELF = "fleet itself";

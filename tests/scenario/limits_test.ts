@@ -36,9 +36,6 @@ async function checkGrowth(most: number, begin: (count: number) => Promise<Reque
     return times;
   };
   const [quarter, whole] = [await timesOf(Math.ceil(most / 4)), await timesOf(most)];
-  if (Deno.env.get("SHOW")) {
-    console.log([...whole].map(([n, ms]) => `${n} ${quarter.get(n)}/${ms}`).join("  "));
-  }
   for (const [name, ms] of whole) {
     const limitMs = Math.min(MAX_MS, NOISE_MS + MAX_GROWTH * quarter.get(name)!);
     assert.ok(ms <= limitMs, `${name}: ${quarter.get(name)} ms for a quarter, ${ms} ms for all`);
@@ -128,7 +125,15 @@ for (const [name, [most, make]] of Object.entries(SPECS)) {
 }
 
 const service = (more: object) => ({ image: "app:1", ...more });
+const chain = (count: number) => ({
+  services: Object.fromEntries(many(count, (i) => [
+    `s${i}`,
+    service({ depends_on: i > 0 ? [`s${i - 1}`] : [], volumes: ["data:/data"], command: `${i}` }),
+  ])),
+  volumes: { data: {} },
+});
 const FILES: Record<string, [most: number, make: (count: number) => object]> = {
+  "services": [250, chain],
   "ports": [
     32_768,
     (n) => ({ services: { web: service({ ports: [`20000-${19_999 + n}:20000-${19_999 + n}`] }) } }),
@@ -159,3 +164,9 @@ for (const [name, [most, make]] of Object.entries(FILES)) {
     });
   });
 }
+
+Deno.test("a deployer's stack has fewer services than an administrator's", async () => {
+  await using made = new World();
+  const refused = made.deploy({ File: JSON.stringify(chain(251)) }, "dora");
+  await assert.rejects(refused, /shop has more than 250 services: split it/);
+});

@@ -147,6 +147,7 @@ Deno.test("a deployer's own networks take any name, and a refusal names the owne
     await said({ on: { "a-proxy": ["pages"] } }),
     /name pages, which belongs to wiki_web/,
   );
+  assert.match(await said({ on: {}, port: 2378 }), /that of the cluster's images/);
   assert.match(await said({ on: {}, container: "wiki-db" }), /belongs to the stack wiki/);
   for (const Hostname of ["mail.example.test", "{{.Service.Labels.x}}"]) {
     assert.match(await said({ on: { "a-proxy": [] }, Hostname }), /outside address on the shared/);

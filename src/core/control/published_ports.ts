@@ -23,6 +23,7 @@ import { managerBelow, nodeLevel } from "../../model/levels.ts";
 import { nodeName } from "../../model/node.ts";
 import { hasAddressRanges } from "../../model/port_addresses.ts";
 import { SOURCE_LABEL } from "../../model/port_source.ts";
+import { REGISTRY_PORT } from "../../model/cluster_image.ts";
 
 /**
  * Builds the service's endpoint. An ingress port without a published number in the spec keeps its
@@ -121,6 +122,12 @@ function refuseManyPorts(view: View, spec: ServiceSpec, before: ServiceSpec = {}
  */
 function refuseOwnPorts(view: View, spec: ServiceSpec): void {
   refuseDataPath(view, spec);
+  if (hasPort(spec.EndpointSpec?.Ports, "tcp", REGISTRY_PORT)) {
+    throw new FleetError(
+      "invalid",
+      `port '${REGISTRY_PORT}' is that of the cluster's images; publish another one`,
+    );
+  }
   const dashboard = dashboardOf(view)?.Port;
   if (dashboard && hasPort(spec.EndpointSpec?.Ports, "tcp", dashboard)) {
     throw new FleetError(

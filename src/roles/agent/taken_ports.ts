@@ -1,6 +1,11 @@
 import type { PublishedServer } from "../../core/network/balancing/balancer.ts";
 import { portFinder } from "../../core/network/port_spans.ts";
-import { type NetworkProblem, portProblem, takenPortAdvice } from "../../model/network_problem.ts";
+import {
+  FLEET_ITSELF,
+  type NetworkProblem,
+  portProblem,
+  takenPortAdvice,
+} from "../../model/network_problem.ts";
 
 type Port = {
   readonly protocol: "tcp" | "udp" | "sctp";
@@ -93,7 +98,9 @@ export class TakenPorts {
       [...this.#found].map(([key, user]) => {
         const [protocol = "", number] = key.split("/");
         const port = Number(number);
-        return { key, user, protocol, port, held: this.#holder(protocol, port) !== undefined };
+        const held = user !== FLEET_ITSELF &&
+          hadAll(this.#holder(protocol, port), serverAt(protocol, port));
+        return { key, user, protocol, port, held };
       }).sort((a, b) => a.port - b.port),
       ({ protocol, port }) => serverAt(protocol, port),
     );
@@ -122,5 +129,10 @@ export class TakenPorts {
     return portProblem(server, server.name, part + what);
   }
 }
+
+/** Whether the mesh already had the port at each address that it wants now. */
+const hadAll = (before: PublishedServer | undefined, now: PublishedServer | undefined): boolean =>
+  before !== undefined &&
+  (!before.addresses || (now?.addresses?.every((one) => before.addresses!.includes(one)) ?? false));
 
 const keyOf = ({ protocol, published }: PublishedServer) => `${protocol}/${published}`;

@@ -74,3 +74,19 @@ Deno.test("a range is served without its taken ports, and is one problem", async
   const later = await taken.look([range], true);
   assert.deepEqual([later.free, later.problems.size], [[range], 0]);
 });
+
+Deno.test("a port that changes its address takes no program's place, and none takes fleet's", async () => {
+  const at = (...addresses: string[]) => ({ ...port(5432), ...(addresses[0] && { addresses }) });
+  const isServed = async (before: PublishedServer, now: PublishedServer, user = "postgres") => {
+    const users = new Map<string, string>();
+    const taken = new TakenPorts(() => Promise.resolve(new Map(users)));
+    await taken.look([before], false);
+    users.set("tcp/5432", user);
+    await taken.look([now], true);
+    return (await taken.look([now], true)).free.length > 0;
+  };
+  assert.equal(await isServed(at("127.0.0.2"), at("127.0.0.1")), false);
+  assert.equal(await isServed(at("127.0.0.2"), at()), false);
+  assert.equal(await isServed(at(), at(), "fleet itself"), false);
+  assert.equal(await isServed(at(), at("127.0.0.1")), true);
+});

@@ -68,6 +68,9 @@ export interface CheckedPlan extends Pick<Rehearsal, "writes" | "warnings" | "do
 /** Each trial looks at all other services. Further services count as placed. */
 const MAX_TRIED_SERVICES = 100;
 
+/** The check of a person's rights compares each service with all others, and blocks the agent. */
+const MAX_CHECKED = 250;
+
 interface Findings {
   /** The services of the draft, with their images. */
   readonly services: readonly ServicePlan[];
@@ -80,6 +83,12 @@ interface Findings {
 
 export function checkPlan(view: View, wish: Wish, draft: Draft, found: Findings): CheckedPlan {
   const { stack, request: { StartEmpty = [] }, person } = wish;
+  if (person && person.role !== "administrator" && draft.whole.services.length > MAX_CHECKED) {
+    throw new FleetError(
+      "forbidden",
+      `the stack ${stack} has more than ${MAX_CHECKED} services: split it, or ask an administrator`,
+    );
+  }
   const first = checkWrites(view, wish, draft, found, []);
   const givenUp = first.lost.filter(({ Name }) =>
     StartEmpty.some((given) => Name === given || Name === `${stack}_${given}`)
