@@ -77,7 +77,7 @@ export function spendCode(
   // The waits bound these entries, so they cannot push others out of the log.
   if (!accepted) {
     const refusal = "the password was right, but the code of the second factor was wrong";
-    auditRefusal(context, "user.log-in", { id }, { actor: user.Spec.Name }, refusal);
+    auditRefusal(context, "user.log-in", { id }, { actor: user.Spec.Name, via: "" }, refusal);
   }
   return { accepted };
 }
