@@ -3,6 +3,8 @@ import { withoutLength } from "../../model/network.ts";
 import { driverOptionsOf, optionsOf } from "../../model/endpoint_options.ts";
 import type { NetworkSpec } from "../../model/network.ts";
 import { isExternal } from "../../model/node_networks.ts";
+import { isLocalPort } from "../../model/port_source.ts";
+import { ingressPorts } from "../../model/service.ts";
 import { linksOf } from "../../model/links.ts";
 import { ENDPOINT_IFNAME } from "../../model/engine_features.ts";
 
@@ -71,11 +73,37 @@ export async function containerNetworks(
     }
     if (!overlays) throw new Error(`network ${Name}: this node has no overlay networks`);
     dns.push(await overlays.ready(NetworkID, Name, signal, task.ServiceID));
-    endpoints.push({ network: Name, address, ...(MAC ? { mac: MAC } : {}), ...options });
+    endpoints.push({
+      network: Name,
+      address,
+      ...(MAC ? { mac: MAC } : {}),
+      ...meshRoute(task, attachment),
+      ...options,
+    });
   }
   const [first] = endpoints;
   if (!first) return { endpoints: [], dns: [] };
   return { mode: first.network, endpoints, dns };
+}
+
+/**
+ * A UDP server answers from the address of its default route, and a client accepts only answers
+ * from the address that it asked. So a task that sees its UDP clients leaves by the mesh's network,
+ * unless its owner has chosen another. Engines before 28.0 take the first network by name.
+ */
+function meshRoute(
+  task: Task,
+  { NetworkID }: NetworkAttachment,
+): Pick<ContainerEndpoint, "settings"> {
+  const { Spec, EndpointSpec, ServiceAnnotations, NetworksAttachments = [] } = task;
+  const isMesh = !Spec.Networks?.some(({ Target }) => Target === NetworkID);
+  const isChosen = NetworksAttachments.some((one) => optionsOf(one).gw_priority || one.OnNode);
+  if (!isMesh || isChosen || !EndpointSpec) return {};
+  const service = { Labels: ServiceAnnotations?.Labels ?? {}, EndpointSpec };
+  const seesClients = ingressPorts(service).some((port) =>
+    port.Protocol === "udp" && isLocalPort(service, port)
+  );
+  return seesClients ? { settings: { GwPriority: 1 } } : {};
 }
 
 function chosenSettings(attachment: NetworkAttachment): Omit<ContainerEndpoint, "network"> {

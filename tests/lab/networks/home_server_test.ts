@@ -32,11 +32,12 @@ Deno.test("a home server keeps its address and its ports", async (t) => {
         const socket = Deno.listenDatagram({ transport: "udp", hostname: client, port: 0 });
         const timer = setTimeout(() => socket.close(), 500);
         await socket.send(new Uint8Array(1), { transport: "udp", hostname: address, port: 53 });
-        const [bytes] = await socket.receive().catch(() => []);
+        const [bytes, from] = await socket.receive().catch(() => []);
         if (!bytes) return false;
         clearTimeout(timer);
         socket.close();
-        return new TextDecoder().decode(bytes) === client;
+        const isFromAddress = from?.transport === "udp" && from.hostname === address;
+        return isFromAddress && new TextDecoder().decode(bytes) === client;
       });
     await Promise.all([lab.form(), loadNetworkImage([h1, h2])]);
     for (const host of [h1, h2]) {
@@ -63,7 +64,7 @@ Deno.test("a home server keeps its address and its ports", async (t) => {
       "the advised port sees its clients, and the address follows the task",
       async () => {
         for (const host of ["h1", "h2"]) {
-          const { stdout, stderr } = await up("pi", dns(`${address}:53:53/udp`, pinned(host)));
+          const { stdout, stderr } = await up("adblock", dns(`${address}:53:53/udp`, pinned(host)));
           assert(stdout.includes(`${address}:53/udp`), stdout + stderr);
           await seesClient();
         }
@@ -105,7 +106,7 @@ Deno.test("a home server keeps its address and its ports", async (t) => {
     }
 
     await t.step("the name server fails over with its address", async () => {
-      await up("pi", dns(`${address}:53:53/udp`, { mode: "replicated", replicas: 2 }));
+      await up("adblock", dns(`${address}:53:53/udp`, { mode: "replicated", replicas: 2 }));
       await h2.crash();
       await seesClient();
     });
