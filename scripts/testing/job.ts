@@ -10,6 +10,8 @@ export interface Job {
   readonly deadlineSeconds?: number;
   /** No other job runs at the same time. */
   readonly runsAlone?: boolean;
+  /** At most one other job runs at the same time, so this one has a core to itself. */
+  readonly needsCore?: boolean;
 }
 
 /** The counts of a job. A job without tests counts as one test. */

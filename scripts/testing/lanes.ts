@@ -29,8 +29,13 @@ export async function runInLanes(jobs: readonly Job[], options: LaneOptions): Pr
     }
   };
   await work(jobs.filter(({ runsAlone }) => runsAlone), lanes[0]!);
-  const queue = jobs.filter(({ runsAlone }) => !runsAlone);
-  await Promise.all(lanes.map((lane) => work(queue, lane)));
+  const shared = jobs.filter(({ runsAlone }) => !runsAlone);
+  const first = work(shared.filter(({ needsCore }) => needsCore), lanes[0]!);
+  const queue = shared.filter(({ needsCore }) => !needsCore);
+  await Promise.all(lanes.map(async (lane, i) => {
+    if (i !== 1) await first;
+    await work(queue, lane);
+  }));
   return results;
 }
 

@@ -49,6 +49,19 @@ Deno.test("lanes run jobs at the same time, each lane in its own environment", a
   assert.match(text, /\n3 passed, 0 failed$/);
 });
 
+Deno.test("a job that needs a core starts first, beside one other job", async () => {
+  const { text } = await run(
+    { sources: ['Deno.test("a", () => Deno.writeTextFile("FOLDER/pipe", Deno.env.get("LANE")));'] },
+    {
+      needsCore: true,
+      sources: [`Deno.test("b", async () => {
+        if (await Deno.readTextFile("FOLDER/pipe") + Deno.env.get("LANE") !== "21") throw 1;
+      });`],
+    },
+  );
+  assert.match(text, /\n2 passed, 0 failed$/);
+});
+
 Deno.test("a rare failure fails the run: no job gets a second try", async () => {
   const { text, success } = await run({ sources: [FAILS_ONCE, PASSES] });
   assert.match(

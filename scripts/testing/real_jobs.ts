@@ -36,6 +36,9 @@ const ALONE: readonly string[] = [
   "repos/webhook_speed",
 ];
 
+/** This emulated machine uses less than one core. */
+const ONE_CORE = "vm/mesh_kernel";
+
 const MACHINES_DEADLINE_SECONDS = 1_800;
 /** Each can take half an hour on a busy machine. */
 const LONGEST: readonly string[] = [
@@ -65,7 +68,8 @@ export function realJob(...names: readonly string[]): RealJob {
   return {
     ...testJob(names.join(", "), files),
     area,
-    runsAlone: area === "vm" || ALONE.includes(names[0]!),
+    runsAlone: (area === "vm" && names[0] !== ONE_CORE) || ALONE.includes(names[0]!),
+    needsCore: names[0] === ONE_CORE,
     ...usesMachines(area) && { deadlineSeconds: MACHINES_DEADLINE_SECONDS },
     ...LONGEST.includes(names[0]!) && { deadlineSeconds: 2 * MACHINES_DEADLINE_SECONDS },
   };

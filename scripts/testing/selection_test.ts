@@ -15,7 +15,7 @@ Deno.test("CI and the release tier together run every test file once", () => {
 
 Deno.test("the areas of safety, the clients, the docs, a journey, an upgrade and IPVS stay in CI", () => {
   const kept = new RegExp(
-    "/(sim|managers|volumes|security|images|stacks|guides)/|" +
+    "/(sim|managers|volumes|security|images|stacks)/|/guides/(?!lab_test)|" +
       "/(.*chaos|draining|mesh|domains|clients|passthrough|journey|upgrade|mesh_kernel)_test",
   );
   const attacks = attackFiles();

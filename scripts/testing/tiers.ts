@@ -23,8 +23,12 @@ const RELEASE_TESTS: readonly string[] = [
   "domains/domain_traffic",
   // CI has the cleanup and the doctor in images/images_full_disk, and logs in docker_contract.
   "engines/disk_use",
+  // CI uses the same calls of the engine in every lab.
+  "engines/docker_contract",
   "engines/engine_settings",
   "engines/engines",
+  // CI has the commands of `fleet lab` in guides/lab_verbs.
+  "guides/lab",
   // CI has power cuts in managers/power_cut, and install.sh in packages/install and machine_add.
   "installed/walk",
   // CI has NAT and a new address in networks/wireguard, and the agent's probes in virtual time.
