@@ -36,6 +36,8 @@ export function addData(
 function recordOf(view: View, volume: Volume | undefined, nodeId: string): DataRecord | undefined {
   const own = placeOn(volume, nodeId);
   if (!volume || !own?.Users?.length || own.Shared) return undefined;
+  // Until the copy is in place, the node would take its leftovers for the new generation.
+  if (own.Adopting) return undefined;
   const slots = new Set(own.Users.map(({ Slot }) => Slot));
   const homeAt = (place: VolumePlace): Home => ({
     NodeID: place.NodeID,
