@@ -30,10 +30,11 @@ export async function runInLanes(jobs: readonly Job[], options: LaneOptions): Pr
   };
   await work(jobs.filter(({ runsAlone }) => runsAlone), lanes[0]!);
   const shared = jobs.filter(({ runsAlone }) => !runsAlone);
-  const first = work(shared.filter(({ needsCore }) => needsCore), lanes[0]!);
+  const large = shared.filter(({ needsCore }) => needsCore);
+  const first = large.length > 0 ? work(large, lanes[0]!) : undefined;
   const queue = shared.filter(({ needsCore }) => !needsCore);
   await Promise.all(lanes.map(async (lane, i) => {
-    if (i !== 1) await first;
+    if (first && i !== 1) await first;
     await work(queue, lane);
   }));
   return results;

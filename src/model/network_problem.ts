@@ -59,4 +59,4 @@ export function portProblem(
 }
 
 /** The user of a port at which the agent serves something other than the mesh. */
-export const FLEET_ITSELF = "fleet itself";
+export const THE_AGENT = "fleet itself";

@@ -62,7 +62,9 @@ class OneContainer implements EngineApi {
       this.#code = this.onExec(body.Cmd);
       return Response.json({ Id: "e1" });
     }
-    if (path === "/containers/c1/json") return Response.json({ Config: { Env: ["KEY=1234"] } });
+    if (path === "/containers/c1/json") {
+      return Response.json({ Config: { Env: ["KEY=1234"] }, State: {} });
+    }
     if (path === "/exec/e1/start") return new Response("\x01\0\0\0\0\0\0\x0aoops 1234\n");
     if (path === "/exec/e1/json") return Response.json({ ExitCode: this.#code });
     if (path.endsWith("pause")) return new Response(null, { status: 204 });

@@ -3,7 +3,7 @@ import { isLoopback, isWildcard } from "../../model/port_addresses.ts";
 import { intToIPv4 } from "../../base/cidr.ts";
 import { ipv6Text } from "../../base/address_range.ts";
 import { portFinder } from "../../core/network/port_spans.ts";
-import { FLEET_ITSELF } from "../../model/network_problem.ts";
+import { THE_AGENT } from "../../model/network_problem.ts";
 
 export interface UsedPort {
   readonly protocol: "tcp" | "udp" | "sctp";
@@ -64,7 +64,7 @@ export async function portUsers(
       if (isOwn && (protocol === "udp" || isMesh(port))) continue;
       found.set(
         `${protocol}/${port}`,
-        isOwn ? FLEET_ITSELF : owners.get(inode) ?? "another program",
+        isOwn ? THE_AGENT : owners.get(inode) ?? "another program",
       );
     }
   }

@@ -7,8 +7,7 @@ const mountsOf = (spec: ServiceSpec | undefined): Mount[] =>
   (spec?.TaskTemplate?.ContainerSpec?.Mounts ?? [])
     .filter(({ Type, Source }) => Type === "volume" && Source);
 
-export const volumesOf = (spec: ServiceSpec): string[] =>
-  mountsOf(spec).map(({ Source = "" }) => Source);
+const volumesOf = (spec: ServiceSpec): string[] => mountsOf(spec).map(({ Source = "" }) => Source);
 
 const volumeSet = perObject((spec: ServiceSpec) => new Set(volumesOf(spec)));
 

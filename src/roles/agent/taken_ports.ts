@@ -1,10 +1,10 @@
 import type { PublishedServer } from "../../core/network/balancing/balancer.ts";
 import { portFinder } from "../../core/network/port_spans.ts";
 import {
-  FLEET_ITSELF,
   type NetworkProblem,
   portProblem,
   takenPortAdvice,
+  THE_AGENT,
 } from "../../model/network_problem.ts";
 
 type Port = {
@@ -98,7 +98,7 @@ export class TakenPorts {
       [...this.#found].map(([key, user]) => {
         const [protocol = "", number] = key.split("/");
         const port = Number(number);
-        const held = user !== FLEET_ITSELF &&
+        const held = user !== THE_AGENT &&
           hadAll(this.#holder(protocol, port), serverAt(protocol, port));
         return { key, user, protocol, port, held };
       }).sort((a, b) => a.port - b.port),

@@ -142,7 +142,10 @@ interface SharedIndex extends NetworkIndex {
 }
 
 interface Asker {
-  readonly stack: string | undefined;
+  /** The names of its own stack. */
+  readonly own: readonly NetworkIndex[];
+  /** Whether its networks have names of a stack, and names that are not that stack's. */
+  readonly meetsOthers: boolean;
   /** The name behind each alias. */
   readonly links: ReadonlyMap<string, string> | undefined;
   readonly networks: readonly SharedIndex[];
@@ -175,10 +178,17 @@ export class NameIndex {
     }
     for (const { network } of indexed) {
       for (const endpoint of network.endpoints) {
+        const [networks = [], stack = ""] = [
+          joined.get(endpoint.owner),
+          stacks.get(endpoint.service ?? ""),
+        ];
         for (const address of endpoint.addresses) {
           this.#askers.set(address, {
-            stack: stacks.get(endpoint.service ?? ""),
-            networks: joined.get(endpoint.owner) ?? [],
+            networks,
+            own: stack ? ofStack(networks, stack) : [],
+            meetsOthers: networks.some(({ byStack, byName }) =>
+              byStack.get(stack)?.byName !== byName && (stack !== "" || byStack.size > 0)
+            ),
             links: endpoint.links && new Map(endpoint.links.map(aliasAndName)),
             confined: endpoint.confined ?? false,
             ...(endpoint.nameservers?.length ? { nameservers: endpoint.nameservers } : {}),
@@ -199,7 +209,8 @@ export class NameIndex {
     const name = (asked.endsWith(".") ? asked.slice(0, -1) : asked).toLowerCase();
     const reverse = addressOfReverseName(name);
     if (reverse !== undefined) return this.#reverse(asker, networks, reverse, question.type);
-    const found = findFor(who?.stack, networks, who?.links?.get(name) ?? name);
+    const wanted = who?.links?.get(name) ?? name;
+    const found = who?.meetsOthers ? findFor(who, wanted) : find(networks, wanted);
     if (found) return ofType(found, question.type);
     // Do not forward an unqualified name that exists on another network, because that would leak
     // the name to outside servers.
@@ -356,20 +367,21 @@ function add(names: Map<string, Found>, name: string, found: Found): void {
 
 const older = (a: Found, b: Found): Found => b.since! < a.since! ? b : a;
 
-function findFor(
-  asker: string | undefined,
-  networks: readonly SharedIndex[],
-  name: string,
-): Found | undefined {
+/** Asks the own stack first, and then the stacks whose name the name bears. */
+function findFor({ networks, own }: Asker, name: string): Found | undefined {
+  const found = find(own, name);
+  if (found) return found;
   const bare = name.startsWith(TASKS_PREFIX) ? name.slice(TASKS_PREFIX.length) : name;
   // In `db.back`, the first part names a service and not a stack.
-  const bearers = bare.includes(".") ? [] : stacksInName(bare);
-  for (const stack of asker ? [asker, ...bearers] : bearers) {
-    const found = find(networks.flatMap(({ byStack }) => byStack.get(stack) ?? []), name);
-    if (found) return found;
+  for (const stack of bare.includes(".") ? [] : stacksInName(bare)) {
+    const borne = find(ofStack(networks, stack), name);
+    if (borne) return borne;
   }
   return find(networks, name);
 }
+
+const ofStack = (networks: readonly SharedIndex[], stack: string): NetworkIndex[] =>
+  networks.flatMap(({ byStack }) => byStack.get(stack) ?? []);
 
 /**
  * Looks up the whole name on every network, then tries each way of splitting it into
@@ -378,9 +390,16 @@ function findFor(
  * `back`.
  */
 function find(networks: readonly NetworkIndex[], name: string): Found | undefined {
-  const all = networks.flatMap(({ byName }) => byName.get(name) ?? []);
-  const [own, services] = [all.find(({ own }) => own), all.filter(({ own }) => !own)];
-  if (services.length > 0) return services.find(({ since }) => !since) ?? services.reduce(older);
+  let own: Found | undefined;
+  let short: Found | undefined;
+  for (const network of networks) {
+    const found = network.byName.get(name);
+    if (!found) continue;
+    if (found.own) own ??= found;
+    else if (!found.since) return found;
+    else short = short ? older(short, found) : found;
+  }
+  if (short) return short;
   for (let dot = name.indexOf("."); dot > 0; dot = name.indexOf(".", dot + 1)) {
     const on = name.slice(dot + 1);
     for (const network of networks) {

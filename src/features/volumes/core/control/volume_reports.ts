@@ -130,7 +130,8 @@ function rejoined(volume: Volume, formerIds: readonly string[], sighting: Sighti
     (place.Birth && data.birth ? place.Birth === data.birth : place.NodeName === name);
   const old = volume.Places.find(isFound) ??
     volume.Places.find(({ NodeID }) => formerIds.includes(NodeID) && !placeOn(volume, nodeId));
-  if (!old || old.NodeID === nodeId) return volume;
+  const isSameMachine = old && old.NodeID !== nodeId;
+  if (!isSameMachine) return volume;
   const next = reunited(volume, old.NodeID, nodeId);
   // The new node does not remember that the data had files, so its own check finds no flaw.
   const isEmptied = old.Filled && data?.isEmpty && !old.GoneAt;
