@@ -100,3 +100,25 @@ Deno.test("a member gets a new task for each new namespace of its owner", async 
     tasks(world).map(({ Status }) => Status.ContainerStatus!.PID),
   );
 });
+
+Deno.test("scaling down removes the replica that crashes", async () => {
+  await using world = await StackWorld.start(2);
+  await world.follow(await world.deploy(file({ deploy: { replicas: 2 } })));
+  const first = tasks(world).find(({ Slot }) => Slot === 1)!;
+  world.programs["app:1"] = ({ Slot }) => Slot === 1 ? { ends: 1 } : {};
+  world.nodes.find(({ id }) => id === first.NodeID)!.executor.end(first.ID, { code: 1 });
+  await world.pass(140);
+  await world.deploy(file({ deploy: { replicas: 1 } }));
+  await world.pass(20);
+  assert.deepEqual(tasks(world).map(({ Slot }) => Slot), [2]);
+});
+
+Deno.test("a dependency that ends at once and restarts counts as started", async () => {
+  await using world = await StackWorld.start();
+  world.programs["init:1"] = () => ({ ends: 0.02, code: 0 });
+  await world.deploy(
+    file({ depends_on: ["init"] }, { init: { image: "init:1", restart: "always" } }),
+  );
+  await world.pass(30);
+  assert.equal(world.running("shop_web").length, 1);
+});

@@ -1,4 +1,5 @@
 import type { Link } from "../../core/network/observed.ts";
+import { isCatchAll } from "../../model/hidden_routes.ts";
 
 /** The fields of `ip -j -d link show` that fleet reads. */
 interface IpLink {
@@ -49,6 +50,8 @@ interface IpRoute {
   readonly nexthops?: readonly unknown[];
   /** Absent for unicast routes. Routes of other types, such as `blackhole`, lead nowhere. */
   readonly type?: string;
+  /** Who has added the route. */
+  readonly protocol?: string;
 }
 
 const BRIDGE = /^fl-\d{1,8}$/;
@@ -162,9 +165,11 @@ export function parseForwarding(text: string): Map<string, Map<string, string[]>
 export function parseRoutes(text: string): { readonly own: string[]; readonly routed: string[] } {
   const own = new Set<string>();
   const routed = new Set<string>();
-  for (const { dst, dev = "", gateway, via, nexthops, type } of rows<IpRoute>(text)) {
+  for (const { dst, dev = "", gateway, via, nexthops, type, protocol } of rows<IpRoute>(text)) {
     if (isOurs(dev) || (type ?? "unicast") !== "unicast" || !/^[\d.]+\/\d+$/.test(dst)) continue;
-    (gateway ?? via ?? nexthops ? routed : own).add(dst);
+    // A VPN's route has no router. The kernel itself adds the route of a subnet that a device is on.
+    const isVpn = protocol !== "kernel" && isCatchAll(dst);
+    (isVpn || (gateway ?? via ?? nexthops) ? routed : own).add(dst);
   }
   return { own: [...own].sort(), routed: [...routed].sort() };
 }

@@ -67,3 +67,15 @@ Deno.test("only permanent neighbour and forwarding entries of fleet's devices ar
     new Map([["flx-9", new Map([[lladdr, ["192.168.1.2", "192.168.1.3"]]])]]),
   );
 });
+
+Deno.test("a VPN's route to a whole private range is no subnet that the machine is on", () => {
+  const routes = [
+    { dst: "10.0.0.0/8", dev: "wg0" },
+    { dst: "0.0.0.0/1", dev: "tun0" },
+    { dst: "192.168.0.0/16", dev: "eth0", protocol: "kernel" },
+  ];
+  deepStrictEqual(parseRoutes(JSON.stringify(routes)), {
+    own: ["192.168.0.0/16"],
+    routed: ["0.0.0.0/1", "10.0.0.0/8"],
+  });
+});

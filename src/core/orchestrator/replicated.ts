@@ -9,6 +9,7 @@ import { isGone, isVacated, slotKey, slotsOf } from "./slots.ts";
 import { createWaiting, isInUse, superviseSlot } from "./supervise.ts";
 import type { SlotState } from "./supervise.ts";
 import { planUpdate } from "./update.ts";
+import { isDown, isUp } from "../../model/task_restarts.ts";
 
 /**
  * Brings a replicated service's tasks in line with its spec: replaces tasks that ended or were
@@ -77,7 +78,7 @@ const NO_PAST = { tasks: [] };
 
 /**
  * Selects the slots to remove when scaling down, so that the nodes stay evenly loaded (as in
- * SwarmKit). Slots without a node are removed first. After that, slots are taken from the nodes
+ * SwarmKit). Slots without a node, or between two crashes, go first. After that, slots are taken from the nodes
  * that have the most. Within a node, slots that are not running go first, then those with the
  * highest slot number. If replicas have data, the lowest slots always stay, so that the service
  * keeps the same data however it is scaled.
@@ -91,16 +92,23 @@ function chooseSurplus(
   if (writtenSources(draft.service.Spec.TaskTemplate).length > 0) return inUse.slice(replicas);
   const { view } = draft.situation;
   const placed = inUse.map((slot) => {
-    const task = slot.live.find(({ Status }) => Status.State === "running") ?? slot.live[0] ??
+    const task = slot.live.find(({ Status }) => isUp(Status)) ?? slot.live[0] ??
       slot.tasks[0];
     const node = task?.NodeID;
-    const running = task?.Status.State === "running" && !isVacated(view.get("node", node ?? ""));
-    return { slot, number: Number(slot.key), node, running };
+    const running = !!task && isUp(task.Status) && !isVacated(view.get("node", node ?? ""));
+    return {
+      slot,
+      number: Number(slot.key),
+      node,
+      running,
+      crashes: !!task && isDown(task.Status),
+    };
   }).sort((a, b) => Number(b.running) - Number(a.running) || a.number - b.number);
   const perNode = new Map<string, number>();
   const ranked = placed.map((entry) => {
-    const nth = entry.node === undefined ? Infinity : (perNode.get(entry.node) ?? 0) + 1;
-    if (entry.node !== undefined) perNode.set(entry.node, nth);
+    if (entry.node === undefined || entry.crashes) return { ...entry, nth: Infinity };
+    const nth = (perNode.get(entry.node) ?? 0) + 1;
+    perNode.set(entry.node, nth);
     return { ...entry, nth };
   });
   ranked.sort((a, b) =>

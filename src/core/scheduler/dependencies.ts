@@ -88,7 +88,7 @@ function lackOf(view: View, service: Service, condition: Condition): string | un
   const runsAtOnce = keepsUnhealthy(service.Spec.TaskTemplate?.ContainerSpec);
   const least = needsHealth || runsAtOnce ? "running" : "starting";
   const isSick = ({ Status }: Task) =>
-    needsHealth ? poorHealth(Status) !== undefined : isDown(Status);
+    needsHealth ? poorHealth(Status) !== undefined : isDown(Status) && !startsAgain(Status);
   const met = tasks.filter((task) => !isSick(task)).some(({ Status: { State } }) =>
     State === "complete" || (!isTerminal(State) && compareStates(State, least) >= 0)
   );
@@ -97,6 +97,9 @@ function lackOf(view: View, service: Service, condition: Condition): string | un
     .sort(compareStates).at(-1);
   return tasks.find(isSick)?.Status.Message ?? furthest ?? "no task yet";
 }
+
+/** A program that ends at once and is restarted has started, although no manager may see it up. */
+const startsAgain = ({ Restarts }: Task["Status"]): boolean => (Restarts?.Count ?? 0) > 0;
 
 /** Whether a task belongs to the current run of a job. Always true if the service is not a job. */
 function isCurrent(service: Service, task: Task): boolean {

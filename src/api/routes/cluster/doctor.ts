@@ -15,6 +15,7 @@ import type { ProbePort } from "../parts.ts";
 import { portAddresses } from "../../../model/port_addresses.ts";
 import { tunnelAddressOf } from "../../../model/tunnel_plan.ts";
 import { servedPorts } from "../../../model/served_ports.ts";
+import { takesTraffic } from "../../../model/task_restarts.ts";
 
 /** Maximum number of concurrent connection attempts. */
 const PARALLEL = 32;
@@ -102,7 +103,7 @@ function gather(
   const ports: PublishedPort[] = [];
   for (const service of view.all("service")) {
     const serving = [...view.tasksOfService(service.ID)].filter((task) =>
-      task.Status.State === "running" && compareStates(task.DesiredState, "shutdown") < 0
+      takesTraffic(task.Status) && compareStates(task.DesiredState, "shutdown") < 0
     );
     const addressesOf = portAddresses(service.Spec);
     for (const port of servedPorts(service)) {

@@ -14,6 +14,8 @@ import { Group } from "../../../base/group.ts";
 import type { Logger } from "../../../base/log.ts";
 import type { NodeImages } from "../node/node_images.ts";
 
+/** The free share of a disk below which even new files without an image are deleted. */
+const NEARLY_FULL = 0.05;
 /** How often the node looks for unneeded images. */
 const CLEAN_EVERY_MS = 5 * 60_000;
 /** Delay between detecting a full disk and starting a cleanup. */
@@ -175,7 +177,8 @@ export class ImageCleanup {
     const { free, total } = disk(this.#folder);
     if (100 * (1 - free / total) >= percent) {
       await this.#cluster!.full(signal);
-      await this.prune();
+      // This also deletes the layers of a slow push, so it waits until little room is left.
+      await (free / total < NEARLY_FULL ? this.prune() : this.#sweep(MIN_AGE_MS));
     }
     const pulls = { pulled: this.#pulled.all, allPulls: this.#allPulls.all };
     const options = { ...pulls, percent, needed: images, nowMs: Date.now(), diskOf: disk };

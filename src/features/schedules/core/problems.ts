@@ -8,6 +8,7 @@ import { fine } from "../../../model/problem.ts";
 import type { Check } from "../../../model/problem.ts";
 import { workingScaling } from "../../../model/scaling.ts";
 import { awaitedNodes } from "../../../core/problems/absent_nodes.ts";
+import { isUp } from "../../../model/task_restarts.ts";
 
 /** `running` is not listed: if a run hangs, the next run is skipped. */
 const BAD_RUNS: Readonly<Record<string, string>> = {
@@ -29,7 +30,7 @@ function* ofScaling(view: View, nowMs: number): Iterable<Check> {
   for (const { ID, Spec, Scaling } of view.all("service")) {
     if (Scaling?.State !== "blind" || !isOld(Scaling.CheckedAt) || !workingScaling(Spec)) continue;
     const runs = [...view.tasksOfService(ID)].some(({ Status, RunningAt, NodeID = "" }) =>
-      Status.State === "running" && isOld(RunningAt) &&
+      isUp(Status) && isOld(RunningAt) &&
       view.get("node", NodeID)?.Status.State === "ready"
     );
     if (!runs) continue;
