@@ -5,10 +5,18 @@ import { HIDDEN, isSecretVariable } from "./hidden_values.ts";
 const MIN_CHARS = 4;
 /** Long values are found piece by piece, so that a cut through one leaves little of it. */
 const PIECE_CHARS = 32;
-/** How much of the output is searched for URLs. */
+/** How much of the output is searched for passwords. */
 const SEARCHED_CHARS = 4_096;
-const SECRET_NAME = /pass|pwd|secret|token|key|credential|auth|salt|dsn/i;
-const URL_PASSWORD = /:\/\/[^\s/:@]{0,256}:([^\s/]{1,256})@/dg;
+/** With more than this, the search would hold up the agent, so nothing is shown. */
+const MAX_SECRET_CHARS = 600_000;
+const SECRET_NAME = /pass|pwd|_pw$|secret|token|keys?(_|$)|credential|auth(_|$)|salt|dsn/i;
+const SWITCH = /^(true|false)$/i;
+/** Passwords in `scheme://user:…@host`, in `user:…@tcp(host)` and in `password=…`. */
+const PASSWORDS = [
+  /:\/\/[^\s/:@]{0,256}:(\S{1,256})@/dg,
+  /:(?!\/\/)([^\s:]{1,256})@(?:tcp|unix)\(/dg,
+  /(?:password|passwd|pwd|secret|token) ?= ?["']?([^\s;&"']{1,256})/dgi,
+];
 
 /** The values of the variables that are marked as secret, or have such a name or a password. */
 export const secretValues = (
@@ -19,11 +27,13 @@ export const secretValues = (
     const at = variable.indexOf("=");
     const [name, value] = [variable.slice(0, at), variable.slice(at + 1)];
     const isSecret = at > 0 && (SECRET_NAME.test(name) || isSecretVariable(labels, variable));
-    return isSecret ? [value] : passwordsIn(value);
+    return isSecret && !SWITCH.test(value) ? [value] : passwordsIn(value);
   });
 
-const passwordsIn = (text: string): string[] =>
-  [...text.matchAll(URL_PASSWORD)].map((found) => found[1]!);
+const passwordsIn = (text: string): string[] => matchesIn(text).map((found) => found[1]!);
+
+const matchesIn = (text: string): RegExpExecArray[] =>
+  PASSWORDS.flatMap((pattern) => [...text.matchAll(pattern)]);
 
 /** A program prints a secret as a whole, a line or a setting of it, or inside a URL. */
 function formsOf(secret: string): string[] {
@@ -42,16 +52,17 @@ function* piecesOf(value: string): Iterable<string> {
 
 /**
  * The first or last `maxChars` of `output` on one line, without the secrets and without passwords
- * in URLs. The work grows with the size of the secrets, and not with their number times the text.
+ * in connection strings. The work grows with the size of the secrets, and not with their number times the text.
  */
 export function shownText(
   output: string,
   secrets: readonly string[],
   { maxChars, keep }: { readonly maxChars: number; readonly keep: "start" | "end" },
 ): string {
+  if (secrets.reduce((sum, { length }) => sum + length, 0) > MAX_SECRET_CHARS) return "";
   const text = keep === "start" ? output.slice(0, SEARCHED_CHARS) : output.slice(-SEARCHED_CHARS);
   const isHidden = new Uint8Array(text.length);
-  for (const found of text.matchAll(URL_PASSWORD)) isHidden.fill(1, ...found.indices![1]!);
+  for (const found of matchesIn(text)) isHidden.fill(1, ...found.indices![1]!);
   const pieces = new Set(secrets.flatMap(formsOf).flatMap((form) => [...piecesOf(form)]));
   const from = keep === "start" ? 0 : Math.max(0, text.length - maxChars);
   const to = Math.min(from + maxChars, text.length);

@@ -22,6 +22,21 @@ Deno.test("a container's text loses its secrets in every usual form", () => {
   }
 });
 
+Deno.test("the password of a connection string is hidden, also if it is printed alone", () => {
+  for (
+    const value of [
+      "jdbc:postgresql://db/app?user=app&password=ab/cd+ef12",
+      "postgres://app:ab/cd+ef12@db/app",
+      "Host=db;Password=ab/cd+ef12;Port=5432",
+      "app:ab/cd+ef12@tcp(db:3306)/x",
+    ]
+  ) {
+    assert.equal(shownText(value, [], END), value.replace("ab/cd+ef12", "(hidden)"));
+    const secrets = secretValues([`DB=${value}`, "AUTH_ON=true", "KEYCLOAK_PORT=8080"], {});
+    assert.equal(shownText("ab/cd+ef12 true 8080", secrets, END), "(hidden) true 8080");
+  }
+});
+
 Deno.test("a cut through a secret shows no part of it", () => {
   for (const secret of ["hunter2", crypto.getRandomValues(new Uint8Array(300)).toHex()]) {
     for (const keep of ["start", "end"] as const) {

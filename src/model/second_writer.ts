@@ -19,7 +19,10 @@ export interface PlainWriter extends Writer {
 /** Databases keep their files here, also those whose images have different names. */
 const STATE_PATH = /^\/(var\/lib|data\/db|bitnami)(\/|$)/;
 /** Only databases use these paths, and none of them survives a second server on its files. */
-const DATABASE_PATH = /^\/(var\/lib|bitnami)\/(postgres|pgsql|mysql|maria|mongo)|^\/data\/db(\/|$)/;
+const DATABASE_PATH = new RegExp(
+  "^(/var/lib/(postgresql|pgsql)(/[0-9]+)?(/data|/docker|/main)?(/pgdata)?|/var/lib/(mysql|mongodb)|" +
+    "/data/db|/bitnami/(postgresql|mysql|mariadb|mongodb)(/data)?)/?$",
+);
 
 /** The last part of an image's name, without its tag or digest. */
 const programOf = (image: string): string => image.replace(/@.*/, "").replace(/.*\/|:[^/]*$/g, "");

@@ -139,6 +139,14 @@ Deno.test("two apps with a db on one network each reach their own, and a proxy r
   assert.deepEqual(found, ["wiki_cache", "shop_cache", "wiki_cache"]);
 });
 
+Deno.test("an older service does not join a shared network on which a younger one has its key", async () => {
+  const { deploy } = await twoStacks();
+  await deploy("deployer", "shop", { key: "admin", on: { shop_default: [] } });
+  await deploy("wanda", "wiki", { key: "admin", on: { "a-proxy": [] } });
+  const { text } = await deploy("deployer", "shop", { key: "admin", on: { "a-proxy": [] } });
+  assert.match(text, /name admin, which belongs to wiki_admin/);
+});
+
 Deno.test("a deployer's own networks take any name, and a refusal names the owner", async () => {
   const { deploy } = await twoStacks();
   const said = async (wish: Omit<Wish, "key">) =>

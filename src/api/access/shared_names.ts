@@ -36,6 +36,9 @@ export function checkSharedNames(
       others.find((one) => containerName(one) === container)?.Name;
     if (owner) refuse(container, `belongs to ${owner}`);
   }
+  const createdAt = (name = "") => view.byName("service", name)?.CreatedAt;
+  const since = createdAt(before.Name);
+  const isYounger = (other: string) => since !== undefined && since <= createdAt(other)!;
   const had = namesOn(view, before);
   for (const [network, names] of namesOn(view, spec)) {
     const added = [...names].filter((name) => !had.get(network)?.has(name));
@@ -47,7 +50,9 @@ export function checkSharedNames(
     const taken = namesSeenBy(view, network, members, isOthers);
     for (const name of added) {
       const isShort = isShortName(name, spec.Name ?? "", stackOf(spec.Labels));
-      const user = taken.get(name)?.find((one) => !isShort || !one.isShort)?.service;
+      // Of two short names, the older service's counts, so only a younger one may join.
+      const user = taken.get(name)
+        ?.find((one) => !isShort || !one.isShort || isYounger(one.service))?.service;
       // A short name yields to the stack whose name it bears, but not to a service outside stacks.
       const owner = user ?? (isShort ? others.find(hasName(name))?.Name : ownerOf(name));
       if (owner) refuse(name, `belongs to ${owner}`);

@@ -32,7 +32,7 @@ import { REGISTRY_PORT } from "../../model/cluster_image.ts";
  * free
  */
 export function endpointWithPorts(view: View, spec: ServiceSpec, before?: Service): Endpoint {
-  refuseOwnPorts(view, spec);
+  refuseOwnPorts(view, spec, before?.Spec);
   refuseManyPorts(view, spec, before?.Spec);
   const endpoint = withFreePorts(view, spec, before);
   for (const { TargetPort, PublishedPort, PublishMode } of endpoint.Ports ?? []) {
@@ -120,9 +120,12 @@ function refuseManyPorts(view: View, spec: ServiceSpec, before: ServiceSpec = {}
  * host mode.
  * @throws FleetError invalid
  */
-function refuseOwnPorts(view: View, spec: ServiceSpec): void {
+function refuseOwnPorts(view: View, spec: ServiceSpec, before: ServiceSpec = {}): void {
   refuseDataPath(view, spec);
-  if (hasPort(spec.EndpointSpec?.Ports, "tcp", REGISTRY_PORT)) {
+  const [has, had] = [spec, before].map((one) =>
+    hasPort(one.EndpointSpec?.Ports, "tcp", REGISTRY_PORT)
+  );
+  if (has && !had) {
     throw new FleetError(
       "invalid",
       `port '${REGISTRY_PORT}' is that of the cluster's images; publish another one`,

@@ -4,6 +4,7 @@ import { isListedAsShared } from "../../../model/shared_data.ts";
 import type { Task } from "../../../model/task.ts";
 import { dataMounts, dataTitle } from "../../../model/task_data.ts";
 import type { Wait } from "../../../model/wait.ts";
+import { SHARED_DATA_LABEL } from "../../../model/volume.ts";
 
 /** A deployment refuses this earlier, but Docker's own commands create services without one. */
 export function waitsForDouble(task: Task, running: Iterable<Task>): Wait | undefined {
@@ -13,7 +14,8 @@ export function waitsForDouble(task: Task, running: Iterable<Task>): Wait | unde
     if (!own || isListedAsShared(task.ServiceAnnotations?.Labels, mount)) continue;
     const double = others.find(({ Spec }) => {
       const other = writerOf(Spec, mount.name);
-      return other && areDatabases(own, other) && isDouble(own, other);
+      return other && areDatabases(own, other) && isDouble(own, other) &&
+        partOf(Spec, other.target) === partOf(task.Spec, own.target);
     });
     if (!double) continue;
     const name = double.ServiceAnnotations?.Name;
@@ -23,8 +25,20 @@ export function waitsForDouble(task: Task, running: Iterable<Task>): Wait | unde
         dataTitle(mount.name)
       }`,
       Command: `fleet stop ${name}`,
-      Ways: [{ Text: "or give one of the two its own data" }],
+      Ways: [{
+        Text:
+          `or give one of the two its own data, or list the mount in the label ${SHARED_DATA_LABEL}`,
+      }],
     };
   }
   return undefined;
+}
+
+/** Two databases can each have a folder of their own in one volume. */
+function partOf(
+  { ContainerSpec: { Mounts = [], Env = [] } = {} }: Task["Spec"],
+  target: string,
+): string {
+  const subpath = Mounts.find(({ Target }) => Target === target)?.VolumeOptions?.Subpath;
+  return `${subpath} ${Env.find((variable) => variable.startsWith("PGDATA="))}`;
 }

@@ -243,13 +243,19 @@ Deno.test("a folder of a network file system is awaited, until it has files of i
 
 Deno.test("a database does not start while another service runs it on the same data", async () => {
   const node = new Node();
-  const taskOf = (Name: string, Target: string, Args: string[] = []) => {
-    const Mounts = [{ Type: "volume" as const, Source: "rows", Target }];
+  const taskOf = (Name: string, Target: string, Args: string[] = [], Subpath?: string) => {
+    const part = Subpath && { VolumeOptions: { Subpath } };
+    const Mounts = [{ Type: "volume" as const, Source: "rows", Target, ...part }];
     const Spec = { ContainerSpec: { Image: "postgres:17", Args, Mounts } };
     return node.task({ ServiceID: Name, ServiceAnnotations: { Name }, Spec });
   };
   const [first, second] = [taskOf("a", "/var/lib/postgresql"), taskOf("b", "/var/lib/postgresql")];
-  const others = [taskOf("c", "/var/lib/postgresql", ["pg_dump"]), taskOf("d", "/files")];
+  const others = [
+    taskOf("c", "/var/lib/postgresql", ["pg_dump"]),
+    taskOf("d", "/files"),
+    taskOf("e", "/var/lib/postgresql", [], "e"),
+    ...["f", "g"].map((name) => taskOf(name, "/var/lib/postgresql/backups")),
+  ];
   for (const task of [first, second, ...others]) await task.prepare(never);
   await Promise.all([
     first.start(never),
