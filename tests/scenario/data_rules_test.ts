@@ -229,6 +229,15 @@ Deno.test("a task waits if its data was emptied before its machine rejoined", as
   assert.match(cluster.places("db")[0]!, /on n1, where it is missing since/);
 });
 
+Deno.test("a rejoined machine's data does not move while its old node has the slots", async () => {
+  const cluster = await withDatabase("stay");
+  cluster.lose("n1");
+  cluster.join("new", cluster.disks.get("n1"));
+  await cluster.run();
+  const move = () => cluster.perform("volume.move", { name: "data", from: "new", to: "n2" });
+  assert.throws(move, /joined again: first run fleet node rm --force n1/);
+});
+
 Deno.test("a service waits for its deleted volume, but a new service starts afresh", async () => {
   const cluster = await withDatabase("stay");
   cluster.scale("db", 0);

@@ -89,10 +89,13 @@ Deno.test("engine proxy: a failure to listen is reported, and retried after a pa
     await says([port(9000)], expected);
     for (let i = 0; i < 20; i++) proxy.serve([port(9000)]);
     assert.equal((await starts()).length, 1);
-    clock.now += 5_000;
-    // The old problem is still reported while the new process is starting.
-    assert.deepEqual(Object.fromEntries(proxy.serve([port(9000)])), expected);
-    await until("the process was started again", async () => (await starts()).length === 2);
+    // The pause begins when the process has ended, which can be after its report.
+    await until("the process was started again", async () => {
+      clock.now += 5_000;
+      // The old problem is still reported while the new process is starting.
+      assert.deepEqual(Object.fromEntries(proxy.serve([port(9000)])), expected);
+      return (await starts()).length > 1;
+    });
     // Nothing is reported for a port that is no longer published.
     assert.deepEqual([...proxy.serve([])], []);
   });

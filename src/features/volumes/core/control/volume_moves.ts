@@ -9,7 +9,7 @@ import { isTerminal } from "../../../../model/task_state.ts";
 import type { View } from "../../../../model/view.ts";
 import { companions } from "../../../../core/data/companions.ts";
 import { runsAtMostOnce } from "../../../../model/task_endings.ts";
-import { homeOf, placeOn, slotsAtHome, timeOfUse } from "../../../../core/data/home.ts";
+import { homeOf, placeOn, slotsAtHome, timeOfUse, twinsOf } from "../../../../core/data/home.ts";
 import { forbiddenOn, moveTarget } from "../../../../core/data/obstacles.ts";
 import { nameOfNode, nameOfPlace } from "../../../../core/data/reasons.ts";
 import { dataOf, nextTaskOf, serviceOfSlot } from "../../../../core/data/task_data.ts";
@@ -92,8 +92,22 @@ function movingNode(view: View, id: string): Node {
 
 /** Throws unless the node has the data, and no other service uses a part of it. */
 function checkSource(view: View, name: string, from: string): void {
-  const { GoneAt, Adopting } = placeOn(view.get("volume", name), from)!;
-  if (GoneAt || Adopting) {
+  const volume = view.get("volume", name)!;
+  const place = placeOn(volume, from)!;
+  // The slots would stay with the machine's old node, and never find their data again.
+  const twin = twinsOf(volume, place).find(({ NodeID }) =>
+    NodeID !== from && view.get("node", NodeID)?.Status.State === "down" &&
+    slotsAtHome(volume, NodeID).length > 0
+  );
+  if (twin) {
+    throw new FleetError(
+      "conflict",
+      `${
+        dataTitle(name)
+      } still belongs to the node that this machine was before it joined again: first run fleet node rm --force ${twin.NodeID}`,
+    );
+  }
+  if (place.GoneAt || place.Adopting) {
     throw new FleetError(
       "conflict",
       `${dataTitle(name)} is not on ${nameOfNode(view, from)} now: see fleet volume ls`,
