@@ -8,6 +8,12 @@ const UNCOMPARED = new Set([
   ...["Binds", "Mounts", "Volumes", "VolumesFrom", "Isolation", "MacAddress", "Tmpfs"],
 ]);
 
+/** fleet limits logs that have no limit. */
+function unlimited({ Type, Config }: { Type: string; Config: Record<string, string> }) {
+  const { "max-size": size, "max-file": files, ...rest } = Config;
+  return { Type, Config: size === "10m" && files === "5" ? rest : Config };
+}
+
 const UNORDERED = new Set(["Env", "Ulimits"]);
 
 function settings(object: Record<string, unknown>) {
@@ -47,7 +53,11 @@ async function* containersOf(lab: FleetLab, project: string) {
               `${path} true${options}`
             ),
           ).sort(),
-        settings: settings({ ...Config, ...HostConfig }),
+        settings: settings({
+          ...Config,
+          ...HostConfig,
+          LogConfig: unlimited(HostConfig.LogConfig),
+        }),
       };
     }
   }
