@@ -46,6 +46,6 @@ Deno.test("a node reports rules that keep packets from the mesh, if the engine f
       "open",
     ],
     removal:
-      "the engine's network has to be recreated, but containers are using it: drain this node once (fleet node drain)",
+      "the engine's network has to be recreated, but containers are using it: disconnect your own (docker network disconnect ingress CONTAINER), or drain this node once (fleet node drain)",
   });
 });
