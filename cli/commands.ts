@@ -1,4 +1,5 @@
 import type { Entry } from "./verb.ts";
+import { COMPOSE } from "./compose/verbs.ts";
 import { NOTIFY } from "./notify/verbs.ts";
 import { REPO } from "./repo/verbs.ts";
 
@@ -434,6 +435,12 @@ const EVERYDAY: Entries = {
   down: {
     summary: "Remove this folder's compose project, and keep its data",
     load: () => import("./project/down.ts"),
+  },
+  compose: {
+    summary: "Run the commands of Docker Compose on the cluster",
+    verbs: COMPOSE,
+    group: () => import("./compose/group.ts"),
+    failsWith: 1,
   },
   eject: {
     summary: "Hand this folder's project back to Docker Compose, with its data",

@@ -65,6 +65,19 @@ export class FleetCommand<out F = unknown> extends Command {
     return this.addOption(option);
   }
 
+  /** Accepts flags of another program that make no difference here, and hides them. */
+  ignored(...flags: string[]): this {
+    for (const each of flags) this.addOption(plain(new Option(each)).hideHelp());
+    return this;
+  }
+
+  /** Refuses a flag of another program with a sentence that names the way out, and hides it. */
+  refused(flags: string, reason: string): this {
+    const option = plain(new Option(flags)).hideHelp();
+    return this.addOption(option)
+      .on(`option:${option.name()}`, () => this.error(`error: ${option.long} ${reason}`));
+  }
+
   /** A flag that may be given several times. */
   list<S extends string, T = string>(
     flags: S,

@@ -1,6 +1,18 @@
 /** The headings of `fleet --help` with their commands, in the order shown. */
 export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
-  "Everyday": ["up", "down", "run", "ps", "logs", "exec", "stop", "start", "restart", "ui"],
+  "Everyday": [
+    "up",
+    "down",
+    "compose",
+    "run",
+    "ps",
+    "logs",
+    "exec",
+    "stop",
+    "start",
+    "restart",
+    "ui",
+  ],
   "Finding problems": ["doctor", "diagnose", "notify", "info", "list", "events", "audit"],
   "Apps": ["stack", "service", "task", "repo", "domain", "floating", "schedule", "import", "eject"],
   "Data, images and networks": ["volume", "secret", "config", "image", "registry", "network"],

@@ -66,6 +66,7 @@ export async function runProgram(argv: readonly string[], env: CliEnvironment): 
       env,
       client,
       commands: COMMANDS,
+      ...(COMMANDS[noun]?.group && { groupFlags: command.parent!.opts() }),
       ...(tunnel ? { via: sshDestination(given ?? "")! } : {}),
       print: (line) => env.stdout.write(`${line}\n`),
       warn: (line) => env.stderr.write(`${line}\n`),
@@ -80,7 +81,8 @@ export async function runProgram(argv: readonly string[], env: CliEnvironment): 
   try {
     await program.parseAsync(helpLast(COMMANDS, argv), { from: "user" });
   } catch (error) {
-    return reportFailure(error, env);
+    const code = reportFailure(error, env);
+    return code && (COMMANDS[program.args[0] ?? ""]?.failsWith ?? code);
   }
   return exitCode;
 }
@@ -113,6 +115,7 @@ function addEntries(
   parent: FleetCommand,
   entries: Entries,
   run: Run,
+  hasFlags = false,
 ): void {
   const names = Object.keys(entries);
   for (
@@ -131,10 +134,11 @@ function addEntries(
     const command = chosen as FleetCommand;
     const entry = entries[command.name()];
     // A verb would ignore the flags of its group: `ui --read-only enable`.
-    if (parent.parent && Object.keys(parent.opts()).length > 0) {
+    if (parent.parent && !hasFlags && Object.keys(parent.opts()).length > 0) {
       parent.error(`error: flags must come after the verb: ${commandPath(command)} …`);
     }
-    if (entry?.verbs) addEntries(command, entry.verbs, run);
+    (await entry?.group?.())?.define(command);
+    if (entry?.verbs) addEntries(command, entry.verbs, run, entry.group !== undefined);
     const loaded = await entry?.load?.();
     if (!loaded) return;
     const path = commandPath(command);

@@ -10,6 +10,8 @@ export interface VerbContext {
   readonly via?: string;
   /** The full command table, used to generate the manual. */
   readonly commands: Readonly<Record<string, Entry>>;
+  /** The flags before the verb, if its group has any. */
+  readonly groupFlags?: object;
   /** Writes one line to standard output. */
   print(line: string): void;
   /** Writes one line to standard error. */
@@ -32,6 +34,10 @@ export interface Entry {
   readonly aliases?: readonly string[];
   readonly load?: () => Promise<{ verb: Verb<never> }>;
   readonly verbs?: Readonly<Record<string, Entry>>;
+  /** Adds the flags of a group, which come before its verbs. Only for top-level entries. */
+  readonly group?: () => Promise<{ define(command: FleetCommand): unknown }>;
+  /** The one exit code of all errors, for a top-level entry that imitates another program. */
+  readonly failsWith?: number;
   readonly hidden?: boolean;
   /**
    * Marks a command that needs no agent, and so works even if the chosen agent is unreachable. Only

@@ -75,6 +75,17 @@ async function candidatesFor(
       const entry = entryOf(entries, word);
       if (!entry) return { candidates: [] };
       const isOwnFlag = entry.load && (before[i + 1] ?? typed).startsWith("-");
+      if (entry.group) {
+        const group = new FleetCommand("group");
+        (await entry.group()).define(group);
+        let option: Option | undefined;
+        while (i + 1 < before.length && (option || before[i + 1]!.startsWith("-"))) {
+          option = option ? undefined : placeOf(group, [before[i + 1]!]).option;
+          i++;
+        }
+        if (option) return await values(group, option, env, chosen);
+        if (i + 1 === before.length && typed.startsWith("-")) return { candidates: flags(group) };
+      }
       if (entry.verbs && !isOwnFlag) entries = entry.verbs;
       else return await insideVerb(entry, before.slice(i + 1), typed, env, chosen);
     }

@@ -40,16 +40,18 @@ export async function everyPage(
     const children = Object.entries(entry.verbs ?? {}).filter(([, { hidden }]) => !hidden);
     const command = new FleetCommand(path);
     if (entry.load) (await entry.load()).verb.define(command);
+    (await entry.group?.())?.define(command);
+    const isDefined = entry.load ?? entry.group;
     pages.set(
       path.replaceAll(" ", "-"),
       manPage({
         path,
         summary: entry.summary,
-        usage: entry.load ? command.usage() : "COMMAND",
-        after: entry.load ? helpAfter(command) : path === "fleet" ? EXIT_CODES_HELP : "",
+        usage: isDefined ? command.usage() : "COMMAND",
+        after: isDefined ? helpAfter(command) : path === "fleet" ? EXIT_CODES_HELP : "",
         children: children.map(([name, { summary }]) => ({ name, summary })),
         version,
-        ...(entry.load ? { command } : {}),
+        ...(isDefined ? { command } : {}),
       }),
     );
     for (const [name, child] of children) await visit(`${path} ${name}`, child);

@@ -5,82 +5,91 @@ import { deployFiles } from "../stack/deploy.ts";
 import type { DeployFlags } from "../stack/deploy.ts";
 import { START_EMPTY } from "../stack/lost_data.ts";
 import { readStackInput } from "../../src/features/stacks/client/stack_input.ts";
-import { defineVerb } from "../verb.ts";
+import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { addressLines } from "./addresses.ts";
-import { addProjectFlags, composeFlags } from "./project_flags.ts";
+import { addProjectFlags, composeFlags, type ProjectFlags } from "./project_flags.ts";
 import { unknownService } from "../../src/features/stacks/model/request.ts";
 
 const RESOLVE = { always: "always", missing: "changed", never: "never" } as const;
 
+export type UpFlags = ProjectFlags & FlagsOf<typeof addUpFlags>;
+
+const addUpFlags = <F>(command: FleetCommand<F>) =>
+  command.usage("[options] [SERVICE...]")
+    .argument("[service...]", "Only these, and the services that they depend on")
+    .flag("--build", "Build the images of services with build: (default true)")
+    .value("--build-on <node>", "Build them on this node's engine")
+    .flag("-d, --detach", "Wait until the services have started, but not until they are healthy")
+    .flag("--dry-run", "Only show the changes")
+    .flag("--force-recreate", "Replace the tasks even if nothing has changed")
+    .flag("--no-build", "Pull the images of services with build:")
+    .flag("--no-deps", "Leave out the services that the named ones depend on")
+    .value(
+      "--pull <word>",
+      "When to look for newer images: always, missing or never (default pull_policy, or missing)",
+      choice("always", "missing", "never"),
+    )
+    .flag("-q, --quiet", "Print problems only")
+    .flag("--remove-orphans", "Remove services that are no longer in the file")
+    .list("--scale <service=number>", "Run this number of replicas", parseScale)
+    .list(...START_EMPTY)
+    .flag("--wait", "Wait until the services are healthy (default without --detach)")
+    .value(
+      "--wait-timeout <seconds>",
+      "Time to wait for the services (default 10m)",
+      (text) => parseDuration(/^\d+$/.test(text) ? `${text}s` : text),
+    )
+    .flag("--with-registry-auth", "Send your registry login to the nodes")
+    .flag("-y, --yes", "Take the project over from Docker Compose without asking");
+
 export const verb = defineVerb({
   define: (command) =>
-    addProjectFlags(
-      command.usage("[options] [SERVICE...]").argument(
-        "[service...]",
-        "Only these, and the services that they depend on",
-      ),
-    )
-      .flag("--build", "Build the images of services with build: (default true)")
-      .value("--build-on <node>", "Build them on this node's engine")
-      .flag("-d, --detach", "Wait until the services have started, but not until they are healthy")
-      .flag("--dry-run", "Only show the changes")
-      .flag("--force-recreate", "Replace the tasks even if nothing has changed")
-      .flag("--no-build", "Pull the images of services with build:")
-      .flag("--no-deps", "Leave out the services that the named ones depend on")
-      .value(
-        "--pull <word>",
-        "When to look for newer images: always, missing or never (default pull_policy, or missing)",
-        choice("always", "missing", "never"),
-      )
-      .flag("-q, --quiet", "Print problems only")
-      .flag("--remove-orphans", "Remove services that are no longer in the file")
-      .list("--scale <service=number>", "Run this number of replicas", parseScale)
-      .list(...START_EMPTY)
-      .flag("--wait", "Wait until the services are healthy (default without --detach)")
-      .value(
-        "--wait-timeout <seconds>",
-        "Time to wait for the services (default 10m)",
-        (text) => parseDuration(/^\d+$/.test(text) ? `${text}s` : text),
-      )
-      .flag("--with-registry-auth", "Send your registry login to the nodes")
-      .flag("-y, --yes", "Take the project over from Docker Compose without asking")
+    addUpFlags(addProjectFlags(command))
       .examples(
         "fleet up",
         "fleet up --pull always web",
         "fleet up -f compose.yaml -f production.yaml -p shop",
       ),
-  async run(context, services, given) {
-    const flags: DeployFlags = {
-      ...given,
-      ...composeFlags(given, services),
-      ...(given.noBuild ? { build: false } : {}),
-      ...(given.waitTimeout ? { timeout: given.waitTimeout } : {}),
-      detach: false,
-      prune: given.removeOrphans === true,
-      resolveImage: given.pull ? RESOLVE[given.pull] : "as-compose",
-      until: given.detach && !given.wait ? "started" : "healthy",
-    };
-    const input = await readStackInput(context, given.projectName, flags);
-    const { desired: { name: stack }, inactive } = input;
-    if (input.desired.services.length === 0) {
-      throw new FleetError(
-        "invalid",
-        `the project ${stack} has no service to start: add one, or select it with --profile`,
-      );
-    }
-    const Scale = Object.fromEntries(given.scale ?? []);
-    const keys = Object.keys(input.file.services);
-    const unknown = [...services, ...Object.keys(Scale)].find((key) => !keys.includes(key));
-    if (unknown !== undefined) throw unknownService(unknown, keys);
-    const selection = {
-      ...{ Services: services, Inactive: inactive, Scale },
-      ...{ NoDeps: given.noDeps === true, ForceRecreate: given.forceRecreate === true },
-    };
-    const code = await deployFiles(context, input, flags, { selection });
-    if (code || given.dryRun || given.quiet) return code;
-    for (const line of await addressLines(context.client, stack)) context.print(line);
-  },
+  run: up,
 });
+
+/** Deploys the project, or only `services` and what they depend on. Returns the exit code. */
+export async function up(
+  context: VerbContext,
+  services: readonly string[],
+  given: UpFlags,
+): Promise<number | void> {
+  const flags: DeployFlags = {
+    ...given,
+    ...composeFlags(given, services),
+    ...(given.noBuild ? { build: false } : {}),
+    ...(given.waitTimeout ? { timeout: given.waitTimeout } : {}),
+    detach: false,
+    prune: given.removeOrphans === true,
+    resolveImage: given.pull ? RESOLVE[given.pull] : "as-compose",
+    until: given.detach && !given.wait ? "started" : "healthy",
+  };
+  const input = await readStackInput(context, given.projectName, flags);
+  const { desired: { name: stack }, inactive } = input;
+  if (input.desired.services.length === 0) {
+    throw new FleetError(
+      "invalid",
+      `the project ${stack} has no service to start: add one, or select it with --profile`,
+    );
+  }
+  const Scale = Object.fromEntries(given.scale ?? []);
+  const keys = Object.keys(input.file.services);
+  const unknown = [...services, ...Object.keys(Scale)].find((key) => !keys.includes(key));
+  if (unknown !== undefined) throw unknownService(unknown, keys);
+  const selection = {
+    ...{ Services: services, Inactive: inactive, Scale },
+    ...{ NoDeps: given.noDeps === true, ForceRecreate: given.forceRecreate === true },
+  };
+  const code = await deployFiles(context, input, flags, { selection });
+  if (code || given.dryRun || given.quiet) return code;
+  for (const line of await addressLines(context.client, stack)) context.print(line);
+}
 
 function parseScale(text: string): [string, number] {
   const [, service, count] = /^(.+)=(\d+)$/.exec(text) ?? [];

@@ -1,0 +1,39 @@
+/** The part of a Compose command line that comes before the verb. */
+import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
+import { addProjectFlags } from "../project/project_flags.ts";
+
+export type GroupFlags = FlagsOf<typeof define>;
+
+/** What to use for the verbs of Docker Compose that fleet lacks. */
+const INSTEAD: Readonly<Record<string, string>> = {
+  attach: '"fleet compose logs -f" or "fleet compose exec"',
+  commit: '"docker commit" on the node of the container',
+  create: '"fleet compose up -d"',
+  events: '"fleet events"',
+  export: '"docker export" with an id of "fleet compose ps -q"',
+  pause: '"fleet compose stop"',
+  push: '"docker push"; the nodes need no registry for the images of "fleet compose build"',
+  scale: '"fleet compose up -d --scale SERVICE=NUMBER"',
+  unpause: '"fleet compose start"',
+  volumes: '"fleet volume ls"',
+  wait: '"fleet compose up --exit-code-from SERVICE"',
+  watch: '"fleet compose up -d" after each change',
+};
+
+export function define(group: FleetCommand) {
+  const command = addProjectFlags(group).flag("--dry-run", "With up, only show the changes")
+    .ignored("--ansi <when>", "--compatibility", "--parallel <number>", "--progress <kind>")
+    .ignored("--all-resources", "--no-ansi");
+  return command.usage("[options] COMMAND")
+    .hook("preSubcommand", (_, verb) => {
+      if (!command.opts().dryRun || verb.name() === "up") return;
+      command.error(`error: only up has --dry-run: leave it out to run ${verb.name()}`);
+    })
+    .on("command:*", ([verb = ""]: string[]) => {
+      const hint = Object.hasOwn(INSTEAD, verb)
+        ? `use ${INSTEAD[verb]}`
+        : 'see "fleet compose --help"';
+      command.error(`error: fleet compose has no command ${verb}: ${hint}`);
+    })
+    .examples("fleet compose up -d", "fleet compose -f production.yaml exec db psql");
+}
