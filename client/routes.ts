@@ -175,6 +175,8 @@ export interface FleetRoutes {
   "POST /fleet/stacks/{stack}/cancel-move": { input: { params: { stack: string } }; answer: undefined };
   /** List the stacks that have versions. */
   "GET /fleet/stacks": { input: object; answer: ReadonlyArray<{ Deployed: ReadonlyArray<string>; Differences: ReadonlyArray<string>; Name: string; Versions: ReadonlyArray<{ Author: string; Overrides?: ReadonlyArray<string>; Previous?: boolean; Result?: "aborted" | "cancelled" | "converged" | "deploying" | "failed" | "replaced"; Time: string; Version: number; WarningCount?: number }> }> };
+  /** List the projects that Docker Compose has on the nodes. */
+  "GET /fleet/compose-projects": { input: object; answer: { Projects: ReadonlyArray<{ Before?: string; Command: string; ConfigFiles: ReadonlyArray<string>; Folder: string; Name: string; Node: string; NodeID: string; Runs: boolean; Status: string }>; Silent: ReadonlyArray<string> } };
   /** Read a stack with its list of data. */
   "GET /fleet/stacks/{stack}": { input: { params: { stack: string } }; answer: { Data: ReadonlyArray<{ Earlier?: ReadonlyArray<string>; Node?: string; Path?: string; Service: string; Source: string; Target: string }>; Deployed: ReadonlyArray<string>; Differences: ReadonlyArray<string>; Folders: ReadonlyArray<string>; Name: string; NodeID: string; Rules: "compose" | "swarm"; Services: ReadonlyArray<string>; Versions: ReadonlyArray<{ Author: string; Overrides?: ReadonlyArray<string>; Previous?: boolean; Result?: "aborted" | "cancelled" | "converged" | "deploying" | "failed" | "replaced"; Time: string; Version: number; WarningCount?: number }> } };
   /** Plan a deployment, without asking registries. */

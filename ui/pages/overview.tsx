@@ -3,7 +3,12 @@ import type { IconNode } from "lucide";
 import { isOperator, mayDeploy } from "../api.ts";
 import type { App } from "../apps.ts";
 import { counted } from "../format.ts";
-import { Addresses, AppActions, appFacts, useApps } from "../parts/app_facts.tsx";
+import {
+  Addresses,
+  AppActions,
+  appFacts,
+  useApps,
+} from "../parts/app_facts.tsx";
 import { NeedsAttention } from "../parts/attention.tsx";
 import { Badge, Dot, Empty, Facts } from "../parts/basics.tsx";
 import { Icon } from "../parts/icon.tsx";
@@ -11,6 +16,7 @@ import { useProblems } from "../problems.ts";
 import { nodeState, serviceState } from "../states.ts";
 import type { Tone } from "../states.ts";
 import { store } from "../store.ts";
+import { ComposeProjectsLink } from "../parts/compose_projects.tsx";
 
 const MAX_APPS = 60;
 /** The most services and addresses on an app's card. */
@@ -20,7 +26,9 @@ const MAX_ADDRESSES = 3;
 /** The first page: what is wrong, and the person's apps, with the failing ones first. */
 export function Overview() {
   const { apps, knowsData } = useApps();
-  const sorted = apps.toSorted((a, b) => +(b.state.tone === "bad") - +(a.state.tone === "bad"));
+  const sorted = apps.toSorted((a, b) =>
+    +(b.state.tone === "bad") - +(a.state.tone === "bad")
+  );
   const deploy = mayDeploy() && (
     <a class="button primary" href="#/stacks/new">
       <Icon of={Plus} />Deploy a stack…
@@ -40,12 +48,14 @@ export function Overview() {
             {deploy
               ? (
                 <>
-                  Paste a compose file, or run <code>fleet up</code> in your project's folder.
+                  Paste a compose file, or run <code>fleet up</code>{" "}
+                  in your project's folder.
                 </>
               )
               : "Apps appear here when an administrator or a deployer has deployed them."}
           </Empty>
         )}
+        <ComposeProjectsLink />
         {apps.length === 0 && isOperator() && <FirstSteps />}
         <div class="apps">
           {sorted.slice(0, MAX_APPS).map((app) => (
@@ -54,8 +64,9 @@ export function Overview() {
         </div>
         {apps.length > MAX_APPS && (
           <p>
-            {apps.length - MAX_APPS} more are in <a href="#/stacks">Stacks</a> and{" "}
-            <a href="#/services">Services</a>.
+            {apps.length - MAX_APPS} more are in <a href="#/stacks">Stacks</a>
+            {" "}
+            and <a href="#/services">Services</a>.
           </p>
         )}
       </NeedsAttention>
@@ -91,13 +102,17 @@ function AppCard({ app, knowsData }: { app: App; knowsData: boolean }) {
             >
               {service.name.replace(`${name}_`, "")}{" "}
               <span class="soft number">
-                {tone === "idle" ? label.toLowerCase() : `${count.running}/${count.wanted}`}
+                {tone === "idle"
+                  ? label.toLowerCase()
+                  : `${count.running}/${count.wanted}`}
               </span>
             </a>
           );
         })}
         {services.length > MAX_SERVICES && (
-          <a class="chip" href={`#/${path}`}>{services.length - MAX_SERVICES} more</a>
+          <a class="chip" href={`#/${path}`}>
+            {services.length - MAX_SERVICES} more
+          </a>
         )}
       </span>
       <Facts rows={appFacts(app, knowsData)} />
@@ -108,7 +123,9 @@ function AppCard({ app, knowsData }: { app: App; knowsData: boolean }) {
   );
 }
 
-function Figures({ apps, knowsData }: { apps: readonly App[]; knowsData: boolean }) {
+function Figures(
+  { apps, knowsData }: { apps: readonly App[]; knowsData: boolean },
+) {
   const problems = useProblems();
   const services = store.list("service").map((one) =>
     serviceState(one, store.count(one.id), problems).tone
@@ -116,9 +133,9 @@ function Figures({ apps, knowsData }: { apps: readonly App[]; knowsData: boolean
   const nodes = store.list("node").map((node) =>
     nodeState(node, store.cluster?.silent.includes(node.id)).tone
   );
-  const backups = [...new Set(apps.flatMap(({ volumes }) => volumes))].filter(({ LeftOut }) =>
-    !LeftOut
-  ).map((
+  const backups = [...new Set(apps.flatMap(({ volumes }) => volumes))].filter((
+    { LeftOut },
+  ) => !LeftOut).map((
     { BackupAt, BackupProblem },
   ) => BackupProblem ? "bad" : BackupAt ? "ok" : "busy");
   return (
@@ -165,7 +182,8 @@ interface FigureProps {
 }
 
 function Figure({ name, page, icon, tones, words: [good, poor] }: FigureProps) {
-  const count = (wanted: Tone) => tones?.filter((tone) => tone === wanted).length ?? 0;
+  const count = (wanted: Tone) =>
+    tones?.filter((tone) => tone === wanted).length ?? 0;
   const wrong = count("bad") + count("busy");
   return (
     <a class="card figure" href={`#/${page}`}>
@@ -176,7 +194,11 @@ function Figure({ name, page, icon, tones, words: [good, poor] }: FigureProps) {
       <strong>{tones?.length ?? "–"}</strong>
       <Dot
         tone={(["bad", "busy", "ok"] as const).find(count) ?? "idle"}
-        label={!tones ? "not known" : wrong > 0 ? `${wrong} ${poor}` : `${count("ok")} ${good}`}
+        label={!tones
+          ? "not known"
+          : wrong > 0
+          ? `${wrong} ${poor}`
+          : `${count("ok")} ${good}`}
       />
     </a>
   );

@@ -1,17 +1,31 @@
 import { mayDeploy, mayMaintain, send } from "../api.ts";
 import { ago, dateTime } from "../format.ts";
 import { backTo, showPage } from "../hooks.ts";
-import { Badge, Dialog, Empty, Facts, Name, Table, Title } from "../parts/basics.tsx";
+import {
+  Badge,
+  Dialog,
+  Empty,
+  Facts,
+  Name,
+  Table,
+  Title,
+} from "../parts/basics.tsx";
 import { currentFile } from "../stack_rows.ts";
 import type { StackRow } from "../stack_rows.ts";
 import { Repos } from "../repos/repos.tsx";
-import { Addresses, AppActions, appFacts, useApps } from "../parts/app_facts.tsx";
+import {
+  Addresses,
+  AppActions,
+  appFacts,
+  useApps,
+} from "../parts/app_facts.tsx";
 import { Problems } from "../parts/attention.tsx";
 import { StackData } from "../backups/stack_data.tsx";
 import { StackChange } from "./stack_changes.tsx";
 import { ServiceCells } from "./services.tsx";
 import { StackEditor } from "./stack_editor.tsx";
 import { CancelDeployment, Deployment } from "./deployment.tsx";
+import { ComposeProjects } from "../parts/compose_projects.tsx";
 
 /**
  * The page that lists all stacks. If the `asked` prop is `new`, the page shows the editor for a new
@@ -26,12 +40,15 @@ export function Stacks({ asked, name }: { asked: string; name: string }) {
     <>
       <div class="page-head">
         <h1>Stacks</h1>
-        {mayDeploy() && <a class="button primary" href="#/stacks/new">Deploy a stack…</a>}
+        {mayDeploy() && (
+          <a class="button primary" href="#/stacks/new">Deploy a stack…</a>
+        )}
       </div>
       {stacks.length === 0
         ? (
           <Empty title="No stacks yet">
-            A stack is a compose file with its services, networks and secrets.{" "}
+            A stack is a compose file with its services, networks and secrets.
+            {" "}
             {mayDeploy() && <a href="#/stacks/new">Paste or upload one</a>}
           </Empty>
         )
@@ -56,13 +73,16 @@ export function Stacks({ asked, name }: { asked: string; name: string }) {
                     <Addresses of={stack.services} most={2} />
                   </td>
                   <td class="number">{stack.services.length}</td>
-                  <td class="number">{file ? `${ago(Date.parse(file.Time))} ago` : ""}</td>
+                  <td class="number">
+                    {file ? `${ago(Date.parse(file.Time))} ago` : ""}
+                  </td>
                   <td class="wide">{file?.Author}</td>
                 </tr>
               );
             })}
           </Table>
         )}
+      <ComposeProjects />
       <Repos asked={asked} name={name} />
     </>
   );
@@ -89,9 +109,13 @@ export function Stack(
     return <StackEditor key={version} stack={name} version={version} />;
   }
   const { Versions: files = [], Differences = [] } = stack.kept ?? {};
-  const shown = files.find((file) => String(file.Version) === version) ?? files[0];
-  const record = shown && <Deployment key={shown.Version} stack={name} file={shown} />;
-  const isUrgent = shown === files[0] && shown?.Result && shown.Result !== "converged";
+  const shown = files.find((file) => String(file.Version) === version) ??
+    files[0];
+  const record = shown && (
+    <Deployment key={shown.Version} stack={name} file={shown} />
+  );
+  const isUrgent = shown === files[0] && shown?.Result &&
+    shown.Result !== "converged";
   return (
     <>
       <div class="page-head">
@@ -101,7 +125,10 @@ export function Stack(
           {mayDeploy(name) && (
             <>
               <a class="button primary" href={`#/stack/${name}/edit`}>Edit…</a>
-              <button type="button" onClick={() => showPage(`#/stack/${name}/remove`)}>
+              <button
+                type="button"
+                onClick={() => showPage(`#/stack/${name}/remove`)}
+              >
                 Remove…
               </button>
             </>
@@ -112,13 +139,17 @@ export function Stack(
       {Differences.length > 0 && (
         <p class="banner" data-differences>
           <strong>This stack differs from its file:</strong>{" "}
-          {Differences.join("; ")}. The next deployment undoes that, unless you change the file too.
+          {Differences.join("; ")}. The next deployment undoes that, unless you
+          change the file too.
         </p>
       )}
       {isUrgent && record}
       <section class="card">
         <Facts
-          rows={{ Addresses: <Addresses of={stack.services} />, ...appFacts(stack, knowsData) }}
+          rows={{
+            Addresses: <Addresses of={stack.services} />,
+            ...appFacts(stack, knowsData),
+          }}
         />
       </section>
       <section class="card">
@@ -144,16 +175,19 @@ export function Stack(
         {files.length === 0
           ? (
             <p class="soft">
-              Another client has deployed this stack, so the cluster has no file of it yet. Editing
-              starts from what runs.
+              Another client has deployed this stack, so the cluster has no file
+              of it yet. Editing starts from what runs.
             </p>
           )
           : <History stack={stack} />}
       </section>
-      {(asked === "stop" || asked === "start" || asked === "restart") && mayMaintain(name) && (
+      {(asked === "stop" || asked === "start" || asked === "restart") &&
+        mayMaintain(name) && (
         <StackChange key={asked} stack={stack} action={asked} />
       )}
-      {asked === "cancel" && mayDeploy(name) && <CancelDeployment stack={name} />}
+      {asked === "cancel" && mayDeploy(name) && (
+        <CancelDeployment stack={name} />
+      )}
       {asked === "remove" && mayDeploy(name) && <Remove stack={stack} />}
     </>
   );
@@ -167,12 +201,19 @@ function History({ stack }: { stack: StackRow }) {
       caption={`Compose files of ${name}, newest first`}
       head={["Version", "Deployed", "By", "Result", ""]}
     >
-      {kept?.Versions.map(({ Version, Author, Time, Result, WarningCount = 0 }, i) => (
+      {kept?.Versions.map((
+        { Version, Author, Time, Result, WarningCount = 0 },
+        i,
+      ) => (
         <tr key={Version}>
           <td class="number">{Version}{Version === now && " (now)"}</td>
           <td class="number">{dateTime(Date.parse(Time))}</td>
           <td class="wide">{Author}</td>
-          <td class={Result === "failed" || Result === "aborted" ? "tone-bad" : ""}>
+          <td
+            class={Result === "failed" || Result === "aborted"
+              ? "tone-bad"
+              : ""}
+          >
             {Result && mayDeploy(name)
               ? <a href={`#/stack/${name}/record/${Version}`}>{Result}</a>
               : Result}
@@ -180,7 +221,9 @@ function History({ stack }: { stack: StackRow }) {
           </td>
           <td class="actions">
             {mayDeploy(name) && i > 0 && Result !== "aborted" && (
-              <a class="button" href={`#/stack/${name}/edit/${Version}`}>Roll back to this…</a>
+              <a class="button" href={`#/stack/${name}/edit/${Version}`}>
+                Roll back to this…
+              </a>
             )}
           </td>
         </tr>

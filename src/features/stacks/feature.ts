@@ -10,11 +10,19 @@ import { Deployment, Edit, Stack, Version } from "./model/stack.ts";
 import { stackRoutes } from "./routes/stacks.ts";
 import { PACKED_LABEL } from "../../model/packed_files.ts";
 import { forgetHistory } from "./core/history_config.ts";
+import { longCall } from "../../roles/exchange/node_calls.ts";
+import type { Host } from "../node_part.ts";
+import { findProjects } from "./adapters/compose_projects.ts";
 
-export const stacks: Feature = {
+export const stacks: Feature<Pick<Host, "engine">> = {
   name: "stacks",
   level: 3,
-  tables: { stack: Stack, version: Version, deployment: Deployment, edit: Edit },
+  tables: {
+    stack: Stack,
+    version: Version,
+    deployment: Deployment,
+    edit: Edit,
+  },
   methods,
   audited: { stack: "name" },
   afterEdit: noteEdit,
@@ -29,5 +37,9 @@ export const stacks: Feature = {
   lastProblems: failedDeployments,
   reconcilers: stackReconcilers,
   routes: stackRoutes,
+  open: ({ engine }) => ({ engine }),
+  nodeCalls: ({ engine }) => ({
+    "compose-projects": longCall((_, signal) => findProjects(engine, signal)),
+  }),
   liveTables: ["deployment", "edit"],
 };

@@ -1,0 +1,50 @@
+import type { Backend } from "../../../api/backend.ts";
+import { answerOfNode } from "../../../api/node_answer.ts";
+import { compareText } from "../../../base/compare_text.ts";
+import { resultOf } from "../../../base/http/result_lines.ts";
+import { decodeFromNode } from "../../../model/from_agent.ts";
+import { list } from "../../../model/json.ts";
+import { nodeName } from "../../../model/node.ts";
+import { listedProject } from "../core/compose_projects.ts";
+import { FoundProject, MAX_PROJECTS } from "../model/compose_projects.ts";
+import type {
+  ComposeProject,
+  ComposeProjects,
+} from "../model/compose_projects.ts";
+
+/** For all nodes together. */
+const ASK_TIMEOUT_MS = 5_000;
+const MAX_ASKED = 16;
+
+/** Asks each node for the projects that Docker Compose has there. @throws the signal's reason */
+export async function composeProjects(
+  backend: Backend,
+  given: AbortSignal,
+): Promise<ComposeProjects> {
+  const { value: nodes } = await backend.read(
+    (view) => [...view.all("node")],
+    given,
+  );
+  const signal = AbortSignal.any([given, AbortSignal.timeout(ASK_TIMEOUT_MS)]);
+  const open = nodes.filter(({ Status }) => Status.State !== "down");
+  const [Projects, silent] = [[] as ComposeProject[], new Set(nodes)];
+  await Promise.all(Array.from({ length: MAX_ASKED }, async () => {
+    for (let node = open.pop(); node && !signal.aborted; node = open.pop()) {
+      const request = { taskId: "", nodeId: node.ID, path: "compose-projects" };
+      const found = await answerOfNode(backend, request, signal).then(resultOf)
+        .then((answer) =>
+          decodeFromNode(list(FoundProject), answer, request.path)
+        )
+        .catch(() => undefined);
+      if (found) silent.delete(node);
+      for (const one of found?.slice(0, MAX_PROJECTS) ?? []) {
+        Projects.push(listedProject(one, node));
+      }
+    }
+  }));
+  given.throwIfAborted();
+  Projects.sort((a, b) =>
+    compareText(a.Name, b.Name) || compareText(a.Node, b.Node)
+  );
+  return { Projects, Silent: [...silent].map(nodeName).sort() };
+}
