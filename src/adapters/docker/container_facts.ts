@@ -1,5 +1,6 @@
 /** What a container's inspection says about its task. */
 import type { Exit, TaskFacts } from "../../core/task/controller.ts";
+import { timeMs } from "../../model/meta.ts";
 import { publishedPorts } from "./inspection.ts";
 import type { Inspection } from "./inspection.ts";
 
@@ -20,5 +21,5 @@ export function exitOf({ State }: Inspection): Exit {
     return { code: State.ExitCode || KILLED, reason: State.Error || "container did not start" };
   }
   const reason = State.OOMKilled ? "out of memory" : State.Error || undefined;
-  return { code: State.ExitCode, ...(reason ? { reason } : {}) };
+  return { code: State.ExitCode, endedMs: timeMs(State.FinishedAt), ...(reason ? { reason } : {}) };
 }

@@ -9,8 +9,11 @@ import type { ContainerCable } from "./cables.ts";
 import { runTool } from "./run_tool.ts";
 import { ensureContainerMtus } from "./container_mtus.ts";
 
-/** A container's device is on its bridge at `connect`, but its process is only known at `start`. */
-const PLUGGED = { type: ["network", "container"], event: ["connect", "start"] };
+/**
+ * A container's device is on its bridge at `connect`, but its process is only known at `start`. Its
+ * address must be free after `disconnect`, because a restart gives it another device.
+ */
+const PLUGGED = { type: ["network", "container"], event: ["connect", "start", "disconnect"] };
 
 /** The fields of `bridge -j -d link show` that fleet reads. */
 interface BridgePort {
@@ -80,7 +83,7 @@ export class BridgePortHost {
     };
   }
 
-  /** Calls `plugged` when a bridge may have a new port, until `signal` is aborted. */
+  /** Calls `plugged` when the ports of a bridge may have changed, until `signal` is aborted. */
   watch(plugged: () => void, signal: AbortSignal): Promise<void> {
     return followEvents(this.#engine, PLUGGED, { onEvent: plugged, onGap: plugged }, signal);
   }

@@ -11,6 +11,8 @@ export interface Exit {
    * removed.
    */
   readonly reason?: string;
+  /** When the program ended. The engine tells of it only after it has removed the devices. */
+  readonly endedMs?: number;
   /** The program did not exit by itself: a user stopped it, or the engine shut down. */
   readonly interrupted?: true;
   /** The interruption was `docker stop` or `docker kill`. */

@@ -13,7 +13,7 @@ export interface BridgePortsOptions extends Runtime {
     ensure(signal: AbortSignal): Promise<void>;
     ensureMtus?(networks: readonly Sized[], signal: AbortSignal): Promise<void>;
     meshPorts(mesh: Mesh, signal: AbortSignal): Promise<MeshPorts>;
-    /** Calls `plugged` when a bridge may have a new port. Runs until the signal aborts. */
+    /** Calls `plugged` when the ports of a bridge may have changed. Runs until the signal aborts. */
     watch(plugged: () => void, signal: AbortSignal): Promise<void>;
   };
 }

@@ -102,7 +102,8 @@ export class Restarts {
     let restarts = isDown(before.status)
       ? before.status.Restarts
       : afterRun(before.status, exit, clock.now());
-    let dueMs = clock.monotonic() + pauseMs(before.task, exit, restarts);
+    const pausedMs = exit.endedMs ? Math.max(0, clock.now() - exit.endedMs) : 0;
+    let dueMs = clock.monotonic() + pauseMs(before.task, exit, restarts) - pausedMs;
     let hold: string | undefined;
     for (;;) {
       const { task } = own.now();

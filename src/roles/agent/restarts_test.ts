@@ -137,6 +137,18 @@ for (const isAlone of [false, true]) {
     assert.deepEqual([State, Message, Err, Restarts?.Count], ["running", "started", undefined, 12]);
   });
 
+  Deno.test(`the back-off counts from the program's end, as the engine's does, ${how}`, async () => {
+    await using node = await nodeWith([compose("web")]);
+    if (isAlone) await node.loseManagers();
+    const pauses: number[] = [];
+    // The last time is from before a clock was set back.
+    for (const agoMs of [300, 50, -60_000]) {
+      const exit = { ...CRASH, endedMs: node.clock.now() - agoMs };
+      pauses.push(await node.crash("web", exit));
+    }
+    assert.deepEqual(pauses, [0, 150, 400]);
+  });
+
   Deno.test(`restart conditions and attempts keep their meaning, ${how}`, async () => {
     const onFailure = { Condition: "on-failure", MaxAttempts: 2 };
     await using node = await nodeWith([
