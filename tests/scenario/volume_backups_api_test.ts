@@ -17,32 +17,46 @@ const WORDS = { password: "the only password", key: "storage-key" };
  * Creates a cluster with a fake backup storage. If `known` is given, the storage already has a
  * repository with that password.
  */
-function world(known?: string, snapshots: readonly string[] = []) {
+function world(
+  known?: string,
+  snapshots: readonly string[] = [],
+  restics: readonly (string | undefined)[] = ["0.18.1"],
+) {
   let password = known;
-  const open = ({ access, create }: BackupRequest) => {
+  let isOld: boolean | undefined;
+  const open = ({ access, create, oldFormat = false }: BackupRequest) => {
+    if (create) isOld = oldFormat;
     if (password === undefined && create) password = access.password;
     if (password === undefined) throw new FleetError("not-found", "there is no repository");
     if (password !== access.password) throw new FleetError("unauthorized", "wrong password");
     return true;
   };
-  const exchange = ({ path }: ExchangeRequest) => {
+  const exchange = ({ path, nodeId }: ExchangeRequest) => {
     const [what, query] = path.split("?");
     const request = JSON.parse(new URLSearchParams(query).get("request")!) as BackupRequest;
     const found = snapshots.map((ID) => ({ ID, Volume: "db", Time: "2026-01-01T03:00:00Z" }));
-    const work = () => Promise.resolve().then(() => what === "backup-open" ? open(request) : found);
+    const work = () =>
+      Promise.resolve().then(() => {
+        if (what !== "backup-restic") return what === "backup-open" ? open(request) : found;
+        const version = restics[Number(nodeId?.slice(-1)) - 1];
+        if (version === undefined) throw new FleetError("forbidden", "an older node");
+        return version;
+      });
     return Promise.resolve(answerConnection(resultLines(work)));
   };
   const { app, store } = api({ backend: { exchange } });
   const node = store.get("node", "node1")!;
-  const object = {
-    ...node,
-    Status: { ...node.Status, State: "ready" as const },
-    Description: { Volumes: {} },
-  };
-  store.apply(
-    store.index + 1,
-    decodeChanges(encodeChanges([{ op: "update", table: "node", object }])),
-  );
+  const changes = restics.map((_, i) => ({
+    op: i === 0 ? "update" as const : "create" as const,
+    table: "node" as const,
+    object: {
+      ...node,
+      ID: `node${i + 1}`,
+      Status: { ...node.Status, State: "ready" as const },
+      Description: { Hostname: `h${i + 1}`, Volumes: {} },
+    },
+  }));
+  store.apply(store.index + 1, decodeChanges(encodeChanges(changes)));
   const ask = async (method: string, path: string, body?: unknown) => {
     const response = await app(
       new Request(`http://fleet${path}`, {
@@ -53,7 +67,7 @@ function world(known?: string, snapshots: readonly string[] = []) {
     );
     return `${response.status} ${await response.text()}`;
   };
-  return { ask, password: () => password };
+  return { ask, password: () => password, isOld: () => isOld };
 }
 
 Deno.test("a new repository's password is shown once, and keys of the storage never", async () => {
@@ -105,4 +119,18 @@ Deno.test("the beginning of a snapshot's id is enough only if no other snapshot 
   const restore = (Snapshot: string) => ask("POST", "/fleet/volumes/db/restore", { Snapshot });
   assert.match(await restore("4f"), /^400 .*several snapshots begin with 4f/);
   assert.match(await restore("4f7"), /^201 .*"ID":"4f77ab12"/);
+});
+
+Deno.test("a new repository has a format that the restic of every node opens", async () => {
+  const set = async (...restics: (string | undefined)[]) => {
+    const { ask, isOld } = world(undefined, [], restics);
+    const answer = await ask("POST", "/fleet/repository", { URL: "/nas" });
+    return [isOld(), ...JSON.parse(answer.slice(4)).Problems];
+  };
+  assert.deepEqual(await set("0.14.0", "0.19.0", undefined), [false]);
+  assert.deepEqual(await set("0.18.1", "0.12.1"), [
+    true,
+    "the repository does not compress data, because h2 has restic 0.12.1 and could not open it otherwise",
+  ]);
+  assert.match((await set("0.18.1", "0.11.0"))[1], /^h2: restic 0.11.0 .*older than 0.12.*0.14/);
 });

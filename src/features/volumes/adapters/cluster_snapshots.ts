@@ -57,10 +57,10 @@ export class ClusterSnapshots {
 
   /** Adds the key for nodes, unless it exists. It is derived, so that it is added only once. */
   async ensureNodesKey(signal: AbortSignal): Promise<NodesKey> {
-    let config = "";
-    const onLine = (line: string) => void (config += line);
-    await this.#restic.command(["cat", "config", "--no-lock"], { signal, onLine });
-    const salt = `fleet nodes ${(JSON.parse(config) as { id: string }).id}`;
+    const config = await this.#restic.json<{ id: string }>(["cat", "config", "--no-lock"], {
+      signal,
+    });
+    const salt = `fleet nodes ${config.id}`;
     const password = await new Promise<string>((resolve, reject) =>
       scrypt(
         this.#access.password,

@@ -131,7 +131,12 @@ export class NodeBackups {
    * Checks that the repository can be opened. If there is none and `create` is set, creates it.
    * Returns whether the repository is new.
    */
-  async open(access: RepositoryAccess, create: boolean, signal: AbortSignal): Promise<boolean> {
+  async open(
+    access: RepositoryAccess,
+    create: boolean,
+    signal: AbortSignal,
+    oldFormat = false,
+  ): Promise<boolean> {
     const restic = this.#restic(access);
     try {
       await restic.command(["cat", "config", "--no-lock"], { signal });
@@ -139,8 +144,12 @@ export class NodeBackups {
     } catch (error) {
       if (!create || kindOf(error) !== "not-found") throw error;
     }
-    await restic.command(["init"], { signal });
+    await restic.init(oldFormat, signal);
     return true;
+  }
+
+  resticVersion(access: RepositoryAccess, signal: AbortSignal): Promise<string> {
+    return this.#restic(access).version(signal);
   }
 
   /**

@@ -1,7 +1,8 @@
 import { FleetError } from "../../../base/errors.ts";
 import { readLines } from "../../../base/lines.ts";
 import type { LineLimit } from "../../../base/lines.ts";
-import { shownUrl } from "../model/backup_repository.ts";
+import { isOlder } from "../../../base/versions.ts";
+import { NEWER_RESTIC, RESTIC, shownUrl } from "../model/backup_repository.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import { exposeToOomKiller } from "../../../adapters/host/oom_score.ts";
 import { ResticErrors } from "./restic_errors.ts";
@@ -122,9 +123,25 @@ export class Restic {
 
   /** Runs a command and returns the JSON document that it prints. */
   async json<T>(args: readonly string[], run: Omit<Run, "onLine" | "onBytes">): Promise<T> {
-    let text = "";
-    await this.command([...args, "--json"], { ...run, onLine: (line) => text += line });
-    return JSON.parse(text || "null") as T;
+    const lines: string[] = [];
+    await this.command([...args, "--json"], { ...run, onLine: (line) => lines.push(line) });
+    const value = lines.length === 0 ? null : lastDocument(lines);
+    if (value !== undefined) return value as T;
+    throw new FleetError("unavailable", `restic ${args[0]} printed no JSON: try another version`);
+  }
+
+  /** Such as `0.18.1`; empty if restic does not tell it. */
+  async version(signal: AbortSignal): Promise<string> {
+    let version = "";
+    const onLine = (line: string) => version ||= /^restic (\d+\.\d+\.\d+)/.exec(line)?.[1] ?? "";
+    await this.command(["version"], { signal, onLine });
+    return version;
+  }
+
+  /** Creates the repository. Every version of restic opens the old format. */
+  async init(oldFormat: boolean, signal: AbortSignal): Promise<void> {
+    const mustAsk = oldFormat && !isOlder(await this.version(signal), RESTIC.compressing);
+    await this.command(["init", ...mustAsk ? ["--repository-version", "1"] : []], { signal });
   }
 
   #failure(code: number, text: string): FleetError {
@@ -135,6 +152,12 @@ export class Restic {
     }
     if (code === WRONG_PASSWORD || /wrong password/.test(text)) {
       return new FleetError("unauthorized", `the password of the repository at ${where} is wrong`);
+    }
+    if (/unsupported repository version/.test(text)) {
+      return new FleetError(
+        "unavailable",
+        `the node's restic is too old for the repository at ${where}: ${NEWER_RESTIC}`,
+      );
     }
     const lines = text.split("\n").map((line) => line.trim()).filter((line) => line !== "");
     if (code === LOCKED || /already locked/.test(text)) {
@@ -148,6 +171,19 @@ export class Restic {
     const fatal = lines.filter((line) => line.startsWith("Fatal:"));
     const shown = (fatal.length > 0 ? fatal : lines.slice(-2)).join("; ");
     return new FleetError("unavailable", `restic: ${shown || `exit code ${code}`}`);
+  }
+}
+
+/**
+ * The last JSON document in restic's output. Some versions print progress or notes on their cache
+ * around it. A document is one line, or is indented between two lines with its braces.
+ */
+function lastDocument(lines: readonly string[]): unknown {
+  for (let end = lines.length - 1; end >= 0; end--) {
+    const start = lines[end] === "}" ? lines.lastIndexOf("{", end) : end;
+    const text = lines.slice(start, end + 1).join("");
+    const value = /^([[{]|null$)/.test(text) ? maybeJson(text) : undefined;
+    if (value !== undefined) return value;
   }
 }
 

@@ -31,3 +31,60 @@ needing("restic").test("a wrong address fails at once, with restic's reason", as
     await Deno.remove(folder, { recursive: true });
   }
 });
+
+/** Runs `test` with a stand-in for restic that runs `script`. */
+async function withStandIn(script: string, test: (restic: Restic) => Promise<void>) {
+  const folder = await Deno.makeTempDir();
+  try {
+    await Deno.writeTextFile(`${folder}/restic`, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+    const env = { PATH: `${folder}:${Deno.env.get("PATH")}` };
+    await test(new Restic({ url: "/nas", password: "p", env }, `${folder}/cache`));
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+}
+const signal = new AbortController().signal;
+
+Deno.test("text around restic's JSON is skipped", async () => {
+  const outputs: Record<string, unknown> = {
+    // `stats` of 0.19.0.
+    '[0:00] 100.00%  2 / 2 snapshots, 1 files, 56 B\n{"total_size":112}': { total_size: 112 },
+    // `cat config` of 0.11.0.
+    'created new cache in /c\n{\n  "id": "a",\n  "b": {\n  }\n}\ndone': { id: "a", b: {} },
+    '{"message_type":"status"}\n[{"id":"a"}]\n[0:01] 100.00%': [{ id: "a" }],
+    "null": null,
+  };
+  for (const [output, value] of Object.entries(outputs)) {
+    await withStandIn(`echo '${output}'`, async (restic) => {
+      assert.deepEqual(await restic.json(["stats"], { signal }), value);
+    });
+  }
+  // A list that is cut off must not count as a list without snapshots.
+  await withStandIn(`echo '[{"id":'`, async (restic) => {
+    await assert.rejects(
+      restic.json(["snapshots"], { signal }),
+      /restic snapshots printed no JSON/,
+    );
+  });
+});
+
+Deno.test("a restic that is too old for the repository says which version opens it", async () => {
+  const script =
+    "echo 'Fatal: config cannot be loaded: unsupported repository version' >&2; exit 1";
+  await withStandIn(script, async (restic) => {
+    await assert.rejects(restic.command(["backup"], { signal }), /too old.*\/nas: install .*0\.14/);
+  });
+});
+
+needing("restic").test("a repository can be created in the old format", async () => {
+  const folder = await Deno.makeTempDir();
+  try {
+    const restic = new Restic({ url: `${folder}/r`, password: "p", env: {} }, `${folder}/cache`);
+    assert.match(await restic.version(signal), /^\d+\.\d+\.\d+$/);
+    await restic.init(true, signal);
+    const { version } = await restic.json<{ version: number }>(["cat", "config"], { signal });
+    assert.equal(version, 1);
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+});

@@ -194,7 +194,7 @@ export class Snapshots {
     const restic = this.#restic;
     await restic.command(["unlock"], { signal });
     const ids: string[] = [];
-    const onLine = (line: string) => void (line.trim() !== "" && ids.push(line.trim()));
+    const onLine = (line: string) => void (/^[0-9a-f]{64}$/.test(line) && ids.push(line));
     await restic.command(["list", "locks", "--no-lock"], { signal, onLine });
     if (ids.length === 0 || hosts.length === 0) return;
     for (const id of ids) {

@@ -63,10 +63,9 @@ export class StackRecords {
   ): Promise<{ Text: string; IsLast: boolean }> {
     let text = "";
     const onLine = (line: string) => void (text.length <= MAX_RECORD_CHARS && (text += line));
-    await this.#open(access).command(["dump", "--no-lock", snapshot, `/${FILE}`], {
-      signal,
-      onLine,
-    });
+    // Without `--quiet`, old versions print notes on their cache before the file.
+    const args = ["dump", "--quiet", "--no-lock", snapshot, `/${FILE}`];
+    await this.#open(access).command(args, { signal, onLine });
     const end = offset + ANSWER_CHARS;
     return { Text: text.slice(offset, end), IsLast: end >= text.length };
   }

@@ -56,6 +56,8 @@ export interface BackupRequest {
   readonly execLabel?: string | undefined;
   readonly isSaved?: boolean;
   readonly create?: boolean;
+  /** Creates the repository in the format of restic before 0.14. Nodes before 0.3.0 ignore it. */
+  readonly oldFormat?: boolean;
   readonly keep?: KeepRules;
   /**
    * If true, the retention rules in `keep` apply only to snapshots of this node's data. Set when

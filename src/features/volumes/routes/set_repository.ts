@@ -4,7 +4,8 @@ import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import { decodeFromNode } from "../../../model/from_agent.ts";
 import { managerBelow, nodeLevel } from "../../../model/levels.ts";
 import { checkNewPassword } from "../core/control/volume_backups.ts";
-import { shownUrl } from "../model/backup_repository.ts";
+import { isOlder } from "../../../base/versions.ts";
+import { NEWER_RESTIC, RESTIC, shownUrl } from "../model/backup_repository.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import { NodesKey } from "../model/recovery.ts";
 import { askRepository, repositoryNodes } from "./repository.ts";
@@ -47,8 +48,22 @@ export async function setRepository(
       `there is a repository at ${shownUrl(url)} already: give its password with --password-file`,
     );
   }
-  const problems: string[] = [];
-  const open = () => ask(first.id, "backup-open", { access, create: isNew });
+  const old = await oldRestics(nodes, access, ask);
+  const problems = old.filter(({ version }) => isOlder(version, RESTIC.oldest)).map((each) =>
+    `${each.name}: restic ${each.version} is older than ${RESTIC.oldest}, and cannot check backups: ${NEWER_RESTIC}`
+  );
+  const [oldOne] = isNew ? old : [];
+  if (oldOne) {
+    problems.push(
+      `the repository does not compress data, because ${oldOne.name} has restic ${oldOne.version} and could not open it otherwise`,
+    );
+  }
+  const open = () =>
+    ask(first.id, "backup-open", { access, create: isNew, oldFormat: oldOne !== undefined })
+      .catch((error: unknown) => {
+        if (kindOf(error) !== "unavailable") throw error;
+        throw new FleetError("unavailable", `${first.name}: ${messageOf(error)}`);
+      });
   const hasKey = keyMakers.includes(first.id);
   if (isNew || !hasKey) await open();
   const key = !hasKey ? undefined : await ask(first.id, "backup-key", { access }).then(
@@ -76,6 +91,22 @@ export async function setRepository(
     }),
   );
   return { isNew, problems };
+}
+
+/** The nodes whose restic opens only the old format. Nodes before 0.3.0 do not tell their version. */
+async function oldRestics(
+  nodes: readonly Opener[],
+  { url }: RepositoryAccess,
+  ask: Ask,
+): Promise<{ name: string; version: string }[]> {
+  const request = { access: { url, password: "", env: {} } };
+  const found = await Promise.all(nodes.map(async ({ id, name }) => {
+    const version = String(await ask(id, "backup-restic", request).catch(() => ""));
+    return /^[\d.]{1,20}$/.test(version) && isOlder(version, RESTIC.compressing)
+      ? [{ name, version }]
+      : [];
+  }));
+  return found.flat();
 }
 
 /**

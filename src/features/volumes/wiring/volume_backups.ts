@@ -64,9 +64,10 @@ export class OwnBackups {
         await this.#checkRestorable(name, signal);
         return await this.#volumes.received.fillFromAside(name, query.get("id") ?? "", signal);
       }),
-      "backup-open": backupCall(({ access, create }, signal) =>
-        backups.open(access, create, signal)
+      "backup-open": backupCall(({ access, create, oldFormat }, signal) =>
+        backups.open(access, create, signal, oldFormat)
       ),
+      "backup-restic": backupCall(({ access }, signal) => backups.resticVersion(access, signal)),
       "backup-read": backupCall(async ({ backup, names, quiet }, signal) => {
         await this.#guard.checkSource(names, signal);
         // Fail early if the data is in use by a container that the cluster cannot stop. Otherwise
@@ -174,7 +175,15 @@ function checkedRequest(query: URLSearchParams) {
   }
   const backup = { access, name, others, slots, node, stack, labels: { services, execLabel } };
   const tidying = { keep, prune, hosts, ownHistory };
-  const more = { isSaved, create, sets, tidying, moment, piece };
+  const more = {
+    isSaved,
+    create,
+    oldFormat: request.oldFormat === true,
+    sets,
+    tidying,
+    moment,
+    piece,
+  };
   return { access, backup, name, names, snapshot, parent, quiet, ...more };
 }
 
