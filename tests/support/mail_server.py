@@ -16,6 +16,7 @@ class Handler:
             "to": envelope.rcpt_tos,
             "subject": mail["subject"],
             "text": mail.get_content(),
+            "greeting": session.host_name,
             "loggedIn": bool(session.authenticated),
         }), flush=True)
         return "250 OK"

@@ -1,4 +1,5 @@
 import { Buffer } from "node:buffer";
+import { isIP } from "node:net";
 import { Duplex as NodeDuplex } from "node:stream";
 import * as tls from "node:tls";
 
@@ -9,7 +10,7 @@ const MAX_UNSENT_BYTES = 256 * 1024;
 const READ_BYTES = 64 * 1024;
 
 /**
- * The server side of a TLS connection, with backpressure: it reads from the client only as fast as
+ * One side of a TLS connection, with backpressure: it reads from the other side only as fast as
  * `read` is called. Deno's TLS socket keeps reading while paused, so a client could exhaust memory
  * by uploading an image faster than the engine accepts it. This class therefore runs TLS over a
  * stream that it feeds itself.
@@ -33,25 +34,32 @@ export class TlsDuplex {
   #changed = Promise.withResolvers<void>();
   readonly #rejectHandshake: (error: Error) => void;
 
-  constructor(conn: Deno.Conn, options: tls.TlsOptions) {
+  constructor(conn: Deno.Conn, options: tls.TlsOptions | { client: tls.ConnectionOptions }) {
     this.#conn = conn;
     this.#wire = this.#makeWire();
     const secured = Promise.withResolvers<tls.TLSSocket>();
     this.secured = secured.promise;
     this.secured.catch(() => {});
     this.#rejectHandshake = secured.reject;
-    // This server only performs the handshake on our stream and checks the client's certificate. It
-    // never listens on a port.
-    const server = tls.createServer(options);
-    server.once("tlsClientError", (error: Error) => {
+    const fail = (error: Error) => {
       secured.reject(error);
       this.close();
-    });
-    server.once("secureConnection", (socket: tls.TLSSocket) => {
+    };
+    const succeed = (socket: tls.TLSSocket) => {
       this.#attach(socket);
       secured.resolve(socket);
-    });
-    server.emit("connection", this.#wire);
+    };
+    if ("client" in options) {
+      const { host = "" } = options.client;
+      const name = isIP(host) ? {} : { servername: host };
+      const socket = tls.connect({ ...options.client, ...name, socket: this.#wire });
+      socket.on("error", fail).once("secureConnect", () => succeed(socket));
+    } else {
+      // This server only performs the handshake on our stream and checks the client's certificate.
+      // It never listens on a port.
+      tls.createServer(options).once("tlsClientError", fail).once("secureConnection", succeed)
+        .emit("connection", this.#wire);
+    }
     void this.#feed();
   }
 

@@ -1,3 +1,5 @@
+import { fetchOutside } from "../outgoing/fetch_outside.ts";
+import type { OutsideRequest } from "../outgoing/fetch_outside.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { maybeJson } from "../../base/parse_json.ts";
 import { readText } from "../../base/read_text.ts";
@@ -113,7 +115,7 @@ async function call<T>(
   { URL: url }: ExternalCaSpec,
   trustPem: string,
   { certPem, keyPem }: ClientCredentials,
-  init: RequestInit,
+  init: OutsideRequest,
   read: (response: Response) => T | Promise<T>,
 ): Promise<T> {
   if (!url?.startsWith("https://")) throw new Error("its URL must begin with https://");
@@ -126,13 +128,15 @@ async function call<T>(
     poolMaxIdlePerHost: 0,
   });
   try {
-    const options: RequestInit & { client: Deno.HttpClient } = {
+    const options: OutsideRequest = {
       ...init,
       client,
+      authorities: [trustPem],
+      identity: { cert: certPem, key: keyPem },
       redirect: "error",
       signal: AbortSignal.timeout(TIMEOUT_MS),
     };
-    return await read(await fetch(url, options));
+    return await read(await fetchOutside(url, options));
   } finally {
     client.close();
   }

@@ -1,5 +1,6 @@
 import type { Clock } from "../../base/clock.ts";
 import { realClock } from "../host/real_clock.ts";
+import { fetchOutside } from "../outgoing/fetch_outside.ts";
 
 /** Maximum size of a download. fleet's executable is smaller. */
 const MAX_BYTES = 512 * 1024 * 1024;
@@ -26,7 +27,7 @@ export async function fetchFile(
   };
   waitForData();
   try {
-    const response = await fetch(url, { signal: silence.signal });
+    const response = await fetchOutside(url, { signal: silence.signal });
     if (response.status === 404) {
       await response.body?.cancel();
       return undefined;

@@ -14,6 +14,7 @@ export interface HttpAnswer {
 export interface AnswerWithHeaders extends HttpAnswer {
   /** A header's value; undefined without the header. */
   readonly header: (name: string) => string | undefined;
+  readonly headers: () => [name: string, value: string][];
 }
 
 const READ_BYTES = 64 * 1024;
@@ -32,7 +33,9 @@ const encoder = new TextEncoder();
 export async function readAnswer(
   connection: Duplex,
   signal: AbortSignal,
+  peer = "the node or its Docker Engine",
 ): Promise<AnswerWithHeaders> {
+  const cut = () => new FleetError("unavailable", `${peer} went away before its answer ended`);
   const end = () => close(connection);
   signal.addEventListener("abort", end, { once: true });
   const over = () => {
@@ -41,7 +44,7 @@ export async function readAnswer(
   };
   try {
     signal.throwIfAborted();
-    const { head, rest } = await readHead(connection);
+    const { head, rest } = await readHead(connection, cut);
     const [, status] = /^HTTP\/1\.[01] ([1-5]\d{2})[ \r]/.exec(head) ?? [];
     if (status === undefined) throw cut();
     const header = (name: string) =>
@@ -53,7 +56,11 @@ export async function readAnswer(
       status: Number(status),
       contentType: header("content-type") ?? "",
       header,
-      body: bodyOf(connection, rest, length, { over, signal }),
+      headers: () =>
+        [...head.matchAll(/\r\n([\w-]+):[ \t]*([\t -~]*)/g)].map((
+          [, name, value],
+        ) => [name!, value!]),
+      body: bodyOf(connection, rest, length, { over, signal, cut }),
     };
   } catch (error) {
     over();
@@ -62,7 +69,10 @@ export async function readAnswer(
   }
 }
 
-async function readHead(connection: Duplex): Promise<{ head: string; rest: Uint8Array }> {
+async function readHead(
+  connection: Duplex,
+  cut: () => Error,
+): Promise<{ head: string; rest: Uint8Array }> {
   const bytes = new Uint8Array(MAX_HEAD_BYTES);
   for (let held = 0; held < bytes.length;) {
     const count = await connection.read(bytes.subarray(held));
@@ -79,7 +89,7 @@ async function* bodyOf(
   connection: Duplex,
   rest: Uint8Array,
   length: number | "chunked",
-  { over, signal }: { over: () => void; signal: AbortSignal },
+  { over, signal, cut }: { over: () => void; signal: AbortSignal; cut: () => Error },
 ): AsyncGenerator<Uint8Array> {
   const chunks = length === "chunked" ? new Dechunker() : undefined;
   let left = length === "chunked" ? Infinity : length;
@@ -104,13 +114,6 @@ async function* bodyOf(
   } finally {
     over();
   }
-}
-
-function cut(): FleetError {
-  return new FleetError(
-    "unavailable",
-    "the node or its Docker Engine went away before its answer ended",
-  );
 }
 
 /** The whole body as text. @throws FleetError invalid when the body exceeds `maxBytes` */

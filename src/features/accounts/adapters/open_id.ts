@@ -1,4 +1,6 @@
 import * as oauth from "oauth4webapi";
+import { fetchOutside } from "../../../adapters/outgoing/fetch_outside.ts";
+import type { OutsideRequest } from "../../../adapters/outgoing/fetch_outside.ts";
 import { FleetError, messageOf } from "../../../base/errors.ts";
 import type { SignOn } from "../../../model/sign_on.ts";
 
@@ -145,6 +147,7 @@ function requestOptions({ Issuer }: SignOn) {
   return {
     // Allow http: for providers on this machine. All other issuers use https.
     [oauth.allowInsecureRequests]: Issuer.startsWith("http:"),
+    [oauth.customFetch]: (url: string, init: object) => fetchOutside(url, init as OutsideRequest),
     signal: () => AbortSignal.timeout(TIMEOUT_MS),
   };
 }

@@ -1,6 +1,9 @@
 import MimeNode from "nodemailer/lib/mime-node";
 import SMTPConnection from "nodemailer/lib/smtp-connection";
+import type { ConnectionOptions } from "node:tls";
+import { installedTrust } from "../../../adapters/outgoing/self_signed.ts";
 import { abortable } from "../../../base/abortable.ts";
+import { messageOf } from "../../../base/errors.ts";
 import { recipientsOf } from "../core/check_spec.ts";
 import type { Message, Refusal } from "../core/message.ts";
 import type { ChannelSpec } from "../model/channel.ts";
@@ -12,10 +15,33 @@ const REFUSED: Readonly<Record<string, string>> = {
   ETLS: "STARTTLS, and a password is never sent without it",
 };
 
+/** The name in EHLO. Relays such as Google's refuse nodemailer's default, `[127.0.0.1]`. */
+export function greetingName(machine: string, sender: string): string {
+  const domain = URL.parse(`http://${sender.split("@")[1]}`)?.hostname ?? "";
+  const isFull = (name: string) => /^(?!localhost\.)([a-z\d-]+\.)+[a-z][a-z\d-]*$/i.test(name);
+  return [machine, domain].find(isFull) ?? machine;
+}
+
 /** @throws if the connection fails */
 export async function sendMail(
   spec: ChannelSpec,
+  message: Message,
+  signal: AbortSignal,
+): Promise<Refusal | undefined> {
+  const host = new URL(spec.URL!).hostname.replace(/^\[|\]$/g, "").toLowerCase();
+  try {
+    return await deliver(spec, message, { host }, signal);
+  } catch (error) {
+    const tls = /certificate/i.test(messageOf(error)) && await installedTrust(host);
+    if (!tls) throw error;
+    return await deliver(spec, message, { host, tls }, signal);
+  }
+}
+
+async function deliver(
+  spec: ChannelSpec,
   { title, text }: Message,
+  server: { readonly host: string; readonly tls?: ConnectionOptions },
   signal: AbortSignal,
 ): Promise<Refusal | undefined> {
   const { protocol, hostname, port } = new URL(spec.URL!);
@@ -24,7 +50,8 @@ export async function sendMail(
   const mail = new MimeNode("text/plain; charset=utf-8").setContent(text)
     .setHeader({ ...envelope, subject: title, "auto-submitted": "auto-generated" });
   const connection = new SMTPConnection({
-    host: hostname.replace(/^\[|\]$/g, ""),
+    name: greetingName(Deno.hostname(), envelope.from),
+    ...server,
     port: Number(port) || (secure ? 465 : 587),
     secure,
     requireTLS: Boolean(spec.User),

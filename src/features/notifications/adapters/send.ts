@@ -1,4 +1,5 @@
 /** Reasons are fleet's own words, because errors and answers can quote an address or a token. */
+import { fetchOutside } from "../../../adapters/outgoing/fetch_outside.ts";
 import { messageOf } from "../../../base/errors.ts";
 import { readText } from "../../../base/read_text.ts";
 import type { Message, Refusal } from "../core/message.ts";
@@ -11,7 +12,10 @@ const MAX_ANSWER_BYTES = 16_384;
 const NETWORK_REASONS: readonly (readonly [RegExp, string])[] = [
   [/refused/i, "the server refuses the connection"],
   [/dns error|ENOTFOUND|EAI_AGAIN/i, "the server's name is not found"],
-  [/certificate|UnknownIssuer/i, "the server's certificate is not trusted"],
+  [
+    /certificate|UnknownIssuer/i,
+    "the server's certificate is not trusted: it must name this address, and all managers need it or its authority installed",
+  ],
   [/tls|ssl|corrupt message/i, "the server does not speak TLS on this port"],
 ];
 
@@ -33,7 +37,7 @@ export async function send(
       body: JSON.stringify(body),
     };
     // A redirect would carry the token to another server.
-    const response = await fetch(url, { ...(body ? post : {}), redirect: "manual", signal });
+    const response = await fetchOutside(url, { ...(body ? post : {}), redirect: "manual", signal });
     return await refusalIn(response);
   } catch (error) {
     if (timeout.aborted) return { reason: `the server gives no answer in ${TIMEOUT_MS / 1000} s` };

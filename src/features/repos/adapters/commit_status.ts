@@ -1,3 +1,5 @@
+import { fetchOutside } from "../../../adapters/outgoing/fetch_outside.ts";
+import type { OutsideRequest } from "../../../adapters/outgoing/fetch_outside.ts";
 import { FleetError, messageOf } from "../../../base/errors.ts";
 import { webAddressOf } from "../core/addresses.ts";
 import { isOverSsh } from "../model/repo.ts";
@@ -40,8 +42,9 @@ export async function reportCommit(
     ] as const;
   const { host } = new URL(target);
   using client = Deno.createHttpClient({ caCerts: [...authorities] });
-  const init: RequestInit & { client: Deno.HttpClient } = {
+  const init: OutsideRequest = {
     client,
+    authorities,
     method: "POST",
     headers: { ...headers, "content-type": "application/json" },
     body: JSON.stringify(body),
@@ -49,7 +52,7 @@ export async function reportCommit(
     redirect: "manual",
     signal: AbortSignal.timeout(TIMEOUT_MS),
   };
-  const response = await fetch(target, init).catch((error: unknown) => {
+  const response = await fetchOutside(target, init).catch((error: unknown) => {
     throw new FleetError("unavailable", `${host} cannot be reached: ${messageOf(error)}`);
   });
   await response.body?.cancel();

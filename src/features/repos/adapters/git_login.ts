@@ -1,3 +1,4 @@
+import { machineBundles } from "../../../adapters/outgoing/self_signed.ts";
 import { quoted } from "../../../base/shell_words.ts";
 import { webAddressOf } from "../core/addresses.ts";
 import { isOverSsh } from "../model/repo.ts";
@@ -7,12 +8,6 @@ import type { Variables } from "./run_git.ts";
 const CONNECT_S = 15;
 /** A transfer that stays below this rate for a minute is cancelled. */
 const SLOW = { bytesPerSecond: 1_000, seconds: 60 };
-/** The machine's certificate authorities, in the places of the distributions. */
-const BUNDLES = [
-  "/etc/ssl/certs/ca-certificates.crt",
-  "/etc/pki/tls/certs/ca-bundle.crt",
-  "/etc/ssl/ca-bundle.pem",
-];
 
 /**
  * Runs `work` with the environment variables that give git access to the repository. Key files
@@ -64,12 +59,9 @@ async function maybeWriteBundle(
   folder: string,
 ): Promise<string | undefined> {
   if (authorities.length === 0) return undefined;
-  const chosen = Deno.env.get("GIT_SSL_CAINFO") ?? Deno.env.get("SSL_CERT_FILE");
-  const known = await Promise.all(
-    (chosen ? [chosen] : BUNDLES).map((path) => Deno.readTextFile(path).catch(() => "")),
-  );
+  const known = await machineBundles(Deno.env.get("GIT_SSL_CAINFO"));
   const path = `${folder}/authorities.pem`;
-  await Deno.writeTextFile(path, [...new Set(known), ...authorities].join("\n"));
+  await Deno.writeTextFile(path, [...known, ...authorities].join("\n"));
   return path;
 }
 

@@ -1,6 +1,8 @@
 import { Buffer } from "node:buffer";
 import { createHash, createPrivateKey, sign } from "node:crypto";
 import type { JsonWebKey, KeyObject } from "node:crypto";
+import { fetchOutside } from "../../../../adapters/outgoing/fetch_outside.ts";
+import type { OutsideRequest } from "../../../../adapters/outgoing/fetch_outside.ts";
 import { FleetError, messageOf } from "../../../../base/errors.ts";
 import type { Authority } from "../../model/certificate_order.ts";
 import { maybeJson } from "../../../../base/parse_json.ts";
@@ -45,6 +47,7 @@ export class AcmeError extends FleetError {
 /** Sends an account's signed requests to an authority (RFC 8555, 6). */
 export class SignedRequests {
   readonly #key: KeyObject;
+  readonly #authorities: readonly string[];
   readonly #client: Deno.HttpClient | undefined;
   readonly #signal: AbortSignal;
   readonly #userAgent: string;
@@ -64,6 +67,7 @@ export class SignedRequests {
     this.#key = createPrivateKey(keyPem);
     this.#signal = signal;
     this.#userAgent = userAgent;
+    this.#authorities = root === undefined ? [] : [root];
     this.#client = root === undefined ? undefined : Deno.createHttpClient({ caCerts: [root] });
   }
 
@@ -123,7 +127,7 @@ export class SignedRequests {
     });
   }
 
-  async #fetch(address: string, init: RequestInit): Promise<Answer & { readonly ok: boolean }> {
+  async #fetch(address: string, init: OutsideRequest): Promise<Answer & { readonly ok: boolean }> {
     const signal = AbortSignal.any([this.#signal, AbortSignal.timeout(TIMEOUT_MS)]);
     try {
       const headers = { ...init.headers, "user-agent": this.#userAgent };
@@ -131,9 +135,10 @@ export class SignedRequests {
         ...init,
         headers,
         signal,
+        authorities: this.#authorities,
         ...(this.#client ? { client: this.#client } : {}),
       };
-      const response = await fetch(address, options as RequestInit);
+      const response = await fetchOutside(address, options as OutsideRequest);
       const body = await response.text();
       if (body.length > MAX_ANSWER_CHARS) throw new Error("its answer is too long");
       return { ok: response.ok, body, headers: response.headers };

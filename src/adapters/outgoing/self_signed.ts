@@ -1,0 +1,68 @@
+/**
+ * Trust in a server's self-signed certificate that a person has installed. `openssl req -x509` marks
+ * it as an authority's and names the server only in its subject. Deno's `fetch` refuses both, while
+ * curl and git accept them.
+ */
+import { Buffer } from "node:buffer";
+import { X509Certificate } from "node:crypto";
+import type { ConnectionOptions } from "node:tls";
+
+/** The machine's certificate authorities, in the places of the distributions. */
+const BUNDLES = [
+  "/etc/ssl/certs/ca-certificates.crt",
+  "/etc/pki/tls/certs/ca-bundle.crt",
+  "/etc/ssl/ca-bundle.pem",
+];
+const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+/** The first field of a certificate of version 3. Deno cannot prove who has the key of an older one. */
+const VERSION_3 = Buffer.from("a003020102", "hex");
+
+/** The machine's bundles of certificates, in PEM. */
+export async function machineBundles(chosen = Deno.env.get("SSL_CERT_FILE")): Promise<string[]> {
+  const paths = chosen ? [chosen] : BUNDLES;
+  return [...new Set(await Promise.all(paths.map((at) => Deno.readTextFile(at).catch(() => ""))))];
+}
+
+/** Like {@link trustFor}, with the machine's certificates too, unless the user excludes them. */
+export async function installedTrust(host: string, more: readonly string[] = []) {
+  const isUsed = (Deno.env.get("DENO_TLS_CA_STORE") ?? "system").includes("system");
+  return trustFor(host, [...isUsed ? await machineBundles() : [], ...more]);
+}
+
+/**
+ * Options for `node:tls` that accept only those certificates of `bundles` that name `host`, and none
+ * that they have signed. Undefined if there is no such certificate.
+ */
+export function trustFor(
+  host: string,
+  bundles: readonly string[],
+  nowMs = Date.now(),
+): Pick<ConnectionOptions, "ca" | "checkServerIdentity"> | undefined {
+  const known = bundles.flatMap((text) => text.match(PEM) ?? []).flatMap((pem) => {
+    try {
+      const certificate = new X509Certificate(pem);
+      return isUsable(certificate, host, nowMs) ? [{ pem, raw: certificate.raw }] : [];
+    } catch {
+      return [];
+    }
+  });
+  if (known.length === 0) return undefined;
+  return {
+    ca: known.map(({ pem }) => pem),
+    checkServerIdentity: (_, peer) =>
+      known.some(({ raw }) => raw.equals(peer.raw))
+        ? undefined
+        : new Error(`the certificate of ${host} is not the installed one`),
+  };
+}
+
+function isUsable(certificate: X509Certificate, host: string, nowMs: number): boolean {
+  const { raw, subject, subjectAltName, validFrom, validTo } = certificate;
+  const isNamed = !subjectAltName
+    ? subject.toLowerCase().split("\n").includes(`cn=${host}`)
+    : /^[\d.]+$|:/.test(host)
+    ? certificate.checkIP(host) !== undefined
+    : certificate.checkHost(host) !== undefined;
+  return isNamed && raw.subarray(0, 13).includes(VERSION_3) &&
+    Date.parse(validFrom) <= nowMs && nowMs <= Date.parse(validTo);
+}
