@@ -3,6 +3,7 @@ import { messageOf } from "../../src/base/errors.ts";
 import type { ApiNode, ApiService } from "../../src/client/api_types.ts";
 import { parseHost } from "../../src/client/client.ts";
 import { newFolders } from "../../src/core/stack/project_paths.ts";
+import { rulesOf } from "../../src/core/stack/rules.ts";
 import type { StackInput } from "../../src/features/stacks/client/stack_input.ts";
 import type { FilesRequest } from "../../src/features/stacks/client/stack_input.ts";
 import type { StackDetails } from "../../src/features/stacks/model/request.ts";
@@ -27,7 +28,7 @@ export async function thisMachine(
     for (const image of same) Logins[image] = login;
   }
   const { Paths = unsent } = Folder;
-  if (Paths.length === 0) return { ...Folder, Logins };
+  if (Paths.length === 0 && rulesOf(file) === "swarm") return { ...Folder, Logins };
   // An SSH tunnel ends in a local socket too.
   const isLocal = via === undefined && parseHost(client.host).socket !== undefined;
   const here = (await client.get<ApiNode[]>("/nodes")).find(({ ID, Description, Status }) =>

@@ -8,6 +8,8 @@ type Labels = Readonly<Record<string, string>> | undefined;
 
 /** Service label: a JSON object with the name of the node on which each folder begins. */
 export const FOLDERS_LABEL = "io.fleet.folders";
+/** Service label: the name of the node whose paths, devices or network the service uses. */
+export const MACHINE_LABEL = "io.fleet.machine";
 /** Container label: a JSON object with the SELinux option `z` or `Z` of each mount's target. */
 export const RELABEL_LABEL = "io.fleet.relabel";
 /** Container label: one of {@link SOCKET_VIEWS}. */

@@ -102,6 +102,8 @@ export const NodeDescription = obj({
   Volumes: opt(VolumeSupport),
   /** Internal: the node's devices and runtimes. */
   Equipment: opt(Equipment),
+  /** Internal: a plain container or a program with port 80 or 443, such as `container traefik`. */
+  WebPortUser: opt(str),
   /** Internal: the reason of each failure that needs a person, by kind; see `base/faults.ts`. */
   Faults: opt(map(str)),
   /** Internal: the levels of the node's version; see `levels.ts`. */

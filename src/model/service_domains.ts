@@ -3,12 +3,14 @@ import { checkServiceDomains, DEFAULT_PORT, domainName, parseDomain } from "./do
 import type { Domain, Domains } from "./domain.ts";
 import type { Service } from "./service.ts";
 import type { PortConfig, ServiceSpec } from "./service_spec.ts";
-import { isTraefikLabel, traefikDomains } from "./traefik_labels.ts";
+import { isTraefikLabel, routersText, traefikDomains } from "./traefik_labels.ts";
 import { clusterOf } from "./view.ts";
 import type { View } from "./view.ts";
 import { ownLabel } from "./own_labels.ts";
 import { dashboardOf } from "./dashboard.ts";
 import { hasPort } from "./port_ranges.ts";
+import { nodeName } from "./node.ts";
+import type { Node } from "./node.ts";
 
 /**
  * Service label with one or more domains, separated by spaces. In the entry
@@ -69,8 +71,16 @@ export function freeDomains(
   id: string,
 ): Domains & { readonly taken: readonly string[] } {
   const isOwn = ownLabel(spec.Labels, DOMAIN_LABEL) !== undefined;
+  const labels = { ...spec.TaskTemplate?.ContainerSpec?.Labels, ...spec.Labels };
+  const traefik = !isOwn && Object.keys(labels).some(isTraefikLabel);
+  const obstacle = traefik ? traefikObstacle(view, spec, id) : undefined;
+  if (obstacle !== undefined) {
+    const routers = obstacle && routersText(labels);
+    const remark = `fleet does not serve Traefik's ${routers} of ${spec.Name}, because ${obstacle}`;
+    return { domains: [], remarks: routers ? [remark] : [], taken: [] };
+  }
   const { domains, remarks } = domainsIn(spec, {
-    traefik: !isOwn && hasTraefikLabels(spec) && mayServeTraefik(view, spec, id),
+    traefik,
     defaultPort: view.get("service", id)?.SeenPorts?.Default,
   });
   const taken: string[] = [];
@@ -87,9 +97,6 @@ export function freeDomains(
   return { domains: free, remarks, taken };
 }
 
-const hasTraefikLabels = ({ Labels, TaskTemplate }: ServiceSpec): boolean =>
-  Object.keys({ ...TaskTemplate?.ContainerSpec?.Labels, ...Labels }).some(isTraefikLabel);
-
 const isTraefik = ({ TaskTemplate }: ServiceSpec): boolean =>
   /(^|\/)traefik([:@]|$)/.test(TaskTemplate?.ContainerSpec?.Image ?? "");
 
@@ -105,26 +112,49 @@ export const replacesProxy = (spec: ServiceSpec, before: ServiceSpec = {}): bool
 export const publishesWeb = (ports: readonly PortConfig[] = []): boolean =>
   WEB_PORTS.some((port) => hasPort(ports, "tcp", port));
 
+export const OPENS_WEB = "opens ports 80 and 443 on every node";
+
+export const proxyOf = (view: View): Service | undefined =>
+  view.get("service", clusterOf(view)?.Web?.ServiceID ?? "");
+
+/** Whether a person has asked for the proxy, by more than labels for Traefik. `id` is left out. */
+export const needsProxy = (view: View, id?: string): boolean =>
+  Boolean(clusterOf(view)?.Web?.Dashboard?.Domain) ||
+  [...view.all("service")].some(({ ID, Spec }) =>
+    ID !== id && ownLabel(Spec.Labels, DOMAIN_LABEL) !== undefined
+  );
+
+export const webPortsTaken = (node: Node): string =>
+  `${node.Description?.WebPortUser} on ${nodeName(node)} has port 80 or 443`;
+
 /**
- * Whether fleet's proxy may serve the domains in this spec's Traefik labels. False if the cluster
- * has a Traefik service, or if any service except fleet's own proxy publishes port 80 or 443.
+ * Why fleet's proxy leaves this spec's Traefik labels alone: something else has port 80 or 443.
+ * Empty if that needs no remark, because a Traefik of the cluster serves them.
  */
-function mayServeTraefik(view: View, spec: ServiceSpec, id: string): boolean {
-  if (isTraefik(spec) || publishesWeb(spec.EndpointSpec?.Ports)) return false;
-  const proxy = clusterOf(view)?.Web?.ServiceID;
-  for (const { ID, Spec, Endpoint } of view.all("service")) {
-    // Skip fleet's proxy. Also skip the service that is being changed, because its stored version
-    // still has the old ports.
-    if (ID === proxy || ID === id) continue;
-    if (isTraefik(Spec)) return false;
-    if (publishesWeb(Endpoint?.Ports)) return false;
+function traefikObstacle(view: View, spec: ServiceSpec, id: string): string | undefined {
+  const proxy = proxyOf(view)?.ID;
+  // The stored version of the service that is being changed still has the old ports.
+  const others = [...view.all("service")].filter(({ ID }) => ID !== proxy && ID !== id);
+  if (isTraefik(spec) || others.some(({ Spec }) => isTraefik(Spec))) return "";
+  const publisher = publishesWeb(spec.EndpointSpec?.Ports)
+    ? spec
+    : others.find(({ Endpoint }) => publishesWeb(Endpoint?.Ports))?.Spec;
+  if (publisher) return `service ${publisher.Name} has port 80 or 443`;
+  const node = [...view.all("node")].find(({ Description, Status }) =>
+    Description?.WebPortUser !== undefined && Status.State !== "down"
+  );
+  if (node && proxy === undefined) {
+    return `${
+      webPortsTaken(node)
+    }; once it is removed, "fleet service update ${spec.Name}" lets fleet's proxy take over`;
   }
   // All managers must support the `Domains` field of services, because older managers would drop
   // it. Every manager that supports `Domains` also reports `Description.Volumes`, so the presence
   // of `Volumes` serves as the version check.
-  return [...view.all("node")].every(({ Role, Description }) =>
+  const isKnown = [...view.all("node")].every(({ Role, Description }) =>
     Role !== "manager" || !Description || Description.Volumes !== undefined
   );
+  return isKnown ? undefined : "";
 }
 
 function ownerOf(view: View, domain: Domain, id: string): Service | undefined {

@@ -88,7 +88,7 @@ Deno.test("if one router is refused, the others are not served either, because t
     "traefik.http.routers.app-secure.rule": "Host(`app.lan`)",
     "traefik.http.routers.app-secure.middlewares": "authelia@docker",
   });
-  assert.deepEqual([domains, remarks.length], [[], 1]);
+  assert.deepEqual([domains, remarks.length], [[], 2]);
 });
 
 Deno.test("a router with a restriction that fleet does not understand is not served", () => {

@@ -20,20 +20,20 @@ const MAX_REMARK_CHARS = 500;
  * served: that router may restrict access, and the other routers often lead to the same pages.
  */
 export function traefikDomains(labels: Labels, defaultPort = DEFAULT_PORT): Domains {
-  // Traefik ignores the case of label names.
-  const all = Object.fromEntries(
-    Object.entries(labels).filter(([name]) => isTraefikLabel(name))
-      .map(([name, value]) => [name.toLowerCase(), value]),
-  );
-  if (Object.keys(all).length === 0 || /^(0|f|false)$/i.test(all["traefik.enable"] ?? "")) {
-    return { domains: [], remarks: [] };
-  }
+  const all = enabledLabels(labels);
   const routers = routersIn(all);
   if (routers.length > MAX_ROUTERS || Object.keys(all).length > MAX_LABELS) {
     const limits = `use at most ${MAX_LABELS} labels for Traefik, with ${MAX_ROUTERS} routers`;
     return { domains: [], remarks: [`its names are not served: ${limits}`] };
   }
   const remarks = new Set<string>();
+  for (const [kind, name] of routerNames(all)) {
+    if (kind === "http" && routers.some((router) => router.name === name)) continue;
+    const why = kind === "http"
+      ? "it has no rule"
+      : "the proxy serves only HTTP, so publish a port";
+    remarks.add(`Traefik's router ${name} is not served: ${why}`);
+  }
   const domains = served({ "traefik.port": String(defaultPort), ...all }, routers, remarks);
   // The reason for a refusal comes last.
   return {
@@ -42,10 +42,34 @@ export function traefikDomains(labels: Labels, defaultPort = DEFAULT_PORT): Doma
   };
 }
 
+/** The labels that Traefik would read. It ignores the case of their names. */
+function enabledLabels(labels: Labels): Labels {
+  const all = Object.fromEntries(
+    Object.entries(labels).filter(([name]) => isTraefikLabel(name))
+      .map(([name, value]) => [name.toLowerCase(), value]),
+  );
+  return /^(0|f|false)$/i.test(all["traefik.enable"] ?? "") ? {} : all;
+}
+
+function routerNames(all: Labels): [kind: string, name: string][] {
+  return Object.keys(all).flatMap((label) => {
+    if (label === "traefik.frontend.rule") return [["http", "frontend"]];
+    const [, kind, name] = /^traefik\.(http|tcp|udp)\.routers\.([^.]+)\./.exec(label) ?? [];
+    return name === undefined ? [] : [[kind!, name]];
+  });
+}
+
+/** `router a` or `routers a, b`. Empty if the labels have none. */
+export function routersText(labels: Labels): string {
+  const names = [...new Set(routerNames(enabledLabels(labels)).map(([, name]) => name))];
+  const text = `${names.length > 1 ? "routers" : "router"} ${names.join(", ")}`;
+  return names.length > 0 ? text.slice(0, MAX_REMARK_CHARS) : "";
+}
+
 function served(all: Labels, routers: readonly Router[], remarks: Set<string>): Domain[] {
   const middlewares = new Middlewares(all, remarks);
   const found = new Map<string, Domain>();
-  let isRefused = false;
+  const understood: string[] = [];
   for (const router of routers) {
     try {
       for (const domain of domainsOf(all, router, middlewares, remarks)) {
@@ -60,10 +84,17 @@ function served(all: Labels, routers: readonly Router[], remarks: Set<string>): 
         const isPlain = domain.Plain && (!known || known.Plain);
         found.set(name, { ...both, ...(isPlain ? { Plain: true } : {}) });
       }
+      understood.push(router.name);
     } catch (error) {
-      isRefused = true;
       remarks.add(`Traefik's router ${router.name} is not served: ${messageOf(error)}`);
     }
+  }
+  const isRefused = understood.length < routers.length;
+  if (isRefused && understood.length > 0) {
+    const others = understood.length > 1
+      ? `routers ${understood.join(", ")} are`
+      : `router ${understood[0]} is`;
+    remarks.add(`Traefik's ${others} not served either, because another may restrict access`);
   }
   const domains = [...found.values()];
   try {

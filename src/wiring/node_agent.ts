@@ -23,6 +23,7 @@ import { levelsOf } from "../model/levels.ts";
 import { FEATURES } from "./features.ts";
 import { callLeader } from "../roles/node/leader_dial.ts";
 import type { Awaited } from "../core/task/start_order.ts";
+import { WebPorts } from "../adapters/docker/web_ports.ts";
 
 const ASK_TIMEOUT_MS = 10_000;
 
@@ -76,6 +77,7 @@ export async function startAgent(
   local.figures.agent = networks.facts;
   local.support = networks.support;
   let toldHostname: string | undefined;
+  const webPorts = new WebPorts(engine);
   const executor: DockerExecutor = new DockerExecutor({
     engine,
     logger,
@@ -85,6 +87,7 @@ export async function startAgent(
     files,
     overlays: networks.sync,
     overlaySupport: networks.recentSupport,
+    webPortUser: (signal) => webPorts.user(signal),
     levels: levelsOf(FEATURES),
     ...ports,
   });
@@ -119,7 +122,10 @@ export async function startAgent(
     logger: logger.with({ node: host.nodeId }),
     networks: networks.sync,
     proxy,
-    attached: async (signal) => void await Promise.all([look.run(signal), attached.run(signal)]),
+    attached: async (signal) => {
+      const watching = webPorts.watch(() => agent.describeAgain(), signal);
+      await Promise.all([look.run(signal), attached.run(signal), watching]);
+    },
     dialEngine: () => engine.dial(),
     connections: { inbound: inboundConnections, remembered: networks.remembered },
     answers,

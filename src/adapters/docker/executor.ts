@@ -68,6 +68,8 @@ export interface DockerExecutorOptions {
   readonly imageSupport?: () => ImageSupport;
   /** Reports whether this node can move and copy volumes, for the node's description. */
   readonly volumeSupport?: () => VolumeSupport;
+  /** Names the user of port 80 or 443 outside the cluster, for the node's description. */
+  readonly webPortUser?: (signal: AbortSignal) => Promise<string | undefined>;
   readonly levels?: Levels;
   /** Gives access to the cluster's images and its registry logins. */
   readonly imageSources?: ImageSources;
@@ -143,8 +145,10 @@ export class DockerExecutor implements Executor {
     const overlay = await this.#options.overlaySupport?.(signal);
     const images = this.#options.imageSupport?.();
     const volumes = this.#options.volumeSupport?.();
+    const WebPortUser = await this.#options.webPortUser?.(signal);
     return {
       ...description,
+      ...(WebPortUser ? { WebPortUser } : {}),
       ...(overlay ? { Overlay: overlay } : {}),
       ...(images ? { Images: images } : {}),
       ...(volumes ? { Volumes: volumes } : {}),

@@ -1,5 +1,6 @@
 import { matches, parseConstraints } from "../../model/constraint.ts";
 import { folderTies } from "./project_folders.ts";
+import { machineOf } from "./machine.ts";
 import { nodeName } from "../../model/node.ts";
 import type { Node } from "../../model/node.ts";
 import { slotName } from "../../model/task.ts";
@@ -46,6 +47,13 @@ export function obstacle(view: View, task: Task, to: Node): string | undefined {
   const tie = wrong ? undefined : folderTies(view, task).find(({ nodeId }) => nodeId !== to.ID);
   if (tie) {
     return `${slotName(task)} needs ${tie.name} on ${nodeName(view.get("node", tie.nodeId)!)}`;
+  }
+  // Data that tasks have used may move, and its task then follows it.
+  const machine = wrong ? undefined : machineOf(view, task);
+  if (
+    machine && machine.ID !== to.ID && !dataNames(task).some((name) => view.get("volume", name))
+  ) {
+    return `${slotName(task)} uses the machine ${nodeName(machine)}`;
   }
   return wrong &&
     `${slotName(task)} needs a node with ${wrong.key}${wrong.equal ? "==" : "!="}${wrong.value}`;

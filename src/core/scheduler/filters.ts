@@ -16,13 +16,16 @@ import { settingsOf } from "../../model/container_settings.ts";
 import { equipmentNeeds } from "./equipment.ts";
 import type { EquipmentNeed } from "./equipment.ts";
 import { bindSources, hostPortsOf } from "./node_info.ts";
-import type { NodeInfo } from "./node_info.ts";
+import { NodeInfo } from "./node_info.ts";
 import { nodeLevel } from "../../model/levels.ts";
 import { taskLevels } from "../../model/task_levels.ts";
 import { nodeName } from "../../model/node.ts";
 import { isExternal } from "../../model/node_networks.ts";
 import type { NetworkSpec } from "../../model/network.ts";
 import type { Wait } from "../../model/wait.ts";
+import { needsProxy, webPortsTaken } from "../../model/service_domains.ts";
+import { clusterOf } from "../../model/view.ts";
+import { machineOf } from "../data/machine.ts";
 
 /** Decides whether a node can take a task, and explains a refusal. */
 export interface Filter {
@@ -92,8 +95,41 @@ export function filtersFor(view: View, task: Task, nowMs: number): Filter[] {
   if (image !== undefined) filters.push(variantFilter(image, nowMs));
   for (const port of hostPortsOf(task)) filters.push(hostPortFilter(port, swapsWith(view, task)));
   if (placement?.MaxReplicas) filters.push(maxReplicasFilter(task, placement.MaxReplicas));
+  if (task.ServiceID && task.ServiceID === clusterOf(view)?.Web?.ServiceID && !needsProxy(view)) {
+    filters.push(webPorts);
+  }
+  const machine = machineOf(view, task);
+  // A device, a network or a platform that only another node has comes first.
+  const suits = (one: Filter) =>
+    one.dynamic || one === ready || one === overlay || one.passes(new NodeInfo(machine!));
+  if (machine && filters.every(suits)) filters.push(machineFilter(machine));
   return filters;
 }
+
+function machineFilter(machine: Node): Filter {
+  return {
+    dynamic: false,
+    passes: ({ node }) => node.ID === machine.ID,
+    refusal: () => ({
+      what: "machine",
+      cause: "constraints",
+      say: (count) =>
+        `${nodes(count)} ${count === 1 ? "is" : "are"} not ${
+          nodeName(machine)
+        }, whose machine the service uses; a constraint chooses another`,
+    }),
+  };
+}
+
+/** A proxy that only labels for Traefik have started would take the ports at that Traefik's restart. */
+const webPorts: Filter = {
+  dynamic: false,
+  passes: ({ node }) => node.Description?.WebPortUser === undefined,
+  refusal: ({ node }) => ({
+    what: `web ${node.ID}`,
+    say: () => `${webPortsTaken(node)}: remove it, or keep the proxy away with a constraint`,
+  }),
+};
 
 function nodes(count: number): string {
   return count === 1 ? "1 node" : `${count} nodes`;

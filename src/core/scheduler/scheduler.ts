@@ -17,6 +17,7 @@ import { poorHealth } from "../../model/task_health.ts";
 import { managerBelow } from "../../model/levels.ts";
 import { sentenceOf } from "../../model/wait.ts";
 import type { Wait } from "../../model/wait.ts";
+import { MACHINE_LABEL } from "../../model/bind_settings.ts";
 
 /** The result of one scheduling pass. */
 export interface Schedule {
@@ -84,7 +85,9 @@ export class Scheduler {
           task.Status.ContainerStatus?.PID !== previous.Status.ContainerStatus?.PID ||
           poorHealth(task.Status) !== poorHealth(previous.Status));
       } else if (change.table === "service") {
-        look ||= this.#dependent || (this.#pending.size > 0 && hasMounts(change.object));
+        const wasTied = change.previous?.Spec.Labels?.[MACHINE_LABEL] !== undefined;
+        look ||= this.#dependent ||
+          (this.#pending.size > 0 && (wasTied || concernsOthers(change.object)));
       } else if (change.table === "volume" || change.table === "cluster") {
         look ||= this.#pending.size > 0;
       }
@@ -226,9 +229,9 @@ export function schedule(view: View, nowMs: number): Schedule {
   return scheduler.schedule(view, nowMs);
 }
 
-/** A service's labels and constraints decide where tasks that share its data may start. */
-function hasMounts({ Spec }: Service): boolean {
-  return (Spec.TaskTemplate?.ContainerSpec?.Mounts?.length ?? 0) > 0;
+/** Whether the service's labels and constraints can free a waiting task, such as the proxy's. */
+function concernsOthers({ Spec, Domains }: Service): boolean {
+  return (Spec.TaskTemplate?.ContainerSpec?.Mounts?.length ?? 0) > 0 || Domains !== undefined;
 }
 
 function oldest(tasks: readonly Task[]): string {

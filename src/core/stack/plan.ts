@@ -75,6 +75,8 @@ export interface StackPlan {
   readonly services: readonly ServicePlan[];
   /** Services that are no longer in the file; only --prune removes them. */
   readonly gone: readonly ObservedService[];
+  /** Whether the services bring the cluster's first domain. */
+  readonly startsProxy?: boolean;
 }
 
 /**

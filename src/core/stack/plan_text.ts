@@ -1,6 +1,9 @@
 import type { FieldChange } from "./differences.ts";
 import type { ServicePlan, StackPlan } from "./plan.ts";
 import { newKeyLines } from "./new_keys.ts";
+import { portTexts } from "../../model/port_addresses.ts";
+import { PROXY_NAME } from "../../model/proxy_folder.ts";
+import { OPENS_WEB } from "../../model/service_domains.ts";
 
 /**
  * Describes a deployment plan, with one line per service, per other changed object, and per changed
@@ -15,6 +18,7 @@ export function planLines(plan: StackPlan, prune: boolean): string[] {
     if (step === "labels") lines.push(`${kind} ${name}: gets other labels`);
   }
   for (const service of plan.services) lines.push(...serviceLines(service));
+  if (plan.startsProxy) lines.push(`service ${PROXY_NAME}: is created`, `    ${OPENS_WEB}`);
   for (const { Spec } of plan.gone) {
     lines.push(
       prune
@@ -25,8 +29,11 @@ export function planLines(plan: StackPlan, prune: boolean): string[] {
   return lines;
 }
 
-function serviceLines({ name, step, changes, replaces }: ServicePlan): string[] {
-  if (step === "create") return [`service ${name}: is created`];
+function serviceLines({ name, step, spec, changes, replaces }: ServicePlan): string[] {
+  if (step === "create") {
+    const ports = portTexts(spec.EndpointSpec?.Ports, spec).join(", ");
+    return [`service ${name}: is created`, ...ports ? [`    opens ${ports}`] : []];
+  }
   if (step === "none") return [`service ${name}: no change`];
   const why = changes.filter((change) => change.replaces).map((change) => change.field);
   const tasks = replaces === 1 ? "1 task" : `${replaces} tasks`;

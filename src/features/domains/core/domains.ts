@@ -3,6 +3,9 @@ import {
   DOMAIN_LABEL,
   freeDomains,
   isOnHost,
+  needsProxy,
+  OPENS_WEB,
+  proxyOf,
   publishesWeb,
 } from "../../../model/service_domains.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
@@ -44,6 +47,7 @@ export function settleDomains(
     if (isOwn) checkManagersKnow(tx, "domains", "sticky sessions", 2);
     warnings.push("Traefik's sticky is ignored, because a manager is older: fleet upgrade --all");
   }
+  const hadProxy = proxyOf(tx) !== undefined;
   try {
     checkManagersKnow(tx, "domains");
     if (domains.some(({ Allow }) => Allow)) {
@@ -66,6 +70,9 @@ export function settleDomains(
     };
   }
   ensureIngress(tx, newId);
+  if (!isOwn && !hadProxy) {
+    warnings.push(`the labels for Traefik of ${spec.Name} start fleet's proxy, which ${OPENS_WEB}`);
+  }
   const Domains = dropsSticky ? domains.map(({ Sticky: _, ...domain }) => domain) : domains;
   return { stored: { Domains }, warnings };
 }
@@ -81,11 +88,10 @@ export function settleDomains(
 export function makeRoom({ tx }: Pick<ControlContext, "tx">, spec: ServiceSpec, id: string): void {
   const cluster = clusterOf(tx);
   const { ServiceID: proxy, ...web } = cluster?.Web ?? {};
-  if (!cluster || proxy === undefined || id === proxy || web.Dashboard?.Domain) return;
+  if (!cluster || proxy === undefined || id === proxy) return;
   if (!publishesWeb(spec.EndpointSpec?.Ports)) return;
+  if (ownLabel(spec.Labels, DOMAIN_LABEL) !== undefined || needsProxy(tx, id)) return;
   const others = [...tx.all("service")].filter(({ ID }) => ID !== id);
-  const hasDomain = (one: ServiceSpec) => ownLabel(one.Labels, DOMAIN_LABEL) !== undefined;
-  if (hasDomain(spec) || others.some(({ Spec }) => hasDomain(Spec))) return;
   for (const { Domains, ...service } of others) if (Domains) tx.update("service", service);
   if (tx.get("service", proxy)) tx.remove("service", proxy);
   tx.update("cluster", { ...cluster, Web: web });
@@ -99,7 +105,7 @@ export function makeRoom({ tx }: Pick<ControlContext, "tx">, spec: ServiceSpec, 
  */
 export function ensureProxy({ tx, newId }: Context, wanted: ServiceSpec, wantedId: string): void {
   const cluster = clusterOf(tx);
-  if (!cluster || tx.get("service", cluster.Web?.ServiceID ?? "")) return;
+  if (!cluster || proxyOf(tx)) return;
   const spec = proxySpec(tx.byName("network", "host")?.ID ?? "host");
   if (tx.byName("service", PROXY_NAME)) {
     throw new FleetError(

@@ -295,3 +295,57 @@ Deno.test("an older manager or node never opens a restricted domain to everybody
   const listed = listDomains(cluster.store, 0).map(openTo);
   assert.deepEqual(listed, ["everybody", "private addresses", "everybody"]);
 });
+
+function holdWebPorts(cluster: TestCluster, id: string, WebPortUser?: string): void {
+  cluster.write((tx) => {
+    const { Description: { WebPortUser: _, ...rest } = {}, ...node } = tx.get("node", id)!;
+    tx.update("node", { ...node, Description: { ...rest, ...(WebPortUser && { WebPortUser }) } });
+  });
+}
+
+Deno.test("labels for Traefik take no port that a plain container has, and the routers are named", () => {
+  const cluster = world();
+  holdWebPorts(cluster, "n1", "container traefik");
+  const { id, warnings } = cluster.perform("service.create", { spec: spec("wiki", TRAEFIK) });
+  assert.deepEqual(names(cluster), ["wiki"]);
+  assert.match(warnings.join(), /router a of wiki.*container traefik on n1 has port 80 or 443/);
+  holdWebPorts(cluster, "n1");
+  const version = cluster.store.get("service", id)!.Version.Index;
+  const next = cluster.perform("service.update", { id, version, spec: spec("wiki", TRAEFIK) });
+  assert.deepEqual(domainsOf(cluster, "wiki"), ["a.lan"]);
+  assert.match(next.warnings.join(), /opens ports 80 and 443 on every node/);
+});
+
+Deno.test("a proxy for labels alone keeps off a node whose plain container has its ports", () => {
+  const cluster = world();
+  cluster.perform("service.create", { spec: spec("a", TRAEFIK) });
+  cluster.addNode("n2", { Description: { Hostname: "n2", Levels: { domains: 2 } } });
+  holdWebPorts(cluster, "n2", "container traefik");
+  const { ID } = cluster.store.byName("service", "fleet-proxy")!;
+  const statusOn = (node: string) => {
+    cluster.settle();
+    return [...cluster.store.tasksOfService(ID)].find(({ NodeID }) => NodeID === node)!.Status;
+  };
+  assert.match(statusOn("n2").Err!, /container traefik on n2 has port 80 or 443/);
+  assert.notEqual(statusOn("n1").State, "pending");
+  // The running proxy still serves further labels.
+  cluster.perform("service.create", {
+    spec: spec("b", { "traefik.http.routers.b.rule": "Host(`b.lan`)" }),
+  });
+  assert.deepEqual(domainsOf(cluster, "b"), ["b.lan"]);
+  cluster.perform("service.create", { spec: spec("c", { "fleet.domain": "c.lan" }) });
+  assert.notEqual(statusOn("n2").State, "pending");
+});
+
+Deno.test("each router that is not served is named", () => {
+  const warningsOf = (labels: Record<string, string>, cluster = world()) =>
+    cluster.perform("service.create", { spec: spec("x", labels) }).warnings.join("\n");
+  const tcp = { "traefik.tcp.routers.ssh.rule": "HostSNI(`*`)" };
+  assert.match(warningsOf(tcp), /router ssh is not served: .*only HTTP/);
+  assert.match(warningsOf({ "traefik.http.routers.b.tls": "true" }), /router b .*has no rule/);
+  const odd = { ...TRAEFIK, "traefik.http.routers.b.rule": "Method(`GET`)" };
+  assert.match(warningsOf(odd), /router a is not served either/);
+  const taken = world();
+  taken.perform("service.create", { spec: spec("nginx", {}, published(80)) });
+  assert.match(warningsOf(TRAEFIK, taken), /router a of x.*service nginx has port 80 or 443/);
+});

@@ -48,6 +48,7 @@ import type { DataOnNode } from "../../../core/control/feature.ts";
 import { fileIds } from "../../../model/file_versions.ts";
 import { referencesOf } from "../../../core/stack/references.ts";
 import type { PlannedFile } from "../core/writes.ts";
+import { proxyOf } from "../../../model/service_domains.ts";
 
 export interface CheckedPlan extends Pick<Rehearsal, "writes" | "warnings" | "doubted"> {
   readonly plan: StackPlan;
@@ -202,7 +203,7 @@ function checkWrites(
         `Stack ${stack} changes to the rules of Docker Compose; "fleet stack deploy --rules swarm" changes it back.`,
       ]
       : [],
-    ...draft.paths.notes,
+    ...draft.notes,
     ...changedNetworks(view, desired),
     ...stackWarnings(desired, plan, policy),
     ...from ? notRestored(view, files, from) : [],
@@ -213,7 +214,8 @@ function checkWrites(
     ...unplaced,
   ];
   const data = { needs, written, lost, givenUp: resets, unconsented };
-  return { plan, held, writes, refusals, warnings, doubted, ...data };
+  const startsProxy = !proxyOf(view) && proxyOf(after) !== undefined;
+  return { plan: { ...plan, startsProxy }, held, writes, refusals, warnings, doubted, ...data };
 }
 
 /**

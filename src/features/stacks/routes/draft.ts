@@ -16,6 +16,7 @@ import { failedForGood } from "../../../model/task_endings.ts";
 import type { View } from "../../../model/view.ts";
 import { servicesOf } from "../core/data_list.ts";
 import { currentVersion } from "../core/history.ts";
+import { withMachines } from "../core/machines.ts";
 import { lostFile, placePaths } from "../core/paths.ts";
 import type { PlacedPaths } from "../core/paths.ts";
 import { plannedFile } from "../core/planned_files.ts";
@@ -48,6 +49,7 @@ export interface Draft {
   readonly whole: StackPlan;
   readonly plan: StackPlan;
   readonly current: Version | undefined;
+  readonly notes: readonly string[];
 }
 
 /** @throws FleetError invalid, conflict, not-found */
@@ -60,7 +62,8 @@ export function draftPlan(view: View, wish: Wish): Draft {
   const files = [...written.files.map((file) => plannedFile(view, file, options)), ...paths.packed];
   const observed = observe(view, wish, files);
   // The file of a stack that has no version shows secret values as hidden.
-  const services = written.services.map((spec) => {
+  const machines = withMachines(view, stack, written.services, Folder?.Node);
+  const services = machines.services.map((spec) => {
     const now = observed.services.find(({ Spec }) => Spec.Name === spec.Name);
     return now ? withStoredLogins(spec, now.Spec) : spec;
   });
@@ -68,7 +71,8 @@ export function draftPlan(view: View, wish: Wish): Draft {
   if (base) checkOldFiles(view, base, services, paths);
   const whole = planStack(desired, observed, Resolve, Repo ? { [REPO_LABEL]: Repo } : {});
   const plan = Selection ? selected(whole, observed, stack, Selection) : whole;
-  return { desired, paths, files, observed, whole, plan, current: currentVersion(view, stack) };
+  const [notes, current] = [[...paths.notes, ...machines.notes], currentVersion(view, stack)];
+  return { desired, paths, files, observed, whole, plan, current, notes };
 }
 
 /** A file of 0.2.0 names the secrets with the project's files, and somebody may have replaced one. */
