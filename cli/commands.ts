@@ -529,6 +529,10 @@ export const COMMANDS: Entries = {
   ...CLUSTER,
   info: { summary: "Show this node and its cluster", load: () => import("./info.ts") },
   events: { summary: "Show events as they happen", load: () => import("./events.ts") },
+  history: {
+    summary: "Show the deployments, crashes and backups of apps",
+    load: () => import("./history.ts"),
+  },
   audit: { summary: "Show who changed what", load: () => import("./audit.ts") },
   ui: {
     summary: "Print a link to the dashboard, or turn it on",

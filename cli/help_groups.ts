@@ -13,7 +13,7 @@ export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
     "restart",
     "ui",
   ],
-  "Finding problems": ["doctor", "diagnose", "notify", "info", "list", "events", "audit"],
+  "Finding problems": ["doctor", "diagnose", "history", "notify", "info", "list", "events", "audit"],
   "Apps": ["stack", "service", "task", "repo", "domain", "floating", "schedule", "import", "eject"],
   "Data, images and networks": ["volume", "secret", "config", "image", "registry", "network"],
   "Machines": ["init", "join", "leave", "node", "machine", "ssh", "promote", "demote", "address"],

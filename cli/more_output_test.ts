@@ -23,6 +23,7 @@ const CASES: readonly (readonly string[])[] = [
   ["doctor", "--quiet"],
   ["events", "--since", "1h", "--until", "0s"],
   ["events", "--until", "0s", "--format", "{{.Type}} {{.Action}}"],
+  ["history", "--format", "table {{.Ago}}\\t{{.App}}\\t{{.Sentence}}"],
   ["audit"],
   ["audit", "-q", "--filter", "object=web2"],
   ["ui", "enable"],

@@ -297,4 +297,6 @@ export interface FleetRoutes {
   "POST /fleet/channels/{name}/test": { input: { params: { name: string } }; answer: { ID: string } };
   /** Remove a channel. */
   "DELETE /fleet/channels/{name}": { input: { params: { name: string } }; answer: undefined };
+  /** List what has happened to the apps, newest first. */
+  "GET /fleet/history": { input: { query?: { app?: string; search?: string; since?: number; until?: number; limit?: number } }; answer: ReadonlyArray<{ Apps: ReadonlyArray<string>; Count: number; Failed: boolean; ID: string; Kind: "backup" | "changed" | "crashed" | "created" | "deployed" | "interrupted" | "move" | "node-away" | "node-back" | "node-drained" | "node-lost" | "removed" | "restarted" | "restore" | "rolled-back" | "scaled" | "started" | "stopped" | "taken-down" | "unhealthy" | "unstarted" | "update-paused"; Node: string; Sentence: string; Service: string; Time: string; Until: string }> };
 }

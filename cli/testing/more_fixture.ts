@@ -179,6 +179,11 @@ function firstDeployment(stack: string): DeployAnswer {
 
 const ROUTES: Readonly<Record<string, unknown>> = {
   "GET /fleet/audit": [AUDIT],
+  "GET /fleet/history": [{
+    ...{ ID: "h1", Time: "2026-11-20T03:00:00Z", Until: "2026-11-20T03:04:00Z", Count: 3 },
+    ...{ Kind: "crashed", Apps: ["shop"], Service: "shop_web", Node: "h2", Failed: true },
+    Sentence: "shop_web crashed 3 times on h2: non-zero exit (137): out of memory",
+  }],
   "GET /fleet/volumes": { Volumes: [VOLUME, LOST], Aside: [ASIDE], Problems: ["h3: no answer"] },
   "GET /fleet/volumes/db_data": { ...VOLUME, LastMove: MOVED },
   "POST /fleet/volumes/db_data/move": { ID: "move1" },

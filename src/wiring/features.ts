@@ -2,6 +2,7 @@ import type { Feature } from "../features/feature.ts";
 import { accounts } from "../features/accounts/feature.ts";
 import { domains } from "../features/domains/feature.ts";
 import { floating } from "../features/floating/feature.ts";
+import { history } from "../features/history/feature.ts";
 import { images } from "../features/images/feature.ts";
 import { notifications } from "../features/notifications/feature.ts";
 import { repos } from "../features/repos/feature.ts";
@@ -20,4 +21,5 @@ export const FEATURES: readonly Feature[] = [
   floating,
   schedules,
   notifications,
+  history,
 ];

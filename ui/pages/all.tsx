@@ -5,6 +5,7 @@ import { Account } from "./account.tsx";
 import { Domains } from "./domains.tsx";
 import { Audit, Events } from "./events.tsx";
 import { Files } from "./files.tsx";
+import { History } from "./history.tsx";
 import { Images } from "./images.tsx";
 import { Logs } from "./logs.tsx";
 import { Networks } from "./networks.tsx";
@@ -62,6 +63,8 @@ export default function Page({ route }: PageProps) {
       return <People asked={a} id={b} />;
     case "account":
       return <Account asked={a} />;
+    case "history":
+      return <History />;
     case "events":
       return <Events />;
     case "audit":

@@ -8,6 +8,7 @@ import { mergeLogs } from "../log_merge.ts";
 import { isNew, resumeSince } from "../log_resume.ts";
 import { CutNote, Empty, Failure, Table } from "../parts/basics.tsx";
 import { nodeLabel } from "../parts/task_table.tsx";
+import { secondsOf, TimeRange } from "../parts/time_range.tsx";
 import { getStream, keepReading } from "../streams.ts";
 import type { Following } from "../streams.ts";
 
@@ -229,17 +230,7 @@ function LogView(
             </select>
           </label>
         )}
-        {([["From", from, setFrom], ["To", to, setTo]] as const).map(([label, value, set]) => (
-          <label key={label}>
-            {label}
-            <input
-              type="datetime-local"
-              value={value}
-              onChange={(event) =>
-                set(event.currentTarget.value)}
-            />
-          </label>
-        ))}
+        <TimeRange {...{ from, to, setFrom, setTo }} />
       </div>
       {following.kind === "failed" && <Failure message={following.message} />}
       {following.kind === "lost" && <CutNote />}
@@ -294,12 +285,6 @@ function Line({ line }: { line: LogLine }) {
       <span class="log-text">{plain(line.text)}</span>
     </div>
   );
-}
-
-/** Converts a local time to seconds since 1970; undefined if the field is empty. */
-function secondsOf(localTime: string): string | undefined {
-  const ms = Date.parse(localTime);
-  return Number.isNaN(ms) ? undefined : (ms / 1000).toFixed(3);
 }
 
 /**

@@ -21,6 +21,7 @@ import {
 } from "../parts/app_facts.tsx";
 import { Problems } from "../parts/attention.tsx";
 import { StackData } from "../backups/stack_data.tsx";
+import { RecentHistory } from "./history.tsx";
 import { StackChange } from "./stack_changes.tsx";
 import { ServiceCells } from "./services.tsx";
 import { StackEditor } from "./stack_editor.tsx";
@@ -168,10 +169,11 @@ export function Stack(
           ))}
         </Table>
       </section>
+      <RecentHistory app={name} />
       <StackData name={name} asked={asked} />
       {!isUrgent && mayDeploy(name) && record}
       <section class="card">
-        <h2>History</h2>
+        <h2>Versions</h2>
         {files.length === 0
           ? (
             <p class="soft">
@@ -179,7 +181,7 @@ export function Stack(
               of it yet. Editing starts from what runs.
             </p>
           )
-          : <History stack={stack} />}
+          : <Versions stack={stack} />}
       </section>
       {(asked === "stop" || asked === "start" || asked === "restart") &&
         mayMaintain(name) && (
@@ -193,7 +195,7 @@ export function Stack(
   );
 }
 
-function History({ stack }: { stack: StackRow }) {
+function Versions({ stack }: { stack: StackRow }) {
   const { name, kept } = stack;
   const now = currentFile(stack)?.Version;
   return (

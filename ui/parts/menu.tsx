@@ -6,6 +6,7 @@ import {
   ClipboardList,
   Database,
   Globe,
+  History,
   KeyRound,
   Layers,
   LayoutDashboard,
@@ -44,6 +45,7 @@ const GROUPS: Readonly<Record<string, readonly Entry[]>> = {
     ["networks", "Networks", Network],
   ],
   Activity: [
+    ["history", "History", History],
     ["logs", "Logs", ScrollText],
     ["events", "Events", Activity],
     ["audit", "Audit", ClipboardList],

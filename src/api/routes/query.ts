@@ -150,3 +150,12 @@ export function passes<T>(
 /** A parameter as it was sent. */
 export const plainText = (context: Context, name: string): string | undefined =>
   context.req.query(name);
+
+/** @throws FleetError invalid unless the value is missing, or a number from 0 up */
+export function plainNumber(context: Context, name: string): number | undefined {
+  const text = context.req.query(name);
+  if (text === undefined || text === "") return undefined;
+  const value = Number(text);
+  if (Number.isFinite(value) && value >= 0) return value;
+  throw new FleetError("invalid", `${name}: "${text}" is not a number`);
+}

@@ -1,6 +1,7 @@
 import type { Feature } from "../feature.ts";
 import { noteEdit } from "./core/edits.ts";
 import { methods } from "./core/methods.ts";
+import { deploymentNews } from "./core/news.ts";
 import { stackOf } from "./core/old_versions.ts";
 import { failedDeployments } from "./core/problems.ts";
 import { stackRestorer } from "./core/revival.ts";
@@ -35,6 +36,7 @@ export const stacks: Feature<Pick<Host, "engine">> = {
       Stack === stackOf(object) && Files.some(({ ID }) => ID === object.ID)
     ),
   lastProblems: failedDeployments,
+  news: { deployment: deploymentNews },
   reconcilers: stackReconcilers,
   routes: stackRoutes,
   open: ({ engine }) => ({ engine }),

@@ -3,6 +3,7 @@ import { Volume } from "../../model/volume.ts";
 import { addAnchors, anchorReach } from "./core/anchors.ts";
 import { addData, dataReach } from "./core/data_assignment.ts";
 import { doubtNodes } from "./core/control/volume_recall.ts";
+import { dataNews } from "./core/news.ts";
 import { methods } from "./core/methods.ts";
 import { doubtVolumes } from "./core/control/volume_backups.ts";
 import { serveState } from "./wiring/state_backups.ts";
@@ -56,6 +57,7 @@ export const volumes: Feature<OwnVolumes> = {
     doubtLeases(tx);
   },
   events: { volume: (change) => backupEvent(change) ?? dataEvent(change), backup: stackEvent },
+  news: { volume: dataNews, backup: dataNews },
   open: (host) => new OwnVolumes(host),
   ports: (own) => ({
     volumeSupport: () => own.support(),

@@ -95,7 +95,7 @@ export function breakSamples(world: PageWorld): void {
 /** The links to all pages that need no engine, by name. */
 export function samplePages({ store }: PageWorld): Record<string, string> {
   const lists =
-    "stacks services domains volumes images files nodes topology networks logs events audit people schedules notifications";
+    "stacks services domains volumes images files nodes topology networks history logs events audit people schedules notifications";
   const web = store.byName("service", "shop_web");
   return {
     overview: "#/",

@@ -1,9 +1,8 @@
 import type { Context } from "hono";
-import { FleetError } from "../../../base/errors.ts";
 import type { Audit } from "../../../model/audit.ts";
 import { MAX_AUDIT_ENTRIES } from "../../../model/audit.ts";
 import type { View } from "../../../model/view.ts";
-import { filtersOf, passes } from "../query.ts";
+import { filtersOf, passes, plainNumber } from "../query.ts";
 import { read } from "../read.ts";
 import { route } from "../route.ts";
 import type { Route } from "../route.ts";
@@ -19,9 +18,9 @@ export const auditRoutes: readonly Route[] = [
     right: "see",
     dashboard: "read-only",
     query: {
-      limit: numberOf,
-      since: numberOf,
-      until: numberOf,
+      limit: plainNumber,
+      since: plainNumber,
+      until: plainNumber,
       filters: (c: Context) => filtersOf(c, Object.keys(TESTS)),
     },
     serve(c, { backend, query }) {
@@ -51,14 +50,6 @@ const TESTS: Readonly<Record<string, (entry: Audit, value: string) => boolean>> 
   object: (entry, value) => has(entry.ObjectName, value) || has(entry.ObjectID, value),
   result: (entry, value) => (entry.Refusal === undefined ? "done" : "refused") === value,
 };
-
-function numberOf(c: Context, name: string): number | undefined {
-  const text = c.req.query(name);
-  if (text === undefined || text === "") return undefined;
-  const value = Number(text);
-  if (Number.isFinite(value) && value >= 0) return value;
-  throw new FleetError("invalid", `${name}: "${text}" is not a number`);
-}
 
 function auditJson(view: View, entry: Audit) {
   return {

@@ -1,0 +1,82 @@
+import type { News } from "../model/happening.ts";
+
+/** A digest is cut as in Docker's tables. */
+const shortImage = (image = ""): string => image.replace(/(@sha256:\w{12})\w+$/, "$1");
+
+export function sentenceOf(news: News): string {
+  const { Kind, Service, Node, Author, From, To, Count = 1 } = news;
+  const why = news.Reason ? `: ${news.Reason.replace(/^task: /, "")}` : "";
+  const where = `${Count > 1 ? ` ${Count} times` : ""}${Node ? ` on ${Node}` : ""}`;
+  const by = Author ? ` by ${Author}` : "";
+  const data = news.Data ? ` of ${news.Data}` : "";
+  switch (Kind) {
+    case "crashed":
+      return `${Service} ${why ? `crashed${where}${why}` : `ended${where} with exit code 0`}`;
+    case "unstarted":
+      return `${Service} failed to start${where}${why}`;
+    case "unhealthy":
+      return `${Service} became unhealthy${where}${why}`;
+    case "interrupted":
+      return `${Service} was interrupted${where}, as by a reboot or docker stop${why}`;
+    case "deployed":
+      return deployment(news, by) + why;
+    case "taken-down":
+      return `the stack was taken down${by}`;
+    case "created":
+      return `${Service} was created${by} with ${shortImage(To)}`;
+    case "changed":
+      return `${Service} was changed${by}${
+        To ? ` from ${shortImage(From)} to ${shortImage(To)}` : ""
+      }`;
+    case "scaled":
+      return `${Service} was scaled${by} from ${From} to ${To}`;
+    case "restarted":
+    case "stopped":
+    case "started":
+    case "removed":
+      return `${Service} was ${Kind}${by}`;
+    case "update-paused":
+      return `the update of ${Service} has stopped${why}`;
+    case "rolled-back":
+      return `${Service} was rolled back${by || why}`;
+    case "node-lost":
+      return `node ${Node} was lost`;
+    case "node-away":
+      return `node ${Node} shut down, or its engine stopped`;
+    case "node-back":
+      return `node ${Node} is back`;
+    case "node-drained":
+      return `node ${Node} was drained`;
+    case "backup":
+    case "restore":
+      return `the ${Kind}${data} ${why ? `failed${why}` : "succeeded"}`;
+    case "move":
+      return `the move${data} from ${From} to ${To} ${why ? `failed${why}` : "succeeded"}`;
+  }
+}
+
+function deployment({ Number, Result, Services = [] }: News, by: string): string {
+  const changed = Services.length > 0 ? `, changing ${Services.join(", ")}` : "";
+  const subject = `the deployment of version ${Number}${by}`;
+  switch (Result) {
+    case "converged":
+      return `version ${Number} was deployed${by}${changed}`;
+    case "failed":
+      return `${subject} failed`;
+    case "aborted":
+      return `${subject} failed before it changed anything`;
+    case "replaced":
+      return `${subject} was replaced by the next one`;
+    case "cancelled":
+      return `${subject} was cancelled`;
+    default:
+      return `version ${Number} is being deployed${by}${changed}`;
+  }
+}
+
+export function hasFailed({ Kind, Reason, Result, Author }: News): boolean {
+  if (Kind === "rolled-back") return Author === undefined;
+  if (Kind === "interrupted") return false;
+  return Reason !== undefined || Result === "failed" || Result === "aborted" ||
+    Kind === "node-lost" || Kind === "unhealthy";
+}

@@ -1,0 +1,18 @@
+import type { Feature } from "../feature.ts";
+import { recordHistory } from "./leader/recorder.ts";
+import { Happening, HISTORY_LEVEL } from "./model/happening.ts";
+import { historyRoute } from "./routes/history.ts";
+
+export const history: Feature = {
+  name: "history",
+  level: HISTORY_LEVEL,
+  tables: { happening: Happening },
+  routes: [historyRoute],
+  lead: ({ group, writer, ...leader }) =>
+    group.go("history", (signal) =>
+      recordHistory({
+        ...leader,
+        commit: (changes) =>
+          writer.write((tx) => changes.forEach((one) => tx.perform(one)), signal),
+      }, signal)),
+};

@@ -1,0 +1,79 @@
+/** The entries of the apps' history. `core/sentence.ts` turns them into words. */
+import { int, list, obj, oneOf, opt, str } from "../../../model/json.ts";
+import type { Infer } from "../../../model/json.ts";
+import { metaFields } from "../../../model/meta.ts";
+import type { StoredFeature, TableName } from "../../../model/objects.ts";
+import type { Applied, View } from "../../../model/view.ts";
+import { RESULTS } from "../../stacks/model/stack.ts";
+
+export const HISTORY_LEVEL = 3;
+
+/** These can repeat every few seconds, so they are counted and have a limit of their own. */
+export const TASK_KINDS = ["crashed", "unstarted", "unhealthy", "interrupted"] as const;
+
+const KINDS = [
+  ...TASK_KINDS,
+  ...["deployed", "taken-down"] as const,
+  ...["created", "changed", "scaled", "restarted", "stopped", "started", "removed"] as const,
+  ...["update-paused", "rolled-back"] as const,
+  ...["node-lost", "node-away", "node-back", "node-drained"] as const,
+  ...["backup", "restore", "move"] as const,
+] as const;
+
+const newsFields = {
+  At: str,
+  Kind: oneOf(KINDS),
+  /** The stacks, and the services outside all stacks, that it concerns. */
+  Apps: list(str),
+  /** Names, because an entry outlives its service and its node. */
+  Service: opt(str),
+  Node: opt(str),
+  Data: opt(str),
+  Author: opt(str),
+  /** The error. A backup, a restore or a move without one has succeeded. */
+  Reason: opt(str),
+  /** An image, a number of replicas or a node, before and after. */
+  From: opt(str),
+  To: opt(str),
+  /** A deployment's version, its result, and the services that it has changed. */
+  Number: opt(int),
+  Result: opt(oneOf(RESULTS)),
+  Services: opt(list(str)),
+  /** Set for repeats. `At` is then the time of the first one. */
+  Count: opt(int),
+  Last: opt(str),
+};
+
+const News = obj(newsFields);
+/** An entry that is not stored yet. */
+export type News = Infer<typeof News>;
+
+/** What another feature adds to the history. */
+export interface NewsFeature extends StoredFeature {
+  /** For a table of the feature: the news of a created or updated object. */
+  readonly news?: { readonly [T in TableName]?: (change: Applied<T>, view: View) => News[] };
+}
+
+export const Happening = obj({ ...metaFields, ...newsFields });
+export type Happening = Infer<typeof Happening>;
+
+declare module "../../../model/objects.ts" {
+  interface Objects {
+    happening: Happening;
+  }
+}
+
+/** An entry of `GET /fleet/history`. */
+export interface HistoryEntry {
+  readonly ID: string;
+  readonly Time: string;
+  /** The time of the last repeat. */
+  readonly Until: string;
+  readonly Count: number;
+  readonly Kind: News["Kind"];
+  readonly Apps: readonly string[];
+  readonly Service: string;
+  readonly Node: string;
+  readonly Sentence: string;
+  readonly Failed: boolean;
+}

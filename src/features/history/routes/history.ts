@@ -1,0 +1,30 @@
+import { plainNumber, plainText } from "../../../api/routes/query.ts";
+import { read } from "../../../api/routes/read.ts";
+import { route } from "../../../api/routes/route.ts";
+import type { Route } from "../../../api/routes/route.ts";
+import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
+import { searchHistory } from "../core/search.ts";
+import { HISTORY_LEVEL } from "../model/happening.ts";
+
+/** `since` and `until` are seconds since 1970. `app` is the name of a stack or a service. */
+export const historyRoute: Route = route(
+  "GET /fleet/history",
+  "List what has happened to the apps, newest first",
+  {
+    right: "see",
+    dashboard: "read-only",
+    query: {
+      app: plainText,
+      search: plainText,
+      since: plainNumber,
+      until: plainNumber,
+      limit: plainNumber,
+    },
+    serve: (c, { backend, query: { app, search = "", since = 0, until = Infinity, limit } }) =>
+      read(c, backend, (view) => {
+        checkManagersKnow(view, "history", "the history of apps", HISTORY_LEVEL);
+        const range = { sinceMs: since * 1000, untilMs: until * 1000 };
+        return searchHistory(view, { app, words: search, ...range }).slice(0, limit);
+      }),
+  },
+);

@@ -1,0 +1,18 @@
+import type { Applied, View } from "../../../model/view.ts";
+import type { News } from "../../history/model/happening.ts";
+import { recordId } from "../model/stack.ts";
+
+/** A deployment's entry in the history of its app. */
+export function deploymentNews({ object, previous }: Applied<"deployment">, view: View): News[] {
+  const { Result, Reason, Stack } = object;
+  if (object.ID === recordId(Stack, "down")) {
+    return [{ At: object.UpdatedAt, Kind: "taken-down", Apps: [Stack] }];
+  }
+  const version = view.get("version", object.ID);
+  if (!version || (Result === previous?.Result && Reason === previous.Reason)) return [];
+  const { Time: At, Author, Number } = version;
+  const Services = object.Services.filter(({ Changed }) => Changed).map(({ Name }) => Name);
+  // Viewers must not see why a version was aborted, so that reason stays in the version.
+  const verdict = { Result, ...(Result === "failed" && Reason && { Reason }) };
+  return [{ At, Kind: "deployed", Apps: [Stack], Author, Number, Services, ...verdict }];
+}
