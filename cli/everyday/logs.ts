@@ -1,6 +1,7 @@
 import { FleetError, messageOf } from "../../src/base/errors.ts";
 import { STACK_LABEL } from "../../src/core/stack/naming.ts";
 import type { ApiService } from "../../src/client/api_types.ts";
+import { segment } from "../../src/client/query.ts";
 import { EXIT } from "../exit_codes.ts";
 import { orDidYouMean } from "../nearest.ts";
 import { addLogFlags, findSource, printLog, sourceOf } from "../service/logs.ts";
@@ -62,12 +63,30 @@ async function sourcesOf(
       );
     });
     if (inStack(stack).length > 0) return inStack(stack);
+    const saved = await savedSource(context, stack);
+    if (saved) return [saved];
     throw new FleetError("not-found", `project ${stack} does not run: start it with fleet up`);
   }
   const stack = await nameOfProject(context, {}).catch(() => undefined);
   const found = (stack && named(stackService(stack, name))[0]) ||
-    await findSource(context.client, name);
+    await findSource(context.client, name) || await savedSource(context, name) ||
+    (stack && await savedSource(context, stackService(stack, name)));
   if (found) return [found];
   const hint = orDidYouMean(name, services.map(({ Spec }) => Spec.Name ?? ""), "fleet service ls");
   throw new FleetError("not-found", `no such service, stack or task: ${name}${hint}`);
+}
+
+/** What the nodes have saved of a removed service or stack. */
+async function savedSource(
+  { client, warn }: VerbContext,
+  name: string,
+): Promise<LogSource | undefined> {
+  const path = `/fleet/saved/${segment(name)}`;
+  const query = { stdout: true, tail: "0" };
+  // An older agent refuses the route in several ways.
+  const answer = await client.request("GET", `${path}/logs`, { query }).catch(() => undefined);
+  if (!answer) return undefined;
+  await answer.body?.cancel();
+  warn(`${name} does not run. These are the last lines of its removed containers.`);
+  return { path, tty: false, serviceId: name };
 }

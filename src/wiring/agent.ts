@@ -19,6 +19,7 @@ import { settingsLogLevel } from "./settings_file.ts";
 import { serveTls } from "../adapters/api_tls/server.ts";
 import { Engine, socketPath } from "../adapters/docker/engine.ts";
 import { watchDisks } from "../adapters/health/disk_watch.ts";
+import { SavedLogs } from "../adapters/docker/saved_logs.ts";
 import { DayRecorder } from "../adapters/health/day_recorder.ts";
 import { ensurePrivateDirectory, lockDirectory } from "../adapters/host/data_directory.ts";
 import { guardRejections } from "../adapters/host/last_guard.ts";
@@ -88,7 +89,8 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
     void local.announceRestart?.().then(end, end);
     if (!local.announceRestart) end();
   });
-  const parts = { options, build, engine, upgrader, logger };
+  const savedLogs = new SavedLogs(`${options.dataDir}/logs`, engine, logger);
+  const parts = { options, build, engine, upgrader, savedLogs, logger };
   const day = new DayRecorder(engine, {
     folder: options.dataDir,
     address: () => node.localState().nodeAddr,

@@ -33,7 +33,7 @@ const ENGINE_TIMEOUT_MS = 5_000;
 /** Starts the part of this node that runs tasks. */
 export async function startAgent(
   host: AgentHost,
-  { options, engine, upgrader, answers, features, logger, local }: NodeParts,
+  { options, engine, upgrader, savedLogs, answers, features, logger, local }: NodeParts,
   databases: DataKeys,
 ): Promise<RunningAgent> {
   const path = workerPath(options.dataDir);
@@ -89,6 +89,7 @@ export async function startAgent(
     overlaySupport: networks.recentSupport,
     webPortUser: (signal) => webPorts.user(signal),
     levels: levelsOf(FEATURES),
+    savedLogs,
     ...ports,
   });
   if (local.tracer) tracedExecutor(executor, host.nodeId, local.tracer);
@@ -190,6 +191,7 @@ export async function startAgent(
       } finally {
         // A node that has left the cluster must not keep secrets.
         storage.remove();
+        await savedLogs.removeAll();
         await files.dispose();
         WorkerTaskStore.remove(path);
         leaseFiles.removeAll();

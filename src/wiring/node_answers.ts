@@ -18,6 +18,7 @@ import {
 } from "../adapters/health/machine.ts";
 import { imageFolder } from "../adapters/docker/image_folder.ts";
 import type { EngineFolders } from "../adapters/docker/image_folder.ts";
+import type { SavedLogs } from "../adapters/docker/saved_logs.ts";
 import { diskUses } from "../adapters/health/disk_use.ts";
 import type { DayRecorder } from "../adapters/health/day_recorder.ts";
 import { areEngineRulesGone } from "../adapters/network/engine_firewall.ts";
@@ -61,6 +62,7 @@ interface Parts {
   readonly sharedWith: (nodeId: string) => readonly SharedNetwork[];
   readonly sessionError: () => unknown;
   readonly day: DayRecorder;
+  readonly savedLogs: SavedLogs;
   readonly imageSupport: (() => ImageSupport) | undefined;
   /**
    * Returns the factory for login links to this node's dashboard; undefined if the node serves no
@@ -139,6 +141,12 @@ export function kernelCalls(parts: Parts): NodeCalls {
     })),
     wireguard: jsonCall(() => parts.tunnel() ?? {}),
     day: jsonCall((query) => day.of(query.get("service") ?? undefined)),
+    "saved-logs": jsonCall((query) => parts.savedLogs.list(query.get("name") ?? "")),
+    "saved-log": async (query) => ({
+      status: 200,
+      contentType: "application/octet-stream",
+      body: ReadableStream.from([await parts.savedLogs.read(query.get("task") ?? "")]),
+    }),
     dashboard: jsonCall((query) => ({ URL: dashboardLink(parts.uiLinks(), query) })),
     reach: jsonCall((query) => reachAsDialled(query.get("address") ?? "", localState())),
     echo: jsonCall((query) => ({ Port: echo(local(query), Number(query.get("port") ?? 0)).port })),

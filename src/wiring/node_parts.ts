@@ -1,3 +1,4 @@
+import type { SavedLogs } from "../adapters/docker/saved_logs.ts";
 import type { AgentOptions } from "../model/agent_options.ts";
 import type { BuildInfo } from "../../cli/environment.ts";
 import type { SocketClient } from "../adapters/docker/task_sockets.ts";
@@ -35,6 +36,7 @@ export interface NodeParts {
   readonly build: BuildInfo;
   readonly engine: Engine;
   readonly upgrader: Upgrader;
+  readonly savedLogs: SavedLogs;
   readonly answers: OwnAnswers;
   /** Features open after the node is made, and before it starts. */
   readonly features: () => OpenFeatures;

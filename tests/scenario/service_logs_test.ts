@@ -9,6 +9,7 @@ import type { Backend } from "../../src/api/backend.ts";
 import { MAX_TASKS } from "../../src/api/logs/task_log.ts";
 import { answerConnection } from "../../src/base/http/answer.ts";
 import { FleetError } from "../../src/base/errors.ts";
+import type { SavedLog } from "../../src/model/saved_log.ts";
 import type { Applied, View } from "../../src/model/view.ts";
 import { readLogLines } from "../../ui/log_frames.ts";
 import { api } from "./cluster_api.ts";
@@ -101,9 +102,17 @@ class Log {
 async function cluster(options: { tty: boolean }) {
   const logs = new Map<string, Log>();
   const listeners = new Set<(changes: readonly Applied[]) => void>();
+  const saved: SavedLog[] = [];
   const backend: Partial<Backend> = {
     exchange: ({ taskId, path }, signal) => {
       const query = new URLSearchParams(path.split("?")[1]);
+      if (path.startsWith("saved-log")) {
+        const name = query.get("name");
+        const own = saved.filter(({ Service, Stack }) => Service === name || Stack === name);
+        const body = logs.get(query.get("task")!)?.read(new URLSearchParams("tail=all"), signal) ??
+          Response.json(own).body!;
+        return Promise.resolve(answerConnection({ status: 200, contentType: "", body }));
+      }
       return Promise.resolve(answerConnection({
         status: 200,
         contentType: "application/octet-stream",
@@ -123,6 +132,7 @@ async function cluster(options: { tty: boolean }) {
     headers: { "content-type": "application/json" },
     body: JSON.stringify({
       Name: "s",
+      Labels: { "com.docker.stack.namespace": "shop" },
       TaskTemplate: { ContainerSpec: { Image: "busybox", TTY: options.tty } },
       Mode: { Replicated: { Replicas: 2 } },
     }),
@@ -165,7 +175,19 @@ async function cluster(options: { tty: boolean }) {
     return log;
   };
   const remove = (table: "task" | "service", id: string) => write((tx) => tx.remove(table, id));
-  return { app, send, task, remove, service, logs, listeners, view: store as View };
+  /** Adds the log of a removed container to the node. */
+  const save = (Task: string, more: Partial<SavedLog> = {}): Log => {
+    const own = { ServiceID: service, Service: "s", Stack: "shop", Tty: false, ...more };
+    saved.push({ Task, SavedMs: NOW + 60_000, ...own });
+    write((tx) => {
+      const node = tx.get("node", "node1")!;
+      const Description = { ...node.Description, Levels: { kernel: 3 } };
+      tx.update("node", { ...node, Description, Status: { State: "ready" } });
+    });
+    if (!logs.has(Task)) logs.set(Task, new Log(own.Tty));
+    return logs.get(Task)!;
+  };
+  return { app, send, task, save, remove, service, logs, listeners, view: store as View };
 }
 
 /**
@@ -503,4 +525,35 @@ Deno.test("a slow reader makes the tasks' logs wait", async () => {
     await turns();
     assert(made - before <= 3 * PIECE, "no lines are created after the reader has left");
   }
+});
+
+Deno.test("a service's log has the saved lines of its removed containers", async () => {
+  const { app, task, save, remove, service } = await cluster({ tty: false });
+  const lines = async (path: string, query = "") => {
+    const response = await app(
+      new Request(`http://fleet${path}/logs?stdout=1&timestamps=1&details=1&${query}`),
+    );
+    if (!response.ok) return (await response.json()).message;
+    return (await Array.fromAsync(readLogLines(response))).flat().map(({ text }) => text);
+  };
+  const old = save("t1");
+  old.say(2, "before the update");
+  old.say(3, "bye");
+  save("t0", { ServiceID: "earlier", Tty: true }).say(1, "before down");
+  save("t8", { ServiceID: "earlier", Stack: "" }).say(1, "another app with the same name");
+  save("t9", { ServiceID: "other", Service: "db" }).say(4, "another service");
+  task("t2", "running").say(5, "now");
+  save("t2");
+  const all = ["before down", "before the update", "bye", "now"];
+  assert.deepEqual(await lines("/services/s"), all);
+  for (const tail of [1, 2, 3, 9]) {
+    assert.deepEqual(await lines("/services/s", `tail=${tail}`), all.slice(-tail));
+  }
+  const at = (second: number) => `${NOW / 1000 + second}.0`;
+  assert.deepEqual(await lines("/services/s", `since=${at(3)}`), ["bye", "now"]);
+  remove("task", "t2");
+  remove("service", service);
+  assert.deepEqual(await lines("/fleet/saved/shop", `until=${at(2)}`), all.slice(0, 2));
+  assert.deepEqual(await lines("/fleet/saved/db"), ["another service"]);
+  assert.match(await lines("/fleet/saved/nope"), /no node that answers has a saved log of nope/);
 });

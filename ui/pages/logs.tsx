@@ -16,6 +16,8 @@ import type { Following } from "../streams.ts";
 const MAX_LINES = 5_000;
 /** Number of lines that are initially requested and drawn. */
 const FIRST_LINES = 500;
+/** Number of lines on a service's page. */
+const LAST_LINES = 10;
 /** Maximum number of tasks that the user can choose from. */
 const MAX_TASKS = 200;
 /** Maximum number of services in the log of a stack. Each needs a connection. */
@@ -103,7 +105,7 @@ export function Logs({ kind, id }: { kind: string; id: string }) {
       key={`${kind} ${id}`}
       sources={[{ path: `/api/${kind}s/${id}/logs` }]}
       name={name}
-      tasks={kind === "task" ? [] : store.tasksByService.get(id) ?? []}
+      tasks={kind === "task" ? (task ? [task] : []) : store.tasksByService.get(id) ?? []}
     />
   );
 }
@@ -234,6 +236,7 @@ function LogView(
       </div>
       {following.kind === "failed" && <Failure message={following.message} />}
       {following.kind === "lost" && <CutNote />}
+      <MissingLines tasks={tasks} />
       <div
         class="log"
         ref={box}
@@ -261,6 +264,51 @@ function LogView(
         {held.dropped > 0 ? `, ${held.dropped} older ones dropped` : ""}
         {frozen ? "; paused" : to && following.kind === "over" ? "" : ENDS[following.kind]}
       </p>
+    </>
+  );
+}
+
+/** Names the nodes that have logs of these tasks and cannot be asked. */
+function MissingLines({ tasks }: { tasks: readonly TaskRow[] }) {
+  const store = useStore();
+  const nodes = new Set(tasks.filter(({ container }) => container).map(({ node }) => node));
+  const absent = [...nodes].filter((id) =>
+    store.tables.node.get(id)?.state !== "ready" || store.cluster?.silent.includes(id)
+  );
+  if (absent.length === 0) return null;
+  return (
+    <p class="banner" role="status" data-missing-lines>
+      The lines from {absent.map(nodeLabel).sort().join(", ")} are missing or incomplete, because
+      {absent.length === 1 ? " this node does" : " these nodes do"} not answer.
+    </p>
+  );
+}
+
+/** A service's newest lines, as they come. */
+export function LastLines({ service, tasks }: { service: string; tasks: readonly TaskRow[] }) {
+  const [{ lines }, setHeld] = useState<Held>(NOTHING);
+  const [following, setFollowing] = useState<Following>({ kind: "reading" });
+  useEffect(() => {
+    const source = { path: `/api/services/${service}/logs`, tail: LAST_LINES, from: "", to: "" };
+    return follow(source, setHeld, setFollowing);
+  }, [service]);
+  const box = useRef<HTMLDivElement>(null);
+  useLayoutEffect(() => box.current?.scrollTo(0, box.current.scrollHeight), [lines]);
+  return (
+    <>
+      {following.kind === "failed" && <Failure message={following.message} />}
+      <MissingLines tasks={tasks} />
+      <div
+        class="log short"
+        ref={box}
+        role="log"
+        aria-label="Last lines"
+        aria-live="off"
+        tabIndex={0}
+      >
+        {lines.length === 0 && <p class="soft">No lines yet.</p>}
+        {lines.slice(-LAST_LINES).map((line) => <Line key={line.key} line={line} />)}
+      </div>
     </>
   );
 }

@@ -1,24 +1,11 @@
 import { mayDeploy, mayMaintain, send } from "../api.ts";
 import { ago, dateTime } from "../format.ts";
 import { backTo, showPage } from "../hooks.ts";
-import {
-  Badge,
-  Dialog,
-  Empty,
-  Facts,
-  Name,
-  Table,
-  Title,
-} from "../parts/basics.tsx";
+import { Badge, Dialog, Empty, Facts, Name, Table, Title } from "../parts/basics.tsx";
 import { currentFile } from "../stack_rows.ts";
 import type { StackRow } from "../stack_rows.ts";
 import { Repos } from "../repos/repos.tsx";
-import {
-  Addresses,
-  AppActions,
-  appFacts,
-  useApps,
-} from "../parts/app_facts.tsx";
+import { Addresses, AppActions, appFacts, useApps } from "../parts/app_facts.tsx";
 import { Problems } from "../parts/attention.tsx";
 import { StackData } from "../backups/stack_data.tsx";
 import { RecentHistory } from "./history.tsx";
@@ -41,15 +28,12 @@ export function Stacks({ asked, name }: { asked: string; name: string }) {
     <>
       <div class="page-head">
         <h1>Stacks</h1>
-        {mayDeploy() && (
-          <a class="button primary" href="#/stacks/new">Deploy a stack…</a>
-        )}
+        {mayDeploy() && <a class="button primary" href="#/stacks/new">Deploy a stack…</a>}
       </div>
       {stacks.length === 0
         ? (
           <Empty title="No stacks yet">
-            A stack is a compose file with its services, networks and secrets.
-            {" "}
+            A stack is a compose file with its services, networks and secrets.{" "}
             {mayDeploy() && <a href="#/stacks/new">Paste or upload one</a>}
           </Empty>
         )
@@ -112,9 +96,7 @@ export function Stack(
   const { Versions: files = [], Differences = [] } = stack.kept ?? {};
   const shown = files.find((file) => String(file.Version) === version) ??
     files[0];
-  const record = shown && (
-    <Deployment key={shown.Version} stack={name} file={shown} />
-  );
+  const record = shown && <Deployment key={shown.Version} stack={name} file={shown} />;
   const isUrgent = shown === files[0] && shown?.Result &&
     shown.Result !== "converged";
   return (
@@ -140,8 +122,7 @@ export function Stack(
       {Differences.length > 0 && (
         <p class="banner" data-differences>
           <strong>This stack differs from its file:</strong>{" "}
-          {Differences.join("; ")}. The next deployment undoes that, unless you
-          change the file too.
+          {Differences.join("; ")}. The next deployment undoes that, unless you change the file too.
         </p>
       )}
       {isUrgent && record}
@@ -177,19 +158,15 @@ export function Stack(
         {files.length === 0
           ? (
             <p class="soft">
-              Another client has deployed this stack, so the cluster has no file
-              of it yet. Editing starts from what runs.
+              Another client has deployed this stack, so the cluster has no file of it yet. Editing
+              starts from what runs.
             </p>
           )
           : <Versions stack={stack} />}
       </section>
       {(asked === "stop" || asked === "start" || asked === "restart") &&
-        mayMaintain(name) && (
-        <StackChange key={asked} stack={stack} action={asked} />
-      )}
-      {asked === "cancel" && mayDeploy(name) && (
-        <CancelDeployment stack={name} />
-      )}
+        mayMaintain(name) && <StackChange key={asked} stack={stack} action={asked} />}
+      {asked === "cancel" && mayDeploy(name) && <CancelDeployment stack={name} />}
       {asked === "remove" && mayDeploy(name) && <Remove stack={stack} />}
     </>
   );
@@ -212,9 +189,7 @@ function Versions({ stack }: { stack: StackRow }) {
           <td class="number">{dateTime(Date.parse(Time))}</td>
           <td class="wide">{Author}</td>
           <td
-            class={Result === "failed" || Result === "aborted"
-              ? "tone-bad"
-              : ""}
+            class={Result === "failed" || Result === "aborted" ? "tone-bad" : ""}
           >
             {Result && mayDeploy(name)
               ? <a href={`#/stack/${name}/record/${Version}`}>{Result}</a>

@@ -43,6 +43,7 @@ import type { WantedMount } from "./volume_check.ts";
 import { writtenSources } from "../../model/task_data.ts";
 import { keepsUnhealthy } from "../../model/task_health.ts";
 import type { NodeNetworks } from "./node_networks.ts";
+import type { SavedLogs } from "./saved_logs.ts";
 import { labelledContainers } from "./strays.ts";
 import type { Strays } from "./strays.ts";
 import { timeMs } from "../../model/meta.ts";
@@ -87,6 +88,7 @@ export interface ContainerParts {
   readonly networks: (task: Task, signal: AbortSignal) => Promise<ContainerNetworks>;
   readonly nodeNetworks?: NodeNetworks;
   readonly logLimit?: LogLimit;
+  readonly savedLogs?: SavedLogs | undefined;
   /**
    * Concurrency limits for creating, starting and stopping containers. The engine slows down when
    * it handles too many calls at once.
@@ -441,6 +443,7 @@ export class ContainerController implements Controller {
         this.#parts.stopping(async () => {
           signal.throwIfAborted();
           this.#look = undefined;
+          await this.#parts.savedLogs?.save(container);
           await tolerateGone(engineCall(this.#parts.engine, "DELETE", path, { signal }));
         })
       );

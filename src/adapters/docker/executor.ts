@@ -17,7 +17,7 @@ import { ContainerController } from "./container_controller.ts";
 import type { ContainerParts } from "./container_controller.ts";
 import { containerRoot, describeEngine, labelsFiles } from "./description.ts";
 import type { EngineInfo } from "./description.ts";
-import { engineCall, engineGet, tolerateGone } from "./engine.ts";
+import { engineCall, engineFind, engineGet, tolerateGone } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 import { ContainerEvents } from "./events.ts";
 import { Images } from "./images.ts";
@@ -29,7 +29,8 @@ import type { TaskFiles } from "./task_files.ts";
 import type { Levels } from "../../model/levels.ts";
 import { describeEquipment } from "./equipment.ts";
 import { NodeNetworks } from "./node_networks.ts";
-import type { ListedContainer } from "./inspection.ts";
+import type { Inspection, ListedContainer } from "./inspection.ts";
+import type { SavedLogs } from "./saved_logs.ts";
 import { labelledContainers, Strays } from "./strays.ts";
 
 /**
@@ -71,6 +72,7 @@ export interface DockerExecutorOptions {
   /** Names the user of port 80 or 443 outside the cluster, for the node's description. */
   readonly webPortUser?: (signal: AbortSignal) => Promise<string | undefined>;
   readonly levels?: Levels;
+  readonly savedLogs?: SavedLogs;
   /** Gives access to the cluster's images and its registry logins. */
   readonly imageSources?: ImageSources;
 }
@@ -123,6 +125,7 @@ export class DockerExecutor implements Executor {
       removeFiles: (taskId) => files.remove(taskId),
       networks: (task, signal) => containerNetworks(task, options.overlays, signal),
       logLimit: new LogLimit(engine, nodeId, () => this.#events.breaks),
+      savedLogs: options.savedLogs,
       nodeNetworks: new NodeNetworks(engine),
       creating: limiter(MAX_CREATING, CALL_HOLD_MS),
       starting: limiter(MAX_STARTING, CALL_HOLD_MS),
@@ -191,9 +194,13 @@ export class DockerExecutor implements Executor {
       if (Labels?.[LABEL.owner] !== this.#options.nodeId) continue;
       // The volumes stay, because this may be a copy that has written to volumes of its own.
       const path = `/containers/${Id}?force=true`;
-      await this.#parts.stopping(() =>
-        tolerateGone(engineCall(this.#options.engine, "DELETE", path, { signal }))
-      );
+      const { engine, savedLogs } = this.#options;
+      await this.#parts.stopping(async () => {
+        const found = savedLogs &&
+          await engineFind<Inspection>(engine, `/containers/${Id}/json`, signal);
+        if (found) await savedLogs.save(found);
+        await tolerateGone(engineCall(engine, "DELETE", path, { signal }));
+      });
     }
     await this.#options.files.remove(taskId);
     await this.#parts.nodeNetworks?.release(taskId, signal).catch((error: unknown) =>

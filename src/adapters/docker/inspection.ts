@@ -7,6 +7,7 @@ export interface Inspection {
   readonly Config: {
     readonly Env?: readonly string[] | null;
     readonly Labels?: Readonly<Record<string, string>> | null;
+    readonly Tty?: boolean;
     /** A name or a number, such as `SIGTERM`; absent for the engine's default. */
     readonly StopSignal?: string;
     readonly Healthcheck?: { readonly Retries?: number } | null;

@@ -3,9 +3,13 @@ import type { Backend } from "../backend.ts";
 import { followed } from "./follow.ts";
 import { frame, SYSTEM } from "./frames.ts";
 import { inPieces, merged } from "./lines.ts";
-import type { LineSource } from "./lines.ts";
+import type { LineSource, LogLine } from "./lines.ts";
+import { savedLines } from "./saved.ts";
 import { linesOf, MAX_TASKS, withContainers } from "./task_log.ts";
 import type { Gathering, LogQuery, LogSelection } from "./task_log.ts";
+
+/** How many lines of a `tail` are counted before any is sent. */
+const MAX_HELD_LINES = 5_000;
 
 /**
  * Streams the logs of the selected tasks, either in Docker's frames or as plain text. Existing
@@ -60,13 +64,46 @@ async function* history(gathering: Gathering): AsyncGenerator<Uint8Array> {
   // With a `tail` of 0, each task's last line is read but not shown, because `follow` needs this
   // line as its starting point.
   const tail = query.tail === undefined ? undefined : Math.max(1, query.tail);
-  const all = noting(
+  const present = noting(
     merged(
       tasks.map((task) => linesOf(gathering, task, { ...query, tail, follow: false }, signal)),
     ),
     seen,
   );
+  const all = withSaved(gathering, present, new Set(selected.map(({ ID }) => ID)));
   for await (const lines of all) if (query.tail !== 0) yield* inPieces(lines, query);
+}
+
+/** Adds the lines of removed containers. With `tail`, they only fill what the others leave. */
+async function* withSaved(
+  { backend, selection, query, signal }: Gathering,
+  present: LineSource,
+  tasks: ReadonlySet<string>,
+): LineSource {
+  if (!selection.saved) return yield* present;
+  const held: (readonly LogLine[])[] = [];
+  let { tail } = query;
+  try {
+    while (tail !== undefined && tail > 0 && query.tail! - tail < MAX_HELD_LINES) {
+      const { done, value } = await present.next();
+      if (done) break;
+      held.push(value);
+      tail -= value.length;
+    }
+    const again = async function* (): LineSource {
+      yield* held;
+      yield* present;
+    };
+    if (tail !== undefined && tail <= 0) return yield* again();
+    const saved = async function* (): LineSource {
+      // A task can be removed after its own log has been read.
+      const logs = (await selection.saved!(signal)).filter(({ Task }) => !tasks.has(Task));
+      yield* savedLines(backend, logs, { ...query, tail }, signal);
+    };
+    yield* merged([saved(), again()]);
+  } finally {
+    void present.return(undefined).catch(() => {});
+  }
 }
 
 /** Remembers the time of each task's last line, including lines that are not shown. */

@@ -7,6 +7,7 @@ import { answerOfNode } from "../node_answer.ts";
 import { readFrames } from "./frames.ts";
 import { lineOf } from "./lines.ts";
 import type { LineFormat, LineSource } from "./lines.ts";
+import type { FoundLog } from "./saved.ts";
 import { readTerminalLines } from "./terminal_lines.ts";
 
 export interface LogQuery extends LineFormat {
@@ -28,6 +29,8 @@ export interface LogSelection {
    * that has not ended may resume its log.
    */
   goesOn(view: View): boolean;
+  /** The saved logs that belong to the selection. */
+  saved?(signal: AbortSignal): Promise<readonly FoundLog[]>;
 }
 
 /** Maximum number of task logs that one request reads concurrently. */

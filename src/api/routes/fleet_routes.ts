@@ -3,6 +3,7 @@ import { addressRoute, nodeRequestRoutes } from "./nodes/node_requests.ts";
 import { infoRoutes } from "./cluster/system.ts";
 import { fleetNetworkRoutes } from "./networks/networks.ts";
 import { fileDataRoutes } from "./services/file_objects.ts";
+import { savedLogsRoute } from "./services/logs.ts";
 import { policyRoutes } from "./cluster/policy.ts";
 import { tokenRoutes } from "./cluster/tokens.ts";
 import { uiRoutes } from "./cluster/ui.ts";
@@ -23,6 +24,7 @@ export const fleetRoutes = (
   ...wireguardRoutes,
   ...fileDataRoutes("secret"),
   ...fileDataRoutes("config"),
+  savedLogsRoute,
   ...policyRoutes,
   ...tokenRoutes,
   ...uiRoutes,

@@ -1,26 +1,38 @@
 import type { Context, Hono } from "hono";
 import { FleetError } from "../../../base/errors.ts";
+import { STACK_LABEL } from "../../../core/stack/naming.ts";
 import { isTerminal } from "../../../model/task_state.ts";
 import type { View } from "../../../model/view.ts";
 import type { Backend } from "../../backend.ts";
 import { readerOf } from "../../streamed.ts";
 import { STREAM_HEADER } from "../../front/front.ts";
 import { gatherLogs } from "../../logs/gather.ts";
+import { findSaved } from "../../logs/saved.ts";
+import type { FoundLog } from "../../logs/saved.ts";
 import type { LogQuery, LogSelection } from "../../logs/task_log.ts";
 import { lookUp } from "../lookup.ts";
-import { isAtLeast, looseBoolean } from "../query.ts";
+import { isAtLeast, looseBoolean, plainText } from "../query.ts";
+import { route } from "../route.ts";
+import type { Route } from "../route.ts";
 
 /** `/services/{id}/logs` and `/tasks/{id}/logs`: logs from all nodes in one stream. */
 export function logRoutes(app: Hono, backend: Backend): void {
   app.get("/services/:id/logs", async (c) => {
     const { value } = await backend.read((view) => {
       const { ID, Spec } = lookUp(view, "service", c.req.param("id"));
-      return { id: ID, tty: Spec.TaskTemplate?.ContainerSpec?.TTY ?? false };
+      return { id: ID, spec: Spec, tty: Spec.TaskTemplate?.ContainerSpec?.TTY ?? false };
     });
+    const { Name = "", Labels } = value.spec;
+    // A stack's service is the same after `fleet down` and `fleet up`, although its id is new.
+    const isOwn = ({ ServiceID, Service, Stack }: FoundLog) =>
+      ServiceID === value.id || (Service === Name && Stack === Labels?.[STACK_LABEL]);
     const tasks = (view: View) => [...view.tasksOfService(value.id)];
     return logs(c, backend, value.tty, {
       tasks,
       goesOn: (view) => view.get("service", value.id) !== undefined || tasks(view).length > 0,
+      saved: async (signal) =>
+        (await findSaved(backend, Name, signal)).filter(isOwn)
+          .map((log) => ({ ...log, ServiceID: value.id })),
     });
   });
   app.get("/tasks/:id/logs", async (c) => {
@@ -33,6 +45,36 @@ export function logRoutes(app: Hono, backend: Backend): void {
     });
   });
 }
+
+/** Takes the parameters of a service's log. Each line has a service's name in place of its id. */
+export const savedLogsRoute: Route = route(
+  "GET /fleet/saved/:name/logs",
+  "Read the saved logs of a removed service or stack",
+  {
+    right: "logs",
+    query: {
+      stdout: looseBoolean,
+      stderr: looseBoolean,
+      timestamps: looseBoolean,
+      details: looseBoolean,
+      tail: plainText,
+      since: plainText,
+      until: plainText,
+    },
+    async serve(c, { backend }) {
+      const name = c.req.param("name");
+      const found = await findSaved(backend, name, c.req.raw.signal);
+      if (found.length === 0) {
+        throw new FleetError("not-found", `no node that answers has a saved log of ${name}`);
+      }
+      return logs(c, backend, false, {
+        tasks: () => [],
+        goesOn: () => false,
+        saved: () => Promise.resolve(found.map((log) => ({ ...log, ServiceID: log.Service }))),
+      });
+    },
+  },
+);
 
 /** Responds with a log stream. For tasks that have a terminal, the stream is not framed. */
 function logs(context: Context, backend: Backend, tty: boolean, selection: LogSelection): Response {

@@ -1,0 +1,99 @@
+/** Reads what the nodes have saved of the logs of removed containers. */
+import { compareText } from "../../base/compare_text.ts";
+import { concatBytes } from "../../base/concat_bytes.ts";
+import { textOf } from "../../base/http/answer.ts";
+import { decodeFromNode } from "../../model/from_agent.ts";
+import { list } from "../../model/json.ts";
+import { nodeLevel } from "../../model/levels.ts";
+import { MAX_SAVED_BYTES, SAVED_LOGS_LEVEL, SavedLog } from "../../model/saved_log.ts";
+import type { Task } from "../../model/task.ts";
+import type { Backend } from "../backend.ts";
+import { answerOfNode } from "../node_answer.ts";
+import { readFrames, STDOUT } from "./frames.ts";
+import { lineOf } from "./lines.ts";
+import type { LineSource, LogLine } from "./lines.ts";
+import type { LogQuery } from "./task_log.ts";
+import { readTerminalLines } from "./terminal_lines.ts";
+
+/** Any node may have a saved log, so a silent one delays all logs by this much. */
+const TIMEOUT_MS = 2_000;
+const MAX_LIST_BYTES = 1024 * 1024;
+/** One request reads the newest of the saved logs, and holds their lines in memory. */
+const MAX_LOGS = 40;
+/** This many logs are read at once. */
+const BATCH = 4;
+
+export type FoundLog = SavedLog & { readonly NodeID: string };
+
+function ask(backend: Backend, nodeId: string, path: string, caller: AbortSignal) {
+  const signal = AbortSignal.any([caller, AbortSignal.timeout(TIMEOUT_MS)]);
+  return answerOfNode(backend, { taskId: "", nodeId, path }, signal);
+}
+
+/** The saved logs of the service or the stack with this name, on the nodes that answer. */
+export async function findSaved(
+  backend: Backend,
+  name: string,
+  signal: AbortSignal,
+): Promise<FoundLog[]> {
+  const { value: nodes } = await backend.read((view) =>
+    [...view.all("node")].filter((node) =>
+      node.Status.State === "ready" && nodeLevel(node, "kernel") >= SAVED_LOGS_LEVEL
+    )
+  );
+  const answers = await Promise.allSettled(nodes.map(async ({ ID: NodeID }) => {
+    const path = `saved-logs?name=${encodeURIComponent(name)}`;
+    const text = await textOf(await ask(backend, NodeID, path, signal), MAX_LIST_BYTES);
+    return decodeFromNode(list(SavedLog), JSON.parse(text), "saved logs")
+      .map((log) => ({ ...log, NodeID }));
+  }));
+  return answers.flatMap((answer) => answer.status === "fulfilled" ? answer.value : []);
+}
+
+/** The lines of all these logs by time. The query's `tail` counts for all of them together. */
+export async function* savedLines(
+  backend: Backend,
+  logs: readonly FoundLog[],
+  query: LogQuery,
+  signal: AbortSignal,
+): LineSource {
+  const { tail = Infinity } = query;
+  const [since, until] = [timeOf(query.since), timeOf(query.until)];
+  const isWanted = ({ stream, time }: LogLine) =>
+    (stream === STDOUT ? query.stdout : query.stderr) && time >= since && (!until || time <= until);
+  const newest = logs.filter(({ SavedMs }) => SavedMs >= Number(query.since) * 1000)
+    .sort((a, b) => b.SavedMs - a.SavedMs).slice(0, MAX_LOGS);
+  let lines: LogLine[] = [];
+  // The order of removal is not that of the lines, so a short tail needs all logs too.
+  for (let at = 0; at < newest.length; at += BATCH) {
+    const read = newest.slice(at, at + BATCH).map((log) => linesIn(backend, log, signal));
+    for (const some of await Promise.allSettled(read)) {
+      if (some.status === "fulfilled") lines = lines.concat(some.value.filter(isWanted));
+    }
+  }
+  yield lines.sort((a, b) => compareText(a.time, b.time)).slice(Math.max(0, lines.length - tail));
+}
+
+async function linesIn(backend: Backend, log: FoundLog, signal: AbortSignal): Promise<LogLine[]> {
+  const { Task: ID, NodeID, ServiceID } = log;
+  const { body } = await ask(backend, NodeID, `saved-log?task=${encodeURIComponent(ID)}`, signal);
+  const chunks: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const chunk of body) {
+    if ((bytes += chunk.length) > MAX_SAVED_BYTES) break;
+    chunks.push(chunk);
+  }
+  const task = { ID, NodeID, ServiceID } as Task;
+  const whole = ReadableStream.from([concatBytes(chunks)]);
+  const messages = await Array.fromAsync(log.Tty ? readTerminalLines(whole) : readFrames(whole));
+  return messages.flat().map((message) => lineOf(task, message));
+}
+
+/** Converts seconds since 1970 to the format of a line's time. Empty for no limit. */
+function timeOf(seconds: string): string {
+  const [whole = "", fraction = ""] = seconds.split(".");
+  if (Number(seconds) === 0) return "";
+  // Later dates have more than four digits in their year, and would sort first.
+  const date = new Date(Math.min(Number(whole) * 1000, Date.UTC(9999, 0)));
+  return `${date.toISOString().slice(0, 19)}.${fraction.padEnd(9, "0")}Z`;
+}
