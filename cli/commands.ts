@@ -91,6 +91,10 @@ const STACK: Entries = {
     summary: "Print the compose file of a running stack",
     load: () => import("./stack/export.ts"),
   },
+  outdated: {
+    summary: "List the services that have newer images or versions",
+    load: () => import("./stack/outdated.ts"),
+  },
   history: {
     summary: "List the compose files that a stack was deployed from, or print one",
     load: () => import("./stack/history.ts"),

@@ -54,6 +54,7 @@ const CASES: readonly (readonly string[])[] = [
   ["stack", "diff", "--resolve-image", "never", "-c", "/work/compose.yaml", "new"],
   ["stack", "deploy", "-d", "--resolve-image", "never", "-c", "/work/compose.yaml", "none"],
   ["stack", "export", "shop"],
+  ["stack", "outdated"],
   ["stack", "history", "shop"],
   ["stack", "history", "shop", "1"],
   ["stack", "edit", "shop"],

@@ -289,6 +289,10 @@ export interface FleetRoutes {
   "POST /fleet/floating": { input: { body: { Address: string; Force?: boolean; Nodes?: ReadonlyArray<string> } }; answer: undefined };
   /** Remove a floating address. */
   "DELETE /fleet/floating/{address}": { input: { params: { address: string } }; answer: undefined };
+  /** List the newer images and versions of services. */
+  "GET /fleet/outdated": { input: object; answer: ReadonlyArray<{ CheckedAt?: string; ID: string; Image: string; Pending?: true; Problem?: string; Service: string; Skipped?: string; Stack: string; Updates: ReadonlyArray<{ Change?: { File?: string; Line?: number; Value: string; Variable?: string }; Command?: string; Digest?: string; From?: string; Image: string; Kind: "digest" | "tag"; SeenAt: string; Step: "major" | "minor" | "unknown"; To?: string }> }> };
+  /** Ask the registries for newer images now. */
+  "POST /fleet/outdated/check": { input: { body: { OnlyNew?: boolean; Stacks?: ReadonlyArray<string> } }; answer: undefined };
   /** List the channels of notifications. */
   "GET /fleet/channels": { input: object; answer: ReadonlyArray<{ ID: string; Kind: "discord" | "email" | "gotify" | "ntfy" | "ping" | "slack" | "telegram" | "webhook"; Name: string; Problem?: string; SentAt?: string; State: "fails" | "testing" | "works"; Waiting: number }> };
   /** Add a channel, and send it a test message. */

@@ -1,5 +1,6 @@
 /** What the overview says about an app, which is a stack or a service outside all stacks. */
 import type { ServiceRow } from "../src/api/ui/rows.ts";
+import type { ServiceUpdates } from "../src/features/updates/model/outdated.ts";
 import type { ListedVolume } from "../src/features/volumes/model/volume_list.ts";
 import { portUrl } from "../src/model/port_url.ts";
 import type { Problem } from "../src/model/problem.ts";
@@ -16,6 +17,8 @@ export interface App extends StackRow {
   readonly state: State;
   readonly volumes: readonly ListedVolume[];
   readonly problems: readonly Problem[];
+  /** Its services that have newer images. */
+  readonly updates?: readonly ServiceUpdates[];
 }
 
 export function listApps(

@@ -283,6 +283,14 @@ const ROUTES: Readonly<Record<string, unknown>> = {
   },
   "POST /fleet/stacks/shop/deploy": { Version: 3, Services: [], Warnings: [] },
   "POST /fleet/stacks/shop/cancel": {},
+  "GET /fleet/outdated": [{
+    ...{ ID: "s", Service: "shop_db", Stack: "shop", Image: "postgres:16.4" },
+    CheckedAt: "2026-11-20T09:00:00Z",
+    Updates: [{
+      ...{ Kind: "tag", Image: "postgres:17.2", Step: "major", SeenAt: "2026-11-18T09:00:00Z" },
+      Change: { Line: 7, Value: "postgres:17.2" },
+    }],
+  }],
   "GET /fleet/stacks/new": stackDetails("new"),
   "POST /fleet/stacks/new/deploy": firstDeployment("new"),
   "GET /fleet/stacks/none": stackDetails("none"),

@@ -45,6 +45,8 @@ export interface ErrorFacts {
   readonly isOtherData?: boolean;
   /** The host name of the machine that has locked the backup repository. */
   readonly lockHolder?: string | undefined;
+  /** A registry has had too many requests, and wants a pause of this length. */
+  readonly retryAfterMs?: number;
 }
 
 /** An expected failure; its message is one sentence for the user. */

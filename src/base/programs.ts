@@ -234,6 +234,8 @@ export const PROGRAMS: readonly Program[] = [
     ["zsh", "zsh"],
     ["fish", "fish"],
     ["ssh-keygen", "openssh-client"],
+    ["docker-registry", "docker-registry"],
+    ["htpasswd", "apache2-utils"],
   ]),
   ...checked(["tests"], "tests fail", [
     ["sysctl", "procps"],
@@ -249,10 +251,8 @@ export const PROGRAMS: readonly Program[] = [
     ["prometheus", "prometheus"],
     ["promtool", "prometheus"],
     ["faketime", "faketime"],
-    ["docker-registry", "docker-registry"],
     ["haproxy", "haproxy"],
     ["pebble", "pebble"],
-    ["htpasswd", "apache2-utils"],
     ["sqlite3", "sqlite3"],
     // The tests need the docker-py library, which has no executable to look for. The docker-compose
     // package installs that library.

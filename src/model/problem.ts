@@ -40,6 +40,12 @@ export interface Action {
 
 export type Check = Problem | Statement;
 
+/** News that are no problem and have no end. Channels get them once. */
+export interface Notice extends Pick<Problem, "Kind" | "Subject" | "WayOut"> {
+  readonly Title: string;
+  readonly Lines: readonly string[];
+}
+
 /** The best way out for an app whose tasks wait for lost data. */
 export interface Recovery {
   /** `stack/NAME` or `service/NAME`. */

@@ -8,6 +8,7 @@ import { notifications } from "../features/notifications/feature.ts";
 import { repos } from "../features/repos/feature.ts";
 import { schedules } from "../features/schedules/feature.ts";
 import { stacks } from "../features/stacks/feature.ts";
+import { updates } from "../features/updates/feature.ts";
 import { volumes } from "../features/volumes/feature.ts";
 
 /** The features of this release. They start in this order. */
@@ -20,6 +21,7 @@ export const FEATURES: readonly Feature[] = [
   accounts,
   floating,
   schedules,
+  updates,
   notifications,
   history,
 ];

@@ -283,14 +283,30 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
         TaskTemplate: { ContainerSpec: { Image: `ghost:5@${OLD}` } },
         Mode: { Replicated: { Replicas: 1 } },
       });
+      const SeenAt = new Date().toISOString();
+      const seen = (Digest: string, Major: string) => (
+        { Digest, SeenAt, Platforms: [], Version: `${Major}.1`, Major }
+      );
+      await openPage(page, world, "#/");
+      world.write((tx) =>
+        tx.create("tag", {
+          ...{ ID: "ghost:5", Newest: NEWEST, CheckedAt: SeenAt, DueAt: SeenAt },
+          Digests: [seen(OLD, "5"), seen(NEWEST, "6")],
+          Versions: [{ Filter: "", Tags: [{ Tag: "7", IsMajor: true, SeenAt }] }],
+        })
+      );
+      await page.waitForSelector(
+        "[data-app=blog] >> text=new image, 5.1 to 6.1 (major); 7 (major)",
+      );
       await openPage(page, world, "#/services");
       await page.click("tr:has-text('ghost:5') >> text=newer image");
       assert.equal(new URL(page.url()).hash, `#/service/${ID}`);
       await page.click("p:has-text('There is a newer ghost:5') >> text=Update…");
       await page.waitForSelector("dialog:has-text('1 task will be replaced')");
+      await page.waitForSelector("dialog:has-text('make a backup first')");
       await confirm(page);
       assert.equal(container("blog")?.Image, `ghost:5@${NEWEST}`);
-      await page.waitForSelector("text=There is a newer", { state: "detached" });
+      await page.waitForSelector("text=There is a newer ghost:5", { state: "detached" });
     });
 
     await t.step("stored images are removed, but not while a service needs them", async () => {

@@ -5,6 +5,7 @@ import { Bar, Empty, Facts, Labels, Title, WhenLoaded } from "../parts/basics.ts
 import { Chart } from "../parts/chart.tsx";
 import { DayCharts } from "../parts/day_charts.tsx";
 import { TaskTable } from "../parts/task_table.tsx";
+import { NewerImage } from "../parts/updates.tsx";
 import { Variables } from "../parts/variables.tsx";
 import { store } from "../store.ts";
 import { Addresses } from "../parts/app_facts.tsx";
@@ -159,23 +160,6 @@ export function Service({ id, asked }: { id: string; asked: string }) {
         />
       )}
     </>
-  );
-}
-
-/** Shows a note if the registry has a newer image of the same name. */
-function NewerImage({ service: { id, spec, stack } }: { service: ServiceRow }) {
-  const newer = useLoaded(
-    `${id} ${spec}`,
-    (signal) => getJson<{ image?: string }>(`/live/newer/${id}`, signal),
-  );
-  if (newer.kind !== "there" || newer.value.image === undefined) return null;
-  return (
-    <p class="problem-way">
-      <span>
-        There is a newer <code>{newer.value.image}</code>.
-      </span>
-      {mayDeploy(stack) && <Ask id={id} action="renew">Update…</Ask>}
-    </p>
   );
 }
 

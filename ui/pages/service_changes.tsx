@@ -1,4 +1,6 @@
 import { useState } from "preact/hooks";
+import { useUpdates } from "../parts/updates.tsx";
+import { MAJOR_ADVICE } from "../../src/features/updates/model/outdated.ts";
 import type { ServiceRow } from "../../src/api/ui/rows.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import { resumedSpec, stoppedSpec } from "../../src/model/stopped.ts";
@@ -163,6 +165,8 @@ function Renew(props: Props) {
   const { service, full, running, onClose } = props;
   const template = full.Spec.TaskTemplate ?? {};
   const Image = template.ContainerSpec?.Image?.split("@", 1)[0] ?? "";
+  const isMajor = useUpdates().get(service.id)?.Updates
+    .some(({ Kind, Step }) => Kind === "digest" && Step === "major");
   const next = {
     ...full.Spec,
     TaskTemplate: { ...template, ContainerSpec: { ...template.ContainerSpec, Image } },
@@ -177,7 +181,7 @@ function Renew(props: Props) {
       <p class="plan">
         {running} {noun(running)} will be replaced, {updateSettings(full.Spec)}.
       </p>
-      <Warnings of={[service.updateWarning]} />
+      <Warnings of={[service.updateWarning, isMajor ? MAJOR_ADVICE : ""]} />
     </Dialog>
   );
 }

@@ -1,7 +1,8 @@
 import type { ServiceRow } from "../../src/api/ui/rows.ts";
-import { getJson, mayDeploy } from "../api.ts";
-import { useLoaded, useStore } from "../hooks.ts";
+import { mayDeploy } from "../api.ts";
+import { useStore } from "../hooks.ts";
 import { Badge, Bar, Dot, Empty, Name, Table } from "../parts/basics.tsx";
+import { useUpdates } from "../parts/updates.tsx";
 import { ago } from "../format.ts";
 import { useProblems } from "../problems.ts";
 import { serviceState } from "../states.ts";
@@ -12,8 +13,7 @@ const MAX_PORTS = 4;
 export function Services() {
   const store = useStore();
   const services = store.list("service");
-  const newer = useLoaded("newer", (signal) => getJson<readonly string[]>("/live/newer", signal));
-  const hasNewer = new Set(newer.kind === "there" ? newer.value : []);
+  const updates = useUpdates();
   return (
     <>
       <div class="page-head">
@@ -44,7 +44,7 @@ export function Services() {
                 <ServiceCells service={service} />
                 <td class="wide">
                   <Name of={service.image} />
-                  {hasNewer.has(service.id) && (
+                  {updates.get(service.id)?.Updates[0] && (
                     <>
                       {" "}
                       <a class="chip" href={`#/service/${service.id}`}>newer image</a>

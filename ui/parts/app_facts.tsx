@@ -22,6 +22,7 @@ import type { Upkeep } from "../stack_upkeep.ts";
 import { store } from "../store.ts";
 import { Dot } from "./basics.tsx";
 import { Icon } from "./icon.tsx";
+import { AppUpdates, useUpdates } from "./updates.tsx";
 
 const VOLUMES_EVERY_MS = 5_000;
 const ICONS = { start: Play, restart: RotateCw, stop: CircleStop };
@@ -33,8 +34,15 @@ export function useApps(): { apps: readonly App[]; knowsData: boolean } {
     getJson<{ Volumes: ListedVolume[] }>("/api/fleet/volumes?brief=1", signal);
   const data = useLoaded("", load, VOLUMES_EVERY_MS);
   const knowsData = data.kind === "there";
+  const apps = listApps(store, useStacks(), useProblems(), knowsData ? data.value.Volumes : []);
+  const found = useUpdates();
   return {
-    apps: listApps(store, useStacks(), useProblems(), knowsData ? data.value.Volumes : []),
+    apps: apps.map((app) => ({
+      ...app,
+      updates: app.services.flatMap(({ id }) => found.get(id) ?? []).filter((one) =>
+        one.Updates[0]
+      ),
+    })),
     knowsData,
   };
 }
@@ -61,7 +69,8 @@ export function Addresses({ of, most = 12 }: { of: readonly ServiceRow[]; most?:
 }
 
 /** The last deployment and the last backup, as rows for `Facts`. */
-export function appFacts({ kept, services, volumes, path, problems }: App, knowsData: boolean) {
+export function appFacts(app: App, knowsData: boolean) {
+  const { kept, services, volumes, path, problems, updates } = app;
   const file = kept?.Versions[0];
   const backup = backupState(volumes, Date.now(), problems);
   const result = file?.Result && file.Result !== "converged" ? `: ${file.Result}` : "";
@@ -79,6 +88,7 @@ export function appFacts({ kept, services, volumes, path, problems }: App, knows
       }
       : { Changed: `${ago(Math.max(...services.map(({ updated }) => updated)))} ago` }),
     ...(kept?.Differences[0] && { File: <a href={`#/${path}`}>differs from what runs</a> }),
+    ...(updates?.[0] && { Updates: <AppUpdates of={updates} /> }),
     "Last backup": volumes.length > 0
       ? (
         <a href="#/volumes">

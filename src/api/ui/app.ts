@@ -15,7 +15,6 @@ import { dayOfNode, dayOfService } from "./day.ts";
 import { personsBody } from "./body.ts";
 import { eventStream } from "./event_stream.ts";
 import { LiveFeed } from "./live_feed.ts";
-import { NewerImages } from "./newer_image.ts";
 import { OtherDashboards } from "./other_dashboards.ts";
 import { checkForwarded } from "./rights.ts";
 import { isSameOrigin, securityHeaders } from "./security.ts";
@@ -80,7 +79,10 @@ export function createUi(options: UiOptions): {
   const routes = fleetRoutes(options.features);
   const feed = new LiveFeed(backend, clock, newText(6), options.features);
   const others = new OtherDashboards(backend, clock);
-  const newer = new NewerImages(backend, () => clock.now());
+  const newer = async () =>
+    (await backend.read((view) =>
+      new Map(options.features.flatMap((one) => [...one.newerImages?.(view) ?? []]))
+    )).value;
   const app = new Hono<Variables>();
   app.onError((error) => {
     if (!(error instanceof FleetError)) {
@@ -115,14 +117,12 @@ export function createUi(options: UiOptions): {
 
   app.get("/live/snapshot", async (c) => compressed(c, await feed.snapshot()));
   app.get("/live/history/:service", (c) => c.json(feed.history(c.req.param("service"))));
-  app.get("/live/newer", async (c) => {
-    const api = options.api(userOf(c.get("session")));
-    return c.json(await newer.all(api, c.req.raw.signal));
-  });
-  app.get("/live/newer/:service", async (c) => {
-    const api = options.api(userOf(c.get("session")));
-    return c.json(await newer.of(c.req.param("service"), api, c.req.raw.signal));
-  });
+  // For pages of 0.2.0.
+  app.get("/live/newer", async (c) => c.json([...(await newer()).keys()]));
+  app.get(
+    "/live/newer/:service",
+    async (c) => c.json({ image: (await newer()).get(c.req.param("service")) }),
+  );
   app.get(
     "/live/day/node/:id",
     async (c) => c.json(await dayOfNode(backend, c.req.param("id"), c.req.raw.signal)),

@@ -5,7 +5,7 @@ import { serviceChecks } from "./services.ts";
 import type { View } from "../../model/view.ts";
 import { managerCounts, quorumCheck } from "../../model/tolerance.ts";
 import type { Figure } from "../../model/figure.ts";
-import type { Check, Problem, ProblemList } from "../../model/problem.ts";
+import type { Check, Notice, Problem, ProblemList } from "../../model/problem.ts";
 import type { Managers } from "../../model/tolerance.ts";
 import { addressChecks } from "./addresses.ts";
 
@@ -14,6 +14,8 @@ export interface WatchedFeature extends StoredFeature {
   problems?(view: View, nowMs: number): Iterable<Check>;
   /** Problems that are listed only if none of the `others` tells the same. */
   lastProblems?(view: View, others: readonly Problem[]): Iterable<Problem>;
+  /** A summary of the news after `sinceMs`. Undefined if there are none, or more will follow soon. */
+  notice?(view: View, sinceMs: number, nowMs: number): Notice | undefined;
   readonly figures?: readonly Figure[];
 }
 

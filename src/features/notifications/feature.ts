@@ -20,7 +20,7 @@ function managerOf(node: Host["node"]) {
 
 export const notifications: Feature<Pick<Host, "node">> = {
   name: "notifications",
-  level: 2,
+  level: 3,
   tables: { channel: Channel },
   methods,
   problems,

@@ -22,7 +22,7 @@ import type { NodeCalls } from "../../../roles/exchange/node_calls.ts";
 import { LeaderImages } from "../leader/leader_images.ts";
 import { LeaderStreams } from "../../../roles/node/leader_streams.ts";
 import { findImage } from "../core/catalogue.ts";
-import { openPublic } from "../adapters/public_registry.ts";
+import { openPublic } from "../../../adapters/registry/public_registry.ts";
 import { runHelper } from "../../../adapters/host/run_helper.ts";
 import { realClock } from "../../../adapters/host/real_clock.ts";
 import { isOnPath } from "../../../base/installed.ts";
@@ -150,7 +150,11 @@ export class OwnImages {
     const images = new LeaderImages({
       ...leader,
       files: this.files,
-      openPublic: (image, login, signal) => openPublic(engine, image, login, signal),
+      async openPublic(image, login, signal) {
+        const opened = await openPublic(engine, image, login, signal);
+        if (!opened.hasMirror) return opened;
+        throw new FleetError("unavailable", "the engine has a mirror for Docker Hub");
+      },
       credentialsOf: (helper, registry) =>
         runHelper(helper, ["get"], registry, { timeoutMs: HELPER_TIMEOUT_MS }),
     });

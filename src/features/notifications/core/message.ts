@@ -34,7 +34,8 @@ export function senderName(view: View, nodeId: string): string {
 const titleOf = ({ Type, Subject, Title }: News): string =>
   Type === "over" ? `Over: ${Subject} (${Title})` : `${Subject}: ${Title}`;
 
-const bodyOf = ({ Text, WayOut }: News): string => WayOut ? `${Text}\nWhat helps: ${WayOut}` : Text;
+const bodyOf = ({ Type, Text, WayOut }: News): string =>
+  WayOut ? `${Text}\n${Type === "notice" ? "" : "What helps: "}${WayOut}` : Text;
 
 /** One message for all of `news`, which must not be empty. */
 export function messageFor(news: readonly News[], sender: string): Message {
@@ -47,15 +48,20 @@ export function messageFor(news: readonly News[], sender: string): Message {
 /** Tells the last state of each cause, lasting causes first. */
 function summary(news: readonly News[]): [title: string, body: string] {
   const latest = [...new Map(news.map((one) => [one.Key, one])).values()];
-  const { problem = [], over = [] } = Object.groupBy(latest, ({ Type }) => Type);
+  const { problem = [], over = [], notice = [] } = Object.groupBy(latest, ({ Type }) => Type);
   const count = ({ length }: News[], state: string) =>
     length === 0 ? [] : [`${length} ${length === 1 ? "problem is" : "problems are"} ${state}`];
-  const parts = [...problem.map((one) => `${titleOf(one)}\n${bodyOf(one)}`), ...over.map(titleOf)];
+  const parts = [
+    ...problem.map((one) => `${titleOf(one)}\n${bodyOf(one)}`),
+    ...over.map(titleOf),
+    ...notice.map((one) => `${titleOf(one)}\n${one.WayOut}`),
+  ];
   let chars = 0;
   const shown = parts.map((part) => shortened(part, MAX_BODY_CHARS - 2))
     .filter((part) => (chars += part.length + 2) <= MAX_BODY_CHARS);
   const left = parts.length - shown.length;
   if (left > 0) shown.push(`And ${left} more. fleet doctor lists the open problems.`);
-  const title = `fleet: ${[...count(problem, "new"), ...count(over, "over")].join(", ")}`;
+  const counts = [...count(problem, "new"), ...count(over, "over")];
+  const title = `fleet: ${[...counts, ...notice.map(({ Title }) => Title)].join(", ")}`;
   return [title, shown.join("\n\n")];
 }

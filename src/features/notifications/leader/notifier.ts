@@ -6,6 +6,7 @@ import type { Leader } from "../../../roles/manager/cluster_work.ts";
 import { findCauses } from "../core/causes.ts";
 import { messageFor, senderName } from "../core/message.ts";
 import type { Message, Refusal } from "../core/message.ts";
+import { withNotices } from "../core/notices.ts";
 import { afterAttempt, dueNews, isPaused, testNews, withNews } from "../core/outbox.ts";
 import { Sightings } from "../core/sightings.ts";
 import type { Channel, ChannelSpec, News } from "../model/channel.ts";
@@ -77,7 +78,8 @@ export class Notifier {
     const nowMs = clock.now();
     const { Problems } = listProblems(store, nowMs, { ...managers(), selfId: nodeId });
     const judgement = sightings.judge(findCauses(store, Problems), clock.monotonic());
-    const change = (channel: Channel) => withNews(channel, judgement, nowMs);
+    const change = (channel: Channel) =>
+      withNews(channel, judgement, nowMs) ?? withNotices(store, channel, nowMs);
     for (const { ID } of [...store.all("channel")].filter(change)) await this.#update(ID, change);
   }
 

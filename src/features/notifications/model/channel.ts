@@ -22,12 +22,12 @@ const causeFields = { Key: str, Kind: str, Severity: str, Subject: str, Title: s
 const Cause = obj(causeFields);
 export type Cause = Infer<typeof Cause>;
 
-/** The beginning or the end of a cause. */
+/** The beginning or the end of a cause, or a notice. */
 const News = obj({
   ...causeFields,
   ID: str,
   At: str,
-  Type: oneOf(["problem", "over", "test"]),
+  Type: oneOf(["problem", "over", "test", "notice"]),
   Text: str,
   WayOut: str,
 });
@@ -43,6 +43,8 @@ export const Channel = obj({
   /** The id of a test message that a person waits for. */
   Test: opt(str),
   SentAt: opt(str),
+  /** When notices were last put into the outbox. */
+  NoticedAt: opt(str),
   /** When the allowance of messages is full again. */
   RestedAt: opt(str),
   /** The failed attempts since the last delivery. Viewers see `Reason`. */

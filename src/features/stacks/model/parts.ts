@@ -38,6 +38,13 @@ export const newestVersion = (view: View, stack: string): Version | undefined =>
   [...view.all("version")].filter(({ Stack }) => Stack === stack)
     .sort((a, b) => b.Number - a.Number)[0];
 
+/** The newest stored version that has run, of each stack. */
+export const currentVersions = (view: View): Map<string, Version> =>
+  new Map(
+    [...view.all("version")].filter(({ Aborted }) => Aborted === undefined)
+      .sort((a, b) => a.Number - b.Number).map((version) => [version.Stack, version]),
+  );
+
 /** The parts of all versions of all stacks, also of those that still wait for their migration. */
 export function* keptParts(view: View): Iterable<Parts & { readonly Stack: string }> {
   for (const { Parts, Stack } of view.all("version")) if (Parts) yield { ...Parts, Stack };

@@ -1,11 +1,11 @@
-import { inCidr } from "../../../base/cidr.ts";
-import { FleetError } from "../../../base/errors.ts";
-import { HUB, repositoryOf } from "../../../model/registry_login.ts";
-import type { PullLogin } from "../../../model/registry_login.ts";
-import { engineGet } from "../../../adapters/docker/engine.ts";
-import type { EngineApi } from "../../../adapters/docker/engine.ts";
+import { inCidr } from "../../base/cidr.ts";
+import { FleetError } from "../../base/errors.ts";
+import { HUB, repositoryOf } from "../../model/registry_login.ts";
+import type { PullLogin } from "../../model/registry_login.ts";
+import { engineGet } from "../docker/engine.ts";
+import type { EngineApi } from "../docker/engine.ts";
 import { Upstream } from "./upstream.ts";
-import type { FetchedManifest } from "./upstream.ts";
+import type { RemoteRepository } from "../../model/remote_image.ts";
 
 /** The engine's settings for registries. */
 interface RegistryConfig {
@@ -18,25 +18,19 @@ interface RegistryConfig {
 const upstream = new Upstream();
 
 /**
- * Opens an image's registry, using this node's engine settings for that registry.
- * @throws FleetError unavailable if the cluster cannot fetch the image; each engine must then pull
- * it directly
+ * Opens an image's registry, using this node's engine settings for that registry. With `hasMirror`,
+ * the engine pulls from another address.
+ * @throws FleetError unavailable if only an engine can ask the registry
  */
 export async function openPublic(
   engine: EngineApi,
   image: string,
   login: PullLogin | undefined,
   signal: AbortSignal,
-): Promise<{
-  manifest(digest: string): Promise<FetchedManifest>;
-  blob(digest: string): AsyncIterable<Uint8Array>;
-}> {
+): Promise<RemoteRepository & { readonly hasMirror: boolean }> {
   const { registry, name } = repositoryOf(image);
   const info = await engineGet<{ RegistryConfig?: RegistryConfig }>(engine, "/info", signal);
   const { IndexConfigs = {}, InsecureRegistryCIDRs } = info.RegistryConfig ?? {};
-  if (registry === HUB && IndexConfigs[HUB]?.Mirrors?.length) {
-    throw new FleetError("unavailable", "the engine has a mirror for Docker Hub");
-  }
   if (login?.identitytoken) {
     throw new FleetError("unavailable", `${registry} has a login that only engines can use`);
   }
@@ -51,6 +45,10 @@ export async function openPublic(
     ...(username && password ? { login: { username, password } } : {}),
   };
   return {
+    hasMirror: registry === HUB && Boolean(IndexConfigs[HUB]?.Mirrors?.length),
+    head: (tag) => upstream.head(repository, tag, signal),
+    tags: () => upstream.tags(repository, signal),
+    config: (digest) => upstream.config(repository, digest, signal),
     manifest: (digest) => upstream.manifest(repository, digest, signal),
     blob: (digest) => upstream.blob(repository, digest, signal),
   };

@@ -1,5 +1,9 @@
-import { FleetError, messageOf } from "../../../base/errors.ts";
-import { HUB } from "../../../model/registry_login.ts";
+import { createHash } from "node:crypto";
+import { FleetError, messageOf } from "../../base/errors.ts";
+import { isDigest } from "../../model/cluster_image.ts";
+import { tagsIn } from "../../model/remote_image.ts";
+import type { FetchedManifest, TagHead } from "../../model/remote_image.ts";
+import { HUB } from "../../model/registry_login.ts";
 
 /** The host of Docker Hub's registry API. */
 const HUB_HOST = "registry-1.docker.io";
@@ -12,6 +16,14 @@ const ACCEPT = [
 const ANSWER_TIMEOUT_MS = 10_000;
 /** The download of a layer fails after this time without data. */
 const STALL_MS = 60_000;
+/** The limit for a manifest, a configuration, or a page of tags. Docker Hub may send all tags at once. */
+const MAX_ANSWER_BYTES = 16 * 1024 * 1024;
+const TAGS_PER_PAGE = 1_000;
+const MAX_PAGES = 200;
+const MAX_TAGS = 200_000;
+const MAX_AUTHORIZATIONS = 1_000;
+/** The pause after status 429: if the registry names none, and the shortest and longest. */
+const PAUSE_MS = { usual: 3_600_000, least: 60_000, most: 86_400_000 };
 const CERTIFICATES = "/etc/docker/certs.d";
 
 /** One repository of a registry, with the login for it. */
@@ -24,11 +36,6 @@ export interface Repository {
   readonly isInsecure: boolean;
 }
 
-export interface FetchedManifest {
-  readonly bytes: Uint8Array<ArrayBuffer>;
-  readonly mediaType: string;
-}
-
 /** Reads images from registries outside the cluster, as an engine does. */
 export class Upstream {
   /**
@@ -39,17 +46,51 @@ export class Upstream {
   readonly #authorization = new Map<string, { readonly login: string; readonly header: string }>();
 
   /** @throws FleetError unavailable, unauthorized, not-found */
+  async head(repository: Repository, tag: string, signal: AbortSignal): Promise<TagHead> {
+    const { headers } = await this.#read(repository, `manifests/${tag}`, signal, "HEAD");
+    const [left, all] = ["remaining", "limit"].map((name) =>
+      parseInt(headers.get(`ratelimit-${name}`) ?? "")
+    );
+    const isScarce = left! <= all! / 2;
+    const digest = headers.get("docker-content-digest") ?? "";
+    if (isDigest(digest)) return { digest, isScarce };
+    // Registries need not send the header.
+    const { bytes } = await this.#read(repository, `manifests/${tag}`, signal);
+    return { digest: digestOf(bytes), isScarce };
+  }
+
+  /** @throws FleetError unavailable, unauthorized, not-found */
   async manifest(
     repository: Repository,
     digest: string,
     signal: AbortSignal,
   ): Promise<FetchedManifest> {
-    const limit = AbortSignal.any([signal, AbortSignal.timeout(ANSWER_TIMEOUT_MS)]);
-    const response = await this.#get(repository, `manifests/${digest}`, limit);
-    return {
-      bytes: new Uint8Array(await response.arrayBuffer()),
-      mediaType: response.headers.get("content-type") ?? "",
-    };
+    const { bytes, headers } = await this.#read(repository, `manifests/${checked(digest)}`, signal);
+    return { bytes, mediaType: headers.get("content-type") ?? "" };
+  }
+
+  /** @throws FleetError unavailable, unauthorized, not-found */
+  async config(repository: Repository, digest: string, signal: AbortSignal): Promise<Uint8Array> {
+    return (await this.#read(repository, `blobs/${checked(digest)}`, signal)).bytes;
+  }
+
+  /**
+   * Reads all pages, because some registries list the oldest tags first.
+   * @throws FleetError unavailable, unauthorized, not-found
+   */
+  async tags(repository: Repository, signal: AbortSignal): Promise<string[]> {
+    let tags: string[] = [];
+    let query = `n=${TAGS_PER_PAGE}`;
+    for (let page = 0; page < MAX_PAGES && tags.length <= MAX_TAGS; page++) {
+      const { bytes, headers } = await this.#read(repository, `tags/list?${query}`, signal);
+      tags = tags.concat(tagsIn(bytes));
+      // Only the link's query counts, so that the login goes to no other address.
+      const next = /<[^<>?]*\?([^<>]*)>\s*;\s*rel="?next/.exec(headers.get("link") ?? "")?.[1];
+      if (next === undefined) return tags;
+      query = next;
+    }
+    const { registry, name } = repository;
+    throw new FleetError("unavailable", `${registry} has too many tags of ${name} to read them`);
   }
 
   /** @throws FleetError unavailable, unauthorized, not-found */
@@ -75,7 +116,36 @@ export class Upstream {
     }
   }
 
-  async #get(repository: Repository, path: string, signal: AbortSignal): Promise<Response> {
+  /** A short answer as a whole. */
+  async #read(
+    repository: Repository,
+    path: string,
+    signal: AbortSignal,
+    method = "GET",
+  ): Promise<{ readonly bytes: Uint8Array; readonly headers: Headers }> {
+    const timeout = AbortSignal.timeout(ANSWER_TIMEOUT_MS);
+    const fails = (how: string) => new FleetError("unavailable", `${repository.registry} ${how}`);
+    try {
+      const limit = AbortSignal.any([signal, timeout]);
+      const { body, headers } = await this.#get(repository, path, limit, method);
+      const pieces: Uint8Array<ArrayBuffer>[] = [];
+      let size = 0;
+      for await (const piece of body ?? []) {
+        if ((size += piece.length) > MAX_ANSWER_BYTES) throw fails("sends too long an answer");
+        pieces.push(piece);
+      }
+      return { bytes: await new Blob(pieces).bytes(), headers };
+    } catch (error) {
+      throw timeout.aborted ? fails("does not answer in time") : error;
+    }
+  }
+
+  async #get(
+    repository: Repository,
+    path: string,
+    signal: AbortSignal,
+    method = "GET",
+  ): Promise<Response> {
     const { registry, name, isInsecure } = repository;
     const host = registry === HUB ? HUB_HOST : registry;
     const key = `${registry}/${name}`;
@@ -85,6 +155,7 @@ export class Upstream {
     for (const protocol of isInsecure ? ["https", "http"] : ["https"]) {
       const ask = (authorization: string | undefined) =>
         fetch(`${protocol}://${host}/v2/${name}/${path}`, {
+          method,
           headers: { accept: ACCEPT, ...(authorization ? { authorization } : {}) },
           signal,
           ...(client ? { client } : {}),
@@ -96,11 +167,13 @@ export class Upstream {
           await response.body?.cancel();
           const challenge = response.headers.get("www-authenticate") ?? "";
           const authorization = await authorize(challenge, repository, signal, client);
+          if (this.#authorization.size >= MAX_AUTHORIZATIONS) this.#authorization.clear();
           this.#authorization.set(key, { login, header: authorization });
           response = await ask(authorization);
         }
         if (response.ok) return response;
         await response.body?.cancel();
+        checkLimit(registry, response);
         const { status } = response;
         const kind = status === 404
           ? "not-found"
@@ -116,6 +189,28 @@ export class Upstream {
     }
     throw new FleetError("unavailable", `${registry} cannot be reached: ${messageOf(failure)}`);
   }
+}
+
+const digestOf = (bytes: Uint8Array): string =>
+  `sha256:${createHash("sha256").update(bytes).digest("hex")}`;
+
+/** A digest comes from the registry's own answers, and becomes part of a path. */
+function checked(digest: string): string {
+  if (isDigest(digest)) return digest;
+  throw new FleetError("unavailable", "the registry names a file without a valid digest");
+}
+
+/** @throws FleetError unavailable after status 429, with the pause that the registry asks for */
+function checkLimit(registry: string, { status, headers }: Response): void {
+  if (status !== 429) return;
+  const asked = headers.get("retry-after") ?? "";
+  const askedMs = /^\d+$/.test(asked) ? Number(asked) * 1000 : Date.parse(asked) - Date.now();
+  const retryAfterMs = Number.isNaN(askedMs)
+    ? PAUSE_MS.usual
+    : Math.min(Math.max(askedMs, PAUSE_MS.least), PAUSE_MS.most);
+  throw new FleetError("unavailable", `${registry} answers 429 Too Many Requests`, {
+    facts: { retryAfterMs },
+  });
 }
 
 /**
@@ -151,6 +246,7 @@ async function authorize(
   });
   if (!response.ok) {
     await response.body?.cancel();
+    checkLimit(registry, response);
     throw new FleetError("unauthorized", `${registry} refuses the login (${response.status})`);
   }
   const { token, access_token: other } = await response.json() as Record<string, string>;

@@ -1,0 +1,123 @@
+/** When each tag is checked, and what a check changes in the table. */
+import type { Transaction } from "../../../core/store/transaction.ts";
+import { managerBelow } from "../../../model/levels.ts";
+import { timeMs, timeText } from "../../../model/meta.ts";
+import { registryOf } from "../../../model/registry_login.ts";
+import type { View } from "../../../model/view.ts";
+import type { Content, SeenDigest, Tag } from "../model/tag.ts";
+import { filterKey, watchedTags } from "./watched.ts";
+import type { Watched } from "./watched.ts";
+
+export const DAY_MS = 86_400_000;
+/** After a failure, or while pulls are scarce. This is the window of Docker Hub's limit. */
+const RETRY_MS = 6 * 3_600_000;
+/** A tag without services stays this long, so that `down` and `up` keep its dates. */
+const UNUSED_MS = 30 * DAY_MS;
+/** Of each tag, besides the digests that services run. */
+const MAX_DIGESTS = 30;
+export const MAX_TAGS = 1_000;
+
+/** The result of a check. After a failure, it has what was learned until then. */
+export interface Finding {
+  newest?: string;
+  readonly contents: Map<string, Content>;
+  /** The newer tags by `filterKey`; `broken` if the filter cannot be used. */
+  readonly versions: Map<string, readonly { Tag: string; IsMajor: boolean }[] | "broken">;
+  /** An image was not read, to leave the registry's remaining pulls to deployments. */
+  isDeferred?: boolean;
+  failure?: { readonly reason: string; readonly retryAfterMs?: number | undefined };
+}
+
+export const mayCheck = (view: View): boolean => !managerBelow(view, "updates", 3);
+
+/** No wait is longer than a day, unless the clock was set back. */
+const isAhead = (time: string | undefined, nowMs: number): boolean =>
+  timeMs(time) > nowMs && timeMs(time) <= nowMs + 2 * DAY_MS;
+
+/** The end of the pause of each registry that has asked for one. */
+export function pauses(view: View, nowMs: number): Map<string, string> {
+  const paused = [...view.all("tag")].filter(({ PausedUntil }) => isAhead(PausedUntil, nowMs));
+  return new Map(paused.map(({ ID, PausedUntil }) => [registryOf(ID), PausedUntil!]));
+}
+
+export const hasRoom = (view: View, image: string): boolean =>
+  view.get("tag", image) !== undefined || view.count("tag") < MAX_TAGS;
+
+/** Whether the next check cannot wait until it is due. */
+export function isPending(tag: Tag | undefined, { digest, filter }: Watched): boolean {
+  return !tag || tag.Wanted === true || !tag.Digests.some(({ Digest }) => Digest === digest) ||
+    (filter !== undefined && !tag.Versions.some(({ Filter }) => Filter === filterKey(filter)));
+}
+
+/** The images to check now, with their services, sorted by name. */
+export function dueTags(view: View, nowMs: number): [string, Watched[]][] {
+  if (!mayCheck(view)) return [];
+  const paused = pauses(view, nowMs);
+  return [...watchedTags(view)].filter(([image, users]) => {
+    const tag = view.get("tag", image);
+    return hasRoom(view, image) && !paused.has(registryOf(image)) &&
+      (!isAhead(tag?.DueAt, nowMs) || users.some((user) => isPending(tag, user)));
+  }).sort(([a], [b]) => a < b ? -1 : 1);
+}
+
+/** The ids of the tags that no service has used for long, or that take the room of used ones. */
+export function unusedTags(view: View, nowMs: number): string[] {
+  if (view.count("tag") === 0) return [];
+  const [used, isFull] = [watchedTags(view), view.count("tag") >= MAX_TAGS];
+  return [...view.all("tag")]
+    .filter(({ ID, DueAt }) => !used.has(ID) && (isFull || timeMs(DueAt) + UNUSED_MS < nowMs))
+    .map(({ ID }) => ID).sort();
+}
+
+/** Stores a check of `image`. `users` are its services at the beginning of the check. */
+export function storeFinding(
+  tx: Transaction,
+  image: string,
+  users: readonly Watched[],
+  finding: Finding,
+): void {
+  if (!mayCheck(tx) || !hasRoom(tx, image)) return;
+  const known = tx.get("tag", image);
+  const { failure, newest, isDeferred } = finding;
+  const [now, after] = [timeText(tx.nowMs), (ms: number) => timeText(tx.nowMs + ms)];
+  const filters = new Set(users.flatMap(({ filter }) => filter ? [filterKey(filter)] : []));
+  const earlier = known?.Versions.flatMap(({ Tags }) => Tags) ?? [];
+  const fields = {
+    ID: image,
+    Digests: digestsAfter(known, users, finding, now),
+    ...(newest && { Newest: newest, CheckedAt: now }),
+    Versions: [...filters].sort().map((Filter) => {
+      const found = finding.versions.get(Filter);
+      if (found === "broken") return { Filter, IsBroken: true, Tags: [] };
+      if (!found) {
+        return known?.Versions.find((one) => one.Filter === Filter) ?? { Filter, Tags: [] };
+      }
+      const seenAt = (tag: string) => earlier.find(({ Tag }) => Tag === tag)?.SeenAt ?? now;
+      return { Filter, Tags: found.map((one) => ({ ...one, SeenAt: seenAt(one.Tag) })) };
+    }),
+    DueAt: after(failure?.retryAfterMs ?? (failure || isDeferred ? RETRY_MS : DAY_MS)),
+    ...(failure && { Failure: { Reason: failure.reason, Since: known?.Failure?.Since ?? now } }),
+    ...(failure?.retryAfterMs && { PausedUntil: after(failure.retryAfterMs) }),
+  };
+  if (!known) return void tx.create("tag", fields);
+  const { Wanted: _wanted, Failure: _failure, PausedUntil: _paused, ...rest } = known;
+  tx.update("tag", { ...rest, ...fields });
+}
+
+function digestsAfter(
+  known: Tag | undefined,
+  users: readonly Watched[],
+  { newest = known?.Newest, contents }: Finding,
+  now: string,
+): SeenDigest[] {
+  const needed = new Set([...users.map(({ digest }) => digest), ...newest ? [newest] : []]);
+  const all = new Map(known?.Digests.map((one) => [one.Digest, one]));
+  for (const Digest of needed) {
+    all.set(Digest, { Digest, SeenAt: now, ...all.get(Digest), ...contents.get(Digest) });
+  }
+  return [...all.values()]
+    .filter(({ Digest }, i) => needed.has(Digest) || i >= all.size - MAX_DIGESTS)
+    .map(({ Platforms, ...one }) =>
+      Platforms && needed.has(one.Digest) ? { ...one, Platforms } : one
+    );
+}

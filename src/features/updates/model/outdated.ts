@@ -1,0 +1,63 @@
+/** The answer to `GET /fleet/outdated`, and its words. */
+
+/** The change of a stack's files that takes an update. */
+export interface FileChange {
+  /** The line of `image:`, if it was found. Without `File`, it is in the first compose file. */
+  readonly Line?: number;
+  readonly File?: string;
+  /** The variable in that line that needs `Value`. Without it, `Value` is the whole image. */
+  readonly Variable?: string;
+  readonly Value: string;
+}
+
+export interface Update {
+  /** `digest`: the service's tag names another image. `tag`: there is a tag of a newer version. */
+  readonly Kind: "digest" | "tag";
+  /** The name and the tag. */
+  readonly Image: string;
+  readonly Digest?: string;
+  /** `unknown` if the images do not tell their versions, or have not been read. */
+  readonly Step: "major" | "minor" | "unknown";
+  /** The versions that the two images of a tag tell. */
+  readonly From?: string;
+  readonly To?: string;
+  /** When fleet first saw the digest or the tag. */
+  readonly SeenAt: string;
+  /** The way to take it: a change of the files, or else a command. */
+  readonly Change?: FileChange;
+  readonly Command?: string;
+}
+
+export interface ServiceUpdates {
+  readonly ID: string;
+  readonly Service: string;
+  /** Empty for a service outside all stacks. */
+  readonly Stack: string;
+  /** The name and the tag. */
+  readonly Image: string;
+  readonly Updates: readonly Update[];
+  readonly CheckedAt?: string;
+  /** The first check, or one that a person has asked for, has not ended. */
+  readonly Pending?: true;
+  /** Why the image is never checked. */
+  readonly Skipped?: string;
+  /** Why the last check was not complete. */
+  readonly Problem?: string;
+}
+
+/** For example `17.2 (major)`, or `new image, 16.4 to 16.6`. */
+export function updateText({ Kind, Image, Step, From, To }: Update): string {
+  const versions = From && To && From !== To ? `, ${From} to ${To}` : "";
+  const what = Kind === "tag" ? Image.slice(Image.lastIndexOf(":") + 1) : `new image${versions}`;
+  return Step === "major" ? `${what} (major)` : what;
+}
+
+export function changeText(
+  { File = "the compose file", Line, Variable, Value }: FileChange,
+): string {
+  const place = Line ? `line ${Line} of ${File}` : File;
+  return Variable ? `set ${Variable}=${Value} (${place})` : `write image: ${Value} in ${place}`;
+}
+
+export const MAJOR_ADVICE =
+  "A major version may change or refuse the app's data: read its release notes, and make a backup first.";

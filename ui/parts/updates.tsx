@@ -1,0 +1,76 @@
+/** The newer images and versions that the daily check has found. */
+import type { ServiceRow } from "../../src/api/ui/rows.ts";
+import { changeText, MAJOR_ADVICE, updateText } from "../../src/features/updates/model/outdated.ts";
+import type { ServiceUpdates } from "../../src/features/updates/model/outdated.ts";
+import { getJson, mayDeploy } from "../api.ts";
+import { showPage, useLoaded, useStore } from "../hooks.ts";
+
+const MAX_SERVICES = 4;
+
+/** By the service's id. */
+export function useUpdates(): ReadonlyMap<string, ServiceUpdates> {
+  const store = useStore();
+  const key = [
+    ...store.list("tag").map(({ v }) => v),
+    ...store.list("service").map((one) => one.spec),
+  ];
+  const loaded = useLoaded(
+    key.join(),
+    async (signal) =>
+      new Map(
+        (await getJson<ServiceUpdates[]>("/api/fleet/outdated", signal)).map((
+          one,
+        ) => [one.ID, one]),
+      ),
+  );
+  return loaded.kind === "there" ? loaded.value : new Map();
+}
+
+/** For an app's card. */
+export function AppUpdates({ of }: { of: readonly ServiceUpdates[] }) {
+  return (
+    <>
+      {of.slice(0, MAX_SERVICES).map(({ ID, Service, Stack, Updates }) => (
+        <div key={ID}>
+          <a href={`#/service/${ID}`}>
+            {Stack && `${Service.replace(`${Stack}_`, "")}: `}
+            {Updates.map(updateText).join("; ")}
+          </a>
+        </div>
+      ))}
+      {of.length > MAX_SERVICES && `and ${of.length - MAX_SERVICES} more`}
+    </>
+  );
+}
+
+/** For a service's page: each update, with the way to take it. */
+export function NewerImage({ service: { id, stack } }: { service: ServiceRow }) {
+  const { Updates = [], Problem } = useUpdates().get(id) ?? {};
+  return (
+    <>
+      {Updates.map((update) => {
+        const { Kind, Image, Step, Change } = update;
+        return (
+          <p class="problem-way" key={Image}>
+            <span>
+              {Kind === "digest" ? "There is a newer " : "There is a newer version, "}
+              <code>{Image}</code>
+              {update.From !== update.To && `, version ${update.To} instead of ${update.From}`}.
+              {Change && ` To take it, ${changeText(Change)}.`}
+              {Step === "major" && <strong>{` ${MAJOR_ADVICE}`}</strong>}
+            </span>
+            {Kind === "digest" && !Change && mayDeploy(stack) && (
+              <button
+                type="button"
+                onClick={() => showPage(`#/service/${id}/renew`)}
+              >
+                Update…
+              </button>
+            )}
+          </p>
+        );
+      })}
+      {Problem && <p class="soft">The check for newer images is incomplete: {Problem}.</p>}
+    </>
+  );
+}
