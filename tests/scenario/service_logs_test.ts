@@ -534,7 +534,8 @@ Deno.test("a service's log has the saved lines of its removed containers", async
       new Request(`http://fleet${path}/logs?stdout=1&timestamps=1&details=1&${query}`),
     );
     if (!response.ok) return (await response.json()).message;
-    return (await Array.fromAsync(readLogLines(response))).flat().map(({ text }) => text);
+    const framed = new Response(response.body, { headers: { "content-type": "multiplexed" } });
+    return (await Array.fromAsync(readLogLines(framed))).flat().map(({ text }) => text);
   };
   const old = save("t1");
   old.say(2, "before the update");

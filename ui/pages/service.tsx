@@ -12,6 +12,8 @@ import { Addresses } from "../parts/app_facts.tsx";
 import { Problems } from "../parts/attention.tsx";
 import { useProblems } from "../problems.ts";
 import { isAbout, serviceState } from "../states.ts";
+import { RecentHistory } from "./history.tsx";
+import { LastLines } from "./logs.tsx";
 import { SERVICE_ACTIONS, ServiceChange } from "./service_changes.tsx";
 import type { FullService, ServiceAction } from "./service_changes.tsx";
 import { Running, UpdateWord } from "./services.tsx";
@@ -113,9 +115,14 @@ export function Service({ id, asked }: { id: string; asked: string }) {
       </div>
       <section class="card">
         <div class="page-head">
-          <h2>Tasks</h2>
-          <a class="button" href={`#/logs/service/${id}`}>Logs of all of them</a>
+          <h2>Logs</h2>
+          <a class="button" href={`#/logs/service/${id}`}>Logs of all tasks</a>
         </div>
+        <LastLines service={id} tasks={tasks} />
+      </section>
+      <RecentHistory app={service.name} />
+      <section class="card">
+        <h2>Tasks</h2>
         <TaskTable tasks={tasks} caption={`Tasks of ${service.name}, newest first in each slot`} />
       </section>
       <div class="cards">

@@ -12,7 +12,7 @@ import { answerOfNode } from "../node_answer.ts";
 import { readFrames, STDOUT } from "./frames.ts";
 import { lineOf } from "./lines.ts";
 import type { LineSource, LogLine } from "./lines.ts";
-import type { LogQuery } from "./task_log.ts";
+import type { FoundLog, LogQuery } from "./task_log.ts";
 import { readTerminalLines } from "./terminal_lines.ts";
 
 /** Any node may have a saved log, so a silent one delays all logs by this much. */
@@ -22,8 +22,6 @@ const MAX_LIST_BYTES = 1024 * 1024;
 const MAX_LOGS = 40;
 /** This many logs are read at once. */
 const BATCH = 4;
-
-export type FoundLog = SavedLog & { readonly NodeID: string };
 
 function ask(backend: Backend, nodeId: string, path: string, caller: AbortSignal) {
   const signal = AbortSignal.any([caller, AbortSignal.timeout(TIMEOUT_MS)]);

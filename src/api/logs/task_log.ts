@@ -1,5 +1,6 @@
 import { messageOf } from "../../base/errors.ts";
 import { textOf } from "../../base/http/answer.ts";
+import type { SavedLog } from "../../model/saved_log.ts";
 import type { Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
 import type { Backend } from "../backend.ts";
@@ -7,7 +8,6 @@ import { answerOfNode } from "../node_answer.ts";
 import { readFrames } from "./frames.ts";
 import { lineOf } from "./lines.ts";
 import type { LineFormat, LineSource } from "./lines.ts";
-import type { FoundLog } from "./saved.ts";
 import { readTerminalLines } from "./terminal_lines.ts";
 
 export interface LogQuery extends LineFormat {
@@ -20,6 +20,8 @@ export interface LogQuery extends LineFormat {
   readonly since: string;
   readonly until: string;
 }
+
+export type FoundLog = SavedLog & { readonly NodeID: string };
 
 export interface LogSelection {
   /** The selected tasks that exist now. */

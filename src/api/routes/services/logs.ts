@@ -8,8 +8,7 @@ import { readerOf } from "../../streamed.ts";
 import { STREAM_HEADER } from "../../front/front.ts";
 import { gatherLogs } from "../../logs/gather.ts";
 import { findSaved } from "../../logs/saved.ts";
-import type { FoundLog } from "../../logs/saved.ts";
-import type { LogQuery, LogSelection } from "../../logs/task_log.ts";
+import type { FoundLog, LogQuery, LogSelection } from "../../logs/task_log.ts";
 import { lookUp } from "../lookup.ts";
 import { isAtLeast, looseBoolean, plainText } from "../query.ts";
 import { route } from "../route.ts";
@@ -67,27 +66,28 @@ export const savedLogsRoute: Route = route(
       if (found.length === 0) {
         throw new FleetError("not-found", `no node that answers has a saved log of ${name}`);
       }
-      return logs(c, backend, false, {
+      const answer = logs(c, backend, false, {
         tasks: () => [],
         goesOn: () => false,
         saved: () => Promise.resolve(found.map((log) => ({ ...log, ServiceID: log.Service }))),
       });
+      // The published client returns only this type as bytes.
+      answer.headers.set("content-type", "application/octet-stream");
+      return answer;
     },
   },
 );
 
 /** Responds with a log stream. For tasks that have a terminal, the stream is not framed. */
-function logs(context: Context, backend: Backend, tty: boolean, selection: LogSelection): Response {
+function logs(context: Context, backend: Backend, tty: boolean, selection: LogSelection) {
   const query = { ...queryOf(context), framed: !tty };
   const reader = readerOf(context);
-  return new Response(reader.body(gatherLogs(backend, selection, query, reader.signal)), {
-    headers: {
-      // Since API version 1.42, framed logs have their own content type.
-      "content-type": tty || !isAtLeast(context, "1.42")
-        ? "application/vnd.docker.raw-stream"
-        : "application/vnd.docker.multiplexed-stream",
-      [STREAM_HEADER]: "1",
-    },
+  return context.body(reader.body(gatherLogs(backend, selection, query, reader.signal)), 200, {
+    // Since API version 1.42, framed logs have their own content type.
+    "content-type": tty || !isAtLeast(context, "1.42")
+      ? "application/vnd.docker.raw-stream"
+      : "application/vnd.docker.multiplexed-stream",
+    [STREAM_HEADER]: "1",
   });
 }
 
