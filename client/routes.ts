@@ -63,6 +63,8 @@ export interface FleetRoutes {
   "POST /fleet/configs/{id}/rotate": { input: { params: { id: string }; query: { version: number }; body: { Data: string; Except?: ReadonlyArray<string>; Labels?: Record<string, string> } }; answer: { ID: string; Services: ReadonlyArray<string> } };
   /** Compare data with the stored data. */
   "POST /fleet/configs/{id}/compare": { input: { params: { id: string }; body: { Data: string } }; answer: { Same: boolean } };
+  /** Read the saved logs of a removed service or stack. */
+  "GET /fleet/saved/{name}/logs": { input: { params: { name: string }; query?: { stdout?: boolean; stderr?: boolean; timestamps?: boolean; details?: boolean; tail?: string; since?: string; until?: string } }; answer: Uint8Array };
   /** Show the policy. */
   "GET /fleet/policy": { input: object; answer: { Devices: boolean; HostAccess: "administrators" | "deployers"; ImageCleanup: number; MovesPerMinute: number; Privileged: boolean; Rebalance: "never" | "on-join"; ViewerEnv: "names" | "values"; Volumes: "anywhere" | "stay" } };
   /** Change the policy. */
