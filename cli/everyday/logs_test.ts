@@ -24,3 +24,21 @@ Deno.test("logs finds a stack and the folder's project, and continues after a fa
   assert.deepEqual(await logs(), [1, "shop_db", "shop_web"]);
   assert.deepEqual(await logs("-f", "web", "wiki", "wiki_web"), [0, "shop_web", "wiki_web"]);
 });
+
+Deno.test("logs shows what the nodes have saved of a project that is down", async () => {
+  const ids = ["node.id=h1", "service.id=shop_web", "task.id=t1"];
+  const line = `${ids.map((id) => `com.docker.swarm.${id}`).join()} bye\n`;
+  await using agent = new FakeAgent(({ path }) => {
+    if (path === "/services" || path === "/nodes") return [];
+    if (!/^\/fleet\/saved\/shop(_web)?\/logs$/.test(path)) return undefined;
+    return new Response(`\x01\0\0\0\0\0\0${String.fromCharCode(line.length)}${line}`);
+  });
+  const files = { "compose.yaml": "name: shop\nservices: {}\n" };
+  const logs = (...words: string[]) => runFleet(["logs", ...words], { host: agent.host, files });
+  for (const words of [[], ["shop"], ["web"]]) {
+    const { code, out, err } = await logs(...words);
+    assert.deepEqual([code, out], [0, "shop_web.t1@h1    | bye\n"]);
+    assert.match(err, /does not run. These are the last lines/);
+  }
+  assert.match((await logs("db")).err, /no such service, stack or task: db/);
+});
