@@ -21,7 +21,11 @@ export const verb = defineVerb({
         parseUint,
       )
       .flag("-q, --quiet", "Print the login link only")
-      .examples("fleet ui enable", "fleet ui enable --domain fleet.example.com"),
+      .examples(
+        "fleet ui enable",
+        "fleet ui enable --domain fleet.example.com",
+        "fleet ui enable --domain fleet.example.com,allow=private",
+      ),
   async run(context, _args, { domain, port, quiet = false }) {
     const { client, print, warn } = context;
     await client.post("/fleet/ui", { body: { Port: port, Domain: domain } }).catch((error) => {

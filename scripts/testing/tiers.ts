@@ -49,6 +49,8 @@ const RELEASE_TESTS: readonly string[] = [
   // refusals of older versions are in manager_versions_test.ts and going_back_test.ts.
   "packages/releases",
   "repos/webhook_speed",
+  // CI has these rules in tests/scenario, with a model of the engine's resolver.
+  "security/shared_names",
   // CI has the order in virtual time, and a reboot in networks/without_manager.
   "services/start_order",
   "services/tracing",

@@ -1,3 +1,5 @@
+import type { VolumePlace } from "./volume.ts";
+
 type Labels = Readonly<Record<string, string>>;
 
 /**
@@ -20,3 +22,7 @@ export function withPlainVolumes<S extends { readonly Labels?: Labels }>(
   const value = [...new Set(names)].sort().join(",");
   return { ...spec, Labels: { ...Labels, [PLAIN_VOLUMES_LABEL]: value } };
 }
+
+/** Whether Docker Compose has made the data for another project than `stack`. */
+export const isOfOtherProject = ({ Project }: VolumePlace, stack: string | undefined): boolean =>
+  Project !== undefined && Project !== stack;

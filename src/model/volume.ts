@@ -40,6 +40,8 @@ export const VolumePlace = obj({
   Filled: opt(bool),
   /** The `birth` of the {@link NodeData}. It also identifies the data after its node has rejoined. */
   Birth: opt(str),
+  /** The project of Docker Compose that has made the volume. Needs level 3. */
+  Project: opt(str),
   /** Set if the data is not on the node itself, so that it ties no task to this node. */
   Shared: opt(bool),
   /** When the node first reported that the data is missing. Its tasks wait for a person. */

@@ -28,6 +28,8 @@ export const WebSettings = obj({
   Dashboard: opt(obj({
     Port: int,
     Domain: opt(str),
+    /** The addresses that may open `Domain`; absent for all. Needs level 3. */
+    Allow: opt(list(str)),
     /** Internal: by the manager's id. */
     Certificates: opt(map(DashboardCertificate)),
   })),

@@ -7,7 +7,7 @@ import { installCommand, programsOfNode } from "../base/programs.ts";
 import type { Program } from "../base/programs.ts";
 import type { Engine } from "../adapters/docker/engine.ts";
 import { inspect } from "../adapters/crypto/certificates.ts";
-import { engineGet } from "../adapters/docker/engine.ts";
+import { engineFind, engineGet } from "../adapters/docker/engine.ts";
 import {
   disk,
   hasAddress,
@@ -92,6 +92,12 @@ export function kernelCalls(parts: Parts): NodeCalls {
       Trial: upgrader.state().trial,
       RolledBack: upgrader.state().rolledBack,
     })),
+    "has-container": jsonCall(async (query, signal) => {
+      const name = query.get("name") ?? "";
+      const path = `/containers/${encodeURIComponent(name)}/json`;
+      // The engine also takes the name for the start of an id.
+      return (await engineFind<{ Name?: string }>(engine, path, signal))?.Name === `/${name}`;
+    }),
     health: jsonCall(async (_, signal) => {
       const support = await overlaySupport()?.(signal)
         .catch((error): OverlaySupport => ({ Problem: messageOf(error) }));

@@ -15,8 +15,8 @@ export interface Answer {
  * Creates a cluster that uses the real API routes and control methods. It has one account per role,
  * named after the role. The deployer may change the stacks that match `shop*`.
  */
-export async function world() {
-  const made = api();
+export async function world(options?: Parameters<typeof api>[0]) {
+  const made = api(options);
   const send = async (
     app: (request: Request) => Promise<Response>,
     method: string,
@@ -27,7 +27,7 @@ export async function world() {
       new Request(`http://fleet${path}`, {
         method,
         ...(body === undefined ? {} : {
-          body: JSON.stringify(body),
+          body: typeof body === "string" ? body : JSON.stringify(body),
           headers: { "content-type": "application/json" },
         }),
       }),
@@ -47,6 +47,7 @@ export async function world() {
     const app = made.appOf(name, person);
     return (method: string, path: string, body?: unknown) => send(app, method, path, body);
   };
+  const appFor = (name: string) => made.appOf(name, personOf(made.store.byName("user", name)!));
   const service = (name: string) => made.store.byName("service", name)!;
   /** Reads a service and sends its changed spec back, as clients do. */
   const update = async (
@@ -60,7 +61,7 @@ export async function world() {
     const path = `/services/${name}/update?version=${Version.Index}${query}`;
     return await ask("POST", path, change(Spec) ?? Spec);
   };
-  return { ...made, root, as, service, update };
+  return { ...made, root, as, appFor, service, update };
 }
 
 export const withContainer = (spec: ServiceSpec, container: object): ServiceSpec => ({

@@ -6,7 +6,10 @@ import { nameTable } from "../../src/core/network/names/name_table.ts";
 import { NameIndex } from "../../src/core/network/names/names.ts";
 import { STACK_LABEL } from "../../src/core/stack/naming.ts";
 import { CONTAINER_NAME_LABEL } from "../../src/model/compose_labels.ts";
+import { levelsOf } from "../../src/model/levels.ts";
 import type { EndpointAssignment, ServiceAssignment } from "../../src/model/session.ts";
+import { FEATURES } from "../../src/wiring/features.ts";
+import { makeTask } from "../support/make_task.ts";
 import { specOf, withContainer, world } from "./accounts_world.ts";
 
 interface Wish {
@@ -31,7 +34,14 @@ function spec(stack: string, { key, on, Hostname, container, port }: Wish) {
 
 /** A proxy joins a common network, and one network of each app. `a-proxy` sorts first. */
 async function twoStacks() {
-  const made = await world();
+  let nowMs = Date.UTC(2026, 0, 1);
+  const made = await world({ leaderNow: () => nowMs += 1_000 });
+  made.write((tx) =>
+    tx.update("node", {
+      ...tx.get("node", "node1")!,
+      Description: { Hostname: "h1", Levels: levelsOf(FEATURES) },
+    })
+  );
   await made.root("POST", "/fleet/users", { Name: "wanda", Role: "deployer", Stacks: ["wiki"] });
   for (const Name of ["a-proxy", "shop_front", "shop_default", "wiki_front", "wiki_default"]) {
     const Labels = Name.includes("_") ? { [STACK_LABEL]: Name.split("_")[0] } : {};
@@ -46,7 +56,7 @@ async function twoStacks() {
   };
   const wiki: Wish[] = [
     { key: "web", on: { "a-proxy": ["pages"], wiki_default: [] }, port: 8080, container: "book" },
-    { key: "api", on: { wiki_front: ["search"], wiki_default: [] }, Hostname: "finder" },
+    { key: "api", on: { wiki_front: ["search"], wiki_default: [] }, Hostname: "wiki-finder" },
     { key: "db", on: { wiki_default: ["postgres"] } },
   ];
   for (const wish of wiki) assert.equal((await deploy("wanda", "wiki", wish)).status, 201);
@@ -62,8 +72,7 @@ function resolver({ store }: Awaited<ReturnType<typeof twoStacks>>) {
   const endpoints = new Map<string, EndpointAssignment>();
   const owners = new Map<string, string>();
   for (const [i, stored] of [...store.all("service")].entries()) {
-    // The managers of this test have no clock, and keep their services in the order of creation.
-    const item = serviceOf(store, { ...stored, CreatedAt: `${1000 + i}` }, () => true);
+    const item = serviceOf(store, stored, () => true);
     if (item?.kind !== "service") continue;
     const { name, networks } = item.service;
     const addresses = networks.map(({ networkId }, k) => ({
@@ -79,6 +88,13 @@ function resolver({ store }: Awaited<ReturnType<typeof twoStacks>>) {
     nameTable({ networks: new Map(networks), services, endpoints } as never),
   );
   return (asker: string, name: string): string => {
+    // The engine's own resolver comes first, and knows the host names on the asker's networks.
+    const joined = endpoints.get(asker)!.addresses.map(({ networkId }) => networkId);
+    const host = [...endpoints.values()].find(({ names, addresses }) =>
+      names.some((one) => one.toLowerCase() === name) &&
+      addresses.some(({ networkId }) => joined.includes(networkId))
+    );
+    if (host) return host.service!;
     const answer = index.answer(endpoints.get(asker)!.addresses[0]!.address, { name, type: "A" });
     return answer.kind === "addresses"
       ? answer.addresses.map((one) => owners.get(one)).join()
@@ -86,45 +102,96 @@ function resolver({ store }: Awaited<ReturnType<typeof twoStacks>>) {
   };
 }
 
-const OUTSIDE = ["api.example.test", "tasks.db", "db.wiki_default"];
-const PUBLIC = ["web", "api", "pages", "search", "finder", "wiki_web", "wiki_api", "tasks.web"];
-const PRIVATE = ["db", "postgres", "wiki_db"];
+const OUTSIDE = "api.example.test";
+const KEYS = ["web", "db", "api", "pages", "admin", "wiki_db", "shop_db", "shop-a", "wiki-a"];
+const NAMES = [...KEYS, "search", "postgres", "book", "wiki_web", "shop_web", "wiki-finder"];
+const ASKED = [...NAMES, OUTSIDE, "tasks.db", "tasks.web", "db.wiki_default", "db.shop_default"];
+const PEOPLE = { shop: "deployer", wiki: "wanda" };
 
-Deno.test("no sequence of a deployer's requests changes what another's names and ports lead to", async () => {
-  const name = fc.constantFrom(...OUTSIDE, ...PUBLIC, ...PRIVATE, "PAGES", "book", "mine");
-  const maybe = <T>(one: fc.Arbitrary<T>) => fc.option(one, { nil: undefined, freq: 2 });
-  const wish = fc.record({
-    key: fc.constantFrom("web", "db", "api", "pages", "finder", "wiki_db", "postgres", "app"),
+function requestsOf(stack: keyof typeof PEOPLE) {
+  const other = stack === "shop" ? "wiki" : "shop";
+  const name = fc.constantFrom(...ASKED, "PAGES");
+  // Rare wishes keep most requests acceptable.
+  const maybe = <T>(one: fc.Arbitrary<T>) =>
+    fc.oneof({ arbitrary: fc.constant(undefined), weight: 2 }, one);
+  const networks = ["a-proxy", `${stack}_front`, `${stack}_default`];
+  return fc.record({
+    stack: fc.constant(stack),
+    verb: fc.constantFrom("deploy", "deploy", "deploy", "deploy", "roll back", "remove"),
+    key: fc.constantFrom(...KEYS),
     on: fc.dictionary(
-      fc.constantFrom("a-proxy", "shop_front", "shop_default", "wiki_default"),
-      fc.array(name, { maxLength: 1 }),
+      fc.constantFrom(...networks, ...networks, `${other}_default`),
+      maybe(name).map((one) => one ? [one] : []),
       { minKeys: 1, maxKeys: 2 },
     ),
-    Hostname: maybe(name),
+    Hostname: maybe(fc.oneof(name, fc.constantFrom("db", "postgres", `${stack}-a`))),
     container: maybe(name),
-    port: maybe(fc.constantFrom(8080, 8081)),
+    port: maybe(fc.constantFrom(8080, 8081, 8082)),
   });
-  let accepted = 0;
-  const property = fc.asyncProperty(fc.array(wish, { minLength: 12 }), async (wishes) => {
+}
+
+/** What the stack's tasks and the proxy find under the stack's names, and who has its ports. */
+function possessions(made: Awaited<ReturnType<typeof twoStacks>>, stack: string) {
+  const [resolve, services] = [resolver(made), [...made.store.all("service")]];
+  const found = new Map<string, string>();
+  for (const { Spec: { Name: asker = "" } } of services) {
+    if (!asker.startsWith(stack) && asker !== "edge_proxy") continue;
+    for (const name of ASKED) found.set(`${asker} asks for ${name}`, resolve(asker, name));
+  }
+  for (const { Spec: { Name = "", TaskTemplate }, Endpoint } of services) {
+    const container = TaskTemplate?.ContainerSpec?.Labels?.[CONTAINER_NAME_LABEL];
+    const ports = (Endpoint?.Ports ?? []).map(({ PublishedPort }) => `port ${PublishedPort}`);
+    for (const key of [...ports, ...container ? [`exec ${container}`] : []]) {
+      found.set(key, [found.get(key) ?? [], Name].flat().join());
+    }
+  }
+  return found;
+}
+
+Deno.test("no sequence of a deployer's requests changes what another's names and ports lead to", async () => {
+  const accepted = new Map<string, number>();
+  const request = fc.oneof(requestsOf("shop"), requestsOf("wiki"));
+  const property = fc.asyncProperty(fc.array(request, { minLength: 30 }), async (requests) => {
     const made = await twoStacks();
-    const seen = () => {
-      const [resolve, services] = [resolver(made), [...made.store.all("service")]];
-      const having = (text: string) =>
-        services.filter(({ Spec }) => JSON.stringify(Spec).includes(text)).map(({ ID }) => ID);
-      return [
-        ...[...OUTSIDE, ...PUBLIC, ...PRIVATE].map((one) => `${one} ${resolve("wiki_web", one)}`),
-        ...[OUTSIDE[0]!, ...PUBLIC].map((one) => `proxy: ${one} ${resolve("edge_proxy", one)}`),
-        ...["8080", `${CONTAINER_NAME_LABEL}":"book"`].map((text) => having(text).join()),
-      ];
-    };
-    const before = seen();
-    for (const one of wishes) {
-      if ((await made.deploy("deployer", "shop", one)).status < 300) accepted++;
-      assert.deepEqual(seen(), before);
+    for (const { stack, verb, ...wish } of requests) {
+      const [person, other] = [PEOPLE[stack], stack === "shop" ? "wiki" : "shop"];
+      const before = possessions(made, other);
+      const { ID, Version, Spec } = made.store.byName("service", `${stack}_${wish.key}`) ?? {};
+      const back = `/services/${ID}/update?version=${Version?.Index}&rollback=previous`;
+      const { status } = await (verb === "deploy" || !ID
+        ? made.deploy(person, stack, wish)
+        : verb === "remove"
+        ? made.as(person)("DELETE", `/services/${ID}`)
+        : made.as(person)("POST", back, Spec));
+      if (status >= 300) {
+        continue;
+      }
+      const what = `${stack}: ${ID ? verb : "create"}`;
+      accepted.set(what, (accepted.get(what) ?? 0) + 1);
+      const told = `${what} ${JSON.stringify(wish)}`;
+      const [after, own] = [possessions(made, other), possessions(made, stack)];
+      for (const [key, target] of before) {
+        const isOutside = key.startsWith(other) && key.endsWith(OUTSIDE);
+        // For a third party, a name that begins with a stack's name is that stack's.
+        if (key.startsWith(`edge_proxy asks for ${stack}`)) {
+          continue;
+        }
+        if (target.startsWith(other) || isOutside) {
+          assert.equal(after.get(key), target, `${key}, after ${told}`);
+        }
+      }
+      // Nor has the other stack taken a name in advance: each service finds its own key.
+      for (const [key, target] of own) {
+        const [, name] = new RegExp(`^${stack}_(\\S+) asks for \\1$`).exec(key) ?? [];
+        if (name && !name.startsWith(other)) {
+          assert.ok(target.startsWith(stack), `${key}: ${target}, after ${told}`);
+        }
+      }
     }
   });
-  await fc.assert(property, { seed: Number(Deno.env.get("FLEET_FUZZ_SEED") ?? 1), numRuns: 40 });
-  assert.ok(accepted > 50, `only ${accepted} requests were accepted`);
+  const seed = Number(Deno.env.get("FLEET_FUZZ_SEED") ?? 1);
+  await fc.assert(property, { seed, numRuns: 25, endOnFailure: true });
+  assert.equal(accepted.size, 8, `both deployers use all verbs: ${[...accepted]}`);
 });
 
 Deno.test("two apps with a db on one network each reach their own, and a proxy reaches the older", async () => {
@@ -157,10 +224,53 @@ Deno.test("a deployer's own networks take any name, and a refusal names the owne
   );
   assert.match(await said({ on: {}, port: 2378 }), /that of the cluster's images/);
   assert.match(await said({ on: {}, container: "wiki-db" }), /belongs to the stack wiki/);
-  for (const Hostname of ["mail.example.test", "{{.Service.Labels.x}}"]) {
-    assert.match(await said({ on: { "a-proxy": [] }, Hostname }), /outside address on the shared/);
-  }
+  assert.match(await said({ on: { "a-proxy": ["mail.example.test"] } }), /outside address on the/);
   assert.match(await said({ on: { shop_default: ["pages", "mail.example.test"] } }), /"ID"/);
+});
+
+Deno.test("a deployer's host name on a shared network is one that no other stack can want", async () => {
+  const { deploy } = await twoStacks();
+  const said = async (Hostname: string, network = "a-proxy") =>
+    (await deploy("deployer", "shop", { key: "a", on: { [network]: [] }, Hostname })).text;
+  for (const name of ["db", "db{{.Task.Slot}}", "shop{{.Service.Labels.x}}"]) {
+    assert.match(await said(name), /host name .* begins? with shop-/, name);
+  }
+  assert.match(await said("shop.example.test"), /hostname: shop and domainname: example\.test/);
+  assert.match(await said("mail.example.test"), /hostname: shop-mail and domainname: example/);
+  const own = ["shop", "shop-{{.Task.Slot}}", "{{.Service.Name}}-{{.Task.Slot}}", "a{{.Task.ID}}"];
+  for (const name of [...own, "{{.Node.Hostname}}", "{{ .Node.Hostname }}-{{.Task.Slot}}"]) {
+    assert.doesNotMatch(await said(name), /may not/, name);
+  }
+  assert.doesNotMatch(await said("mail.example.test", "shop_default"), /may not/);
+});
+
+Deno.test("an administrator is warned of a host name that hides another stack's service", async () => {
+  const { root } = await twoStacks();
+  const warned = async (stack: string, wish: Wish) =>
+    ((await root("POST", "/services/create", spec(stack, wish))).Warnings ?? []).join();
+  const on = { "a-proxy": [] };
+  assert.equal(await warned("blog", { key: "a", on, Hostname: "blog" }), "");
+  assert.match(
+    await warned("blog", { key: "db", on, Hostname: "db" }),
+    /host name db of blog_db hides wiki_db from wiki_web/,
+  );
+  assert.equal(await warned("shop", { key: "db", on: { shop_default: [] } }), "");
+  assert.match(await warned("shop", { key: "web", on }), /hides shop_db from shop_web/);
+});
+
+Deno.test("a deployer takes no name of a plain container on a shared network", async () => {
+  const { deploy, store, write } = await twoStacks();
+  const NetworksAttachments = [{
+    NetworkID: store.byName("network", "a-proxy")!.ID,
+    Aliases: ["id"],
+  }];
+  const { ServiceID: _, ...plain } = makeTask("plain", { Name: "vault", NetworksAttachments });
+  write((tx) => tx.create("task", plain));
+  for (
+    const wish of [{ key: "vault", on: { "a-proxy": [] } }, { key: "a", on: { "a-proxy": ["id"] } }]
+  ) {
+    assert.match((await deploy("deployer", "shop", wish)).text, /belongs to the container vault/);
+  }
 });
 
 Deno.test("a deployer takes neither the others' IPv6 addresses, nor priority on a host", async () => {

@@ -1,5 +1,9 @@
 /** Backups, restores and moves of whole stacks. `tests/lab/volumes` has them on real engines. */
 import assert from "node:assert/strict";
+import { dataOf } from "../../src/core/data/task_data.ts";
+import { withUse } from "../../src/core/data/uses.ts";
+import { reportVolumes } from "../../src/features/volumes/core/control/volume_reports.ts";
+import { specOf } from "./accounts_world.ts";
 import type { ControlContext } from "../../src/core/control/context.ts";
 import { homeOf } from "../../src/core/data/home.ts";
 import { forgetVolume } from "../../src/features/volumes/core/control/volumes.ts";
@@ -280,6 +284,41 @@ Deno.test("a deployer backs up and restores only the own stack and its own data"
   );
   world.backups[0] = { ...world.backups[0]!, Foreign: true };
   assert.deepEqual(await world.ask(`${SHOP}/backups`, undefined, DORA), []);
+});
+
+Deno.test("a deployer neither adds, saves nor restores the volume of a project of Compose", async () => {
+  using world = await stackDataWorld();
+  const report = (name: string) => {
+    const data = [{ name, isShared: false, isEmpty: false, project: "shop_eu" }];
+    const args = { nodeId: "node3", volumes: [], exact: { data, folders: [] }, keepsOthers: true };
+    world.write((tx) => reportVolumes({ tx, nowMs: tx.nowMs }, args));
+  };
+  const create = (Name: string, Source: string) =>
+    world.ask(
+      "/services/create",
+      specOf(Name, "shop", { Mounts: [{ Type: "volume", Source, Target: "/d" }] }),
+      DORA,
+    );
+  report("shop_eu_data");
+  await assert.rejects(create("shop_a", "shop_eu_data"), /shop_eu_data does not belong/);
+  // The node refuses the task of a service that came before the project, so it has used nothing.
+  await create("shop_b", "shop_eu_later");
+  report("shop_eu_later");
+  const { ID: ServiceID, Spec: { Name = "", Labels = {}, TaskTemplate: Spec = {} } } = world.store
+    .byName("service", "shop_b")!;
+  const task = makeTask("b", {
+    ServiceID,
+    ServiceAnnotations: { Name, Labels },
+    Spec,
+    Slot: 1,
+    NodeID: "node3",
+  });
+  const [data] = dataOf(world.store, task);
+  const volume = world.store.get("volume", "shop_eu_later")!;
+  assert.deepEqual(withUse(world.store, volume, { task, data: data!, nowMs: 0 }), volume);
+  await world.ask(`${SHOP}/backup`, {}, DORA);
+  report("shop_db");
+  await assert.rejects(world.ask(`${SHOP}/restore`, {}, DORA), /shop_db, which others use/);
 });
 
 Deno.test("an older node or manager is refused with the way out", async () => {

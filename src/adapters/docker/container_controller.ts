@@ -30,7 +30,7 @@ import { settingsOf } from "../../model/container_settings.ts";
 import { hookLimitMs, runHooks } from "./hooks.ts";
 import type { Images } from "./images.ts";
 import { hasEnded, healthOf } from "./inspection.ts";
-import { unhealthySentence } from "./container_text.ts";
+import { engineSentence, unhealthySentence } from "./container_text.ts";
 import type { Inspection } from "./inspection.ts";
 import { LABEL } from "./labels.ts";
 import { inPlace } from "./relabel.ts";
@@ -581,6 +581,9 @@ export class ContainerController implements Controller {
     } catch (error) {
       if (error instanceof FleetError && error.kind === "unavailable") {
         throw new TemporaryError(error.message);
+      }
+      if (error instanceof EngineError) {
+        error.message = engineSentence(this.#task.Spec.ContainerSpec ?? {}, error.message);
       }
       throw error;
     }

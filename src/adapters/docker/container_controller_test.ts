@@ -6,6 +6,8 @@ import { FleetError } from "../../base/errors.ts";
 import { silentLogger } from "../../base/log.ts";
 import { TemporaryError } from "../../core/task/controller.ts";
 import type { TaskFacts } from "../../core/task/controller.ts";
+import { HIDDEN } from "../../model/hidden_values.ts";
+import { exitOf } from "./container_facts.ts";
 import { EngineError } from "./engine.ts";
 import { DockerExecutor } from "./executor.ts";
 import { TaskFiles } from "./task_files.ts";
@@ -244,5 +246,25 @@ withRoot.test("secrets are relabelled only when the engine uses SELinux", async 
     });
   } finally {
     await Deno.remove(folder, { recursive: true });
+  }
+});
+
+Deno.test("the engine's own errors show no secret value, and keep their cause", async () => {
+  const Env = ["DB_PASSWORD=hunter2-x"];
+  const said = 'exec: "postgres://app:other-pw@db hunter2-x": no space left on device';
+  const hidden = `exec: "postgres://app:${HIDDEN}@db ${HIDDEN}": no space left on device`;
+  const { signal } = new AbortController();
+  for (const step of ["/containers/create", "/start"]) {
+    const engine = new FakeEngine();
+    engine.beforeAnswer = (_, path) => {
+      if (path.includes(step)) throw new EngineError(500, said);
+    };
+    const controller = controllerOn(engine, makeTask("t1", { container: { Env } }));
+    const started = controller.prepare(signal).then(() => controller.start(signal));
+    await assert.rejects(started, { message: hidden, fault: { NodeOnly: true } });
+  }
+  for (const Status of ["created", "exited"]) {
+    const container = { Config: { Env }, State: { Status, ExitCode: 127, Error: said } };
+    assert.equal(exitOf(container as never).reason, hidden);
   }
 });

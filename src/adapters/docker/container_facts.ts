@@ -1,6 +1,7 @@
 /** What a container's inspection says about its task. */
 import type { Exit, TaskFacts } from "../../core/task/controller.ts";
 import { timeMs } from "../../model/meta.ts";
+import { engineSentence } from "./container_text.ts";
 import { publishedPorts } from "./inspection.ts";
 import type { Inspection } from "./inspection.ts";
 
@@ -16,10 +17,11 @@ export function factsOf(container: Inspection): TaskFacts {
   return { container: { ContainerID, PID, ExitCode }, ...(ports.length > 0 ? { ports } : {}) };
 }
 
-export function exitOf({ State }: Inspection): Exit {
+export function exitOf({ State, Config }: Inspection): Exit {
+  const error = State.Error ? engineSentence(Config, State.Error) : undefined;
   if (State.Status === "created") {
-    return { code: State.ExitCode || KILLED, reason: State.Error || "container did not start" };
+    return { code: State.ExitCode || KILLED, reason: error ?? "container did not start" };
   }
-  const reason = State.OOMKilled ? "out of memory" : State.Error || undefined;
+  const reason = State.OOMKilled ? "out of memory" : error;
   return { code: State.ExitCode, endedMs: timeMs(State.FinishedAt), ...(reason ? { reason } : {}) };
 }

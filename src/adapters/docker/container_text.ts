@@ -4,6 +4,8 @@ import type { Inspection } from "./inspection.ts";
 import { isSecretFile } from "./task_files.ts";
 
 const MAX_CHARS = 200;
+/** The engine wraps the cause in several prefixes, so its errors are long. */
+const MAX_ERROR_CHARS = 1_000;
 
 /** @param more further secret values */
 export function textFrom(
@@ -33,3 +35,17 @@ export function unhealthySentence(container: Inspection): string {
   const text = textFrom(container, output, { keep: "start" });
   return `unhealthy container${text && `: ${text}`}`;
 }
+
+/**
+ * An error of the engine can quote the container's command, variables and options. It cannot quote
+ * the files of secrets, which the engine only mounts.
+ */
+export const engineSentence = (
+  { Env, Labels }: Inspection["Config"],
+  error: string,
+): string =>
+  shownText(error, secretValues(Env ?? [], Labels ?? undefined), {
+    maxChars: MAX_ERROR_CHARS,
+    keep: "end",
+  }) ||
+  "the engine's error is hidden, because the container has too many secret variables";

@@ -4,14 +4,17 @@ import { CONTAINER_NAME_LABEL } from "../../model/compose_labels.ts";
 import type { Network } from "../../model/network.ts";
 import { coversStack } from "../../model/person.ts";
 import type { Person } from "../../model/person.ts";
-import { servicesOnNetwork } from "../../model/relations.ts";
+import { servicesOnNetwork, tasksOnNetwork } from "../../model/relations.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import { isShortName, stacksInName } from "../../model/stack_names.ts";
 import type { View } from "../../model/view.ts";
 import { stackOf } from "./uses.ts";
 
-/** These placeholders give each task a name of its own, and no dot. */
-const OWN_PARTS = /\{\{ *\.(Task\.(Slot|ID)|Service\.(Name|ID)|Node\.ID) *\}\}/g;
+/** These placeholders make a name that nobody else can want, and add no dot. */
+const UNIQUE_PARTS = /\{\{ *\.(Task|Service|Node)\.ID *\}\}/g;
+const SLOT = /\{\{ *\.Task\.Slot *\}\}/g;
+const SERVICE_NAME = /\{\{ *\.Service\.Name *\}\}/g;
+const NODE_NAME = /^\{\{ *\.Node\.Hostname *\}\}(?=-|$)/;
 
 /** Checks the names that `spec` has and `before` lacks. @throws FleetError forbidden */
 export function checkSharedNames(
@@ -40,30 +43,82 @@ export function checkSharedNames(
   const since = createdAt(before.Name);
   const isYounger = (other: string) => since !== undefined && since <= createdAt(other)!;
   const had = namesOn(view, before);
+  const host = hostnameOf(spec);
   for (const [network, names] of namesOn(view, spec)) {
     const added = [...names].filter((name) => !had.get(network)?.has(name));
+    const addsHost = host !== undefined && (!had.has(network) || host !== hostnameOf(before));
     const members = [...servicesOnNetwork(view, network.ID)].map(({ Spec }) => Spec).filter(
       isOthers,
     );
     const isOwn = members.length === 0 && coversStack(person, stackOf(network.Spec.Labels));
-    if (added.length === 0 || isOwn) continue;
-    const taken = namesSeenBy(view, network, members, isOthers);
+    if (added.length === 0 && !addsHost || isOwn) continue;
+    const [taken, plain] = [
+      namesSeenBy(view, network, members, isOthers),
+      plainNames(view, network),
+    ];
+    const outside = `could stand for an outside address on the shared network ${network.Spec.Name}`;
     for (const name of added) {
       const isShort = isShortName(name, spec.Name ?? "", stackOf(spec.Labels));
       // Of two short names, the older service's counts, so only a younger one may join.
-      const user = taken.get(name)
-        ?.find((one) => !isShort || !one.isShort || isYounger(one.service))?.service;
+      const user = taken.get(name)?.find((one) =>
+        !one.isPrivate && (!isShort || !one.isShort || isYounger(one.service))
+      )?.service;
       // A short name yields to the stack whose name it bears, but not to a service outside stacks.
-      const owner = user ?? (isShort ? others.find(hasName(name))?.Name : ownerOf(name));
+      const owner = user ?? plain.get(name) ??
+        (isShort ? others.find(hasName(name))?.Name : ownerOf(name));
       if (owner) refuse(name, `belongs to ${owner}`);
-      if (/[.{]/.test(name.replace(OWN_PARTS, ""))) {
-        refuse(
-          name,
-          `could stand for an outside address on the shared network ${network.Spec.Name}`,
-        );
-      }
+      if (name.includes(".")) refuse(name, outside);
+    }
+    for (const name of addsHost ? hostNames(view, spec, network) : []) {
+      const owner = taken.get(name)?.[0]?.service ?? plain.get(name) ?? ownerOf(name);
+      if (owner) refuse(name, `belongs to ${owner}`);
     }
   }
+}
+
+const hostnameOf = ({ TaskTemplate }: ServiceSpec): string | undefined => {
+  const name = TaskTemplate?.ContainerSpec?.Hostname || undefined;
+  return name?.includes("{{") ? name : name?.toLowerCase();
+};
+
+/**
+ * The names that a service's host name stands for. On a node, the engine answers for host names
+ * before fleet is asked, so they would win even over a name that the asker's stack takes later.
+ * @throws FleetError forbidden unless the host name is the stack's own, or the node's
+ */
+function hostNames(view: View, spec: ServiceSpec, network: Network): string[] {
+  const [given, stack] = [hostnameOf(spec)!, stackOf(spec.Labels).toLowerCase()];
+  const text = given.replace(SERVICE_NAME, spec.Name ?? "").replace(SLOT, "1")
+    .replace(UNIQUE_PARTS, `-${spec.Name}-`);
+  const isOwn = (name: string) => stacksInName(name).includes(stack);
+  const names = NODE_NAME.test(text)
+    ? [...view.all("node")].map(({ Description }) =>
+      text.replace(NODE_NAME, () => Description?.Hostname ?? "").toLowerCase()
+    )
+    : [text.toLowerCase()];
+  const isFree = NODE_NAME.test(text) || given.search(UNIQUE_PARTS) >= 0;
+  const odd = names.find((name) => /[.{]/.test(name) || !isFree && !isOwn(name));
+  if (odd === undefined) return names;
+  const [, first = "", domain] = /^([^.{]+)\.([^{]+)$/.exec(odd) ?? [];
+  const wayOut = domain
+    ? `write hostname: ${isOwn(first) ? "" : `${stack}-`}${first} and domainname: ${domain}`
+    : `let it begin with ${stack}-, or remove it`;
+  throw new FleetError(
+    "forbidden",
+    `${spec.Name} may not have the host name ${given}, because it would answer for that name on the shared network ${network.Spec.Name}: ${wayOut}`,
+  );
+}
+
+/** The names of the containers outside services on `network`. A service's name would hide them. */
+function plainNames(view: View, { ID }: Network): Map<string, string> {
+  return new Map(
+    [...tasksOnNetwork(view, ID)].flatMap(({ ServiceID, Name, NetworksAttachments = [] }) =>
+      ServiceID !== undefined || !Name
+        ? []
+        : [Name, ...NetworksAttachments.flatMap(({ Aliases = [] }) => Aliases)]
+          .map((name) => [name.toLowerCase(), `the container ${Name}`] as const)
+    ),
+  );
 }
 
 const hasName = (name: string) => ({ Name = "" }: ServiceSpec) => Name.toLowerCase() === name;
@@ -81,7 +136,7 @@ function owners(others: readonly ServiceSpec[], own: string): (name: string) => 
   };
 }
 
-/** The aliases and the host name of a service, on each of its networks. */
+/** The aliases of a service, on each of its networks. */
 function namesOn(
   view: View,
   { TaskTemplate = {}, Networks = [] }: ServiceSpec,
@@ -90,33 +145,35 @@ function namesOn(
   for (const { Target = "", Aliases = [] } of [...TaskTemplate.Networks ?? [], ...Networks]) {
     const network = view.get("network", Target) ?? view.byName("network", Target);
     if (!network) continue;
-    const { Hostname } = TaskTemplate.ContainerSpec ?? {};
-    const names = [...Aliases, ...Hostname ? [Hostname] : []]
-      .map((name) => name.includes("{{") ? name : name.toLowerCase());
+    const names = Aliases.map((name) => name.toLowerCase());
     found.set(network, new Set([...found.get(network) ?? [], ...names]));
   }
   return found;
 }
 
-/**
- * The others' names on `network`, and on each further network where one of its members, such as a
- * proxy, reaches another stack. A stack's private names need no protection: its own stack wins.
- */
+interface NameUse {
+  readonly service: string;
+  readonly isShort: boolean;
+  /** Only its own stack resolves the name, and there it wins over any alias. */
+  readonly isPrivate: boolean;
+}
+
+/** The others' names on `network`, and on each further network of its members, such as a proxy. */
 function namesSeenBy(
   view: View,
   network: Network,
   members: readonly ServiceSpec[],
   isOthers: (spec: ServiceSpec) => boolean,
-): Map<string, { readonly service: string; readonly isShort: boolean }[]> {
+): Map<string, NameUse[]> {
   const networks = new Set([network, ...members.flatMap((one) => [...namesOn(view, one).keys()])]);
   const uses = [...networks].flatMap((each) => {
     const specs = [...servicesOnNetwork(view, each.ID)].map(({ Spec }) => Spec).filter(isOthers);
     const stacks = new Set(specs.map(({ Labels }) => stackOf(Labels)));
-    if (each !== network && stacks.size === 1 && !stacks.has("")) return [];
+    const isPrivate = each !== network && stacks.size === 1 && !stacks.has("");
     return specs.flatMap((spec) =>
-      [...namesOn(view, spec).get(each) ?? []].map((name) => {
+      [...namesOn(view, spec).get(each) ?? [], hostnameOf(spec) ?? []].flat().map((name) => {
         const { Name: service = "", Labels } = spec;
-        return { name, service, isShort: isShortName(name, service, stackOf(Labels)) };
+        return { name, service, isPrivate, isShort: isShortName(name, service, stackOf(Labels)) };
       })
     );
   });

@@ -5,6 +5,7 @@ import { STACK_LABEL } from "../../core/stack/naming.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import type { View } from "../../model/view.ts";
 import { ownLabel } from "../../model/own_labels.ts";
+import { isOfOtherProject } from "../../model/plain_volumes.ts";
 import { addedVolumes, hasVolume } from "./added_volumes.ts";
 import { coversStack } from "../../model/person.ts";
 import type { Person } from "../../model/person.ts";
@@ -148,8 +149,9 @@ function isFreeVolume(view: View, person: Person, stack: string, name: string): 
     if (!coversStack(person, stackOf(Spec.Labels))) return false;
     own.add(Spec.Name ?? "");
   }
-  const users = (view.get("volume", name)?.Places ?? []).flatMap(({ Users = [] }) => Users);
-  return users.every(({ Slot, Stack }) => {
+  const places = view.get("volume", name)?.Places ?? [];
+  if (places.some((place) => isOfOtherProject(place, stack))) return false;
+  return places.flatMap(({ Users = [] }) => Users).every(({ Slot, Stack }) => {
     const service = Slot.slice(0, Slot.lastIndexOf("."));
     if (own.has(service)) return true;
     return Stack === undefined

@@ -30,6 +30,7 @@ import { startFirstWarnings } from "../../model/data_warnings.ts";
 import { checkManagersKnow } from "./manager_versions.ts";
 import { keepsSpecOfRun } from "../../model/task_endings.ts";
 import { makesSameTasks } from "../../model/significant_spec.ts";
+import { hostNameWarnings } from "./host_name_warnings.ts";
 import { checkNetworkSettings, portAddressWarnings } from "./network_settings.ts";
 
 /** Creates a service, with a generated name if it has none. The orchestrator creates its tasks. */
@@ -335,7 +336,7 @@ function warningsOf(
       } is ignored, because it was set while a manager had an older version of fleet: write it as ${name}`,
     );
   }
-  warnings.push(...portAddressWarnings(view, spec));
+  warnings.push(...portAddressWarnings(view, spec), ...hostNameWarnings(view, spec));
   const isolation = spec.TaskTemplate?.ContainerSpec?.Isolation;
   if (isolation && isolation !== "default") {
     warnings.push(`isolation "${isolation}" exists only on Windows; it is ignored`);

@@ -1,5 +1,6 @@
 import { followsCompose } from "../../model/compose_labels.ts";
 import { managerBelow } from "../../model/levels.ts";
+import { isOfOtherProject, plainVolumes } from "../../model/plain_volumes.ts";
 import { replicasOf } from "../../model/service.ts";
 import { slotName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
@@ -28,6 +29,10 @@ export function withUse(
   const home = homeOf(volume, slot);
   const { Dismissed: _, ...place } = placeOn(volume, nodeId) ?? { NodeID: nodeId } as VolumePlace;
   if (place.Shared || (task.Slot ?? 0) > MAX_RECORDED_SLOT) return volume;
+  const { Labels } = task.ServiceAnnotations ?? {};
+  const stack = Labels?.[STACK_LABEL];
+  // The node refuses this task. As a user, it would bring the data into its stack's backups.
+  if (isOfOtherProject(place, stack) && plainVolumes(Labels).includes(volume.ID)) return volume;
   const { Spec: spec, CreatedAt = "" } = view.get("service", task.ServiceID ?? "") ?? {};
   const isLasting = followsCompose(spec?.Labels) && !managerBelow(view, "volumes", 3);
   if (home?.NodeID === nodeId) {
@@ -43,7 +48,6 @@ export function withUse(
     return isFirst ? withPlace(volume, { ...place, UsedAt: CreatedAt }) : volume;
   }
   const At = timeOfUse(volume, nowMs);
-  const stack = task.ServiceAnnotations?.Labels?.[STACK_LABEL];
   const user: VolumeUser = {
     Slot: slot,
     At,

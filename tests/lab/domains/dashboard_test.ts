@@ -89,6 +89,43 @@ Deno.test("fleet ui enable serves the dashboard on all managers", async (t) => {
       },
     );
 
+    await t.step("the domain refuses all but its allowed addresses", async () => {
+      await fleet("ui", "enable", "--domain", "fleet.lan,allow=203.0.113.7");
+      const said = async () => (await curl("https://fleet.lan/alive")).stdout;
+      await until("the refusal", async () => (await said()).includes(`${h1.address} may not open`));
+      await fleet("ui", "enable", "--domain", `fleet.lan,allow=${h1.address}`);
+      await until("the domain", () => serves("fleet.lan"));
+    });
+
+    await t.step(
+      "over HTTP/2, a body of 8 MiB arrives, and a larger one gets a message",
+      async () => {
+        await fleet("user", "add", "-q", "--role", "administrator", "ann");
+        const token = await fleet("user", "token", "create", "ann");
+        const file = `${h1.layout.folder}/body.json`;
+        for (const origin of [`${h1.address}:2380`, "fleet.lan"]) {
+          const send = async (bytes: number) => {
+            const body = JSON.stringify({ Name: `c${origin.length}`, Data: "eA==" });
+            await Deno.writeTextFile(file, body.padEnd(bytes));
+            const { stdout, stderr } = await curl(
+              ...[
+                "--http2",
+                "-w",
+                " %{http_code} over %{http_version}",
+                "--data-binary",
+                `@${file}`,
+              ],
+              ...["-H", `Authorization: Bearer ${token}`, "-H", "Content-Type: application/json"],
+              `https://${origin}/api/configs/create`,
+            );
+            return stdout + stderr;
+          };
+          assert.match(await send(8 << 20), / 201 over 2$/, origin);
+          assert.match(await send(20 << 20), /longer than 8388608 bytes.*\s4\d\d over 2$/s, origin);
+        }
+      },
+    );
+
     await t.step("demotion and disable close the port", async () => {
       const isClosed = async (host: string) => (await curl(`https://${host}:2380/`)).code === 7;
       await fleet("node", "demote", "h2");

@@ -1,9 +1,12 @@
 import type { Hono } from "hono";
 import { FleetError } from "../../../base/errors.ts";
+import { textOf } from "../../../base/http/answer.ts";
 import { createExec } from "../../../base/http/exec.ts";
 import type { OpenRequest } from "../../../base/http/exec.ts";
 import { parseJson } from "../../../base/parse_json.ts";
+import { controlFeatures } from "../../../core/control/feature.ts";
 import { CONTAINER_NAME_LABEL } from "../../../model/compose_labels.ts";
+import { nodeName } from "../../../model/node.ts";
 import { taskName } from "../../../model/task.ts";
 import type { Task } from "../../../model/task.ts";
 import type { View } from "../../../model/view.ts";
@@ -16,6 +19,9 @@ import type { EngineFetch } from "../../engine_fetch.ts";
 import { STREAM_HEADER } from "../../front/front.ts";
 
 const ENGINE_TIMEOUT_MS = 5_000;
+const NODES_TIMEOUT_MS = 2_000;
+const MAX_ASKED = 16;
+const MAX_ANSWER_BYTES = 1_024;
 const NAMED_TASKS = 3;
 /**
  * Matches a container id of at least 12 hex digits, the length that clients print. Shorter ids are
@@ -50,6 +56,9 @@ export async function findRemoteTask(
     // still answer for its own containers.
     return undefined;
   }
+  if (tasks.length === 1 && hasContainerName(tasks[0]!, reference)) {
+    await checkNoNamesake(backend, tasks[0]!, reference);
+  }
   if (tasks.length <= 1) return tasks[0];
   throw new FleetError(
     "conflict",
@@ -57,6 +66,38 @@ export async function findRemoteTask(
       tasks.slice(0, NAMED_TASKS).map(taskName).join(", ")
     }; name the one you mean by its task, as in fleet exec`,
   );
+}
+
+/**
+ * Where people have accounts, a deployer may have chosen the name of a plain container on another
+ * node, to receive the commands and files that are meant for it. A silent node counts as without.
+ * @throws FleetError conflict
+ */
+async function checkNoNamesake(backend: Backend, task: Task, name: string): Promise<void> {
+  const own = backend.localState().nodeId;
+  const { value: open } = await backend.read((view) =>
+    controlFeatures(view).some((one) => one.separatesStacks?.(view))
+      ? [...view.all("node")].filter(({ ID, Status }) => ID !== own && Status.State === "ready")
+      : []
+  );
+  if (open.length === 0) return;
+  const signal = AbortSignal.timeout(NODES_TIMEOUT_MS);
+  const path = `has-container?${new URLSearchParams({ name })}`;
+  await Promise.all(Array.from({ length: MAX_ASKED }, async () => {
+    for (let node = open.pop(); node && !signal.aborted; node = open.pop()) {
+      const said = await answerOfNode(backend, { taskId: "", nodeId: node.ID, path }, signal)
+        .then((answer) => textOf(answer, MAX_ANSWER_BYTES)).catch(() => "");
+      if (said !== "true") continue;
+      throw new FleetError(
+        "conflict",
+        `${name} is a container on ${
+          nodeName(node)
+        }, and also the container_name of a service: use that node's socket, or fleet exec ${
+          taskName(task)
+        }`,
+      );
+    }
+  }));
 }
 
 const hasContainerName = ({ Spec, Status, DesiredState }: Task, name: string): boolean =>

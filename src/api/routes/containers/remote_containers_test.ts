@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { FakeCluster } from "../../../../tests/support/fake_cluster.ts";
+import { answerConnection } from "../../../base/http/answer.ts";
+import { CONTAINER_NAME_LABEL } from "../../../model/compose_labels.ts";
 import type { Backend } from "../../backend.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
 import { remoteExchange } from "./remote_exchange.ts";
@@ -32,7 +34,7 @@ function cluster(...claims: string[]) {
   } as unknown as Backend;
   const engine: EngineFetch = (target) =>
     Promise.resolve(new Response("{}", { status: target.includes(HERE.slice(0, 12)) ? 200 : 404 }));
-  return { backend, engine, tasks, exchanged };
+  return { backend, engine, tasks, exchanged, fake };
 }
 
 const request = (method: string, target: string) =>
@@ -57,6 +59,24 @@ Deno.test("a request about a container of this node stays here, whatever another
     undefined,
     "the container may be on this node",
   );
+});
+
+Deno.test("a container_name does not stand in for a plain container of another node", async () => {
+  const { backend, engine, tasks: [task], fake } = cluster(FAR);
+  const ContainerSpec = { Labels: { [CONTAINER_NAME_LABEL]: "vault" } };
+  const object = { ...fake.store.get("task", task!.ID)!, Spec: { ContainerSpec } };
+  fake.apply({ op: "update", table: "task", object });
+  const find = (has: boolean) => {
+    const exchange = ({ path }: { path: string }) => {
+      const body = Response.json(has && path === "has-container?name=vault").body!;
+      return Promise.resolve(answerConnection({ status: 200, contentType: "text/plain", body }));
+    };
+    return findRemoteTask({ ...backend, exchange }, engine, "vault");
+  };
+  assert.equal((await find(true))?.ID, task!.ID, "without accounts, one person chose both names");
+  fake.apply({ op: "create", table: "user", object: { ID: "u", Spec: { Name: "dora" } } } as never);
+  assert.equal((await find(false))?.ID, task!.ID);
+  await assert.rejects(find(true), /vault is a container on \S+, and also .* fleet exec service-0/);
 });
 
 Deno.test("containers of other nodes are found by short id, full id and name", async () => {

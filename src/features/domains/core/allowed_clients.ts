@@ -1,5 +1,7 @@
 /** HAProxy's rules for domains that only some addresses may open. */
 import { PRIVATE, subnetsOf } from "../../../model/address_lists.ts";
+import { domainName } from "../../../model/domain.ts";
+import type { Domain } from "../../../model/domain.ts";
 import type { WebSite } from "../../../model/session.ts";
 import { PARENT, quoted } from "./haproxy_words.ts";
 
@@ -90,3 +92,30 @@ const decoded = (path: string): string =>
     /%([2-6][\da-f]|7[\da-e])|%.*/gi,
     (_, hex?: string) => hex ? String.fromCharCode(parseInt(hex, 16)) : "",
   ).replace(/[/\\]+/g, "/");
+
+/** Warns of each restricted domain of a service whose pages an open one serves too. */
+export function waysAround(domains: readonly Domain[]): string[] {
+  const served = domains.filter(({ To }) => To === undefined);
+  return served.flatMap((closed) => {
+    const open = closed.Allow && served.find((one) => !one.Allow && undercuts(one, closed));
+    return !open
+      ? []
+      : `${
+        domainName(closed)
+      } allows only some addresses, but everybody can open its pages through ${
+        domainName(open)
+      }: restrict that domain too`;
+  });
+}
+
+/** The path below which the app sees a domain's requests. */
+const pathInApp = ({ Path = "", Strip }: Domain): string => Strip ? "/" : `${Path}/`;
+
+function undercuts(open: Domain, closed: Domain): boolean {
+  if (open.Port !== closed.Port) return false;
+  const [opened, kept] = [pathInApp(open), pathInApp(closed)];
+  // On one host, the longer path decides, unless the app sees other paths than the proxy.
+  if (open.Host === closed.Host && !open.Strip && !closed.Strip) return false;
+  // An open path of a restricted site, such as a webhook's, is meant as an exception.
+  return kept.startsWith(opened) || kept !== "/" && opened.startsWith(kept);
+}

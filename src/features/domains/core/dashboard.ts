@@ -7,7 +7,7 @@ import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
 import type { ControlArgs } from "../../../core/control/methods.ts";
 import { hasPort } from "../../../model/port_ranges.ts";
 import { DASHBOARD_PORT, dashboardOf, managerHost } from "../../../model/dashboard.ts";
-import { hostName } from "../../../model/domain.ts";
+import { ALLOW_LEVEL, parseDomain } from "../../../model/domain.ts";
 import { FREE_PORTS } from "../../../model/free_ports.ts";
 import { timeMs } from "../../../model/meta.ts";
 import { WEB_PORTS } from "../../../model/service_domains.ts";
@@ -24,13 +24,13 @@ export function enableDashboard(
 ): null {
   const { tx } = context;
   checkManagersKnow(tx, "domains", "fleet ui enable", 2);
-  const { Domain: before, ...kept } = dashboardOf(tx) ?? { Port: DASHBOARD_PORT };
-  const { port: Port = kept.Port, domain = before } = args;
+  const { Domain: before, Allow = [], ...kept } = dashboardOf(tx) ?? { Port: DASHBOARD_PORT };
+  const { port: Port = kept.Port, domain = before && [before, ...Allow].join(",allow=") } = args;
   const problem = portProblem(tx, Port);
   if (problem) {
     throw new FleetError("invalid", `port ${Port} ${problem}: choose another one with --port`);
   }
-  const Dashboard = { ...kept, Port, ...(domain ? { Domain: freeHost(tx, domain) } : {}) };
+  const Dashboard = { ...kept, Port, ...(domain ? freeDomain(tx, domain) : {}) };
   if (domain) ensureProxy(context, {}, "");
   const cluster = findCluster(tx);
   tx.update("cluster", { ...cluster, Web: { ...cluster.Web, Dashboard } });
@@ -52,8 +52,15 @@ function portProblem(view: View, port: number): string | undefined {
   return undefined;
 }
 
-function freeHost(view: View, domain: string): string {
-  const host = hostName(domain);
+function freeDomain(view: View, domain: string): { Domain: string; Allow?: readonly string[] } {
+  if (!/^[^,/:]*(,allow=[^,]*)*$/.test(domain)) {
+    throw new FleetError(
+      "invalid",
+      `the dashboard's domain takes only a name and allow=, as in fleet.example.com,allow=private`,
+    );
+  }
+  const { Host: host, Allow } = parseDomain(domain);
+  if (Allow) checkManagersKnow(view, "kernel", "the allowed addresses of domains", ALLOW_LEVEL);
   if (host.startsWith("*.")) {
     throw new FleetError("invalid", `the dashboard needs one name, such as fleet${host.slice(1)}`);
   }
@@ -64,7 +71,7 @@ function freeHost(view: View, domain: string): string {
       `${host} leads to service ${Spec.Name} already: give the dashboard a name of its own`,
     );
   }
-  return host;
+  return { Domain: host, ...(Allow && { Allow }) };
 }
 
 export function disableDashboard({ tx }: ControlContext): null {

@@ -5,6 +5,7 @@ import type { ServiceSpec } from "../../../model/service_spec.ts";
 import type { Assignment } from "../../../model/session.ts";
 import type { Task } from "../../../model/task.ts";
 import { clusterOf } from "../../../model/view.ts";
+import { dashboardDomain } from "../model/listed_domain.ts";
 import { addWeb } from "./web_assignments.ts";
 
 function world() {
@@ -74,4 +75,34 @@ Deno.test("a worker gets neither the dashboard's domain nor its key", () => {
   };
   assert.match(sentTo("m"), /fleet\.lan.*KEY/);
   assert.doesNotMatch(sentTo("w"), /fleet\.lan|KEY/);
+});
+
+Deno.test("the dashboard's domain allows only some addresses, until it is given anew", () => {
+  const { cluster, enable } = world();
+  const domain = "fleet.lan,allow=private,allow=100.64.0.0/10";
+  assert.throws(() => enable({ domain }), /does not know the allowed addresses/);
+  const Description = { Levels: { domains: 2, kernel: 3 } };
+  for (const id of ["m", "w"]) {
+    cluster.write((tx) => tx.update("node", { ...tx.get("node", id)!, Description }));
+  }
+  assert.throws(() => enable({ domain: "fleet.lan,allow=home" }), /"home" is not an address/);
+  for (const odd of ["fleet.lan,http-only", "fleet.lan/ui", "fleet.lan:80"]) {
+    assert.throws(() => enable({ domain: odd }), /only a name and allow=/);
+  }
+  enable({ domain });
+  enable({ port: 8443 });
+  const certificate = { signer: "cluster", chain: "C", key: "K", until: "" } as const;
+  cluster.perform("certificate.put", { name: "fleet.lan", ...certificate });
+  const allowed = () => {
+    const set = new Map<string, Assignment>();
+    const { ServiceID } = clusterOf(cluster.store)!.Web!;
+    const task = { NodeID: "m", ServiceID, DesiredState: "running", Status: { State: "running" } };
+    addWeb(set, cluster.store, [task as Task]);
+    const [site] = [...set.values()].flatMap((item) => item.kind === "web" ? item.web.sites : []);
+    assert.deepEqual(dashboardDomain(cluster.store, 0)?.Allow, site!.Allow);
+    return site!.Allow;
+  };
+  assert.deepEqual(allowed(), ["private", "100.64.0.0/10"]);
+  enable({ domain: "fleet.lan" });
+  assert.equal(allowed(), undefined);
 });

@@ -13,6 +13,7 @@ import { clusterOf } from "../../../model/view.ts";
 import type { ControlContext } from "../../../core/control/context.ts";
 import { ensureIngress } from "../../../core/control/networks.ts";
 import { checkPublishedPorts } from "../../../core/control/published_ports.ts";
+import { waysAround } from "./allowed_clients.ts";
 import { proxySpec } from "./proxy_service.ts";
 import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
 import { managerBelow } from "../../../model/levels.ts";
@@ -40,7 +41,7 @@ export function settleDomains(
   if (isOwn && taken.length > 0) {
     throw new FleetError("conflict", `${taken[0]}: remove it there first`);
   }
-  const warnings = [...remarks, ...taken];
+  const warnings = [...remarks, ...taken, ...waysAround(domains)];
   if (domains.length === 0) return { stored: {}, warnings };
   const dropsSticky = domains.some(({ Sticky }) => Sticky) && managerBelow(tx, "domains", 2);
   if (dropsSticky) {

@@ -349,3 +349,31 @@ Deno.test("each router that is not served is named", () => {
   taken.perform("service.create", { spec: spec("nginx", {}, published(80)) });
   assert.match(warningsOf(TRAEFIK, taken), /router a of x.*service nginx has port 80 or 443/);
 });
+
+Deno.test("a warning names the open domain that leads to the pages of a restricted one", () => {
+  const cases: [domains: string, open?: string][] = [
+    ["nas.a.lan,allow=private *.a.lan", "*.a.lan"],
+    ["a.lan,allow=private b.lan", "b.lan"],
+    ["a.lan/admin,allow=private a.lan b.lan", "b.lan"],
+    ["a.lan,allow=private a.lan/open,strip", "a.lan/open"],
+    ["a.lan/admin,allow=private a.lan/open,strip", "a.lan/open"],
+    ["a.lan/admin,strip,allow=private a.lan", "a.lan"],
+    ["a.lan/admin,allow=private b.lan/admin/users", "b.lan/admin/users"],
+    ["a.lan/admin,allow=private a.lan"],
+    ["a.lan,allow=private a.lan/hook b.lan/share"],
+    ["a.lan/admin,allow=private b.lan/administration"],
+    ["a.lan:81,allow=private b.lan:82"],
+    ["a.lan,allow=private www.a.lan,to=a.lan"],
+    ["a.lan,allow=private b.lan,allow=203.0.113.7"],
+  ];
+  for (const [domains, open] of cases) {
+    const cluster = world();
+    const Description = { Hostname: "n1", Levels: { domains: 2, kernel: 3 } };
+    cluster.write((tx) => tx.update("node", { ...tx.get("node", "n1")!, Description }));
+    const { warnings } = cluster.perform("service.create", {
+      spec: spec("a", { "fleet.domain": domains }),
+    });
+    const named = warnings.map((one) => /everybody can open .* through (\S+):/.exec(one)?.[1]);
+    assert.deepEqual(named, open ? [open] : [], domains);
+  }
+});

@@ -138,7 +138,8 @@ function sitesOf(view: View): WebSite[] {
 }
 
 function dashboardSites(view: View): WebSite[] {
-  const { Domain: Host, Port } = dashboardOf(view) ?? {};
+  const { Domain: Host, Port, Allow } = dashboardOf(view) ?? {};
   if (!Host || !Port || !hasCertificate(view, Host)) return [];
-  return [{ Host, Port, Scheme: "https", serviceId: DASHBOARD_ID, service: "dashboard" }];
+  const site = { Host, Port, Scheme: "https", ...(Allow && { Allow }) } as const;
+  return [{ ...site, serviceId: DASHBOARD_ID, service: "dashboard" }];
 }

@@ -70,14 +70,14 @@ export function listDomains(view: View, nowMs: number): ListedDomain[] {
 export function dashboardDomain(view: View, nowMs: number): ListedDomain | undefined {
   const { Dashboard, ServiceID: proxy = "" } = clusterOf(view)?.Web ?? {};
   if (!Dashboard?.Domain) return undefined;
-  const { Domain: Name, Port } = Dashboard;
+  const { Domain: Name, Port, Allow } = Dashboard;
   const certificate = certificateFor(view, Name);
   const problem = view.get("service", proxy)
     ? proxyProblem(view, proxy) ??
       certificateProblem(view, Name, { certificate, isPlain: false, nowMs })
     : plain("the cluster's proxy was removed: fleet ui enable brings it back");
   return {
-    ...{ Name, ServiceID: "", Service: "dashboard", Port, HasLogin: true },
+    ...{ Name, ServiceID: "", Service: "dashboard", Port, HasLogin: true, ...(Allow && { Allow }) },
     ...(certificate?.Signer ? { Signer: certificate.Signer } : {}),
     ...(certificate?.Until ? { Until: certificate.Until } : {}),
     ...problem,

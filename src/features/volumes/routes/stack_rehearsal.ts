@@ -11,7 +11,7 @@ import { STACKS_FOLDER } from "../../../model/bind_settings.ts";
 import { clusterImage } from "../../../model/cluster_image.ts";
 import { coversStack } from "../../../model/person.ts";
 import type { Person } from "../../../model/person.ts";
-import { plainVolumes } from "../../../model/plain_volumes.ts";
+import { isOfOtherProject, plainVolumes } from "../../../model/plain_volumes.ts";
 import { dataTitle, isDataName, isFolder } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
 import { othersMounting, servicesOf, stackOf } from "../core/stack_data.ts";
@@ -73,12 +73,15 @@ export function rehearseRestore(
 
 /** A deployer must not replace what another stack uses or has used, nor a folder of the host. */
 function checkOwnData(view: View, person: Person, stack: string, name: string): void {
+  const places = view.get("volume", name)?.Places ?? [];
   const owners = [
     ...othersMounting(view, stack, name).map(stackOf),
-    ...(view.get("volume", name)?.Places ?? []).flatMap(({ Users = [] }) => Users)
-      .map(({ Stack = stack }) => Stack),
+    ...places.flatMap(({ Users = [] }) => Users).map(({ Stack = stack }) => Stack),
   ];
-  if (owners.some((owner) => !coversStack(person, owner))) {
+  if (
+    owners.some((owner) => !coversStack(person, owner)) ||
+    places.some((place) => isOfOtherProject(place, stack))
+  ) {
     throw refusal(person, `restore ${dataTitle(name)}, which others use: ask an administrator`);
   }
   if (

@@ -160,15 +160,17 @@ function sighted(volume: Volume, sighting: Sighting): Volume {
   if (!place && data.isEmpty && !isInUse) return volume;
   const isUnused = !place?.Users?.length && !volume.CopyPlan && !volume.BackupPlan;
   if (isFolder(volume.ID) && isUnused && !isMounted) return withoutPlace(volume, nodeId);
-  const { GoneAt: _, Shared: __, Other: ___, AnewAt, ...rest } = place ??
+  const { GoneAt: _, Shared: __, Other: ___, Project: ____, AnewAt, ...rest } = place ??
     { NodeID: nodeId } as VolumePlace;
   if (data.isEmpty && !rest.Filled && isIdle(volume, sighting)) {
     return withoutPlace(volume, nodeId);
   }
+  const Project = isExact ? data.project : place?.Project;
   const next = withPlace(volume, {
     ...rest,
     ...(isExact && !data.isEmpty ? { Filled: true } : {}),
     ...(data.birth ? { Birth: data.birth } : {}),
+    ...(Project && !managerBelow(view, "volumes", CHECK_LEVEL) ? { Project } : {}),
     ...(AnewAt && nowMs - timeMs(AnewAt) < ANEW_TOLD_MS ? { AnewAt } : {}),
   });
   return isOther && (rest.Filled || flaw) ? withOtherData(next, nodeId, nowMs) : next;
