@@ -52,7 +52,9 @@ export const VolumePlace = obj({
   AnewAt: opt(str),
   /** Set if a person has let tasks start without this data. No task goes to it any more. */
   Dismissed: opt(bool),
-  /** Set if a task without data has started here with data that tasks had left behind. */
+  /** When its slots got other data. Later moves and restores overwrite their times. Needs level 3. */
+  LeftAt: opt(str),
+  /** Set if tasks have gone on with this data after tasks had left it behind. */
   Revived: opt(bool),
   /** The node's name. Only set after the node was removed from the cluster. */
   NodeName: opt(str),

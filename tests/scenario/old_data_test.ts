@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { timeText } from "../../src/model/meta.ts";
 import { DataCluster } from "../support/data_cluster.ts";
+import { leftTimes } from "../../src/features/volumes/leader/left_times.ts";
 
 const replicas = (Replicas: number) => ({ Mode: { Replicated: { Replicas } } });
 
@@ -158,4 +159,25 @@ Deno.test("a task stays with its data when it mounts a folder around it or insid
     await cluster.run();
     assert.deepEqual(cluster.places("db"), ["n2"], after);
   }
+});
+
+Deno.test("older data keeps its age when the newer data moves on, and says so once it is in use", async () => {
+  const cluster = await lostTwice(["n1", "n2", "n3", "n4"]);
+  const move = async (from: string, to: string) => {
+    const { id } = cluster.perform("volume.move", { name: "data", from, to });
+    cluster.put(to, "data");
+    cluster.perform("volume.moved", { id, result: {} });
+    await cluster.run();
+  };
+  cluster.setNodeState("n2", "ready");
+  await cluster.run();
+  // A person has read the note on the failover, which has its time too.
+  cluster.commit(leftTimes.reconcile(cluster.store, "data", cluster.nowMs).changes);
+  cluster.perform("volume.reset", { name: "data" });
+  await move("n2", "n3");
+  cluster.lose("n3");
+  await cluster.run();
+  assert.match(cluster.places("db")[0]!, /older data from n1, left at 00:02 UTC/);
+  await move("n1", "n4");
+  assert.match(cluster.note("db")!, /started with older data of volume data/);
 });

@@ -3,12 +3,7 @@ import type { IconNode } from "lucide";
 import { isOperator, mayDeploy } from "../api.ts";
 import type { App } from "../apps.ts";
 import { counted } from "../format.ts";
-import {
-  Addresses,
-  AppActions,
-  appFacts,
-  useApps,
-} from "../parts/app_facts.tsx";
+import { Addresses, AppActions, appFacts, useApps } from "../parts/app_facts.tsx";
 import { NeedsAttention } from "../parts/attention.tsx";
 import { Badge, Dot, Empty, Facts } from "../parts/basics.tsx";
 import { Icon } from "../parts/icon.tsx";
@@ -26,9 +21,7 @@ const MAX_ADDRESSES = 3;
 /** The first page: what is wrong, and the person's apps, with the failing ones first. */
 export function Overview() {
   const { apps, knowsData } = useApps();
-  const sorted = apps.toSorted((a, b) =>
-    +(b.state.tone === "bad") - +(a.state.tone === "bad")
-  );
+  const sorted = apps.toSorted((a, b) => +(b.state.tone === "bad") - +(a.state.tone === "bad"));
   const deploy = mayDeploy() && (
     <a class="button primary" href="#/stacks/new">
       <Icon of={Plus} />Deploy a stack…
@@ -48,8 +41,7 @@ export function Overview() {
             {deploy
               ? (
                 <>
-                  Paste a compose file, or run <code>fleet up</code>{" "}
-                  in your project's folder.
+                  Paste a compose file, or run <code>fleet up</code> in your project's folder.
                 </>
               )
               : "Apps appear here when an administrator or a deployer has deployed them."}
@@ -64,9 +56,8 @@ export function Overview() {
         </div>
         {apps.length > MAX_APPS && (
           <p>
-            {apps.length - MAX_APPS} more are in <a href="#/stacks">Stacks</a>
-            {" "}
-            and <a href="#/services">Services</a>.
+            {apps.length - MAX_APPS} more are in <a href="#/stacks">Stacks</a> and{" "}
+            <a href="#/services">Services</a>.
           </p>
         )}
       </NeedsAttention>
@@ -102,9 +93,7 @@ function AppCard({ app, knowsData }: { app: App; knowsData: boolean }) {
             >
               {service.name.replace(`${name}_`, "")}{" "}
               <span class="soft number">
-                {tone === "idle"
-                  ? label.toLowerCase()
-                  : `${count.running}/${count.wanted}`}
+                {tone === "idle" ? label.toLowerCase() : `${count.running}/${count.wanted}`}
               </span>
             </a>
           );
@@ -182,8 +171,7 @@ interface FigureProps {
 }
 
 function Figure({ name, page, icon, tones, words: [good, poor] }: FigureProps) {
-  const count = (wanted: Tone) =>
-    tones?.filter((tone) => tone === wanted).length ?? 0;
+  const count = (wanted: Tone) => tones?.filter((tone) => tone === wanted).length ?? 0;
   const wrong = count("bad") + count("busy");
   return (
     <a class="card figure" href={`#/${page}`}>
@@ -194,11 +182,7 @@ function Figure({ name, page, icon, tones, words: [good, poor] }: FigureProps) {
       <strong>{tones?.length ?? "–"}</strong>
       <Dot
         tone={(["bad", "busy", "ok"] as const).find(count) ?? "idle"}
-        label={!tones
-          ? "not known"
-          : wrong > 0
-          ? `${wrong} ${poor}`
-          : `${count("ok")} ${good}`}
+        label={!tones ? "not known" : wrong > 0 ? `${wrong} ${poor}` : `${count("ok")} ${good}`}
       />
     </a>
   );

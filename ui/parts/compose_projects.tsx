@@ -13,14 +13,10 @@ function useComposeProjects(): Listed {
   const loaded = useLoaded<Listed>(
     isOperator(),
     (signal) =>
-      isOperator()
-        ? getJson("/api/fleet/compose-projects", signal)
-        : Promise.resolve(none),
+      isOperator() ? getJson("/api/fleet/compose-projects", signal) : Promise.resolve(none),
     EVERY_MS,
   );
-  const { Projects, Silent } = loaded.kind === "there"
-    ? loaded.value
-    : none as Listed;
+  const { Projects, Silent } = loaded.kind === "there" ? loaded.value : none as Listed;
   return { Projects: Projects.filter(({ Runs }) => Runs), Silent };
 }
 
@@ -44,8 +40,8 @@ export function ComposeProjects() {
     <section class="card" data-compose-projects>
       <h2>Still under Docker Compose</h2>
       <p class="soft">
-        Run a project's command as root on its node. It shows a plan and asks,
-        and the project keeps its data.
+        Run a project's command as root on its node. It shows a plan and asks, and the project keeps
+        its data.
         {Silent.length > 0 &&
           ` The projects of ${Silent.join(", ")} are unknown.`}
       </p>

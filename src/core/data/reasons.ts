@@ -263,7 +263,7 @@ function placeNote(view: View, volume: Volume, place: VolumePlace): Flaw | undef
     return { Problem: started, Command, isMove: true };
   }
   if (place.Revived) {
-    return { Problem: `started with older data of ${title}, which was left on this node` };
+    return { Problem: `started with older data of ${title}, which earlier tasks had left behind` };
   }
   if (place.Other) {
     const Problem = `${title} was replaced by other data, which the next task needs consent for`;

@@ -13,6 +13,7 @@ import { homeOf, isLeft, placeOn, slotsAtHome } from "./home.ts";
 import { moveTarget, obstacle } from "./obstacles.ts";
 import { usableCopy } from "./take_overs.ts";
 import { dataOf } from "./task_data.ts";
+import { leftAt } from "./left_data.ts";
 
 /** `names` is the data that the way brings back or gives up. The command names the first. */
 export type WayOut =
@@ -151,7 +152,7 @@ function fromOlder({ view, task, name, nodeId, lost }: Loss, last: WayOut): Of<"
   const [older, next] = [uses[i], uses[i + 1]];
   if (!older || !next) return undefined;
   const from = older.place.NodeID;
-  const way = { kind: "older", nodeId: from, at: next.place.FromCopy?.LostAt ?? next.At } as const;
+  const way = { kind: "older", nodeId: from, at: leftAt(volume!, older.place) ?? next.At } as const;
   const toId = isReady(view, nodeId) ? nodeId : moveTarget(view, name, from)?.ID;
   if (toId) return { ...way, names: withFirst(name, companions(view, name, from)), toId };
   const isOnlyThere = last.kind === "reset" && last.olderOn.join() === from &&

@@ -25,6 +25,7 @@ import { stackEvent, stackFigures, stackProblems } from "./core/stack_schedules.
 import { StackBackups } from "./model/stack_backup.ts";
 import { recordSeal } from "./adapters/record_seal.ts";
 import { doubtLeases } from "./core/control/volume_leases.ts";
+import { leftTimes } from "./leader/left_times.ts";
 
 export const volumes: Feature<OwnVolumes> = {
   name: "volumes",
@@ -34,6 +35,7 @@ export const volumes: Feature<OwnVolumes> = {
   tables: { volume: Volume, backup: StackBackups },
   methods,
   nodesData,
+  reconcilers: () => [leftTimes],
   giveUpData: (context, data, asker) => void performNoted(context, "volume.reset", data, asker),
   routes: [
     ...volumeRoutes,

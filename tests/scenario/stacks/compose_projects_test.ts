@@ -58,15 +58,12 @@ Deno.test("the list of Compose's projects has the command that takes each over",
     },
     Status: "created(1), running(2)",
     ConfigFiles: [`${folder}/compose.yaml`, `${folder}/prod.yaml`],
-    Command:
-      `cd '${folder}' && fleet up -p shop -f compose.yaml -f prod.yaml --env-file prod.env`,
+    Command: `cd '${folder}' && fleet up -p shop -f compose.yaml -f prod.yaml --env-file prod.env`,
   });
   assert.deepEqual([blog.Runs, blog.Command], [false, "fleet up -p blog"]);
   assert.match(blog.Before, /copy the project's files to a folder on h1/);
 
-  world.change((tx) =>
-    tx.update("node", { ...tx.get("node", "node1")!, Role: "worker" })
-  );
+  world.change((tx) => tx.update("node", { ...tx.get("node", "node1")!, Role: "worker" }));
   const { Projects: [, onWorker] } = await world.ask("GET", PATH);
   assert.match(onWorker.Before, /fleet node promote h1/);
   assert.match(onWorker.Command, / && fleet node demote h1$/);

@@ -15,10 +15,7 @@ import type { Host } from "../../../src/features/node_part.ts";
 import { OwnRepos } from "../../../src/features/repos/wiring/tools.ts";
 import { advance } from "../../../src/features/stacks/core/job.ts";
 import { historyOf } from "../../../src/features/stacks/core/history.ts";
-import type {
-  DeployAnswer,
-  DeployRequest,
-} from "../../../src/features/stacks/model/request.ts";
+import type { DeployAnswer, DeployRequest } from "../../../src/features/stacks/model/request.ts";
 import type { PlainUser } from "../../../src/model/plain_user.ts";
 import { DATA_LEVEL } from "../../../src/model/volume.ts";
 import type { NodeData } from "../../../src/model/volume.ts";
@@ -66,8 +63,7 @@ class InFolder extends FakeEnvironment {
         throw new FleetError("not-found", `no such file: ${path}`);
       },
     );
-  override exists = (path: string) =>
-    Deno.stat(path).then(() => true, () => false);
+  override exists = (path: string) => Deno.stat(path).then(() => true, () => false);
   examinePath = (path: string, packs: boolean) =>
     examinePath(path, packs ? Deno.readFile : undefined);
   createFolder = (path: string) => Deno.mkdir(path, { recursive: true });
@@ -300,8 +296,7 @@ export class World implements AsyncDisposable {
     query = "",
   ) {
     const { Spec, Version } = await this.ask("GET", `/services/shop_${key}`);
-    const path =
-      `/services/shop_${key}/update?version=${Version.Index}${query}`;
+    const path = `/services/shop_${key}/update?version=${Version.Index}${query}`;
     await this.ask("POST", path, change(Spec), as);
   }
 

@@ -1,10 +1,7 @@
 import { engineGet, filtersQuery } from "../../../adapters/docker/engine.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
 import type { ListedContainer } from "../../../adapters/docker/inspection.ts";
-import {
-  composeServiceOf,
-  PROJECT_LABEL,
-} from "../../../model/compose_labels.ts";
+import { composeServiceOf, PROJECT_LABEL } from "../../../model/compose_labels.ts";
 import { MAX_PROJECTS } from "../model/compose_projects.ts";
 import type { FoundProject } from "../model/compose_projects.ts";
 
@@ -13,9 +10,7 @@ export async function findProjects(
   engine: EngineApi,
   signal: AbortSignal,
 ): Promise<FoundProject[]> {
-  const path = `/containers/json?all=true&${
-    filtersQuery({ label: [PROJECT_LABEL] })
-  }`;
+  const path = `/containers/json?all=true&${filtersQuery({ label: [PROJECT_LABEL] })}`;
   const containers = (await engineGet<ListedContainer[]>(engine, path, signal))
     .filter(({ Labels }) => composeServiceOf(Labels) !== undefined)
     .filter(({ Labels }) => Labels!["com.docker.compose.oneoff"] !== "True")
@@ -26,15 +21,12 @@ export async function findProjects(
   return await Promise.all(
     projects.slice(0, MAX_PROJECTS).map(async ([name, own]) => {
       // The newest container has the files of the last `docker compose up`.
-      const label = (key: string) =>
-        own[0]!.Labels![`${PROJECT_LABEL}.${key}`] ?? "";
+      const label = (key: string) => own[0]!.Labels![`${PROJECT_LABEL}.${key}`] ?? "";
       const folder = label("working_dir");
       // Compose 1 wrote relative paths.
       const paths = (key: string) =>
         label(key).split(",").filter(Boolean)
-          .map((one) =>
-            one.startsWith("/") ? one : `${folder}/${one.replace(/^\.\//, "")}`
-          );
+          .map((one) => one.startsWith("/") ? one : `${folder}/${one.replace(/^\.\//, "")}`);
       const files = paths("config_files");
       const states = [...Map.groupBy(own, ({ State = "" }) => State)];
       return {
@@ -49,5 +41,4 @@ export async function findProjects(
   );
 }
 
-const exists = (path: string): Promise<boolean> =>
-  Deno.stat(path).then(() => true, () => false);
+const exists = (path: string): Promise<boolean> => Deno.stat(path).then(() => true, () => false);

@@ -2,10 +2,7 @@ import { shellWord } from "../../../base/shell_words.ts";
 import { folderOf } from "../../../core/stack/paths.ts";
 import { nodeName } from "../../../model/node.ts";
 import type { Node } from "../../../model/node.ts";
-import type {
-  ComposeProject,
-  FoundProject,
-} from "../model/compose_projects.ts";
+import type { ComposeProject, FoundProject } from "../model/compose_projects.ts";
 
 const LIVE_STATES = ["running", "restarting", "paused"];
 
@@ -19,12 +16,8 @@ export function listedProject(found: FoundProject, node: Node): ComposeProject {
     isWorker ? ["fleet", "node", "demote", Node] : [],
   ].filter((words) => words.length > 0);
   const steps = [
-    ...isWorker
-      ? [`run "fleet node promote ${shellWord(Node)}" on a manager`]
-      : [],
-    ...hasFiles
-      ? []
-      : [`copy the project's files to a folder on ${Node}, and go there`],
+    ...isWorker ? [`run "fleet node promote ${shellWord(Node)}" on a manager`] : [],
+    ...hasFiles ? [] : [`copy the project's files to a folder on ${Node}, and go there`],
   ];
   return {
     ...{
@@ -34,9 +27,7 @@ export function listedProject(found: FoundProject, node: Node): ComposeProject {
       Folder: folder,
       ConfigFiles: files,
     },
-    Status: Object.keys(states).sort().map((state) =>
-      `${state}(${states[state]})`
-    ).join(", "),
+    Status: Object.keys(states).sort().map((state) => `${state}(${states[state]})`).join(", "),
     Runs: LIVE_STATES.some((state) => states[state]),
     Command: commands.map((words) => words.map(shellWord).join(" ")).join(
       " && ",
@@ -53,8 +44,6 @@ function fileFlags({ folder, files, envFiles }: FoundProject): string[] {
   return [
     ...files.flatMap((path) => ["-f", short(path)]),
     ...folderOf(files[0] ?? "") === folder ? [] : ["--project-directory", "."],
-    ...variables.join() === ".env"
-      ? []
-      : variables.flatMap((path) => ["--env-file", path]),
+    ...variables.join() === ".env" ? [] : variables.flatMap((path) => ["--env-file", path]),
   ];
 }

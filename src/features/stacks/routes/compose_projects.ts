@@ -7,10 +7,7 @@ import { list } from "../../../model/json.ts";
 import { nodeName } from "../../../model/node.ts";
 import { listedProject } from "../core/compose_projects.ts";
 import { FoundProject, MAX_PROJECTS } from "../model/compose_projects.ts";
-import type {
-  ComposeProject,
-  ComposeProjects,
-} from "../model/compose_projects.ts";
+import type { ComposeProject, ComposeProjects } from "../model/compose_projects.ts";
 
 /** For all nodes together. */
 const ASK_TIMEOUT_MS = 5_000;
@@ -32,9 +29,7 @@ export async function composeProjects(
     for (let node = open.pop(); node && !signal.aborted; node = open.pop()) {
       const request = { taskId: "", nodeId: node.ID, path: "compose-projects" };
       const found = await answerOfNode(backend, request, signal).then(resultOf)
-        .then((answer) =>
-          decodeFromNode(list(FoundProject), answer, request.path)
-        )
+        .then((answer) => decodeFromNode(list(FoundProject), answer, request.path))
         .catch(() => undefined);
       if (found) silent.delete(node);
       for (const one of found?.slice(0, MAX_PROJECTS) ?? []) {
@@ -43,8 +38,6 @@ export async function composeProjects(
     }
   }));
   given.throwIfAborted();
-  Projects.sort((a, b) =>
-    compareText(a.Name, b.Name) || compareText(a.Node, b.Node)
-  );
+  Projects.sort((a, b) => compareText(a.Name, b.Name) || compareText(a.Node, b.Node));
   return { Projects, Silent: [...silent].map(nodeName).sort() };
 }

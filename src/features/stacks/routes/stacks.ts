@@ -66,12 +66,9 @@ const numberIn = (c: Context) => {
     `"${text}" is not a version: see fleet stack history`,
   );
 };
-const versionIn = (c: Context) =>
-  c.req.param("version") === "latest" ? undefined : numberIn(c);
+const versionIn = (c: Context) => c.req.param("version") === "latest" ? undefined : numberIn(c);
 const index = (c: Context, name: string): number | undefined =>
-  /^\d{1,15}$/.test(c.req.query(name) ?? "")
-    ? Number(c.req.query(name))
-    : undefined;
+  /^\d{1,15}$/.test(c.req.query(name) ?? "") ? Number(c.req.query(name)) : undefined;
 
 function listed(view: View, Name: string): ListedStack {
   const current = currentVersion(view, Name);
@@ -88,9 +85,7 @@ function listed(view: View, Name: string): ListedStack {
 function details(view: View, name: string, NodeID: string): StackDetails {
   const specs = servicesOf(view, name).map(({ Spec }) => Spec);
   const Data = view.get("stack", name)?.Data ?? [];
-  const sources = [...specs.flatMap(mountsOf), ...Data].map(({ Source = "" }) =>
-    Source
-  );
+  const sources = [...specs.flatMap(mountsOf), ...Data].map(({ Source = "" }) => Source);
   return {
     ...{ ...listed(view, name), Data, NodeID, Rules: rulesOfStack(view, name) },
     Services: specs.map(({ Name = "" }) => Name),
@@ -130,8 +125,7 @@ async function keep(
     Output,
     ...(Reason !== undefined && { Aborted: Reason }),
   });
-  const services =
-    given?.filter(({ Name }) => all.some((one) => one.Name === Name)) ?? all;
+  const services = given?.filter(({ Name }) => all.some((one) => one.Name === Name)) ?? all;
   return (await own.call(
     "stack.deploy",
     { name, author, version, services },
@@ -159,8 +153,7 @@ export const stackRoutes: readonly Route[] = [
     "List the projects that Docker Compose has on the nodes",
     {
       dashboard: "operator",
-      serve: async (c, { backend }) =>
-        c.json(await composeProjects(backend, c.req.raw.signal)),
+      serve: async (c, { backend }) => c.json(await composeProjects(backend, c.req.raw.signal)),
     },
   ),
   route("GET /fleet/stacks/:stack", "Read a stack with its list of data", {
@@ -188,11 +181,8 @@ export const stackRoutes: readonly Route[] = [
           parts.body,
           c.req.raw.signal,
         );
-        const { answer: { Plan: { Lines }, Warnings: Notes }, lost: Lost } =
-          plan;
-        const refusals = plan.refusals.filter((one) =>
-          one !== plan.unconsented
-        );
+        const { answer: { Plan: { Lines }, Warnings: Notes }, lost: Lost } = plan;
+        const refusals = plan.refusals.filter((one) => one !== plan.unconsented);
         const Missing = [...new Set(refusals.map(({ message }) => message))];
         return c.json({ Lines, Notes, Missing, Lost });
       },
@@ -348,8 +338,7 @@ export const stackRoutes: readonly Route[] = [
     {
       right: "deploy",
       body: [AbortedBody, "deployment"],
-      serve: async (c, parts) =>
-        c.json({ Version: await keep(c, parts, parts.body) }, 201),
+      serve: async (c, parts) => c.json({ Version: await keep(c, parts, parts.body) }, 201),
     },
   ),
   route(

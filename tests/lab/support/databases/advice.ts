@@ -4,6 +4,7 @@ import { isServedAfter } from "./settle.ts";
 import { hostOf } from "./site.ts";
 import { pick } from "./step.ts";
 import type { Turn } from "./step.ts";
+import { lossOfAdvice } from "./announced.ts";
 
 const COMMAND = /(?<=^|[ (])fleet (?!doctor)[^,;()]+/g;
 /** With these commands, a person gives up a node that may still be writing. */
@@ -33,6 +34,11 @@ export async function followDoctor(turn: Turn): Promise<void> {
     const command = pick(turn.random, ways);
     if (command === undefined || typed.has(command)) continue;
     typed.add(command);
+    for (const writers of turn.site.writers) {
+      const losses = lossOfAdvice(report, command, writers);
+      writers.losses.push(...losses);
+      writers.mayOverlap ||= losses.length > 0;
+    }
     await typeAdvice(turn, command);
   }
 }

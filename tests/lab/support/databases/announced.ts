@@ -9,6 +9,8 @@ const COPY = new RegExp(
   "g",
 );
 const RESTORED = new RegExp(String.raw`^Restored (.*?): .*as of ${TIME}`, "gm");
+const OLDER = /start with older data from \S+ left at (\d\d:\d\d) UTC: (fleet [^,;()\n]+)/g;
+const DAY_MS = 24 * 3_600_000;
 /** The time of a copy is cut to whole seconds. */
 const CUT_MS = 1_000;
 
@@ -34,4 +36,14 @@ export function announcedLosses(text: string, writers: Writers, mayTakeOver: boo
   const restores = own(RESTORED)
     .map(([, , time]) => ({ fromMs: parseTime(time!), toMs: mayOverlap ? Infinity : Date.now() }));
   return [...mayTakeOver ? copies : [], ...restores];
+}
+
+/** The rows that the doctor's `report` says a person gives up with `command`. */
+export function lossOfAdvice(report: string, command: string, { database }: Writers): Loss[] {
+  const isOwn = database.data.some((name) => command.split(" ").includes(name));
+  return [...report.matchAll(OLDER)].filter(([, , text]) => isOwn && text!.trim() === command)
+    .map(([, minute]) => {
+      const todayMs = Date.parse(`${new Date().toISOString().slice(0, 10)}T${minute}:00Z`);
+      return { fromMs: todayMs > Date.now() ? todayMs - DAY_MS : todayMs, toMs: Infinity };
+    });
 }

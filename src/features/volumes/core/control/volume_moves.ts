@@ -9,7 +9,14 @@ import { isTerminal } from "../../../../model/task_state.ts";
 import type { View } from "../../../../model/view.ts";
 import { companions } from "../../../../core/data/companions.ts";
 import { runsAtMostOnce } from "../../../../model/task_endings.ts";
-import { homeOf, placeOn, slotsAtHome, timeOfUse, twinsOf } from "../../../../core/data/home.ts";
+import {
+  homeOf,
+  isLeft,
+  placeOn,
+  slotsAtHome,
+  timeOfUse,
+  twinsOf,
+} from "../../../../core/data/home.ts";
 import { forbiddenOn, moveTarget } from "../../../../core/data/obstacles.ts";
 import { nameOfNode, nameOfPlace } from "../../../../core/data/reasons.ts";
 import { dataOf, nextTaskOf, serviceOfSlot } from "../../../../core/data/task_data.ts";
@@ -287,7 +294,16 @@ export function endMove(
     const Users = users.filter((user) => users.findLast(({ Slot }) => Slot === user.Slot) === user)
       .map((user) => ({ ...user, At }));
     const note = NewerOn === undefined || NewerOn === To ? {} : { NewerOn };
-    const Places = [...others, { ...place, ...note, Users, NodeID: To, UsedAt: At }];
+    const isOlder = place.Users?.length && isLeft(volume, From) &&
+      !volume.Places.some((other) => other.NewerOn === From);
+    const Places = [...others, {
+      ...place,
+      ...note,
+      ...(isOlder && { Revived: true }),
+      Users,
+      NodeID: To,
+      UsedAt: At,
+    }];
     tx.update("volume", {
       ...rest,
       ...backupsFollow(volume, From, To),
