@@ -443,7 +443,7 @@ const EVERYDAY: Entries = {
   compose: {
     summary: "Run the commands of Docker Compose on the cluster",
     verbs: COMPOSE,
-    group: () => import("./compose/group.ts"),
+    group: async () => (await import("./compose/group.ts")).define,
     failsWith: 1,
   },
   eject: {

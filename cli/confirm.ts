@@ -9,12 +9,13 @@ export async function confirm(
   env: CliEnvironment,
   question: string,
   yes: boolean | undefined,
+  flag = "--yes",
 ): Promise<void> {
   if (yes) return;
   if (!env.stdin.isTTY) {
     throw new FleetError(
       "invalid",
-      `${question.trim()} Standard input is not a terminal: add --yes to confirm`,
+      `${question.trim()} Standard input is not a terminal: add ${flag} to confirm`,
     );
   }
   const answer = await env.stdin.readLine({ prompt: `${question} [y/N] ` });

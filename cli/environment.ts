@@ -25,7 +25,9 @@ export interface OutputStream {
 
 export interface InputStream {
   readonly isTTY: boolean;
-  /** Reads to the end of input. */
+  /** Whether it is a pipe, or a file that is not empty. */
+  isPiped(): boolean;
+  /** Reads to the end of input. Each call returns the same bytes. */
   readAll(): Promise<Uint8Array>;
   /** Typed or piped input as it arrives. */
   chunks(): AsyncIterable<Uint8Array>;
@@ -182,6 +184,8 @@ export interface CliEnvironment extends FileEnvironment, BuildEnvironment {
     options: {
       readonly variables: Readonly<Record<string, string>>;
       readonly input?: string;
+      /** Gives the program this process's standard input. */
+      readonly inheritsInput?: boolean;
       /** Receives stdout and stderr, which are then not inherited. */
       readonly output?: (text: string) => void;
     },

@@ -12,7 +12,7 @@ const ACTING = new Set(
   drain edit eject enable end exec heal init join kill leave login logout move net open password pause promote
   prune push rebalance recover rename renumber reset restart restore resume retry revoke rm rollback
   rotate-keys run scale set ssh start stop swarm sync test unlock up update upgrade use use-copy
-  off on reset-factor port`
+  off on reset-factor port build cp pull top`
     .split(/\s+/),
 );
 /** These print files for other programs. */
@@ -22,6 +22,8 @@ const GENERATORS = ["completion", "man"];
 const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
   "backup": ["--inspect --passphrase-file /work/pass /work/pass"],
   "config": ["site"],
+  "compose logs": [],
+  "compose stats": ["--no-stream"],
   "diagnose": ["web2"],
   "domain set": [""],
   "events": ["--until 0s"],

@@ -137,7 +137,7 @@ function addEntries(
     if (parent.parent && !hasFlags && Object.keys(parent.opts()).length > 0) {
       parent.error(`error: flags must come after the verb: ${commandPath(command)} …`);
     }
-    (await entry?.group?.())?.define(command);
+    (await entry?.group?.())?.(command);
     if (entry?.verbs) addEntries(command, entry.verbs, run, entry.group !== undefined);
     const loaded = await entry?.load?.();
     if (!loaded) return;

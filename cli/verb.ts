@@ -35,7 +35,7 @@ export interface Entry {
   readonly load?: () => Promise<{ verb: Verb<never> }>;
   readonly verbs?: Readonly<Record<string, Entry>>;
   /** Adds the flags of a group, which come before its verbs. Only for top-level entries. */
-  readonly group?: () => Promise<{ define(command: FleetCommand): unknown }>;
+  readonly group?: () => Promise<(command: FleetCommand) => unknown>;
   /** The one exit code of all errors, for a top-level entry that imitates another program. */
   readonly failsWith?: number;
   readonly hidden?: boolean;

@@ -77,7 +77,7 @@ async function candidatesFor(
       const isOwnFlag = entry.load && (before[i + 1] ?? typed).startsWith("-");
       if (entry.group) {
         const group = new FleetCommand("group");
-        (await entry.group()).define(group);
+        (await entry.group())(group);
         let option: Option | undefined;
         while (i + 1 < before.length && (option || before[i + 1]!.startsWith("-"))) {
           option = option ? undefined : placeOf(group, [before[i + 1]!]).option;

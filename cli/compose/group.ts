@@ -8,7 +8,7 @@ export type GroupFlags = FlagsOf<typeof define>;
 const INSTEAD: Readonly<Record<string, string>> = {
   attach: '"fleet compose logs -f" or "fleet compose exec"',
   commit: '"docker commit" on the node of the container',
-  create: '"fleet compose up -d"',
+  create: '"fleet compose up --no-start"',
   events: '"fleet events"',
   export: '"docker export" with an id of "fleet compose ps -q"',
   pause: '"fleet compose stop"',

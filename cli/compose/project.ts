@@ -1,12 +1,16 @@
 /** Finds the project that a verb of `fleet compose` is about, and its services in the cluster. */
+import { FleetError } from "../../src/base/errors.ts";
 import type { ApiService } from "../../src/client/api_types.ts";
 import { filtersText } from "../../src/client/query.ts";
+import type { Lookup } from "../../src/core/stack/interpolate.ts";
 import { checkStackName } from "../../src/core/stack/naming.ts";
+import { predecessorsOf } from "../../src/core/stack/sharing.ts";
 import type { StackFile } from "../../src/core/stack/stack_file.ts";
 import { readCompose } from "../../src/features/stacks/client/read_compose.ts";
 import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
 import { unknownService } from "../../src/features/stacks/model/request.ts";
 import { stackService } from "../../src/model/compose_labels.ts";
+import { oldContainers } from "../project/compose_project.ts";
 import { composeFlags } from "../project/project_flags.ts";
 import { naturalCompare } from "../render/natural_sort.ts";
 import type { VerbContext } from "../verb.ts";
@@ -22,43 +26,120 @@ export interface Project {
   readonly name: string;
   /** Undefined if `-p` alone names the project. */
   readonly file: StackFile | undefined;
+  /** The variables of the environment and of `.env`. */
+  readonly lookup: Lookup;
   /** The deployed services among the named ones, or else among the file's active ones. */
   readonly services: readonly ProjectService[];
-  /** All deployed services, with orphans and those of other profiles. */
+  /** The deployed services that the file has under no profile. */
+  readonly orphans: readonly ProjectService[];
+  /** All deployed services. */
   readonly deployed: readonly ProjectService[];
 }
 
 /** The flags before the verb. */
 export const projectFlags = ({ groupFlags = {} }: VerbContext): GroupFlags => groupFlags;
 
+async function read(
+  context: VerbContext,
+  keys: readonly string[],
+  { interpolate = true, warns = false, ...more }: ReadOptions = {},
+) {
+  const flags = { ...projectFlags(context), ...more };
+  const { file, lookup, project, inactive = [] } = await readCompose(
+    warns ? context : { ...context, warn: () => {} },
+    composeFlags(flags, keys),
+    { stack: flags.projectName, interpolate },
+  );
+  checkStackName(project!);
+  return { name: project!, file, lookup, inactive };
+}
+
+interface ReadOptions {
+  readonly interpolate?: boolean;
+  /** Whether the remarks on the files are printed. */
+  readonly warns?: boolean;
+  readonly profile?: readonly string[];
+}
+
+/**
+ * Reads the project's files, without a request to the cluster.
+ * @throws FleetError invalid for a mistake in the files, or a service that they lack
+ */
+export async function readProject(
+  context: VerbContext,
+  keys: readonly string[],
+  options: ReadOptions = {},
+): ReturnType<typeof read> {
+  const found = await read(context, keys, options);
+  checkKeys(keys, Object.keys(found.file.services));
+  return found;
+}
+
+function checkKeys(keys: readonly string[], known: readonly string[]): void {
+  const unknown = keys.find((key) => !known.includes(key));
+  if (unknown !== undefined) throw unknownService(unknown, known);
+}
+
 /**
  * As with Compose, `-p` without `-f` needs no files.
  * @param keys services that the person has named
  * @throws FleetError invalid for a mistake in the files, or a service that the project lacks
  */
-export async function openProject(
+export async function findProject(
   context: VerbContext,
-  keys: readonly string[] = [],
+  keys: readonly string[],
+  { needsFile = false } = {},
 ): Promise<Project> {
-  const flags = projectFlags(context);
-  const quiet = { ...context, warn: () => {} };
-  const read = flags.projectName !== undefined && !flags.file
-    ? undefined
-    : await readCompose(quiet, composeFlags(flags, keys), { stack: flags.projectName });
-  const name = flags.projectName ?? read!.project!;
+  const { projectName, file: names } = projectFlags(context);
+  const { name, file, lookup, inactive } = projectName === undefined || names || needsFile
+    ? await read(context, keys)
+    : {
+      ...{ name: projectName, file: undefined, inactive: [] },
+      lookup: (name: string) => context.env.variable(name),
+    };
   checkStackName(name);
   const query = { filters: filtersText([], stackFilter(name)) };
-  const written = Object.keys(read?.file.services ?? {});
+  const active = Object.keys(file?.services ?? {});
   const deployed = (await context.client.get<ApiService[]>("/services", { query }))
     .map((service) => {
       const { Name = "" } = service.Spec;
-      const key = [...written, ...keys].find((key) => stackService(name, key) === Name);
-      return { key: key ?? Name.slice(name.length + 1), service };
+      const key = [...active, ...inactive, ...keys].find((key) => stackService(name, key) === Name);
+      return { key: key ?? Name.replace(`${name}_`, ""), service };
     }).sort((a, b) => naturalCompare(a.key, b.key));
-  const known = [...new Set([...written, ...deployed.map(({ key }) => key)])];
-  const unknown = keys.find((key) => !known.includes(key));
-  if (unknown !== undefined && known.length > 0) throw unknownService(unknown, known);
-  const wanted = keys.length > 0 ? keys : read ? written : known;
-  const services = deployed.filter(({ key }) => wanted.includes(key));
-  return { name, file: read?.file, services, deployed };
+  const known = [...new Set([...active, ...deployed.map(({ key }) => key)])];
+  if (known.length > 0) checkKeys(keys, known);
+  const wanted = keys.length > 0 ? keys : file ? active : known;
+  return {
+    ...{ name, file, lookup, deployed },
+    services: deployed.filter(({ key }) => wanted.includes(key)),
+    orphans: deployed.filter(({ key }) => file && ![...active, ...inactive].includes(key)),
+  };
+}
+
+/**
+ * Like {@link findProject}, for the verbs that would seem to succeed on a project that they cannot
+ * reach: a script may copy a database's files after `stop`.
+ * @throws FleetError conflict if Docker Compose runs the project on the connected node
+ */
+export async function openProject(context: VerbContext, keys: readonly string[]): Promise<Project> {
+  const project = await findProject(context, keys);
+  const { name, deployed } = project;
+  if (deployed.length > 0 || (await oldContainers(context.client, name)).length === 0) {
+    return project;
+  }
+  throw new FleetError(
+    "conflict",
+    `the project ${name} still belongs to Docker Compose: use "docker compose", or take it over with "fleet compose up -d"`,
+  );
+}
+
+/** The services `keys` and all that they depend on. */
+export function withDependencies(file: StackFile | undefined, keys: readonly string[]): string[] {
+  const all = new Set(keys);
+  for (const key of all) {
+    for (const other of file?.services[key] ? predecessorsOf(key, file.services) : []) {
+      if (file!.services[other]) all.add(other);
+    }
+  }
+  return [...all];
 }

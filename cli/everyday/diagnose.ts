@@ -41,7 +41,7 @@ export const verb = defineVerb({
       .examples("fleet diagnose web"),
   async run(context, [reference = ""], { lines = DEFAULT_LINES, format }) {
     const { client, env, print } = context;
-    const [service] = await chosenServices(client, [reference], false);
+    const [service] = await chosenServices(context, [reference], false);
     const { ID, Spec, Endpoint } = service!;
     const [tasks, names] = await Promise.all([
       client.get<ApiTask[]>("/tasks", { query: { filters: filtersText([], { service: [ID] }) } }),

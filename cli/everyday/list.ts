@@ -11,6 +11,7 @@ import { naturalCompare } from "../render/natural_sort.ts";
 import { imageText } from "../render/tasks.ts";
 import { ago, shortId, title } from "../render/text.ts";
 import { defineVerb } from "../verb.ts";
+import { fullName } from "./short_names.ts";
 import { poorHealth } from "../../src/model/task_health.ts";
 import { errorWithRestarts, shownState } from "../../src/model/task_restarts.ts";
 import { portTexts } from "../../src/model/port_addresses.ts";
@@ -38,7 +39,8 @@ export const verb = defineVerb({
       .flag("-e, --env", "Show each task's environment, secrets masked")
       .flag("-l, --local", "Show tasks of this node only")
       .examples("fleet ps", "fleet ps 'web*'", "fleet ps --local --env", "fleet ps -q db"),
-  async run({ client, env }, [pattern], flags) {
+  async run(context, [given], flags) {
+    const { client, env } = context;
     const wanted = flags.all ? {} : { "desired-state": ["running", "ready", "complete"] };
     const [tasks, services, nodes, local] = await Promise.all([
       client.get<ApiTask[]>("/tasks", { query: { filters: filtersText(flags.filter, wanted) } }),
@@ -48,6 +50,8 @@ export const verb = defineVerb({
     ]);
     const byService = new Map(services.map((service) => [service.ID, service]));
     const byNode = new Map(nodes.map((node) => [node.ID, node]));
+    const full = given && await fullName(context, services, given);
+    const pattern = full === given ? given : `${full}.*`;
     const matches = pattern === undefined
       ? () => true
       : globMatcher(isGlob(pattern) ? pattern : `${pattern}*`);

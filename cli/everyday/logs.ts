@@ -10,6 +10,7 @@ import { errorLine } from "../several.ts";
 import { sinceText } from "../since.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { stackService } from "../../src/model/compose_labels.ts";
+import { fullName } from "./short_names.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -50,10 +51,8 @@ async function sourcesOf(
   const named = (name: string) => services.filter(({ Spec }) => Spec.Name === name).map(sourceOf);
   const inStack = (stack: string) =>
     services.filter(({ Spec }) => Spec.Labels?.[STACK_LABEL] === stack).map(sourceOf);
-  const direct = name && [named(name), inStack(name)].find(({ length }) => length > 0);
-  if (direct) return direct;
-  const { nameOfProject } = await import("../project/project_name.ts");
   if (name === undefined) {
+    const { nameOfProject } = await import("../project/project_name.ts");
     const stack = await nameOfProject(context, {}).catch((error) => {
       throw new FleetError(
         "invalid",
@@ -67,9 +66,12 @@ async function sourcesOf(
     if (saved) return [saved];
     throw new FleetError("not-found", `project ${stack} does not run: start it with fleet up`);
   }
+  const own = named(await fullName(context, services, name));
+  const direct = [named(name), inStack(name), own].find(({ length }) => length > 0);
+  if (direct) return direct;
+  const { nameOfProject } = await import("../project/project_name.ts");
   const stack = await nameOfProject(context, {}).catch(() => undefined);
-  const found = (stack && named(stackService(stack, name))[0]) ||
-    await findSource(context.client, name) || await savedSource(context, name) ||
+  const found = await findSource(context.client, name) || await savedSource(context, name) ||
     (stack && await savedSource(context, stackService(stack, name)));
   if (found) return [found];
   const hint = orDidYouMean(name, services.map(({ Spec }) => Spec.Name ?? ""), "fleet service ls");

@@ -29,7 +29,7 @@ export const verb = defineVerb({
       .examples("fleet restart web", "fleet restart --node h2 web"),
   async run(given, patterns, { node, all = false, quiet = false }) {
     const context = warningOnce(given);
-    const services = await chosenServices(context.client, patterns, all);
+    const services = await chosenServices(context, patterns, all);
     const nodeId = node === undefined ? undefined : (await getNode(context.client, node)).ID;
     // Validate all services before restarting any of them.
     for (const { Spec } of services) restartedSpec(Spec, nodeId);

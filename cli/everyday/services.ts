@@ -1,25 +1,26 @@
 import { FleetError } from "../../src/base/errors.ts";
 import type { ApiService } from "../../src/client/api_types.ts";
-import type { ApiClient } from "../../src/client/client.ts";
 import { globMatcher, isGlob } from "../../src/base/glob.ts";
 import { orDidYouMean } from "../nearest.ts";
 import { naturalCompare } from "../render/natural_sort.ts";
+import type { VerbContext } from "../verb.ts";
+import { fullName } from "./short_names.ts";
 
 /**
- * Finds the services that match `patterns`. Each pattern is a name, an id, an id prefix, or a glob
- * with `*` and `?`. A glob may match several services only if `all` is set, so that a typo cannot
+ * Finds the services that match `patterns`. Each pattern is a name, a service of this folder's
+ * project, an id, an id prefix, or a glob with `*` and `?`. A glob may match several services only if `all` is set, so that a typo cannot
  * stop every service.
  * @throws FleetError not-found, conflict
  */
 export async function chosenServices(
-  client: ApiClient,
+  context: VerbContext,
   patterns: readonly string[],
   all: boolean,
 ): Promise<ApiService[]> {
-  const services = await client.get<ApiService[]>("/services");
+  const services = await context.client.get<ApiService[]>("/services");
   const chosen = new Set<ApiService>();
   for (const pattern of patterns) {
-    const found = matching(services, pattern);
+    const found = matching(services, await fullName(context, services, pattern));
     if (found.length === 0) {
       const names = services.map(({ Spec }) => Spec.Name ?? "");
       throw new FleetError(

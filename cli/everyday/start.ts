@@ -18,7 +18,7 @@ export const verb = defineVerb({
   async run(context, patterns, { all = false, detach }) {
     const started = new Map<string, string>();
     // Start all services before waiting for any, because they may need each other.
-    for (const service of await chosenServices(context.client, patterns, all)) {
+    for (const service of await chosenServices(context, patterns, all)) {
       const { ID, Spec, Spec: { Name = ID } } = service;
       const spec = resumedSpec(Spec);
       if (spec) await putService(context, service, spec);

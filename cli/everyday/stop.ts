@@ -16,7 +16,7 @@ export const verb = defineVerb({
       )
       .examples("fleet stop web", "fleet stop --all 'test-*'"),
   async run(context, patterns, { all = false, detach }) {
-    const services = await chosenServices(context.client, patterns, all);
+    const services = await chosenServices(context, patterns, all);
     // Validate all services before stopping any of them.
     const planned = services.map((service) => ({ service, spec: stoppedSpec(service.Spec) }));
     for (const { service, spec } of planned) {

@@ -40,7 +40,7 @@ export async function everyPage(
     const children = Object.entries(entry.verbs ?? {}).filter(([, { hidden }]) => !hidden);
     const command = new FleetCommand(path);
     if (entry.load) (await entry.load()).verb.define(command);
-    (await entry.group?.())?.define(command);
+    (await entry.group?.())?.(command);
     const isDefined = entry.load ?? entry.group;
     pages.set(
       path.replaceAll(" ", "-"),

@@ -32,40 +32,48 @@ export const verb = defineVerb({
         "Also delete the named and anonymous volumes on all nodes, except external ones",
       )
       .examples("fleet down", "fleet down -p shop", "fleet down --volumes"),
-  async run(context, names, flags) {
-    const { client, print, warn } = context;
-    const stack = flags.projectName ?? await nameOfProject(context, flags);
-    checkStackName(stack);
-    const { NodeID } = await managersStack(client, stack);
-    const [recorded, old] = await Promise.all([
-      readTakeover(client, stack),
-      oldContainers(client, stack),
-    ]);
-    const containers = recorded.containers.filter(({ id }) => old.some((each) => each.id === id));
-    if (containers.length > 0 && names.length === 0) {
-      if (flags.volumes) warn(`The volumes stay, because ${stack} goes back to Docker Compose.`);
-      return await giveBack(context, stack, { ...recorded, containers });
-    }
-    const { services, Kept, Removals } = await removeServices(context, stack, {
-      Services: names,
-      ...(flags.volumes &&
-        { Volumes: true, External: await externalVolumes(context, stack, flags) }),
-    });
-    if (services.length + Removals.length === 0) {
-      warn(
-        old.length > 0
-          ? `The project ${stack} belongs to Docker Compose: use "docker compose down".`
-          : `Nothing found in stack: ${stack}`,
-      );
-    }
-    for (const { Name, Node, Stays } of Removals) {
-      if (Stays === undefined) print(`Removing volume ${Name} on ${Node}`);
-      else warn(`volume ${Name} stays on ${Node}: ${Stays}`);
-    }
-    for (const line of keptLines(Kept, services, NodeID)) print(line);
-    if (Removals.some(({ HasFailed }) => HasFailed)) return EXIT.failed;
-  },
+  run: down,
 });
+
+/** Removes the project's services, or only `names`. Of its volumes, at most `only` are deleted. */
+export async function down(
+  context: VerbContext,
+  names: readonly string[],
+  flags: ProjectFlags & { readonly volumes?: boolean; readonly only?: readonly string[] },
+): Promise<number | void> {
+  const { client, print, warn } = context;
+  const stack = flags.projectName ?? await nameOfProject(context, flags);
+  checkStackName(stack);
+  const { NodeID } = await managersStack(client, stack);
+  const [recorded, old] = await Promise.all([
+    readTakeover(client, stack),
+    oldContainers(client, stack),
+  ]);
+  const containers = recorded.containers.filter(({ id }) => old.some((each) => each.id === id));
+  if (containers.length > 0 && names.length === 0) {
+    if (flags.volumes) warn(`The volumes stay, because ${stack} goes back to Docker Compose.`);
+    return await giveBack(context, stack, { ...recorded, containers });
+  }
+  const { services, Kept, Removals } = await removeServices(context, stack, {
+    Services: names,
+    ...(flags.only && { Only: flags.only }),
+    ...(flags.volumes &&
+      { Volumes: true, External: await externalVolumes(context, stack, flags) }),
+  });
+  if (services.length + Removals.length === 0) {
+    warn(
+      old.length > 0
+        ? `The project ${stack} belongs to Docker Compose: use "docker compose down".`
+        : `Nothing found in stack: ${stack}`,
+    );
+  }
+  for (const { Name, Node, Stays } of Removals) {
+    if (Stays === undefined) print(`Removing volume ${Name} on ${Node}`);
+    else warn(`volume ${Name} stays on ${Node}: ${Stays}`);
+  }
+  for (const line of keptLines(Kept, services, NodeID)) print(line);
+  if (Removals.some(({ HasFailed }) => HasFailed)) return EXIT.failed;
+}
 
 /** The files may have changed since the last deployment. */
 async function externalVolumes(

@@ -8,22 +8,23 @@ import { readStackInput } from "../../src/features/stacks/client/stack_input.ts"
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { addressLines } from "./addresses.ts";
-import { addProjectFlags, composeFlags, type ProjectFlags } from "./project_flags.ts";
+import { addProjectFlags, composeFlags } from "./project_flags.ts";
 import { unknownService } from "../../src/features/stacks/model/request.ts";
 
 const RESOLVE = { always: "always", missing: "changed", never: "never" } as const;
 
-export type UpFlags = ProjectFlags & FlagsOf<typeof addUpFlags>;
+/** `fleet compose up` sets the fields that are no flags. */
+type UpFlags = FlagsOf<typeof define> & Pick<DeployFlags, "builds" | "follow"> & {
+  readonly start?: boolean;
+};
 
-const addUpFlags = <F>(command: FleetCommand<F>) =>
+/** The flags that mean the same to `fleet up` and `fleet compose up`. */
+export const addUpFlags = <F>(command: FleetCommand<F>) =>
   command.usage("[options] [SERVICE...]")
     .argument("[service...]", "Only these, and the services that they depend on")
-    .flag("--build", "Build the images of services with build: (default true)")
     .value("--build-on <node>", "Build them on this node's engine")
-    .flag("-d, --detach", "Wait until the services have started, but not until they are healthy")
     .flag("--dry-run", "Only show the changes")
     .flag("--force-recreate", "Replace the tasks even if nothing has changed")
-    .flag("--no-build", "Pull the images of services with build:")
     .flag("--no-deps", "Leave out the services that the named ones depend on")
     .value(
       "--pull <word>",
@@ -34,7 +35,6 @@ const addUpFlags = <F>(command: FleetCommand<F>) =>
     .flag("--remove-orphans", "Remove services that are no longer in the file")
     .list("--scale <service=number>", "Run this number of replicas", parseScale)
     .list(...START_EMPTY)
-    .flag("--wait", "Wait until the services are healthy (default without --detach)")
     .value(
       "--wait-timeout <seconds>",
       "Time to wait for the services (default 10m)",
@@ -43,16 +43,19 @@ const addUpFlags = <F>(command: FleetCommand<F>) =>
     .flag("--with-registry-auth", "Send your registry login to the nodes")
     .flag("-y, --yes", "Take the project over from Docker Compose without asking");
 
-export const verb = defineVerb({
-  define: (command) =>
-    addUpFlags(addProjectFlags(command))
-      .examples(
-        "fleet up",
-        "fleet up --pull always web",
-        "fleet up -f compose.yaml -f production.yaml -p shop",
-      ),
-  run: up,
-});
+const define = (command: FleetCommand) =>
+  addUpFlags(addProjectFlags(command))
+    .flag("--build", "Build the images of services with build: (default true)")
+    .flag("-d, --detach", "Wait until the services have started, but not until they are healthy")
+    .flag("--no-build", "Pull the images of services with build:")
+    .flag("--wait", "Wait until the services are healthy (default without --detach)")
+    .examples(
+      "fleet up",
+      "fleet up --pull always web",
+      "fleet up -f compose.yaml -f production.yaml -p shop",
+    );
+
+export const verb = defineVerb({ define, run: up });
 
 /** Deploys the project, or only `services` and what they depend on. Returns the exit code. */
 export async function up(
@@ -85,6 +88,7 @@ export async function up(
   const selection = {
     ...{ Services: services, Inactive: inactive, Scale },
     ...{ NoDeps: given.noDeps === true, ForceRecreate: given.forceRecreate === true },
+    ...(given.start !== undefined && { Start: given.start }),
   };
   const code = await deployFiles(context, input, flags, { selection });
   if (code || given.dryRun || given.quiet) return code;

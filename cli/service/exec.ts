@@ -1,8 +1,13 @@
 import { FleetError } from "../../src/base/errors.ts";
+import type { ApiService } from "../../src/client/api_types.ts";
 import type { ApiClient } from "../../src/client/client.ts";
 import type { CliEnvironment } from "../environment.ts";
 import { segment } from "../../src/client/query.ts";
-import { defineVerb } from "../verb.ts";
+import { followsCompose } from "../../src/model/compose_labels.ts";
+import { fullName } from "../everyday/short_names.ts";
+import { EXIT } from "../exit_codes.ts";
+import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { passStreams } from "./streams.ts";
 import { chooseTask } from "./task_choice.ts";
 
@@ -13,53 +18,110 @@ import { chooseTask } from "./task_choice.ts";
 const EXIT_LOOKS = 20;
 const EXIT_WAIT_MS = 100;
 
+export const addExecFlags = <F>(command: FleetCommand<F>) =>
+  command.list("-e, --env <variable>", "Set a variable (NAME=value)")
+    .value("-u, --user <user>", "Run as this user or UID (format: <name|uid>[:<group|gid>])")
+    .value("-w, --workdir <folder>", "Folder in the container to run in");
+
 export const verb = defineVerb({
   define: (command) =>
-    command.usage("[options] SERVICE|TASK [--] COMMAND [ARG...]").endFlagsAfterFirstArgument()
-      .argument("<service>", "Service (web), slot (web.2), node (web.HOSTNAME), or task name or id")
-      .argument("[command...]", "Command and its arguments")
-      .flag("-i, --interactive", "Pass standard input to the command")
-      .flag("-t, --tty", "Give the command a terminal")
-      .list("-e, --env <variable>", "Set a variable (NAME=value)")
-      .value("-u, --user <user>", "Run as this user or UID (format: <name|uid>[:<group|gid>])")
-      .value("-w, --workdir <folder>", "Folder in the container to run in")
-      .examples("fleet exec web.2 -- cat /etc/hosts", "fleet exec -it web sh"),
+    addExecFlags(
+      command.usage("[options] SERVICE|TASK [--] COMMAND [ARG...]").endFlagsAfterFirstArgument()
+        .argument(
+          "<service>",
+          "Service (web), slot (web.2), node (web.HOSTNAME), or task name or id",
+        )
+        .argument("[command...]", "Command and its arguments")
+        .flag(
+          "-i, --interactive",
+          "Pass standard input to the command (default for a pipe to a service of fleet up)",
+        )
+        .flag("-t, --tty", "Give the command a terminal")
+        .flag("-T, --no-tty", "Pass standard input without a terminal, as Docker Compose does"),
+    ).examples("fleet exec web.2 -- cat /etc/hosts", "fleet exec -it web sh"),
   /** Resolves to the command's own exit code. */
-  async run(context, [reference = "", ...words], flags) {
-    const { client, env } = context;
+  async run(context, [name = "", ...words], flags) {
+    const { client, env, warn } = context;
     const command = words[0] === "--" ? words.slice(1) : words;
     if (command.length === 0) throw new FleetError("invalid", "name the command to run");
-    const tty = flags.tty === true;
-    const input = flags.interactive === true;
-    if (tty && input && !env.stdin.isTTY) {
+    const tty = flags.tty === true && !flags.noTty;
+    const asked = flags.interactive ?? flags.noTty;
+    if (tty && asked && !env.stdin.isTTY) {
       throw new FleetError("invalid", "standard input is not a terminal: omit -t");
     }
-    const size = tty ? env.stdout.size() : undefined;
-    const consoleSize = size ? { ConsoleSize: [size.rows, size.columns] } : {};
-    const { container } = await chooseTask(client, reference);
-    const { Id } = await client.post<{ Id: string }>(`/containers/${segment(container)}/exec`, {
-      body: {
-        Cmd: command,
-        Tty: tty,
-        AttachStdin: input,
-        AttachStdout: true,
-        AttachStderr: true,
-        ...consoleSize,
-        ...(flags.env ? { Env: flags.env } : {}),
-        ...(flags.user === undefined ? {} : { User: flags.user }),
-        ...(flags.workdir === undefined ? {} : { WorkingDir: flags.workdir }),
-      },
-    });
-    const path = `/exec/${segment(Id)}`;
-    const upgraded = await client.upgradeConnection(`${path}/start`, {
-      Detach: false,
-      Tty: tty,
-      ...consoleSize,
-    });
-    await passStreams(context, upgraded, { tty, input, resizePath: `${path}/resize` });
-    return await exitCode(client, env, path, reference);
+    const services = await client.get<ApiService[]>("/services");
+    const reference = await referenceOf(context, services, name);
+    const { container, task } = await chooseTask(client, reference);
+    const isPiped = asked === undefined && env.stdin.isPiped();
+    const labels = services.find(({ ID }) => ID === task.ServiceID)?.Spec.Labels;
+    const interactive = asked ?? (isPiped && !tty && followsCompose(labels));
+    if (isPiped) {
+      // Either choice can surprise: a dump must arrive, and a `while read` loop must keep its input.
+      warn(
+        interactive
+          ? "Passing standard input to the command: add -i to confirm, or </dev/null to keep it"
+          : "WARNING: standard input does not reach the command: add -i, or </dev/null",
+      );
+    }
+    return await execIn(context, { container, reference, command }, { ...flags, tty, interactive });
   },
 });
+
+/** Takes a service of this folder's project too, also with a slot or a node after its name. */
+async function referenceOf(context: VerbContext, services: readonly ApiService[], name: string) {
+  const whole = await fullName(context, services, name);
+  const dot = name.indexOf(".");
+  if (whole !== name || dot < 1 || services.some(({ Spec }) => Spec.Name === name)) return whole;
+  return await fullName(context, services, name.slice(0, dot)) + name.slice(dot);
+}
+
+/** Runs a command in a container of any node, and returns its exit code. */
+export async function execIn(
+  context: VerbContext,
+  { container, reference, command }: {
+    readonly container: string;
+    /** What messages call the container. */
+    readonly reference: string;
+    readonly command: readonly string[];
+  },
+  flags: FlagsOf<typeof addExecFlags> & {
+    readonly tty: boolean;
+    readonly interactive: boolean;
+    readonly detach?: boolean;
+    readonly privileged?: boolean;
+  },
+): Promise<number> {
+  const { client, env } = context;
+  const { tty, interactive: input, detach = false } = flags;
+  const size = tty ? env.stdout.size() : undefined;
+  const consoleSize = size ? { ConsoleSize: [size.rows, size.columns] } : {};
+  const { Id } = await client.post<{ Id: string }>(`/containers/${segment(container)}/exec`, {
+    body: {
+      Cmd: command,
+      Tty: tty,
+      AttachStdin: input,
+      AttachStdout: !detach,
+      AttachStderr: !detach,
+      ...(flags.privileged ? { Privileged: true } : {}),
+      ...consoleSize,
+      ...(flags.env ? { Env: flags.env } : {}),
+      ...(flags.user === undefined ? {} : { User: flags.user }),
+      ...(flags.workdir === undefined ? {} : { WorkingDir: flags.workdir }),
+    },
+  });
+  const path = `/exec/${segment(Id)}`;
+  if (detach) {
+    await client.post(`${path}/start`, { body: { Detach: true, Tty: false } });
+    return EXIT.ok;
+  }
+  const upgraded = await client.upgradeConnection(`${path}/start`, {
+    Detach: false,
+    Tty: tty,
+    ...consoleSize,
+  });
+  await passStreams(context, upgraded, { tty, input, resizePath: `${path}/resize` });
+  return await exitCode(client, env, path, reference);
+}
 
 /** The command's exit code. The engine may report it a moment after the streams end. */
 async function exitCode(

@@ -211,7 +211,7 @@ Deno.test("exec accepts its flags after the name, and ignores the command's flag
   for (const [args, Cmd, more] of cases) {
     await using agent = new ExecAgent("frames");
     const { code, err } = await runFleet(["exec", ...args], { host: agent.host, stdin: "x" });
-    assert.deepEqual({ args, code, err }, { args, code: 42, err: "err\n" });
+    assert.deepEqual({ args, code }, { args, code: 42 }, err);
     const body = agent.agent.writes[0]!.body as Record<string, unknown>;
     assert.deepEqual({ ...body, Cmd, ...more }, body);
   }

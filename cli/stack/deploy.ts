@@ -4,6 +4,7 @@ import { BuildLog } from "../../src/core/stack/build_log.ts";
 import { wholeStackPruned } from "../../src/features/stacks/model/request.ts";
 import type { ResolveImage } from "../../src/core/stack/plan.ts";
 import { buildImages } from "../../src/features/stacks/client/build.ts";
+import type { BuildFlags } from "../../src/features/stacks/client/build.ts";
 import { recordAborted } from "../../src/features/stacks/client/deployments.ts";
 import type { ComposeFlags } from "../../src/features/stacks/client/read_compose.ts";
 import { abortedText, readStackInput } from "../../src/features/stacks/client/stack_input.ts";
@@ -14,6 +15,7 @@ import type {
   Selection,
   ShownPlan,
 } from "../../src/features/stacks/model/request.ts";
+import type { Deployment } from "../../src/features/stacks/model/stack.ts";
 import { confirmOnTerminal } from "../confirm.ts";
 import { findTakeover, takeOver } from "../project/takeover.ts";
 import { checkTakeover, takeoverLines, takeoverRequest } from "../project/takeover_plan.ts";
@@ -26,13 +28,12 @@ import { START_EMPTY, submitter } from "./lost_data.ts";
 import { thisMachine } from "./machine.ts";
 import { managersStack } from "./stack_details.ts";
 
-export interface DeployFlags extends ComposeFlags {
-  readonly build?: boolean;
-  readonly buildOn?: string;
+export interface DeployFlags extends ComposeFlags, BuildFlags {
   readonly detach?: boolean;
   readonly dryRun?: boolean;
+  /** Replaces the wait for the deployment, except in a takeover. Returns the exit code. */
+  readonly follow?: (deployment: Deployment) => Promise<number>;
   readonly prune?: boolean;
-  readonly quiet?: boolean;
   readonly resolveImage?: ResolveImage;
   readonly startEmpty?: readonly string[];
   readonly timeout?: number;
@@ -150,9 +151,10 @@ export async function deployFiles(
     const answer = await send(false);
     for (const line of doneLines(answer)) say(line);
     if (flags.detach && !takeover) return;
+    if (flags.follow && !takeover) return await flags.follow(answer.Deployment!);
     return await followDeployment(context, answer.Deployment!, {
       quiet,
-      ...(takeover && { takeover }),
+      ...(takeover && { signal: takeover }),
     });
   };
   if (!takeover) return await start();

@@ -12,13 +12,13 @@ const LOG_LINES = 10;
 
 /**
  * Ctrl-C ends the wait, not the deployment.
- * @param takeover set by a takeover, which handles Ctrl-C itself: the wait throws this signal's reason
+ * @param signal set by a caller that handles Ctrl-C itself: the wait throws this signal's reason
  * @returns the exit code
  */
 export async function followDeployment(
   context: VerbContext,
   first: Deployment,
-  { quiet, takeover }: { readonly quiet?: boolean | undefined; readonly takeover?: AbortSignal },
+  { quiet, signal }: { readonly quiet?: boolean | undefined; readonly signal?: AbortSignal },
 ): Promise<number> {
   const { client, env, warn } = context;
   const { Stack: stack } = first;
@@ -33,10 +33,10 @@ export async function followDeployment(
     }
   };
   const interrupt = new AbortController();
-  const stopListening = takeover ? () => {} : env.onInterrupt(() => interrupt.abort());
+  const stopListening = signal ? () => {} : env.onInterrupt(() => interrupt.abort());
   let record: Deployment;
   try {
-    record = await follow(first, { client, env, show, signal: takeover ?? interrupt.signal });
+    record = await follow(first, { client, env, show, signal: signal ?? interrupt.signal });
   } catch (error) {
     if (!interrupt.signal.aborted) throw error;
     print(`Deployment continues in the background: fleet stack ps ${stack}`);

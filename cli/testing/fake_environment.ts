@@ -70,6 +70,7 @@ export class FakeEnvironment implements CliEnvironment {
         if (text !== "") yield await Promise.resolve(new TextEncoder().encode(text));
       },
       isTTY: this.options.isTTY ?? false,
+      isPiped: () => text !== "" && !this.options.isTTY,
       readAll: () => Promise.resolve(new TextEncoder().encode(this.#stdin)),
       readLine: () => {
         const [line = "", ...rest] = this.#stdin.split("\n");

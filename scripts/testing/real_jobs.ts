@@ -23,7 +23,7 @@ const SHARING: readonly (readonly string[])[] = [
   ["managers/notifications", "services/schedules", "services/scaling", "services/everyday"],
   ["networks/compose_networks", "guides/tutorial"],
   ["services/remote_exec", "services/logs"],
-  ["stacks/up", "stacks/eject", "stacks/beside_compose"],
+  ["stacks/up", "stacks/eject", "stacks/beside_compose", "stacks/compose_lines"],
 ];
 
 /** These jobs get both cores, as the emulated machines of the area `vm` do. */

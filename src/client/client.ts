@@ -66,6 +66,8 @@ export interface RequestOptions {
 export interface ApiClient {
   /** The agent's address, as `--host` takes it. */
   readonly host: string;
+  /** The API token that each request carries, if any. */
+  readonly token?: string | undefined;
   get<T>(path: string, options?: RequestOptions): Promise<T>;
   post<T>(path: string, options?: RequestOptions): Promise<T>;
   remove(path: string, options?: RequestOptions): Promise<void>;
@@ -176,6 +178,7 @@ export function connect(
 
   return {
     host,
+    token,
     request,
     dial,
     get: (path, options) => json("GET", path, options),

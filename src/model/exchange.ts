@@ -52,6 +52,7 @@ const CONTAINER_REQUESTS: ReadonlyMap<string, RegExp> = new Map([
   ["POST attach", ANY_QUERY],
   ["POST resize", ANY_QUERY],
   ["POST wait", ANY_QUERY],
+  ["POST kill", PLAIN_QUERY],
   ["GET archive", ANY_QUERY],
   ["HEAD archive", ANY_QUERY],
   ["PUT archive", ANY_QUERY],

@@ -134,11 +134,19 @@ async function replaceFile(path: string, bytes: Uint8Array, mode = 0o600): Promi
 }
 
 function input(): InputStream {
+  let all: Promise<Uint8Array> | undefined;
   return {
     isTTY: Deno.stdin.isTerminal(),
-    async readAll() {
-      return new Uint8Array(await new Response(Deno.stdin.readable).arrayBuffer());
+    isPiped() {
+      try {
+        const { isFifo, isSocket, isFile, size } = Deno.statSync("/dev/stdin");
+        return Boolean(isFifo || isSocket) || isFile && size > 0;
+      } catch {
+        // Windows has no such path.
+        return !Deno.stdin.isTerminal();
+      }
     },
+    readAll: () => all ??= new Response(Deno.stdin.readable).bytes(),
     chunks,
     setRaw: (raw) => Deno.stdin.setRaw(raw),
     // The read blocks on purpose. Hidden input puts the terminal in raw mode, and no other code may
@@ -198,13 +206,13 @@ function onResize(handler: () => void): () => void {
 async function runProgram(
   command: string,
   args: readonly string[],
-  { variables, input, output }: Parameters<CliEnvironment["runProgram"]>[2],
+  { variables, input, inheritsInput, output }: Parameters<CliEnvironment["runProgram"]>[2],
 ): Promise<number | undefined> {
   try {
     const child = new Deno.Command(command, {
       args: [...args],
       env: { ...variables },
-      stdin: input === undefined ? "null" : "piped",
+      stdin: inheritsInput ? "inherit" : input === undefined ? "null" : "piped",
       stdout: output ? "piped" : "inherit",
       stderr: output ? "piped" : "inherit",
     }).spawn();

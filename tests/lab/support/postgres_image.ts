@@ -28,11 +28,11 @@ programs=$(echo "$work"/pkg/usr/lib/postgresql/*/bin)
 share=$(echo "$work"/pkg/usr/share/postgresql/*)
 folder=\${programs#"$work/pkg"}
 mkdir -p "$work/root$folder" "$work/root\${folder%/bin}/lib" "$work/root\${share#"$work/pkg"}"
-cp -L "$programs"/postgres "$programs"/initdb "$programs"/psql "$programs"/pgbench "$work/root$folder/"
+cp -L "$programs"/postgres "$programs"/initdb "$programs"/psql "$programs"/pgbench "$programs"/pg_dump "$work/root$folder/"
 cp -rL "$share/." "$work/root\${share#"$work/pkg"}/"
 for name in amcheck.so dict_snowball.so plpgsql.so; do cp -L "$programs/../lib/$name" "$work/root\${folder%/bin}/lib/"; done
 export LD_LIBRARY_PATH=$(find "$work/pkg" -name '*.so*' -printf '%h\\n' | sort -u | grep -v postgresql | paste -sd:)
-for program in postgres initdb psql pgbench; do
+for program in postgres initdb psql pgbench pg_dump; do
   ldd "$programs/$program" | grep 'not found' >&2 && exit 1
   for library in $(ldd "$programs/$program" | grep -o '/[^ ]*'); do
     target=\${library#"$work/pkg"}
@@ -64,7 +64,7 @@ mv "$1.$$" "$1"`;
 
 /** Loads the PostgreSQL image on the hosts. The image archive is kept for later runs. */
 export async function loadPostgresImage(hosts: readonly LabHost[]): Promise<void> {
-  const file = fromRoot(`${CACHE}/postgres-3.tar`);
+  const file = fromRoot(`${CACHE}/postgres-4.tar`);
   await Deno.mkdir(fromRoot(CACHE), { recursive: true });
   try {
     await Deno.stat(file);

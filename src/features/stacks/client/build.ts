@@ -15,6 +15,8 @@ import { noteBuild, storeBuild } from "./store_build.ts";
 import { withBuildTag } from "../../images/model/build_tag.ts";
 import { BuildLog } from "../../../core/stack/build_log.ts";
 import type { ApiService } from "../../../client/api_types.ts";
+import { ApiError } from "../../../client/client.ts";
+import type { ApiClient } from "../../../client/client.ts";
 import { filtersText } from "../../../client/query.ts";
 import { stackFilter } from "./stack_filter.ts";
 import { stackService } from "../../../model/compose_labels.ts";
@@ -56,7 +58,26 @@ export async function withSources(
 export interface BuildFlags {
   readonly build?: boolean;
   readonly buildOn?: string;
+  /** When to build a service's image; always by default. `missing` prefers the cluster's. */
+  readonly builds?: (service: string) => "always" | "missing" | "never";
   readonly quiet?: boolean;
+}
+
+/** The image with this tag in the cluster, if there is one. */
+export async function storedImage(
+  client: ApiClient,
+  image: string,
+): Promise<BuiltImages[string] | undefined> {
+  return await describe(client, image).catch((error) => {
+    // Engines pass a registry's "not found" on with several statuses.
+    if (!(error instanceof ApiError)) throw error;
+    return undefined;
+  });
+}
+
+async function describe(client: ApiClient, image: string): Promise<BuiltImages[string]> {
+  const { Descriptor, Platforms } = await client.get<Distribution>(`/distribution/${image}/json`);
+  return { Descriptor: { digest: Descriptor?.digest ?? "" }, Platforms: Platforms ?? [] };
 }
 
 /**
@@ -82,8 +103,15 @@ export async function buildImages(
   },
 ): Promise<BuiltImages> {
   const found = new Map<string, BuiltImages[string]>();
-  const services = Object.entries(file.services).filter(([, { build }]) => build);
-  if (services.length === 0) return {};
+  const services: [string, ServiceEntry][] = [];
+  for (const [name, entry] of Object.entries(file.services)) {
+    const when = entry.build ? flags.builds?.(name) ?? "always" : "never";
+    const image = taggedImage(builtImage(stack, name, entry));
+    const stored = when === "missing" && await storedImage(context.client, image);
+    if (stored) found.set(image, stored).set(stackService(stack, name), stored);
+    else if (when !== "never") services.push([name, entry]);
+  }
+  if (services.length === 0) return Object.fromEntries(found);
   requireProgram("docker");
   const hasBuildx = await context.env.runHelper("docker", ["buildx", "version"], "") !== undefined;
   const hasBuildKit = await buildsWithBuildKit(context, hasBuildx);
@@ -116,13 +144,7 @@ export async function buildImages(
         cache,
       }).finally(() => noteBuild(builder, built, performance.now() - beganMs));
       const stored = await storeBuild(builder, built, { running, compares: reuses, say });
-      const { Descriptor, Platforms } = await context.client.get<Distribution>(
-        `/distribution/${stored}/json`,
-      );
-      const distribution = {
-        Descriptor: { digest: Descriptor?.digest ?? "" },
-        Platforms: Platforms ?? [],
-      };
+      const distribution = await describe(context.client, stored);
       found.set(image, distribution).set(stackService(stack, name), distribution);
     }
   } finally {

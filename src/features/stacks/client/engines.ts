@@ -107,16 +107,38 @@ async function ownEngine({ client, env }: BuildContext): Promise<Builder | undef
   }
 }
 
+/** The variables with which Docker's client talks to the same agent, as the same person. */
+export async function dockerAccess(
+  client: ApiClient,
+): Promise<Disposable & { readonly variables: Readonly<Record<string, string>> }> {
+  const plain = { DOCKER_CONTEXT: "", DOCKER_TLS_VERIFY: "", DOCKER_TLS: "", DOCKER_CERT_PATH: "" };
+  if (client.host.startsWith("unix://")) {
+    return { variables: { ...plain, DOCKER_HOST: client.host }, [Symbol.dispose]: () => {} };
+  }
+  const { host, folder, close } = await bridgeFolder(client);
+  const HttpHeaders = client.token ? { Authorization: `Bearer ${client.token}` } : {};
+  await Deno.writeTextFile(`${folder}/config.json`, JSON.stringify({ HttpHeaders }), {
+    mode: 0o600,
+  });
+  return {
+    variables: { ...plain, DOCKER_HOST: host, DOCKER_CONFIG: folder },
+    [Symbol.dispose]: close,
+  };
+}
+
 /**
  * Opens a local unix socket that forwards to the agent. Programs that cannot use the CLI's client
  * certificate reach the agent through this socket.
  */
-async function bridgeFolder(client: ApiClient): Promise<{ host: string; close(): void }> {
+async function bridgeFolder(
+  client: ApiClient,
+): Promise<{ host: string; folder: string; close(): void }> {
   const folder = await Deno.makeTempDir({ prefix: "fleet-" });
   const path = `${folder}/engine.sock`;
   const close = forward(Deno.listen({ transport: "unix", path }), client);
   return {
     host: `unix://${path}`,
+    folder,
     close: () => {
       close();
       Deno.removeSync(folder, { recursive: true });

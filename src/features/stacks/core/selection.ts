@@ -3,6 +3,7 @@ import { withSpec } from "../../../core/stack/plan.ts";
 import type { ObservedStack, StackPlan } from "../../../core/stack/plan.ts";
 import { awaitedServices } from "../../../model/dependencies.ts";
 import { stackService } from "../../../model/compose_labels.ts";
+import { resumedSpec, withStop } from "../../../model/stopped.ts";
 import type { Selection } from "../model/request.ts";
 import { unknownService } from "../model/request.ts";
 
@@ -13,7 +14,7 @@ export function selected(
   stack: string,
   selection: Selection,
 ): StackPlan {
-  const { Services: services, Inactive, NoDeps, ForceRecreate, Scale = {} } = selection;
+  const { Services: services, Inactive, NoDeps, ForceRecreate, Scale = {}, Start } = selection;
   const specs = new Map(plan.services.map(({ name, spec }) => [name, spec]));
   const fullName = (key: string) => {
     if (specs.has(stackService(stack, key))) return stackService(stack, key);
@@ -34,7 +35,7 @@ export function selected(
     services: plan.services.filter(({ name }) => wanted.has(name)).map((service) => {
       const Replicas = replicas.get(service.name);
       const isForced = ForceRecreate && service.current && named.includes(service.name);
-      const changed = (spec: typeof service.spec) => ({
+      const scaled = (spec: typeof service.spec) => ({
         ...spec,
         ...(Replicas === undefined ? {} : { Mode: { Replicated: { Replicas } } }),
         ...(isForced
@@ -46,6 +47,10 @@ export function selected(
           }
           : {}),
       });
+      const changed = (spec: typeof service.spec) =>
+        Start === false && !service.current && spec.Mode?.Replicated
+          ? withStop(scaled(spec))
+          : scaled(Start && resumedSpec(spec) || spec);
       const fallback = service.asItRuns ? { asItRuns: changed(service.asItRuns) } : {};
       return { ...withSpec(service, changed(service.spec), observed), ...fallback };
     }),

@@ -53,6 +53,8 @@ const Selection = obj({
   NoDeps: opt(bool),
   ForceRecreate: opt(bool),
   Scale: opt(map(uint)),
+  /** With `true`, stopped services start. With `false`, new services are created as stopped. */
+  Start: opt(bool),
 });
 export type Selection = Infer<typeof Selection>;
 
@@ -139,8 +141,20 @@ export const DownRequest = obj({
   Volumes: opt(bool),
   /** Volumes that stay, besides those that the stack's newest file declares as external. */
   External: opt(list(str)),
+  /** If it is given, all other volumes stay. */
+  Only: opt(list(str)),
 });
 export type DownRequest = Infer<typeof DownRequest>;
+
+export const PullRequest = obj({
+  Image: str,
+  Platform: opt(str),
+  /** Whether an image that the node has is good enough. */
+  IfMissing: opt(bool),
+  /** The person's value of `X-Registry-Auth`. */
+  Login: opt(str),
+});
+export type PullRequest = Infer<typeof PullRequest>;
 
 /** A volume or folder that a service finds again after `fleet down`. */
 export interface KeptData {

@@ -28,7 +28,7 @@ const KINDS = ["service", "secret", "config", "network"] as const;
 export async function takeDown(
   parts: RouteParts,
   name: string,
-  { Services: keys = [], Volumes, External = [] }: DownRequest,
+  { Services: keys = [], Volumes, External = [], Only }: DownRequest,
   signal: AbortSignal,
 ): Promise<DownAnswer> {
   const { own } = parts;
@@ -57,7 +57,7 @@ export async function takeDown(
   const volumes = !Volumes
     ? []
     : (await ownVolumes(parts, name, keys.length > 0 ? names : [], signal))
-      .filter((one) => !External.includes(one.name));
+      .filter((one) => !External.includes(one.name) && (Only?.includes(one.name) ?? true));
   const kept = async () => (await own.read((view) => dataOfServices(view, going), signal)).value;
   // The records must know which data is filled, to notice later that it was emptied.
   const question = (await kept()).map(({ Name, NodeID }) => ({ name: Name, nodeIds: [NodeID] }));

@@ -27,7 +27,7 @@ import { bounded } from "../core/keep_version.ts";
 import { checkManagersDeploy } from "../core/methods.ts";
 import { EjectRequest } from "../model/eject.ts";
 import { shownProject } from "../model/project.ts";
-import { DeployRequest, DownRequest, logFields } from "../model/request.ts";
+import { DeployRequest, DownRequest, logFields, PullRequest } from "../model/request.ts";
 import type { ListedStack, StackDetails } from "../model/request.ts";
 import { recordId } from "../model/stack.ts";
 import { composeProjects } from "./compose_projects.ts";
@@ -258,6 +258,14 @@ export const stackRoutes: readonly Route[] = [
       },
     },
   ),
+  route("POST /fleet/stacks/:stack/pull", "Pull an image for the stack's next deployment", {
+    right: "deploy",
+    body: [PullRequest, "image"],
+    async serve(c, parts) {
+      await (await import("./pull.ts")).pullImage(parts, parts.body, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
   route(
     "POST /fleet/stacks/:stack/cancel",
     "Cancel the deployment that is under way",

@@ -1,0 +1,122 @@
+/** Shows the tasks of a project as Docker Compose shows containers: one for each replica. */
+import { FleetError } from "../../src/base/errors.ts";
+import type { ApiTask } from "../../src/client/api_types.ts";
+import type { ApiClient } from "../../src/client/client.ts";
+import { filtersText } from "../../src/client/query.ts";
+import { IMAGE_LABEL } from "../../src/core/stack/naming.ts";
+import { CONTAINER_NAME_LABEL } from "../../src/model/compose_labels.ts";
+import { taggedImage } from "../../src/model/tagged_image.ts";
+import { resumedSpec } from "../../src/model/stopped.ts";
+import { isDown, shownState } from "../../src/model/task_restarts.ts";
+import { isTerminal } from "../../src/model/task_state.ts";
+import type { FleetCommand } from "../fleet_command.ts";
+import { parseUint } from "../spec/values.ts";
+import type { Project, ProjectService } from "./project.ts";
+
+export interface Container extends ProjectService {
+  /** Such as `shop-db-1`. */
+  readonly name: string;
+  /** The replica's number. The tasks of a global service are numbered by the ids of their nodes. */
+  readonly index: number;
+  readonly state: "created" | "running" | "restarting" | "exited";
+  /** Empty if no engine has a container for it. */
+  readonly id: string;
+  readonly exitCode: number;
+  /** The replica's newest task. A stopped service has none. */
+  readonly task?: ApiTask;
+}
+
+export const addIndexFlag = <F>(command: FleetCommand<F>) =>
+  command.value("--index <number>", "Replica, if the service has several", parseUint);
+
+/** @param filters more of Docker's filters for tasks */
+export async function tasksOf(
+  client: ApiClient,
+  services: readonly ProjectService[],
+  filters: Readonly<Record<string, readonly string[]>> = {},
+): Promise<ApiTask[]> {
+  if (services.length === 0) return [];
+  const service = services.map(({ service }) => service.ID);
+  return await client.get("/tasks", {
+    query: { filters: filtersText([], { service, ...filters }) },
+  });
+}
+
+export const listContainers = async (
+  client: ApiClient,
+  project: Pick<Project, "name" | "services">,
+): Promise<Container[]> => containersOf(project, await tasksOf(client, project.services));
+
+export function containersOf(
+  { name: project, services }: Pick<Project, "name" | "services">,
+  tasks: readonly ApiTask[],
+): Container[] {
+  return services.flatMap(({ key, service }): Container[] => {
+    const own = service.Spec.TaskTemplate?.ContainerSpec?.Labels?.[CONTAINER_NAME_LABEL];
+    const named = (index: number) => (
+      { key, service, index, name: own ?? `${project}-${key}-${index}` }
+    );
+    const length = resumedSpec(service.Spec)?.Mode?.Replicated?.Replicas;
+    if (length !== undefined) {
+      return Array.from(
+        { length },
+        (_, i) => ({ ...named(i + 1), state: "exited", id: "", exitCode: 0 }),
+      );
+    }
+    const kept = tasks.filter((one) =>
+      one.ServiceID === service.ID && one.DesiredState !== "remove"
+    );
+    return [...Map.groupBy(kept, ({ Slot = 0, NodeID }) => Slot || NodeID || 0)]
+      .sort(([a], [b]) => a < b ? -1 : 1).map(([slot, all], i) => {
+        const newest = all.toSorted((a, b) => Date.parse(b.CreatedAt) - Date.parse(a.CreatedAt));
+        // During an update, the old task can serve beside its successor.
+        const task = newest.find((one) =>
+          one.DesiredState === "running" && stateOf(one) === "running"
+        ) ??
+          newest.find(({ DesiredState }) => DesiredState !== "shutdown") ?? newest[0]!;
+        const { ContainerID: id = "", ExitCode: exitCode = 0 } = task.Status.ContainerStatus ?? {};
+        const index = typeof slot === "number" && slot > 0 ? slot : i + 1;
+        return { ...named(index), state: stateOf(task), id, exitCode, task };
+      });
+  });
+}
+
+function stateOf({ Status, RestartsAt }: ApiTask): Container["state"] {
+  if (isDown(Status)) return shownState(Status) === "exited" ? "exited" : "restarting";
+  if (Status.State === "running") return "running";
+  return isTerminal(Status.State) ? "exited" : RestartsAt ? "restarting" : "created";
+}
+
+export const isRunning = ({ state }: Container): boolean => state === "running";
+
+/**
+ * The running containers of a project's only chosen service, or the one with `index`.
+ * @throws FleetError not-found if there is none
+ */
+export async function runningOf(
+  client: ApiClient,
+  project: Project,
+  key: string,
+  { index, fits = isRunning }: {
+    readonly index?: number | undefined;
+    readonly fits?: (container: Container) => boolean;
+  },
+): Promise<[Container, ...Container[]]> {
+  const [first, ...rest] = (await listContainers(client, project))
+    .filter((one) => fits(one) && (!index || one.index === index));
+  if (first) return [first, ...rest];
+  throw new FleetError(
+    "not-found",
+    `service "${key}" is not running${
+      index ? ` container #${index}` : ""
+    }: see "fleet compose ps --all"`,
+  );
+}
+
+/** The image without the digest that a deployment has added. */
+export function writtenImage({ service, task }: Container): string {
+  const { Image = "" } = (task?.Spec ?? service.Spec.TaskTemplate)?.ContainerSpec ?? {};
+  const written = service.Spec.Labels?.[IMAGE_LABEL];
+  const [tag = ""] = Image.split("@");
+  return written && (written === Image || taggedImage(written) === tag) ? written : tag;
+}

@@ -1,0 +1,73 @@
+import { nameOf } from "../../src/core/stack/naming.ts";
+import type { StackFile } from "../../src/core/stack/stack_file.ts";
+import { unnamedVolumes } from "../../src/core/stack/unnamed_volumes.ts";
+import { stackService } from "../../src/model/compose_labels.ts";
+import { awaitedServices } from "../../src/model/dependencies.ts";
+import { down } from "../project/down.ts";
+import { managersStack } from "../stack/stack_details.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
+import { addTimeoutFlag, checkTimeout, stopServices } from "./lifecycle.ts";
+import { findProject, projectFlags } from "./project.ts";
+import type { Project } from "./project.ts";
+
+export const verb = defineVerb({
+  define: (command) =>
+    addTimeoutFlag(command.argument("[service...]", "Only these services"))
+      .flag("--remove-orphans", "Also remove services that are no longer in the file")
+      .flag("-v, --volumes", "Also delete the services' named and anonymous volumes on all nodes")
+      .refused("--rmi <which>", 'is not possible: leave it out, and then use "fleet image prune"')
+      .examples("fleet compose down", "fleet compose down --volumes --remove-orphans"),
+  async run(context, keys, { timeout, removeOrphans, volumes }) {
+    const project = await findProject(context, keys);
+    const { name, file, deployed, orphans } = project;
+    const prunes = keys.length === 0 &&
+      (removeOrphans ?? /^(1|true)$/i.test(project.lookup("COMPOSE_REMOVE_ORPHANS") ?? ""));
+    const services = [...project.services, ...prunes ? orphans : []];
+    checkTimeout({ services }, timeout);
+    const isWhole = keys.length === 0 && services.length === deployed.length;
+    if (!isWhole && services.length === 0) {
+      return context.warn("None of these services is deployed.");
+    }
+    // The leader would stop an app and its database at the same time.
+    if (timeout !== undefined || services.some(({ service }) => awaitedServices(service.Spec)[0])) {
+      const replicated = services.filter(({ service }) => service.Spec.Mode?.Replicated);
+      await stopServices(context, { name, services: replicated }, timeout);
+    }
+    const code = await down(
+      { ...context, print: context.warn },
+      isWhole ? [] : services.map(({ key }) => key),
+      {
+        ...{ ...projectFlags(context), projectName: name },
+        ...(volumes && { volumes }),
+        ...(volumes && file && { only: await volumesOf(context, { name, file, services }, keys) }),
+      },
+    );
+    const staying = deployed.filter((one) => !services.includes(one)).map(({ key }) => key);
+    if (keys.length === 0 && staying.length > 0) {
+      context.warn(
+        `Not removed, as orphans or for their profiles: ${
+          staying.join(", ")
+        }; "fleet down" removes all.`,
+      );
+    }
+    return code;
+  },
+});
+
+/** Compose keeps the named volumes of other profiles, and those that the file no longer mounts. */
+async function volumesOf(
+  { client }: VerbContext,
+  { name, file, services }: Pick<Project, "name" | "services"> & { readonly file: StackFile },
+  keys: readonly string[],
+): Promise<string[]> {
+  const chosen = keys.length > 0 ? keys : Object.keys(file.services);
+  const own = chosen.map((key) => stackService(name, key));
+  const { Data } = await managersStack(client, name);
+  return [
+    ...chosen.flatMap((key) => file.services[key]?.volumes ?? []).flatMap(({ type, source }) =>
+      type === "volume" && source ? nameOf(name, source, file.volumes[source]) : []
+    ),
+    ...Data.filter(({ Service }) => own.includes(Service)).map(({ Source }) => Source),
+    ...services.flatMap(({ service }) => Object.values(unnamedVolumes(service.Spec))),
+  ];
+}

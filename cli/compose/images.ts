@@ -1,0 +1,63 @@
+import { ApiError } from "../../src/client/client.ts";
+import { taggedImage } from "../../src/model/tagged_image.ts";
+import { printJson } from "../json_flag.ts";
+import { renderTable } from "../render/table.ts";
+import { ago, bytesText, shortId } from "../render/text.ts";
+import { choice } from "../spec/values.ts";
+import { defineVerb } from "../verb.ts";
+import { listContainers, writtenImage } from "./containers.ts";
+import { openProject } from "./project.ts";
+
+interface EngineImage {
+  readonly Id: string;
+  readonly Size: number;
+  readonly Os: string;
+  readonly Architecture: string;
+  readonly Created: string;
+}
+
+/** Only administrators may ask engines, and only the connected node's engine about images. */
+function unknown(error: unknown): undefined {
+  if (!(error instanceof ApiError)) throw error;
+}
+
+export const verb = defineVerb({
+  define: (command) =>
+    command.argument("[service...]", "Only these services")
+      .value("--format <word>", "table or json (default table)", choice("table", "json"))
+      .flag("-q, --quiet", "Print ids only")
+      .examples("fleet compose images"),
+  async run(context, keys, { format, quiet }) {
+    const { client, env, print } = context;
+    const project = await openProject(context, keys);
+    const rows = [];
+    for (const container of await listContainers(client, project)) {
+      const { id, name, task, service } = container;
+      const { Image = "" } = (task?.Spec ?? service.Spec.TaskTemplate)?.ContainerSpec ?? {};
+      const ran = id === ""
+        ? undefined
+        : await client.get<{ Image: string }>(`/containers/${id}/json`).catch(unknown);
+      const image = await client.get<EngineImage>(`/images/${ran?.Image ?? Image}/json`).catch(
+        unknown,
+      );
+      const [tagged = ""] = taggedImage(writtenImage(container)).split("@");
+      const [, Repository = tagged, Tag = ""] = /^(.*):([^:/]+)$/.exec(tagged) ?? [];
+      rows.push({
+        ID: ran?.Image ?? image?.Id ?? Image.split("@")[1] ?? "",
+        ...{ ContainerName: name, Repository, Tag },
+        Platform: image ? `${image.Os}/${image.Architecture}` : "",
+        ...{ Size: image?.Size ?? 0, Created: image?.Created ?? "" },
+      });
+    }
+    const hex = (id: string) => id.replace(/^sha256:/, "");
+    if (quiet) return new Set(rows.flatMap(({ ID }) => hex(ID) || [])).forEach((id) => print(id));
+    if (format === "json") return printJson(context, rows);
+    env.stdout.write(renderTable([
+      ["CONTAINER", "REPOSITORY", "TAG", "PLATFORM", "IMAGE ID", "SIZE", "CREATED"],
+      ...rows.map(({ ContainerName, Repository, Tag, Platform, ID, Size, Created }) => [
+        ...[ContainerName, Repository, Tag, Platform, shortId(hex(ID))],
+        ...[Size ? bytesText(Size) : "", ago(Created, env.now())],
+      ]),
+    ]));
+  },
+});

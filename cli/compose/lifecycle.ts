@@ -1,0 +1,163 @@
+/** Stops and starts a project's services in the order of `depends_on`, as Docker Compose does. */
+import { NS_PER_MS } from "../../src/base/duration.ts";
+import { FleetError, kindOf, messageOf } from "../../src/base/errors.ts";
+import type { ApiNode, ApiService, ApiTask } from "../../src/client/api_types.ts";
+import { segment } from "../../src/client/query.ts";
+import { DEFAULT_STOP_GRACE_NS } from "../../src/model/defaults.ts";
+import { awaitedServices } from "../../src/model/dependencies.ts";
+import { isStopped, resumedSpec, stoppedSpec, withStop } from "../../src/model/stopped.ts";
+import { isTerminal } from "../../src/model/task_state.ts";
+import { restartedSpec } from "../everyday/restart.ts";
+import type { FleetCommand } from "../fleet_command.ts";
+import { getService, putService } from "../service/shared.ts";
+import { parseUint } from "../spec/values.ts";
+import type { VerbContext } from "../verb.ts";
+import type { Container } from "./containers.ts";
+import type { Project, ProjectService } from "./project.ts";
+import { crashLines, haveStarted, startFailure } from "./started.ts";
+import { look, watch } from "./watch.ts";
+
+type Chosen = Pick<Project, "name" | "services">;
+
+/** Time for a start, and for a stop beyond its grace period. */
+const [START_MS, STOP_MARGIN_MS] = [600_000, 120_000];
+
+export const addTimeoutFlag = <F>(command: FleetCommand<F>) =>
+  command.value(
+    "-t, --timeout <seconds>",
+    "Time until a container is killed; at most its stop_grace_period",
+    parseUint,
+  );
+
+const graceMs = ({ Spec }: ApiService): number =>
+  (Spec.TaskTemplate?.ContainerSpec?.StopGracePeriod ?? DEFAULT_STOP_GRACE_NS) / NS_PER_MS;
+
+/** @throws FleetError invalid, because a node would kill a container earlier than the person wants */
+export function checkTimeout({ services }: Pick<Project, "services">, seconds = 0): void {
+  const short = services.find(({ service }) => graceMs(service) < seconds * 1000);
+  if (!short) return;
+  throw new FleetError(
+    "invalid",
+    `--timeout cannot exceed the ${
+      graceMs(short.service) / 1000
+    } s after which a node kills ${short.key}: ` +
+      `leave it out, or first deploy "stop_grace_period: ${seconds}s"`,
+  );
+}
+
+/** Whether the service has ended by itself, as a migration does. */
+export function hasEnded(
+  { key, service }: ProjectService,
+  containers: readonly Container[],
+): boolean {
+  const own = containers.filter((one) => one.key === key);
+  return !isStopped(service.Spec) && !service.Schedule && own.length > 0 &&
+    own.every(({ state }) => state === "exited");
+}
+
+/** Groups the services so that each depends only on those of earlier groups. */
+function inOrder(services: readonly ProjectService[]): ProjectService[][] {
+  if (services.length === 0) return [];
+  const names = new Set(services.map(({ service }) => service.Spec.Name));
+  const free = services.filter(({ service }) =>
+    !awaitedServices(service.Spec).some(({ name }) => names.has(name))
+  );
+  if (free.length === 0) return [[...services]];
+  return [free, ...inOrder(services.filter((one) => !free.includes(one)))];
+}
+
+/** Sends a signal to a container on any node. One that has ended meanwhile is no failure. */
+export async function signalContainer({ client }: VerbContext, id: string, signal: string) {
+  await client.post(`/containers/${segment(id)}/kill`, { query: { signal } }).catch((error) => {
+    if (kindOf(error) === "conflict") return;
+    throw error;
+  });
+}
+
+/**
+ * Stops the services, dependents first, and returns when their containers have ended. A service that
+ * has ended by itself stays as it is, with its log and exit code.
+ * @param seconds when to kill the containers, if that is before their grace period ends
+ * @throws FleetError invalid for a global service or a job, before any change; timeout
+ */
+export async function stopServices(context: VerbContext, project: Chosen, seconds?: number) {
+  const { services, containers } = await look(context, project);
+  const running = services.filter((one) => !hasEnded(one, containers));
+  for (const { service } of running) stoppedSpec(service.Spec);
+  for (const group of seconds === 0 ? [running] : inOrder(running).reverse()) {
+    const changed = group.filter(({ service }) => !isStopped(service.Spec));
+    for (const { service } of changed) await putService(context, service, withStop(service.Spec));
+    await untilEnded(context, { ...project, services: group }, seconds);
+    for (const { service } of changed) context.warn(`${service.Spec.Name} stopped`);
+  }
+}
+
+async function untilEnded(context: VerbContext, project: Chosen, seconds = Infinity) {
+  const { client, env, warn } = context;
+  const beganMs = env.now();
+  const limitMs = Math.max(0, ...project.services.map(({ service }) => graceMs(service))) +
+    STOP_MARGIN_MS;
+  const killed = new Set<string>();
+  await watch(context, project, async ({ tasks }) => {
+    const open = tasks.filter(({ Status, NodeID }) => NodeID && !isTerminal(Status.State));
+    const nodes = open.length > 0 ? await client.get<ApiNode[]>("/nodes") : [];
+    const nodeOf = ({ NodeID }: ApiTask) => nodes.find(({ ID }) => ID === NodeID);
+    const live = open.filter((task) => (nodeOf(task)?.Status.State ?? "down") !== "down");
+    if (live.length === 0) {
+      for (
+        const name of new Set(open.flatMap((task) => nodeOf(task)?.Description?.Hostname ?? []))
+      ) {
+        warn(`${name} is down: its containers of ${project.name} stop when it is back`);
+      }
+      return true;
+    }
+    if (env.now() - beganMs > limitMs) {
+      throw new FleetError(
+        "timeout",
+        `tasks have not stopped: see "fleet stack ps ${project.name}"`,
+      );
+    }
+    if (env.now() - beganMs < seconds * 1000) return;
+    for (const id of live.flatMap(({ Status }) => Status.ContainerStatus?.ContainerID || [])) {
+      if (killed.has(id)) continue;
+      killed.add(id);
+      await signalContainer(context, id, "SIGKILL").catch((error) => {
+        if (kindOf(error) === "not-found") return;
+        warn(`A container gets its whole stop_grace_period: ${messageOf(error)}`);
+      });
+    }
+  });
+}
+
+/**
+ * Starts the services that are stopped or have ended, dependencies first.
+ * @throws FleetError unavailable if a container does not start, timeout
+ */
+export async function startServices(context: VerbContext, project: Chosen): Promise<void> {
+  const { env, warn } = context;
+  const { services, containers } = await look(context, project);
+  const resting = services.filter((one) =>
+    isStopped(one.service.Spec) || one.service.Spec.Mode?.Replicated && hasEnded(one, containers)
+  );
+  if (resting.length === 0) return;
+  // The cluster holds each task back until its dependencies are ready.
+  let since: string | undefined;
+  for (const { service } of inOrder(resting).flat()) {
+    const spec = resumedSpec(service.Spec) ?? restartedSpec(service.Spec, undefined);
+    await putService(context, service, spec, { query: { order: "stop-first" } });
+    since ??= (await getService(context, service.ID)).UpdatedAt;
+  }
+  const untilMs = env.now() + START_MS;
+  const seen = await watch(context, { ...project, services: resting }, (seen) => {
+    if (haveStarted(seen)) return seen;
+    const failure = startFailure(seen, since!);
+    if (failure) throw new FleetError("unavailable", failure);
+    if (env.now() < untilMs) return;
+    throw new FleetError(
+      "timeout",
+      'some containers have not started: see "fleet compose ps --all"',
+    );
+  }, { isCurrent: true });
+  for (const { service } of resting) warn(`${service.Spec.Name} started`);
+  for (const line of crashLines(seen.containers)) warn(line);
+}

@@ -1,0 +1,58 @@
+import { messageOf } from "../../src/base/errors.ts";
+import { ApiError } from "../../src/client/client.ts";
+import { runsBuiltImage } from "../../src/core/stack/naming.ts";
+import { stackPath } from "../../src/features/stacks/client/deployments.ts";
+import type { PullRequest } from "../../src/features/stacks/model/request.ts";
+import { clusterImage } from "../../src/model/cluster_image.ts";
+import { EXIT } from "../exit_codes.ts";
+import { registryAuth } from "../registry_auth.ts";
+import { choice } from "../spec/values.ts";
+import { managersStack } from "../stack/stack_details.ts";
+import { defineVerb } from "../verb.ts";
+import { readProject, withDependencies } from "./project.ts";
+
+export const verb = defineVerb({
+  define: (command) =>
+    command.argument("[service...]", "Only these services")
+      .flag("--ignore-pull-failures", "Succeed even if an image cannot be pulled")
+      .flag("--include-deps", "Include the services that the named ones depend on")
+      .value("--policy <word>", "always or missing (default always)", choice("always", "missing"))
+      .flag("-q, --quiet", "Print problems only")
+      .ignored("--ignore-buildable", "--no-parallel", "--parallel")
+      .examples("fleet compose pull", "fleet compose pull web"),
+  async run(context, keys, flags) {
+    const { client, env, warn } = context;
+    const { file, name } = await readProject(context, keys);
+    await managersStack(client, name);
+    const wanted = flags.includeDeps ? withDependencies(file, keys) : keys;
+    const say = flags.quiet ? () => {} : warn;
+    const done = new Set<string>();
+    let hasFailed = false;
+    for (const [key, entry] of Object.entries(file.services)) {
+      const { image: Image, platform: Platform = "", pull_policy: own, build } = entry;
+      if (keys.length > 0 && !wanted.includes(key) || done.has(`${Image} ${Platform}`)) continue;
+      // A published file often names sources that are not here. Its image is then pulled.
+      const isBuilt = build ? await env.exists(build.context) : runsBuiltImage(entry, file);
+      if (Image === undefined || isBuilt || clusterImage(Image) || own === "never") {
+        say(`Skipping ${key}: ${isBuilt ? "its image is built" : "its image is not pulled"}`);
+        continue;
+      }
+      done.add(`${Image} ${Platform}`);
+      say(`Pulling ${Image}`);
+      const isLatest = !/[:@][^/]+$/.test(Image) || Image.endsWith(":latest");
+      const IfMissing = (flags.policy ?? own) === "missing" && !isLatest;
+      const body: PullRequest = {
+        Image,
+        Platform,
+        IfMissing,
+        Login: await registryAuth(env, Image),
+      };
+      await client.post(`${stackPath(name)}/pull`, { body }).catch((error) => {
+        if (!(error instanceof ApiError)) throw error;
+        warn(`error: ${key}: ${messageOf(error)}`);
+        hasFailed = true;
+      });
+    }
+    return hasFailed && !flags.ignorePullFailures ? EXIT.failed : EXIT.ok;
+  },
+});

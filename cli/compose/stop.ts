@@ -1,0 +1,14 @@
+import { defineVerb } from "../verb.ts";
+import { addTimeoutFlag, checkTimeout, stopServices } from "./lifecycle.ts";
+import { openProject } from "./project.ts";
+
+export const verb = defineVerb({
+  define: (command) =>
+    addTimeoutFlag(command.argument("[service...]", "Only these services"))
+      .examples("fleet compose stop", "fleet compose stop -t 2 web"),
+  async run(context, keys, { timeout }) {
+    const project = await openProject(context, keys);
+    checkTimeout(project, timeout);
+    await stopServices(context, project, timeout);
+  },
+});

@@ -1,0 +1,66 @@
+import type { ApiService } from "../../src/client/api_types.ts";
+import { filtersText } from "../../src/client/query.ts";
+import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
+import type { Deployment } from "../../src/features/stacks/model/stack.ts";
+import { EXIT } from "../exit_codes.ts";
+import { followDeployment } from "../stack/follow.ts";
+import type { VerbContext } from "../verb.ts";
+import { crashLines, haveStarted, startFailure } from "./started.ts";
+import { look, watch } from "./watch.ts";
+import type { Look } from "./watch.ts";
+
+/**
+ * Follows a deployment as long as Docker Compose would. The leader gives a container that crashes or
+ * cannot start ten minutes to recover. For Compose, the first has started and the second has failed.
+ * @returns the exit code
+ */
+export async function untilStarted(
+  context: VerbContext,
+  deployment: Deployment,
+  { wait, quiet }: { readonly wait?: boolean; readonly quiet?: boolean },
+  interrupted: AbortSignal = new AbortController().signal,
+): Promise<number> {
+  const { Stack: name, Services, UpdatedAt } = deployment;
+  const query = { filters: filtersText([], stackFilter(name)) };
+  const services = (await context.client.get<ApiService[]>("/services", { query }))
+    .filter(({ ID }) => Services.some((one) => one.ID === ID))
+    .map((service) => ({ key: service.Spec.Name!.replace(`${name}_`, ""), service }));
+  // With `update_config`, the file asks for a verdict, and perhaps for a rollback.
+  const needsVerdict = wait ||
+    services.some(({ service: { ID, Spec } }) =>
+      Spec.UpdateConfig && Services.some((one) => one.ID === ID && one.Changed)
+    );
+  const judge = (seen: Look): Outcome | undefined => {
+    const failure = startFailure(seen, UpdatedAt);
+    if (failure) return { code: EXIT.failed, lines: [`error: ${failure}`] };
+    const lines = needsVerdict || !haveStarted(seen) ? [] : crashLines(seen.containers);
+    return lines.length > 0 ? { code: EXIT.ok, lines } : undefined;
+  };
+  const decided = new AbortController();
+  const signal = AbortSignal.any([decided.signal, interrupted]);
+  const lines: string[] = [];
+  const held = { ...context, warn: (line: string) => void lines.push(line) };
+  const waits = [
+    watch(context, { name, services }, judge, { isCurrent: true, signal }),
+    followDeployment(held, deployment, { quiet, signal }).then(async (code) => {
+      const last = code ? judge(await look(context, { name, services }, true)) : undefined;
+      return last ?? { code, lines };
+    }),
+  ];
+  try {
+    const outcome = await Promise.race(waits);
+    for (const line of outcome.lines) context.warn(line);
+    return outcome.code;
+  } catch (error) {
+    if (!interrupted.aborted) throw error;
+    return EXIT.failed;
+  } finally {
+    decided.abort();
+    await Promise.allSettled(waits);
+  }
+}
+
+interface Outcome {
+  readonly code: number;
+  readonly lines: readonly string[];
+}

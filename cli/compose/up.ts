@@ -1,0 +1,153 @@
+import { FleetError } from "../../src/base/errors.ts";
+import { builtImage } from "../../src/core/stack/naming.ts";
+import { storedImage } from "../../src/features/stacks/client/build.ts";
+import type { BuildFlags } from "../../src/features/stacks/client/build.ts";
+import { unknownService } from "../../src/features/stacks/model/request.ts";
+import { taggedImage } from "../../src/model/tagged_image.ts";
+import { EXIT } from "../exit_codes.ts";
+import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
+import { addUpFlags, up } from "../project/up.ts";
+import { putService } from "../service/shared.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
+import { Attachment } from "./attachment.ts";
+import { addTimeoutFlag, checkTimeout, startServices } from "./lifecycle.ts";
+import { findProject, projectFlags, withDependencies } from "./project.ts";
+import type { Project } from "./project.ts";
+import { untilStarted } from "./until_started.ts";
+
+export type Flags = FlagsOf<typeof define>;
+
+const define = (command: FleetCommand) =>
+  addTimeoutFlag(addUpFlags(command))
+    .flag("--abort-on-container-exit", "Stop all services when a container ends")
+    .flag("--abort-on-container-failure", "Stop all services when a container fails")
+    .list("--attach <service>", "Show the output of these services only")
+    .flag("--attach-dependencies", "Also show the output of the named services' dependencies")
+    .flag("--build", "Build the images, even if the cluster has them")
+    .flag("-d, --detach", "Return once the containers have started, and show no output")
+    .value(
+      "--exit-code-from <service>",
+      "Stop all when a container ends, and return this one's code",
+    )
+    .list("--no-attach <service>", "Do not show the output of this service")
+    .flag("--no-build", "Build nothing, even if an image is missing")
+    .flag("--no-log-prefix", "Print the lines without their origin")
+    .flag("--no-recreate", "Leave the services that exist as they are, and only start them")
+    .flag("--no-start", "Create the services, but start none")
+    .flag("--timestamps", "Show the time of each line")
+    .flag("--wait", "Like --detach, but wait until the services are healthy")
+    .ignored("--menu", "--no-color", "--quiet-build", "--quiet-pull")
+    .refused("--always-recreate-deps", "is not possible: name them too, with --force-recreate")
+    .refused("-V, --renew-anon-volumes", 'is not possible: see "fleet volume rm" after a down')
+    .refused("-w, --watch", 'is not possible: run "fleet compose up -d --build" after a change')
+    .examples("fleet compose up -d", "fleet compose up --build --exit-code-from tests");
+
+export const verb = defineVerb({
+  define,
+  async run(given, keys, flags) {
+    checkFlags(flags);
+    const project = await findProject(given, keys, { needsFile: true });
+    const all = Object.keys(project.file!.services);
+    const named = [
+      ...keys,
+      ...flags.attach ?? [],
+      ...flags.noAttach ?? [],
+      flags.exitCodeFrom ?? [],
+    ];
+    const unknown = [...named.flat(), ...(flags.scale ?? []).map(([key]) => key)]
+      .find((key) => !all.includes(key));
+    if (unknown !== undefined) throw unknownService(unknown, all);
+    const wanted = keys.length === 0
+      ? all
+      : flags.noDeps
+      ? keys
+      : withDependencies(project.file, keys);
+    if (flags.exitCodeFrom !== undefined && !wanted.includes(flags.exitCodeFrom)) {
+      throw new FleetError(
+        "invalid",
+        `${flags.exitCodeFrom} would not start: name it as a service too`,
+      );
+    }
+    const existing = project.deployed.filter(({ key }) => wanted.includes(key));
+    checkTimeout({ services: existing }, flags.timeout);
+    const dryRun = flags.dryRun ?? projectFlags(given).dryRun ?? false;
+    // Standard output belongs to the containers.
+    const context = dryRun ? given : { ...given, print: given.warn };
+    const isDetached = flags.detach || flags.wait || flags.noStart || dryRun;
+    const attachment = isDetached ? undefined : new Attachment(given, { keys, wanted }, flags);
+    const kept = flags.noRecreate ? existing : [];
+    const deployed = wanted.filter((key) => !kept.some((one) => one.key === key));
+    if (kept.length > 0 && !dryRun) await keep(context, { ...project, services: kept }, flags);
+    const code = kept.length > 0 && deployed.length === 0 ? EXIT.ok : await up(
+      context,
+      kept.length > 0 ? deployed : keys,
+      {
+        ...{ ...projectFlags(given), ...flags, dryRun, detach: true },
+        ...(kept.length > 0 && {
+          noDeps: true,
+          scale: (flags.scale ?? []).filter(([key]) => deployed.includes(key)),
+        }),
+        ...await buildFlags(context, project, deployed, flags),
+        start: !flags.noStart,
+        async follow(deployment) {
+          await attachment?.begin(deployment.UpdatedAt);
+          return await untilStarted(context, deployment, flags, attachment?.interrupted);
+        },
+      },
+    ).catch(async (error) => {
+      await attachment?.close();
+      throw error;
+    });
+    return attachment ? await attachment.end(!code) : code ? EXIT.failed : EXIT.ok;
+  },
+});
+
+function checkFlags(flags: Flags): void {
+  const pairs: [unknown, string, unknown, string][] = [
+    [flags.forceRecreate, "--force-recreate", flags.noRecreate, "--no-recreate"],
+    [flags.build, "--build", flags.noBuild, "--no-build"],
+    [
+      flags.detach || flags.wait || flags.noStart,
+      flags.detach ? "--detach" : flags.wait ? "--wait" : "--no-start",
+      flags.abortOnContainerExit || flags.abortOnContainerFailure || flags.exitCodeFrom,
+      flags.exitCodeFrom ? "--exit-code-from" : "--abort-on-container-…",
+    ],
+  ];
+  for (const [one, name, other, otherName] of pairs) {
+    if (one && other) {
+      throw new FleetError("invalid", `${name} and ${otherName} exclude each other: give one`);
+    }
+  }
+}
+
+/** Scales and starts services, and changes nothing else. */
+async function keep(context: VerbContext, project: Project, { noStart, scale = [] }: Flags) {
+  for (const { key, service } of project.services) {
+    const Replicas = new Map(scale).get(key);
+    if (Replicas === undefined) continue;
+    await putService(context, service, { ...service.Spec, Mode: { Replicated: { Replicas } } });
+  }
+  if (!noStart) await startServices(context, project);
+}
+
+/** As Compose does, builds only missing images, so that `up` runs what `build` has made. */
+async function buildFlags(
+  { client }: VerbContext,
+  { name, file }: Project,
+  wanted: readonly string[],
+  { build, noBuild }: Flags,
+): Promise<Pick<BuildFlags, "builds"> & { build: boolean; noBuild: boolean }> {
+  const { services } = file!;
+  const imageOf = (key: string) => taggedImage(builtImage(name, key, services[key]!));
+  const needed = Object.keys(services)
+    .filter((key) => services[key]!.build && wanted.some((one) => imageOf(one) === imageOf(key)));
+  for (const key of noBuild ? needed : []) {
+    if (await storedImage(client, imageOf(key))) continue;
+    if (services[key]!.image !== undefined) return { build: false, noBuild: true };
+    throw new FleetError("not-found", `${key} has no image yet: run "fleet compose build"`);
+  }
+  const isForced = (key: string) => !noBuild && (build || services[key]!.pull_policy === "build");
+  const builds = (key: string) =>
+    !needed.includes(key) ? "never" : isForced(key) ? "always" : "missing";
+  return { build: true, noBuild: false, builds };
+}

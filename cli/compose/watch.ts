@@ -1,0 +1,63 @@
+/** Waits for a project's containers by looking at them again and again. */
+import type { ApiService, ApiTask } from "../../src/client/api_types.ts";
+import { filtersText } from "../../src/client/query.ts";
+import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
+import { replicasOf } from "../../src/model/service.ts";
+import { patiently } from "../patiently.ts";
+import type { VerbContext } from "../verb.ts";
+import { containersOf, tasksOf } from "./containers.ts";
+import type { Container } from "./containers.ts";
+import type { Project, ProjectService } from "./project.ts";
+
+/** The pause between two looks doubles, because `logs -f` can run for days. */
+const [FIRST_PAUSE_MS, MAX_PAUSE_MS] = [50, 500];
+const PATIENCE = { maxFailures: 120, pauseMs: MAX_PAUSE_MS };
+
+export interface Look {
+  /** The services as they are now, without those that were removed. */
+  readonly services: readonly ProjectService[];
+  readonly tasks: readonly ApiTask[];
+  readonly containers: readonly Container[];
+}
+
+export async function look(
+  { client }: VerbContext,
+  { name, services: chosen }: Pick<Project, "name" | "services">,
+  isCurrent = false,
+): Promise<Look> {
+  const query = { filters: filtersText([], stackFilter(name)) };
+  const all = await client.get<ApiService[]>("/services", { query });
+  const services = chosen.flatMap(({ key, service: { ID } }) =>
+    all.filter((one) => one.ID === ID).map((service) => ({ key, service }))
+  );
+  const tasks = await tasksOf(client, services, isCurrent ? { "_up-to-date": ["true"] } : {});
+  return { services, tasks, containers: containersOf({ name, services }, tasks) };
+}
+
+/**
+ * Returns the first result of `judge` that is not undefined. `judge` sets the time limit.
+ * @param isCurrent leaves out the tasks of earlier specs
+ * @throws the signal's reason
+ */
+export async function watch<T>(
+  context: VerbContext,
+  project: Pick<Project, "name" | "services">,
+  judge: (look: Look) => T | undefined | Promise<T | undefined>,
+  { isCurrent = false, signal = new AbortController().signal } = {},
+): Promise<T> {
+  const { env } = context;
+  for (let pauseMs = FIRST_PAUSE_MS;; pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {
+    const seen = await patiently(env, () => look(context, project, isCurrent), PATIENCE, signal);
+    signal.throwIfAborted();
+    const result = await judge(seen);
+    if (result !== undefined) return result;
+    await env.sleep(pauseMs, signal);
+  }
+}
+
+/** Whether nothing runs or is about to. A service that has just changed may have no task yet. */
+export const haveEnded = ({ services, containers }: Look): boolean =>
+  containers.every(({ state }) => state === "exited") &&
+  services.every(({ key, service }) =>
+    replicasOf(service.Spec) === 0 || containers.some((one) => one.key === key)
+  );
