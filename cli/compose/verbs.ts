@@ -20,4 +20,5 @@ export const COMPOSE: Readonly<Record<string, Entry>> = {
   stats: { summary: "Show what the containers use", load: () => import("./stats.ts") },
   version: { summary: "Show the version", load: () => import("./version.ts") },
   port: { summary: "Print the public address of a port", load: () => import("./port.ts") },
+  run: { summary: "Run a command in a new container of a service", load: () => import("./run.ts") },
 };

@@ -5,29 +5,40 @@ import { getService, putService } from "../service/shared.ts";
 import { waitForService } from "../service/wait.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { chosenServices } from "./services.ts";
-import { resumedSpec } from "../../src/model/stopped.ts";
+import { isStopped, resumedSpec } from "../../src/model/stopped.ts";
 import { warningOnce } from "../warning_once.ts";
 import { listedVolumes } from "../node/left_data.ts";
 import { checkDataIsOn } from "./data_elsewhere.ts";
 import { startFirstWarnings } from "../../src/model/data_warnings.ts";
 import { writtenSources } from "../../src/model/task_data.ts";
 import { hasFixedAddress } from "../../src/model/endpoint_options.ts";
+import type { ApiService } from "../../src/client/api_types.ts";
+import type { ProjectFlags } from "../project/project_flags.ts";
+import type { ServiceFiles } from "../../src/features/stacks/model/request.ts";
+import { dependenciesOf, restartsWith } from "../../src/model/dependencies.ts";
+import { isJobMode, modeOf } from "../../src/model/service.ts";
+import { workingSchedule } from "../../src/model/schedule.ts";
+import { isSameStack } from "../../src/model/sharing_group.ts";
+import { STACK_LABEL } from "../../src/core/stack/naming.ts";
+import { withFiles } from "../../src/features/stacks/model/request.ts";
 
 export const verb = defineVerb({
   define: (command) =>
     command.argument("<service...>", "Names, ids, or patterns with * and ?")
       .value("--node <node>", "Move the service to this node")
       .flag("-a, --all", "Restart all services that a pattern matches")
+      .flag("--no-deps", "Leave out the services that depend on them with restart: true")
       .flag("-q, --quiet", "Wait, but show no progress")
       .addHelpText(
         "after",
         "\nEach new task runs before the old one stops, whatever the service's update order. With ports in\n" +
           "host mode the old task stops first, because only one task on a node can have the port. With a writable\n" +
           "volume or bind mount it stops first too, unless the service's update order is start-first.\n" +
+          "In a project's folder, its services get their edited files.\n" +
           "--node moves no data: fleet volume move does, and the service follows.",
       )
       .examples("fleet restart web", "fleet restart --node h2 web"),
-  async run(given, patterns, { node, all = false, quiet = false }) {
+  async run(given, patterns, { node, all = false, quiet = false, noDeps = false }) {
     const context = warningOnce(given);
     const services = await chosenServices(context, patterns, all);
     const nodeId = node === undefined ? undefined : (await getNode(context.client, node)).ID;
@@ -44,17 +55,78 @@ export const verb = defineVerb({
       });
       for (const { Spec } of mounting) checkDataIsOn({ id: nodeId, name: node! }, Spec, rows);
     }
-    for (const [i, { ID, Spec }] of services.entries()) {
-      if (await restart(context, ID, nodeId, quiet)) {
-        context.print(`${Spec.Name} restarted`);
-        continue;
-      }
-      const rest = services.slice(i + 1).map((service) => service.Spec.Name);
-      if (rest.length > 0) context.print(`Not restarted: ${rest.join(", ")}`);
-      return;
-    }
+    await restartServices(context, services, { quiet, noDeps, nodeId });
   },
 });
+
+interface Options {
+  readonly quiet: boolean;
+  readonly noDeps: boolean;
+  /** The node to which the given services move. */
+  readonly nodeId?: string | undefined;
+  /** How to find the project whose edited files the services get. */
+  readonly project?: ProjectFlags;
+}
+
+/** Restarts the services one by one, and then those that restart with them. Leaves out jobs. */
+export async function restartServices(
+  context: VerbContext,
+  given: readonly ApiService[],
+  { quiet, noDeps, nodeId, project = {} }: Options,
+): Promise<void> {
+  const named = given.filter(({ Spec }) => !isJobMode(modeOf(Spec)));
+  const services = inOrder(noDeps ? named : await withDependents(context, named));
+  const { sendEditedFiles } = await import("./edited_files.ts");
+  const edited = await sendEditedFiles(context, services, project);
+  for (const [i, service] of services.entries()) {
+    const { ID, Spec: { Name } } = service;
+    const files = edited.find((one) => one.Name === Name && one.Edited.length > 0);
+    if (files) context.print(`${Name} gets the edited ${files.Edited.join(", ")}`);
+    if (await restart(context, ID, named.includes(service) ? nodeId : undefined, quiet, files)) {
+      context.print(`${Name} restarted`);
+      continue;
+    }
+    const rest = services.slice(i + 1).map(({ Spec }) => Spec.Name);
+    if (rest.length > 0) context.print(`Not restarted: ${rest.join(", ")}`);
+    return;
+  }
+}
+
+/** Adds the services that depend on these with `restart: true`, unless they are stopped. */
+async function withDependents(
+  { client }: VerbContext,
+  named: readonly ApiService[],
+): Promise<readonly ApiService[]> {
+  if (!named.some(({ Spec }) => Spec.Labels?.[STACK_LABEL])) return named;
+  const others = (await client.get<ApiService[]>("/services")).filter(({ ID, Spec }) =>
+    !named.some((one) => one.ID === ID) && !isStopped(Spec) && !isJobMode(modeOf(Spec)) &&
+    !workingSchedule(Spec)
+  );
+  const all = new Set(named);
+  for (const { Spec } of all) {
+    for (const other of others) {
+      if (isSameStack(Spec, other.Spec) && restartsWith(other.Spec).includes(Spec.Name ?? "")) {
+        all.add(other);
+      }
+    }
+  }
+  return [...all];
+}
+
+/** Puts each service after its dependencies. */
+function inOrder(services: readonly ApiService[]): ApiService[] {
+  const [seen, ordered] = [new Set<ApiService>(), [] as ApiService[]];
+  const visit = (service: ApiService | undefined): void => {
+    if (!service || seen.has(service)) return;
+    seen.add(service);
+    for (const { name } of dependenciesOf(service.Spec)) {
+      visit(services.find(({ Spec }) => Spec.Name === name));
+    }
+    ordered.push(service);
+  };
+  services.forEach(visit);
+  return ordered;
+}
 
 /**
  * Restarts a service's tasks and waits for the result. Returns false if the user interrupts the
@@ -65,6 +137,7 @@ async function restart(
   id: string,
   nodeId: string | undefined,
   quiet: boolean,
+  files: ServiceFiles | undefined,
 ): Promise<boolean> {
   const service = await getService(context, id);
   const order = restartOrder(service.Spec);
@@ -74,7 +147,8 @@ async function restart(
       context.warn(warning);
     }
   }
-  await putService(context, service, restartedSpec(service.Spec, nodeId), { query: { order } });
+  const spec = restartedSpec(service.Spec, nodeId);
+  await putService(context, service, files ? withFiles(spec, files) : spec, { query: { order } });
   return await waitForService(context, id, { quiet });
 }
 

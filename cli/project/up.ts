@@ -11,7 +11,7 @@ import { addressLines } from "./addresses.ts";
 import { addProjectFlags, composeFlags } from "./project_flags.ts";
 import { unknownService } from "../../src/features/stacks/model/request.ts";
 
-const RESOLVE = { always: "always", missing: "changed", never: "never" } as const;
+export const RESOLVE = { always: "always", missing: "changed", never: "never" } as const;
 
 /** `fleet compose up` sets the fields that are no flags. */
 type UpFlags = FlagsOf<typeof define> & Pick<DeployFlags, "builds" | "follow"> & {

@@ -1,5 +1,5 @@
 /** Joins this process's terminal or pipes with a program in a container. */
-import { close, writeAll } from "../../src/base/duplex.ts";
+import { chunksOf, close, writeAll } from "../../src/base/duplex.ts";
 import type { Duplex } from "../../src/base/duplex.ts";
 import { readLogFrames } from "../../src/base/log_frames.ts";
 import type { ApiClient } from "../../src/client/client.ts";
@@ -7,7 +7,6 @@ import type { UpgradedConnection } from "../../src/client/http_upgrade.ts";
 import type { CliEnvironment } from "../environment.ts";
 import type { VerbContext } from "../verb.ts";
 
-const READ_BYTES = 64 * 1024;
 /** Maximum number of attempts to send the terminal's size. Docker's client uses the same limit. */
 const RESIZE_ATTEMPTS = 5;
 const RESIZE_WAIT_MS = 10;
@@ -84,18 +83,14 @@ async function passInput(env: CliEnvironment, connection: Duplex): Promise<void>
 async function passOutput(env: CliEnvironment, upgraded: UpgradedConnection, tty: boolean) {
   env.endWithReader?.();
   if (tty) {
-    for await (const chunk of received(upgraded)) env.stdout.writeBytes(chunk);
+    for await (const chunk of chunksOf(upgraded.connection, upgraded.first)) {
+      env.stdout.writeBytes(chunk);
+    }
     return;
   }
-  for await (const { stream, payload } of readLogFrames(received(upgraded))) {
+  for await (
+    const { stream, payload } of readLogFrames(chunksOf(upgraded.connection, upgraded.first))
+  ) {
     (stream === "stdout" ? env.stdout : env.stderr).writeBytes(payload);
-  }
-}
-
-async function* received({ connection, first }: UpgradedConnection): AsyncGenerator<Uint8Array> {
-  if (first.length > 0) yield first;
-  const buffer = new Uint8Array(READ_BYTES);
-  for (let n = await connection.read(buffer); n !== null; n = await connection.read(buffer)) {
-    yield buffer.slice(0, n);
   }
 }

@@ -9,6 +9,7 @@ import { addJsonFlag } from "../json_flag.ts";
 import { printFile } from "./print_file.ts";
 import type { ApiClient } from "../../src/client/client.ts";
 import type { ApiNetwork } from "../../src/client/api_types.ts";
+import { isOneOff } from "../../src/model/one_off.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -27,7 +28,7 @@ export const verb = defineVerb({
       throw new FleetError("not-found", `nothing found in stack: ${stack}`);
     }
     const file = runningFile(stack, {
-      services: services.map(({ Spec }) => Spec),
+      services: services.map(({ Spec }) => Spec).filter((spec) => !isOneOff(spec)),
       networks: [...networks, ...await unlistedNetworks(client, services, networks)],
       configs: configs.map(({ Spec }) => Spec),
     });

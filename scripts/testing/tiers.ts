@@ -56,6 +56,8 @@ const RELEASE_TESTS: readonly string[] = [
   "services/tracing",
   // CI has these updates in tests/scenario, and real ones in services/orchestration.
   "services/update_matrix",
+  // CI has the plan, the rules on data and the client's lease in tests/scenario.
+  "stacks/one_off",
   // CI has IPVS and ESP on Debian's kernel in vm/mesh_kernel.
   "vm/engines",
   "vm/service",

@@ -97,7 +97,7 @@ export function createRoutes(
   serviceRoutes(app, backend, engine);
   fileObjectRoutes(app, backend, "secret");
   fileObjectRoutes(app, backend, "config");
-  const parts = { ...options, app, backend, own, engine, ownEngine: anyEngine };
+  const parts = { ...options, app, backend, own, unaudited: node, engine, ownEngine: anyEngine };
   for (const { method, path, serve } of routes) app.on(method, path, (c) => serve(c, parts));
   return app;
 }

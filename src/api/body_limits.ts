@@ -14,6 +14,6 @@ const MAX_PROJECT_BYTES = 96 * 1024 * 1024;
 
 export function maxBodyBytes(path: string): number {
   if (path.startsWith("/fleet/backup/")) return MAX_BACKUP_BYTES;
-  const hasProject = /^\/fleet\/stacks\/[^/]+\/(deploy|plan|import)$/.test(path);
+  const hasProject = /^\/fleet\/stacks\/[^/]+\/(deploy|plan|import|files)$/.test(path);
   return hasProject ? MAX_PROJECT_BYTES : MAX_BODY_BYTES;
 }

@@ -15,6 +15,15 @@ export async function writeAll(to: Pick<Duplex, "write">, bytes: Uint8Array): Pr
   }
 }
 
+/** The bytes that arrive on a connection, after `first`. */
+export async function* chunksOf(from: Duplex, first?: Uint8Array): AsyncGenerator<Uint8Array> {
+  if (first?.length) yield first;
+  const buffer = new Uint8Array(BUFFER);
+  for (let n = await from.read(buffer); n !== null; n = await from.read(buffer)) {
+    yield buffer.slice(0, n);
+  }
+}
+
 /**
  * Copies bytes until `from` reaches the end of its stream, then closes `to` for writing. Each write
  * is awaited, so a slow receiver slows the sender down.

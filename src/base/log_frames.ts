@@ -13,6 +13,14 @@ const HEADER = 8;
  */
 const MAX_FRAME = 16 * 1024 * 1024;
 
+export function frame(stream: number, payload: Uint8Array): Uint8Array {
+  const bytes = new Uint8Array(HEADER + payload.length);
+  bytes[0] = stream;
+  new DataView(bytes.buffer).setUint32(4, payload.length);
+  bytes.set(payload, HEADER);
+  return bytes;
+}
+
 /** Splits a byte stream into frames. @throws FleetError internal if the bytes are not frames */
 export async function* readLogFrames(
   chunks: AsyncIterable<Uint8Array>,

@@ -51,6 +51,8 @@ export const KNOWN_LABELS: readonly KnownLabel[] = [
   ...written(["service"], "fleet.stopped.replicas", "io.fleet.depends-on", "io.fleet.repo"),
   ...written(["service"], "io.fleet.plain-volumes", "io.fleet.restarts-with"),
   ...written(["service"], "io.fleet.rules", "io.fleet.stack-size"),
+  ...written(["service"], "io.fleet.one-off"),
+  ...written(["container"], "io.fleet.attached"),
   ...written(["volume"], "io.fleet.unnamed", "io.fleet.holds"),
   ...written(["config"], "io.fleet.takeover"),
   ...written(["service"], "io.fleet.joined-by"),

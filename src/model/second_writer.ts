@@ -59,6 +59,13 @@ export const isDouble = (a: ServiceWriter, b: ServiceWriter): boolean =>
   programOf(a.image) === programOf(b.image) && a.command === b.command &&
   (a.target === b.target || keepState(a, b));
 
+/** The images of databases start their server without a command, or with flags only. */
+const SERVER_COMMAND = /^(\S*entrypoint\S* ?)?($|-|(\S*\/)?(postgres|mysqld|mariadbd|mongod)( |$))/;
+
+/** Whether both start a database's server, even with different flags. A client such as psql is none. */
+export const areServers = (a: ServiceWriter, b: ServiceWriter): boolean =>
+  isDouble(a, b) || [a, b].every(({ command }) => SERVER_COMMAND.test(command));
+
 /** @param restart the name of the container's restart policy */
 export const isLasting = (
   labels: Readonly<Record<string, string>> | null | undefined,

@@ -3,6 +3,7 @@ import { int, list, obj, oneOf, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
 import { metaFields, Version } from "./meta.ts";
 import { EndpointSpec, PortConfig, ServiceSpec } from "./service_spec.ts";
+import { OneOff } from "./one_off.ts";
 
 export const Endpoint = obj({
   Spec: opt(EndpointSpec),
@@ -118,6 +119,8 @@ export const Service = obj({
   SeenPorts: opt(SeenPorts),
   /** Internal: labels as `NAME=VALUE` that may give the service rights; see `checked_labels.ts`. */
   CheckedLabels: opt(list(str)),
+  /** Internal: set if the service is a one-off container. */
+  OneOff: opt(OneOff),
 });
 export type Service = Infer<typeof Service>;
 

@@ -6,6 +6,7 @@ import { MAX_SHARING, memberNames, ownerNames } from "./sharing.ts";
 import type { Task } from "./task.ts";
 import type { View } from "./view.ts";
 import { isDown } from "./task_restarts.ts";
+import { originalOf } from "./one_off.ts";
 
 const stackOf = ({ Labels }: ServiceSpec): string => Labels?.["com.docker.stack.namespace"] ?? "";
 
@@ -13,7 +14,8 @@ export const isSameStack = (a: ServiceSpec, b: ServiceSpec): boolean => stackOf(
 
 /** Whether both services name each other, within one stack. */
 export const admits = (owner: ServiceSpec, member: ServiceSpec): boolean =>
-  isSameStack(owner, member) && memberNames(owner).includes(member.Name ?? "") &&
+  isSameStack(owner, member) &&
+  memberNames(owner).includes(originalOf(member.Labels) ?? member.Name ?? "") &&
   ownerNames(member.TaskTemplate).includes(owner.Name ?? "");
 
 export const isOnEveryNode = ({ Spec }: Service): boolean => modeOf(Spec).startsWith("global");

@@ -6,6 +6,7 @@ import { Endpoint } from "./service.ts";
 import { TASK_STATES } from "./task_state.ts";
 import { NetworkSpec } from "./network.ts";
 import { Wait } from "./wait.ts";
+import { ONE_OFF_LABEL } from "./one_off.ts";
 
 const State = oneOf(TASK_STATES);
 
@@ -178,8 +179,14 @@ export function holdOf({ State, Fault }: TaskStatus): Wait | undefined {
   return State === "preparing" || State === "starting" ? Fault?.Wait : undefined;
 }
 
-/** The name of a task's slot in tables: `service.slot`, or `service.nodeID` for global services. */
-export function slotName(task: Task): string {
+/**
+ * The name of a task's slot in tables: `service.slot`, or `service.nodeID` for global services. A
+ * one-off container counts as its service's first slot, so all rules give it that slot's data.
+ */
+export const slotName = (task: Task): string =>
+  task.ServiceAnnotations?.Labels?.[ONE_OFF_LABEL] ?? ownSlot(task);
+
+function ownSlot(task: Task): string {
   const service = task.ServiceAnnotations?.Name ?? task.ServiceID ?? "";
   return `${service}.${task.Slot ?? task.NodeID ?? ""}`;
 }
@@ -189,7 +196,7 @@ export function slotName(task: Task): string {
  * uses its own name.
  */
 export function taskName(task: Task): string {
-  return task.ServiceID === undefined ? task.Name ?? task.ID : `${slotName(task)}.${task.ID}`;
+  return task.ServiceID === undefined ? task.Name ?? task.ID : `${ownSlot(task)}.${task.ID}`;
 }
 
 /** Length of the short container ids that clients show and accept. */

@@ -9,6 +9,7 @@ import { hasNetworkSettings } from "./endpoint_options.ts";
 import { resumes } from "./task_endings.ts";
 import { keepsUnhealthy } from "./task_health.ts";
 import type { ServiceSpec } from "./service_spec.ts";
+import { isAttached } from "./one_off.ts";
 
 type Needs = Pick<Task, "Spec" | "NetworksAttachments">;
 
@@ -21,6 +22,7 @@ export function taskLevels(tasks: readonly Needs[]): Levels {
     ...(specs.some(hasBindSettings) ? { kernel: 2 } : {}),
     ...(specs.some((spec) => clusterImage(spec?.Image ?? "")) ? { images: 1 } : {}),
     ...(specs.some(hasSettings) || specs.some(keepsUnhealthy) ? { kernel: 2 } : {}),
+    ...(specs.some(isAttached) ? { kernel: 3 } : {}),
     ...(specs.some(readsProxyFolder) ? { domains: 1 } : {}),
   };
 }

@@ -10,6 +10,7 @@ import { expand, expandHostname, expandVariable } from "../../model/task_templat
 import type { TemplateNode } from "../../model/task_template.ts";
 import { portAddresses } from "../../model/port_addresses.ts";
 import { eachPort } from "../../model/port_ranges.ts";
+import { isAttached, terminalSize } from "../../model/one_off.ts";
 
 /** A file or folder on the host, such as a secret's file, mounted at `target`. */
 export interface MountedFile {
@@ -62,6 +63,7 @@ export function containerRequest(
     User: spec.User,
     Tty: spec.TTY,
     OpenStdin: spec.OpenStdin,
+    StdinOnce: isAttached(spec) ? spec.OpenStdin : undefined,
     StopSignal: spec.StopSignal,
     Healthcheck: spec.Healthcheck,
     // Applies when a user runs `docker stop`, and when the engine itself shuts down.
@@ -93,6 +95,7 @@ function hostConfig(
   const labelled = files.filter(({ relabel }) => relabel);
   return compact({
     NetworkMode: networks.mode,
+    ConsoleSize: terminalSize(spec),
     Mounts: [
       ...(spec.Mounts ?? []).filter(({ Target }) =>
         !files.some((file) => file.isSocket && file.target === Target)

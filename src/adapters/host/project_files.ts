@@ -50,6 +50,8 @@ export async function examinePath(
       state: isEmpty ? "empty" : "filled",
       packed: pack(entries).toBase64(),
       hasDatabase: entries.some(isDatabase),
+      // Unlike mtime, ctime shows a file that was copied with its old date.
+      changedAtMs: Math.max(0, ...listed.map(({ info }) => Number(info.ctime ?? info.mtime))),
     };
   } catch (error) {
     if (error instanceof FleetError) throw error;

@@ -18,6 +18,7 @@ import {
 } from "./route_choice.ts";
 import { STREAM_HEADER, writeResponse, writeWhole } from "./write_response.ts";
 import { MAX_BODY_BYTES, MAX_THROWN_BYTES, maxBodyBytes } from "../body_limits.ts";
+import { serverOf } from "./upgrade.ts";
 
 export { STREAM_HEADER };
 
@@ -59,6 +60,9 @@ const REQUEST_TIMEOUT_MS = 60_000;
 const READ_BYTES = 16 * 1024;
 const encoder = new TextEncoder();
 const CONTINUE = encoder.encode("HTTP/1.1 100 Continue\r\n\r\n");
+const UPGRADED = encoder.encode(
+  "HTTP/1.1 101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n",
+);
 /** The first byte that a TLS client sends. */
 const TLS_HANDSHAKE = 0x16;
 
@@ -252,6 +256,12 @@ async function answer(
   const request = new AbortController();
   try {
     const response = await app(frontRequest(head, body, request.signal));
+    const serve = serverOf(response);
+    if (serve) {
+      await writeAll(client, UPGRADED);
+      await serve(client);
+      return false;
+    }
     if (!response.headers.has(STREAM_HEADER)) {
       await writeWhole(client, response, { keepAlive, head });
       return keepAlive;

@@ -1,5 +1,6 @@
 import { concatBytes } from "../../base/concat_bytes.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
+import { frame } from "../../base/log_frames.ts";
 
 /**
  * Length of a frame header. Docker uses frames to multiplex stdout and stderr into one stream. The
@@ -82,13 +83,6 @@ function frameEnd(bytes: Uint8Array, at: number): number | undefined {
   if (length > MAX_FRAME_BYTES) throw new FleetError("invalid", "a log frame is too long");
   const end = at + HEAD_BYTES + length;
   return end <= bytes.length ? end : undefined;
-}
-
-export function frame(stream: number, payload: Uint8Array): Uint8Array {
-  const bytes = new Uint8Array(HEAD_BYTES + payload.length);
-  writeHead(bytes, 0, stream, payload.length);
-  bytes.set(payload, HEAD_BYTES);
-  return bytes;
 }
 
 /**

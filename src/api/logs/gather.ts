@@ -1,12 +1,13 @@
 import { messageOf } from "../../base/errors.ts";
 import type { Backend } from "../backend.ts";
 import { followed } from "./follow.ts";
-import { frame, SYSTEM } from "./frames.ts";
+import { SYSTEM } from "./frames.ts";
 import { inPieces, merged } from "./lines.ts";
 import type { LineSource, LogLine } from "./lines.ts";
 import { savedLines } from "./saved.ts";
 import { linesOf, MAX_TASKS, withContainers } from "./task_log.ts";
 import type { Gathering, LogQuery, LogSelection } from "./task_log.ts";
+import { frame } from "../../base/log_frames.ts";
 
 /** How many lines of a `tail` are counted before any is sent. */
 const MAX_HELD_LINES = 5_000;

@@ -3,10 +3,11 @@ import { deepStrictEqual, strictEqual } from "node:assert/strict";
 import fc from "fast-check";
 import type { Task } from "../../model/task.ts";
 import { FleetError } from "../../base/errors.ts";
-import { frame, readFrames, STDOUT, SYSTEM, withReason } from "./frames.ts";
+import { readFrames, STDOUT, SYSTEM, withReason } from "./frames.ts";
 import { after, inPieces, lineOf, merged } from "./lines.ts";
 import type { LogLine } from "./lines.ts";
 import { readTerminalLines } from "./terminal_lines.ts";
+import { frame } from "../../base/log_frames.ts";
 
 const STDERR = 2;
 

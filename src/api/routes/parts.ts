@@ -28,6 +28,8 @@ export interface RouteParts extends SharedParts {
   readonly app: Hono;
   readonly backend: Backend;
   readonly own: Backend;
+  /** Like `own`, for calls that the audit log must not record, because they repeat. */
+  readonly unaudited: Backend;
   readonly engine: EngineFetch;
   readonly ownEngine: EngineFetch;
 }

@@ -92,6 +92,12 @@ export function updateService(
 ): ControlResult<"service.update"> {
   const { tx, newId } = context;
   const service = findVersion(tx, "service", args.id, args.version);
+  if (service.OneOff) {
+    throw new FleetError(
+      "conflict",
+      `${service.Spec.Name} is a one-off container, and runs only once: end it with "fleet service rm ${service.Spec.Name}", or use "fleet compose run" again`,
+    );
+  }
   if (args.rollback === "previous") {
     rollBackService(context, service);
     return {

@@ -10,6 +10,7 @@ import { homeOf, isLeft, placeOn, timeOfUse } from "./home.ts";
 import { obstacle } from "./obstacles.ts";
 import { STACK_LABEL } from "./task_data.ts";
 import type { TaskData } from "./task_data.ts";
+import { isOneOff } from "../../model/one_off.ts";
 
 /** Slots with a higher number are not recorded, so that a volume's record stays small. */
 export const MAX_RECORDED_SLOT = 500;
@@ -33,7 +34,10 @@ export function withUse(
   const stack = Labels?.[STACK_LABEL];
   // The node refuses this task. As a user, it would bring the data into its stack's backups.
   if (isOfOtherProject(place, stack) && plainVolumes(Labels).includes(volume.ID)) return volume;
-  const { Spec: spec, CreatedAt = "" } = view.get("service", task.ServiceID ?? "") ?? {};
+  // A one-off container can begin a slot's data, but never gives the slot other data.
+  if (home && isOneOff(task.ServiceAnnotations)) return volume;
+  const { Spec: spec, CreatedAt = "", OneOff } = view.get("service", task.ServiceID ?? "") ?? {};
+  const Replicas = OneOff?.Replicas ?? (spec && replicasOf(spec));
   const isLasting = followsCompose(spec?.Labels) && !managerBelow(view, "volumes", 3);
   if (home?.NodeID === nodeId) {
     const known = home.Users!.find(({ Slot }) => Slot === slot)!;
@@ -53,8 +57,8 @@ export function withUse(
     At,
     ...(stack ? { Stack: stack } : {}),
     ...(isLasting ? { Lasting: true } : {}),
-    ...(spec ? { Replicas: replicasOf(spec) } : {}),
-    ...(spec && isCrowded(view, task, replicasOf(spec)) ? { Crowded: true } : {}),
+    ...(Replicas === undefined ? {} : { Replicas }),
+    ...(Replicas !== undefined && isCrowded(view, task, Replicas) ? { Crowded: true } : {}),
   };
   // Data that began empty is never the data to bring back, so follow its own `NewerOn`.
   const left = data.counts && !home?.Shared ? home?.NewerOn ?? home?.NodeID : undefined;

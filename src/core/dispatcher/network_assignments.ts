@@ -44,6 +44,7 @@ import { replicaName } from "../../model/compose_labels.ts";
 import { isOnNode } from "../../model/task_transitions.ts";
 import { takesTraffic } from "../../model/task_restarts.ts";
 import { servedPorts } from "../../model/served_ports.ts";
+import { isOneOff } from "../../model/one_off.ts";
 
 /**
  * The endpoints of each network that a node has needed. Computed once per state of the store and
@@ -285,7 +286,7 @@ function namesOf(view: View, task: Task, phase: Phase): string[] {
     // The hostname resolves to a task only while the task is serving, because its successor can
     // have the same hostname.
     const { Name = "", Labels } = task.ServiceAnnotations ?? {};
-    const more = phase === "serving"
+    const more = phase === "serving" && !isOneOff(task.ServiceAnnotations)
       ? [hostnameOf(view, task), containerKey(task), replicaName(Name, Labels, task.Slot)]
       : [];
     return [taskName(task), ...more.filter((name) => name !== undefined)];

@@ -172,7 +172,7 @@ export function createWaiting(
   fields: Partial<Task>,
 ): Task {
   const { view } = draft.situation;
-  const due = timeMs(fields.NotBefore) <= draft.nowMs;
+  const due = timeMs(fields.NotBefore) <= draft.nowMs && !draft.service.OneOff?.IsHeld;
   const free = !occupantsOf(slot).some((task) =>
     isOnNode(task.Status.State) && !isGone(view.get("node", task.NodeID ?? ""))
   );
@@ -189,6 +189,7 @@ export function createWaiting(
  */
 function letGo(draft: Draft, slot: Slot, live: Task[]): void {
   if (live.length === 0 || live.some((task) => task.DesiredState !== "ready")) return;
+  if (draft.service.OneOff?.IsHeld) return;
   for (const surplus of live.splice(1)) draft.raise(surplus, "shutdown");
   const task = live[0]!;
   const atMs = Math.max(timeMs(task.NotBefore), stoppedByMs(draft, slot));

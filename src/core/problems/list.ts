@@ -26,7 +26,10 @@ export function listProblems(view: View, nowMs: number, managers: Managers): Pro
     [quorumCheck(managerCounts(managers))],
     [...nodeChecks(view, managers, nowMs), ...addressChecks(view)],
     ...features.map((feature) => feature.problems?.(view, nowMs) ?? []),
-    [...view.all("service")].flatMap((service) => [...serviceChecks(view, service, nowMs)]),
+    // The result of a one-off container is its client's business.
+    [...view.all("service")].filter(({ OneOff }) => !OneOff).flatMap((
+      service,
+    ) => [...serviceChecks(view, service, nowMs)]),
   ].flatMap((some) =>
     [...some].sort((a, b) => +(a.Subject > b.Subject) - +(a.Subject < b.Subject))
   );

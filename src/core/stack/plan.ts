@@ -28,6 +28,8 @@ export interface ObservedService {
   readonly tasks: number;
   /** Whether a task has failed, and the restart policy does not replace it. */
   readonly hasFailed?: boolean;
+  /** Set if all its tasks have done their work: where, and when by that node's clock. */
+  readonly finished?: readonly { readonly nodeId: string; readonly atMs: number }[];
 }
 
 /** The objects in the cluster that are relevant to the stack. */

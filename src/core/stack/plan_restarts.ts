@@ -7,15 +7,21 @@ import type { ServicePlan, StackPlan } from "./plan.ts";
  * Also restarts the services that Docker Compose would start although they have not changed: those
  * that have failed with `restart: "no"`, and those that restart with a dependency. Call it once
  * the images are resolved.
+ * @param repeats says why a service that has finished must run again
  */
-export function withRestarts(plan: StackPlan): StackPlan {
+export function withRestarts(
+  plan: StackPlan,
+  repeats: (service: ServicePlan) => string | undefined = () => undefined,
+): StackPlan {
   const replaced = new Set<string>();
   // A service comes after its dependencies.
   const services = plan.services.map((service) => {
     const isChanged = service.changes.some(({ replaces }) => replaces);
     const reason = isChanged ? undefined : restartReason(service, replaced);
     if (isChanged || reason) replaced.add(service.name);
-    return reason ? restarted(service, reason) : service;
+    const mayRepeat = !isChanged && service.current?.finished && !workingSchedule(service.spec);
+    const why = reason ?? (mayRepeat ? repeats(service) : undefined);
+    return why ? restarted(service, why) : service;
   });
   return { ...plan, services };
 }

@@ -23,6 +23,8 @@ export interface FoundPath {
   /** Why there is no packed content, such as `has more than 4 MiB`. */
   readonly obstacle?: string;
   readonly hasDatabase?: boolean;
+  /** The last change of any of its files, if all were examined. */
+  readonly changedAtMs?: number;
 }
 
 export interface ProjectPath extends FoundPath {

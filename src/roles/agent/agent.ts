@@ -195,8 +195,7 @@ export class Agent {
           answer: async (path, signal) =>
             leases?.answer(path) ?? await answers.answer(path, signal),
         },
-        containerOf: (id) =>
-          this.worker.localTasks().find(({ taskId }) => taskId === id)?.containerId,
+        containerOf: (id) => this.worker.containerOf(id),
         clock,
         logger,
       });

@@ -13,6 +13,8 @@ import { TaskManager } from "./task_manager.ts";
 import type { TaskStore } from "./task_store.ts";
 import type { Runtime } from "../runtime.ts";
 import type { TaskManagerOptions } from "./task_manager.ts";
+import { isAttached } from "../../model/one_off.ts";
+import { taskName } from "../../model/task.ts";
 
 export interface WorkerOptions extends Runtime {
   readonly executor: Executor;
@@ -87,6 +89,13 @@ export class Worker {
 
   tasks(): { task: Task; status: TaskStatus }[] {
     return [...this.#managers.values()].map(({ task, status }) => ({ task, status }));
+  }
+
+  /** The container's id. A client attaches before a status has that, so it goes by the name. */
+  containerOf(taskId: string): string | undefined {
+    const { task, status } = this.#managers.get(taskId) ?? {};
+    const awaitsClient = task && status?.State === "ready" && isAttached(task.Spec.ContainerSpec);
+    return awaitsClient ? encodeURIComponent(taskName(task)) : status?.ContainerStatus?.ContainerID;
   }
 
   statusOf(taskId: string): TaskStatus | undefined {

@@ -34,7 +34,8 @@ export function newsOf(changes: readonly Applied[], view: View, nowMs: number): 
   );
   const takenDown = new Map<string, News>();
   const ofServices = changes.flatMap((change): News[] => {
-    if (change.table !== "service") return [];
+    // A daily one-off container would displace the deployments. Its failure is news of its task.
+    if (change.table !== "service" || change.object.OneOff) return [];
     const { ID, Spec } = change.object;
     const [app, Author] = [appOf(Spec), authors.get(ID)];
     const own = { At: timeText(nowMs), Apps: [app], ...(Author && { Author }) };

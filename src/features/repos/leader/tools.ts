@@ -80,7 +80,9 @@ export const passes = (error: unknown): boolean =>
   ["unavailable", "timeout", "internal", "conflict", "out-of-sequence"].includes(kindOf(error));
 
 const servicesOf = (store: MemoryStore, stack: string): Service[] =>
-  [...store.all("service")].filter(({ Spec }) => Spec.Labels?.[STACK_LABEL] === stack);
+  [...store.all("service")].filter(({ Spec, OneOff }) =>
+    Spec.Labels?.[STACK_LABEL] === stack && !OneOff
+  );
 
 /** Whether any service of the stack exists in the cluster. */
 export const isRunning = (store: MemoryStore, stack: string): boolean =>

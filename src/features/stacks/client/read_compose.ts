@@ -15,6 +15,8 @@ import { Usage } from "./usage.ts";
 /** Flags of all verbs that read compose files. */
 export interface ComposeFlags {
   readonly composeFile?: readonly string[];
+  /** Merged over the files, for flags that change a service. */
+  readonly override?: ComposeText;
   readonly envFile?: readonly string[];
   readonly profile?: readonly string[];
   readonly rules?: Rules | undefined;
@@ -93,6 +95,7 @@ export async function findCompose(context: FileContext, flags: ComposeFlags): Pr
   }
   const texts: ComposeText[] = [];
   for (const name of names) texts.push(await readFile(env, name));
+  if (flags.override) texts.push(flags.override);
   const [first = "-"] = names;
   const folder = directory ?? (first === "-" ? here.folder : folderOf(absolutePath(first, here)));
   await beside(folder);

@@ -12,8 +12,11 @@ import { stackOf } from "./old_versions.ts";
 const MAX_ENTRIES = 1_000;
 const MAX_EARLIER = 20;
 
-export const servicesOf = (view: View, stack: string): Service[] =>
+export const withOneOffs = (view: View, stack: string): Service[] =>
   [...view.all("service")].filter((service) => stackOf(service) === stack);
+
+export const servicesOf = (view: View, stack: string): Service[] =>
+  withOneOffs(view, stack).filter(({ OneOff }) => !OneOff);
 
 export const isFolderEntry = ({ Source }: StackData): boolean => Source.startsWith("/");
 

@@ -37,7 +37,7 @@ function put(tx: Transaction, edit: Pick<Edit, "ID" | "Stack" | "Deployed" | "Ch
 /** Notes a person's update or removal of a service that a deployment has left. */
 export function noteEdit(tx: Transaction, before: Service, Author: string): void {
   const [Stack, ID] = [stackOf(before), before.Spec.Name ?? ""];
-  if (!tx.get("deployment", tx.get("stack", Stack)?.Current ?? "")) return;
+  if (before.OneOff || !tx.get("deployment", tx.get("stack", Stack)?.Current ?? "")) return;
   const { Deployed = before.Spec, Changes: old = [] } = tx.get("edit", ID) ?? {};
   const now = tx.get("service", before.ID)?.Spec;
   const inFile = old.filter(({ Version }) => Version !== undefined);

@@ -11,6 +11,7 @@ import type { Source, Version } from "../model/stack.ts";
 import { hasRun, historyOf, runsTheSame } from "./history.ts";
 import type { Kept } from "./history.ts";
 import { stackOf } from "./old_versions.ts";
+import { keptParts } from "../model/parts.ts";
 
 export type NewVersion = Source & Pick<Version, "Warnings" | "Output" | "Aborted">;
 
@@ -103,6 +104,16 @@ function partsOf(view: View, names: readonly string[], { Folder }: Source) {
 export const usedSecrets = (view: View): string[] =>
   [...view.all("service")].flatMap(({ Spec, PreviousSpec }) => [Spec, PreviousSpec])
     .flatMap((spec) => fileIds(spec?.TaskTemplate?.ContainerSpec, "secret"));
+
+/** Those of the secrets that hold project files for no version and no service. */
+export function spareParts(view: View, ids: readonly string[]): string[] {
+  const packed = ids.filter((id) =>
+    view.get("secret", id)?.Spec.Labels?.[PACKED_LABEL] !== undefined
+  );
+  if (packed.length === 0) return [];
+  const kept = [...keptParts(view)].flatMap(({ Files }) => Files.map(({ ID }) => ID));
+  return [...new Set(packed).difference(new Set([...kept, ...usedSecrets(view)]))];
+}
 
 /** A secret that is newer than the oldest version stays: a deployment may just have created it. */
 function removeOldPacked(tx: Transaction, stack: string): void {

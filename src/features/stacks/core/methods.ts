@@ -10,7 +10,7 @@ import { timeText } from "../../../model/meta.ts";
 import type { View } from "../../../model/view.ts";
 import { DEFAULT_TIMEOUT_MS, recordId } from "../model/stack.ts";
 import type { Deployment, Progress, StackData } from "../model/stack.ts";
-import { servicesOf, storeStack } from "./data_list.ts";
+import { storeStack, withOneOffs } from "./data_list.ts";
 import { settleEdits } from "./edits.ts";
 import type { FileEdits } from "./edits.ts";
 import { currentVersion, findVersion } from "./history.ts";
@@ -22,6 +22,9 @@ import type { HandedBack } from "./handed_back.ts";
 import { withCurrentIds } from "./writes.ts";
 import type { Write } from "./writes.ts";
 import { newHistoryConfig } from "./history_config.ts";
+import { LEASE_MS, takeStep } from "./one_offs.ts";
+import type { Step } from "./one_offs.ts";
+import type { Service } from "../../../model/service.ts";
 
 /** Time for the tasks to stop, in addition to their grace period. */
 const STOP_MARGIN_MS = 120_000;
@@ -61,6 +64,16 @@ interface Methods {
   };
   /** Makes the writes of a deployment that do not fit in its entry of the log. */
   "stack.write": { args: Writes; result: null };
+  /** Makes the writes for the one-off container `service`, and begins its client's lease. */
+  "stack.run": {
+    args: Writes & {
+      service: string;
+      oneOff: Omit<NonNullable<Service["OneOff"]>, "Until">;
+      givenUp: readonly DataOnNode[];
+    };
+    result: { id: string };
+  };
+  "stack.one-off": { args: { id: string; step: Step }; result: null };
   /** Removes services, and their networks once the tasks have stopped. */
   "stack.down": {
     args: { name: string; services: readonly string[]; networks: readonly string[] };
@@ -117,9 +130,22 @@ export const methods: Handlers<keyof Methods> = {
     return { number, deployment: start(tx, { ID, ...job }, args.data) };
   },
   "stack.write": write,
+  "stack.run"(context, args, asker) {
+    const { tx } = context;
+    write(context, args, asker);
+    giveUpData(context, args.givenUp, asker);
+    const service = tx.byName("service", args.service)!;
+    const OneOff = { ...args.oneOff, Until: timeText(tx.nowMs + LEASE_MS) };
+    tx.update("service", { ...service, OneOff });
+    return { id: service.ID };
+  },
+  "stack.one-off"({ tx }, { id, step }) {
+    takeStep(tx, id, step);
+    return null;
+  },
   "stack.down"(context, { name, services, networks }, asker) {
     const { tx } = context;
-    const going = servicesOf(tx, name).filter(({ ID }) => services.includes(ID));
+    const going = withOneOffs(tx, name).filter(({ ID }) => services.includes(ID));
     const graces = going.map(({ Spec }) => Spec.TaskTemplate?.ContainerSpec?.StopGracePeriod ?? 0);
     const TimeoutMs = Math.round(Math.max(0, ...graces) / 1e6) + STOP_MARGIN_MS;
     const removals = going.map(({ ID: id }): Write => ({ method: "service.remove", args: { id } }));

@@ -2,7 +2,7 @@
 import type { ControlContext } from "../../../core/control/context.ts";
 import { perform } from "../../../core/control/perform.ts";
 import type { Revival } from "../model/revival.ts";
-import { servicesOf } from "./data_list.ts";
+import { withOneOffs } from "./data_list.ts";
 
 interface StackRestorer {
   /** Removes the services, and keeps the networks. */
@@ -24,7 +24,7 @@ declare module "../../../core/control/feature.ts" {
 
 export const stackRestorer: StackRestorer = {
   takeDown(context, name) {
-    const services = servicesOf(context.tx, name).map(({ ID }) => ID);
+    const services = withOneOffs(context.tx, name).map(({ ID }) => ID);
     if (services.length > 0) perform(context, "stack.down", { name, services, networks: [] });
   },
   revive(context, name, author, { specs, version, data }) {

@@ -35,9 +35,14 @@ export const fileLabels = (stack: string, { entry }: FileRequest): Record<string
 export function writesOf(
   stack: string,
   { gone, services }: Pick<StackPlan, "gone" | "services">,
-  { networks, files }: { networks: readonly NetworkSpec[]; files: readonly PlannedFile[] },
+  { networks, files, except = [] }: {
+    readonly networks: readonly NetworkSpec[];
+    readonly files: readonly PlannedFile[];
+    /** Further services that keep their versions of secrets and configs. */
+    readonly except?: readonly string[];
+  },
 ): Write[] {
-  const own = services.flatMap(({ current }) => current?.ID ?? []);
+  const own = [...except, ...services.flatMap(({ current }) => current?.ID ?? [])];
   return [
     ...gone.map(({ ID: id }): Write => ({ method: "service.remove", args: { id } })),
     ...networks.map((spec): Write => ({ method: "network.create", args: { spec } })),

@@ -6,6 +6,8 @@ import { advance } from "../core/job.ts";
 import { migrate } from "../core/migration.ts";
 import { isOldVersion, stackOf } from "../core/old_versions.ts";
 import { isKeptConfig } from "../../../model/stack_version.ts";
+import { isOneOff } from "../../../model/one_off.ts";
+import { expire } from "../core/one_offs.ts";
 
 const openJobs = (view: View): string[] =>
   [...view.all("deployment")].filter(({ Step }) => Step !== "done").map(({ ID }) => ID).sort();
@@ -27,7 +29,7 @@ function jobsOf(change: Applied, view: View): string[] {
   return id === undefined ? [] : [id];
 }
 
-/** The leader's loops: one carries out the deployments, and one migrates older stacks. */
+/** The leader's loops: they carry out deployments, remove one-off containers and migrate older stacks. */
 export const stackReconcilers = (): Reconciler[] => [{
   name: "deployments",
   tables: ["deployment", "service", "task", "node"],
@@ -36,6 +38,19 @@ export const stackReconcilers = (): Reconciler[] => [{
   reconcile(view, id, nowMs) {
     const tx = new Transaction(view, nowMs);
     const wakeAtMs = advance(tx, id);
+    return { changes: tx.changes(), ...(wakeAtMs !== undefined && { wakeAtMs }) };
+  },
+}, {
+  name: "one-off containers",
+  tables: ["service", "task"],
+  allKeys: (view) => [...view.all("service")].filter(({ OneOff }) => OneOff).map(({ ID }) => ID),
+  keysOf: ({ table, object }) =>
+    table === "task"
+      ? (isOneOff(object.ServiceAnnotations) ? [object.ServiceID!] : [])
+      : (table === "service" && object.OneOff ? [object.ID] : []),
+  reconcile(view, id, nowMs) {
+    const tx = new Transaction(view, nowMs);
+    const wakeAtMs = expire(tx, id);
     return { changes: tx.changes(), ...(wakeAtMs !== undefined && { wakeAtMs }) };
   },
 }, {

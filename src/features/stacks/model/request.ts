@@ -5,6 +5,9 @@ import type { Infer } from "../../../model/json.ts";
 import { StackProject } from "../../../model/stack_project.ts";
 import { Goal, PathState } from "./stack.ts";
 import type { Deployment, DeploymentResult, Stack } from "./stack.ts";
+import { RunRequest } from "./one_off.ts";
+import type { ConfigReference, SecretReference } from "../../../model/container_spec.ts";
+import type { ServiceSpec } from "../../../model/service_spec.ts";
 
 /** The source of a bind mount, as `ProjectPath` describes it. */
 const FoundPath = obj({
@@ -15,6 +18,7 @@ const FoundPath = obj({
   packed: opt(str),
   obstacle: opt(str),
   hasDatabase: opt(bool),
+  changedAtMs: opt(uint),
 });
 
 const BuiltImages = map(obj({
@@ -90,6 +94,8 @@ export const DeployRequest = obj({
   TimeoutMs: opt(uint),
   Folder: opt(Folder),
   Selection: opt(Selection),
+  /** Creates only a one-off container with what it needs, and stores no version. */
+  Run: opt(RunRequest),
   Takeover: opt(Takeover),
   /** The repository that deploys. It removes only services that it has deployed. */
   Repo: opt(str),
@@ -132,6 +138,26 @@ export interface DeployAnswer {
   readonly Pulls: readonly string[];
   /** Absent if nothing was deployed. */
   readonly Deployment?: Deployment;
+}
+
+/** What a restart gives a service. `Edited` has paths in the container, or such as `config shop_app`. */
+export interface ServiceFiles {
+  readonly Name: string;
+  readonly Secrets: readonly SecretReference[];
+  readonly Configs: readonly ConfigReference[];
+  readonly Edited: readonly string[];
+}
+
+export function withFiles(spec: ServiceSpec, { Secrets, Configs }: ServiceFiles): ServiceSpec {
+  const task = spec.TaskTemplate;
+  const ContainerSpec = { ...task?.ContainerSpec, Secrets, Configs };
+  return { ...spec, TaskTemplate: { ...task, ContainerSpec } };
+}
+
+export interface FilesAnswer {
+  readonly Services: readonly ServiceFiles[];
+  /** The secrets and configs that differ from their files, and may be newer than these. */
+  readonly Unsent: readonly string[];
 }
 
 export const DownRequest = obj({

@@ -49,6 +49,8 @@ import { fileIds } from "../../../model/file_versions.ts";
 import { referencesOf } from "../../../core/stack/references.ts";
 import type { PlannedFile } from "../core/writes.ts";
 import { proxyOf } from "../../../model/service_domains.ts";
+import { oneOffPlan } from "../core/one_off_spec.ts";
+import { repeatReason } from "../core/repeats.ts";
 
 export interface CheckedPlan extends Pick<Rehearsal, "writes" | "warnings" | "doubted"> {
   readonly plan: StackPlan;
@@ -114,7 +116,7 @@ function checkWrites(
   givenUp: readonly Loss[],
 ): CheckedPlan {
   const { stack, request, person, from } = wish;
-  const { Prune, Folder, Takeover, DryRun } = request;
+  const { Prune, Folder, Takeover, DryRun, Run } = request;
   const { desired, files, observed, current } = draft;
   const inherited = Object.entries(Takeover?.Volumes ?? {}).flatMap((one) => volumeEntries(...one));
   const fromFiles = Folder !== undefined;
@@ -122,8 +124,12 @@ function checkWrites(
     ...{ observed, fromFiles, imagePaths: found.imagePaths },
     data: [...inherited, ...dataOf(view, stack)],
     declared: draft.plan.services.map(({ spec }) => spec),
-  }).map((one) => startingEmpty(one, givenUp, observed));
-  const plan = withRestarts({ ...draft.plan, services: resumed(view, stack, services) });
+  }).map((one) => Run ? oneOffPlan(stack, one, Run, wish.read.file) : one)
+    .map((one) => startingEmpty(one, givenUp, observed));
+  const plan = withRestarts(
+    { ...draft.plan, services: resumed(view, stack, services) },
+    (one) => repeatReason(stack, request, one),
+  );
   const applied = { ...plan, gone: Prune ? plan.gone : [] };
   const resets = givenUp.map(({ Name: name, nodeId }) => ({ name, nodeId }));
   const held = heldServices(plan, wish);
@@ -135,13 +141,15 @@ function checkWrites(
       const Options = { node: wish.nodeId, ...network.Options };
       return specOf((isHere ? { ...network, Options } : network) as Parameters<typeof specOf>[0]);
     });
-    const writes = writesOf(stack, { ...applied, services: sent }, { networks, files });
+    // A new version of a secret or config for a one-off container restarts no service.
+    const except = Run ? observed.services.map(({ ID }) => ID) : [];
+    const writes = writesOf(stack, { ...applied, services: sent }, { networks, files, except });
     return rehearse(view, writes, person, { freed: found.freed, givenUp: resets });
   };
   const { after, writes, impossible, doubted, ...rehearsal } = rehearsed(plan.services);
   // The version keeps the whole file, and somebody with more rights may deploy it later.
   const others = draft.whole.services.filter(({ name }) =>
-    !services.some((one) => one.name === name)
+    !found.services.some((one) => one.name === name)
   );
   const { forbidden } = person && others.length > 0
     ? rehearsed([...services, ...others])
@@ -188,14 +196,15 @@ function checkWrites(
   const refusals = [
     ...as("forbidden", forbidden.map(withFlags)),
     ...missing.length > 0 ? missing : impossible,
-    // A service may wait for its node, but a takeover has stopped the app by then.
-    ...as("conflict", Takeover?.Containers.length ? unplaced : []),
+    // A service may wait for its node, but a takeover has stopped the app by then, and a person
+    // waits for a one-off container.
+    ...as("conflict", Run || Takeover?.Containers.length ? unplaced : []),
     ...as("conflict", secondWriters(after, written, found.users, { stack, takenOverOn })),
     ...as("conflict", doubles(after, written, plan, stack)),
     ...unconsented ? [unconsented] : [],
   ];
   const before = observed.services.map(({ Spec }) => Spec);
-  const changesRules = request.Selection && before.length > 0 &&
+  const changesRules = request.Selection && !Run && before.length > 0 &&
     rulesOfServices(before) === "swarm" && rulesOf(wish.read.file) === "compose";
   const warnings = [
     ...changesRules

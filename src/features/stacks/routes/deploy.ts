@@ -27,9 +27,12 @@ import type { LostData } from "../model/lost_data.ts";
 import type { UsersByNode } from "../../../model/plain_user.ts";
 import { checkPlan } from "./checks.ts";
 import { draftPlan } from "./draft.ts";
-import type { Wish } from "./draft.ts";
+import type { Draft, Wish } from "./draft.ts";
 import { missingVolumes } from "./external_volumes.ts";
 import { Images } from "./images.ts";
+import { KEEP_MS } from "../core/one_offs.ts";
+import type { RunRequest } from "../model/one_off.ts";
+import { replicasOf } from "../../../model/service.ts";
 
 /** The maximum length of a compose file, in characters. Compose files are handwritten and small. */
 const MAX_FILE_CHARS = 1024 * 1024;
@@ -51,6 +54,7 @@ interface Planned {
   /** The one of `refusals` that the person's consent would lift. */
   readonly unconsented: FleetError | undefined;
   readonly args: ControlArgs<"stack.deploy">;
+  readonly draft: Draft;
 }
 
 /**
@@ -66,9 +70,14 @@ export async function deployStack(
   const plan = await planner(parts, stack, request, signal);
   for (let attempt = 1;; attempt++) {
     try {
-      const { answer, refusals, args } = await plan();
+      const { answer, refusals, args, draft } = await plan();
       if (refusals.length > 0) throw together(refusals);
       if (request.DryRun || answer.Pulls.length > 0) return answer;
+      if (request.Run) {
+        const replicas = replicasOf(draft.plan.services[0]!.spec);
+        const one = await commitOneOff(parts.own, args, { ...request.Run, replicas }, signal);
+        return { ...answer, Services: [one] };
+      }
       const { number, deployment } = await commit(parts.own, args, signal);
       const Services = deployment.Services.map(({ ID, Name }) => ({
         ...{ ID, Name },
@@ -225,7 +234,7 @@ async function planner(
     const Pulls = [...images.lacking];
     const lost = checked.lost.map(({ nodeId: _, services: __, ...shown }) => shown);
     const answer = { Version: 0, Services: [], Warnings, Plan, Pulls };
-    return { refusals, lost, unconsented, args, answer };
+    return { refusals, lost, unconsented, args, answer, draft };
   };
 }
 
@@ -276,6 +285,25 @@ async function isStillOn(backend: Backend, { nodeId, subnet }: SubnetOnNode, giv
   }
 }
 
+/** Secrets and configs go ahead, because together they may not fit in one entry of the log. */
+async function commitOneOff(
+  backend: Backend,
+  { name, writes: all = [], freed = [], services, givenUp = [] }: Planned["args"],
+  { Detach, Keep, replicas: Replicas }: RunRequest & { readonly replicas: number },
+  signal: AbortSignal,
+): Promise<DeployAnswer["Services"][number]> {
+  signal.throwIfAborted();
+  for (const file of all.filter(isOfFile)) {
+    await backend.call("stack.write", { name, writes: [file] });
+  }
+  const [service, writes] = [services[0]!.Name, all.filter((one) => !isOfFile(one))];
+  const oneOff = { IsHeld: !Detach, KeepMs: Keep ? KEEP_MS : 0, Replicas };
+  const args = { name, writes, freed, service, oneOff, givenUp };
+  return { ID: (await backend.call("stack.run", args)).id, Name: service, Changed: true };
+}
+
+const isOfFile = ({ method }: Write): boolean => /^(secret|config)/.test(method);
+
 /**
  * Sends the deployment as one call. Writes that do not fit in its entry of the log go ahead:
  * secrets and configs first, because the stack's services do not use them yet.
@@ -291,7 +319,7 @@ export async function commit(backend: Backend, args: Planned["args"], signal: Ab
   const { name, author, version, freed = [], basedOn = 0 } = args;
   try {
     while (excess > 0 && writes.length > 0) {
-      const file = writes.findIndex(({ method }) => /^(secret|config)/.test(method));
+      const file = writes.findIndex(isOfFile);
       const early = writes.splice(Math.max(0, file), 1);
       await backend.call("stack.write", { name, writes: early, freed, basedOn });
       excess -= sizeOf(early[0]!);

@@ -25,6 +25,8 @@ import type { PlannedFile } from "../core/writes.ts";
 import type { DeployRequest } from "../model/request.ts";
 import type { Version } from "../model/stack.ts";
 import { inRanges } from "../../../model/port_ranges.ts";
+import { referencesOf } from "../../../core/stack/references.ts";
+import { finishedOf } from "../core/repeats.ts";
 
 /** A request, with what was found out about it before the plan. */
 export interface Wish {
@@ -70,6 +72,15 @@ export function draftPlan(view: View, wish: Wish): Draft {
   const desired = { ...written, services, files };
   if (base) checkOldFiles(view, base, services, paths);
   const whole = planStack(desired, observed, Resolve, Repo ? { [REPO_LABEL]: Repo } : {});
+  if (request.Run) {
+    const only = { Services: [request.Run.Service], Inactive: [], NoDeps: true };
+    const plan = { ...selected(whole, observed, stack, only), gone: [] };
+    const uses = referencesOf(plan.services[0]!.spec);
+    const used = files.filter(({ kind, name }) => uses[`${kind}s`].includes(name));
+    // No version keeps the file, so the rest of it needs no rights.
+    const part = { files: used, whole: plan, plan, current: undefined };
+    return { desired, paths, observed, notes: paths.notes, ...part };
+  }
   const plan = Selection ? selected(whole, observed, stack, Selection) : whole;
   const [notes, current] = [[...paths.notes, ...machines.notes], currentVersion(view, stack)];
   return { desired, paths, files, observed, whole, plan, current, notes };
@@ -104,6 +115,7 @@ function observe(view: View, wish: Wish, files: readonly PlannedFile[]): Observe
       tasks: [...view.tasksOfService(ID)]
         .filter(({ DesiredState }) => DesiredState === "running").length,
       hasFailed: failedForGood(Spec, view.tasksOfService(ID)) !== undefined,
+      ...finishedOf(view, view.get("service", ID)!),
     })),
     networks: new Set(networks.map(({ Spec }) => Spec.Name ?? "")),
     pushed: (name, tag) =>

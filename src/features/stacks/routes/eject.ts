@@ -8,7 +8,7 @@ import { decodeFromNode } from "../../../model/from_agent.ts";
 import { int, list, obj, opt, str } from "../../../model/json.ts";
 import { dataTitle, isUnlisted } from "../../../model/task_data.ts";
 import { NodeData } from "../../../model/volume.ts";
-import { servicesOf } from "../core/data_list.ts";
+import { withOneOffs } from "../core/data_list.ts";
 import { planEject, refuseEject } from "../core/eject_plan.ts";
 import type { EjectPlan, EjectRequest, Homecoming } from "../model/eject.ts";
 import { quickPlan, readAs } from "./deploy.ts";
@@ -43,7 +43,7 @@ async function stored(
     const places = new Map(
       plan.Data.map(({ Name, NodeID }) => [Name, placeOn(view.get("volume", Name), NodeID)!]),
     );
-    return { plan, places, nodeId, isDown: servicesOf(view, stack).length === 0 };
+    return { plan, places, nodeId, isDown: withOneOffs(view, stack).length === 0 };
   }, signal);
 }
 

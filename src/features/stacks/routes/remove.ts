@@ -4,7 +4,7 @@ import { nodesData } from "../../../api/data_feature.ts";
 import type { RouteParts } from "../../../api/routes/parts.ts";
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import { stackService } from "../../../model/compose_labels.ts";
-import { servicesOf } from "../core/data_list.ts";
+import { withOneOffs } from "../core/data_list.ts";
 import { checkManagersDeploy, currentDeployment } from "../core/methods.ts";
 import { stackOf } from "../core/old_versions.ts";
 import { dataOfServices } from "../core/own_data.ts";
@@ -34,7 +34,7 @@ export async function takeDown(
   const { own } = parts;
   const { going, ...args } = await readAs(parts, (view) => {
     checkManagersDeploy(view);
-    const all = servicesOf(view, name);
+    const all = withOneOffs(view, name);
     const chosen = keys.length === 0 ? all : keys.map((key) => {
       const found = all.find(({ Spec }) => Spec.Name === stackService(name, key));
       if (found) return found;

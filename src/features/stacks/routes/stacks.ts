@@ -32,6 +32,8 @@ import type { ListedStack, StackDetails } from "../model/request.ts";
 import { recordId } from "../model/stack.ts";
 import { composeProjects } from "./compose_projects.ts";
 import { nextRecord } from "./follow.ts";
+import { upgraded } from "../../../api/front/upgrade.ts";
+import { stackOf } from "../core/old_versions.ts";
 
 const VersionBody = obj({
   File: str,
@@ -197,6 +199,29 @@ export const stackRoutes: readonly Route[] = [
       return c.json(
         await deployStack(parts, stackIn(c), parts.body, c.req.raw.signal),
       );
+    },
+  }),
+  route("POST /fleet/stacks/:stack/files", "Store a project's edited files for a restart", {
+    right: "deploy",
+    body: [DeployRequest, "compose file"],
+    async serve(c, parts) {
+      const { storeEditedFiles } = await import("./edited_files.ts");
+      return c.json(await storeEditedFiles(parts, stackIn(c), parts.body, c.req.raw.signal));
+    },
+  }),
+  route("POST /fleet/stacks/:stack/runs/:id", "Start a one-off container, and attach to it", {
+    right: "deploy",
+    async serve(c, { backend, unaudited }) {
+      const [stack, id] = [stackIn(c), c.req.param("id")];
+      const { value: service } = await backend.read((view) => view.get("service", id));
+      if (!service?.OneOff?.Until || stackOf(service) !== stack) {
+        throw new FleetError(
+          "not-found",
+          `no one-off container ${id} of ${stack} waits for a client: use "fleet compose run"`,
+        );
+      }
+      const { serveOneOff } = await import("./attach.ts");
+      return c.body(upgraded((client) => serveOneOff(unaudited, service, client)));
     },
   }),
   route(

@@ -38,7 +38,7 @@ export const filterKey = ({ include, exclude }: TagFilter): string =>
 
 /** All services with an image from outside the cluster, including the skipped ones. */
 export const outsideImages = (view: View): Watched[] =>
-  [...view.all("service")].flatMap((service) => watchedOf(service) ?? []);
+  [...view.all("service")].flatMap((service) => service.OneOff ? [] : watchedOf(service) ?? []);
 
 /** The services to check, by their image. */
 export const watchedTags = (view: View): Map<string, Watched[]> =>

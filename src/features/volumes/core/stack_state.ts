@@ -22,7 +22,8 @@ export type Write = { [M in Method]: { method: M; args: ControlArgs<M> } }[Metho
  * somebody may have changed a service directly.
  */
 export function stateOf(view: View, stack: string): StackState {
-  const specs = servicesOf(view, stack).map(({ Spec }) => Spec);
+  // A restore must not repeat the command of a one-off container.
+  const specs = servicesOf(view, stack).filter(({ OneOff }) => !OneOff).map(({ Spec }) => Spec);
   const version = versionInUse(view, stack);
   const used = specs.flatMap(({ TaskTemplate: { ContainerSpec: container } = {} }) => [
     ...(container?.Secrets ?? []).map((use) => ["secret", use.SecretName, use.SecretID] as const),

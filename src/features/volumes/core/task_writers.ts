@@ -1,10 +1,11 @@
 /** Finds a database that runs twice on one node, as two services on the same data. */
-import { areDatabases, isDouble, writerOf } from "../../../model/second_writer.ts";
+import { areDatabases, areServers, isDouble, writerOf } from "../../../model/second_writer.ts";
 import { isListedAsShared } from "../../../model/shared_data.ts";
 import type { Task } from "../../../model/task.ts";
 import { dataMounts, dataTitle } from "../../../model/task_data.ts";
 import type { Wait } from "../../../model/wait.ts";
 import { SHARED_DATA_LABEL } from "../../../model/volume.ts";
+import { isOneOff } from "../../../model/one_off.ts";
 
 /** A deployment refuses this earlier, but Docker's own commands create services without one. */
 export function waitsForDouble(task: Task, running: Iterable<Task>): Wait | undefined {
@@ -12,9 +13,11 @@ export function waitsForDouble(task: Task, running: Iterable<Task>): Wait | unde
   for (const mount of dataMounts(task)) {
     const own = writerOf(task.Spec, mount.name);
     if (!own || isListedAsShared(task.ServiceAnnotations?.Labels, mount)) continue;
-    const double = others.find(({ Spec }) => {
+    const double = others.find(({ Spec, ServiceAnnotations }) => {
       const other = writerOf(Spec, mount.name);
-      return other && areDatabases(own, other) && isDouble(own, other) &&
+      const pair = [task.ServiceAnnotations, ServiceAnnotations];
+      const isTwice = pair.some(isOneOff) ? areServers : isDouble;
+      return other && areDatabases(own, other) && isTwice(own, other) &&
         partOf(Spec, other.target) === partOf(task.Spec, own.target);
     });
     if (!double) continue;
@@ -24,7 +27,7 @@ export function waitsForDouble(task: Task, running: Iterable<Task>): Wait | unde
       Problem: `waits, because the service ${name} runs the same database on ${
         dataTitle(mount.name)
       }`,
-      Command: `fleet stop ${name}`,
+      Command: `fleet ${isOneOff(double.ServiceAnnotations) ? "service rm" : "stop"} ${name}`,
       Ways: [{
         Text:
           `or give one of the two its own data, or list the mount in the label ${SHARED_DATA_LABEL}`,

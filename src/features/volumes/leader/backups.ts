@@ -40,6 +40,7 @@ import { backUpStack } from "./stack_backups.ts";
 import { restoreStack } from "./stack_restores.ts";
 import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
+import { untilOneOffsEnd } from "./one_offs.ts";
 
 const LOOK_EVERY_MS = 10_000;
 /**
@@ -253,6 +254,8 @@ export class VolumeBackups {
         "backup-read",
       );
       if (stops) {
+        const data = names.map((Name) => ({ Name, NodeID: nodeId }));
+        if (!isStopped) await untilOneOffsEnd(this.#work.options, data, signal);
         const tasks = this.#requests.runningWith(names, nodeId);
         if (!isStopped) await perform("volume.job-progress", { name, id, job: { Phase: "stop" } });
         const beganMs = this.#work.pauseBeganMs(name);

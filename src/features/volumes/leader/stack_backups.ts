@@ -21,6 +21,7 @@ import type { BackupRequest, BackupRequests } from "./backup_requests.ts";
 import { atOneMoment } from "./moment.ts";
 import { refuseOtherNames } from "./other_names.ts";
 import type { VolumeWork } from "./work.ts";
+import { untilOneOffsEnd } from "./one_offs.ts";
 
 export interface StackRun {
   readonly work: VolumeWork;
@@ -160,6 +161,7 @@ async function saveData(run: StackRun, shares: readonly Share[]): Promise<Outcom
   if (stopped.length === 0) {
     return await requests.patiently(signal, () => saveMoment(run, shares, parents, signal));
   }
+  if (!wasStopped) await untilOneOffsEnd(work.options, stopped, signal);
   const tasks = stopped.map(({ Name, NodeID }) =>
     requests.runningWith([Name], NodeID) || +wasStopped
   );

@@ -31,6 +31,7 @@ import {
   runningUsers,
   storedSentence,
 } from "./volumes.ts";
+import { isOneOff } from "../../../../model/one_off.ts";
 
 /**
  * Starts moving a volume's data to another node, together with the other volumes that the same
@@ -170,7 +171,7 @@ function checkMove(
   if (once) {
     throw new FleetError(
       "conflict",
-      `${slotName(once)} uses ${
+      `${isOneOff(once.ServiceAnnotations) ? once.ServiceAnnotations!.Name : slotName(once)} uses ${
         dataTitle(name)
       } and may not start a second time: wait until it has ended`,
     );

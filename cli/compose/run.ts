@@ -1,0 +1,241 @@
+import { FleetError } from "../../src/base/errors.ts";
+import type { ApiService } from "../../src/client/api_types.ts";
+import { filtersText } from "../../src/client/query.ts";
+import { builtImage } from "../../src/core/stack/naming.ts";
+import { buildImages } from "../../src/features/stacks/client/build.ts";
+import { stackPath } from "../../src/features/stacks/client/deployments.ts";
+import { readCompose } from "../../src/features/stacks/client/read_compose.ts";
+import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
+import { readStackInput } from "../../src/features/stacks/client/stack_input.ts";
+import type { StackInput } from "../../src/features/stacks/client/stack_input.ts";
+import type { RunRequest } from "../../src/features/stacks/model/one_off.ts";
+import { unknownService } from "../../src/features/stacks/model/request.ts";
+import type { BuiltImages, DeployRequest } from "../../src/features/stacks/model/request.ts";
+import { stackService } from "../../src/model/compose_labels.ts";
+import { awaitedServices } from "../../src/model/dependencies.ts";
+import { resumedSpec } from "../../src/model/stopped.ts";
+import { taggedImage } from "../../src/model/tagged_image.ts";
+import { filterValues } from "../../src/base/records.ts";
+import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
+import { composeFlags } from "../project/project_flags.ts";
+import { findTakeover } from "../project/takeover.ts";
+import { RESOLVE, up } from "../project/up.ts";
+import { putService } from "../service/shared.ts";
+import { choice } from "../spec/values.ts";
+import { START_EMPTY, submitter } from "../stack/lost_data.ts";
+import { thisMachine } from "../stack/machine.ts";
+import { managersStack } from "../stack/stack_details.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
+import { warningOnce } from "../warning_once.ts";
+import { projectFlags } from "./project.ts";
+import { overrideText } from "./run_override.ts";
+import { followRun, sizeOf } from "./run_streams.ts";
+
+type Flags = FlagsOf<typeof define>;
+
+const INTERRUPTED = 130;
+/** A service's name has 63 characters, and these are for the stack and the service. */
+const MAX_NAME_START = 52;
+
+const define = (command: FleetCommand) =>
+  command.usage("[options] SERVICE [COMMAND] [ARG...]").endFlagsAtFirstArgument()
+    .argument("<service>", "Service whose settings, networks and data the container gets")
+    .argument("[command...]", "Command and its arguments (default the service's)")
+    .flag("--build", "Build the images, even if the cluster has them")
+    .list("--cap-add <name>", "Add a Linux capability")
+    .list("--cap-drop <name>", "Drop a Linux capability")
+    .flag("-d, --detach", "Return once it has started, and print its name")
+    .value("--entrypoint <command>", "Replace the image's entrypoint")
+    .list("-e, --env <variable>", "Set a variable (NAME=value, or NAME for its value here)")
+    .list("--env-from-file <path>", "Add a file of variables to the service's env_file")
+    .flag("-i, --interactive", "Pass standard input to the command (default true)")
+    .list("-l, --label <label>", "Set a label (NAME=value)")
+    .value("--name <name>", "Name it PROJECT_NAME")
+    .flag("--no-deps", "Do not start the services that it depends on, nor wait for them")
+    .flag("-T, --no-tty", "Give it no terminal (default without a terminal here)")
+    .formerly("--no-TTY")
+    .list("-p, --publish <port>", "Publish a port, such as 8080:80")
+    .value(
+      "--pull <word>",
+      "When to look for newer images: always, missing or never",
+      choice("always", "missing", "never"),
+    )
+    .flag("-q, --quiet", "Print only problems and the command's output")
+    .flag("--rm", "Remove it at its end, even with --detach or --name")
+    .flag("-P, --service-ports", "Publish the service's ports")
+    .list(...START_EMPTY)
+    .flag("--use-aliases", "Let the service's names on its networks lead to it too")
+    .value("-u, --user <user>", "Run as this user or UID")
+    .list("-v, --volume <mount>", "Mount a volume or folder (SOURCE:TARGET[:ro])")
+    .flag("--with-registry-auth", "Send your registry login to the node")
+    .value("-w, --workdir <folder>", "Folder in the container to run in")
+    .ignored("-t, --tty", "--quiet-build", "--quiet-pull", "--remove-orphans")
+    .examples(
+      "fleet compose run --rm web ./manage.py migrate",
+      "fleet compose run --rm -e DEBUG=1 web sh",
+    );
+
+export const verb = defineVerb({
+  define,
+  /** Resolves to the command's own exit code. */
+  async run(given, [key = "", ...words], flags) {
+    const { env, client } = given;
+    // Standard output belongs to the command.
+    const context = warningOnce({ ...given, print: flags.quiet ? () => {} : given.warn });
+    const { detach: Detach = false } = flags;
+    const tty = !flags.noTty && !Detach && env.stdin.isTTY && env.stdout.isTTY;
+    const streams = { tty, input: !Detach && flags.interactive !== false };
+    const command = words[0] === "--" ? words.slice(1) : words;
+    const input = await readProject(context, key, { ...flags, ...streams, command });
+    const stack = input.desired.name;
+    const Size = tty && sizeOf(env);
+    const request: RunRequest = {
+      ...{ Service: key, Name: flags.name ?? newName(stack, key), Detach, ...(Size && { Size }) },
+      Keep: !flags.rm && (Detach || flags.name !== undefined),
+      NoDeps: flags.noDeps === true,
+      Ports: flags.servicePorts === true || flags.publish !== undefined,
+      Aliases: flags.useAliases === true,
+    };
+    const created = await create(context, input, request, flags);
+    if (typeof created === "number") return created;
+    let isInterrupted = false;
+    const stopListening = env.onInterrupt(() => {
+      if (isInterrupted) env.exit(INTERRUPTED);
+      isInterrupted = true;
+      client.remove(`/services/${created.ID}`).catch(() => env.exit(INTERRUPTED));
+    });
+    const end = await client.upgradeConnection(`${stackPath(stack)}/runs/${created.ID}`, {})
+      .then((upgraded) => followRun(context, upgraded, streams)).finally(stopListening);
+    if (isInterrupted) return INTERRUPTED;
+    if (!end) {
+      throw new FleetError(
+        "unavailable",
+        `the connection to ${created.Name} ended before the command, so its output may be incomplete, and the cluster stops it: check what it has done before you run it again`,
+      );
+    }
+    if (end.Problem) context.warn(`${created.Name}: ${end.Problem}`);
+    else if (Detach) given.print(created.Name);
+    return end.Code;
+  },
+});
+
+const newName = (stack: string, key: string): string =>
+  `${key.slice(0, Math.max(1, MAX_NAME_START - stack.length - 1))}-run-${
+    crypto.randomUUID().slice(0, 6)
+  }`;
+
+/** Reads the files with the flags merged over them. @throws FleetError invalid */
+async function readProject(
+  context: VerbContext,
+  key: string,
+  given: Flags & Parameters<typeof overrideText>[3],
+): Promise<StackInput> {
+  const project = projectFlags(context);
+  if (project.file?.includes("-")) {
+    throw new FleetError("invalid", "standard input belongs to the command: name a file with -f");
+  }
+  if (given.servicePorts && given.publish) {
+    throw new FleetError("invalid", "--service-ports and --publish exclude each other: give one");
+  }
+  const flags = composeFlags(project, [key]);
+  const read = await readCompose(context, flags, { stack: project.projectName });
+  const { file } = read;
+  if (!Object.hasOwn(file.services, key)) throw unknownService(key, Object.keys(file.services));
+  if (given.name !== undefined && Object.hasOwn(file.services, given.name)) {
+    throw new FleetError(
+      "invalid",
+      `${given.name} is a service of the project: choose another --name`,
+    );
+  }
+  const override = overrideText(context.env, read, key, given);
+  return await readStackInput(context, project.projectName, { ...flags, override });
+}
+
+/** Returns the one-off container's service, or the exit code if its dependencies do not start. */
+async function create(
+  context: VerbContext,
+  input: StackInput,
+  Run: RunRequest,
+  flags: Flags,
+): Promise<{ ID: string; Name: string } | number> {
+  const { name: stack } = input.desired;
+  const details = await managersStack(context.client, stack);
+  if ((await findTakeover(context, input.desired, details))?.containers.length) {
+    throw new FleetError(
+      "conflict",
+      `Docker Compose still has the containers of ${stack}: take the project over with "fleet up", or use "docker compose run"`,
+    );
+  }
+  const code = Run.NoDeps ? 0 : await startDependencies(context, input, Run.Service, flags);
+  if (code) return code;
+  const Built = await build(context, input, Run.Service, flags);
+  const request: DeployRequest = {
+    ...{ ...input.request, Run, Selection: { Services: [Run.Service], Inactive: [] } },
+    Folder: { ...await thisMachine(context, input, details, {}), Built },
+    Resolve: flags.pull ? RESOLVE[flags.pull] : "as-compose",
+    SendLogins: flags.withRegistryAuth === true,
+  };
+  const submit = submitter(context, stack, flags);
+  let answer = await submit({ ...request, Pull: false });
+  if (answer.Pulls.length > 0) {
+    for (const image of answer.Pulls) context.print(`Pulling ${image}`);
+    answer = await submit({ ...request, Pull: true });
+  }
+  for (const warning of answer.Warnings) context.warn(warning);
+  return answer.Services[0]!;
+}
+
+/** Deploys the dependencies that are missing, and starts those that are stopped. None is replaced. */
+async function startDependencies(
+  context: VerbContext,
+  { desired, file }: StackInput,
+  key: string,
+  { quiet = false, pull, startEmpty, withRegistryAuth = false }: Flags,
+): Promise<number | void> {
+  const own = stackService(desired.name, key);
+  const needed = new Set([own]);
+  for (const name of needed) {
+    const spec = desired.services.find(({ Name }) => Name === name);
+    for (const other of spec ? awaitedServices(spec) : []) needed.add(other.name);
+  }
+  needed.delete(own);
+  if (needed.size === 0) return;
+  const query = { filters: filtersText([], stackFilter(desired.name)) };
+  for (const service of await context.client.get<ApiService[]>("/services", { query })) {
+    const resumed = needed.delete(service.Spec.Name ?? "") && resumedSpec(service.Spec);
+    if (!resumed) continue;
+    context.print(`Starting service ${resumed.Name}`);
+    await putService(context, service, resumed);
+  }
+  const keys = Object.keys(file.services).filter((one) =>
+    needed.has(stackService(desired.name, one))
+  );
+  if (keys.length === 0) return;
+  // After Ctrl-C, `up` would only stop waiting, and succeed.
+  const stopListening = context.env.onInterrupt(() => context.env.exit(INTERRUPTED));
+  const code = await up(context, keys, {
+    ...{ ...projectFlags(context), detach: true, noDeps: true, quiet, withRegistryAuth },
+    profile: [...projectFlags(context).profile ?? [], ...file.services[key]?.profiles ?? []],
+    ...(pull && { pull }),
+    ...(startEmpty && { startEmpty }),
+  }).finally(stopListening);
+  return code && 1;
+}
+
+/** As Compose does, builds the service's image only if it is missing. */
+async function build(
+  context: VerbContext,
+  { desired: { name: stack }, file, lookup }: StackInput,
+  key: string,
+  flags: Flags,
+): Promise<BuiltImages> {
+  const imageOf = (name: string) => taggedImage(builtImage(stack, name, file.services[name]!));
+  const services = filterValues(
+    file.services,
+    ({ build }, name) => build !== undefined && imageOf(name) === imageOf(key),
+  );
+  if (Object.keys(services).length === 0) return {};
+  const path = `/distribution/${imageOf(key)}/json`;
+  if (!flags.build && await context.client.get(path).catch(() => undefined)) return {};
+  return await buildImages(context, stack, { ...file, services }, { lookup, flags });
+}

@@ -1,0 +1,49 @@
+/** When `fleet up` runs a service again that has finished, such as a migration. */
+import type { ObservedService, ServicePlan } from "../../../core/stack/plan.ts";
+import { mountsOf } from "../../../core/stack/unnamed_volumes.ts";
+import { stackService } from "../../../model/compose_labels.ts";
+import { timeMs } from "../../../model/meta.ts";
+import type { Service } from "../../../model/service.ts";
+import { isStopped } from "../../../model/stopped.ts";
+import { finishedTasks } from "../../../model/task_endings.ts";
+import { isTerminal } from "../../../model/task_state.ts";
+import type { View } from "../../../model/view.ts";
+import type { DeployRequest } from "../model/request.ts";
+
+export function finishedOf(
+  view: View,
+  { ID, Spec, JobStatus }: Service,
+): Pick<ObservedService, "finished"> {
+  const tasks = [...view.tasksOfService(ID)];
+  if (isStopped(Spec) || tasks.some(({ Status }) => !isTerminal(Status.State))) return {};
+  const done = !JobStatus
+    ? finishedTasks(Spec, tasks)
+    : tasks.filter(({ Status, JobIteration }) =>
+      Status.State === "complete" && (JobIteration?.Index ?? 0) === JobStatus.JobIteration.Index
+    );
+  const finished = done.map(({ NodeID: nodeId = "", Status }) => (
+    { nodeId, atMs: timeMs(Status.Timestamp) }
+  ));
+  return finished.length > 0 ? { finished } : {};
+}
+
+/**
+ * Files that travel change the spec. This also finds changes in the project's folders that the
+ * service mounts on the project's node, where one clock has both times.
+ */
+export function repeatReason(
+  stack: string,
+  { Selection, Folder }: DeployRequest,
+  { name, spec, current }: ServicePlan,
+): string | undefined {
+  if (!Selection) return undefined;
+  if (Selection.Services.some((key) => stackService(stack, key) === name)) return "it is named";
+  const here = current?.finished?.find(({ nodeId }) => nodeId === Folder?.Node);
+  const changed = here &&
+    Folder?.Paths?.find(({ source, relative, obstacle, changedAtMs = 0 }) =>
+      relative && (obstacle || changedAtMs > here.atMs) &&
+      mountsOf(spec).some(({ Source }) => Source === source)
+    );
+  // A folder that is too large to examine may have changed, and Compose repeats the service anyway.
+  return changed && `${changed.relative} ${changed.obstacle ? "may have" : "has"} changed`;
+}

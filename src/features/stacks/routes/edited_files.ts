@@ -1,0 +1,63 @@
+/** Stores a project's edited files for a restart. It changes no service, and keeps no version. */
+import type { RouteParts } from "../../../api/routes/parts.ts";
+import { FleetError } from "../../../base/errors.ts";
+import { PACKED_LABEL } from "../../../model/packed_files.ts";
+import { hasCopy, isEdited, withEditedFiles } from "../core/edited_files.ts";
+import { stackOf } from "../core/old_versions.ts";
+import { spareParts } from "../core/keep_version.ts";
+import { writesOf } from "../core/writes.ts";
+import type { PlannedFile } from "../core/writes.ts";
+import type { DeployRequest, FilesAnswer } from "../model/request.ts";
+import { quickPlan, readAs, together } from "./deploy.ts";
+import { rehearse } from "./rehearsal.ts";
+import { checkChange } from "../../../api/access/changes.ts";
+import { withFiles } from "../model/request.ts";
+
+/** @throws FleetError conflict if the stack comes from another folder; forbidden */
+export async function storeEditedFiles(
+  parts: RouteParts,
+  stack: string,
+  request: DeployRequest,
+  signal: AbortSignal,
+): Promise<FilesAnswer> {
+  const { own, person } = parts;
+  const { draft } = await quickPlan(parts, stack, { ...request, Resolve: "never" }, signal);
+  const { current: version, observed } = draft;
+  // Another copy of the project may be older than what runs.
+  if (!request.Folder || version?.Folder?.Path !== request.Folder.Path) {
+    throw new FleetError("conflict", `${stack} was last deployed from another folder`);
+  }
+  const services = draft.plan.services.filter(({ current }) => current);
+  const isPacked = ({ entry }: PlannedFile) => entry.labels?.[PACKED_LABEL] !== undefined;
+  const used = draft.files.filter((file) =>
+    file.data !== undefined && (isPacked(file) || file.entry.file !== undefined) &&
+    services.some((one) => hasCopy(one, file))
+  );
+  const { sent, writes, spare } = await readAs(parts, (view) => {
+    const sent = used.filter((file) => file.step !== "rotate" || isEdited(view, version, file));
+    const files = sent.filter(({ step }) => step !== "labels");
+    const except = observed.services.map(({ ID }) => ID);
+    const planned = writesOf(stack, { gone: [], services: [] }, { networks: [], files, except });
+    const { writes, forbidden, impossible, after } = rehearse(view, planned, person);
+    if (forbidden.length + impossible.length > 0) throw together([...forbidden, ...impossible]);
+    const wanted = services.flatMap((one) => {
+      const files = withEditedFiles(after, one, sent);
+      const { ID: id, Version, Spec } = after.get("service", one.current!.ID)!;
+      const update = { id, version: Version.Index, spec: withFiles(Spec, files) };
+      // A person may have the right to restart a service, and not to change its files.
+      if (person && files.Edited.length > 0) checkChange(after, person, "service.update", update);
+      return files.Secrets;
+    });
+    const others = [...view.all("secret")].filter((one) =>
+      stackOf(one) === stack && !wanted.some(({ SecretID }) => SecretID === one.ID)
+    );
+    return { sent, writes, spare: spareParts(view, others.map(({ ID }) => ID)) };
+  }, signal);
+  for (const one of writes) await own.call("stack.write", { name: stack, writes: [one] }, signal);
+  // These are the copies of earlier restarts.
+  for (const id of spare) await own.call("secret.remove", { id }, signal).catch(() => {});
+  return await readAs(parts, (view) => ({
+    Services: services.map((one) => withEditedFiles(view, one, sent)),
+    Unsent: used.filter((file) => !sent.includes(file)).map(({ kind, name }) => `${kind} ${name}`),
+  }), signal);
+}
