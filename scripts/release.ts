@@ -16,6 +16,8 @@
  *     deno run -A scripts/release.ts --output DIR [--releases URL] [--channel stable]
  *         [--executable ARCH=FILE …] [--key PRIVATE.pem --public-key PUBLIC.pem]
  *
+ * The default channel is `stable`, or `candidate` for a version such as 0.3.0-rc.1.
+ *
  * Without `--executable`, the script builds the executables for both architectures; it can run on
  * either one. Without `--key`, it signs with dist/release-key.pem, which it creates if necessary.
  * Machines installed from this release then accept only releases signed with the same key.
@@ -80,10 +82,8 @@ export async function layOutRelease(release: Release): Promise<void> {
     await Deno.writeTextFile(`${release.output}${place}/install.sh`, script, { mode: 0o755 });
   }
   // Written last, so that the channel never points to an incomplete release.
-  await Deno.writeTextFile(
-    `${release.output}/channels/${release.channel ?? "stable"}`,
-    `${version}\n`,
-  );
+  const channel = release.channel ?? (/^[^+]*-/.test(version) ? "candidate" : "stable");
+  await Deno.writeTextFile(`${release.output}/channels/${channel}`, `${version}\n`);
 }
 
 /** Builds the executables into dist/ and returns them by architecture. */

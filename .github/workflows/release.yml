@@ -1,13 +1,24 @@
-# Builds fleet for both architectures, starts it on both, signs the checksums and publishes all files
-# of scripts/release.ts. Runs for tags such as v0.2.0.
+# Builds fleet for both architectures, installs it on both, signs the checksums and publishes all files
+# of scripts/release.ts. Runs for tags such as v0.2.0. CONTRIBUTING.md has the steps.
 name: release
 on:
   push:
     tags: ["v*"]
 permissions:
-  contents: write
+  contents: read
+# Two releases at once could move a channel back.
+concurrency: release
 jobs:
+  key:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v4
+      - run: .ci/publish check-key
+        env:
+          GH_TOKEN: ${{ github.token }}
+          RELEASE_KEY: ${{ secrets.RELEASE_KEY }}
   build:
+    needs: key
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v4
@@ -25,20 +36,13 @@ jobs:
           name: executables
           path: fleet-linux-*
           if-no-files-found: error
-  start:
+  install:
     needs: build
-    strategy:
-      matrix:
-        include:
-          - { runner: ubuntu-24.04, arch: x86_64 }
-          - { runner: ubuntu-24.04-arm, arch: aarch64 }
-    runs-on: ${{ matrix.runner }}
-    steps:
-      - uses: actions/download-artifact@v4
-        with: { name: executables }
-      - run: chmod +x fleet-linux-${{ matrix.arch }} && ./fleet-linux-${{ matrix.arch }} --version
+    uses: ./.github/workflows/install.yml
   publish:
-    needs: start
+    needs: install
+    permissions:
+      contents: write
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v4
@@ -59,16 +63,6 @@ jobs:
             --executable aarch64=built/fleet-linux-aarch64 \
             --key "$RUNNER_TEMP/key.pem" --public-key "$RUNNER_TEMP/public.pem"
           rm "$RUNNER_TEMP/key.pem"
-      - name: Publish
+      - run: .ci/publish upload release "${GITHUB_REF_NAME#v}"
         env:
           GH_TOKEN: ${{ github.token }}
-        run: |
-          gh release create "$GITHUB_REF_NAME" --generate-notes \
-            "release/$GITHUB_REF_NAME"/* release/install.sh
-          # The channels are files of a release of that name, replaced with every version.
-          gh release view channels >/dev/null 2>&1 ||
-            gh release create channels --title channels --notes "Which version each channel is at."
-          # Last the channel itself: whoever asks for its version finds all of it. The script is
-          # https://github.com/OWNER/REPOSITORY/releases/download/channels/install.sh
-          gh release upload channels release/channels/install.sh --clobber
-          gh release upload channels release/channels/stable --clobber

@@ -16,6 +16,7 @@ const DEBIAN_NAMES: Readonly<Record<Architecture, string>> = { x86_64: "amd64", 
 const C_LIBRARY = "libc6 (>= 2.27)";
 /** The Docker Engine: the package from Docker's repository, or Debian's own. */
 const ENGINE = "docker-ce | docker.io";
+const BUILDER = "docker-buildx-plugin | docker-buildx";
 
 export interface DebianPackage {
   readonly arch: Architecture;
@@ -31,7 +32,8 @@ export async function packForDebian(options: DebianPackage): Promise<string> {
   const { arch, executable, output } = options;
   // Use a tilde so that Debian sorts a pre-release such as 0.2.0~rc.1 before 0.2.0.
   const version = options.version.replace("-", "~");
-  const name = `fleet_${version}_${DEBIAN_NAMES[arch]}.deb`;
+  // GitHub would rename a file with a tilde, and the checksums would no longer name it.
+  const name = `fleet_${options.version}_${DEBIAN_NAMES[arch]}.deb`;
   await Deno.mkdir(output, { recursive: true });
   const root = await Deno.makeTempDir({ dir: output, prefix: "deb-" });
   try {
@@ -94,7 +96,7 @@ Maintainer: The fleet project <fleet@localhost>
 Section: admin
 Priority: optional
 Depends: ${[C_LIBRARY, "passwd", ...needed].join(", ")}
-Recommends: ${[ENGINE, ...useful].join(", ")}
+Recommends: ${[ENGINE, BUILDER, ...useful].join(", ")}
 Description: services on a cluster of Docker hosts
  One command makes a machine a cluster, a second one joins the next. fleet runs
  beside any Docker Engine and speaks Docker's own API.
