@@ -26,6 +26,13 @@ OPENRC=/etc/init.d/fleet
 # The copy of RELEASE_KEY that fleet upgrade checks releases with.
 KEYFILE=/etc/fleet/release.pem
 GROUP=fleet
+DOCKER_SOCKET=/var/run/docker.sock
+SNAP_DOCKER=/snap/bin/docker
+DOCKER_REPO=/etc/yum.repos.d/docker-ce.repo
+SUDOERS=/etc/sudoers
+# A script that starts $BIN, on machines whose sudo does not look in /usr/local/bin.
+SUDO_BIN=/usr/sbin/fleet
+SUDO_MARK='# Written by the installer of fleet, for sudo.'
 BASH_COMPLETIONS=/usr/share/bash-completion/completions
 FISH_COMPLETIONS=/usr/share/fish/vendor_completions.d
 ZSH_COMPLETIONS=/usr/share/zsh/vendor-completions
@@ -35,7 +42,9 @@ START_SECONDS=30
 
 version='' channel=stable from='' dry_run='' uninstall='' purge='' print='' start=yes docker=ask yes=''
 unsigned='' downgrade=''
-work='' staged=''
+work='' staged='' updated=''
+# The version of the engine that answers, and why fleet cannot work with this machine's engine.
+engine='' unfit=''
 # Changes that take_back undoes if this run fails. $work/placed lists the files that the run created.
 replaced='' grouped='' unpacked=''
 
@@ -50,7 +59,7 @@ Installs fleet as a system service, or upgrades it in place.
   --allow-downgrade   allow a version older than the installed one
   --no-start          install only; start nothing
   --with-docker       also install Docker Engine if it is missing (on a terminal, you are asked)
-  --without-docker    never install Docker Engine
+  --without-docker    never install Docker Engine, and succeed without it
   --dry-run           only show what would be done
   --print FILE        write the service's file (systemd, openrc) or its settings (defaults) to standard output
   --uninstall         stop the service and remove fleet; keep its data
@@ -200,10 +209,12 @@ detect() {
     x86_64 | amd64) arch=x86_64 ;;
     *) arch=aarch64 ;;
   esac
-  distribution=unknown
+  distribution=unknown distribution_ids=''
   if [ -r /etc/os-release ]; then
     # shellcheck disable=SC1091
     distribution=$(. /etc/os-release && printf '%s' "${PRETTY_NAME:-${ID:-unknown}}")
+    # shellcheck disable=SC1091
+    distribution_ids=$(. /etc/os-release && printf '%s' "${ID:-} ${ID_LIKE:-}")
   fi
   packager=none
   for candidate in apt-get dnf yum zypper pacman apk; do
@@ -404,13 +415,26 @@ is_executable_source() {
 
 # ---- programs that fleet needs --------------------------------------------------------------------------
 
+# Runs apt-get, and shows the end of its output only if it fails. On a new machine, automatic upgrades often
+# have the lock.
+apt_get() {
+  if [ -n "$dry_run" ]; then say "would run: apt-get $*" && return 0; fi
+  said=$(DEBIAN_FRONTEND=noninteractive apt-get -o DPkg::Lock::Timeout=300 "$@" 2>&1 </dev/null) && return 0
+  printf '%s\n' "$said" | tail -n 10 >&2
+  return 1
+}
+
+# One bad source makes the update fail, but apt still reads the others.
+apt_update() {
+  [ -n "$updated" ] || apt_get update -qq || warn "apt cannot read all of its sources; going on with the others"
+  updated=yes
+}
+
+apt_has() { apt-cache show "$1" 2>/dev/null | grep -q '^Package:'; }
+
 install_packages() {
   case $packager in
-    apt-get)
-      export DEBIAN_FRONTEND=noninteractive
-      run_quietly apt-get update -qq &&
-        run_quietly apt-get install -y -qq --no-install-recommends "$@"
-      ;;
+    apt-get) apt_update && apt_get install -y -qq --no-install-recommends "$@" ;;
     dnf | yum) run "$packager" install -y -q "$@" ;;
     zypper) run zypper --non-interactive --quiet install "$@" ;;
     pacman) run pacman -S --needed --noconfirm "$@" ;;
@@ -456,53 +480,134 @@ tools() {
   say "Installing $*."
   install_packages "$@" && return 0
   failed=$*
-  if [ "$packager" != apt-get ] && [ "$packager" != none ]; then
+  if [ "$packager" != none ] && [ $# -gt 1 ]; then
     # One unknown package makes the whole command fail (Red Hat's own repositories have no restic), so install
     # each package alone.
     failed=''
-    for package in "$@"; do install_packages "$package" || failed="$failed $package"; done
+    for package in "$@"; do install_packages "$package" 2>/dev/null || failed="$failed $package"; done
   fi
   [ -z "$failed" ] ||
     warn "could not install ${failed# }: install them by hand; \"fleet doctor\" says what does not work without them"
 }
 
+# ---- Docker Engine ------------------------------------------------------------------------------
+
+# setting NAME: the value of one of the agent's settings.
+setting() { sed -n "s/^$1=//p" "$DEFAULTS" 2>/dev/null | tail -n 1 | tr -d "\"'"; }
+
+# Asks the engine for its description, and sets $engine and $unfit. The new fleet asks, because the machine may
+# have neither curl nor Docker's client. A test compares the cases with src/model/unfit_engines.ts.
+ask_engine() {
+  engine_host=$(setting FLEET_DOCKER_HOST)
+  : "${engine_host:=unix://$DOCKER_SOCKET}"
+  engine='' unfit='' kind=''
+  if engine_said=$(timeout "$START_SECONDS" "$work/fleet" --host "$engine_host" info --format json 2>&1); then
+    engine=$(printf '%s\n' "$engine_said" | sed -n 's/.*"ServerVersion":"\([^"]*\)".*/\1/p')
+    case $engine_said in
+      *'"BuildahVersion":'*) kind=podman ;;
+      *'"DockerRootDir":"/var/snap/'* | *'"OperatingSystem":"Ubuntu Core'*) kind=snap ;;
+      *'"name=rootless"'*) kind=rootless ;;
+      *'"OperatingSystem":"Docker Desktop'*) kind=desktop ;;
+    esac
+  elif ! have dockerd; then
+    if [ -e "$SNAP_DOCKER" ]; then kind=snap; fi
+    if have docker && docker --version 2>/dev/null | grep -qi podman; then kind=podman; fi
+  fi
+  case $kind in
+    podman) unfit="the engine is Podman, and fleet needs Docker Engine: remove the package podman-docker, and install Docker Engine" ;;
+    snap) unfit="Docker is from a snap, which cannot mount fleet's folders: save its volumes, remove the snap, and install Docker Engine from a package" ;;
+    rootless) unfit="Docker is rootless, so fleet cannot connect its containers to networks: use a Docker Engine that root runs" ;;
+    desktop) unfit="Docker Desktop runs containers in a virtual machine, out of fleet's reach: install Docker Engine on the machine itself" ;;
+  esac
+}
+
+# An upgrade goes on with any engine, and so does an installation --without-docker.
+needs_engine() { [ -z "$before" ] && [ "$docker" != no ]; }
+starts_engine() { [ -n "$start" ] && [ "$init" != none ] && [ -z "$dry_run" ]; }
+
+check_engine() {
+  ask_engine
+  if [ -n "$unfit" ] && needs_engine; then fail "$unfit"; fi
+}
+
 docker_engine() {
-  if have dockerd || [ -S /var/run/docker.sock ]; then return 0; fi
+  if [ -n "$engine$unfit" ] || have dockerd || [ -S "$DOCKER_SOCKET" ]; then return 0; fi
   if [ "$docker" = ask ]; then
-    docker=no
     if [ -n "$yes" ]; then
       docker=yes
     elif [ -t 1 ] && [ -r /dev/tty ] && [ -z "$dry_run" ]; then
       printf 'fleet needs Docker Engine, which is not installed. Install it now? [Y/n] '
       read -r answer </dev/tty || answer=n
-      case $answer in '' | [Yy]*) docker=yes ;; esac
+      case $answer in '' | [Yy]*) docker=yes ;; *) docker=no ;; esac
+    elif needs_engine && starts_engine; then
+      fail "fleet needs Docker Engine, which is not installed: run this again with --with-docker, or with --without-docker"
     fi
   fi
-  if [ "$docker" = no ]; then
-    warn "Docker Engine is not installed, and fleet needs it to run services: install it, or run this again with --with-docker"
-    return 0
-  fi
+  [ "$docker" = yes ] || return 0
   say "Installing Docker Engine."
-  case $packager in
-    apt-get)
-      # Newer releases of the distribution have Docker's client in a separate package.
-      client=''
-      if apt-cache show docker-cli >/dev/null 2>&1; then client='docker-cli'; fi
-      # shellcheck disable=SC2086
-      install_packages docker.io $client
-      ;;
-    dnf | yum) install_packages moby-engine || install_packages docker ;;
-    zypper | pacman | apk) install_packages docker ;;
-    *) false ;;
-  esac || fail "Docker Engine could not be installed: install it by hand and run this again"
+  buildx='docker-buildx'
+  engine_packages || fail "Docker Engine could not be installed, see above: install it by hand and run this again"
+  [ -z "$buildx" ] || install_packages "$buildx" || warn "could not install $buildx: builds of images need it"
   case $init in
     systemd) run_quietly systemctl enable --now docker || true ;;
-    openrc)
-      run_quietly rc-update add docker default || true
-      run_quietly rc-service docker start || true
-      ;;
+    openrc) run_quietly rc-update add docker default || true ;;
   esac
 }
+
+# Installs the engine, and sets $buildx to the package of Docker's builder if it is a separate one.
+engine_packages() {
+  case $packager:" $distribution_ids " in
+    apt-get:*)
+      # Newer releases of the distribution have Docker's client and builder in separate packages.
+      apt_update
+      apt_has "$buildx" || buildx=''
+      if apt_has docker-cli; then install_packages docker.io docker-cli; else install_packages docker.io; fi
+      ;;
+    *:' amzn '*) buildx='' && install_packages docker ;;
+    dnf:*' rhel '* | yum:*' rhel '*)
+      # The package "docker" of these systems is Podman.
+      buildx='docker-buildx-plugin'
+      docker_repository && install_packages docker-ce docker-ce-cli containerd.io
+      ;;
+    dnf:* | yum:*) install_packages moby-engine ;;
+    apk:*) buildx='docker-cli-buildx' && install_packages docker ;;
+    *) install_packages docker ;;
+  esac
+}
+
+docker_repository() {
+  [ ! -e "$DOCKER_REPO" ] || return 0
+  case $distribution_ids in centos*) system=centos ;; *) system=rhel ;; esac
+  say "Adding Docker's repository."
+  fetch "https://download.docker.com/linux/$system/docker-ce.repo" "$work/docker.repo" || return 1
+  # Not with put: like the packages, the repository stays if the installation fails.
+  run install -m 0644 "$work/docker.repo" "$DOCKER_REPO"
+}
+
+wait_for_engine() {
+  if [ -z "$engine" ] && [ "$docker" != no ] && starts_engine; then
+    if [ "$init" = systemd ]; then systemctl start docker; else rc-service docker start; fi >/dev/null 2>&1 || true
+    tries=0
+    while check_engine; [ -z "$engine" ] && needs_engine; do
+      tries=$((tries + 1))
+      [ "$tries" -lt "$START_SECONDS" ] ||
+        fail "Docker Engine does not answer ($(printf '%s\n' "$engine_said" | sed -n '1s/^error: //p')): see \"journalctl -u docker\", and run this again"
+      sleep 1
+    done
+  fi
+  [ -z "$engine" ] || [ -n "$unfit" ] || say "Docker Engine $engine answers."
+}
+
+warn_of_engine() {
+  [ -n "$engine" ] || ask_engine
+  if [ -n "$unfit" ]; then
+    warn "$unfit"
+  elif [ -z "$engine" ]; then
+    warn "no Docker Engine answers, so fleet cannot run services yet: start it, or install it with --with-docker"
+  fi
+}
+
+# ---- the executable and the service --------------------------------------------------------------
 
 group() {
   if grep -q "^$GROUP:" /etc/group; then return 0; fi
@@ -510,8 +615,6 @@ group() {
   if have groupadd; then run groupadd --system "$GROUP"; else run addgroup -S "$GROUP"; fi
   [ -n "$dry_run" ] || grouped=yes
 }
-
-# ---- the executable and the service --------------------------------------------------------------
 
 # Writes a file to the disk. Without this, the renamed file can be empty after a power cut.
 flush() { sync "$1" 2>/dev/null || true; }
@@ -554,6 +657,17 @@ put() {
   note "$1"
   mv -f "$staged" "$1"
   staged=''
+}
+
+# On Red Hat's systems, "sudo fleet" would not find the executable.
+sudo_path() {
+  [ "$PREFIX" = /usr/local ] && [ ! -e "$SUDO_BIN" ] || return 0
+  grep -hs '^Defaults.*secure_path' "$SUDOERS" "$SUDOERS".d/* | grep -qv /usr/local/bin || return 0
+  printf '#!/bin/sh\n%s\nexec %s "$@"\n' "$SUDO_MARK" "$BIN" | put "$SUDO_BIN" 0755
+}
+
+remove_sudo_path() {
+  if [ "$(sed -n '2{p;q;}' "$SUDO_BIN" 2>/dev/null)" = "$SUDO_MARK" ]; then run rm -f "$SUDO_BIN"; fi
 }
 
 systemd_unit() {
@@ -731,7 +845,7 @@ service() {
 
 # Whether the service's agent answers. The caller's context and FLEET_HOST may name another agent.
 agent_answers() {
-  socket=$(sed -n 's/^FLEET_SOCKET=//p' "$DEFAULTS" 2>/dev/null | tail -n 1 | tr -d "\"'")
+  socket=$(setting FLEET_SOCKET)
   said=$("$BIN" --host "unix://${socket:-/run/fleet/fleet.sock}" info 2>&1) && return 0
   # An agent without Docker Engine answers with an error. Only errors of the connection name the agent's socket.
   case $said in *'agent at unix://'*) return 1 ;; esac
@@ -750,7 +864,7 @@ wait_for_agent() {
 # Removes the unpacked program. Other files in the folder that FLEET_CACHE_DIR names stay.
 remove_cache() {
   run rm -rf "$CACHE"
-  own=${FLEET_CACHE_DIR:-$(sed -n 's/^FLEET_CACHE_DIR=//p' "$DEFAULTS" 2>/dev/null | tail -n 1)}
+  own=${FLEET_CACHE_DIR:-$(setting FLEET_CACHE_DIR)}
   case $own in
     /*)
       run rm -rf "$own"/app-* "$own"/deno-* "$own"/npm-* "$own"/.npm-* "$own"/.unpack-*
@@ -793,6 +907,7 @@ remove() {
   esac
   stop_agent
   run rm -f "$UNIT" "$OPENRC" "$BIN" "$BIN.previous" "$BIN.trial" "$BIN.rolled-back" "$KEYFILE"
+  remove_sudo_path
   [ -n "$dry_run" ] || rmdir "$(dirname "$KEYFILE")" 2>/dev/null || true
   run rm -f "$BASH_COMPLETIONS/fleet" "$FISH_COMPLETIONS/fleet.fish" "$ZSH_COMPLETIONS/_fleet"
   run rm -f "$MAN_PAGES/fleet.1" "$MAN_PAGES"/fleet-*.1
@@ -859,13 +974,17 @@ main() {
   if [ -x "$BIN" ]; then before=$("$BIN" --version 2>/dev/null) || before='an unknown version'; fi
   check_age
   say "System: $distribution, $arch, service manager: $init, packages: $packager."
+  check_engine
   tools
   docker_engine
+  wait_for_engine
   group
   put_executable
+  sudo_path
   integrations
   service
   [ -z "$dry_run" ] || { say "Nothing was changed." && return 0; }
+  warn_of_engine
   if [ -z "$before" ]; then
     say "Installed: $offered"
     # Programs such as `fleet machine add` give --yes. They join the cluster themselves and need no next steps.

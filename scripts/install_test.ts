@@ -1,17 +1,7 @@
 import assert from "node:assert/strict";
-import { capture } from "../src/adapters/lab_hosts/process.ts";
 import { SERVICE_ENVIRONMENT, SERVICE_UMASK_TEXT } from "../src/base/service_settings.ts";
 import { fromRoot } from "./run.ts";
-
-/**
- * Runs `script` with the functions of install.sh defined. The last line of install.sh, which starts
- * the installation, is left out.
- */
-async function withFunctions(script: string, env: Readonly<Record<string, string>> = {}) {
-  const text = await Deno.readTextFile(fromRoot("install.sh"));
-  const functions = text.slice(0, text.lastIndexOf('main "$@"'));
-  return await capture(["sh", "-c", `${functions}\n${script}`], { env });
-}
+import { withFunctions } from "./testing/install_functions.ts";
 
 Deno.test("install.sh removes a Debian package with apt, and not only its data", async () => {
   const folder = await Deno.makeTempDir();

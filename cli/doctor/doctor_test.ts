@@ -59,6 +59,10 @@ Deno.test("each problem is named with its fix", () => {
     /error: the engine's own swarm mode .*docker swarm leave --force/,
   );
   expect({ Engine: { Version: "", Problem: "no swarm mode" } }, /-> start the engine on n1/);
+  expect(
+    { Engine: { Version: "28.1", Problem: "", Unfit: "snap" } },
+    /error: Docker is from a snap.*-> on n1, save its volumes/,
+  );
   expect({ Overlay: "the kernel has no vxlan" }, /error: no overlay networks/);
   expect({ Kernel: { ...WELL.Kernel, overlayfs: false } }, /warning: .* no overlayfs.*modprobe/);
   const networks = (Drift: number, Problems = {}) => ({

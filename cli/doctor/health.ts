@@ -4,6 +4,8 @@ import { isInstallCommand } from "../../src/base/programs.ts";
 import type { UsedDisk } from "../../src/model/disk_use.ts";
 import { ENGINE_RULES } from "../../src/model/network_problem.ts";
 import type { TunnelState } from "../../src/model/tunnel.ts";
+import { UNFIT_ENGINES } from "../../src/model/unfit_engines.ts";
+import { ownValue } from "../../src/base/own_value.ts";
 import { diskFindings } from "./disks.ts";
 import type { DiskReport } from "./disks.ts";
 import type { Finding } from "./findings.ts";
@@ -23,7 +25,12 @@ interface Lacking {
 export interface Health extends DiskReport {
   readonly Version: string;
   readonly TimeMs: number;
-  readonly Engine: DiskReport["Engine"] & { readonly Version: string; readonly Problem: string };
+  readonly Engine: DiskReport["Engine"] & {
+    readonly Version: string;
+    readonly Problem: string;
+    /** A key of `UNFIT_ENGINES`; absent for other engines, and before 0.3.0. */
+    readonly Unfit?: string;
+  };
   /** Why the node cannot have overlay networks; empty when it can. */
   readonly Overlay: string;
   /** Programs that the agent needs and the machine lacks; absent from older agents. */
@@ -131,6 +138,8 @@ export function examine(
 }
 
 function engine(name: string, { Engine }: Health): Finding {
+  const unfit = ownValue(UNFIT_ENGINES, Engine.Unfit ?? "");
+  if (unfit) return trouble(name, unfit.sentence, `on ${name}, ${unfit.wayOut}`);
   if (Engine.Problem === "") return ok(name, `engine ${Engine.Version} answers`);
   // An engine that tells its version answers, so its problem is its own swarm mode.
   return Engine.Version !== ""

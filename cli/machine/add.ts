@@ -52,8 +52,8 @@ export const verb = defineVerb({
     const said = await onMachine(
       env,
       machine,
-      `${SUDO}$sudo fleet join --token-file - ${advertise}${quoted(address)} && ` +
-        "$sudo fleet info --format 'node={{.Swarm.NodeID}}'",
+      `${SUDO}$sudo "$fleet" join --token-file - ${advertise}${quoted(address)} && ` +
+        `$sudo "$fleet" info --format 'node={{.Swarm.NodeID}}'`,
       new TextEncoder().encode(`${token}\n`),
     );
     const id = /^node=(\w+)$/m.exec(said)?.[1];

@@ -64,7 +64,7 @@ Deno.test("machine add sends the token on standard input, never as an argument",
   const [call, ...others] = env.sshCalls;
   assert.equal(others.length, 0);
   assert.deepEqual([call!.destination, call!.input], ["ann@far:2222", `${TOKEN}\n`]);
-  assert.match(call!.script, /fleet join --token-file - '\\''10\.0\.0\.1:2377'\\''/);
+  assert.match(call!.script, /fleet" join --token-file - '\\''10\.0\.0\.1:2377'\\''/);
   assert(!call!.script.includes(TOKEN));
   assert.equal(
     env.out.text,
@@ -88,7 +88,7 @@ Deno.test("machine add copies this executable, its checksum and install.sh", asy
   // SHA-256 of "abc", FIPS 180-2 appendix B.1.
   assert.match(install!.script, /ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad/);
   assert.match(install!.script, /^echo .*installs/m);
-  assert.match(join!.script, /fleet join/);
+  assert.match(join!.script, /fleet" join/);
   const source = await runFleet(["machine", "add", "far"], { host: agent.host });
   assert.match(source.err, /runs from source or npm: give --from or --no-install/);
 });
@@ -166,7 +166,7 @@ Deno.test("machine rm by node name uses the SSH label and removes the node from 
     "ann@far:2222",
     "ann@far:2222",
   ]);
-  assert.match(env.sshCalls[0]!.script, /fleet leave --force/);
+  assert.match(env.sshCalls[0]!.script, /fleet" leave --force/);
   assert.match(env.sshCalls[1]!.script, /--uninstall --purge --yes/);
   assert.equal(env.sshCalls[1]!.input, "echo 'installs'\n");
   assert.deepEqual(agent.writes.map(({ method, path }) => `${method} ${path}`), [
@@ -209,7 +209,7 @@ Deno.test("machine rm by an unknown name refuses a manager of the cluster, which
   const rm = async (id: string) => {
     const args = ["machine", "rm", "-y", "root@third.example.com"];
     const { err, env } = await runFleet(args, { host: agent.host, ssh: `${id}\n` });
-    return { err, left: env.sshCalls.some(({ script }) => /fleet leave/.test(script)) };
+    return { err, left: env.sshCalls.some(({ script }) => /fleet" leave/.test(script)) };
   };
   const { err, left } = await rm("n3");
   assert.match(
@@ -226,7 +226,7 @@ Deno.test("machine rm without the list of nodes needs --force for one of several
   const rm = async (ssh: string, ...flags: string[]) => {
     const args = ["machine", "rm", "-y", ...flags, "root@third.example.com"];
     const { err, env } = await runFleet(args, { host: agent.host, ssh });
-    return { err, left: env.sshCalls.some(({ script }) => /fleet leave/.test(script)) };
+    return { err, left: env.sshCalls.some(({ script }) => /fleet" leave/.test(script)) };
   };
   const { err, left } = await rm("n3 2\n");
   assert.equal(left, false);

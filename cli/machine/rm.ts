@@ -44,7 +44,7 @@ export const verb = defineVerb({
     if (node?.Spec.Role === "manager") await demote(context, node);
     if (!node) await refuseUnknownManager(context, destination, force);
     try {
-      print((await onMachine(env, destination, `${SUDO}$sudo fleet leave --force`)).trim());
+      print((await onMachine(env, destination, `${SUDO}$sudo "$fleet" leave --force`)).trim());
       if (uninstall) {
         await onMachine(
           env,
@@ -101,7 +101,7 @@ async function refuseUnknownManager(
 ): Promise<void> {
   const managers = (await knownNodes(client)).filter(({ Spec }) => Spec.Role === "manager");
   if (force && managers.length < 2) return;
-  const script = `${SUDO}$sudo fleet info --format '{{.Swarm.NodeID}} {{.Swarm.Managers}}' || :`;
+  const script = `${SUDO}$sudo "$fleet" info --format '{{.Swarm.NodeID}} {{.Swarm.Managers}}' || :`;
   const [id = "", count] = (await onMachine(env, machine, script)).trim().split(" ");
   const found = managers.find(({ ID }) => ID === id);
   if (!found && !force && Number(count) > 1) {

@@ -25,9 +25,11 @@ export async function onMachine(
 
 /**
  * Preamble for scripts that need root. It defines `$sudo`, a prefix that runs a command as root. If
- * the user cannot become root, the script ends here and prints how to fix this.
+ * the user cannot become root, the script ends here and prints how to fix this. `$fleet` is
+ * the installed executable, because sudo on Red Hat's systems does not look in /usr/local/bin.
  */
 export const SUDO = `PATH=$PATH:/usr/local/bin:/usr/sbin:/sbin
+fleet=$(PATH=/usr/local/bin:/usr/bin:$PATH; command -v fleet) || fleet=fleet
 if [ "$(id -u)" = 0 ]; then sudo=
 elif sudo -n -l >/dev/null 2>&1; then sudo="sudo -n"
 else

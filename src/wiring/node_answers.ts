@@ -1,5 +1,6 @@
 import type { AgentOptions } from "../model/agent_options.ts";
 import type { BuildInfo } from "../../cli/environment.ts";
+import { unfitEngine } from "../model/unfit_engines.ts";
 import { parseHostPort } from "../base/addresses.ts";
 import { factsOf, FleetError, messageOf } from "../base/errors.ts";
 import { machineFamily, missingOf } from "../base/installed.ts";
@@ -245,6 +246,8 @@ async function engineHealth(engine: Engine, signal: AbortSignal) {
       EngineFolders & {
         ServerVersion: string;
         OperatingSystem?: string;
+        BuildahVersion?: string;
+        SecurityOptions?: string[] | null;
         Driver?: string;
         CgroupDriver?: string;
         CgroupVersion?: string;
@@ -261,6 +264,7 @@ async function engineHealth(engine: Engine, signal: AbortSignal) {
         info.CgroupDriver ? ` by ${info.CgroupDriver}` : ""
       }`,
       Problem: swarm === "inactive" ? "" : `the engine's own swarm mode is ${swarm}`,
+      Unfit: unfitEngine(info),
       Disk: diskOr(info.DockerRootDir),
       ImageDisk: images === info.DockerRootDir ? undefined : diskOr(images),
     };

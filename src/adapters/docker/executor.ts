@@ -10,6 +10,7 @@ import type {
 } from "../../model/node.ts";
 import type { TemplateNode } from "../../model/task_template.ts";
 import type { Task } from "../../model/task.ts";
+import { UNFIT_ENGINES, unfitEngine } from "../../model/unfit_engines.ts";
 import { AttachmentController } from "./attachment_controller.ts";
 import { containerNetworks } from "./container_networks.ts";
 import type { OverlayNetworks } from "./container_networks.ts";
@@ -227,11 +228,16 @@ export class DockerExecutor implements Executor {
 
 /**
  * Checks that the engine can run fleet's tasks.
- * @throws FleetError unavailable when the engine does not answer or is itself in swarm mode; the
- * message names the fix
+ * @throws FleetError unavailable when the engine does not answer, is of the wrong kind or is itself
+ * in swarm mode; the message names the fix
  */
 export async function checkEngine(engine: EngineApi): Promise<void> {
   const info = await engineInfo(engine, AbortSignal.timeout(INFO_TIMEOUT_MS));
+  const unfit = unfitEngine(info);
+  if (unfit) {
+    const { sentence, wayOut } = UNFIT_ENGINES[unfit];
+    throw new FleetError("unavailable", `${sentence}: ${wayOut}`);
+  }
   const state = info.Swarm?.LocalNodeState ?? "inactive";
   if (state !== "inactive") {
     throw new FleetError(

@@ -104,6 +104,42 @@ Deno.test("services work on engines with unusual settings", async (t) => {
       await lab.fleet("h1", "service", "rm", "far");
     });
 
+    await t.step("with live-restore, a task outlives a restart of its engine", async () => {
+      const host = lab.host("h1");
+      await host.stop("dockerd");
+      await host.startEngine({ settings: { ...engineSettings, "live-restore": true } });
+      await lab.docker("h1", "network", "create", "--driver", "overlay", "live");
+      const on = (name: string) => ["--constraint", `node.hostname==${name}`];
+      const serve = ["sh", "-c", "echo alive >/www/index.html; exec httpd -f -p 80 -h /www"];
+      await create(lab, "kept", ["live"], [...on("h1"), "--publish", "8081:80"], serve);
+      await create(lab, "asker", ["live"], on("h2"), sleep);
+      for (const name of ["kept", "asker"]) await lab.converged(name, 1);
+      const started = async () => {
+        const id = (await lab.docker("h1", "ps", "-q", "--filter", "name=kept")).trim();
+        return await lab.docker("h1", "inspect", "-f", "{{.Id}} {{.State.StartedAt}}", id);
+      };
+      const answers = async () => {
+        for (const address of ["kept", `${host.address}:8081`]) {
+          await until(`${address} answers`, async () => {
+            const { stdout } = await inside(lab, "asker", "h2", `curl -sS -m 3 http://${address}/`);
+            return stdout.trim() === "alive";
+          });
+        }
+      };
+      const before = await started();
+      await host.stop("dockerd");
+      await answers();
+      await host.startEngine();
+      await answers();
+      await insideMust(lab, "kept", "h1", "getent hosts asker");
+      await lab.converged("kept", 1);
+      assert.equal(await started(), before);
+      await lab.fleet("h1", "service", "rm", "kept", "asker");
+      await until("the container is removed", async () => {
+        return (await lab.docker("h1", "ps", "-q", "--filter", "name=kept")).trim() === "";
+      });
+    });
+
     await t.step(
       "services work on an engine that filters by nftables and remaps users",
       async () => {

@@ -168,7 +168,11 @@ Deno.test("install.sh installs, upgrades and uninstalls fleet on a base system",
 
       await t.step("curl | sh installs the tools, the group and the executable", async () => {
         const line = `curl -fsSL "$FLEET_RELEASES/channels/install.sh" | sh`;
-        const said = succeeded(await machine.run(line, { FLEET_RELEASES: site.url }));
+        const source = `echo 'deb ${site.url}/gone old main' >/etc/apt/sources.list.d/gone.list`;
+        succeeded(await machine.run(source));
+        const output = await machine.run(line, { FLEET_RELEASES: site.url });
+        const said = succeeded(output);
+        assert.match(output.stderr, /^E: .*gone old Release[^]*no Docker Engine answers/m);
         assert.match(said, /Checksum: good\./);
         assert.match(said, /neither systemd nor OpenRC: have your supervisor run/);
         assert.match(said, /fleet init --advertise-addr ADDRESS/);

@@ -27,6 +27,8 @@ async function withMachine(run: (machine: DebianMachine, folder: string) => Prom
       apt-get -q install -y --no-install-recommends openssh-server sudo iproute2 iptables ipvsadm
       useradd --create-home --shell /bin/bash --password '*' ann
       echo 'ann ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ann
+      # As on Red Hat's systems.
+      sed -i 's|secure_path=.*|secure_path = /sbin:/bin:/usr/sbin:/usr/bin|' /etc/sudoers
       install -d -o ann -g ann -m 700 /home/ann/.ssh
       echo '${key}' >/home/ann/.ssh/authorized_keys`);
     assert.equal(code, 0, stderr);
@@ -96,11 +98,19 @@ Deno.test("machine add, ls, env, ssh, exec and rm over OpenSSH", async (t) => {
             `This node joined a swarm as a worker.\n${NAME} is ${destination}\n`,
           );
           assert.match(stderr, /Installed: fleet version/);
+          assert.match(stderr, /Docker Engine [\d.]+\S* answers/);
           assert.doesNotMatch(stderr, /there is no .*sha256/);
           const info = await Deno.stat(machine.path("/usr/local/bin/fleet"));
           assert.deepEqual([info.mode! & 0o777, info.uid], [0o755, 0]);
           assert.match(await Deno.readTextFile(machine.path("/etc/group")), /^fleet:/m);
           await until("ready", async () => /^h2 Ready$/m.test(await nodes()), 60_000, 200);
+        });
+
+        await t.step("sudo finds fleet, although its path lacks /usr/local/bin", async () => {
+          assert.match(await must("ssh", NAME, "sudo fleet --version"), /^fleet version/);
+          // Earlier versions did not install this script, and `machine rm` must work without it.
+          await must("ssh", NAME, "sudo rm /usr/sbin/fleet");
+          assert.notEqual((await fleet("ssh", NAME, "sudo fleet --version")).code, 0);
         });
 
         await t.step("ls and env show its SSH address", async () => {
