@@ -4,6 +4,8 @@ import { isDigest } from "../../model/cluster_image.ts";
 import { tagsIn } from "../../model/remote_image.ts";
 import type { FetchedManifest, TagHead } from "../../model/remote_image.ts";
 import { HUB } from "../../model/registry_login.ts";
+import { fetchOutside } from "../outgoing/fetch_outside.ts";
+import type { OutsideRequest } from "../outgoing/fetch_outside.ts";
 
 /** The host of Docker Hub's registry API. */
 const HUB_HOST = "registry-1.docker.io";
@@ -150,15 +152,15 @@ export class Upstream {
     const host = registry === HUB ? HUB_HOST : registry;
     const key = `${registry}/${name}`;
     const login = JSON.stringify(repository.login ?? null);
-    const client = clientFor(registry);
+    const trust = trustFor(registry);
     let failure: unknown;
     for (const protocol of isInsecure ? ["https", "http"] : ["https"]) {
       const ask = (authorization: string | undefined) =>
-        fetch(`${protocol}://${host}/v2/${name}/${path}`, {
+        fetchOutside(`${protocol}://${host}/v2/${name}/${path}`, {
           method,
           headers: { accept: ACCEPT, ...(authorization ? { authorization } : {}) },
           signal,
-          ...(client ? { client } : {}),
+          ...trust,
         });
       try {
         const known = this.#authorization.get(key);
@@ -166,7 +168,7 @@ export class Upstream {
         if (response.status === 401) {
           await response.body?.cancel();
           const challenge = response.headers.get("www-authenticate") ?? "";
-          const authorization = await authorize(challenge, repository, signal, client);
+          const authorization = await authorize(challenge, repository, signal, trust);
           if (this.#authorization.size >= MAX_AUTHORIZATIONS) this.#authorization.clear();
           this.#authorization.set(key, { login, header: authorization });
           response = await ask(authorization);
@@ -221,7 +223,7 @@ async function authorize(
   challenge: string,
   { registry, name, login }: Repository,
   signal: AbortSignal,
-  client: Deno.HttpClient | undefined,
+  trust: Trust,
 ): Promise<string> {
   const basic = login &&
     `Basic ${new TextEncoder().encode(`${login.username}:${login.password}`).toBase64()}`;
@@ -239,10 +241,10 @@ async function authorize(
   const url = new URL(realm);
   url.searchParams.set("service", values.get("service") ?? "");
   url.searchParams.set("scope", `repository:${name}:pull`);
-  const response = await fetch(url, {
+  const response = await fetchOutside(url, {
     ...(basic ? { headers: { authorization: basic } } : {}),
     signal,
-    ...(client ? { client } : {}),
+    ...trust,
   });
   if (!response.ok) {
     await response.body?.cancel();
@@ -253,14 +255,13 @@ async function authorize(
   return `Bearer ${token ?? other}`;
 }
 
-const clients = new Map<string, Deno.HttpClient | undefined>();
+type Trust = Pick<OutsideRequest, "client" | "authorities">;
+const trusts = new Map<string, Trust>();
 
-/**
- * Returns an HTTP client that trusts the CA certificates that the engine has for this registry.
- * Returns undefined if the engine has no such certificates.
- */
-function clientFor(registry: string): Deno.HttpClient | undefined {
-  if (clients.has(registry)) return clients.get(registry);
+/** Options for requests that trust the certificates that the engine has for this registry. */
+function trustFor(registry: string): Trust {
+  const known = trusts.get(registry);
+  if (known) return known;
   let certificates: string[] = [];
   try {
     const folder = `${CERTIFICATES}/${registry}`;
@@ -269,9 +270,9 @@ function clientFor(registry: string): Deno.HttpClient | undefined {
   } catch {
     // The folder is usually missing, because most registries have certificates from public CAs.
   }
-  const client = certificates.length > 0
-    ? Deno.createHttpClient({ caCerts: certificates })
-    : undefined;
-  clients.set(registry, client);
-  return client;
+  const trust = certificates.length > 0
+    ? { client: Deno.createHttpClient({ caCerts: certificates }), authorities: certificates }
+    : {};
+  trusts.set(registry, trust);
+  return trust;
 }

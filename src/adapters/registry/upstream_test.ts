@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { needing } from "../../../tests/support/needs.ts";
+import { selfSigned } from "../../../tests/support/self_signed.ts";
 import { Upstream } from "./upstream.ts";
 
 const { signal } = new AbortController();
@@ -69,3 +71,38 @@ Deno.test("a token is used until it expires, and the login then gets a new one",
   assert.equal(tokens.issued, 2);
   await assert.rejects(read("wrong"), { kind: "unauthorized" });
 });
+
+needing("openssl").test(
+  "a registry's self-signed certificate counts once it is installed",
+  async () => {
+    const folder = await Deno.makeTempDir();
+    const { cert, key, certFile } = selfSigned(folder, "own", "127.0.0.1");
+    await using server = Deno.serve(
+      { hostname: "127.0.0.1", port: 0, cert, key, onListen: () => {} },
+      () => new Response("{}"),
+    );
+    const repository = {
+      registry: `127.0.0.1:${server.addr.port}`,
+      name: "app",
+      isInsecure: false,
+    };
+    const program = `const { Upstream } = await import("${import.meta.resolve("./upstream.ts")}");
+const digest = "sha256:" + "a".repeat(64), { signal } = new AbortController();
+const { bytes } = await new Upstream().manifest(${JSON.stringify(repository)}, digest, signal);
+await Deno.stdout.write(bytes);`;
+    try {
+      await assert.rejects(
+        new Upstream().manifest(repository, `sha256:${"a".repeat(64)}`, signal),
+        /self-signed/,
+      );
+      const { stdout } = await new Deno.Command(Deno.execPath(), {
+        args: ["eval", program],
+        env: { SSL_CERT_FILE: certFile, DENO_TLS_CA_STORE: "system" },
+        stderr: "inherit",
+      }).output();
+      assert.equal(new TextDecoder().decode(stdout), "{}");
+    } finally {
+      await Deno.remove(folder, { recursive: true });
+    }
+  },
+);
