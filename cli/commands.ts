@@ -451,7 +451,7 @@ const EVERYDAY: Entries = {
     load: () => import("./project/eject.ts"),
   },
   ps: { summary: "List the tasks of all nodes", load: () => import("./everyday/list.ts") },
-  list: { summary: "The same as ps", load: () => import("./everyday/list.ts") },
+  list: { summary: "The same as ps", hidden: true, load: () => import("./everyday/list.ts") },
   logs: {
     summary: "Show the logs of services, stacks or this folder's project",
     load: () => import("./everyday/logs.ts"),

@@ -1,4 +1,5 @@
 import { Command, InvalidArgumentError, Option } from "commander";
+import type { Help } from "commander";
 import { messageOf } from "../src/base/errors.ts";
 
 type Parse<T> = (text: string) => T;
@@ -34,6 +35,17 @@ export class FleetCommand<out F = unknown> extends Command {
    */
   get endsAtArgument(): boolean {
     return this.#endsAtArgument;
+  }
+
+  /** Leaves second names out of the help, such as `list` for `ls`. */
+  override createHelp(): Help {
+    const help = super.createHelp();
+    const { subcommandTerm, commandUsage } = help;
+    const withoutAlias = (text: string, command: Command) =>
+      text.replace(`${command.name()}|${command.alias()}`, command.name());
+    help.subcommandTerm = (command) => withoutAlias(subcommandTerm.call(help, command), command);
+    help.commandUsage = (command) => withoutAlias(commandUsage.call(help, command), command);
+    return help;
   }
 
   override createCommand(name?: string): FleetCommand {

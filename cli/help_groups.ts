@@ -19,7 +19,6 @@ export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
     "history",
     "notify",
     "info",
-    "list",
     "events",
     "audit",
   ],

@@ -272,8 +272,15 @@ Deno.test("restore --dry-run on a cluster member says that a restore is refused"
 Deno.test("the help has each command under one heading, everyday ones first", async () => {
   assert.deepEqual(
     Object.values(HELP_GROUPS).flat().sort(),
-    Object.keys(COMMANDS).sort(),
+    Object.keys(COMMANDS).filter((name) => !COMMANDS[name]!.hidden).sort(),
     "list each command once in cli/help_groups.ts",
   );
   assert.match((await runFleet(["--help"])).out, /\nOptions:\n(.+\n)+\nEveryday:\n {2}up /);
+});
+
+Deno.test("the help leaves out second names", async () => {
+  for (const args of [[], ["service"], ["service", "ls"], ["policy", "set"]]) {
+    const { out } = await runFleet([...args, "--help"]);
+    assert.doesNotMatch(out, /^ +list |\|list|\|remove|--image-gc/m);
+  }
 });

@@ -22,7 +22,7 @@ export const verb = defineVerb({
         "Remove unneeded images when this much of a node's disk is in use (80%), or off",
         parsePercent,
       )
-      .value("--image-gc <percent>", "Same as --image-cleanup", parsePercent)
+      .formerly("--image-gc <percent>")
       .value(
         "--volumes <word>",
         "If a task's data is on a lost or drained node: stay (wait for the node) or anywhere (start empty)",
@@ -44,7 +44,8 @@ export const verb = defineVerb({
         "after",
         "\nWith privileged containers or devices allowed, everybody who can create services has root access to\n" +
           "the nodes. --privileged=false forbids them again; running containers are not stopped.\n" +
-          "New clusters have --volumes stay. Clusters that an older version of fleet created have anywhere.",
+          "New clusters have --volumes stay. Clusters that an older version of fleet created have anywhere.\n" +
+          "The settings of Swarm, such as autolock, are in fleet update.",
       )
       .examples(
         "fleet policy set --rebalance on-join --moves-per-minute 5",
@@ -65,7 +66,7 @@ export const verb = defineVerb({
         Volumes: flags.volumes,
         HostAccess: flags.hostAccess,
         ViewerEnv: flags.viewerEnv,
-        ImageCleanup: flags.imageCleanup ?? flags.imageGc,
+        ImageCleanup: flags.imageCleanup,
       },
     });
     await showPolicy(context);

@@ -77,7 +77,7 @@ async function atPlace(client: ApiClient, reference: string): Promise<RunningTas
   const names = services.map(({ Spec }) => Spec.Name ?? "");
   throw new FleetError(
     "not-found",
-    `no such service or task: ${reference}${orDidYouMean(reference, names, "fleet list")}`,
+    `no such service or task: ${reference}${orDidYouMean(reference, names, "fleet ps")}`,
   );
 }
 

@@ -10,6 +10,11 @@ export const verb = defineVerb({
     addJsonFlag(command).usage("[options] worker|manager").argument("<role>", "worker or manager")
       .flag("-q, --quiet", "Print the token only")
       .flag("--rotate", "Create a new token; the old one becomes invalid at once")
+      .addHelpText(
+        "after",
+        "\nThese tokens let machines join until you rotate them. For one that expires: fleet token create.\n" +
+          "For a person's or a script's access to the API: fleet user token create.",
+      )
       .examples("fleet join-token worker", "fleet join-token --quiet manager"),
   async run({ client, env, print }, [role], { quiet, rotate, format }) {
     if (role !== "worker" && role !== "manager") {

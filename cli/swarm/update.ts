@@ -8,6 +8,11 @@ import { addExternalCaFlag, addSettingsFlags, changedSettings, withCaFiles } fro
 export const verb = defineVerb({
   define: (command) =>
     addExternalCaFlag(addSettingsFlags(command, false))
+      .addHelpText(
+        "after",
+        "\nThese are the settings of Swarm; fleet policy has fleet's own. For a new version of fleet: fleet upgrade.\n" +
+          "For new images of a project: fleet up --pull always.",
+      )
       .examples("fleet update --task-history-limit 2", "fleet update --autolock=false"),
   async run(context, _args, flags) {
     const { client, env } = context;

@@ -18,7 +18,11 @@ export const verb = defineVerb({
       .value("--uses <uint>", "Number of nodes that can join with it (default 1)", parseUint)
       .list("--node-label <label>", "Label of the nodes that join with it (key=value)")
       .flag("-q, --quiet", "Print the token only")
-      .addHelpText("after", "\nThe token is shown only once.")
+      .addHelpText(
+        "after",
+        "\nThe token is shown only once. It lets machines join, like the lasting ones of fleet join-token.\n" +
+          "For a person's or a script's access to the API: fleet user token create.",
+      )
       .examples(
         "fleet token create",
         "fleet token create --role manager --ttl 10m",

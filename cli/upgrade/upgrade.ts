@@ -40,7 +40,8 @@ const define = (command: FleetCommand) =>
         "that version and platform, and restarts its agent. Containers keep running. For a single executable,\n" +
         "put RELEASE and RELEASE.sig in the same folder. If a new version has not reached the managers after\n" +
         "three starts, the node returns to the old version, and --all stops.\n" +
-        "--all has exit code 3 unless every node runs the new version at the end.",
+        "--all has exit code 3 unless every node runs the new version at the end.\n" +
+        "This upgrades fleet itself. The cluster's settings are in fleet update and fleet policy.",
     )
     .examples(
       "fleet upgrade --all --dry-run",

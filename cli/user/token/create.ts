@@ -11,7 +11,8 @@ export const verb = defineVerb({
       .value("--ttl <duration>", "Time until it expires (default 30d)", parseDuration)
       .addHelpText(
         "after",
-        "\nPrints the token, which is shown only once. It has the rights of the person.",
+        "\nPrints the token, which is shown only once. It has the rights of the person.\n" +
+          "Machines join with other tokens: fleet token create, or fleet join-token.",
       )
       .examples("fleet user token create ann", "fleet user token create --name ci --ttl 24h ann"),
   async run({ client, print }, [user = ""], { name = "api", ttl = DEFAULT_TTL_NS }) {
