@@ -26,9 +26,9 @@ OPENRC=/etc/init.d/fleet
 # The copy of RELEASE_KEY that fleet upgrade checks releases with.
 KEYFILE=/etc/fleet/release.pem
 GROUP=fleet
-DOCKER_SOCKET=/var/run/docker.sock
+ENGINE_SOCKET=/var/run/docker.sock
 SNAP_DOCKER=/snap/bin/docker
-DOCKER_REPO=/etc/yum.repos.d/docker-ce.repo
+ENGINE_REPO=/etc/yum.repos.d/docker-ce.repo
 SUDOERS=/etc/sudoers
 # A script that starts $BIN, on machines whose sudo does not look in /usr/local/bin.
 SUDO_BIN=/usr/sbin/fleet
@@ -499,7 +499,7 @@ setting() { sed -n "s/^$1=//p" "$DEFAULTS" 2>/dev/null | tail -n 1 | tr -d "\"'"
 # have neither curl nor Docker's client. A test compares the cases with src/model/unfit_engines.ts.
 ask_engine() {
   engine_host=$(setting FLEET_DOCKER_HOST)
-  : "${engine_host:=unix://$DOCKER_SOCKET}"
+  : "${engine_host:=unix://$ENGINE_SOCKET}"
   engine='' unfit='' kind=''
   if engine_said=$(timeout "$START_SECONDS" "$work/fleet" --host "$engine_host" info --format json 2>&1); then
     engine=$(printf '%s\n' "$engine_said" | sed -n 's/.*"ServerVersion":"\([^"]*\)".*/\1/p')
@@ -531,7 +531,7 @@ check_engine() {
 }
 
 docker_engine() {
-  if [ -n "$engine$unfit" ] || have dockerd || [ -S "$DOCKER_SOCKET" ]; then return 0; fi
+  if [ -n "$engine$unfit" ] || have dockerd || [ -S "$ENGINE_SOCKET" ]; then return 0; fi
   if [ "$docker" = ask ]; then
     if [ -n "$yes" ]; then
       docker=yes
@@ -576,12 +576,12 @@ engine_packages() {
 }
 
 docker_repository() {
-  [ ! -e "$DOCKER_REPO" ] || return 0
+  [ ! -e "$ENGINE_REPO" ] || return 0
   case $distribution_ids in centos*) system=centos ;; *) system=rhel ;; esac
   say "Adding Docker's repository."
   fetch "https://download.docker.com/linux/$system/docker-ce.repo" "$work/docker.repo" || return 1
   # Not with put: like the packages, the repository stays if the installation fails.
-  run install -m 0644 "$work/docker.repo" "$DOCKER_REPO"
+  run install -m 0644 "$work/docker.repo" "$ENGINE_REPO"
 }
 
 wait_for_engine() {

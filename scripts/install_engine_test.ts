@@ -4,7 +4,7 @@ import { checkEngine } from "../src/adapters/docker/executor.ts";
 import type { EngineApi } from "../src/adapters/docker/engine.ts";
 import { UNFIT_ENGINES } from "../src/model/unfit_engines.ts";
 import type { UnfitEngine } from "../src/model/unfit_engines.ts";
-import { withFunctions } from "./testing/install_functions.ts";
+import { withFunctions } from "../tests/support/install_functions.ts";
 
 const DOCKER = { ServerVersion: "28.5.2", DockerRootDir: "/var/lib/docker" };
 /** The fields of `GET /info` that tell these engines apart. */
@@ -28,7 +28,7 @@ async function onMachine(script: string, files: Readonly<Record<string, string>>
     }
     return await withFunctions(
       `work=${work} init=systemd before='' START_SECONDS=1 distribution_ids=debian packager=none
-DEFAULTS=$work/defaults DOCKER_SOCKET=$work/sock SNAP_DOCKER=$work/snap DOCKER_REPO=$work/repo
+DEFAULTS=$work/defaults ENGINE_SOCKET=$work/sock SNAP_DOCKER=$work/snap ENGINE_REPO=$work/repo
 SUDOERS=$work/sudoers SUDO_BIN=$work/sbin-fleet
 have() { [ -e "$work/$1" ]; }
 systemctl() { :; }
@@ -73,7 +73,7 @@ Deno.test("Red Hat's systems get Docker Engine and buildx from Docker's reposito
   const install = async (ids: string) => {
     const { code, stdout, stderr } = await onMachine(`distribution_ids='${ids}' packager=dnf yes=yes
 dnf() { shift 3; echo "$*"; echo '${JSON.stringify(DOCKER)}' >"$work/info"; }
-${INSTALL}; cat "$DOCKER_REPO" 2>/dev/null || true`);
+${INSTALL}; cat "$ENGINE_REPO" 2>/dev/null || true`);
     assert.equal(code, 0, stderr);
     return stdout;
   };
@@ -86,6 +86,17 @@ ${INSTALL}; cat "$DOCKER_REPO" 2>/dev/null || true`);
   assert.match(await install("centos rhel fedora"), /\/linux\/centos\//);
   assert.match(await install("fedora"), /^moby-engine\ndocker-buildx\n[^/]*$/m);
   assert.match(await install("amzn centos rhel fedora"), /^docker\n[^/]*$/m);
+});
+
+Deno.test("apt installs Docker's client and buildx where they are separate packages", async () => {
+  const install = async (known: string) =>
+    (await onMachine(`packager=apt-get yes=yes; docker_engine; cat "$work/log"`, {
+      "apt-cache": `#!/bin/sh\ncase $2 in ${known}) echo "Package: $2" ;; esac`,
+      "apt-get": `#!/bin/sh\necho "$*" | sed -n 's/.*recommends //p' >>"$(dirname "$0")/log"`,
+    })).stdout.split("\n").slice(1, -1);
+  assert.deepEqual(await install("none"), ["docker.io"]);
+  assert.deepEqual(await install("docker-buildx"), ["docker.io", "docker-buildx"]);
+  assert.deepEqual(await install("docker-*"), ["docker.io docker-cli", "docker-buildx"]);
 });
 
 Deno.test("an installation succeeds without an engine's answer only if it was told to", async () => {

@@ -4,7 +4,7 @@ import { needing } from "../../../tests/support/needs.ts";
 import { selfSigned } from "../../../tests/support/self_signed.ts";
 import { messageOf } from "../../base/errors.ts";
 import { fetchOutside } from "./fetch_outside.ts";
-import { trustFor } from "./self_signed.ts";
+import { installedTrust } from "./self_signed.ts";
 
 const MIB = 1024 * 1024;
 
@@ -78,16 +78,22 @@ needing("openssl").test("a self-signed certificate is trusted once it is known",
       for await (const piece of body!) bytes += piece.length;
       assert.equal(bytes, 64 * MIB);
     });
-    await t.step("an expired certificate, or one of version 1, does not count", () => {
-      assert(trustFor("localhost", [own.cert]));
-      assert.equal(trustFor("localhost", [own.cert], Date.now() + 40 * 86_400_000), undefined);
+    await t.step("an expired certificate, or one of version 1, does not count", async () => {
+      assert(await installedTrust("localhost", [own.cert]));
+      assert.equal(
+        await installedTrust("localhost", [own.cert], Date.now() + 40 * 86_400_000),
+        undefined,
+      );
       const old = execFileSync("sh", [
         "-c",
         "openssl req -new -key own.key -subj /CN=localhost | openssl x509 -req -signkey own.key",
       ], { cwd: folder, stdio: "pipe" }).toString();
       const said = execFileSync("openssl", ["x509", "-text"], { input: old }).toString();
       // From 3.2 on, openssl makes only version 3.
-      assert.equal(trustFor("localhost", [old]) === undefined, said.includes("Version: 1"));
+      assert.equal(
+        await installedTrust("localhost", [old]) === undefined,
+        said.includes("Version: 1"),
+      );
     });
   } finally {
     await Promise.all(servers.map((server) => server.shutdown()));

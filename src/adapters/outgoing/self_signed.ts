@@ -23,21 +23,17 @@ export async function machineBundles(chosen = Deno.env.get("SSL_CERT_FILE")): Pr
   return [...new Set(await Promise.all(paths.map((at) => Deno.readTextFile(at).catch(() => ""))))];
 }
 
-/** Like {@link trustFor}, with the machine's certificates too, unless the user excludes them. */
-export async function installedTrust(host: string, more: readonly string[] = []) {
-  const isUsed = (Deno.env.get("DENO_TLS_CA_STORE") ?? "system").includes("system");
-  return trustFor(host, [...isUsed ? await machineBundles() : [], ...more]);
-}
-
 /**
- * Options for `node:tls` that accept only those certificates of `bundles` that name `host`, and none
- * that they have signed. Undefined if there is no such certificate.
+ * Options for `node:tls` that accept only those certificates of the machine and of `more` that name
+ * `host`, and none that they have signed. Undefined if there is no such certificate.
  */
-export function trustFor(
+export async function installedTrust(
   host: string,
-  bundles: readonly string[],
+  more: readonly string[] = [],
   nowMs = Date.now(),
-): Pick<ConnectionOptions, "ca" | "checkServerIdentity"> | undefined {
+): Promise<Pick<ConnectionOptions, "ca" | "checkServerIdentity"> | undefined> {
+  const isUsed = (Deno.env.get("DENO_TLS_CA_STORE") ?? "system").includes("system");
+  const bundles = [...isUsed ? await machineBundles() : [], ...more];
   const known = bundles.flatMap((text) => text.match(PEM) ?? []).flatMap((pem) => {
     try {
       const certificate = new X509Certificate(pem);
