@@ -55,6 +55,9 @@ logs db
 logs -t --no-log-prefix --tail 1 db
 exec migrate true
 exec --index 3 web true
+run wbe true
+run -P -p 81:80 web
+run -v data web
 cp a b
 kill -s HUP web
 stop -t 60

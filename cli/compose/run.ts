@@ -10,12 +10,11 @@ import { readStackInput } from "../../src/features/stacks/client/stack_input.ts"
 import type { StackInput } from "../../src/features/stacks/client/stack_input.ts";
 import type { RunRequest } from "../../src/features/stacks/model/one_off.ts";
 import { unknownService } from "../../src/features/stacks/model/request.ts";
-import type { BuiltImages, DeployRequest } from "../../src/features/stacks/model/request.ts";
+import type { DeployRequest } from "../../src/features/stacks/model/request.ts";
 import { stackService } from "../../src/model/compose_labels.ts";
 import { awaitedServices } from "../../src/model/dependencies.ts";
 import { resumedSpec } from "../../src/model/stopped.ts";
 import { taggedImage } from "../../src/model/tagged_image.ts";
-import { filterValues } from "../../src/base/records.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { composeFlags } from "../project/project_flags.ts";
 import { findTakeover } from "../project/takeover.ts";
@@ -30,6 +29,7 @@ import { warningOnce } from "../warning_once.ts";
 import { projectFlags } from "./project.ts";
 import { overrideText } from "./run_override.ts";
 import { followRun, sizeOf } from "./run_streams.ts";
+import type { BuildFlags } from "../../src/features/stacks/client/build.ts";
 
 type Flags = FlagsOf<typeof define>;
 
@@ -168,7 +168,9 @@ async function create(
   }
   const code = Run.NoDeps ? 0 : await startDependencies(context, input, Run.Service, flags);
   if (code) return code;
-  const Built = await build(context, input, Run.Service, flags);
+  const builds = buildsOf(input, [Run.Service], flags.build);
+  const options = { lookup: input.lookup, flags: { ...flags, builds } };
+  const Built = await buildImages(context, stack, input.file, options);
   const request: DeployRequest = {
     ...{ ...input.request, Run, Selection: { Services: [Run.Service], Inactive: [] } },
     Folder: { ...await thisMachine(context, input, details, {}), Built },
@@ -188,10 +190,11 @@ async function create(
 /** Deploys the dependencies that are missing, and starts those that are stopped. None is replaced. */
 async function startDependencies(
   context: VerbContext,
-  { desired, file }: StackInput,
+  input: StackInput,
   key: string,
-  { quiet = false, pull, startEmpty, withRegistryAuth = false }: Flags,
+  { build, quiet = false, pull, startEmpty, withRegistryAuth = false }: Flags,
 ): Promise<number | void> {
+  const { desired, file } = input;
   const own = stackService(desired.name, key);
   const needed = new Set([own]);
   for (const name of needed) {
@@ -216,26 +219,25 @@ async function startDependencies(
   const code = await up(context, keys, {
     ...{ ...projectFlags(context), detach: true, noDeps: true, quiet, withRegistryAuth },
     profile: [...projectFlags(context).profile ?? [], ...file.services[key]?.profiles ?? []],
+    builds: buildsOf(input, keys, build),
     ...(pull && { pull }),
     ...(startEmpty && { startEmpty }),
   }).finally(stopListening);
   return code && 1;
 }
 
-/** As Compose does, builds the service's image only if it is missing. */
-async function build(
-  context: VerbContext,
-  { desired: { name: stack }, file, lookup }: StackInput,
-  key: string,
-  flags: Flags,
-): Promise<BuiltImages> {
-  const imageOf = (name: string) => taggedImage(builtImage(stack, name, file.services[name]!));
-  const services = filterValues(
-    file.services,
-    ({ build }, name) => build !== undefined && imageOf(name) === imageOf(key),
-  );
-  if (Object.keys(services).length === 0) return {};
-  const path = `/distribution/${imageOf(key)}/json`;
-  if (!flags.build && await context.client.get(path).catch(() => undefined)) return {};
-  return await buildImages(context, stack, { ...file, services }, { lookup, flags });
+/** As Compose does, builds only the images that these services run, and only if they are missing. */
+function buildsOf(
+  { desired: { name: stack }, file }: StackInput,
+  keys: readonly string[],
+  isForced = false,
+): NonNullable<BuildFlags["builds"]> {
+  const imageOf = (key: string) => taggedImage(builtImage(stack, key, file.services[key]!));
+  const images = keys.map(imageOf);
+  return (key) =>
+    !Object.hasOwn(file.services, key) || !images.includes(imageOf(key))
+      ? "never"
+      : isForced
+      ? "always"
+      : "missing";
 }

@@ -7,6 +7,7 @@ export const COMPOSE: Readonly<Record<string, Entry>> = {
   ls: { summary: "List projects", load: () => import("./ls.ts") },
   logs: { summary: "Show the output of services", load: () => import("./logs.ts") },
   exec: { summary: "Run a command in a running container", load: () => import("./exec.ts") },
+  run: { summary: "Run a command in a new container of a service", load: () => import("./run.ts") },
   cp: { summary: "Copy files to or from a container", load: () => import("./cp.ts") },
   pull: { summary: "Pull images for the next up", load: () => import("./pull.ts") },
   build: { summary: "Build images for the next up", load: () => import("./build.ts") },
@@ -20,5 +21,4 @@ export const COMPOSE: Readonly<Record<string, Entry>> = {
   stats: { summary: "Show what the containers use", load: () => import("./stats.ts") },
   version: { summary: "Show the version", load: () => import("./version.ts") },
   port: { summary: "Print the public address of a port", load: () => import("./port.ts") },
-  run: { summary: "Run a command in a new container of a service", load: () => import("./run.ts") },
 };

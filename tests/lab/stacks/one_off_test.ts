@@ -21,6 +21,8 @@ services:
     volumes: ["rows:/rows:ro", "files:/files", "./motd:/motd:ro"]
   beside: {<<: *base, network_mode: "service:db", profiles: [tools]}
   migrate: {<<: *base, command: ls /steps, profiles: [tools], volumes: ["./steps:/steps"]}
+  broken: {<<: *base, command: "false", profiles: [faults]}
+  late: {<<: *base, profiles: [faults], depends_on: {broken: {condition: service_completed_successfully}}}
   built: {build: ., profiles: [tools], volumes: ["./out:/out"]}
 volumes: {rows: , files: }
 secrets: {key: {file: ./key}}`;
@@ -119,12 +121,37 @@ Deno.test("one-off containers", async (t) => {
       await none();
     });
 
-    await t.step("it goes when its client is stopped or killed", async () => {
-      for (const signal of ["TERM", "KILL"]) {
-        await inBackground("echo began; exec sleep 9999");
-        await sh(`kill -${signal} $(cat pid)`);
-        await none();
-      }
+    await t.step("a stopped dependency starts, and a failed one ends the wait", async () => {
+      await sh("fleet stop shop_db");
+      assert.equal(await sh(`${RUN} web wget -qO- db`), "rows\n");
+      const { code, stderr } = await attempt(`${RUN} late true`);
+      assert.match(`${code} ${stderr}`, /^1 .*shop_broken/s);
+      await none();
+    });
+
+    await t.step("Ctrl-C stops the program gently, and a closed pipe stops it too", async () => {
+      const line = `trap "echo bye; exit" TERM; echo began; sleep 9999 & wait`;
+      const said = await sh(`: >log; ${RUN} web sh -c '${line}' >log </dev/null &
+        timeout 60 sh -c 'until grep -q began log; do sleep 0.1; done'
+        kill $!; wait $!; echo $?; cat log`);
+      assert.equal(said, "130\nbegan\nbye\n");
+      assert.equal(await sh(`${RUN} web yes | head -1`), "y\n");
+      await none();
+    });
+
+    await t.step("it goes when its client is killed", async () => {
+      await inBackground("echo began; exec sleep 9999");
+      await sh("kill -KILL $(cat pid)");
+      await none();
+    });
+
+    await t.step("the loss of its node's agent is no success", async () => {
+      await inBackground("echo began; exec sleep 9999");
+      await lab.host("h2").stop("agent", "SIGKILL");
+      await lab.host("h2").startAgent();
+      await until("the client's end", async () => /-run-\w+: /.test(await sh("cat log")));
+      console.log(await sh("cat log"));
+      await none();
     });
 
     await t.step("it goes when its manager dies, and the client says so", async () => {

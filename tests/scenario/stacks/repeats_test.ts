@@ -52,6 +52,9 @@ Deno.test("up repeats a finished service if it is named, or its folder has chang
   assert.match(await world.fleet("up --dry-run"), /\.\/steps has changed/);
   assert.deepEqual(await after("up"), [3, 1]);
   assert.deepEqual(await after("up"), [3, 1]);
+  const Selection = { Services: [], Inactive: [], Start: true };
+  const { Plan } = await world.deploy({ ...await world.editor(), Selection, DryRun: true });
+  assert.deepEqual(Plan.Services.map(({ Step }) => Step), ["update", "none"]);
   report(world, "migrate", "running");
   assert.deepEqual(await after("up migrate"), [3, 1]);
 });

@@ -36,7 +36,8 @@ export function repeatReason(
   { Selection, Folder }: DeployRequest,
   { name, spec, current }: ServicePlan,
 ): string | undefined {
-  if (!Selection) return undefined;
+  if (!Selection || Selection.Start === false) return undefined;
+  if (Selection.Start) return "it has finished";
   if (Selection.Services.some((key) => stackService(stack, key) === name)) return "it is named";
   const here = current?.finished?.find(({ nodeId }) => nodeId === Folder?.Node);
   const changed = here &&
