@@ -19,6 +19,8 @@ function commandsIn(line: string): string[][] {
 async function unknownWord(words: readonly string[]): Promise<string | undefined> {
   let entry: Entry = { summary: "", verbs: COMMANDS };
   const options: FleetCommand["options"][number][] = [];
+  // Further words are a command for a container or a machine.
+  let ownArguments = Infinity;
   for (let i = 0; i < words.length; i++) {
     const word = words[i]!;
     if (word.startsWith("-")) {
@@ -37,7 +39,8 @@ async function unknownWord(words: readonly string[]): Promise<string | undefined
       (await entry.group?.())?.(command);
       (await entry.load?.())?.verb.define(command);
       options.push(...command.options);
-    } else if (entry.verbs) return undefined;
+      if (command.endsAtArgument) ownArguments = 1;
+    } else if (entry.verbs || --ownArguments < 0) return undefined;
   }
 }
 
