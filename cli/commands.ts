@@ -533,6 +533,10 @@ export const COMMANDS: Entries = {
   ...CLUSTER,
   info: { summary: "Show this node and its cluster", load: () => import("./info.ts") },
   events: { summary: "Show events as they happen", load: () => import("./events.ts") },
+  stats: {
+    summary: "Show the CPU, memory and disk of apps and nodes",
+    load: () => import("./stats.ts"),
+  },
   history: {
     summary: "Show the deployments, crashes and backups of apps",
     load: () => import("./history.ts"),

@@ -17,6 +17,7 @@ export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
     "doctor",
     "diagnose",
     "history",
+    "stats",
     "notify",
     "info",
     "events",

@@ -1,3 +1,4 @@
+import { withoutRpcCode } from "../src/base/rpc_code.ts";
 import { globMatcher } from "../src/base/glob.ts";
 import type { Role } from "../src/model/roles.ts";
 
@@ -23,7 +24,7 @@ export interface Session {
 export class ApiFailure extends Error {
   override readonly name = "ApiFailure";
   constructor(readonly status: number, message: string) {
-    super(message);
+    super(withoutRpcCode(message));
   }
 }
 

@@ -28,6 +28,14 @@ function begin(everyMs?: number) {
   return { asked, timers, page, withTimers, stop };
 }
 
+Deno.test("a refusal has none of the codes of Docker's API", () => {
+  const { message } = new ApiFailure(
+    400,
+    "rpc error: code = InvalidArgument desc = port 80 is in use",
+  );
+  assert.equal(message, "port 80 is in use");
+});
+
 Deno.test("a value that is loaded again and again may take longer than the time between", async () => {
   const { asked, timers, page, withTimers, stop } = begin(5_000);
   // A pending request must be neither aborted nor replaced.

@@ -29,6 +29,9 @@ export function taskState(
 }
 
 export function nodeState(node: Pick<NodeRow, "state" | "availability">, isSilent = false): State {
+  if (node.availability === "drain" && (node.state !== "ready" || isSilent)) {
+    return state("idle", "drained, off");
+  }
   if (node.state !== "ready") return state("bad", node.state);
   if (isSilent) return state("bad", "not connected");
   if (node.availability === "active") return state("ok", "ready");

@@ -8,6 +8,8 @@ import { naturalCompare } from "../render/natural_sort.ts";
 import { title } from "../render/text.ts";
 import { ownNodeId, toleranceSentence } from "../../src/client/fleet_info.ts";
 import { hostNameNotes } from "../../src/model/host_name_notes.ts";
+import { listUsage } from "../usage.ts";
+import type { ListUsage } from "../usage.ts";
 import { defineVerb } from "../verb.ts";
 
 const NODE_LIST: ListShape = {
@@ -43,7 +45,8 @@ export const verb = defineVerb({
     // table has no such column.
     const needsTls = !flags.quiet && Boolean(flags.format) && flags.format !== "table";
     const cluster = needsTls ? await client.get<ApiSwarm>("/swarm") : undefined;
-    env.stdout.write(renderNodes(nodes, self, cluster, flags));
+    const usage = await listUsage({ client, env }, flags, "nodes");
+    env.stdout.write(renderNodes(nodes, self, cluster, flags, usage));
     // Print notes only on a terminal, because scripts may parse the table.
     if (!env.stdout.isTTY || flags.quiet || flags.format) return;
     for (const { node, text, fix } of hostNameNotes(nodes)) {
@@ -60,16 +63,17 @@ function renderNodes(
   self: string,
   cluster: ClusterInfo | undefined,
   flags: ListFlags,
+  usage: ListUsage,
 ): string {
   const rows = [...nodes]
     .sort((a, b) => naturalCompare(hostname(a), hostname(b)) || (a.ID < b.ID ? -1 : 1))
-    .map((node) => nodeRow(node, self, cluster));
+    .map((node) => ({ ...nodeRow(node, self, cluster), ...usage.ofNode(node.ID) }));
   const shape = { ...NODE_LIST, headers: { ...NODE_LIST.headers, IDAndSelf: "ID" } };
   const table = !flags.format || flags.format === "table";
   // Only the default table marks the connected node with a star. Other formats use the `Self`
   // field.
   return renderList(
-    shape,
+    usage.shape(shape),
     table ? rows.map((row) => ({ ...row, IDAndSelf: row.ID + (row.Self ? " *" : "") })) : rows,
     flags,
   );

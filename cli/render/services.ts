@@ -1,6 +1,7 @@
 import type { ApiService } from "../../src/client/api_types.ts";
 import type { PortConfig, ServiceSpec } from "../../src/model/service_spec.ts";
 import { compareText } from "../../src/base/compare_text.ts";
+import type { ListUsage } from "../usage.ts";
 import { renderList } from "./list.ts";
 import type { ListOptions, ListShape } from "./list.ts";
 import { naturalCompare } from "./natural_sort.ts";
@@ -20,7 +21,11 @@ const SERVICE_LIST: ListShape = {
 };
 
 /** The list of services in the requested format, sorted by name. */
-export function renderServices(services: readonly ApiService[], options: ListOptions): string {
+export function renderServices(
+  services: readonly ApiService[],
+  options: ListOptions,
+  usage?: ListUsage,
+): string {
   const rows = [...services]
     .sort((a, b) => naturalCompare(a.Spec.Name ?? "", b.Spec.Name ?? ""))
     .map((service) => ({
@@ -30,8 +35,9 @@ export function renderServices(services: readonly ApiService[], options: ListOpt
       Replicas: replicasText(service),
       Image: imageText(service.Spec.TaskTemplate?.ContainerSpec?.Image ?? ""),
       Ports: portsText(service.Endpoint?.Ports ?? [], service.Spec),
+      ...usage?.ofServices(({ ID }) => ID === service.ID),
     }));
-  return renderList(SERVICE_LIST, rows, options);
+  return renderList(usage?.shape(SERVICE_LIST, "Image") ?? SERVICE_LIST, rows, options);
 }
 
 export function modeText({ Spec: { Mode: mode } }: ApiService): string {

@@ -2,6 +2,7 @@ import type { ApiService } from "../../src/client/api_types.ts";
 import { addListFlags } from "../list_flags.ts";
 import { filtersText } from "../../src/client/query.ts";
 import { renderServices } from "../render/services.ts";
+import { listUsage } from "../usage.ts";
 import { defineVerb } from "../verb.ts";
 
 export const verb = defineVerb({
@@ -14,6 +15,7 @@ export const verb = defineVerb({
     const services = await client.get<ApiService[]>("/services", {
       query: { filters: filtersText(flags.filter), status: flags.quiet ? undefined : true },
     });
-    env.stdout.write(renderServices(services, flags));
+    const usage = await listUsage({ client, env }, flags, "services");
+    env.stdout.write(renderServices(services, flags, usage));
   },
 });

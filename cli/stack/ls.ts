@@ -3,6 +3,7 @@ import type { ApiService } from "../../src/client/api_types.ts";
 import { filtersText } from "../../src/client/query.ts";
 import { renderList } from "../render/list.ts";
 import { naturalCompare } from "../render/natural_sort.ts";
+import { listUsage } from "../usage.ts";
 import { defineVerb } from "../verb.ts";
 import { warnOfDifferences } from "./differences.ts";
 
@@ -20,18 +21,15 @@ export const verb = defineVerb({
       const name = Spec.Labels?.[STACK_LABEL];
       if (name !== undefined) counts.set(name, (counts.get(name) ?? 0) + 1);
     }
-    const rows = [...counts].sort(([a], [b]) => naturalCompare(a, b))
-      .map(([Name, count]) => ({ Name, Services: String(count), Orchestrator: "Swarm" }));
-    env.stdout.write(
-      renderList(
-        {
-          headers: { Name: "NAME", Services: "SERVICES" },
-          id: "Name",
-        },
-        rows,
-        flags,
-      ),
-    );
+    const usage = await listUsage(context, flags, "services");
+    const rows = [...counts].sort(([a], [b]) => naturalCompare(a, b)).map(([Name, count]) => ({
+      Name,
+      Services: String(count),
+      Orchestrator: "Swarm",
+      ...usage.ofServices(({ App }) => App === Name),
+    }));
+    const shape = { headers: { Name: "NAME", Services: "SERVICES" }, id: "Name" };
+    env.stdout.write(renderList(usage.shape(shape), rows, flags));
     if (flags.format === undefined) await warnOfDifferences(context);
   },
 });

@@ -2,6 +2,7 @@ import type { ApiService } from "../../src/client/api_types.ts";
 import { addListFlags } from "../list_flags.ts";
 import { filtersText } from "../../src/client/query.ts";
 import { renderServices } from "../render/services.ts";
+import { listUsage } from "../usage.ts";
 import { defineVerb } from "../verb.ts";
 import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
 
@@ -16,6 +17,7 @@ export const verb = defineVerb({
       },
     });
     if (services.length === 0) return warn(`Nothing found in stack: ${stack}`);
-    env.stdout.write(renderServices(services, flags));
+    const usage = await listUsage({ client, env }, flags, "services");
+    env.stdout.write(renderServices(services, flags, usage));
   },
 });

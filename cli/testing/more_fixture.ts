@@ -179,6 +179,28 @@ function firstDeployment(stack: string): DeployAnswer {
 
 const ROUTES: Readonly<Record<string, unknown>> = {
   "GET /fleet/audit": [AUDIT],
+  "GET /fleet/stats": {
+    Nodes: [
+      {
+        ID: NODES[0]!.ID,
+        Name: "h1",
+        CpuTotal: 4e9,
+        MemoryTotal: 2 ** 33,
+        Used: { Cpu: 5e8, Memory: 2 ** 31, Disk: 2 ** 34, DiskTotal: 2 ** 36 },
+      },
+      { ID: "lost", Name: "h3", CpuTotal: 4e9, MemoryTotal: 2 ** 33, Problem: "it is down" },
+    ],
+    Services: [
+      { ID: "a", Name: "db", App: "db", Nodes: [], Missing: ["h3"] },
+      {
+        ID: "b",
+        Name: "shop_web",
+        App: "shop",
+        Nodes: [{ Node: "h1", Cpu: 2e8, Memory: 2 ** 27 }],
+        Missing: ["h3"],
+      },
+    ],
+  },
   "GET /fleet/history": [{
     ...{ ID: "h1", Time: "2026-11-20T03:00:00Z", Until: "2026-11-20T03:04:00Z", Count: 3 },
     ...{ Kind: "crashed", Apps: ["shop"], Service: "shop_web", Node: "h2", Failed: true },

@@ -52,6 +52,7 @@ const RELEASE_TESTS: readonly string[] = [
   // CI has these rules in tests/scenario, with a model of the engine's resolver.
   "security/shared_names",
   // CI has the order in virtual time, and a reboot in networks/without_manager.
+  "services/history",
   "services/start_order",
   "services/tracing",
   // CI has these updates in tests/scenario, and real ones in services/orchestration.

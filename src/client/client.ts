@@ -1,3 +1,4 @@
+import { withoutRpcCode } from "../base/rpc_code.ts";
 import { FleetError } from "../base/errors.ts";
 import { trustMachineAuthorities, unixHttpClient } from "../base/outgoing.ts";
 import type { ErrorKind } from "../base/errors.ts";
@@ -10,9 +11,6 @@ import { RANGES_HEADER } from "../model/port_ranges.ts";
 
 export const DEFAULT_SOCKET = "/run/fleet/fleet.sock";
 export const DEFAULT_HOST = `unix://${DEFAULT_SOCKET}`;
-
-/** The prefix that Docker's API adds to a manager's error message. It is useless to users. */
-const MANAGERS_WORDS = /^rpc error: code = \w+ desc = /;
 
 /**
  * Matches `docker swarm` commands in error messages, so that the CLI can suggest fleet's
@@ -255,7 +253,7 @@ async function errorText(response: Response): Promise<string> {
 function refusalText(status: number, text: string): string {
   try {
     const message = (JSON.parse(text) as { message?: unknown }).message;
-    if (typeof message === "string" && message !== "") return message.replace(MANAGERS_WORDS, "");
+    if (typeof message === "string" && message !== "") return withoutRpcCode(message);
   } catch {
     // The response is not JSON: show its text unchanged.
   }

@@ -22,6 +22,8 @@ import type { EngineFolders } from "../adapters/docker/image_folder.ts";
 import type { SavedLogs } from "../adapters/docker/saved_logs.ts";
 import { diskUses } from "../adapters/health/disk_use.ts";
 import type { DayRecorder } from "../adapters/health/day_recorder.ts";
+import { UsageMeter } from "../adapters/health/usage_meter.ts";
+import { realClock } from "../adapters/host/real_clock.ts";
 import { areEngineRulesGone } from "../adapters/network/engine_firewall.ts";
 import { areNamesBlocked } from "../adapters/health/names.ts";
 import { isSetIdForbidden } from "../adapters/host/set_id_bits.ts";
@@ -84,6 +86,8 @@ export function kernelCalls(parts: Parts): NodeCalls {
     if (!wanted || hasAddress(wanted)) return wanted || address();
     throw new FleetError("invalid", `${wanted} is not an address of this machine`);
   };
+  const earlier = () => day.lastLook;
+  const usage = new UsageMeter({ engine, clock: realClock, folder: options.dataDir, earlier });
   return {
     about: jsonCall(() => ({
       Version: build.version,
@@ -148,6 +152,7 @@ export function kernelCalls(parts: Parts): NodeCalls {
     })),
     wireguard: jsonCall(() => parts.tunnel() ?? {}),
     day: jsonCall((query) => day.of(query.get("service") ?? undefined)),
+    usage: jsonCall((query) => usage.now(query.get("quick") === "1")),
     "saved-logs": jsonCall((query) => parts.savedLogs.list(query.get("name") ?? "")),
     "saved-log": async (query) => ({
       status: 200,

@@ -171,11 +171,34 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
       await openLoaded(page, world, "#/services");
       await see("tr:has-text('shop_web'):has-text('3 of 3')");
       breakSamples(world);
-      await see("tr:has-text('shop_web'):has-text('2 of 3')");
+      await see("tr:has-text('shop_web'):has-text('1 of 3')");
       await see(".health .tone-bad");
       await openLoaded(page, world, "#/?filter=shop_web");
       await see("[data-node=h3] .box.tone-bad:has-text('node is down')");
       assert.equal(await page.locator(".box").count(), 3);
+    });
+
+    await t.step("a service's page tells what happened, and whose lines are missing", async () => {
+      await openLoaded(page, world, samplePages(world)["service"]!);
+      const cards = await page.locator(".card h2").allTextContents();
+      assert.deepEqual(cards.slice(0, 4), ["State", "Usage", "Logs", "What happened"]);
+      await see("dd:text-is('256 MiB+')");
+      await see(".log :text('GET /basket 200')");
+      await see("[data-missing-lines]:has-text('from h3')");
+      await see("[data-history] :text('node h3 was lost')");
+      await page.click("text=Whole history");
+      await page.fill("main input[type=search]", "memory");
+      await page.waitForFunction(() => document.querySelectorAll("tbody tr").length === 1);
+      await see("td:has-text('shop_web crashed 4 times')");
+      await page.fill("label:has-text('To') input[type=datetime-local]", "2020-01-01T00:00");
+      await see("text=Nothing found");
+    });
+
+    await t.step("schedules has backups, and a drain names the only manager", async () => {
+      await openLoaded(page, world, "#/schedules");
+      await see("tr:has-text('photos_data'):has-text('0 3 * * *'):has-text('no space left')");
+      await openLoaded(page, world, "#/node/node1/drain");
+      await see("dialog :text('h1 is the only manager')");
     });
 
     await t.step("every page is accessible, and no action is off the screen", async () => {

@@ -255,3 +255,17 @@ Deno.test("channels are for administrators, and no answer has their settings", a
   await c.clock.advance(MINUTE);
   assert.equal(c.clock.timers, 0);
 });
+
+Deno.test("a drained node is off without an alarm, unless it is missed", async () => {
+  const c = await cluster("webhook");
+  c.set("node", "2", { Spec: { Availability: "drain" } });
+  c.setNode("down");
+  assert.deepEqual(await c.titles(60 * MINUTE), []);
+  const LastBackup = { ID: "b", NodeID: "2", At: ago(9), Problem: "cannot reach h2" };
+  storeWith({ volume: [{ ID: "db", Places: [], LastBackup }] }, c.store);
+  assert.match((await c.titles(10 * MINUTE)).join(), /^volume db/);
+  // A manager counts for the quorum, so it only gets the time of a reboot.
+  c.set("node", "2", { Role: "manager", DownSince: new Date(c.clock.now()).toISOString() });
+  assert(!(await c.titles(10 * MINUTE)).includes(LOST));
+  assert((await c.titles(20 * MINUTE)).includes(LOST));
+});

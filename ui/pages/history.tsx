@@ -101,8 +101,8 @@ function Entries({ entries, withApps }: { entries: readonly HistoryEntry[]; with
           {withApps && (
             <td title={Apps.join(", ")}>{Apps.length > 1 ? `${Apps.length} apps` : Apps[0]}</td>
           )}
-          <td class="reason happening">
-            <span class={Failed ? "tone-bad" : ""}>{inLocalTime(Sentence, Date.parse(Time))}</span>
+          <td class={Failed ? "reason tone-bad" : "reason"}>
+            {inLocalTime(Sentence, Date.parse(Time))}
             {Until !== Time && (
               <span class="soft">{` (last at ${dateTime(Date.parse(Until))})`}</span>
             )}

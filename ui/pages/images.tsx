@@ -56,8 +56,11 @@ export function Images({ asked, id }: { asked: string; id: string }) {
   );
 }
 
-const nameOf = ({ Name: name, Tags: [tag] }: ListedImage) =>
-  tag === undefined ? name : `${name}:${tag}`;
+/** Earlier builds have lost their tag to a newer one, so only the digest tells them apart. */
+const nameOf = ({ Name: name, Tags, Digest }: ListedImage) =>
+  Tags.length > 0
+    ? `${name}:${Tags.join(", ")}`
+    : `${name}@${Digest.slice(0, "sha256:".length + 12)}`;
 
 function List({ images }: { images: readonly ListedImage[] }) {
   return (
@@ -66,6 +69,7 @@ function List({ images }: { images: readonly ListedImage[] }) {
         <tr key={image.ID}>
           <td>
             <Name of={nameOf(image)} />
+            {image.Tags.length === 0 && <span class="soft">(no tag)</span>}
           </td>
           <td>{bytes(image.Size)}</td>
           <td>{image.Nodes.join(", ")}</td>

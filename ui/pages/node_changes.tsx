@@ -3,7 +3,7 @@ import type { NodeRow } from "../../src/api/ui/rows.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
 import { getJson, send } from "../api.ts";
 import { labelsOf, linesOfLabels, mergedLabels } from "../label_lines.ts";
-import { Command, Dialog } from "../parts/basics.tsx";
+import { Command, Dialog, Warnings } from "../parts/basics.tsx";
 import { store } from "../store.ts";
 import { moveData, useLeftData } from "../parts/left_data.tsx";
 import { Check, Field } from "../parts/field.tsx";
@@ -93,6 +93,10 @@ function Drain({ node, running, set, onClose }: Props & { readonly set: SetSpec 
   const [closed] = useState(() => new AbortController());
   useEffect(() => () => closed.abort(), []);
   const moves = canMove && wantsMove;
+  const managers = store.cluster?.managers ?? [];
+  const hasOthers = store.list("node").some(({ id, state, availability }) =>
+    id !== node.id && state === "ready" && availability === "active"
+  );
   return (
     <Dialog
       title={`Drain ${node.name}`}
@@ -110,6 +114,16 @@ function Drain({ node, running, set, onClose }: Props & { readonly set: SetSpec 
         tasks will be stopped here and started on other nodes, as far as those fit; global services
         lose their task here.
       </p>
+      <Warnings
+        of={[
+          hasOthers
+            ? undefined
+            : "No other node takes tasks, so all apps stay down until you activate a node.",
+          managers.length === 1 && managers[0]!.node === node.id
+            ? `${node.name} is the only manager. It goes on managing when it is drained. While its machine is off, there is no dashboard, and nothing can be deployed or moved.`
+            : undefined,
+        ]}
+      />
       {canMove && <p>Without a move:</p>}
       {warnings}
       {canMove && (

@@ -2,6 +2,7 @@ import { isOperator } from "../api.ts";
 import { backTo, showPage, useStore } from "../hooks.ts";
 import { bytes, cpus } from "../format.ts";
 import { Badge, Bar, Empty, Table } from "../parts/basics.tsx";
+import { USAGE_HEAD, useStats } from "../parts/usage.tsx";
 import { nodeState } from "../states.ts";
 import { reserved } from "../task_counts.ts";
 import { AddNode } from "./node_changes.tsx";
@@ -19,6 +20,7 @@ export function daysLeft(node: NodeRow): number | undefined {
 export function Nodes({ asked }: { asked: string }) {
   const store = useStore();
   const nodes = store.list("node");
+  const stats = useStats();
   const members = new Map(store.cluster?.managers.map((m) => [m.node, m]));
   if (nodes.length === 0) return <Empty title="No nodes" />;
   return (
@@ -44,13 +46,15 @@ export function Nodes({ asked }: { asked: string }) {
           "Availability",
           "Manager",
           "Tasks",
-          "CPU reserved",
-          "Memory reserved",
+          ...USAGE_HEAD,
           "Engine",
         ]}
       >
         {nodes.map((node) => {
           const used = reserved(store.tasksByNode.get(node.id) ?? [], node.state);
+          const now = stats.kind === "there"
+            ? stats.value.Nodes.find(({ ID }) => ID === node.id)?.Used
+            : undefined;
           const member = members.get(node.id);
           return (
             <tr key={node.id}>
@@ -69,20 +73,18 @@ export function Nodes({ asked }: { asked: string }) {
                   : ""}
               </td>
               <td class="number">{used.running}</td>
-              <td>
-                <Bar
-                  value={used.cpus}
-                  of={node.cpus}
-                  label={`${cpus(used.cpus)} of ${cpus(node.cpus)}`}
-                />
-              </td>
-              <td>
-                <Bar
-                  value={used.memory}
-                  of={node.memory}
-                  label={`${bytes(used.memory)} of ${bytes(node.memory)}`}
-                />
-              </td>
+              {([
+                [now?.Cpu, node.cpus, cpus, used.cpus],
+                [now?.Memory, node.memory, bytes, used.memory],
+                [now?.Disk, now?.DiskTotal ?? 0, bytes, 0],
+              ] as const).map(([value, of, format, held], i) => (
+                <td key={i}>
+                  {value === undefined
+                    ? stats.kind === "loading" ? "…" : "?"
+                    : <Bar value={value} of={of} label={`${format(value)} of ${format(of)}`} />}
+                  {held > 0 && <div class="soft">{format(held)} reserved</div>}
+                </td>
+              ))}
               <td>{node.engine}</td>
             </tr>
           );

@@ -1,3 +1,4 @@
+import type { BackupSchedule } from "../../src/features/volumes/model/stack_backup.ts";
 import { CRONJOB, isCronjob } from "../../src/model/schedule_labels.ts";
 import type { ScheduledRun } from "../../src/model/service.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
@@ -30,6 +31,12 @@ export function Schedules({ asked, id }: { asked: string; id: string }) {
     return all.filter((one): one is Scheduled => !!one.Schedule?.Expression)
       .sort((a, b) => a.Spec.Name! < b.Spec.Name! ? -1 : 1);
   }, LOOK_EVERY_MS);
+  const backups = useLoaded(
+    "",
+    (signal) => getJson<BackupSchedule[]>("/api/fleet/backup-schedules", signal),
+    LOOK_EVERY_MS,
+  );
+  const hasBackups = backups.kind === "there" && backups.value.length > 0;
   const mayRun = ({ ID }: Scheduled) => mayMaintain(rows.get(ID)?.stack ?? "");
   const chosen = loaded.kind === "there" && loaded.value.find(({ ID }) => ID === id);
   return (
@@ -41,7 +48,7 @@ export function Schedules({ asked, id }: { asked: string; id: string }) {
         {(all) =>
           all.length === 0
             ? (
-              <Empty title="No schedules yet">
+              <Empty title={hasBackups ? "No service has a schedule" : "No schedules yet"}>
                 To run or restart a <a href="#/services">service</a>{" "}
                 at set times, give it a label such as <code>fleet.schedule: 0 3 * * *</code>.
               </Empty>
@@ -52,6 +59,7 @@ export function Schedules({ asked, id }: { asked: string; id: string }) {
               </Table>
             )}
       </WhenLoaded>
+      {hasBackups && <Backups all={backups.value} />}
       {asked === "run" && chosen && mayRun(chosen) && (
         <RunNow service={chosen} warning={rows.get(id)?.updateWarning} />
       )}
@@ -59,9 +67,46 @@ export function Schedules({ asked, id }: { asked: string; id: string }) {
   );
 }
 
+function Backups({ all }: { all: readonly BackupSchedule[] }) {
+  const now = useNow();
+  return (
+    <section class="card">
+      <h2>Backups</h2>
+      <Table
+        caption="Schedules of backups"
+        head={["Data", "Schedule", "Next backup", "Last backup"]}
+      >
+        {all.map(({ Of, Name: name, Schedule, Zone, Next, Last }) => (
+          <tr key={`${Of} ${name}`}>
+            <td>
+              {Of}{" "}
+              <a href={Of === "stack" ? `#/stack/${name}` : "#/volumes"}>
+                <Name of={name} />
+              </a>
+            </td>
+            <td>
+              <code>{Schedule}</code> {Zone}
+            </td>
+            <td>{nextText(Next, now)}</td>
+            <td class={Last?.Problem ? "wide tone-bad" : "wide"}>
+              {Last ? dateTime(Date.parse(Last.At)) : "none yet"}
+              {Last?.Problem && `, failed: ${Last.Problem}`}
+            </td>
+          </tr>
+        ))}
+      </Table>
+    </section>
+  );
+}
+
+function nextText(time: string | undefined, now: number): string {
+  const next = Date.parse(time ?? "");
+  return next ? `${dateTime(next)}, in ${span(Math.max(0, next - now))}` : "never";
+}
+
 function Row({ service: { ID, Spec, Schedule }, mayRun }: { service: Scheduled; mayRun: boolean }) {
   const now = useNow();
-  const [last, next] = [Schedule.Runs.at(-1), Date.parse(Schedule.Next ?? "")];
+  const last = Schedule.Runs.at(-1);
   return (
     <tr>
       <td>
@@ -73,11 +118,7 @@ function Row({ service: { ID, Spec, Schedule }, mayRun }: { service: Scheduled; 
         <code>{Schedule.Expression}</code> {Schedule.Zone}
       </td>
       <td>
-        {isOff(Spec)
-          ? "none while it is stopped"
-          : next
-          ? `${dateTime(next)}, in ${span(Math.max(0, next - now))}`
-          : "never"}
+        {isOff(Spec) ? "none while it is stopped" : nextText(Schedule.Next, now)}
       </td>
       <td class={last?.State === "failed" ? "wide tone-bad" : "wide"}>
         {last ? `${dateTime(Date.parse(last.Until ?? last.Due))}, ${last.State}` : "none yet"}

@@ -6,6 +6,7 @@ import { Chart } from "../parts/chart.tsx";
 import { DayCharts } from "../parts/day_charts.tsx";
 import { TaskTable } from "../parts/task_table.tsx";
 import { NewerImage } from "../parts/updates.tsx";
+import { useUsage } from "../parts/usage.tsx";
 import { Variables } from "../parts/variables.tsx";
 import { store } from "../store.ts";
 import { Addresses } from "../parts/app_facts.tsx";
@@ -41,6 +42,7 @@ export function Service({ id, asked }: { id: string; asked: string }) {
   );
   const tasks = live.tasksByService.get(id) ?? [];
   const problems = useProblems().filter((problem) => isAbout(problem, { id }));
+  const usage = useUsage();
   const history = useHistory(id);
   const points = history ?? [];
   if (!service) {
@@ -81,34 +83,29 @@ export function Service({ id, asked }: { id: string; asked: string }) {
       </div>
       <Problems of={problems} />
       <div class="cards">
-        <section class="card replicas">
-          <h2>Replicas</h2>
-          <Running running={running} wanted={wanted} tone={state.tone} more=" running" />
-          <Chart
-            times={points.map(([time]) => time)}
-            lines={[points.map(([, has]) => has), points.map(([, , wants]) => wants)]}
-            counting="whole"
-            loading={history === undefined}
-            label={`Tasks of ${service.name} over time: ${running} run, ${wanted} are wanted`}
+        <section class="card">
+          <h2>State</h2>
+          <NewerImage service={service} />
+          <Facts
+            rows={{
+              "Tasks": (
+                <Running running={running} wanted={wanted} tone={state.tone} more=" running" />
+              ),
+              "Image": <code>{service.image}</code>,
+              "Addresses": <Addresses of={[service]} />,
+              "Changed": `${ago(service.updated)} ago`,
+            }}
           />
           <UpdateProgress service={service} />
         </section>
         <section class="card">
-          <h2>Spec</h2>
-          <NewerImage service={service} />
+          <h2>Usage</h2>
           <Facts
             rows={{
-              "Image": <code>{service.image}</code>,
-              "Addresses": <Addresses of={[service]} />,
-              "Mode": service.mode,
+              ...usage([service]),
               "Reserved": service.cpus + service.memory === 0
                 ? "nothing"
                 : `${cpus(service.cpus)}, ${bytes(service.memory)} for each task`,
-              "Networks": names("network", service.networks),
-              "Secrets": names("secret", service.secrets),
-              "Configs": names("config", service.configs),
-              "Labels": <Labels of={service.labels} />,
-              "Changed": `${ago(service.updated)} ago (version ${service.v})`,
             }}
           />
         </section>
@@ -125,6 +122,7 @@ export function Service({ id, asked }: { id: string; asked: string }) {
         <h2>Tasks</h2>
         <TaskTable tasks={tasks} caption={`Tasks of ${service.name}, newest first in each slot`} />
       </section>
+      <DayCharts of="service" id={id} />
       <div class="cards">
         <section class="card">
           <h2>Published ports</h2>
@@ -143,7 +141,9 @@ export function Service({ id, asked }: { id: string; asked: string }) {
                     ? ready.filter((node) =>
                       tasks.some((task) => task.node === node.id && task.state === "running")
                     )
-                    : ready).map((node) => `${node.name} (${node.addr})`).join(", ") || "no node"}
+                    : ready).map((node) =>
+                      `${node.name} (${node.addr})`
+                    ).join(", ") || "no node"}
                 </p>
               </div>
             ))}
@@ -155,7 +155,31 @@ export function Service({ id, asked }: { id: string; asked: string }) {
           </WhenLoaded>
         </section>
       </div>
-      <DayCharts of="service" id={id} />
+      <div class="cards">
+        <section class="card">
+          <h2>Spec</h2>
+          <Facts
+            rows={{
+              "Mode": service.mode,
+              "Networks": names("network", service.networks),
+              "Secrets": names("secret", service.secrets),
+              "Configs": names("config", service.configs),
+              "Labels": <Labels of={service.labels} />,
+              "Version": String(service.v),
+            }}
+          />
+        </section>
+        <section class="card replicas">
+          <h2>Replicas</h2>
+          <Chart
+            times={points.map(([time]) => time)}
+            lines={[points.map(([, has]) => has), points.map(([, , wants]) => wants)]}
+            counting="whole"
+            loading={history === undefined}
+            label={`Tasks of ${service.name} over time: ${running} run, ${wanted} are wanted`}
+          />
+        </section>
+      </div>
       {action && full.kind === "there" && (
         <ServiceChange
           key={action}

@@ -4,6 +4,7 @@ import { useStore } from "../hooks.ts";
 import { Badge, Bar, Dot, Empty, Name, Table } from "../parts/basics.tsx";
 import { useUpdates } from "../parts/updates.tsx";
 import { ago } from "../format.ts";
+import { USAGE_HEAD, usageCells, useUsage } from "../parts/usage.tsx";
 import { useProblems } from "../problems.ts";
 import { serviceState } from "../states.ts";
 import { store } from "../store.ts";
@@ -13,6 +14,7 @@ const MAX_PORTS = 4;
 export function Services() {
   const store = useStore();
   const services = store.list("service");
+  const usage = useUsage();
   const updates = useUpdates();
   return (
     <>
@@ -37,11 +39,21 @@ export function Services() {
         : (
           <Table
             caption="Services"
-            head={["Service", "State", "Running", "Image", "Ports", "Stack", "Mode", "Changed"]}
+            head={[
+              "Service",
+              "State",
+              "Running",
+              ...USAGE_HEAD,
+              "Image",
+              "Ports",
+              "Stack",
+              "Changed",
+            ]}
           >
             {services.map((service) => (
               <tr key={service.id}>
                 <ServiceCells service={service} />
+                {usageCells(usage([service]))}
                 <td class="wide">
                   <Name of={service.image} />
                   {updates.get(service.id)?.Updates[0] && (
@@ -52,18 +64,26 @@ export function Services() {
                   )}
                 </td>
                 <td>
-                  {service.ports.slice(0, MAX_PORTS).map((port) => <div key={port}>{port}</div>)}
+                  {service.ports.slice(0, MAX_PORTS).map((port) => <Port key={port} text={port} />)}
                   {service.ports.length > MAX_PORTS &&
                     `and ${service.ports.length - MAX_PORTS} more`}
                 </td>
                 <td>{service.stack && <a href={`#/stack/${service.stack}`}>{service.stack}</a>}</td>
-                <td>{service.mode}</td>
                 <td class="number">{ago(service.updated)} ago</td>
               </tr>
             ))}
           </Table>
         )}
     </>
+  );
+}
+
+function Port({ text }: { text: string }) {
+  const parts = text.split(/(?<=:)|(?= on )/);
+  return (
+    <div class="port">
+      {parts.flatMap((part, i) => [<span key={i}>{part}</span>, <wbr key={-1 - i} />])}
+    </div>
   );
 }
 

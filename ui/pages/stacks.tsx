@@ -7,6 +7,7 @@ import type { StackRow } from "../stack_rows.ts";
 import { Repos } from "../repos/repos.tsx";
 import { Addresses, AppActions, appFacts, useApps } from "../parts/app_facts.tsx";
 import { Problems } from "../parts/attention.tsx";
+import { USAGE_HEAD, usageCells, useUsage } from "../parts/usage.tsx";
 import { StackData } from "../backups/stack_data.tsx";
 import { RecentHistory } from "./history.tsx";
 import { StackChange } from "./stack_changes.tsx";
@@ -22,6 +23,7 @@ import { ComposeProjects } from "../parts/compose_projects.tsx";
  */
 export function Stacks({ asked, name }: { asked: string; name: string }) {
   const { apps } = useApps();
+  const usage = useUsage();
   if (asked === "new" && mayDeploy()) return <StackEditor key="new" />;
   const stacks = apps.filter(({ path }) => path.startsWith("stack/"));
   return (
@@ -40,7 +42,7 @@ export function Stacks({ asked, name }: { asked: string; name: string }) {
         : (
           <Table
             caption="Stacks"
-            head={["Stack", "State", "Addresses", "Services", "Deployed", "By"]}
+            head={["Stack", "State", "Addresses", "Services", ...USAGE_HEAD, "Deployed", "By"]}
           >
             {stacks.map((stack) => {
               const file = currentFile(stack);
@@ -58,6 +60,7 @@ export function Stacks({ asked, name }: { asked: string; name: string }) {
                     <Addresses of={stack.services} most={2} />
                   </td>
                   <td class="number">{stack.services.length}</td>
+                  {usageCells(usage(stack.services))}
                   <td class="number">
                     {file ? `${ago(Date.parse(file.Time))} ago` : ""}
                   </td>
@@ -82,6 +85,7 @@ export function Stack(
   { name, asked, version }: { name: string; asked: string; version: string },
 ) {
   const { apps, knowsData } = useApps();
+  const usage = useUsage();
   const stack = apps.find(({ path }) => path === `stack/${name}`);
   if (!stack) {
     return (
@@ -138,11 +142,12 @@ export function Stack(
         <h2>Services</h2>
         <Table
           caption={`Services of the stack ${name}`}
-          head={["Service", "State", "Running", "Image"]}
+          head={["Service", "State", "Running", ...USAGE_HEAD, "Image"]}
         >
           {stack.services.map((service) => (
             <tr key={service.id}>
               <ServiceCells service={service} />
+              {usageCells(usage([service]))}
               <td class="wide">
                 <Name of={service.image} />
               </td>

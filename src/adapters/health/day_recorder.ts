@@ -1,32 +1,30 @@
+import { gunzipSync, gzipSync } from "node:zlib";
+import { memoryOf } from "../../model/container_stats.ts";
+import { DayFigures } from "../../model/day_figures.ts";
 import { DAY_KINDS, DAY_STEP_MS, DAY_STEPS } from "../../model/day_steps.ts";
-import type { DayFigures } from "../../model/day_figures.ts";
 import type { DayKind } from "../../model/day_steps.ts";
-import { engineGet, filtersQuery } from "../docker/engine.ts";
+import { decode, map, obj } from "../../model/json.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { LABEL } from "../docker/labels.ts";
-import { textOrEmpty } from "../host/maybe_file.ts";
+import {
+  countersOf,
+  machineCounters,
+  rates,
+  statsOf,
+  taskContainers,
+  usedMemory,
+  zero,
+} from "./counters.ts";
+import type { Counters, Figures, Look } from "./counters.ts";
 import { cardWith, disk } from "./machine.ts";
-import { memoryOf } from "../../model/container_stats.ts";
-import type { ContainerStats } from "../../model/container_stats.ts";
-import type { ListedContainer } from "../docker/inspection.ts";
 
 /** The figures of one service take 11.5 KB of memory, so this limit caps the total at 2.3 MB. */
 const MAX_SERVICES = 200;
-const MAX_CONTAINERS = 500;
+/** The figures go to the disk once an hour, which spares SD cards. */
+const SAVE_STEPS = 12;
 const TIMEOUT_MS = 60_000;
 
-type Figures = Readonly<Record<DayKind, number>>;
-
-/** Cumulative counters for the machine or a container. A restart resets them. */
-interface Counters {
-  /** Monotonic time. */
-  readonly atMs: number;
-  readonly cpuNs: number;
-  readonly received: number;
-  readonly sent: number;
-  /** Bytes that a container has read and written; 0 for the machine. */
-  readonly io: number;
-}
+const SavedDay = obj({ Node: DayFigures, Services: map(DayFigures) });
 
 /** The last day's figures of one node or service, in a ring of fixed size. */
 class Ring {
@@ -41,6 +39,14 @@ class Ring {
     }
     this.#write(step, figures);
     this.last = step;
+  }
+
+  load({ Step, ...day }: DayFigures): Ring {
+    for (let i = 0; i < DAY_STEPS; i++) {
+      const figures = Object.fromEntries(DAY_KINDS.map((kind) => [kind, day[kind][i] ?? -1]));
+      this.set(Step - DAY_STEPS + 1 + i, figures as Figures);
+    }
+    return this;
   }
 
   #write(step: number, figures: Figures | undefined): void {
@@ -67,18 +73,9 @@ class Ring {
   }
 }
 
-interface Look {
-  /** Wall-clock time, to compare with the engine's timestamps. */
-  readonly wallMs: number;
-  readonly machine: Counters;
-  /** The network card with the node's address. */
-  readonly card: string | undefined;
-  readonly containers: ReadonlyMap<string, Counters>;
-}
-
 /**
  * Samples the resource usage of this machine and its services every five minutes, and keeps the
- * samples in memory for a day.
+ * samples for a day. It saves them every hour and at its end, so a power cut loses an hour at most.
  */
 export class DayRecorder {
   readonly #engine: EngineApi;
@@ -86,6 +83,8 @@ export class DayRecorder {
   readonly #node = new Ring();
   readonly #services = new Map<string, Ring>();
   #before: Look | undefined;
+  /** The number of samples that the file lacks. */
+  #unsaved = 0;
   #timer: ReturnType<typeof setTimeout> | undefined;
 
   /**
@@ -98,6 +97,39 @@ export class DayRecorder {
   ) {
     this.#engine = engine;
     this.#options = options;
+    try {
+      const text = new TextDecoder().decode(gunzipSync(Deno.readFileSync(this.#file)));
+      const { Node, Services } = decode(SavedDay, JSON.parse(text), "day");
+      this.#node.load(Node);
+      for (const [id, day] of Object.entries(Services)) {
+        this.#services.set(id, new Ring().load(day));
+      }
+    } catch {
+      // Without a sound file, the charts begin again.
+    }
+  }
+
+  get #file(): string {
+    return `${this.#options.folder}/day.json.gz`;
+  }
+
+  get lastLook(): Look | undefined {
+    return this.#before;
+  }
+
+  #save(): void {
+    if (this.#unsaved === 0) return;
+    this.#unsaved = 0;
+    const Services = Object.fromEntries(
+      [...this.#services].map(([id, ring]) => [id, ring.at(ring.last)]),
+    );
+    const text = JSON.stringify({ Node: this.#node.at(this.#node.last), Services });
+    try {
+      Deno.writeFileSync(`${this.#file}.new`, gzipSync(text, { level: 1 }), { mode: 0o600 });
+      Deno.renameSync(`${this.#file}.new`, this.#file);
+    } catch {
+      // A full disk has its own problem, and the figures stay in memory.
+    }
   }
 
   start(): void {
@@ -118,6 +150,7 @@ export class DayRecorder {
   close(): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
+    this.#save();
   }
 
   /** The last day's figures of a service on this node, or of the node itself. */
@@ -136,13 +169,9 @@ export class DayRecorder {
     const machine = machineCounters(atMs, card);
     const containers = new Map<string, Counters>();
     const sums = new Map<string, Record<DayKind, number>>();
-    for (const { Id, Created, Labels } of await this.#containers(signal)) {
+    for (const { Id, Created, Labels } of await taskContainers(this.#engine, signal)) {
       const service = Labels?.[LABEL.serviceId] ?? "";
-      const stats = await engineGet<ContainerStats>(
-        this.#engine,
-        `/containers/${Id}/stats?stream=false&one-shot=true`,
-        signal,
-      ).catch(() => undefined);
+      const stats = await statsOf(this.#engine, Id, signal);
       const known = before?.containers.get(Id);
       const now = stats ? countersOf(stats, atMs) : known;
       if (now) containers.set(Id, now);
@@ -168,6 +197,7 @@ export class DayRecorder {
     const traffic = card !== undefined && card === before.card ? {} : { Received: -1, Sent: -1 };
     this.#node.set(step, { ...own, ...traffic, Memory: usedMemory(), Disk: total - free });
     for (const [service, sum] of sums) this.#ringOf(service, step)?.set(step, sum);
+    if (++this.#unsaved >= SAVE_STEPS) this.#save();
   }
 
   #ringOf(service: string, step: number): Ring | undefined {
@@ -181,60 +211,4 @@ export class DayRecorder {
     this.#services.set(service, ring);
     return ring;
   }
-
-  async #containers(signal: AbortSignal) {
-    const path = `/containers/json?${filtersQuery({ label: [LABEL.serviceId] })}`;
-    const found = await engineGet<ListedContainer[]>(this.#engine, path, signal);
-    return found.slice(0, MAX_CONTAINERS);
-  }
-}
-
-const zero = (atMs: number): Counters => ({ atMs, cpuNs: 0, received: 0, sent: 0, io: 0 });
-
-function countersOf({ cpu_stats, networks, blkio_stats }: ContainerStats, atMs: number): Counters {
-  const cards = Object.values(networks ?? {});
-  const sum = (numbers: readonly number[]) => numbers.reduce((a, b) => a + b, 0);
-  return {
-    atMs,
-    cpuNs: cpu_stats?.cpu_usage?.total_usage ?? 0,
-    received: sum(cards.map(({ rx_bytes }) => rx_bytes)),
-    sent: sum(cards.map(({ tx_bytes }) => tx_bytes)),
-    io: sum(
-      (blkio_stats?.io_service_bytes_recursive ?? [])
-        .filter(({ op }) => /^(read|write)$/i.test(op)).map(({ value }) => value),
-    ),
-  };
-}
-
-/** Usage per second. A counter that has decreased is assumed to have been reset to 0. */
-function rates(before: Counters, now: Counters): Omit<Figures, "Memory"> {
-  const seconds = Math.max(1, (now.atMs - before.atMs) / 1000);
-  const rate = (kind: "cpuNs" | "received" | "sent" | "io") =>
-    Math.max(0, now[kind] < before[kind] ? now[kind] : now[kind] - before[kind]) / seconds;
-  return { Cpu: rate("cpuNs"), Received: rate("received"), Sent: rate("sent"), Disk: rate("io") };
-}
-
-/** The kernel counts CPU time in hundredths of a second. */
-const TICK_NS = 10_000_000;
-
-function machineCounters(atMs: number, card: string | undefined): Counters {
-  const [, user = 0, nice = 0, system = 0, , , irq = 0, softirq = 0] = textOrEmpty("/proc/stat")
-    .split("\n", 1)[0]!.split(/\s+/).map(Number);
-  const bytes = (which: string) =>
-    card === undefined
-      ? 0
-      : Number(textOrEmpty(`/sys/class/net/${card}/statistics/${which}_bytes`));
-  return {
-    atMs,
-    cpuNs: (user + nice + system + irq + softirq) * TICK_NS,
-    received: bytes("rx"),
-    sent: bytes("tx"),
-    io: 0,
-  };
-}
-
-function usedMemory(): number {
-  const text = textOrEmpty("/proc/meminfo");
-  const kib = (name: string) => Number(new RegExp(`^${name}:\\s+(\\d+)`, "m").exec(text)?.[1] ?? 0);
-  return (kib("MemTotal") - kib("MemAvailable")) * 1024;
 }

@@ -1,18 +1,21 @@
 import assert from "node:assert/strict";
+import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { sumOfDays } from "../../model/day_figures.ts";
 import { DAY_STEP_MS, DAY_STEPS } from "../../model/day_steps.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { DayRecorder } from "./day_recorder.ts";
+import { UsageMeter } from "./usage_meter.ts";
 
 const START = 6_000_000 * DAY_STEP_MS;
 
 /** Creates a recorder with a fake engine. The test sets each container's CPU time in `used`. */
-function recorder() {
+function recorder(folder = "/") {
   const used = new Map<string, { service: string; seconds: number; created?: number }>();
   const silent = new Set<string>();
   const engine = {
     request: (_method: string, path: string) => {
       const [, id] = /^\/containers\/([^/]+)\/stats/.exec(path) ?? [];
+      if (path === "/info") return Promise.resolve(Response.json({ DockerRootDir: "/" }));
       if (id === undefined) {
         return Promise.resolve(Response.json(
           [...used].map(([Id, { service, created = 0 }]) => ({
@@ -30,8 +33,8 @@ function recorder() {
       }));
     },
   } as unknown as EngineApi;
-  const day = new DayRecorder(engine, { folder: "/", address: () => "" });
-  return { used, silent, day, look: (atMs: number) => day.look(atMs, atMs) };
+  const day = new DayRecorder(engine, { folder, address: () => "" });
+  return { engine, used, silent, day, look: (atMs: number) => day.look(atMs, atMs) };
 }
 
 Deno.test("a service's use is the sum of its tasks, for a day", async () => {
@@ -81,4 +84,44 @@ Deno.test("load figures of several nodes are added by their time, even if one no
   };
   assert.deepEqual(sumOfDays([of(10, 1), of(10, 2), of(9, 4)]).Cpu.slice(-2), [4, 3]);
   assert.equal(sumOfDays([]).Cpu.at(-1), -1);
+});
+
+Deno.test("the day outlasts a reboot, with one write an hour", async () => {
+  const folder = Deno.makeTempDirSync();
+  const { used, day, look } = recorder(folder);
+  const endMs = START + 15 * DAY_STEP_MS;
+  const afterReboot = () => recorder(folder).day.of("web", endMs).Cpu.filter((n) => n >= 0).length;
+  const known = [];
+  for (let step = 0; step <= 15; step++) {
+    used.set("c1", { service: "web", seconds: 30 * step });
+    await look(START + step * DAY_STEP_MS);
+    known.push(afterReboot());
+  }
+  assert.deepEqual([...new Set(known)], [0, 12]);
+  day.close();
+  for (const  of of["web", undefined]) {
+    assert.deepEqual(recorder(folder).day.of(of, endMs), day.of(of, endMs));
+  }
+  Deno.truncateSync(`${folder}/day.json.gz`, 20);
+  assert.equal(afterReboot(), 0);
+  Deno.removeSync(folder, { recursive: true });
+});
+
+Deno.test("usage is measured over a second, or in a hurry since the day's last sample", async () => {
+  const { engine, used, day } = recorder();
+  const clock = new ManualClock();
+  const meter = new UsageMeter({ engine, clock, folder: "/", earlier: () => day.lastLook });
+  used.set("c1", { service: "web", seconds: 100 });
+  await day.look(clock.now(), clock.monotonic());
+  await clock.advance(100_000);
+  used.set("c1", { service: "web", seconds: 150 });
+  used.set("c2", { service: "web", seconds: 1, created: clock.now() - 10_000 });
+  assert.deepEqual((await meter.now(true)).Services, [{ ID: "web", Cpu: 0.6e9, Memory: 4_000 }]);
+  await clock.advance(60_000);
+  const current = meter.now(false);
+  while (clock.timers === 0) await clock.settle();
+  used.set("c1", { service: "web", seconds: 152 });
+  await clock.advance(1_000);
+  assert.equal((await current).Services[0]!.Cpu, 2e9);
+  assert.equal(meter.now(true), current, "requests share a measurement");
 });

@@ -7,6 +7,7 @@ import type { Objects } from "../../model/objects.ts";
 import { restartWait } from "../../model/restart_wait.ts";
 import { isJobMode, modeOf, replicasOf } from "../../model/service.ts";
 import type { Service } from "../../model/service.ts";
+import { DATA_MOVES } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import { startFirstWarnings } from "../../model/data_warnings.ts";
 import { withoutLogins } from "../../model/hidden_values.ts";
@@ -207,7 +208,15 @@ function serviceRow(service: Service) {
 }
 
 function taskRow(task: Task) {
-  const { Status: status } = task;
+  // The managers reject a task to stop it for work on its data. Nothing has failed then.
+  const status: Task["Status"] = task.Status.Err === DATA_MOVES
+    ? {
+      ...task.Status,
+      State: "shutdown",
+      Err: "stopped for a move, a backup or a restore",
+      ContainerStatus: { ...task.Status.ContainerStatus, ExitCode: 0 },
+    }
+    : task.Status;
   return {
     id: task.ID,
     v: task.Version.Index,

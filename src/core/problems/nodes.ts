@@ -1,4 +1,5 @@
 import { shellWord } from "../../base/shell_words.ts";
+import { timeMs } from "../../model/meta.ts";
 import { nodeName } from "../../model/node.ts";
 import type { Node } from "../../model/node.ts";
 import type { View } from "../../model/view.ts";
@@ -10,6 +11,7 @@ import type { Managers } from "../../model/tolerance.ts";
 import { faultsOf } from "./faults.ts";
 
 const START = "start its agent (systemctl start fleet)";
+const REBOOT_MS = 15 * 60_000;
 
 export function* nodeChecks(view: View, managers: Managers, nowMs: number): Iterable<Check> {
   for (const node of view.all("node")) yield* ofNode(view, node, managers, nowMs);
@@ -26,7 +28,8 @@ function* ofNode(view: View, node: Node, known: Managers, nowMs: number): Iterab
   // A machine that joined twice appears as two nodes with the same name.
   const word = [...view.nodesNamed(name)].some((other) => other.ID !== ID) ? ID : shellWord(name);
   const log = `look at its agent's log: journalctl -u fleet on ${name}`;
-  const lost = { ...own, Title: "Node does not answer" };
+  const Severity = mayBeOff(view, node, nowMs) ? "notice" : undefined;
+  const lost = { ...own, Title: "Node does not answer", ...(Severity && { Severity } as const) };
   if (State !== "ready") {
     const dated = certificateByClock(node, nowMs);
     const said = { ...lost, Sentence: (Message ? `${State}: ${Message}` : State) + dated };
@@ -40,7 +43,13 @@ function* ofNode(view: View, node: Node, known: Managers, nowMs: number): Iterab
   }
   if (known.silentNodes?.includes(ID)) {
     const Sentence = "its agent has sent no sign of life";
-    return yield { ...lost, Kind: "node-silent", Severity: "warning", Sentence, WayOut: START };
+    return yield {
+      ...lost,
+      Kind: "node-silent",
+      Severity: Severity ?? "warning",
+      Sentence,
+      WayOut: START,
+    };
   }
   const { addr = "", reachable = true } = known.managers.find(({ nodeId }) => nodeId === ID) ?? {};
   const manager = { ...own, Kind: "manager-unreachable", Title: "Manager is not reachable" };
@@ -85,12 +94,23 @@ function certificateByClock(
   return nowMs > Date.parse(CertificateExpiry) ? `${clock} has expired` : "";
 }
 
-/** Never advises removing a node with data that services need. */
-function wayBack(view: View, node: Node, word: string): string {
-  const held = [...view.all("volume")].filter((volume) =>
+/** People drain a node to reboot it or to switch it off. A manager is soon missed in the quorum. */
+function mayBeOff(view: View, node: Node, nowMs: number): boolean {
+  if (node.Spec.Availability !== "drain" || neededData(view, node).length > 0) return false;
+  return node.Role !== "manager" || node.Status.State !== "down" ||
+    nowMs - timeMs(node.DownSince) < REBOOT_MS;
+}
+
+function neededData(view: View, node: Node): string[] {
+  return [...view.all("volume")].filter((volume) =>
     volume.Places.some(({ NodeID, Shared }) => NodeID === node.ID && !Shared) &&
     slotsInNeed(view, volume, node.ID).length > 0
   ).map(({ ID }) => ID).sort();
+}
+
+/** Never advises removing a node with data that services need. */
+function wayBack(view: View, node: Node, word: string): string {
+  const held = neededData(view, node);
   if (held.length > 0) return `${START}: it has the data of ${held.join(", ")}`;
   const demote = node.Spec.Role === "manager" ? `fleet node demote ${word}, then ` : "";
   return `${START}, or ${demote}fleet node rm --force ${word}`;

@@ -2,12 +2,13 @@ import type { Feature } from "../feature.ts";
 import { recordHistory } from "./leader/recorder.ts";
 import { Happening, HISTORY_LEVEL } from "./model/happening.ts";
 import { historyRoute } from "./routes/history.ts";
+import { statsRoute } from "./routes/stats.ts";
 
 export const history: Feature = {
   name: "history",
   level: HISTORY_LEVEL,
   tables: { happening: Happening },
-  routes: [historyRoute],
+  routes: [historyRoute, statsRoute],
   lead: ({ group, writer, ...leader }) =>
     group.go("history", (signal) =>
       recordHistory({

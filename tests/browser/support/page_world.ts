@@ -11,6 +11,9 @@ import { UiSessions } from "../../../src/api/ui/sessions.ts";
 import type { UiRole } from "../../../src/api/ui/sessions.ts";
 import type { Backend } from "../../../src/api/backend.ts";
 import { answerConnection } from "../../../src/base/http/answer.ts";
+import { silentLogger } from "../../../src/base/log.ts";
+import { recordHistory } from "../../../src/features/history/leader/recorder.ts";
+import type { NodeUsage } from "../../../src/model/node_usage.ts";
 import { Transaction } from "../../../src/core/store/transaction.ts";
 import { DAY_STEP_MS, DAY_STEPS } from "../../../src/model/day_steps.ts";
 import type { DayFigures } from "../../../src/model/day_figures.ts";
@@ -70,12 +73,16 @@ export async function pageWorld(
       build: { version: "0.1.0", commit: "0", buildKind: "test", denoVersion: "0" },
       managerState: managers,
       managersHeard: () => Promise.resolve(managers()),
-      exchange: ({ taskId, path }, signal) => {
+      exchange: ({ taskId, nodeId = "", path }, signal) => {
         const query = new URLSearchParams(path.split("?")[1]);
         const body = path.startsWith("dashboard") && other
           ? one(JSON.stringify({ URL: other(query.get("role")) }))
           : path.startsWith("day")
           ? one(JSON.stringify(aDay()))
+          : path.startsWith("usage")
+          ? one(JSON.stringify(usageOf(nodeId)))
+          : path.startsWith("volume-sizes")
+          ? one(`${JSON.stringify({ Result: { Volumes: sizesOn(nodeId), Aside: [] } })}\n`)
           : path.startsWith("logs")
           ? readLog(taskId, query, signal)
           : one("");
@@ -85,6 +92,23 @@ export async function pageWorld(
     } as Partial<Backend>,
   });
   const { store } = made;
+
+  function usageOf(node: string): NodeUsage {
+    const running = [...store.tasksOfNode(node)].filter(({ Status }) => Status.State === "running");
+    const Services = running.map(({ ServiceID }) => ({
+      ID: ServiceID!,
+      Cpu: 3e7,
+      Memory: 2 ** 27,
+    }));
+    return { Cpu: 6e8, Memory: 2 ** 31, Disk: 2 ** 35, DiskTotal: 2 ** 37, Services };
+  }
+
+  function sizesOn(node: string): { name: string; bytes: number; createdAt: string }[] {
+    return [...store.all("volume")].filter(({ Places }) =>
+      Places.some((one) => one.NodeID === node)
+    )
+      .map(({ ID }) => ({ name: ID, bytes: 3e9, createdAt: "" }));
+  }
 
   async function* readLog(task: string, query: URLSearchParams, signal: AbortSignal) {
     const service = store.get("task", task)?.ServiceAnnotations?.Name ?? "";
@@ -162,6 +186,14 @@ export async function pageWorld(
     );
   });
 
+  const leading = new AbortController();
+  const recording = recordHistory({
+    store,
+    clock: realClock,
+    logger: silentLogger,
+    commit: (changes) => Promise.resolve(write((tx) => changes.forEach((one) => tx.perform(one)))),
+  }, leading.signal).catch(() => {});
+
   const assets = await loadUiAssets();
   const sessions = new UiSessions(realClock, realRandom);
   const ui = createUi({
@@ -222,6 +254,8 @@ export async function pageWorld(
     /** The connection between the browser and the dashboard. */
     network,
     close: async () => {
+      leading.abort();
+      await recording;
       ui.close();
       network.close();
       await server.shutdown();
@@ -297,7 +331,7 @@ function taskOf(
     ID: id,
     Spec: service.Spec.TaskTemplate!,
     ServiceID: service.ID,
-    ServiceAnnotations: { Name: service.Spec.Name! },
+    ServiceAnnotations: { Name: service.Spec.Name!, Labels: service.Spec.Labels ?? {} },
     Slot: slot,
     ...(node === undefined ? {} : { NodeID: node }),
     ...(service.SpecVersion ? { SpecVersion: service.SpecVersion } : {}),

@@ -9,7 +9,10 @@ const withData = (image: string) => ({ image, volumes: ["data:/data"] });
 const STACKS = {
   blog: { ghost: site("ghost:5", "blog.example.com:2368"), db: withData("mysql:8.4") },
   git: {
-    gitea: { ...site("gitea/gitea:1.23", "git.example.com:3000"), ports: ["2222:22"] },
+    gitea: {
+      ...site("gitea/gitea:1.23", "git.example.com:3000"),
+      ports: ["2222:22", "30000-30099:30000-30099/udp"],
+    },
     db: withData("postgres:17"),
   },
   metrics: {
@@ -61,6 +64,7 @@ export async function deploySamples(world: PageWorld): Promise<void> {
       tx.create("volume", {
         ID: Name.replace("_db", "_data"),
         Places: [{ NodeID, Filled: true, Users: [{ Slot: `${Name}.1`, At: hoursAgo(9) }] }],
+        BackupPlan: { Schedule: "0 3 * * *", Since: hoursAgo(2) },
         LastBackup: { ID: Name, NodeID, At: hoursAgo(2) },
       });
     }
@@ -77,6 +81,14 @@ export function breakSamples(world: PageWorld): void {
     for (const task of [...tx.tasksOfService(tx.byName("service", "shop_worker")!.ID)]) {
       if (task.Status.State === "running") tx.remove("task", task.ID);
     }
+    const [web] = [...tx.tasksOfService(tx.byName("service", "shop_web")!.ID)]
+      .filter(({ NodeID }) => NodeID !== "node3");
+    const Err = "task: non-zero exit (137): out of memory";
+    const Restarts = { Count: 3, InARow: 4, At: hoursAgo(0), RanMs: 900, Err };
+    tx.update("task", {
+      ...web!,
+      Status: { ...web!.Status, Message: "waits to restart", Err, Restarts },
+    });
     const node = tx.get("node", "node3")!;
     tx.update("node", {
       ...node,
@@ -87,7 +99,12 @@ export function breakSamples(world: PageWorld): void {
     tx.update("volume", {
       ...volume,
       GoodBackup,
-      LastBackup: { ...GoodBackup, Problem: "the repository has no space left" },
+      LastBackup: {
+        ...GoodBackup,
+        ID: "next",
+        At: hoursAgo(0),
+        Problem: "the repository has no space left",
+      },
     });
   });
 }
@@ -106,6 +123,8 @@ export function samplePages({ store }: PageWorld): Record<string, string> {
         editor: "#/stack/shop/edit",
         log: "#/logs/stack/shop",
         service: `#/service/${web.ID}`,
+        ports: `#/service/${store.byName("service", "git_gitea")?.ID}`,
+        drain: "#/node/node1/drain",
         node: "#/node/node3",
         stop: "#/stack/metrics/stop",
       }),

@@ -85,7 +85,10 @@ const isKnown = (own: readonly Happening[], news: News): boolean =>
 
 function add(own: Happening[], news: News, newId: () => string): void {
   if (news.Kind === "deployed") {
-    const at = own.findIndex(({ Number, At }) => Number === news.Number && At === news.At);
+    // Numbers begin again after the removal of a stack.
+    const at = own.findLastIndex(({ Number, At, Result }) =>
+      Number === news.Number && (At === news.At || Result === "deploying")
+    );
     if (at >= 0) {
       const { Reason, ...old } = own[at]!;
       if (old.Result === news.Result && Reason === news.Reason) return;

@@ -33,13 +33,17 @@ export const isCrash = ({ Kind }: Cause): boolean => Kind === "tasks-fail";
 export function findCauses(view: View, problems: readonly Problem[]): Findings {
   const serious = problems.filter(({ Severity }) => Severity !== "notice");
   const lost = problems.filter(({ Kind }) => LOST.includes(Kind));
+  // A drained node that is off gets no message, so what it causes needs a message of its own.
+  const reported = lost.filter(({ Kind, Severity }) =>
+    Severity !== "notice" || Kind === "node-unknown"
+  );
   const failing = serious.filter(({ Kind }) => FAILING.includes(Kind) || WAITING.includes(Kind));
   const effects = Map.groupBy(serious, (problem) => {
     // A run is skipped while the run before it waits.
     const wait = problem.Kind === "run-skipped" &&
       failing.find(({ Kind, Subject }) => WAITING.includes(Kind) && Subject === problem.Subject);
     const { Nodes, Services } = wait || problem;
-    return lost.find(({ Subject }) => Nodes?.includes(Subject)) ??
+    return reported.find(({ Subject }) => Nodes?.includes(Subject)) ??
       failing.find(({ Subject }) => Services?.includes(Subject));
   });
   const roots = [...Map.groupBy(effects.get(undefined) ?? [], keyOf).values()];

@@ -67,7 +67,7 @@ function stackTrouble(view: View, stack: string, nowMs: number): string | undefi
 }
 
 /** The running stacks with data that have a schedule or a backup. */
-function backedUp(view: View): string[] {
+export function backedUp(view: View): string[] {
   if (view.count("backup") === 0) return [];
   return runningStacks(view).filter((stack) =>
     (view.get("backup", stack)?.LastBackup || dueAfter(view, stack, undefined) < Infinity) &&

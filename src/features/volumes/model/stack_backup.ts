@@ -157,6 +157,15 @@ export interface StackDataStatus {
   readonly Problem?: string;
 }
 
+export interface BackupSchedule {
+  readonly Of: "stack" | "volume";
+  readonly Name: string;
+  readonly Schedule: string;
+  readonly Zone: string;
+  readonly Next?: string;
+  readonly Last?: Pick<StackResult, "At" | "Problem">;
+}
+
 /** What a restore or a move will do. With `Problems`, it is refused. */
 export interface StackDataPlan {
   readonly Lines: readonly string[];

@@ -14,6 +14,7 @@ import type { Person } from "../../../model/person.ts";
 import { checkManagersKnowStacks } from "../core/control/stack_jobs.ts";
 import { tryStackMove } from "../core/control/stack_moves.ts";
 import { checkStackExists } from "../core/stack_data.ts";
+import { backupSchedules } from "../core/backup_schedules.ts";
 import { stackStatus } from "../core/stack_schedules.ts";
 import { ALL_STACKS, recordFrom, STACK_LEVEL, StackBackup } from "../model/stack_backup.ts";
 import type { RecordSeal, StackMoveAnswer, StackRestoreAnswer } from "../model/stack_backup.ts";
@@ -87,6 +88,11 @@ export const stackDataRoutes: readonly Route[] = [
     dashboard: "read-only",
     serve: (c, { backend }) =>
       read(c, backend, (view) => stackStatus(view, stackIn(c), Date.now())),
+  }),
+  route("GET /fleet/backup-schedules", "List the schedules of backups", {
+    right: "see",
+    dashboard: "read-only",
+    serve: (c, { backend }) => read(c, backend, (view) => backupSchedules(view, Date.now())),
   }),
   route("GET /fleet/repository/stacks", "List the backups of all stacks", {
     dashboard: "operator",

@@ -1,0 +1,64 @@
+/** What the apps and nodes use now. CPU is in billionths of a CPU, and all else in bytes. */
+import type { ListedVolume } from "../../volumes/model/volume_list.ts";
+
+export interface Used {
+  readonly Cpu: number;
+  readonly Memory: number;
+}
+
+export interface NodeStats {
+  readonly ID: string;
+  readonly Name: string;
+  readonly CpuTotal: number;
+  readonly MemoryTotal: number;
+  /** Of the whole machine. Absent together with `Problem`. */
+  readonly Used?: Used & { readonly Disk: number; readonly DiskTotal: number };
+  readonly Problem?: string;
+}
+
+export interface ServiceStats {
+  readonly ID: string;
+  readonly Name: string;
+  readonly App: string;
+  /** The sum of its containers on each node. */
+  readonly Nodes: readonly (Used & { readonly Node: string })[];
+  /** The nodes that have tasks of it, and that have not answered. */
+  readonly Missing: readonly string[];
+}
+
+export interface Stats {
+  readonly Nodes: readonly NodeStats[];
+  readonly Services: readonly ServiceStats[];
+}
+
+/** A figure is undefined if nothing is known of it. With `isPartial`, the true one is higher. */
+export interface Amount {
+  readonly value: number | undefined;
+  readonly isPartial: boolean;
+}
+
+function amount(known: readonly number[], isPartial: boolean): Amount {
+  const value = isPartial && known.length === 0 ? undefined : known.reduce((a, b) => a + b, 0);
+  return { value, isPartial };
+}
+
+export const amountText = ({ value, isPartial }: Amount, format: (n: number) => string): string =>
+  value === undefined ? "?" : `${format(value)}${isPartial ? "+" : ""}`;
+
+export const usedBy = (services: readonly ServiceStats[], what: keyof Used): Amount =>
+  amount(
+    services.flatMap(({ Nodes }) => Nodes.map((used) => used[what])),
+    services.some(({ Missing }) => Missing.length > 0),
+  );
+
+/** The volumes and folders that these services need, also while they are stopped. */
+export function dataOf(all: readonly ListedVolume[], services: readonly { Name: string }[]) {
+  const names = new Set(services.map(({ Name }) => Name));
+  return all.filter(({ Slots = [], Tasks, Missing, Removed }) =>
+    !Missing && !Removed &&
+    [...Slots, ...Tasks].some((slot) => names.has(slot.slice(0, slot.lastIndexOf("."))))
+  );
+}
+
+export const sizeOfData = (data: readonly ListedVolume[]): Amount =>
+  amount(data.flatMap(({ Bytes }) => Bytes ?? []), data.some(({ Bytes }) => Bytes === undefined));

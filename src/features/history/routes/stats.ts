@@ -1,0 +1,82 @@
+import type { Backend } from "../../../api/backend.ts";
+import { answerOfNode } from "../../../api/node_answer.ts";
+import { looseBoolean } from "../../../api/routes/query.ts";
+import { route } from "../../../api/routes/route.ts";
+import type { Route } from "../../../api/routes/route.ts";
+import { compareText } from "../../../base/compare_text.ts";
+import { messageOf } from "../../../base/errors.ts";
+import { textOf } from "../../../base/http/answer.ts";
+import { decodeFromNode } from "../../../model/from_agent.ts";
+import { nodeLevel } from "../../../model/levels.ts";
+import { nodeName } from "../../../model/node.ts";
+import type { Node } from "../../../model/node.ts";
+import { NodeUsage } from "../../../model/node_usage.ts";
+import { appOf } from "../model/apps.ts";
+import { HISTORY_LEVEL } from "../model/happening.ts";
+import type { NodeStats, Stats } from "../model/stats.ts";
+
+const TIMEOUT_MS = 8_000;
+const QUICK_TIMEOUT_MS = 2_500;
+const MAX_ANSWER_BYTES = 256 * 1024;
+
+/** With `quick`, CPU is an average over up to five minutes, and nodes get less time to answer. */
+export const statsRoute: Route = route("GET /fleet/stats", "Measure what services and nodes use", {
+  right: "see",
+  dashboard: "read-only",
+  query: { quick: looseBoolean },
+  async serve(c, { backend, query: { quick } }) {
+    const { value } = await backend.read((view) => ({
+      nodes: [...view.all("node")],
+      services: [...view.all("service")].map(({ ID, Spec }) => {
+        const running = [...view.tasksOfService(ID)].filter(({ Status, DesiredState }) =>
+          Status.State === "running" && DesiredState !== "shutdown"
+        );
+        return { ID, Spec, nodes: new Set(running.map(({ NodeID }) => NodeID)) };
+      }),
+    }), c.req.raw.signal);
+    const timeout = AbortSignal.timeout(quick ? QUICK_TIMEOUT_MS : TIMEOUT_MS);
+    const signal = AbortSignal.any([c.req.raw.signal, timeout]);
+    const answers = await Promise.all(value.nodes.map((one) => ask(backend, one, quick, signal)));
+    answers.sort((a, b) => compareText(a.node.Name, b.node.Name));
+    const silent = answers.filter(({ node }) => !node.Used).map(({ node }) => node);
+    const used = Map.groupBy(
+      answers.flatMap(({ node, services }) => services.map((one) => ({ ...one, Node: node.Name }))),
+      ({ ID }) => ID,
+    );
+    const stats: Stats = {
+      Nodes: answers.map(({ node }) => node),
+      Services: value.services.map(({ ID, Spec, nodes }) => ({
+        ID,
+        Name: Spec.Name ?? "",
+        App: appOf(Spec),
+        Nodes: (used.get(ID) ?? []).map(({ Node, Cpu, Memory }) => ({ Node, Cpu, Memory })),
+        Missing: silent.filter((node) => nodes.has(node.ID)).map(({ Name }) => Name),
+      })).sort((a, b) => compareText(a.Name, b.Name)),
+    };
+    return c.json(stats);
+  },
+});
+
+async function ask(
+  backend: Backend,
+  node: Node,
+  isQuick: boolean,
+  signal: AbortSignal,
+): Promise<{ node: NodeStats; services: NodeUsage["Services"] }> {
+  const { NanoCPUs: CpuTotal = 0, MemoryBytes: MemoryTotal = 0 } = node.Description?.Resources ??
+    {};
+  const own = { ID: node.ID, Name: nodeName(node), CpuTotal, MemoryTotal };
+  const without = (Problem: string) => ({ node: { ...own, Problem }, services: [] });
+  if (node.Status.State === "down") return without("it is down");
+  if (nodeLevel(node, "history") < HISTORY_LEVEL) {
+    return without("its fleet is too old: run fleet upgrade --all");
+  }
+  try {
+    const request = { taskId: "", nodeId: node.ID, path: `usage?quick=${Number(isQuick)}` };
+    const text = await textOf(await answerOfNode(backend, request, signal), MAX_ANSWER_BYTES);
+    const { Services, ...Used } = decodeFromNode(NodeUsage, JSON.parse(text), "usage");
+    return { node: { ...own, Used }, services: Services };
+  } catch (error) {
+    return without(signal.aborted ? "it does not answer in time" : messageOf(error));
+  }
+}

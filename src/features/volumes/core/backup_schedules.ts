@@ -1,0 +1,40 @@
+import { compareText } from "../../../base/compare_text.ts";
+import { nextBackupMs } from "../../../core/data/backup_state.ts";
+import { timeText } from "../../../model/meta.ts";
+import type { View } from "../../../model/view.ts";
+import type { BackupPlan } from "../../../model/volume_backup.ts";
+import { NEVER } from "../model/stack_backup.ts";
+import type { BackupSchedule } from "../model/stack_backup.ts";
+import { backedUp, planOf } from "./stack_schedules.ts";
+
+/** The stacks and then the volumes that are backed up at set times. */
+export function backupSchedules(view: View, nowMs: number): BackupSchedule[] {
+  const row = (
+    Of: BackupSchedule["Of"],
+    Name: string,
+    BackupPlan: BackupPlan | undefined,
+    last: BackupSchedule["Last"],
+  ): BackupSchedule[] => {
+    if (BackupPlan?.Schedule === undefined || BackupPlan.Schedule === NEVER) return [];
+    const { Schedule, Zone = "UTC" } = BackupPlan;
+    const nextMs = nextBackupMs({ BackupPlan }, nowMs);
+    const Last = last && { At: last.At, ...(last.Problem && { Problem: last.Problem }) };
+    return [{
+      Of,
+      Name,
+      Schedule,
+      Zone,
+      ...(nextMs && { Next: timeText(nextMs) }),
+      ...(Last && { Last }),
+    }];
+  };
+  return [
+    ...backedUp(view).flatMap((name) =>
+      row("stack", name, planOf(view, name), view.get("backup", name)?.LastBackup)
+    ),
+    ...[...view.all("volume")].flatMap((one) =>
+      row("volume", one.ID, one.BackupPlan, one.LastBackup)
+    )
+      .sort((a, b) => compareText(a.Name, b.Name)),
+  ];
+}
