@@ -57,7 +57,9 @@ export const verb = defineVerb({
 
 function readable<Row extends Omit<HistoryEntry, "Apps"> & { App: string }>(row: Row) {
   const [first = "", ...more] = row.App.split(",");
-  const until = row.Until === row.Time ? "" : ` (last at ${localTime(row.Until)})`;
+  const until = localTime(row.Until) === localTime(row.Time)
+    ? ""
+    : ` (last at ${localTime(row.Until)})`;
   // A node's entry can concern dozens of apps, which would widen the column for all rows.
   return more.length === 0 ? { ...row, Local: localTime(row.Time), Text: row.Sentence + until } : {
     ...row,

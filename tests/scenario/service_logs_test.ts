@@ -528,7 +528,7 @@ Deno.test("a slow reader makes the tasks' logs wait", async () => {
 });
 
 Deno.test("a service's log has the saved lines of its removed containers", async () => {
-  const { app, task, save, remove, service } = await cluster({ tty: false });
+  const { app, task, save, remove, service, logs } = await cluster({ tty: false });
   const lines = async (path: string, query = "") => {
     const response = await app(
       new Request(`http://fleet${path}/logs?stdout=1&timestamps=1&details=1&${query}`),
@@ -556,5 +556,10 @@ Deno.test("a service's log has the saved lines of its removed containers", async
   remove("service", service);
   assert.deepEqual(await lines("/fleet/saved/shop", `until=${at(2)}`), all.slice(0, 2));
   assert.deepEqual(await lines("/fleet/saved/db"), ["another service"]);
+  logs.get("t9")!.read = () => assert.fail("the disk is gone");
+  assert.match(
+    String(await lines("/fleet/saved/db")),
+    /incomplete.*saved log of db: the disk is gone/,
+  );
   assert.match(await lines("/fleet/saved/nope"), /no node that answers has a saved log of nope/);
 });

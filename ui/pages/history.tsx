@@ -103,7 +103,7 @@ function Entries({ entries, withApps }: { entries: readonly HistoryEntry[]; with
           )}
           <td class={Failed ? "reason tone-bad" : "reason"}>
             {inLocalTime(Sentence, Date.parse(Time))}
-            {Until !== Time && (
+            {Until.slice(0, 19) !== Time.slice(0, 19) && (
               <span class="soft">{` (last at ${dateTime(Date.parse(Until))})`}</span>
             )}
             {withApps && Apps.length > 1 && <span class="soft">{` (${Apps.join(", ")})`}</span>}

@@ -77,10 +77,11 @@ async function* history(gathering: Gathering): AsyncGenerator<Uint8Array> {
 
 /** Adds the lines of removed containers. With `tail`, they only fill what the others leave. */
 async function* withSaved(
-  { backend, selection, query, signal }: Gathering,
+  gathering: Gathering,
   present: LineSource,
   tasks: ReadonlySet<string>,
 ): LineSource {
+  const { selection, query, signal } = gathering;
   if (!selection.saved) return yield* present;
   const held: (readonly LogLine[])[] = [];
   let { tail } = query;
@@ -99,7 +100,7 @@ async function* withSaved(
     const saved = async function* (): LineSource {
       // A task can be removed after its own log has been read.
       const logs = (await selection.saved!(signal)).filter(({ Task }) => !tasks.has(Task));
-      yield* savedLines(backend, logs, { ...query, tail }, signal);
+      yield* savedLines({ ...gathering, query: { ...query, tail } }, logs);
     };
     yield* merged([saved(), again()]);
   } finally {

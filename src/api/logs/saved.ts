@@ -1,6 +1,7 @@
 /** Reads what the nodes have saved of the logs of removed containers. */
 import { compareText } from "../../base/compare_text.ts";
 import { concatBytes } from "../../base/concat_bytes.ts";
+import { messageOf } from "../../base/errors.ts";
 import { textOf } from "../../base/http/answer.ts";
 import { decodeFromNode } from "../../model/from_agent.ts";
 import { list } from "../../model/json.ts";
@@ -12,19 +13,20 @@ import { answerOfNode } from "../node_answer.ts";
 import { readFrames, STDOUT } from "./frames.ts";
 import { lineOf } from "./lines.ts";
 import type { LineSource, LogLine } from "./lines.ts";
-import type { FoundLog, LogQuery } from "./task_log.ts";
+import type { FoundLog, Gathering } from "./task_log.ts";
 import { readTerminalLines } from "./terminal_lines.ts";
 
 /** Any node may have a saved log, so a silent one delays all logs by this much. */
-const TIMEOUT_MS = 2_000;
+const LIST_MS = 2_000;
+const READ_MS = 10_000;
 const MAX_LIST_BYTES = 1024 * 1024;
 /** One request reads the newest of the saved logs, and holds their lines in memory. */
 const MAX_LOGS = 40;
 /** This many logs are read at once. */
 const BATCH = 4;
 
-function ask(backend: Backend, nodeId: string, path: string, caller: AbortSignal) {
-  const signal = AbortSignal.any([caller, AbortSignal.timeout(TIMEOUT_MS)]);
+function ask(backend: Backend, nodeId: string, path: string, ms: number, caller: AbortSignal) {
+  const signal = AbortSignal.any([caller, AbortSignal.timeout(ms)]);
   return answerOfNode(backend, { taskId: "", nodeId, path }, signal);
 }
 
@@ -41,7 +43,7 @@ export async function findSaved(
   );
   const answers = await Promise.allSettled(nodes.map(async ({ ID: NodeID }) => {
     const path = `saved-logs?name=${encodeURIComponent(name)}`;
-    const text = await textOf(await ask(backend, NodeID, path, signal), MAX_LIST_BYTES);
+    const text = await textOf(await ask(backend, NodeID, path, LIST_MS, signal), MAX_LIST_BYTES);
     return decodeFromNode(list(SavedLog), JSON.parse(text), "saved logs")
       .map((log) => ({ ...log, NodeID }));
   }));
@@ -50,10 +52,8 @@ export async function findSaved(
 
 /** The lines of all these logs by time. The query's `tail` counts for all of them together. */
 export async function* savedLines(
-  backend: Backend,
+  { backend, query, failures, signal }: Gathering,
   logs: readonly FoundLog[],
-  query: LogQuery,
-  signal: AbortSignal,
 ): LineSource {
   const { tail = Infinity } = query;
   const [since, until] = [timeOf(query.since), timeOf(query.until)];
@@ -64,17 +64,30 @@ export async function* savedLines(
   let lines: LogLine[] = [];
   // The order of removal is not that of the lines, so a short tail needs all logs too.
   for (let at = 0; at < newest.length; at += BATCH) {
-    const read = newest.slice(at, at + BATCH).map((log) => linesIn(backend, log, signal));
-    for (const some of await Promise.allSettled(read)) {
-      if (some.status === "fulfilled") lines = lines.concat(some.value.filter(isWanted));
-    }
+    await Promise.all(
+      newest.slice(at, at + BATCH).map(async (log) => {
+        if (failures.has(log.NodeID)) return;
+        try {
+          const own = await linesIn(backend, log, signal);
+          lines = lines.concat(own.filter(isWanted));
+        } catch (error) {
+          failures.set(log.NodeID, `a saved log of ${log.Service}: ${messageOf(error)}`);
+        }
+      }),
+    );
   }
   yield lines.sort((a, b) => compareText(a.time, b.time)).slice(Math.max(0, lines.length - tail));
 }
 
 async function linesIn(backend: Backend, log: FoundLog, signal: AbortSignal): Promise<LogLine[]> {
   const { Task: ID, NodeID, ServiceID } = log;
-  const { body } = await ask(backend, NodeID, `saved-log?task=${encodeURIComponent(ID)}`, signal);
+  const { body } = await ask(
+    backend,
+    NodeID,
+    `saved-log?task=${encodeURIComponent(ID)}`,
+    READ_MS,
+    signal,
+  );
   const chunks: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of body) {

@@ -51,7 +51,7 @@ export interface Gathering {
    * has had no lines.
    */
   readonly seen: Map<string, string>;
-  /** Why a task's log could not be read, by task. */
+  /** Why a task's log could not be read, by task; for saved logs, by node. */
   readonly failures: Map<string, string>;
 }
 

@@ -32,7 +32,8 @@ function* ofNode(view: View, node: Node, known: Managers, nowMs: number): Iterab
   const lost = { ...own, Title: "Node does not answer", ...(Severity && { Severity } as const) };
   if (State !== "ready") {
     const dated = certificateByClock(node, nowMs);
-    const said = { ...lost, Sentence: (Message ? `${State}: ${Message}` : State) + dated };
+    const now = Severity ? `drained, and ${State}` : Message ? `${State}: ${Message}` : State;
+    const said = { ...lost, Sentence: now + dated };
     const WayOut = (dated && "check the managers' clocks (timedatectl); if they are right, ") +
       (ID === known.selfId ? log : wayBack(view, node, word));
     const Actions = [action("Remove node…", `${own.Page}/remove`)];

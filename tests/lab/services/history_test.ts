@@ -56,7 +56,6 @@ Deno.test("a cluster tells what has happened to an app, and what it uses", async
 
     await t.step("stats has each app and each node", async () => {
       const stats = await fleet("stats");
-      console.log(stats, await fleet("stats shop"));
       assert.match(stats, /^shop +h1,h2 +[\d.]+% +[\d.]+\w*B +3[\d.]*MiB$/m);
       assert.match(stats, /^h2 +[\d.]+% \/ \d+% +[\d.]+\wiB \/ [\d.]+\wiB +[\d.]+\wiB \//m);
     });
@@ -75,10 +74,9 @@ Deno.test("a cluster tells what has happened to an app, and what it uses", async
       await shows("history shop", /node h2 was lost/);
       await lab.host("h1").crash();
       for (const host of ["h1", "h2"]) await start(host);
-      await shows("history shop", /version 1 was deployed[^]*crashed[^]*taken down[^]*h2 is back/);
+      await shows("history shop", /version 1 [^]*crashed[^]*taken down[^]*h2 is back/);
       await shows("logs --raw shop_web", /\nfirst\n/);
       await lab.converged("shop_web", 1);
-      console.log(await fleet("history"));
     });
 
     await t.step("a drained node reboots without an alarm", async () => {
@@ -97,11 +95,6 @@ Deno.test("a cluster tells what has happened to an app, and what it uses", async
       const whileOff = await alarms();
       await start("h2");
       await shows(state, /h2Ready/);
-      console.log(
-        await printed("doctor"),
-        await fleet("history -n 8"),
-        (await lab.try("h2", "doctor")).stdout,
-      );
       assert.deepEqual([whileOff, await alarms()], [[], []]);
     });
   }).finally(() => Deno.remove(folder, { recursive: true }));

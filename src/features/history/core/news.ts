@@ -142,7 +142,9 @@ function ofNode({ object, previous }: Applied<"node">, view: View): News[] {
     return [{ At: object.UpdatedAt, Kind, Apps, Node }];
   };
   const [now, before] = [object.Status.State, previous.Status.State];
-  if (now === "down" && before !== "down") return news(object.Away ? "node-away" : "node-lost");
+  if (now === "down" && before !== "down") {
+    return news(object.Away || object.Spec.Availability === "drain" ? "node-away" : "node-lost");
+  }
   if (now === "ready" && before !== "ready") return news("node-back");
   const isDrained = object.Spec.Availability === "drain" && previous.Spec.Availability !== "drain";
   return isDrained ? news("node-drained") : [];
