@@ -38,6 +38,9 @@ interface EngineVolume extends VolumeSettings {
  */
 const NOTHING_TO_DO = /is not running|is not paused|is already being removed/;
 const ALREADY_PAUSED = /is already paused/;
+/** With cgroup v1, runc gives up if a process does not get the processor in time. */
+const TOO_BUSY = /unable to freeze/;
+const MAX_FREEZES = 5;
 
 export class EngineVolumes {
   readonly #engine: EngineApi;
@@ -155,12 +158,16 @@ export class EngineVolumes {
     id: string,
     verb: "pause" | "unpause",
     signal: AbortSignal,
+    attempts: number = MAX_FREEZES,
   ): Promise<"was-paused" | void> {
     try {
       await engineCall(this.#engine, "POST", `/containers/${id}/${verb}`, { signal });
     } catch (error) {
       if (!(error instanceof EngineError)) throw error;
       if (ALREADY_PAUSED.test(error.message)) return "was-paused";
+      if (TOO_BUSY.test(error.message) && attempts > 1) {
+        return await this.freeze(id, verb, signal, attempts - 1);
+      }
       if (error.status !== 404 && !NOTHING_TO_DO.test(error.message)) throw error;
     }
   }

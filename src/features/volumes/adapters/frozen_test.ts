@@ -74,3 +74,16 @@ Deno.test("a container that a person has paused stays paused", async (t) => {
     await Deno.remove(folder, { recursive: true });
   }
 });
+
+Deno.test("a freeze that runc gives up on a busy machine is tried again, a few times", async () => {
+  const freeze = (failures: number) => {
+    const request = () =>
+      failures-- > 0
+        ? Promise.reject(new EngineError(500, "OCI runtime pause failed: unable to freeze"))
+        : Promise.resolve(new Response(null, { status: 204 }));
+    return new EngineVolumes({ request } as unknown as EngineApi)
+      .freeze("db", "pause", new AbortController().signal);
+  };
+  await freeze(3);
+  await assert.rejects(freeze(100), /unable to freeze/);
+});
