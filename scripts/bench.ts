@@ -14,6 +14,7 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   deploy: () => import("../tests/bench/deploy.ts"),
   up: () => import("../tests/bench/up.ts"),
   crash: () => import("../tests/bench/crash.ts"),
+  pulls: () => import("../tests/bench/pulls.ts"),
   cli: () => import("../tests/bench/cli.ts"),
   lab: () => import("../tests/bench/lab.ts"),
   idle: () => import("../tests/bench/idle.ts"),

@@ -1,3 +1,5 @@
+import { messageOf } from "../../src/base/errors.ts";
+import { isPullLimit, pullLimitError } from "../../src/model/pull_limit.ts";
 import { pinnedSpec } from "../../src/model/pinned_image.ts";
 import type { Distribution } from "../../src/model/pinned_image.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
@@ -11,6 +13,7 @@ const LOOKUP_TIMEOUT_MS = 10_000;
  * Pins the image to the digest that the registry reports, and restricts placement to the platforms
  * that the image supports. If the registry does not answer, prints a warning and returns the spec
  * unchanged.
+ * @throws FleetError conflict at the registry's limit
  */
 export async function pinImage(context: VerbContext, spec: ServiceSpec): Promise<ServiceSpec> {
   const image = spec.TaskTemplate?.ContainerSpec?.Image ?? "";
@@ -23,9 +26,10 @@ export async function pinImage(context: VerbContext, spec: ServiceSpec): Promise
       headers: { "X-Registry-Auth": await registryAuth(context.env, image) },
       signal: AbortSignal.timeout(LOOKUP_TIMEOUT_MS),
     });
-  } catch {
+  } catch (error) {
+    if (isPullLimit(messageOf(error))) throw pullLimitError(image);
     context.warn(
-      `image ${image} could not be resolved to a digest by its registry: ` +
+      `image ${image} could not be resolved to a digest by its registry (${messageOf(error)}): ` +
         `each node uses ${image} as it finds it, so versions may differ.`,
     );
     return spec;

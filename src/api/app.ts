@@ -15,6 +15,7 @@ import { logRoutes } from "./routes/services/logs.ts";
 import { networkPruneRoute } from "./routes/networks/prune.ts";
 import { networkRoutes } from "./routes/networks/networks.ts";
 import { nodeRoutes } from "./routes/nodes/nodes.ts";
+import { withLeadersLookups } from "./routes/services/image_digest.ts";
 import { serviceRoutes } from "./routes/services/services.ts";
 import { swarmRoutes } from "./routes/cluster/swarm.ts";
 import { remoteContainerRoutes } from "./routes/containers/remote_containers.ts";
@@ -65,13 +66,14 @@ export function createApp(
 /** The routes of {@link createApp}, without the path validation. */
 export function createRoutes(
   node: Backend,
-  anyEngine: EngineFetch,
+  bareEngine: EngineFetch,
   words: EngineWords,
   options: AppOptions,
 ): Hono {
   const { actor, person, history, routes } = options;
   const own = asActor(node, actor);
   const backend = inManagersWords(person ? asPerson(own, person) : own);
+  const anyEngine = withLeadersLookups(bareEngine, options.publicImages);
   const engine = person ? engineFor(anyEngine, person) : anyEngine;
   const app = new Hono({ getPath: routePath });
   app.onError((error) => {

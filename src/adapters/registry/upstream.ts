@@ -67,13 +67,13 @@ export class Upstream {
     digest: string,
     signal: AbortSignal,
   ): Promise<FetchedManifest> {
-    const { bytes, headers } = await this.#read(repository, `manifests/${checked(digest)}`, signal);
+    const { bytes, headers } = await this.#file(repository, "manifests", digest, signal);
     return { bytes, mediaType: headers.get("content-type") ?? "" };
   }
 
   /** @throws FleetError unavailable, unauthorized, not-found */
   async config(repository: Repository, digest: string, signal: AbortSignal): Promise<Uint8Array> {
-    return (await this.#read(repository, `blobs/${checked(digest)}`, signal)).bytes;
+    return (await this.#file(repository, "blobs", digest, signal)).bytes;
   }
 
   /**
@@ -116,6 +116,13 @@ export class Upstream {
     } finally {
       clearTimeout(timer);
     }
+  }
+
+  /** The digest can come from the registry's own answers, and becomes part of a path. */
+  async #file(repository: Repository, kind: string, digest: string, signal: AbortSignal) {
+    const file = isDigest(digest) && await this.#read(repository, `${kind}/${digest}`, signal);
+    if (file && digestOf(file.bytes) === digest) return file;
+    throw new FleetError("unavailable", `${repository.registry} has a file with a wrong digest`);
   }
 
   /** A short answer as a whole. */
@@ -195,12 +202,6 @@ export class Upstream {
 
 const digestOf = (bytes: Uint8Array): string =>
   `sha256:${createHash("sha256").update(bytes).digest("hex")}`;
-
-/** A digest comes from the registry's own answers, and becomes part of a path. */
-function checked(digest: string): string {
-  if (isDigest(digest)) return digest;
-  throw new FleetError("unavailable", "the registry names a file without a valid digest");
-}
 
 /** @throws FleetError unavailable after status 429, with the pause that the registry asks for */
 function checkLimit(registry: string, { status, headers }: Response): void {

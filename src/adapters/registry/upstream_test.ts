@@ -4,6 +4,8 @@ import { selfSigned } from "../../../tests/support/self_signed.ts";
 import { Upstream } from "./upstream.ts";
 
 const { signal } = new AbortController();
+/** Of `{}`. */
+const DIGEST = "sha256:44136fa355b3678a1146ad16f7e8649e94fb4fc21fe77e8310c060f61caaff8a";
 
 Deno.test("a registry gets the login in UTF-8", async () => {
   const expected = "Basic " + new TextEncoder().encode("ann:größer€").toBase64();
@@ -18,7 +20,7 @@ Deno.test("a registry gets the login in UTF-8", async () => {
   const login = { username: "ann", password: "größer€" };
   const { bytes } = await new Upstream().manifest(
     { registry, name: "app", login, isInsecure: true },
-    `sha256:${"a".repeat(64)}`,
+    DIGEST,
     signal,
   );
   assert.equal(new TextDecoder().decode(bytes), "{}");
@@ -34,7 +36,7 @@ Deno.test("a login is not used again after a logout", async () => {
   );
   const upstream = new Upstream();
   const repository = { registry: `127.0.0.1:${server.addr.port}`, name: "app", isInsecure: true };
-  const digest = `sha256:${"a".repeat(64)}`;
+  const digest = DIGEST;
   const login = { username: "ann", password: "secret" };
   await upstream.manifest({ ...repository, login }, digest, signal);
   await assert.rejects(upstream.manifest(repository, digest, signal), /wants a login/);

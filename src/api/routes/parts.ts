@@ -35,8 +35,19 @@ export interface RouteParts extends SharedParts {
 }
 
 /** What features make for their own routes. They add their fields with `declare module`. */
-// deno-lint-ignore no-empty-interface
-export interface FeatureParts {}
+export interface FeatureParts {
+  /** The leader's access to other registries. `auth` is the value of X-Registry-Auth. */
+  readonly publicImages?: {
+    /** The answer to `GET /distribution/IMAGE/json`; undefined if the engine must give it. */
+    lookUp(
+      image: string,
+      auth: string | undefined,
+      signal: AbortSignal,
+    ): Promise<Response | undefined>;
+    /** Whether this node can pull an image with a digest from the cluster. */
+    share(image: string, auth: string | undefined, signal: AbortSignal): Promise<boolean>;
+  };
+}
 
 export interface SharedParts extends FeatureParts {
   /** The name under which the audit log records the user. */

@@ -19,6 +19,7 @@ export const images: Feature<OwnImages> = {
   open: (host) => new OwnImages(host),
   ports: (own) => ({
     imageSources: own,
+    routeParts: { publicImages: own },
     imageSupport: () => own.support(),
     registryLogin: (image, signal) => own.cluster.login(image, signal),
     dialRegistry: dialLoopback,

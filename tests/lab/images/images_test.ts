@@ -11,6 +11,7 @@ import {
   reusesEarlierBuild,
 } from "../support/image_builds.ts";
 import { LabRegistry, PASSWORD, REGISTRY_SETTINGS, USER } from "../support/registry.ts";
+import { pullsOnce } from "../support/public_pulls.ts";
 import { withSshd } from "../support/sshd.ts";
 import { ownClient } from "../support/own_client.ts";
 
@@ -257,6 +258,11 @@ Deno.test("images are built, deployed and removed without a registry", async (t)
       assert.deepEqual(names, lab.lab.hosts.map(() => `${other}\n`));
       await lab.fleet("h1", "service", "rm", "once");
     });
+
+    await t.step(
+      "a public image is downloaded once, and its updates are found",
+      () => pullsOnce(lab, `${folder}/public`),
+    );
 
     await t.step("only programs of root can use the registry", async () => {
       const command = `curl -sS http://${REGISTRY}/v2/shop/web/tags/list`;

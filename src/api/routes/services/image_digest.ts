@@ -4,6 +4,9 @@ import { isImageReference } from "../../../model/image_reference.ts";
 import { pinnedSpec } from "../../../model/pinned_image.ts";
 import type { Distribution } from "../../../model/pinned_image.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
+import { isPullLimit, pullLimitError } from "../../../model/pull_limit.ts";
+import { apiPath } from "../../front/route_choice.ts";
+import type { FeatureParts } from "../parts.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
 import { askWithLogins } from "./lookup_logins.ts";
 import type { LookupLogins } from "./lookup_logins.ts";
@@ -17,8 +20,9 @@ const LOOKUP_TIMEOUT_MS = 10_000;
 /**
  * Pins the service's image to its current digest. As in Docker, this is done for clients that are
  * too old to pin images themselves. Any client can also ask for pinning with `?resolveImage=true`.
- * This manager's engine queries the registry, using the credentials from `logins`. If the digest
- * cannot be found, the spec stays unchanged, and a warning explains the consequences.
+ * The registry is asked with the credentials from `logins`. If the digest cannot be found, the spec
+ * stays unchanged, and a warning explains the consequences.
+ * @throws FleetError conflict at the registry's limit
  */
 export async function pinImage(
   context: Context,
@@ -35,6 +39,7 @@ export async function pinImage(
   } catch (error) {
     context.req.raw.signal.throwIfAborted();
     const why = error instanceof Error ? error.message : String(error);
+    if (isPullLimit(why)) throw pullLimitError(image);
     return {
       spec,
       warnings: [
@@ -44,6 +49,20 @@ export async function pinImage(
       ],
     };
   }
+}
+
+/** Lets the leader look tags up where it can, because each lookup of the engine counts as a pull. */
+export function withLeadersLookups(
+  engine: EngineFetch,
+  leader: FeatureParts["publicImages"],
+): EngineFetch {
+  if (!leader) return engine;
+  return async (target, init) => {
+    const image = /^\/distribution\/(.+)\/json$/.exec(apiPath(target))?.[1];
+    const { headers, signal = new AbortController().signal } = init;
+    const answer = image && await leader.lookUp(image, headers?.["x-registry-auth"], signal);
+    return answer || await engine(target, init);
+  };
 }
 
 function isWanted(context: Context): boolean {

@@ -12,7 +12,7 @@ interface Entry {
 
 /**
  * The digests of the manifests in an index that the cluster's engines pull. Engine 29 pulls a
- * platform's attestations with it, and fails without them.
+ * platform's attestations with it, and fails without them. Each counts as a pull.
  */
 export function neededParts(
   view: View,
@@ -20,15 +20,17 @@ export function neededParts(
 ): { readonly platforms: readonly string[]; readonly attestations: readonly string[] } {
   const { manifests } = JSON.parse(new TextDecoder().decode(index)) as { manifests: Entry[] };
   const wanted = new Set<string>();
+  let needsAttestations = false;
   for (const { Description } of view.all("node")) {
     const { Architecture = "", OS = "linux" } = Description?.Platform ?? {};
+    needsAttestations ||= !(parseInt(Description?.Engine?.EngineVersion ?? "") < 29);
     wanted.add(`${OS}/${usualArchitecture(Architecture)}`);
   }
   const platforms = manifests.filter(({ platform }) =>
     platform === undefined || wanted.has(`${platform.os}/${platform.architecture}`)
   ).map(({ digest }) => digest);
   const attestations = manifests.filter(({ digest, annotations }) =>
-    !platforms.includes(digest) &&
+    needsAttestations && !platforms.includes(digest) &&
     SUBJECTS.some((key) => platforms.includes(annotations?.[key] ?? ""))
   ).map(({ digest }) => digest);
   return { platforms, attestations };

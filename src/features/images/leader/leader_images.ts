@@ -21,18 +21,21 @@ import {
   loginKey,
   registryAuthHeader,
   registryOf,
+  repositoryOf,
 } from "../../../model/registry_login.ts";
 import { isTerminal } from "../../../model/task_state.ts";
 import type { PullLogin, RegistryLogin } from "../../../model/registry_login.ts";
 import type { Task } from "../../../model/task.ts";
 import type { RpcContext, RpcStream } from "../../../model/rpc.ts";
 import { ImageCall } from "../model/calls.ts";
-import type { StoredFiles } from "../model/calls.ts";
+import type { LookedUp, StoredFiles } from "../model/calls.ts";
 import { MissingImages } from "./missing_images.ts";
 import { neededImages } from "../core/needed_images.ts";
 import { OldImages } from "./old_images.ts";
 import { PublicImages } from "./public_images.ts";
-import type { OpenedImage } from "./public_images.ts";
+import { Lookups } from "./lookups.ts";
+import type { RemoteRepository } from "../../../model/remote_image.ts";
+import { taggedImage } from "../../../model/tagged_image.ts";
 import { ImageCopies } from "./copies.ts";
 import { EarlyCopies } from "./early_copies.ts";
 import { isDigest, storedAs } from "../../../model/cluster_image.ts";
@@ -51,7 +54,7 @@ export interface LeaderImagesOptions
     image: string,
     login: PullLogin | undefined,
     signal: AbortSignal,
-  ) => Promise<OpenedImage>;
+  ) => Promise<RemoteRepository>;
   /** The files on the leader's own node. */
   readonly files: StoredFiles;
   /**
@@ -71,17 +74,16 @@ export class LeaderImages {
   readonly #public: PublicImages;
   readonly #old: OldImages;
   readonly #early: EarlyCopies;
+  readonly #lookups = new Lookups();
 
   constructor(options: LeaderImagesOptions) {
     this.#options = options;
     this.#public = new PublicImages({
       ...options,
-      open: async (image, auth, signal) =>
-        await options.openPublic(
-          image,
-          auth === undefined ? await this.#credentials(registryOf(image)) : loginInHeader(auth),
-          signal,
-        ),
+      open: async (image, auth, signal) => {
+        const { remote, place } = await this.#open(image, auth, signal);
+        return this.#lookups.around(remote, place);
+      },
       read: (digest, signal) => this.read(options.nodeId, digest, 0, signal),
       put: async (image) => {
         await options.perform("image.put", { image, nodeId: options.nodeId });
@@ -161,6 +163,9 @@ export class LeaderImages {
         if (!call.name?.includes("@")) return offersPushed(store, nodeId, call.name ?? "");
         return this.#uses(nodeId, ({ ContainerSpec }) => ContainerSpec?.Image === call.name) &&
           await this.#public.ensure(call.name ?? "", call.auth);
+      case "look-up":
+        if (store.get("node", nodeId)?.Role !== "manager") return undefined;
+        return await this.#lookUp(call.name ?? "", call.auth, signal);
       case "full":
         // The cluster may have the only copy of a pushed image, so a person must ask for this.
         if (clusterOf(store)?.Policy?.ImageCleanup) await this.#old.giveUp(nodeId);
@@ -243,6 +248,25 @@ export class LeaderImages {
     const { Helper } = this.#storedLogin(registry) ?? {};
     const name = Helper === undefined ? login.username ?? "" : helperProgram(Helper);
     return { auth: registryAuthHeader(registry, login), name };
+  }
+
+  async #open(image: string, auth: string | undefined, signal: AbortSignal) {
+    const { registry, name } = repositoryOf(image);
+    const login = auth === undefined ? await this.#credentials(registry) : loginInHeader(auth);
+    const place = JSON.stringify([registry, name, login?.username, login?.password]);
+    return { place, remote: await this.#options.openPublic(image, login, signal) };
+  }
+
+  /** @throws FleetError if the registry refuses or cannot be reached, except at its limit */
+  async #lookUp(image: string, auth: string | undefined, signal: AbortSignal): Promise<LookedUp> {
+    const { remote, place } = await this.#open(image, auth, signal);
+    const tag = taggedImage(image).split(":").at(-1)!;
+    try {
+      return { status: 200, body: await this.#lookups.describe(remote, place, tag) };
+    } catch (error) {
+      if (factsOf(error)?.retryAfterMs === undefined) throw error;
+      return { status: 500, body: { message: `toomanyrequests: ${messageOf(error)}` } };
+    }
   }
 
   #storedLogin(registry: string): RegistryLogin | undefined {

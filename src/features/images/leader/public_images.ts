@@ -27,7 +27,7 @@ const COMPLETE_EVERY_MS = 3_600_000;
 const MAX_COMPLETED = 1_000;
 
 /** An image in a registry outside the cluster. */
-export interface OpenedImage {
+interface OpenedImage {
   /** @throws FleetError */
   manifest(digest: string): Promise<{ bytes: Uint8Array; mediaType: string }>;
   blob(digest: string): AsyncIterable<Uint8Array>;

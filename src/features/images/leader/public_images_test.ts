@@ -168,6 +168,16 @@ Deno.test("a copy has the attestations of its platforms, if the registry has the
   deepStrictEqual([..."012"].filter((letter) => images.find(NAME, digest(letter))), ["1"]);
 });
 
+Deno.test("a copy spends no pull on attestations while all engines are older than 29", async () => {
+  const { images, tx, asked } = world(2, [attestation("1", "a")]);
+  for (const node of [...tx.all("node")]) {
+    const Description = { ...node.Description, Engine: { EngineVersion: "28.5.2" } };
+    tx.update("node", { ...node, Description });
+  }
+  await images.ensure(IMAGE, undefined);
+  deepStrictEqual(asked.slice(0, 4), ["open", "f", "a", "d"]);
+});
+
 Deno.test("an incomplete copy is completed, and stays in use while its registry is away", async () => {
   const { images, tx, registry, clock, asked, Size } = world(2, [attestation("1", "a")]);
   const image = { Name: NAME, MediaType: INDEX, Size, Tags: [], Blobs: [], Nodes: ["n0"] };

@@ -17,14 +17,15 @@ export const ImageCall = obj({
     "held",
     "login",
     "share",
+    "look-up",
     "needed",
     "lost",
     "full",
     "early",
   ]),
   /**
-   * For `find`, `tags` and `early` requests, this is the repository name. For `login` and `share`
-   * requests, it is the image reference from the service's spec.
+   * For `find`, `tags` and `early` requests, this is the repository name. For `login`, `share` and
+   * `look-up`, it is the image reference from the service's spec.
    */
   name: opt(str),
   /** For `find`: a tag or a digest. */
@@ -38,7 +39,7 @@ export const ImageCall = obj({
   /** For `read`: the position of the first byte. */
   offset: opt(int),
   /**
-   * For `share`: the registry credentials supplied with the service, in the format of the
+   * For `share` and `look-up`: the registry credentials supplied with the service, in the format of the
    * X-Registry-Auth header.
    */
   auth: opt(str),
@@ -46,6 +47,12 @@ export const ImageCall = obj({
   image: opt(PushedImage),
 });
 export type ImageCall = Infer<typeof ImageCall>;
+
+/** The leader's answer to a `look-up`, in the form of the engine's `GET /distribution/NAME/json`. */
+export interface LookedUp {
+  readonly status: number;
+  readonly body: object;
+}
 
 /** The leader's answer to a `needed` request. */
 export interface NeededImages {

@@ -4,7 +4,7 @@ import { isTemporaryOrCanceled, Retries, retry } from "../../../base/retry.ts";
 import type { RetryPolicy } from "../../../base/retry.ts";
 import type { EarlyUpload, FoundImage, PushedImage } from "../model/image.ts";
 import type { BulkStream } from "../../../roles/bulk_streams.ts";
-import type { ImageCall, NeededImages } from "../model/calls.ts";
+import type { ImageCall, LookedUp, NeededImages } from "../model/calls.ts";
 import type { LeaderImages } from "../leader/leader_images.ts";
 
 /** An interrupted transfer is retried until it has made no progress for this long. */
@@ -69,6 +69,16 @@ export class NodeImages {
   async share(image: string, auth: string | undefined, signal: AbortSignal): Promise<boolean> {
     const call: ImageCall = { ask: "share", name: image, ...(auth === undefined ? {} : { auth }) };
     return await this.#ask(call, signal) === true;
+  }
+
+  /** Makes the leader ask an image's registry for the tag's digest. Undefined on a worker. */
+  async lookUp(
+    image: string,
+    auth: string | undefined,
+    signal: AbortSignal,
+  ): Promise<LookedUp | undefined> {
+    const call: ImageCall = { ask: "look-up", name: image, ...(auth && { auth }) };
+    return await this.#ask(call, signal) as LookedUp | undefined;
   }
 
   /**

@@ -8,6 +8,9 @@ import { disk } from "../../../adapters/health/machine.ts";
 import type { LocalImages } from "../routes/registry/ports.ts";
 import { registryApp } from "../routes/registry/registry.ts";
 import { parseHostPort } from "../../../base/addresses.ts";
+import { abortable } from "../../../base/abortable.ts";
+import { isImageReference } from "../../../model/image_reference.ts";
+import { registryOf } from "../../../model/registry_login.ts";
 import { FleetError } from "../../../base/errors.ts";
 import { resultLines } from "../../../base/http/result_lines.ts";
 import { NodeImages } from "../node/node_images.ts";
@@ -33,6 +36,10 @@ import { helperProgram, isHelperName } from "../model/logins.ts";
  * waiting for that login.
  */
 const HELPER_TIMEOUT_MS = 20_000;
+/** After this time, the engine looks a tag up. It may have a proxy that the leader lacks. */
+const LOOK_UP_MS = 5_000;
+/** Such a registry is another one on each node. */
+const LOOPBACK = /^(localhost|127\.|\[::1\])/;
 /** Time limit for getting a new copy of a damaged file. */
 const REPLACE_MS = 60 * 60_000;
 
@@ -134,6 +141,18 @@ export class OwnImages {
    */
   async share(image: string, auth: string | undefined, signal: AbortSignal): Promise<boolean> {
     return await this.cluster.share(image, auth, signal);
+  }
+
+  /** The answer to `GET /distribution/IMAGE/json`; undefined if the engine must give it. */
+  async lookUp(
+    image: string,
+    auth: string | undefined,
+    signal: AbortSignal,
+  ): Promise<Response | undefined> {
+    if (!isImageReference(image) || image.includes("@") || LOOPBACK.test(registryOf(image))) return;
+    const limit = AbortSignal.any([signal, AbortSignal.timeout(LOOK_UP_MS)]);
+    const found = await abortable(this.cluster.lookUp(image, auth, limit), limit).catch(() => {});
+    return found ? Response.json(found.body, { status: found.status }) : undefined;
   }
 
   /**

@@ -156,7 +156,7 @@ async function planner(
   const freed: FreedSubnet[] = [];
   return async () => {
     const draft = await look((view) => draftPlan(view, wish));
-    const { observed, current, desired, paths } = draft;
+    const { current, desired, paths } = draft;
     checkNewest(request, current);
     const isNew = ({ service, name }: { service: string; name: string }) =>
       draft.plan.services.some((one) =>
@@ -168,7 +168,7 @@ async function planner(
       external.length > 0 ? missingVolumes(own, external, signal) : [],
       Promise.all(
         draft.plan.services.map((one) =>
-          images.resolve(isQuick ? { ...one, resolveImage: false } : one, observed, from)
+          images.resolve(isQuick ? { ...one, resolveImage: false } : one, draft, from)
         ),
       ),
     ]);

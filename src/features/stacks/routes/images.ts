@@ -9,11 +9,13 @@ import type { ObservedStack, ServicePlan } from "../../../core/stack/plan.ts";
 import { lastPush } from "../../../core/stack/pushed_images.ts";
 import { rulesOfServices } from "../../../core/stack/rules.ts";
 import { hasOneReplica, mountsOf, pathOf } from "../../../core/stack/unnamed_volumes.ts";
-import { clusterImage } from "../../../model/cluster_image.ts";
+import { clusterImage, IMAGE_REGISTRY, storedAs } from "../../../model/cluster_image.ts";
 import { settingLabels, settingsOf } from "../../../model/container_settings.ts";
 import { isImageReference } from "../../../model/image_reference.ts";
 import { pinnedSpec } from "../../../model/pinned_image.ts";
 import type { Distribution } from "../../../model/pinned_image.ts";
+import { isPullLimit, pullLimitError } from "../../../model/pull_limit.ts";
+import { loginInHeader } from "../../../model/registry_login.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import { sharesOf } from "../../../model/sharing.ts";
 import { taggedImage } from "../../../model/tagged_image.ts";
@@ -23,6 +25,9 @@ import type { Version } from "../model/stack.ts";
 
 const PULL_TIMEOUT_MS = 30 * 60_000;
 const ASK_TIMEOUT_MS = 30_000;
+/** The end of a pull's output has its error. */
+const TAIL_CHARS = 4_000;
+const NO_REASON = "the engine gives no reason";
 
 interface EngineImage {
   readonly Id: string;
@@ -47,26 +52,55 @@ export class Images {
     [this.#parts, this.#request, this.#signal] = [parts, request, signal];
   }
 
-  /** @param from the version whose digests a rollback restores */
-  async resolve(given: ServicePlan, observed: ObservedStack, from?: Version): Promise<ServicePlan> {
+  /**
+   * @param from the version whose digests a rollback restores
+   * @throws FleetError conflict if a registry's limit keeps a new image away
+   */
+  async resolve(
+    given: ServicePlan,
+    { observed, current }: { observed: ObservedStack; current: Version | undefined },
+    from?: Version,
+  ): Promise<ServicePlan> {
     let service = pinned(given, observed, this.#request, from) ??
-      await this.#local(given, observed);
+      await this.#local(given, observed, current);
     const image = imageOf(service.spec);
     if (!isImageReference(image)) return service;
     if (service.resolveImage) {
-      const found = image.includes("@") ? {} : await this.#ofRegistry(image).catch((error) => {
-        this.#signal.throwIfAborted();
-        this.warnings.add(
-          `image ${image} could not be resolved to a digest by its registry (${
-            messageOf(error)
-          }): each node uses ${image} as it finds it, so versions may differ.`,
-        );
-        return {};
-      });
+      const found = image.includes("@") ? {} : await this.#lookUp(service, image);
+      if (!found) return service;
       service = withResolvedImage(service, pinnedSpec(service.spec, image, found), observed);
     }
     await this.#readVolumes(service);
     return service;
+  }
+
+  /** Undefined if the request will be repeated with a pull. Empty if the digest stays unknown. */
+  async #lookUp(service: ServicePlan, image: string): Promise<Distribution | undefined> {
+    const { DryRun, Pull = !DryRun, Selection } = this.#request;
+    const isNew = Selection && !service.asItRuns && !clusterImage(image) &&
+      this.#mayPull(service) &&
+      !await this.#inspect(image);
+    if (isNew && !Pull && !DryRun) return void this.lacking.add(image);
+    // A single node has no use for the image's platforms, and its pull tells the digest.
+    if (isNew && Pull && (await this.#parts.own.read((view) => view.count("node"))).value === 1) {
+      const digest = digestOf(image, (await this.#pull(image, service.spec)).found);
+      if (digest) return { Descriptor: { digest } };
+    }
+    try {
+      return await this.#ofRegistry(image);
+    } catch (error) {
+      this.#signal.throwIfAborted();
+      const why = messageOf(error);
+      const isMissing = !service.asItRuns && isPullLimit(why) && !await this.#inspect(image);
+      if (isMissing) throw pullLimitError(image);
+      const result = imageOf(service.asItRuns).includes("@")
+        ? `service ${service.name} keeps its image`
+        : `each node uses ${image} as it finds it, so versions may differ`;
+      this.warnings.add(
+        `image ${image} could not be resolved to a digest by its registry (${why}): ${result}.`,
+      );
+      return {};
+    }
   }
 
   #once<T>(key: string, ask: () => Promise<T>): Promise<T> {
@@ -100,12 +134,22 @@ export class Images {
   #inspect(image: string): Promise<EngineImage | undefined> {
     return this.#once(
       `engine ${image}`,
-      () => this.#get<EngineImage>(`/images/${image}/json`).catch(() => undefined),
+      () => this.#find(image).catch(() => undefined),
     );
   }
 
+  async #find(image: string): Promise<EngineImage | undefined> {
+    const copy = copyOf(image);
+    return await this.#get<EngineImage>(`/images/${image}/json`) ??
+      (copy ? await this.#get<EngineImage>(`/images/${copy}/json`) : undefined);
+  }
+
   /** Docker Compose runs the image that the engine has. Its tag in the registry may have moved on. */
-  async #local(service: ServicePlan, observed: ObservedStack): Promise<ServicePlan> {
+  async #local(
+    service: ServicePlan,
+    observed: ObservedStack,
+    last?: Version,
+  ): Promise<ServicePlan> {
     const { Folder, Takeover, Resolve, Selection } = this.#request;
     const written = taggedImage(service.spec.Labels?.[IMAGE_LABEL] ?? imageOf(service.spec));
     if (written.includes("@") || !isImageReference(written)) return service;
@@ -138,7 +182,13 @@ export class Images {
     const digest = digestOf(written, local);
     if (!local) return service;
     if (running.split("@", 1)[0] !== written) {
-      if (digest) return pin(digest);
+      // A deployment pulls by digest, which leaves the engine's tag behind. After `down`, that
+      // older image must not start on the newer one's data.
+      const ran = last?.Parts?.Services.find(({ Name }) => Name === service.name)?.Image ?? "";
+      const [tag, before] = ran.split("@");
+      const isBehind = digest && before && tag === written && before !== digest &&
+        !await this.#isLater(local, await this.#inspect(ran), written);
+      if (digest) return pin(isBehind ? before : digest);
       if (policy || !await this.#ofRegistry(written).catch(() => undefined)) return service;
       return { ...withSpec(service, withoutPull(service.spec), observed), resolveImage: false };
     }
@@ -154,7 +204,6 @@ export class Images {
   /** Whether a pull or a build has moved the engine's tag since the service got its image. */
   async #isNewer(local: EngineImage, { current }: ServicePlan, tag: string): Promise<boolean> {
     const running = imageOf(current!.Spec);
-    const digest = digestOf(tag, local);
     if (local.RepoDigests?.some((one) => one.split("@")[1] === running.split("@")[1])) return false;
     const filters = JSON.stringify({ label: [`com.docker.swarm.service.id=${current!.ID}`] });
     // A stopped container tells nothing while the service's tasks run on other nodes.
@@ -163,7 +212,11 @@ export class Images {
       `/containers/json?all=${all}&filters=${encodeURIComponent(filters)}`,
     ).catch(() => []) ?? [];
     if (running === tag && (!container || container.ImageID === local.Id)) return false;
-    const before = await this.#inspect(container?.ImageID ?? running);
+    return await this.#isLater(local, await this.#inspect(container?.ImageID ?? running), tag);
+  }
+
+  async #isLater(local: EngineImage, before: EngineImage | undefined, tag: string) {
+    const digest = digestOf(tag, local);
     if (before?.Id === local.Id) return false;
     const laterMs = Date.parse(local.Created ?? "") - Date.parse(before?.Created ?? "");
     if (laterMs) return laterMs > 0;
@@ -174,51 +227,98 @@ export class Images {
   }
 
   /** Docker Compose keeps the volumes of a service's image, so they need names. */
-  async #readVolumes({ name, spec, current }: ServicePlan): Promise<void> {
-    const [image, container] = [imageOf(spec), spec.TaskTemplate?.ContainerSpec];
-    const follows = (one: ServiceSpec) => rulesOfServices([one]) === "compose";
+  async #readVolumes(service: ServicePlan): Promise<void> {
+    const { name, spec, current } = service;
+    const image = imageOf(spec);
     const targets = mountsOf(spec).map(pathOf);
     const isKnown = current && image === imageOf(current.Spec) &&
       follows(current.Spec) === follows(spec) &&
       spec.TaskTemplate?.ForceUpdate === (current.Spec.TaskTemplate?.ForceUpdate ?? 0) &&
       mountsOf(current.Spec).every((mount) => targets.includes(pathOf(mount)));
-    // A volume of its own would hide the one that `volumes_from` brings to the same path.
-    const inherits = sharesOf(container).some(({ key }) => key === "volumes_from");
     if (isKnown) this.volumePaths.set(name, []);
-    if (!hasOneReplica(spec) || isKnown || inherits) return;
+    if (!keepsVolumes(spec) || isKnown) return;
     const tag = image.split("@", 1)[0]!;
     let found = await this.#inspect(image) ?? (clusterImage(image) && await this.#inspect(tag));
-    const { pull_policy: policy, platform } = settingsOf(container);
-    const { DryRun, Pull = !DryRun, Resolve } = this.#request;
-    if (!found && follows(spec) && policy !== "never" && Resolve !== "never") {
+    const { DryRun, Pull = !DryRun } = this.#request;
+    if (!found && this.#mayPull(service)) {
       if (!Pull) return void this.lacking.add(tag);
-      found = await this.#once(`pull ${image}`, () => this.#pull(image, platform));
+      const pulled = await this.#pull(image, spec);
+      found = pulled.found;
       if (!found) {
         this.warnings.add(
-          `service ${name}: ${tag} cannot be read on this node, so only the volumes in the file outlive a task`,
+          `service ${name}: ${tag} cannot be read on this node (${pulled.failure}), so only the volumes in the file outlive a task`,
         );
       }
     }
     if (found) this.volumePaths.set(name, Object.keys(found.Config?.Volumes ?? {}).sort());
   }
 
-  /** Undefined if the pull fails. The task's node then tries, and reports. */
-  async #pull(image: string, platform = ""): Promise<EngineImage | undefined> {
-    const signal = AbortSignal.any([this.#signal, AbortSignal.timeout(PULL_TIMEOUT_MS)]);
-    const path = `/images/create?${new URLSearchParams({
-      fromImage: taggedImage(image),
-      platform,
-    })}`;
-    const ask = (headers: Record<string, string>) =>
-      this.#parts.ownEngine(path, { method: "POST", negotiated: true, headers, signal });
-    try {
-      const response = await askWithLogins(image, this.#logins(image), ask);
-      await response.body?.pipeTo(new WritableStream());
-      return await this.#get(`/images/${image}/json`);
-    } catch {
-      this.#signal.throwIfAborted();
-      return undefined;
-    }
+  #mayPull({ spec }: ServicePlan): boolean {
+    return follows(spec) && keepsVolumes(spec) && this.#request.Resolve !== "never" &&
+      settingsOf(spec.TaskTemplate?.ContainerSpec).pull_policy !== "never";
+  }
+
+  /**
+   * Pulls the cluster's copy if there is one, which all other nodes then get too. After a failure,
+   * the task's node tries, and reports.
+   * @throws FleetError conflict at the registry's limit
+   */
+  #pull(image: string, spec: ServiceSpec): Promise<{ found?: EngineImage; failure?: string }> {
+    const { platform = "" } = settingsOf(spec.TaskTemplate?.ContainerSpec);
+    return this.#once(`pull ${image}`, async () => {
+      const signal = AbortSignal.any([this.#signal, AbortSignal.timeout(PULL_TIMEOUT_MS)]);
+      const ask = (from: string) => (headers: Record<string, string>) =>
+        this.#parts.ownEngine(
+          `/images/create?${new URLSearchParams({ fromImage: taggedImage(from), platform })}`,
+          { method: "POST", negotiated: true, headers, signal },
+        );
+      // The cluster keeps only the variants for its nodes' own architectures.
+      const [logins, copy] = [this.#logins(image), platform ? undefined : copyOf(image)];
+      const auth = loginInHeader(logins.given) && logins.given;
+      let failure: string;
+      try {
+        if (copy && await this.#parts.publicImages?.share(image, auth, signal).catch(() => false)) {
+          await failureOf(await ask(copy)({}));
+          const found = await this.#find(image);
+          if (found) return { found };
+        }
+        failure = await failureOf(await askWithLogins(image, logins, ask(image)));
+        const found = await this.#find(image);
+        if (found) return { found };
+      } catch (error) {
+        this.#signal.throwIfAborted();
+        failure = messageOf(error);
+      }
+      if (isPullLimit(failure)) throw pullLimitError(image.split("@", 1)[0]!);
+      return { failure };
+    });
+  }
+}
+
+const follows = (spec: ServiceSpec): boolean => rulesOfServices([spec]) === "compose";
+
+/** A volume of its own would hide the one that `volumes_from` brings to the same path. */
+const keepsVolumes = (spec: ServiceSpec): boolean =>
+  hasOneReplica(spec) &&
+  !sharesOf(spec.TaskTemplate?.ContainerSpec).some(({ key }) => key === "volumes_from");
+
+/** The name of the cluster's copy of an image from another registry. */
+function copyOf(image: string): string | undefined {
+  const stored = clusterImage(image) ? undefined : storedAs(image);
+  return stored && `${IMAGE_REGISTRY}/${stored.name}@${stored.reference}`;
+}
+
+/** Waits for the end of a pull, and returns its error. */
+async function failureOf({ body }: Response): Promise<string> {
+  let tail = "";
+  for await (const text of body?.pipeThrough(new TextDecoderStream()) ?? []) {
+    tail = (tail + text).slice(-TAIL_CHARS);
+  }
+  try {
+    const { error, errorDetail, message } = JSON.parse(tail.trim().split("\n").at(-1)!);
+    return String(errorDetail?.message ?? error ?? message ?? NO_REASON);
+  } catch {
+    return NO_REASON;
   }
 }
 
@@ -242,10 +342,12 @@ function pinned(
   return { ...withResolvedImage(service, spec, observed), resolveImage: false };
 }
 
-/** The digest under which the image's own registry has served it. */
+/** The digest under which the image's own registry has served it, to the engine or the leader. */
 function digestOf(image: string, found: EngineImage | undefined): string | undefined {
   const repository = image.replace(/:[^/:]+$/, "").replace(/^(docker\.io\/)?(library\/)?/, "");
-  return found?.RepoDigests?.find((each) => each.startsWith(`${repository}@`))?.split("@")[1];
+  const all = found?.RepoDigests ?? [];
+  const isCopy = (each: string) => each === copyOf(`${image}@${each.split("@")[1]}`);
+  return (all.find((each) => each.startsWith(`${repository}@`)) ?? all.find(isCopy))?.split("@")[1];
 }
 
 function withoutPull(spec: ServiceSpec): ServiceSpec {
