@@ -19,6 +19,10 @@ import { duplexPair } from "../support/duplex_pair.ts";
 import { until } from "../support/until.ts";
 import { ManualClock } from "../support/manual_clock.ts";
 import { untilOneOffsEnd } from "../../src/features/volumes/leader/one_offs.ts";
+import { api } from "./cluster_api.ts";
+import { serveConnection } from "../../src/api/front/front.ts";
+import { requestUpgrade } from "../../src/client/http_upgrade.ts";
+import { silentLogger } from "../../src/base/log.ts";
 
 const db = (Args: string[] = [], more: ServiceSpec = {}): ServiceSpec => ({
   Name: "shop_db",
@@ -207,5 +211,22 @@ Deno.test("a client that vanishes takes its container along", async () => {
   await until("the removal", () => !cluster.store.get("service", id));
   container.close();
   assert.equal(await end, undefined);
+  await served;
+});
+
+Deno.test("the agent's socket hands the connection to the one-off container's route", async () => {
+  const { app, write } = api();
+  const Spec = { Name: "shop_x", Labels: { "com.docker.stack.namespace": "shop" } };
+  const OneOff = { IsHeld: true, Until: "2030-01-01T00:00:00Z", KeepMs: 0, Replicas: 1 };
+  write((tx) => tx.create("service", { ID: "x", Spec, OneOff }));
+  const [near, far] = duplexPair();
+  const dialEngine = () => Promise.reject(new Error("not part of this"));
+  const served = serveConnection(far, { app, dialEngine, logger: silentLogger });
+  const upgraded = await requestUpgrade(near, "/fleet/stacks/shop/runs/x", {});
+  assert(upgraded.kind === "open");
+  const context = { env: new FakeEnvironment({}), warn: () => {} } as unknown as VerbContext;
+  const end = followRun(context, upgraded, { tty: false, input: false });
+  write((tx) => tx.remove("service", "x"));
+  assert.deepEqual(await end, { Code: 1, Problem: "it was removed" });
   await served;
 });

@@ -256,15 +256,15 @@ async function answer(
   const request = new AbortController();
   try {
     const response = await app(frontRequest(head, body, request.signal));
+    if (!response.headers.has(STREAM_HEADER)) {
+      await writeWhole(client, response, { keepAlive, head });
+      return keepAlive;
+    }
     const serve = serverOf(response);
     if (serve) {
       await writeAll(client, UPGRADED);
       await serve(client);
       return false;
-    }
-    if (!response.headers.has(STREAM_HEADER)) {
-      await writeWhole(client, response, { keepAlive, head });
-      return keepAlive;
     }
     // Abort the request when the client disconnects, or an endless stream would never stop.
     void watchForEnd(client, request);

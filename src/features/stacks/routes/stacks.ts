@@ -34,6 +34,7 @@ import { composeProjects } from "./compose_projects.ts";
 import { nextRecord } from "./follow.ts";
 import { upgraded } from "../../../api/front/upgrade.ts";
 import { stackOf } from "../core/old_versions.ts";
+import { STREAM_HEADER } from "../../../api/front/front.ts";
 
 const VersionBody = obj({
   File: str,
@@ -221,7 +222,9 @@ export const stackRoutes: readonly Route[] = [
         );
       }
       const { serveOneOff } = await import("./attach.ts");
-      return c.body(upgraded((client) => serveOneOff(unaudited, service, client)));
+      return c.body(upgraded((client) => serveOneOff(unaudited, service, client)), 200, {
+        [STREAM_HEADER]: "1",
+      });
     },
   }),
   route(
