@@ -1,35 +1,30 @@
-import { FleetError } from "../../src/base/errors.ts";
-import type { ApiService } from "../../src/client/api_types.ts";
-import { filtersText } from "../../src/client/query.ts";
+import { FleetError, messageOf } from "../../src/base/errors.ts";
 import { builtImage } from "../../src/core/stack/naming.ts";
 import { buildImages } from "../../src/features/stacks/client/build.ts";
 import { stackPath } from "../../src/features/stacks/client/deployments.ts";
 import { readCompose } from "../../src/features/stacks/client/read_compose.ts";
-import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
 import { readStackInput } from "../../src/features/stacks/client/stack_input.ts";
 import type { StackInput } from "../../src/features/stacks/client/stack_input.ts";
 import type { RunRequest } from "../../src/features/stacks/model/one_off.ts";
 import { unknownService } from "../../src/features/stacks/model/request.ts";
 import type { DeployRequest } from "../../src/features/stacks/model/request.ts";
-import { stackService } from "../../src/model/compose_labels.ts";
-import { awaitedServices } from "../../src/model/dependencies.ts";
-import { resumedSpec } from "../../src/model/stopped.ts";
 import { taggedImage } from "../../src/model/tagged_image.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { composeFlags } from "../project/project_flags.ts";
 import { findTakeover } from "../project/takeover.ts";
 import { RESOLVE, up } from "../project/up.ts";
-import { putService } from "../service/shared.ts";
 import { choice } from "../spec/values.ts";
 import { START_EMPTY, submitter } from "../stack/lost_data.ts";
 import { thisMachine } from "../stack/machine.ts";
 import { managersStack } from "../stack/stack_details.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { warningOnce } from "../warning_once.ts";
-import { projectFlags } from "./project.ts";
+import { findProject, projectFlags, withDependencies } from "./project.ts";
 import { overrideText } from "./run_override.ts";
 import { followRun, sizeOf } from "./run_streams.ts";
 import type { BuildFlags } from "../../src/features/stacks/client/build.ts";
+import { startServices } from "./lifecycle.ts";
+import { EXIT } from "../exit_codes.ts";
 
 type Flags = FlagsOf<typeof define>;
 
@@ -187,7 +182,7 @@ async function create(
   return answer.Services[0]!;
 }
 
-/** Deploys the dependencies that are missing, and starts those that are stopped. None is replaced. */
+/** Deploys the dependencies that are missing, and starts those that do not run. None is replaced. */
 async function startDependencies(
   context: VerbContext,
   input: StackInput,
@@ -195,35 +190,32 @@ async function startDependencies(
   { build, quiet = false, pull, startEmpty, withRegistryAuth = false }: Flags,
 ): Promise<number | void> {
   const { desired, file } = input;
-  const own = stackService(desired.name, key);
-  const needed = new Set([own]);
-  for (const name of needed) {
-    const spec = desired.services.find(({ Name }) => Name === name);
-    for (const other of spec ? awaitedServices(spec) : []) needed.add(other.name);
-  }
-  needed.delete(own);
-  if (needed.size === 0) return;
-  const query = { filters: filtersText([], stackFilter(desired.name)) };
-  for (const service of await context.client.get<ApiService[]>("/services", { query })) {
-    const resumed = needed.delete(service.Spec.Name ?? "") && resumedSpec(service.Spec);
-    if (!resumed) continue;
-    context.print(`Starting service ${resumed.Name}`);
-    await putService(context, service, resumed);
-  }
-  const keys = Object.keys(file.services).filter((one) =>
-    needed.has(stackService(desired.name, one))
+  const needed = withDependencies(file, [key]).filter((one) => one !== key);
+  if (needed.length === 0) return;
+  const { deployed } = await findProject(context, [key]);
+  const services = deployed.filter((one) => needed.includes(one.key));
+  const keys = needed.filter((one) => !services.some(({ key }) => key === one));
+  // The container's own wait finds out whether it can do without a dependency that has failed.
+  const mayFail = [key, ...needed].some((one) =>
+    Object.values(file.services[one]?.depends_on ?? {}).some(({ required }) => required === false)
   );
-  if (keys.length === 0) return;
-  // After Ctrl-C, `up` would only stop waiting, and succeed.
+  // After Ctrl-C, these would only stop waiting, and succeed.
   const stopListening = context.env.onInterrupt(() => context.env.exit(INTERRUPTED));
-  const code = await up(context, keys, {
-    ...{ ...projectFlags(context), detach: true, noDeps: true, quiet, withRegistryAuth },
-    profile: [...projectFlags(context).profile ?? [], ...file.services[key]?.profiles ?? []],
-    builds: buildsOf(input, keys, build),
-    ...(pull && { pull }),
-    ...(startEmpty && { startEmpty }),
-  }).finally(stopListening);
-  return code && 1;
+  try {
+    await startServices({ ...context, warn: context.print }, { name: desired.name, services })
+      .catch((error) => mayFail ? context.warn(messageOf(error)) : Promise.reject(error));
+    if (keys.length === 0) return;
+    const code = await up(context, keys, {
+      ...{ ...projectFlags(context), detach: true, noDeps: true, quiet, withRegistryAuth },
+      profile: [...projectFlags(context).profile ?? [], ...file.services[key]?.profiles ?? []],
+      builds: buildsOf(input, keys, build),
+      ...(pull && { pull }),
+      ...(startEmpty && { startEmpty }),
+    });
+    if (code && !mayFail) return EXIT.failed;
+  } finally {
+    stopListening();
+  }
 }
 
 /** As Compose does, builds only the images that these services run, and only if they are missing. */
