@@ -29,7 +29,7 @@ export interface Result extends Outcome {
   readonly seconds: number;
 }
 
-const TEST = ["test", "-A", "--quiet", "--no-check", "--unstable-http", "--unstable-net"];
+export const TEST = ["test", "-A", "--quiet", "--no-check", "--unstable-http", "--unstable-net"];
 
 export function testJob(name: string, files: readonly string[]): Job {
   return { name, args: TEST, files };

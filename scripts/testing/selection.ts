@@ -2,7 +2,7 @@
 import type { Job } from "./job.ts";
 import { okJobs, simulationJobs } from "./plain_jobs.ts";
 import { MAIN_JOB, nameOf, oldestEngineJobs, realJob, realTests, shareLabs } from "./real_jobs.ts";
-import { releaseJobs } from "./tiers.ts";
+import { FULL_LIMITS_JOB, releaseJobs } from "./tiers.ts";
 
 /**
  * Beside `release`, other words choose among the jobs of that tier. Beside `long`, they add theirs.
@@ -28,10 +28,11 @@ function named(words: readonly string[]): Job[] {
   const simulations = [...simulationJobs("short"), ...simulationJobs("long")];
   const isElsewhere = isIn([...usual(), ...releaseJobs()]);
   const groups = new Map<string, readonly Job[]>([
-    ["all", [...okJobs(), ...simulations, ...real]],
+    ["all", [...okJobs(), ...simulations, FULL_LIMITS_JOB, ...real]],
     ["rest", real.filter((job) => !isElsewhere(job))],
     ["long", releaseJobs()],
     ["simulations", simulations],
+    ["limits", [FULL_LIMITS_JOB]],
     ["oldest-engine", oldestEngineJobs()],
     ...Map.groupBy(real, ({ area }) => area),
   ]);

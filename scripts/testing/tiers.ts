@@ -2,6 +2,7 @@
  * Every job is in one of two tiers. CI runs all jobs that this file does not name, so a new test is
  * in CI. A check of safety (data, access, lost requests) must stay there.
  */
+import { TEST } from "./job.ts";
 import type { Job } from "./job.ts";
 import { simulationJobs } from "./plain_jobs.ts";
 import { oldestEngineJobs, realJob } from "./real_jobs.ts";
@@ -42,6 +43,8 @@ const RELEASE_TESTS: readonly string[] = [
   "networks/overlay_trouble",
   // CI has a refused and renumbered ingress in networks/compose_networks, and the rest in tests/scenario.
   "networks/renumbering",
+  // CI has these rules in tests/scenario, with a model of the engine's resolver.
+  "networks/shared_names",
   "packages/arm64",
   "packages/debian13",
   "packages/npm_package",
@@ -49,8 +52,6 @@ const RELEASE_TESTS: readonly string[] = [
   // refusals of older versions are in manager_versions_test.ts and going_back_test.ts.
   "packages/releases",
   "repos/webhook_speed",
-  // CI has these rules in tests/scenario, with a model of the engine's resolver.
-  "security/shared_names",
   // CI has the order in virtual time, and a reboot in networks/without_manager.
   "services/history",
   "services/start_order",
@@ -64,10 +65,18 @@ const RELEASE_TESTS: readonly string[] = [
   "vm/service",
 ];
 
+/** CI has the same inputs at an eighth of their size. */
+export const FULL_LIMITS_JOB: Job = {
+  name: "limits at their full size",
+  args: [...TEST, "tests/scenario/limits/full_size.ts"],
+  needsCore: true,
+};
+
 /** The jobs of `deno task test release`. */
 export function releaseJobs(): Job[] {
   return [
     ...RELEASE_TESTS.map((name) => realJob(name)),
+    FULL_LIMITS_JOB,
     ...oldestEngineJobs(),
     ...simulationJobs("long"),
   ];

@@ -5,6 +5,8 @@
  * encoded in base64.
  */
 export const MAX_BODY_BYTES = 8 * 1024 * 1024;
+/** The values in a body's JSON. Each costs far more to decode than a byte does. */
+export const MAX_BODY_VALUES = 250_000;
 /** How much of a refused body is read and dropped, so that its sender gets the refusal. */
 export const MAX_THROWN_BYTES = 64 * 1024 * 1024;
 /** An uploaded backup is one body. A backup of 100,000 tasks is about 20 MB. */

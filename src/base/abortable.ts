@@ -31,3 +31,6 @@ export function pause(ms: number, signal: AbortSignal): Promise<void> {
     signal.addEventListener("abort", done, { once: true });
   });
 }
+
+/** Lets timers and sockets run between two parts of a long computation. */
+export const giveTurn = (): Promise<void> => new Promise((resolve) => setTimeout(resolve));

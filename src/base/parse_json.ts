@@ -1,3 +1,4 @@
+import { giveTurn } from "./abortable.ts";
 import { FleetError } from "./errors.ts";
 
 /** The nesting limit. Handwritten JSON never gets this deep. */
@@ -5,6 +6,9 @@ export const MAX_JSON_DEPTH = 64;
 
 const QUOTE = 34;
 const BACKSLASH = 92;
+const COMMA = 44;
+/** The characters that {@link parseJsonInTurns} checks in one turn. */
+const TURN_CHARS = 4 * 1024 * 1024;
 
 /**
  * Parses untrusted JSON. Millions of nested brackets would keep the parser busy for seconds, so the
@@ -12,8 +16,19 @@ const BACKSLASH = 92;
  * @throws FleetError invalid for JSON that is nested too deeply, SyntaxError for malformed JSON
  */
 export function parseJson(text: string): unknown {
-  if (isTooDeep(text)) {
-    throw new FleetError("invalid", `JSON is nested deeper than ${MAX_JSON_DEPTH}`);
+  scan(text, { at: 0, depth: 0, values: 0 }, text.length);
+  return JSON.parse(text);
+}
+
+/** Like {@link parseJson}, for a text that can be very long. It also refuses too many values. */
+export async function parseJsonInTurns(text: string, maxValues: number): Promise<unknown> {
+  const place = { at: 0, depth: 0, values: 0 };
+  while (place.at < text.length) {
+    scan(text, place, Math.min(text.length, place.at + TURN_CHARS));
+    if (place.values > maxValues) {
+      throw new FleetError("invalid", `JSON has more than ${maxValues} values: send less at once`);
+    }
+    if (text.length > TURN_CHARS) await giveTurn();
   }
   return JSON.parse(text);
 }
@@ -27,32 +42,47 @@ export function maybeJson(text: string): unknown {
   }
 }
 
-function isTooDeep(text: string): boolean {
-  let depth = 0;
-  for (let at = 0; at < text.length; at++) {
+interface Place {
+  at: number;
+  depth: number;
+  values: number;
+}
+
+/** Moves `place` to `end`, or past it to the next quote of a string. */
+function scan(text: string, place: Place, end: number): void {
+  let { at, depth, values } = place;
+  for (; at < end; at++) {
     const char = text.charCodeAt(at);
     if (char === QUOTE) {
-      at = stringEnd(text, at + 1);
+      at = stringEnd(text, at + 1, end);
       continue;
     }
     // `| 32` turns [ into { and ] into }, so both pairs are counted with one comparison each.
     const folded = char | 32;
-    if (folded === 123 && ++depth > MAX_JSON_DEPTH) return true;
-    if (folded === 125) depth--;
+    if (folded === 123) {
+      values++;
+      if (++depth > MAX_JSON_DEPTH) {
+        throw new FleetError("invalid", `JSON is nested deeper than ${MAX_JSON_DEPTH}`);
+      }
+    }
+    depth -= Number(folded === 125);
+    values += Number(char === COMMA);
   }
-  return false;
+  Object.assign(place, { at, depth, values });
 }
 
-/** Index of the closing quote of the string that begins at `start`. */
-function stringEnd(text: string, start: number): number {
+/**
+ * Index of the closing quote of the string that begins at `start`. After `limit`, it stops before an
+ * escaped quote, which the next scan then takes for the start of a string.
+ */
+function stringEnd(text: string, start: number, limit: number): number {
   for (let from = start;;) {
     const end = text.indexOf('"', from);
     if (end < 0) return text.length;
     let slashes = 0;
-    while (text.charCodeAt(end - 1 - slashes) === BACKSLASH && end - 1 - slashes >= start) {
-      slashes++;
-    }
+    while (text.charCodeAt(end - 1 - slashes) === BACKSLASH) slashes++;
     if (slashes % 2 === 0) return end;
+    if (end >= limit) return end - 1;
     from = end + 1;
   }
 }

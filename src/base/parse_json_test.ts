@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { MAX_JSON_DEPTH, parseJson } from "./parse_json.ts";
+import { MAX_JSON_DEPTH, parseJson, parseJsonInTurns } from "./parse_json.ts";
 
 Deno.test("brackets inside strings do not count as nesting", () => {
   for (
@@ -21,4 +21,10 @@ Deno.test("JSON that is nested too deeply is refused before it is parsed", () =>
   for (const text of texts) {
     assert.throws(() => parseJson(text), { kind: "invalid", message: /deeper than 64/ });
   }
+});
+
+Deno.test("a long text is checked in turns, and brackets in its strings still count for nothing", async () => {
+  const value = ['"[,'.repeat(2_500_000), [1]];
+  assert.deepEqual(await parseJsonInTurns(JSON.stringify(value), 3), value);
+  await assert.rejects(parseJsonInTurns(JSON.stringify([...value, 2]), 3), /more than 3 values/);
 });

@@ -27,6 +27,10 @@ const PROPAGATIONS = ["private", "rprivate", "shared", "rshared", "slave", "rsla
  * probably a mistake.
  */
 export const MAX_REPLICAS = 50_000;
+/** The log and each snapshot have the spec once for each task. */
+const MAX_TASK_SPECS_CHARS = 128 * 1024 * 1024;
+/** So few tasks fit with any spec, which saves most updates the measuring. */
+const FEW_TASKS = 80;
 
 /**
  * Checks a spec by the rules of SwarmKit's control API, except the rules that depend on other
@@ -63,6 +67,20 @@ function validateMode(spec: ServiceSpec): void {
   ) {
     if (value !== undefined && value > MAX_REPLICAS) {
       badField(name, `${value} are too many; a service has at most ${MAX_REPLICAS} tasks`);
+    }
+  }
+  const { Replicated, ReplicatedJob } = mode;
+  const tasks = Replicated?.Replicas ?? ReplicatedJob?.TotalCompletions ??
+    ReplicatedJob?.MaxConcurrent ?? 0;
+  if (tasks > FEW_TASKS) {
+    const most = Math.floor(
+      MAX_TASK_SPECS_CHARS / JSON.stringify([spec.TaskTemplate, spec.Labels]).length,
+    );
+    if (tasks > most) {
+      badField(
+        "Mode",
+        `${tasks} are too many; a service with so large a spec has at most ${most} tasks: move long values into configs`,
+      );
     }
   }
   if ((mode.ReplicatedJob || mode.GlobalJob) && spec.UpdateConfig) {

@@ -40,6 +40,8 @@ export function api(
     now = () => 0,
     leaderNow = () => Date.UTC(2026, 0, 1),
     answer,
+    reader,
+    beforeCall,
   }: {
     readonly worker?: boolean;
     readonly audits?: boolean;
@@ -51,6 +53,8 @@ export function api(
     readonly leaderNow?: () => number;
     /** Overrides the fake engine's response to a request. Return undefined to use the default. */
     readonly answer?: (...request: Parameters<EngineFetch>) => Response | undefined;
+    readonly reader?: AppOptions["reader"];
+    readonly beforeCall?: () => void;
   } = {},
 ) {
   const asked: string[] = [];
@@ -88,8 +92,9 @@ export function api(
       } as unknown as Parameters<typeof bootstrap>[2],
     )
   );
-  const control = async <T>(run: (context: ControlContext) => T): Promise<T> =>
-    write((tx) =>
+  const control = async <T>(run: (context: ControlContext) => T): Promise<T> => {
+    beforeCall?.();
+    return write((tx) =>
       run({
         tx,
         nowMs: leaderNow(),
@@ -98,6 +103,7 @@ export function api(
         managers: [],
       } as unknown as ControlContext)
     );
+  };
   const backend = {
     localState: () => ({
       state: "active",
@@ -155,6 +161,7 @@ export function api(
   const options: AppOptions = {
     actor: "test",
     passwords,
+    ...(reader && { reader }),
     recordSeal: fakeSeal,
     history: new EventHistory(backend, now, FEATURES),
     uiLinks: () => undefined,

@@ -8,6 +8,7 @@ import type { BackupRequest } from "../../src/features/volumes/leader/backup_req
 import { VolumeBackups } from "../../src/features/volumes/leader/backups.ts";
 import { VolumeMoves } from "../../src/features/volumes/leader/moves.ts";
 import { VolumeWork } from "../../src/features/volumes/leader/work.ts";
+import { PIECE_CHARS } from "../../src/features/volumes/model/stack_backup.ts";
 import type { StackBackup, StackRecord } from "../../src/features/volumes/model/stack_backup.ts";
 import { levelsOf } from "../../src/model/levels.ts";
 import { timeText } from "../../src/model/meta.ts";
@@ -33,8 +34,11 @@ export function shopFile(image = "app:1", more: object = {}): string {
   });
 }
 
-/** `shop` has its files and media on h2, and its database on h3. */
-export async function stackDataWorld() {
+/**
+ * `shop` has its files and media on h2, and its database on h3.
+ * @param beforeCall runs before each write, and before each answer of a node
+ */
+export async function stackDataWorld(beforeCall: () => void = () => {}) {
   const clock = new ManualClock();
   /** Each call as `NODE WHAT`, and each step of a freeze. */
   const seen: string[] = [];
@@ -47,6 +51,7 @@ export async function stackDataWorld() {
   const newSnapshot = () => String(++snapshots).padStart(8, "a");
   const answer = (nodeId: string, path: string, signal: AbortSignal) =>
     resultLines(async (say) => {
+      beforeCall();
       const node = nodeId.replace("node", "h");
       const [what = "", rest] = path.split("?");
       const query = new URLSearchParams(rest);
@@ -67,7 +72,7 @@ export async function stackDataWorld() {
         return newSnapshot();
       }
       if (what === "backup-fetch") return 10;
-      if (what === "backup-stacks") return backups.toReversed();
+      if (what === "backup-stacks") return backups.map(({ text: _, ...one }) => one).reverse();
       if (what === "data-offer") {
         return { port: 1, ticket: "", certificate: "", sizes: [], strangers: [] };
       }
@@ -75,10 +80,9 @@ export async function stackDataWorld() {
         return { Bytes: 1, Labels: [] };
       }
       if (what === "backup-recall") {
-        return {
-          Text: backups.find(({ ID }) => ID === request.snapshot)!.text,
-          IsLast: true,
-        };
+        const { text } = backups.find(({ ID }) => ID === request.snapshot)!;
+        const [start, end] = [request.piece!.offset, request.piece!.offset + PIECE_CHARS];
+        return { Text: text.slice(start, end), IsLast: end >= text.length };
       }
       if (what === "backup-record") {
         text = text.slice(0, request.piece!.offset) + request.piece!.text;
@@ -95,6 +99,7 @@ export async function stackDataWorld() {
       return { snapshot: newSnapshot(), bytes: 10, added: 1, pauseMs: 5 };
     });
   const { store, write, backend, appOf } = api({
+    beforeCall,
     leaderNow: () => clock.now(),
     backend: {
       exchange: ({ nodeId, path }, signal) =>

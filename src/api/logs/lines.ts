@@ -1,3 +1,4 @@
+import { giveTurn } from "../../base/abortable.ts";
 import type { Task } from "../../model/task.ts";
 import { HEAD_BYTES, writeHead } from "./frames.ts";
 import type { LogFrame } from "./frames.ts";
@@ -27,6 +28,8 @@ export interface LineFormat {
 const MAX_PIECE_BYTES = 64 * 1024;
 /** Maximum number of lines in one batch of merged output. */
 const MAX_MERGED = 1_024;
+/** The batches of many tasks are in memory, so merging them waits for nothing by itself. */
+const LINES_PER_TURN = 16 * MAX_MERGED;
 const encoder = new TextEncoder();
 const ascii = new TextDecoder("latin1");
 const SPACE = 32;
@@ -156,29 +159,33 @@ export type LineSource = AsyncGenerator<readonly LogLine[]>;
  */
 export async function* merged(sources: readonly LineSource[]): LineSource {
   try {
-    const heads = await Promise.all(sources.map(async (source) => ({
-      source,
-      lines: await nextLines(source),
-      at: 0,
-    })));
+    const all = await Promise.all(sources.map(async (source, rank) => (
+      { source, rank, lines: await nextLines(source), at: 0 }
+    )));
+    const heads: Head[] = [];
+    for (const head of all) enqueue(heads, head);
     let out: LogLine[] = [];
-    for (;;) {
-      const first = earliest(heads);
-      if (!first) return;
-      const { head, until } = first;
+    let sinceTurn = 0;
+    for (let head = heads.pop(); head; head = heads.pop()) {
+      const until = heads.length > 0 ? timeOf(heads.at(-1)!) : "\uffff";
       do out.push(head.lines![head.at++]!); while (
-        head.at < head.lines!.length && head.lines![head.at]!.time < until &&
-        out.length < MAX_MERGED
+        head.at < head.lines!.length && timeOf(head) < until && out.length < MAX_MERGED
       );
       const empty = head.at === head.lines!.length;
       if (empty || out.length >= MAX_MERGED) {
+        sinceTurn += out.length;
         yield out;
         out = [];
+      }
+      if (sinceTurn >= LINES_PER_TURN) {
+        await giveTurn();
+        sinceTurn = 0;
       }
       if (empty) {
         head.lines = await nextLines(head.source);
         head.at = 0;
       }
+      enqueue(heads, head);
     }
   } finally {
     for (const source of sources) void source.return(undefined).catch(() => {});
@@ -187,29 +194,27 @@ export async function* merged(sources: readonly LineSource[]): LineSource {
 
 interface Head {
   readonly source: LineSource;
+  /** Among lines of one time, the lower rank comes first. */
+  readonly rank: number;
   /** The current batch; undefined once the source is exhausted. */
   lines: readonly LogLine[] | undefined;
   at: number;
 }
 
-/**
- * Finds the task whose next line is the oldest. `until` is the timestamp of the runner-up: the
- * earliest next line among the other tasks.
- */
-function earliest(heads: readonly Head[]): { head: Head; until: string } | undefined {
-  let first: Head | undefined;
-  let time = "";
-  let until = "\uffff";
-  for (const head of heads) {
-    const own = head.lines?.[head.at]?.time;
-    if (own === undefined) continue;
-    if (!first || own < time) {
-      if (first) until = time;
-      first = head;
-      time = own;
-    } else if (own < until) until = own;
+const timeOf = ({ lines, at }: Head): string => lines![at]!.time;
+
+/** Adds a task that has further lines. The task with the oldest next line is the last of `heads`. */
+function enqueue(heads: Head[], head: Head): void {
+  if (!head.lines) return;
+  const time = timeOf(head);
+  let [low, high] = [0, heads.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    const other = timeOf(heads[middle]!);
+    if (other > time || other === time && heads[middle]!.rank > head.rank) low = middle + 1;
+    else high = middle;
   }
-  return first && { head: first, until };
+  heads.splice(low, 0, head);
 }
 
 async function nextLines(source: LineSource): Promise<readonly LogLine[] | undefined> {

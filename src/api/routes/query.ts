@@ -1,10 +1,12 @@
 import type { Context } from "hono";
+import { giveTurn } from "../../base/abortable.ts";
 import { ownValue } from "../../base/own_value.ts";
 import { FleetError } from "../../base/errors.ts";
-import { parseJson } from "../../base/parse_json.ts";
+import { parseJson, parseJsonInTurns } from "../../base/parse_json.ts";
 import { decode, withNamesOf } from "../../model/json.ts";
 import type { Infer } from "../../model/json.ts";
 import type { GenericSchema } from "valibot";
+import { MAX_BODY_VALUES } from "../body_limits.ts";
 import { targetOf } from "../engine_fetch.ts";
 import { compareVersions } from "../engine_words.ts";
 
@@ -44,6 +46,9 @@ export function versionOf(context: Context, kind: string): number {
   return Number(value);
 }
 
+/** With a longer body, each step of the decoding can take a large part of a second. */
+const LONG_BODY_CHARS = 1024 * 1024;
+
 /** The decoded body. @throws FleetError invalid, with the path of the wrong field */
 export async function bodyOf<S extends GenericSchema>(
   context: Context,
@@ -59,9 +64,10 @@ export async function bodyOf<S extends GenericSchema>(
     );
   }
   if (text.trim() === "") throw new FleetError("invalid", "got EOF while reading request body");
+  const isLong = text.length > LONG_BODY_CHARS;
   let value: unknown;
   try {
-    value = parseJson(text);
+    value = await parseJsonInTurns(text, MAX_BODY_VALUES);
   } catch (error) {
     if (error instanceof FleetError) throw error;
     throw new FleetError(
@@ -72,7 +78,12 @@ export async function bodyOf<S extends GenericSchema>(
   if (Array.isArray(value)) {
     throw new FleetError("invalid", `${what}: expected an object, got a list`);
   }
-  return decode(schema, withNamesOf(schema, value), what);
+  if (isLong) await giveTurn();
+  const named = withNamesOf(schema, value);
+  if (isLong) await giveTurn();
+  const decoded = decode(schema, named, what);
+  if (isLong) await giveTurn();
+  return decoded;
 }
 
 /**

@@ -1,6 +1,7 @@
 import type { Context, TypedResponse } from "hono";
 import type { View } from "../../model/view.ts";
 import type { Backend } from "../backend.ts";
+import { listResponse } from "../long_lists.ts";
 
 /**
  * Answers with the result of `look`. The header `Fleet-Stale` is set if a majority of the managers
@@ -12,7 +13,9 @@ export async function read<T>(
   look: (view: View) => T,
 ): Promise<Response & TypedResponse<T, 200, "json">> {
   const { value, stale } = await backend.read(look, context.req.raw.signal);
-  const response: Response = context.json(value as unknown);
+  const response: Response = Array.isArray(value)
+    ? listResponse(value)
+    : context.json(value as unknown);
   if (stale) response.headers.set("fleet-stale", "true");
   return response as Response & TypedResponse<T, 200, "json">;
 }

@@ -10,6 +10,7 @@ import type { Role } from "../../model/roles.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { Backend } from "../backend.ts";
 import { errorResponse } from "../error_status.ts";
+import { changedJson } from "../long_lists.ts";
 
 /** Marks requests of read-only sessions, which have no account. It can only hide more. */
 export const VIEWER_HEADER = "fleet-viewer";
@@ -45,7 +46,9 @@ export async function withinSight(
   if (!WITH_SPECS.test(path)) return response;
   const env = role === "viewer" &&
     (await backend.read((view) => clusterOf(view)?.Policy?.ViewerEnv)).value === "names";
-  return new Response(hidden(await response.text(), { logins, env }), { headers });
+  return new Response(await changedJson(response, (json) => hidden(json, { logins, env })), {
+    headers,
+  });
 }
 
 type App = (request: Request) => Promise<Response>;

@@ -65,8 +65,9 @@ function checkTable(schemas: Schemas, table: TableName, what: string): void {
   );
 }
 
-/** Number of objects to encode before yielding to the event loop. */
+/** How many objects, or how many characters, to encode before yielding to the event loop. */
 const SNAPSHOT_CHUNK = 250;
+const SNAPSHOT_CHUNK_CHARS = 1024 * 1024;
 
 /** Encodes captured tables. It awaits `pause` between chunks, so that heartbeats can be sent. */
 export async function encodeSnapshot(
@@ -78,10 +79,13 @@ export async function encodeSnapshot(
   const parts: Uint8Array[] = [framed(JSON.stringify({ index: captured.index }) + "\n")];
   for (const table of tablesIn(schemas)) {
     const objects = [...captured.tables[table]].sort((a, b) => a.ID < b.ID ? -1 : 1);
-    for (let i = 0; i < objects.length; i += SNAPSHOT_CHUNK) {
-      const lines = objects.slice(i, i + SNAPSHOT_CHUNK)
-        .map((object) => `${table} ${JSON.stringify(canonical(schemas[table]!, object))}\n`);
-      parts.push(encoder.encode(lines.join("")));
+    for (let i = 0; i < objects.length;) {
+      const end = Math.min(i + SNAPSHOT_CHUNK, objects.length);
+      let lines = "";
+      while (i < end && lines.length < SNAPSHOT_CHUNK_CHARS) {
+        lines += `${table} ${JSON.stringify(canonical(schemas[table]!, objects[i++]))}\n`;
+      }
+      parts.push(encoder.encode(lines));
       await pause();
     }
   }

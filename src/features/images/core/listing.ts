@@ -4,7 +4,7 @@ import type { Image, ListedImage } from "../model/image.ts";
 import { timeMs } from "../../../model/meta.ts";
 import { nodeName } from "../../../model/node.ts";
 import type { View } from "../../../model/view.ts";
-import { findImage, partsOf, usedImages } from "./catalogue.ts";
+import { findImage, usedImages } from "./catalogue.ts";
 import { IMAGE_REGISTRY } from "../../../model/cluster_image.ts";
 
 /**
@@ -14,13 +14,16 @@ import { IMAGE_REGISTRY } from "../../../model/cluster_image.ts";
 export function listImages(view: View): ListedImage[] {
   const users = usedImages(view);
   const parts = partNames(view);
+  const byDigest = new Map([...view.all("image")].map((one) => [`${one.Name}@${one.Digest}`, one]));
+  const platformsOf = ({ Name, Manifests }: Image): Image[] =>
+    Manifests.flatMap((digest) => byDigest.get(`${Name}@${digest}`) ?? []);
   return [...view.all("image")]
     .filter((image) => image.Tags.length > 0 || !parts.has(`${image.Name}@${image.Digest}`))
     .sort((a, b) =>
       compareText(a.Name, b.Name) || compareText(b.CreatedAt, a.CreatedAt) ||
       compareText(a.ID, b.ID)
     )
-    .map((image) => listed(view, image, users.get(image.ID) ?? []));
+    .map((image) => listed(view, image, platformsOf(image), users.get(image.ID) ?? []));
 }
 
 /** Returns the names (`name@digest`) of all images that are part of a multi-platform index. */
@@ -31,8 +34,13 @@ const partNames = (view: View): Set<string> =>
     ),
   );
 
-function listed(view: View, image: Image, services: readonly string[]): ListedImage {
-  const parts = partsOf(view, image);
+function listed(
+  view: View,
+  image: Image,
+  platforms: readonly Image[],
+  services: readonly string[],
+): ListedImage {
+  const parts = [image, ...platforms];
   const files = new Map(
     parts.flatMap(({ Digest, Size, Blobs }) => [
       [Digest, Size] as const,

@@ -39,7 +39,7 @@ import { placementProblem } from "../core/placement.ts";
 import { missingData, notRestored } from "../core/planned_files.ts";
 import { writesOf } from "../core/writes.ts";
 import type { Draft, Wish } from "./draft.ts";
-import { rehearse } from "./rehearsal.ts";
+import { checkSize, rehearse } from "./rehearsal.ts";
 import type { Rehearsal } from "./rehearsal.ts";
 import { wholeStackPruned } from "../model/request.ts";
 import { deployersReachHosts, hostAccessOf } from "../../../api/access/host_access.ts";
@@ -71,9 +71,6 @@ export interface CheckedPlan extends Pick<Rehearsal, "writes" | "warnings" | "do
 /** Each trial looks at all other services. Further services count as placed. */
 const MAX_TRIED_SERVICES = 100;
 
-/** The check of a person's rights compares each service with all others, and blocks the agent. */
-const MAX_CHECKED = 250;
-
 interface Findings {
   /** The services of the draft, with their images. */
   readonly services: readonly ServicePlan[];
@@ -86,12 +83,7 @@ interface Findings {
 
 export function checkPlan(view: View, wish: Wish, draft: Draft, found: Findings): CheckedPlan {
   const { stack, request: { StartEmpty = [] }, person } = wish;
-  if (person && person.role !== "administrator" && draft.whole.services.length > MAX_CHECKED) {
-    throw new FleetError(
-      "forbidden",
-      `the stack ${stack} has more than ${MAX_CHECKED} services: split it, or ask an administrator`,
-    );
-  }
+  checkSize(stack, draft.whole.services.length, person);
   const first = checkWrites(view, wish, draft, found, []);
   const givenUp = first.lost.filter(({ Name }) =>
     StartEmpty.some((given) => Name === given || Name === `${stack}_${given}`)

@@ -43,6 +43,8 @@ const MAX_FREED = 32;
 const ASK_TIMEOUT_MS = 10_000;
 /** The room for the writes and the version in one entry of the log, which has 1.5 MiB. */
 const ROOM_BYTES = 1200 * 1024;
+/** Small writes that go ahead share an entry up to this size. */
+const EARLY_BYTES = 256 * 1024;
 
 /** The reader of an API without an agent. It has no limits on memory and time. */
 export const IN_PROCESS: ComposeReader = { readProject, withoutSecretValues };
@@ -309,7 +311,7 @@ const isOfFile = ({ method }: Write): boolean => /^(secret|config)/.test(method)
  * secrets and configs first, because the stack's services do not use them yet.
  */
 export async function commit(backend: Backend, args: Planned["args"], signal: AbortSignal) {
-  const writes = [...args.writes ?? []];
+  const { writes = [] } = args;
   // An update also stores the old spec or data, and every write has its entry in the audit log.
   const sizeOf = (write: Write) =>
     bytesOf(write) * (write.method.endsWith("create") ? 1 : 2) + 1024;
@@ -318,13 +320,20 @@ export async function commit(backend: Backend, args: Planned["args"], signal: Ab
   if (excess <= 0) return await backend.call("stack.deploy", args);
   const { name, author, version, freed = [], basedOn = 0 } = args;
   try {
-    while (excess > 0 && writes.length > 0) {
-      const file = writes.findIndex(isOfFile);
-      const early = writes.splice(Math.max(0, file), 1);
-      await backend.call("stack.write", { name, writes: early, freed, basedOn });
-      excess -= sizeOf(early[0]!);
+    const order = [...writes.filter(isOfFile), ...writes.filter((one) => !isOfFile(one))];
+    let at = 0;
+    while (excess > 0 && at < order.length) {
+      const [from, before] = [at, excess];
+      do excess -= sizeOf(order[at++]!); while (
+        excess > 0 && at < order.length && before - excess + sizeOf(order[at]!) <= EARLY_BYTES
+      );
+      await backend.call("stack.write", { name, writes: order.slice(from, at), freed, basedOn });
     }
-    return await backend.call("stack.deploy", { ...args, writes });
+    const done = new Set(order.slice(0, at));
+    return await backend.call("stack.deploy", {
+      ...args,
+      writes: writes.filter((one) => !done.has(one)),
+    });
   } catch (error) {
     if (kindOf(error) === "out-of-sequence") throw error;
     const aborted = bounded({ ...version, Aborted: `it was made in part: ${messageOf(error)}` });

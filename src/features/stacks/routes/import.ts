@@ -15,7 +15,7 @@ import { bounded, bytesOf } from "../core/keep_version.ts";
 import { checkManagersDeploy } from "../core/methods.ts";
 import type { Write } from "../core/writes.ts";
 import { commit, readAs, together } from "./deploy.ts";
-import { rehearse } from "./rehearsal.ts";
+import { checkSize, rehearse } from "./rehearsal.ts";
 import { writtenFile } from "./written_file.ts";
 
 /** A larger file names its configs as external, which leaves room in the log's entry. */
@@ -43,6 +43,7 @@ export async function importStack(
   if (Services.length === 0 || Services.some(({ Labels }) => Labels?.[STACK_LABEL] !== name)) {
     throw new FleetError("invalid", `give services, each with the label ${STACK_LABEL}=${name}`);
   }
+  checkSize(name, Services.length, parts.person);
   for (const spec of Services) checkNoneHidden(spec);
   const create = (kind: string) => (spec: object) =>
     ({ method: `${kind}.create`, args: { spec } }) as Write;

@@ -71,3 +71,15 @@ export function rehearse(
   giveUpData({ tx: after, nowMs: after.nowMs } as ControlContext, givenUp);
   return { after, writes, forbidden, impossible, warnings, doubted };
 }
+
+/** The check of a person's rights compares each service with all others, and blocks the agent. */
+const MAX_CHECKED = 250;
+
+/** @throws FleetError forbidden */
+export function checkSize(stack: string, services: number, person: Person | undefined): void {
+  if (!person || person.role === "administrator" || services <= MAX_CHECKED) return;
+  throw new FleetError(
+    "forbidden",
+    `the stack ${stack} has more than ${MAX_CHECKED} services: split it, or ask an administrator`,
+  );
+}

@@ -1,10 +1,12 @@
 /** Which volumes and folders are a stack's data, and where they are. */
 import { FleetError } from "../../../base/errors.ts";
+import { perObject } from "../../../base/per_object.ts";
 import { tasksOn } from "../../../core/data/companions.ts";
 import { dataOf, serviceOfSlot, STACK_LABEL } from "../../../core/data/task_data.ts";
 import { servicesMounting } from "../../../model/relations.ts";
 import type { Service } from "../../../model/service.ts";
 import { slotName } from "../../../model/task.ts";
+import type { Task } from "../../../model/task.ts";
 import { cleanPath, commonMounts, isFolder } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
 import type { VolumePlace } from "../../../model/volume.ts";
@@ -34,6 +36,10 @@ export function stackHoldings(view: View, stack: string): PlacedHolding[] {
   const services = new Set(servicesOf(view, stack).map(({ Spec }) => Spec.Name));
   const usedBy = ({ Users = [] }: VolumePlace) =>
     Users.filter(({ Stack, Slot }) => Stack === stack || services.has(serviceOfSlot(Slot)));
+  // A stack can have hundreds of volumes, and each would read all of them again.
+  const tasks = new Map<string, Task[]>();
+  const tasksAt = (id: string) => tasks.get(id) ?? tasks.set(id, tasksOn(view, id)).get(id)!;
+  const dataByName = perObject((task: Task) => Map.groupBy(dataOf(view, task), ({ name }) => name));
   const isOwn = ({ name, slots, place }: PlacedHolding): boolean => {
     const isShared = othersMounting(view, stack, name).length > 0;
     const isOfRemoved = !isShared &&
@@ -45,9 +51,8 @@ export function stackHoldings(view: View, stack: string): PlacedHolding[] {
       services.has(serviceOfSlot(slot)) && isWanted(view, slot, name)
     );
     return own.length > 0 &&
-      tasksOn(view, place.NodeID).filter((task) => own.includes(slotName(task)))
-        .flatMap((task) => dataOf(view, task))
-        .some((data) => data.name === name && (data.writes || !isShared));
+      tasksAt(place.NodeID).filter((task) => own.includes(slotName(task)))
+        .some((task) => dataByName(task).get(name)?.some(({ writes }) => writes || !isShared));
   };
   const mounted = new Set(mountedNames(servicesOf(view, stack).map(({ Spec }) => Spec)));
   return [...view.all("volume")]

@@ -4,6 +4,7 @@ import { capture } from "../../../src/adapters/lab_hosts/process.ts";
 import { issue, makeCa } from "../../../src/adapters/rpc/test_support.ts";
 import { until } from "../../support/until.ts";
 import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
+import { loadProxyImage } from "../support/proxy_image.ts";
 
 /** A service on h1 that answers with `text`. */
 const server = (text: string, more: object = {}) => ({
@@ -126,6 +127,42 @@ Deno.test("stacks keep their names and ports", async (t) => {
       await until("the old address is closed", async () => await at("127.0.0.2") === "");
       assert.equal(await at("127.0.0.1"), "host\n");
     });
+
+    await t.step(
+      "a restricted domain sees the client at a floating address and over IPv6",
+      async () => {
+        await loadProxyImage([h1, h2]);
+        const floating = h1.address.replace(/\d+$/, "200");
+        await lab.fleet("h1", "floating", "add", "--node", "h1", floating);
+        for (const [i, host] of [h1, h2].entries()) {
+          const device = `$(ip -o -4 addr show to ${host.address} | cut -d' ' -f2)`;
+          await host.exec(["sh", "-c", `ip addr add 2001:db8::${i + 1}/64 dev ${device} nodad`]);
+        }
+        const domains = "lan.lan,http-only,allow=private six.lan,http-only,allow=2001:db8::2";
+        const site = server("site", { deploy: { labels: { "fleet.domain": domains } } });
+        assert.match(await up("site", { site }), /^0 /);
+        const visit = async (name: string, at: string) =>
+          (await h2.exec([
+            "curl",
+            "-sgm3",
+            "--noproxy",
+            "*",
+            "-H",
+            `Host: ${name}`,
+            `http://${at}`,
+          ])).stdout;
+        await until("the domain", async () => await visit("lan.lan", floating) === "site\n");
+        assert.equal(
+          await visit("six.lan", floating),
+          `Your address ${h2.address} may not open this page.`,
+        );
+        assert.equal(await visit("six.lan", "[2001:db8::1]"), "site\n");
+        assert.equal(
+          await visit("lan.lan", "[2001:db8::1]"),
+          "Your address 2001:db8::2 may not open this page.",
+        );
+      },
+    );
 
     await t.step("the engine's error shows no password", async () => {
       const a = {
