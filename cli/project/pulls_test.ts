@@ -85,3 +85,22 @@ Deno.test("an image that came from the cluster's copy keeps its digest", async (
   await w.fleet("up");
   assert.equal(w.runs(), `db:1@${digest(11)}`);
 });
+
+Deno.test("a single node pulls a new image by its tag, and a later lookup changes nothing", async () => {
+  await using w = world();
+  const pulled = () => ({ RepoDigests: [`db@${digest(11)}`] });
+  w.answers["/images/create"] = () => {
+    w.answers["/images/db:1/json"] = w.answers[`/images/db:1@${digest(11)}/json`] = pulled;
+    return {};
+  };
+  w.answers["/distribution/db:1/json"] = () => (
+    { Descriptor: { digest: digest(11) }, Platforms: [{ os: "linux", architecture: "amd64" }] }
+  );
+  await w.fleet("up");
+  assert.equal(w.runs(), `db:1@${digest(11)}`);
+  assert.deepEqual(w.cluster.api.asked.filter((path) => path.includes("/distribution/")), []);
+  const spec = () => w.cluster.service("work_db")!.Spec;
+  const before = spec();
+  await w.fleet("up --pull always");
+  assert.deepEqual(spec(), before);
+});

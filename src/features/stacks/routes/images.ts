@@ -68,7 +68,12 @@ export class Images {
     if (service.resolveImage) {
       const found = image.includes("@") ? {} : await this.#lookUp(service, image);
       if (!found) return service;
-      service = withResolvedImage(service, pinnedSpec(service.spec, image, found), observed);
+      const spec = pinnedSpec(
+        service.spec,
+        image,
+        withKnownPlatforms(found, service.current?.Spec),
+      );
+      service = withResolvedImage(service, spec, observed);
     }
     await this.#readVolumes(service);
     return service;
@@ -301,6 +306,13 @@ const follows = (spec: ServiceSpec): boolean => rulesOfServices([spec]) === "com
 const keepsVolumes = (spec: ServiceSpec): boolean =>
   hasOneReplica(spec) &&
   !sharesOf(spec.TaskTemplate?.ContainerSpec).some(({ key }) => key === "volumes_from");
+
+/** An image that came from the engine has no platforms. Adding them would replace its tasks. */
+function withKnownPlatforms(found: Distribution, running: ServiceSpec | undefined): Distribution {
+  const isSame = running && imageOf(running).split("@")[1] === found.Descriptor?.digest;
+  const hasPlatforms = running?.TaskTemplate?.Placement?.Platforms?.length;
+  return isSame && !hasPlatforms ? { ...found, Platforms: [] } : found;
+}
 
 /** The name of the cluster's copy of an image from another registry. */
 function copyOf(image: string): string | undefined {
