@@ -69,7 +69,6 @@ export async function up(
     ...(given.noBuild ? { build: false } : {}),
     ...(given.waitTimeout ? { timeout: given.waitTimeout } : {}),
     detach: false,
-    prune: given.removeOrphans === true,
     resolveImage: given.pull ? RESOLVE[given.pull] : "as-compose",
     until: given.detach && !given.wait ? "started" : "healthy",
   };
@@ -90,7 +89,18 @@ export async function up(
     ...{ NoDeps: given.noDeps === true, ForceRecreate: given.forceRecreate === true },
     ...(given.start !== undefined && { Start: given.start }),
   };
-  const code = await deployFiles(context, input, flags, { selection });
+  const isSet = (name: string) => /^(1|t|true|y)$/i.test(input.lookup(name)?.trim() ?? "");
+  const prune = given.removeOrphans === true || isSet("COMPOSE_REMOVE_ORPHANS");
+  const ignoresOrphans = isSet("COMPOSE_IGNORE_ORPHANS");
+  if (prune && ignoresOrphans) {
+    throw new FleetError(
+      "invalid",
+      "removing orphans and COMPOSE_IGNORE_ORPHANS exclude each other: unset one of them",
+    );
+  }
+  const code = await deployFiles(context, input, { ...flags, prune, ignoresOrphans }, {
+    selection,
+  });
   if (code || given.dryRun || given.quiet) return code;
   for (const line of await addressLines(context.client, stack)) context.print(line);
 }

@@ -33,6 +33,7 @@ export interface DeployFlags extends ComposeFlags, BuildFlags {
   readonly dryRun?: boolean;
   /** Replaces the wait for the deployment, except in a takeover. Returns the exit code. */
   readonly follow?: (deployment: Deployment) => Promise<number>;
+  readonly ignoresOrphans?: boolean;
   readonly prune?: boolean;
   readonly resolveImage?: ResolveImage;
   readonly startEmpty?: readonly string[];
@@ -136,7 +137,7 @@ export async function deployFiles(
     const orphans = answer.Plan.Services.filter(({ Step }) => Step === "stay").map(({ Name }) =>
       Name
     );
-    if (selection && orphans.length > 0) {
+    if (selection && orphans.length > 0 && !flags.ignoresOrphans) {
       warn(`Not in the file: ${orphans.join(", ")}; --remove-orphans removes them.`);
     }
     return answer;

@@ -45,6 +45,7 @@ export async function followDeployment(
     stopListening();
   }
   if (hasSucceeded(record, first.Goal)) {
+    for (const warning of record.Warnings ?? []) warn(warning);
     print(`Stack ${stack} converged`);
     return EXIT.ok;
   }

@@ -60,6 +60,8 @@ const RELEASE_TESTS: readonly string[] = [
   "services/update_matrix",
   // CI has the plan, the rules on data and the client's lease in tests/scenario.
   "stacks/one_off",
+  // CI has the same rules in tests/scenario/stacks, and unit tests of the proxy and the mesh.
+  "stacks/half_migrated",
   // CI has IPVS and ESP on Debian's kernel in vm/mesh_kernel.
   "vm/engines",
   "vm/service",

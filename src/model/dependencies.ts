@@ -47,6 +47,13 @@ export const RESTARTS_WITH_LABEL = "io.fleet.restarts-with";
 export const restartsWith = (spec: ServiceSpec): string[] =>
   spec.Labels?.[RESTARTS_WITH_LABEL]?.split(",") ?? [];
 
+/** Service label: the dependencies with `required: false`, separated by commas. */
+export const OPTIONAL_LABEL = "io.fleet.optional";
+
+/** Whether the service starts although this dependency has failed. */
+export const isOptional = (spec: ServiceSpec, dependency: string): boolean =>
+  spec.Labels?.[OPTIONAL_LABEL]?.split(",").includes(dependency) ?? false;
+
 /** The services that a service can wait for: its dependencies, and the owners that it joins. */
 export const awaitedServices = (spec: ServiceSpec): { readonly name: string }[] => [
   ...dependenciesOf(spec),

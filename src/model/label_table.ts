@@ -49,7 +49,7 @@ export const KNOWN_LABELS: readonly KnownLabel[] = [
   ...written(["secret", "config"], "io.fleet.stack-project"),
   ...written(["container"], "io.fleet.secret-env"),
   ...written(["service"], "fleet.stopped.replicas", "io.fleet.depends-on", "io.fleet.repo"),
-  ...written(["service"], "io.fleet.plain-volumes", "io.fleet.restarts-with"),
+  ...written(["service"], "io.fleet.plain-volumes", "io.fleet.restarts-with", "io.fleet.optional"),
   ...written(["service"], "io.fleet.rules", "io.fleet.stack-size"),
   ...written(["service"], "io.fleet.one-off"),
   ...written(["container"], "io.fleet.attached"),

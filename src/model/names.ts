@@ -10,15 +10,29 @@ const CONTROL = /[\x00-\x1f\x7f]/;
 const MAX_NODE_NAME = 253;
 const MAX_NAME = 63;
 const MAX_FILE_OBJECT_NAME = 64;
+/** The longest comment of an nftables chain, which has its service's name. */
+const MAX_NAME_IN_STACK = 127;
+
+type Labels = Readonly<Record<string, string>> | undefined;
+
+export const isInStack = (labels: Labels): boolean =>
+  Boolean(labels?.["com.docker.stack.namespace"]);
+
+/** A stack's objects take their names from a compose file, which allows more than SwarmKit. */
+const suitsStack = (name: string, labels: Labels): boolean =>
+  isInStack(labels) && name.length <= MAX_NAME_IN_STACK && VOLUME_NAME.test(name);
 
 /**
- * Checks a name of a service, a network or the cluster, by SwarmKit's rules.
+ * Checks a name of a service, a network or the cluster, by SwarmKit's rules outside stacks.
  * @throws FleetError invalid
  */
-export function checkName(what: string, name: string | undefined): void {
+export function checkName(what: string, name: string | undefined, labels?: Labels): void {
   if (!name) throw new FleetError("invalid", `${what} needs a name`);
-  if (name.length > MAX_NAME) {
-    throw new FleetError("invalid", `${what} name "${name}" is longer than ${MAX_NAME} characters`);
+  // Dots separate the parts of a task's name.
+  if (suitsStack(name, labels) && !(what === "service" && name.includes("."))) return;
+  const most = isInStack(labels) ? MAX_NAME_IN_STACK : MAX_NAME;
+  if (name.length > most) {
+    throw new FleetError("invalid", `${what} name "${name}" is longer than ${most} characters`);
   }
   if (!OBJECT_NAME.test(name)) {
     throw new FleetError(
@@ -29,7 +43,8 @@ export function checkName(what: string, name: string | undefined): void {
 }
 
 /** Checks a name of a secret or config, which may contain dots. @throws FleetError invalid */
-export function checkFileObjectName(what: string, name: string | undefined): void {
+export function checkFileObjectName(what: string, name: string | undefined, labels?: Labels): void {
+  if (name && suitsStack(name, labels)) return;
   if (!name || name.length > MAX_FILE_OBJECT_NAME || !FILE_OBJECT_NAME.test(name)) {
     throw new FleetError(
       "invalid",

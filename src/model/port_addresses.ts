@@ -11,6 +11,7 @@ import {
   inSpan,
   mappingText,
 } from "./port_ranges.ts";
+import { sourceOf } from "./port_source.ts";
 
 /**
  * Container label with entries such as `127.0.0.1:8080:80/tcp`, separated by commas. An entry
@@ -152,4 +153,31 @@ export function portTexts(
   return inRanges(singles, least, hostOf).map((port) =>
     `${hostOf(port)}:${mappingText(port, "->")}`
   );
+}
+
+interface AtAddresses {
+  readonly addresses?: readonly string[] | undefined;
+  readonly count?: number | undefined;
+  readonly source?: string | undefined;
+}
+
+/**
+ * Whether two uses of one port number can both be served. The kernel tells single ports apart by
+ * their address. The agent's relay, which has IPv6 and the PROXY protocol, knows each number once.
+ */
+export function areApart(a: AtAddresses, b: AtAddresses): boolean {
+  const isRelayed = ({ addresses = [], source }: AtAddresses) =>
+    source === "proxy" || addresses.some((one) => one.includes(":"));
+  return !!a.addresses && !!b.addresses && !a.count && !b.count &&
+    !a.addresses.some((one) => b.addresses!.includes(one)) && !(isRelayed(a) && isRelayed(b));
+}
+
+/** Returns a look-up for what {@link areApart} must know of a service's port. */
+export function portUses(spec: ServiceSpec): (port: PortConfig) => AtAddresses {
+  const addressesOf = portAddresses(spec);
+  return (port) => ({
+    addresses: port.PublishMode === "host" ? undefined : addressesOf(port),
+    count: port.Count,
+    source: sourceOf(spec, port.PublishedPort ?? 0),
+  });
 }

@@ -11,7 +11,7 @@ import { checkSources } from "./port_source.ts";
 import { checkName, hasControlCharacters, isContainerPath, isVolumeName } from "./names.ts";
 import type { PortConfig, ServiceSpec, TaskSpec, UpdateConfig } from "./service_spec.ts";
 import { checkUnhealthyLabel } from "./task_health.ts";
-import { checkPortAddresses } from "./port_addresses.ts";
+import { areApart, checkPortAddresses, portUses } from "./port_addresses.ts";
 import { checkEndpointOptions } from "./endpoint_options.ts";
 import { checkLinks } from "./links.ts";
 import { validateSettings } from "./validate_settings.ts";
@@ -38,7 +38,7 @@ const FEW_TASKS = 80;
  * @throws FleetError invalid
  */
 export function validateServiceSpec(spec: ServiceSpec): void {
-  checkName("service", spec.Name);
+  checkName("service", spec.Name, spec.Labels);
   validateMode(spec);
   validateTaskTemplate(spec.TaskTemplate ?? {});
   validateUpdate("UpdateConfig", spec.UpdateConfig);
@@ -271,6 +271,9 @@ function validateUpdate(field: string, config: UpdateConfig | undefined): void {
   }
 }
 
+/** How often a service can publish one port, at different addresses. */
+const MAX_PORT_USES = 16;
+
 function validateEndpoint(spec: ServiceSpec): void {
   const endpoint = spec.EndpointSpec;
   if (!endpoint) return;
@@ -279,7 +282,10 @@ function validateEndpoint(spec: ServiceSpec): void {
     badField("EndpointSpec.Mode", `invalid mode "${mode}"; use vip or dnsrr`);
   }
   checkPortCount(endpoint.Ports);
-  const seen: Record<string, Set<number>> = {};
+  const seen: Record<string, Map<number, PortConfig[]>> = {};
+  let useOf: ReturnType<typeof portUses> | undefined;
+  const isApart = (a: PortConfig, b: PortConfig) =>
+    areApart((useOf ??= portUses(spec))(a), useOf(b));
   for (const port of endpoint.Ports ?? []) {
     validatePort(port);
     const publish = port.PublishMode ?? "ingress";
@@ -288,12 +294,13 @@ function validateEndpoint(spec: ServiceSpec): void {
     }
     if (!port.PublishedPort) continue;
     const { Protocol = "tcp", PublishedPort: first, Count = 1 } = port;
-    const numbers = seen[Protocol] ??= new Set();
+    const numbers = seen[Protocol] ??= new Map();
     for (let number = first; number < first + Count; number++) {
-      if (numbers.has(number)) {
+      const others = numbers.get(number) ?? [];
+      if (others.length >= MAX_PORT_USES || !others.every((other) => isApart(port, other))) {
         badField("EndpointSpec", `duplicate published ports provided: ${number}/${Protocol}`);
       }
-      numbers.add(number);
+      numbers.set(number, [...others, port]);
     }
   }
 }

@@ -5,6 +5,7 @@ import { Transaction } from "../../src/core/store/transaction.ts";
 import type { DeployRequest } from "../../src/features/stacks/model/request.ts";
 import type { Deployment } from "../../src/features/stacks/model/stack.ts";
 import { StackWorld } from "../sim/control/stacks/world.ts";
+import { StartError } from "../../src/core/task/controller.ts";
 
 const file = (services: Record<string, object>, rules = "compose") =>
   JSON.stringify({ "x-fleet-rules": rules, services });
@@ -458,4 +459,44 @@ Deno.test("judge: after its timeout, a version that has met its goal sleeps unti
   assert.equal(Math.round((wakeAtMs - nowMs) / 1000), 2);
   await world.pass(3);
   assert.deepEqual(await history(world), ["converged"]);
+});
+
+for (
+  const [condition, program] of [
+    ["service_healthy", { health: "unhealthy" }],
+    ["service_healthy", { health: "starting", ends: 3 }],
+    ["service_completed_successfully", { ends: 3 }],
+  ] as const
+) {
+  const File = file({
+    search: { image: "search:1", healthcheck: { test: "true" } },
+    web: { image: "app:1", depends_on: { search: { condition, required: false } } },
+  });
+  Deno.test(`judge: a dependency that is not required may fail: ${JSON.stringify(program)}`, async () => {
+    await using world = await StackWorld.start();
+    world.programs["search:1"] = () => program;
+    assert.deepEqual(await run(world, File, DETACHED), succeeds(("ends" in program ? 3 : 0) + 1));
+    assert.deepEqual(world.running("shop_web"), ["app:1"]);
+    assert.match(world.record({ ID: "shop.1" }).Warnings!.join(), /shop_search .* not required/);
+    await world.pass(1);
+    assert.match(reason(world), /^shop_search: [^\n]*$/);
+  });
+}
+
+Deno.test("judge: a port that is taken on every node fails the deployment at once", async () => {
+  await using world = await StackWorld.start(2);
+  const taken = new Set(["n1"]);
+  for (const { id, executor } of world.nodes) {
+    executor.beforeStart = () => {
+      if (taken.has(id)) throw new StartError("port 80 is in use", { NodeOnly: true });
+    };
+  }
+  assert((await run(world, web("app:1"), UP)).ok, "one node is enough");
+  await world.follow((await world.client.down("shop"))!);
+  taken.add("n2");
+  const { ok, seconds } = await run(world, web("app:2"), UP);
+  assert(!ok && seconds < 20, `${seconds} s`);
+  assert.match(reason(world, 2), /no node can start it: port 80 is in use/);
+  taken.clear();
+  assert((await run(world, web("app:2"), UP)).ok, "the same file succeeds once the port is free");
 });

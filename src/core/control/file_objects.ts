@@ -1,5 +1,5 @@
 import { FleetError } from "../../base/errors.ts";
-import { checkFileObjectName } from "../../model/names.ts";
+import { checkFileObjectName, isInStack } from "../../model/names.ts";
 import type { Secret, SecretSpec } from "../../model/secret.ts";
 import type { Config, ConfigSpec } from "../../model/config.ts";
 import type { View } from "../../model/view.ts";
@@ -17,13 +17,13 @@ export function createFileObject(
   kind: Kind,
   spec: SecretSpec | ConfigSpec,
 ): { id: string } {
-  checkFileObjectName(kind, spec.Name);
+  checkFileObjectName(kind, spec.Name, spec.Labels);
   const driver = kind === "secret" ? (spec as SecretSpec).Driver : undefined;
   if (driver) {
     if (!driver.Name) throw new FleetError("invalid", "secret driver must have a name");
     // fleet runs no plugins, so answer with Docker's error for a plugin that is not installed.
     throw new FleetError("internal", `plugin "${driver.Name}" not found`);
-  } else checkData(kind, spec.Data ?? "");
+  } else checkData(kind, spec.Data, spec.Labels);
   const templating = spec.Templating?.Name;
   if (templating && templating !== "golang") {
     throw new FleetError("invalid", `unsupported template driver "${templating}"; use golang`);
@@ -36,8 +36,14 @@ export function createFileObject(
   return { id };
 }
 
-/** @throws FleetError invalid */
-export function checkData(kind: Kind, data: string): void {
+/** Unlike SwarmKit, Docker Compose mounts an empty file. @throws FleetError invalid */
+export function checkData(
+  kind: Kind,
+  given: string | undefined,
+  labels?: SecretSpec["Labels"],
+): void {
+  if (given === "" && isInStack(labels)) return;
+  const data = given ?? "";
   const bytes = Math.floor(data.length * 3 / 4) -
     (data.endsWith("==") ? 2 : data.endsWith("=") ? 1 : 0);
   if (!/^[A-Za-z0-9+/]*={0,2}$/.test(data)) {

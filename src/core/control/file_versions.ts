@@ -44,7 +44,8 @@ export function rotateFileObject(
     throw new FleetError("invalid", `the data of secret ${name} is held by its driver`);
   }
   checkStack(tx, `${kind} ${name}`, old.Spec.Labels, args.labels);
-  checkData(kind, args.data);
+  // Only a deployment sends labels. From a person, no data is a mistake, such as a broken pipe.
+  checkData(kind, args.data, args.labels);
   if (args.data === old.Spec.Data) return { id: old.ID, services: [] };
   if (args.data.length + (old.Spec.Data ?? "").length > MAX_TOGETHER) {
     throw new FleetError(

@@ -135,7 +135,7 @@ function checkSpec(view: View, spec: NetworkSpec): void {
   if ((PREDEFINED_NETWORKS as readonly string[]).includes(name) || name === "default") {
     throw new FleetError("forbidden", `operation is not permitted on predefined ${name} network`);
   }
-  checkName("network", name);
+  checkName("network", name, spec.Labels);
   if (spec.Labels?.[PREDEFINED_LABEL] !== undefined) {
     throw new FleetError(
       "forbidden",

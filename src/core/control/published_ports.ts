@@ -1,7 +1,7 @@
 import { FleetError } from "../../base/errors.ts";
 import { CLUSTER_DEFAULTS } from "../../model/cluster.ts";
 import { encryptedPort } from "../../model/network.ts";
-import { FREE_PORTS, withFreePorts } from "../../model/free_ports.ts";
+import { FREE_PORTS, portKey, withFreePorts } from "../../model/free_ports.ts";
 import { ingressPorts } from "../../model/service.ts";
 import type { Endpoint, Service } from "../../model/service.ts";
 import type { PortConfig, ServiceSpec } from "../../model/service_spec.ts";
@@ -21,7 +21,7 @@ import {
 } from "../../model/port_ranges.ts";
 import { managerBelow, nodeLevel } from "../../model/levels.ts";
 import { nodeName } from "../../model/node.ts";
-import { hasAddressRanges } from "../../model/port_addresses.ts";
+import { areApart, hasAddressRanges, portUses } from "../../model/port_addresses.ts";
 import { SOURCE_LABEL } from "../../model/port_source.ts";
 import { REGISTRY_PORT } from "../../model/cluster_image.ts";
 
@@ -46,18 +46,22 @@ export function endpointWithPorts(view: View, spec: ServiceSpec, before?: Servic
 }
 
 /**
- * Checks that no other service publishes the same port. Two services may share a port only if both
- * publish it in host mode, because their tasks can run on different nodes.
- * @throws FleetError invalid, naming the owner
+ * Checks that no other service publishes the same port. Two services may share a port at different
+ * addresses, or if both publish it in host mode, because their tasks can run on different nodes.
+ * @throws FleetError invalid, naming the owner; unavailable while a node is too old
  */
 export function checkPublishedPorts(view: View, spec: ServiceSpec, id: string): void {
   const wanted = (spec.EndpointSpec?.Ports ?? []).filter((port) => port.PublishedPort);
   if (wanted.length === 0) return;
+  const useOf = portUses(spec);
+  let isShared = new Set(wanted.map(portKey)).size < wanted.length;
   for (const other of view.all("service")) {
     if (other.ID === id) continue;
     // Unlike the spec, the endpoint also contains the ports that fleet chose.
     for (const taken of other.Endpoint?.Ports ?? other.Spec.EndpointSpec?.Ports ?? []) {
-      const port = wanted.find((port) => clash(port, taken));
+      const same = wanted.filter((port) => clash(port, taken));
+      isShared ||= same.length > 0;
+      const port = same.find((port) => !areApart(useOf(port), portUses(other.Spec)(taken)));
       if (!port) continue;
       throw new FleetError(
         "invalid",
@@ -69,6 +73,7 @@ export function checkPublishedPorts(view: View, spec: ServiceSpec, id: string): 
       );
     }
   }
+  if (isShared) refuseOldNodes(view, "one port at several addresses");
 }
 
 function clash(a: PortConfig, b: PortConfig): boolean {
@@ -102,6 +107,10 @@ function refuseManyPorts(view: View, spec: ServiceSpec, before: ServiceSpec = {}
   }
   const most = Math.max(MANY_PORTS, portCount(before.EndpointSpec?.Ports));
   if (portCount(spec.EndpointSpec?.Ports) <= most && !hasAddressRanges(spec.TaskTemplate)) return;
+  refuseOldNodes(view, "ranges of ports");
+}
+
+function refuseOldNodes(view: View, unknown: string): void {
   const old = [...view.all("node")].find((node) =>
     node.Description && nodeLevel(node, "kernel") < 3
   );
@@ -110,7 +119,7 @@ function refuseManyPorts(view: View, spec: ServiceSpec, before: ServiceSpec = {}
     "unavailable",
     `node ${
       nodeName(old)
-    } has a version of fleet that does not know ranges of ports: upgrade it first (fleet upgrade --all)`,
+    } has a version of fleet that does not know ${unknown}: upgrade it first (fleet upgrade --all)`,
   );
 }
 

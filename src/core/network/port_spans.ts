@@ -4,7 +4,12 @@ import type { PublishedPort } from "../../model/session.ts";
 
 type Ports = Pick<PublishedPort, "protocol" | "published" | "count"> & {
   readonly except?: readonly number[];
+  readonly addresses?: readonly string[];
 };
+
+/** `protocol/port`, and the first address of a port that others may have at theirs. */
+export const serverKey = ({ protocol, published, addresses }: Ports): string =>
+  `${protocol}/${published}${addresses ? ` ${addresses[0]}` : ""}`;
 
 /** Joins the single ports that a manager of 0.2.0 sends for a range. */
 export function asRanges(ports: readonly PublishedPort[]): readonly PublishedPort[] {
@@ -16,17 +21,19 @@ export function asRanges(ports: readonly PublishedPort[]): readonly PublishedPor
   })).flatMap(({ items, count }) => count < MIN_RANGE ? items : [{ ...items[0]!, count }]);
 }
 
-/** Returns a look-up for the entry that has a port. */
+/** Returns a look-up for the entry that has a port. The address chooses among several. */
 export function portFinder<T extends Ports>(
   entries: readonly T[],
-): (protocol: string, port: number) => T | undefined {
+): (protocol: string, port: number, address?: string) => T | undefined {
   const ranges = entries.filter(({ count }) => count !== undefined);
-  const singles = new Map(
-    entries.filter(({ count }) => count === undefined)
-      .map((one) => [`${one.protocol}/${one.published}`, one]),
+  const singles = Map.groupBy(
+    entries.filter(({ count }) => count === undefined),
+    (one) => `${one.protocol}/${one.published}`,
   );
-  return (protocol, port) =>
-    singles.get(`${protocol}/${port}`) ??
+  return (protocol, port, address = "") =>
+    singles.get(`${protocol}/${port}`)?.findLast((one, i) =>
+      !i || one.addresses?.includes(address)
+    ) ??
       ranges.find((one) =>
         one.protocol === protocol && inSpan(port, one.published, one.count) &&
         !one.except?.includes(port)

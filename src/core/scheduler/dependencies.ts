@@ -1,4 +1,4 @@
-import { dependenciesOf } from "../../model/dependencies.ts";
+import { dependenciesOf, isOptional } from "../../model/dependencies.ts";
 import type { Condition } from "../../model/dependencies.ts";
 import { isJobMode, modeOf, replicasOf } from "../../model/service.ts";
 import type { Service } from "../../model/service.ts";
@@ -31,6 +31,7 @@ export function waitsFor(view: View, serviceId: string | undefined): Wait | unde
     const other = view.byName("service", name);
     // The service has run before, so don't wait for a setup job that was removed or scaled to 0.
     if (ranBefore && (!other || hasNoReplicas(other))) continue;
+    if (isOptional(service.Spec, name) && isGivenUp(view, other, condition)) continue;
     const why = other ? lackOf(view, other, condition) : "there is no such service";
     if (why !== undefined) unmet.push({ name, why });
   }
@@ -47,6 +48,23 @@ export const waitsForServices = (unmet: readonly Unmet[]): Wait => ({
 
 function hasNoReplicas({ Spec }: Service): boolean {
   return modeOf(Spec) === "replicated" && replicasOf(Spec) === 0;
+}
+
+/** Whether Docker Compose would stop waiting for a dependency that is not required. */
+function isGivenUp(view: View, service: Service | undefined, condition: Condition): boolean {
+  if (!service || hasNoReplicas(service)) return true;
+  const tasks = [...view.tasksOfService(service.ID)]
+    .filter((task) => isCurrent(service, task) && hasSpecOf(service, task));
+  // An earlier failure does not count once the service is updated, or started again.
+  const newest = tasks.filter(({ SpecVersion }) =>
+    SpecVersion?.Index === service.SpecVersion?.Index
+  );
+  return tasks.some((task) =>
+    task.DesiredState === "running" && poorHealth(task.Status) === "unhealthy" &&
+      condition === "service_healthy" ||
+    isDown(task.Status) && (condition === "service_healthy" || startsAgain(task.Status)) ||
+    newest.includes(task) && ["failed", "rejected"].includes(task.Status.State)
+  );
 }
 
 function hasRun(view: View, service: Service): boolean {

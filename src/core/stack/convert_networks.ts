@@ -3,6 +3,7 @@ import { ENDPOINT_OPTIONS } from "../../model/endpoint_options.ts";
 import { isLink, LINKS_LABEL } from "../../model/links.ts";
 import { isWildcard, portEntry, PORTS_LABEL } from "../../model/port_addresses.ts";
 import { rulesOf } from "./rules.ts";
+import type { Rules } from "./rules.ts";
 import type { NetworkUse, Port, ServiceEntry, StackFile } from "./stack_file.ts";
 import { mapValues } from "../../base/records.ts";
 import { inLongRanges } from "../../model/port_ranges.ts";
@@ -73,12 +74,18 @@ export function networkLabels(entry: ServiceEntry, file: StackFile): Record<stri
   };
 }
 
-/** As in Compose, a service starts after the services that it links to. */
-export function withLinkOrder(services: StackFile["services"]): StackFile["services"] {
+/** A service starts after the services that it links to. In Compose, it also restarts with them. */
+export function withLinkOrder(
+  services: StackFile["services"],
+  rules: Rules,
+): StackFile["services"] {
+  const restart = rules === "compose" && { restart: true } as const;
   return mapValues(services, (entry, name) => {
     const linked = (entry.links ?? []).map((link) => link.split(":")[0]!)
       .filter((other) => other !== name && !Object.hasOwn(entry.depends_on ?? {}, other))
-      .map((other) => [other, { condition: "service_started", required: true }] as const);
+      .map((other) =>
+        [other, { condition: "service_started", required: true, ...restart }] as const
+      );
     const depends_on = { ...entry.depends_on, ...Object.fromEntries(linked) };
     return linked.length > 0 ? { ...entry, depends_on } : entry;
   });

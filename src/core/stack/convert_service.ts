@@ -2,7 +2,12 @@ import { CONTAINER_NAME_LABEL, stackService } from "../../model/compose_labels.t
 import { createCapabilities } from "../../model/capabilities.ts";
 import { DOMAIN_LABEL } from "../../model/service_domains.ts";
 import { DEVICES_LABEL, PRIVILEGED_LABEL } from "../../model/host_access.ts";
-import { dependenciesText, DEPENDS_LABEL, RESTARTS_WITH_LABEL } from "../../model/dependencies.ts";
+import {
+  dependenciesText,
+  DEPENDS_LABEL,
+  OPTIONAL_LABEL,
+  RESTARTS_WITH_LABEL,
+} from "../../model/dependencies.ts";
 import type { ContainerSpec } from "../../model/container_spec.ts";
 import type {
   EndpointSpec,
@@ -78,7 +83,11 @@ function dependencyLabel(
     .filter(([name]) => Object.hasOwn(file.services, name))
     .map(([name, dependency]) => ({ name: stackService(stack, name), ...dependency }));
   const restarts = list.filter(({ restart }) => restart).map(({ name }) => name).sort().join(",");
+  const optional = list.filter(({ required }) => !required).map(({ name }) => name).sort().join(
+    ",",
+  );
   return {
+    ...(optional ? { [OPTIONAL_LABEL]: optional } : {}),
     ...(list.length > 0 ? { [DEPENDS_LABEL]: dependenciesText(list) } : {}),
     ...(restarts ? { [RESTARTS_WITH_LABEL]: restarts } : {}),
   };

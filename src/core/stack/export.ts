@@ -3,6 +3,8 @@ import { RECURSION_FIELDS } from "./convert_mounts.ts";
 import {
   dependenciesOf,
   DEPENDS_LABEL,
+  isOptional,
+  OPTIONAL_LABEL,
   RESTARTS_WITH_LABEL,
   restartsWith,
 } from "../../model/dependencies.ts";
@@ -143,7 +145,7 @@ function serviceEntry(stack: string, spec: ServiceSpec, keys: Keys): ServiceEntr
     .map(({ name, condition }) =>
       [shortName(stack, name), {
         condition,
-        required: true,
+        required: !isOptional(spec, name),
         ...(restartsWith(spec).includes(name) ? { restart: true as const } : {}),
       }] as const
     );
@@ -305,6 +307,7 @@ function deploy(stack: string, spec: ServiceSpec, task: TaskSpec): Deploy {
     [
       IMAGE_LABEL,
       DEPENDS_LABEL,
+      OPTIONAL_LABEL,
       RESTARTS_WITH_LABEL,
       JOINED_BY_LABEL,
       MACHINE_LABEL,

@@ -32,6 +32,7 @@ import type { Path, Source, Value, Values } from "./yaml_source.ts";
 import { withLinkOrder } from "./convert_networks.ts";
 import { checkNetworks } from "./check_networks.ts";
 import { filterValues, mapValues } from "../../base/records.ts";
+import { normalName } from "./project_name.ts";
 
 /** The text of a compose file. `name` is the file's path, used as a prefix in error messages. */
 export interface ComposeText {
@@ -103,11 +104,13 @@ async function loadWith(
   options: LoadOptions,
 ): Promise<LoadedStack> {
   const merged = await loader.readAll(texts);
+  const { rules } = loader.shared;
   const named = (options.services ?? []).flatMap((name) => merged.services[name]?.profiles ?? []);
   const file = {
     ...merged,
-    services: active(withLinkOrder(merged.services), [...options.profiles ?? [], ...named]),
-    extensions: { ...merged.extensions, ...rulesEntry(loader.shared.rules) },
+    ...(merged.name && rules === "compose" && { name: normalName(merged.name) }),
+    services: active(withLinkOrder(merged.services, rules), [...options.profiles ?? [], ...named]),
+    extensions: { ...merged.extensions, ...rulesEntry(rules) },
   };
   checkReferences(file, loader.fail, loader.note);
   checkNetworks(file, loader.fail, loader.note);
@@ -121,7 +124,7 @@ async function loadWith(
   }
   if (unset !== "") loader.remarks.notes.push(`not set, so an empty text stands for: ${unset}`);
   return {
-    file: loader.shared.rules === "compose" ? withoutUnusedFiles(file) : file,
+    file: rules === "compose" ? withoutUnusedFiles(file) : file,
     inactive: Object.keys(merged.services).filter((name) => !Object.hasOwn(file.services, name)),
     remarks: loader.remarks,
     variables: loader.shared.variables,
@@ -364,7 +367,7 @@ class Loader {
    */
   async #service(at: Cursor, places: Places, trail: readonly string[]): Promise<ServiceEntry> {
     if (!at.isMap) at.fail("must be a mapping with an image");
-    const own = readService(at, places);
+    const own = readService(at, places, this.shared.rules);
     for (const file of own.env_file ?? []) this.#named.set(file, at.child("env_file"));
     const extension = at.child("extends");
     if (extension.isNull) return own;

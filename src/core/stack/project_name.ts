@@ -13,8 +13,8 @@ import { parseYaml } from "./yaml_source.ts";
  */
 export function projectName(texts: readonly ComposeText[], folder: string, lookup: Lookup): string {
   const name = lookup("COMPOSE_PROJECT_NAME") ||
-    normalised(topLevelText("name", texts, lookup) ?? "") ||
-    normalised(folder.split("/").at(-1)!);
+    normalName(topLevelText("name", texts, lookup) ?? "") ||
+    normalName(folder.split("/").at(-1)!);
   if (name !== "") return name;
   throw new FleetError("invalid", `the folder ${folder} gives no project name: add --project-name`);
 }
@@ -37,6 +37,7 @@ export function topLevelText(
   }
 }
 
-function normalised(name: string): string {
+/** `My.App` becomes `myapp`. */
+export function normalName(name: string): string {
   return name.toLowerCase().replace(/[^a-z0-9_-]/g, "").replace(/^[_-]+/, "");
 }

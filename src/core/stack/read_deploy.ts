@@ -7,6 +7,13 @@ import { readReservedDevices } from "./read_device_requests.ts";
 
 const MODES = ["replicated", "global", "replicated-job", "global-job"];
 
+/** Docker Compose also takes the values of `restart` as a policy's condition. */
+const RESTART_WORDS: ReadonlyMap<unknown, "none" | "any"> = new Map([
+  ["no", "none"],
+  ["always", "any"],
+  ["unless-stopped", "any"],
+]);
+
 export const DEPLOY_READERS: Readers<Deploy> = {
   endpoint_mode: (at) => at.word("vip", "dnsrr"),
   labels: readTexts,
@@ -63,7 +70,9 @@ function readGenericResource(at: Cursor): { kind: string; value: number } {
 
 function readRestartPolicy(at: Cursor): Deploy["restart_policy"] {
   return readFields(at, {
-    condition: (value) => value.word("none", "on-failure", "any"),
+    condition: (value) =>
+      RESTART_WORDS.get(value.value === false ? "no" : value.value) ??
+        value.word("none", "on-failure", "any"),
     delay: duration,
     max_attempts: count,
     window: duration,

@@ -26,16 +26,20 @@ import { readCommand, readHosts, readPairs, readTexts } from "./read_texts.ts";
 import { readVolumes } from "./read_volumes.ts";
 import type { Dependency, EnvFile, FileUse, Healthcheck, ServiceEntry } from "./stack_file.ts";
 import { readLinks, readNetworks, readOption } from "./read_networks.ts";
+import type { Rules } from "./rules.ts";
 
 /** `scale` is short for `deploy.replicas`. The loader reads `extends`. */
 type WrittenService = ServiceEntry & WrittenSettings & { scale?: number; extends?: never };
 
-export const serviceReaders = (places: Places): Readers<WrittenService> => ({
-  ...settingReaders(places),
+export const serviceReaders = (
+  places: Places,
+  rules: Rules = "swarm",
+): Readers<WrittenService> => ({
+  ...settingReaders(places, rules),
   build: (at) => readBuild(at, places),
   cap_add: strings,
   cap_drop: strings,
-  command: readCommand,
+  command: (at) => readCommand(at, rules),
   configs: (at) => at.items().map(readFileUse),
   container_name: text,
   credential_spec: readCredentialSpec,
@@ -45,7 +49,7 @@ export const serviceReaders = (places: Places): Readers<WrittenService> => ({
   dns: stringOrList,
   dns_opt: strings,
   dns_search: stringOrList,
-  entrypoint: readCommand,
+  entrypoint: (at) => readCommand(at, rules),
   env_file: (at) => (at.isList ? at.items() : [at]).map((item) => readEnvFile(item, places)),
   environment: (at) => Object.fromEntries(readPairs(at)),
   extends: () => undefined,
@@ -108,8 +112,8 @@ export const OTHER_SERVICE_KEYS = {
 };
 
 /** Reads one service into its long form, without `extends`. @throws FleetError invalid */
-export function readService(at: Cursor, places: Places): ServiceEntry {
-  const { scale, ...fields } = readFields(at, serviceReaders(places), OTHER_SERVICE_KEYS);
+export function readService(at: Cursor, places: Places, rules: Rules): ServiceEntry {
+  const { scale, ...fields } = readFields(at, serviceReaders(places, rules), OTHER_SERVICE_KEYS);
   const out: ServiceEntry = Object.fromEntries(
     Object.entries(fields).map(([key, value]) => [key === "cgroupns_mode" ? "cgroup" : key, value]),
   );

@@ -9,6 +9,7 @@ import type { Places } from "./paths.ts";
 import { readGpus } from "./read_device_requests.ts";
 import { readCommand, readPairs, readTexts } from "./read_texts.ts";
 import type { SettingKeys } from "./stack_file.ts";
+import type { Rules } from "./rules.ts";
 
 const NS_PER_MICROSECOND = 1000;
 
@@ -19,7 +20,10 @@ const microseconds = (at: Cursor): number =>
 export type WrittenSettings = SettingKeys & { cgroupns_mode?: string };
 
 /** The managers' own rules check the values later, in `check_stack.ts`. */
-const readers = (places: Places): Readers<Record<keyof WrittenSettings, unknown>> => ({
+const readers = (
+  places: Places,
+  rules: Rules,
+): Readers<Record<keyof WrittenSettings, unknown>> => ({
   annotations: readTexts,
   blkio_config: readDiskLimits,
   cgroup: text,
@@ -44,8 +48,8 @@ const readers = (places: Places): Readers<Record<keyof WrittenSettings, unknown>
   oom_kill_disable: flag,
   pids_limit: (at) => at.integer(-1),
   platform: readPlatform,
-  post_start: (at) => at.items().map(readHook),
-  pre_stop: (at) => at.items().map(readHook),
+  post_start: (at) => at.items().map((item) => readHook(item, rules)),
+  pre_stop: (at) => at.items().map((item) => readHook(item, rules)),
   pull_policy: readPullPolicy,
   runtime: text,
   security_opt: (at) => at.strings().map((option) => securityOption(option, places)),
@@ -56,9 +60,9 @@ const readers = (places: Places): Readers<Record<keyof WrittenSettings, unknown>
 });
 
 /** The readers of all settings. They skip an empty text, which an unset variable leaves. */
-export function settingReaders(places: Places): Readers<WrittenSettings> {
+export function settingReaders(places: Places, rules: Rules): Readers<WrittenSettings> {
   return Object.fromEntries(
-    Object.entries(readers(places))
+    Object.entries(readers(places, rules))
       .map(([key, read]) => [key, (at: Cursor) => at.value === "" ? undefined : read(at)]),
   ) as Readers<WrittenSettings>;
 }
@@ -86,9 +90,9 @@ function securityOption(option: string, places: Places): string {
   return `${name}=${isFile ? absolutePath(value, places) : value}`;
 }
 
-function readHook(at: Cursor): Hook {
+function readHook(at: Cursor, rules: Rules): Hook {
   const hook = readFields<Hook>(at, {
-    command: readCommand,
+    command: (value) => readCommand(value, rules),
     environment: (value) =>
       Object.fromEntries(
         readPairs(value).map((

@@ -1,6 +1,8 @@
 import { messageOf } from "../../base/errors.ts";
 import { shellWords } from "../../base/shell_words.ts";
+import { composeWords } from "./compose_words.ts";
 import type { Cursor } from "./cursor.ts";
+import type { Rules } from "./rules.ts";
 
 /**
  * Reads a mapping of strings or a list of `name=value`. A missing value becomes an empty string.
@@ -42,12 +44,17 @@ export function readHosts(at: Cursor): string[] {
   });
 }
 
-/** Reads a command. A string is split into words by shell rules, without running a shell. */
-export function readCommand(at: Cursor): string[] {
+/** Reads a command. A string is split into words, without running a shell. */
+export function readCommand(at: Cursor, rules: Rules): string[] {
   if (at.isList) return at.strings();
   const line = at.text();
   try {
-    return shellWords(line);
+    if (rules === "swarm") return shellWords(line);
+    const { words, cut } = composeWords(line);
+    if (cut) {
+      at.note(`ends at "${cut}", as with Docker Compose: quote that, or run the text with sh -c`);
+    }
+    return words;
   } catch (error) {
     // A command can contain a password.
     return at.fail(messageOf(error).replace(`"${line}"`, "the command"));

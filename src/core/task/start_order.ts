@@ -1,5 +1,5 @@
 /** After a reboot, a task waits for the services that it depends on while they come up. */
-import { dependenciesOf } from "../../model/dependencies.ts";
+import { dependenciesOf, isOptional } from "../../model/dependencies.ts";
 import type { ServiceDependency } from "../../model/dependencies.ts";
 import { timeMs } from "../../model/meta.ts";
 import { ownerNames } from "../../model/sharing.ts";
@@ -33,7 +33,8 @@ export function awaitedNames(
     const coming = [...tasksOf(name)].filter(isComing);
     const isReady = (other: Task) =>
       isUp(other.Status) && !isStale(other) &&
-      (condition !== "service_healthy" || !poorHealth(other.Status));
+      (condition !== "service_healthy" || !poorHealth(other.Status) ||
+        poorHealth(other.Status) === "unhealthy" && isOptional(specOf(task), name));
     return coming.length > 0 && !coming.some(isReady);
   }).map(({ name }) => name);
 }

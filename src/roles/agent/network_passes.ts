@@ -158,6 +158,7 @@ export class NetworkPasses {
       queued: this.#queued,
       movedMs: this.#movedMs,
       hasLooked: (port) => this.#taken.hasLooked(port),
+      doubtPorts: () => this.#taken.doubt(),
       takenPorts: this.#portProblems,
       passingPorts: this.#passingPorts,
     };

@@ -5,6 +5,7 @@ import type { NetworkProblem } from "../../model/network_problem.ts";
 import type { PublishedPort } from "../../model/session.ts";
 import { StartError } from "../../core/task/controller.ts";
 import { renumberCommand } from "../../model/renumbering.ts";
+import { serverKey } from "../../core/network/port_spans.ts";
 
 /**
  * How long a task waits for a network, as in Docker. Time that the network spends queued behind
@@ -31,7 +32,8 @@ export interface PassState {
   readonly trouble: string | undefined;
   /** True if the last network sync pass checked this port for a conflict with another program. */
   readonly hasLooked: (port: PublishedPort) => boolean;
-  /** Messages about published ports that are in use already, by `protocol/port`. */
+  readonly doubtPorts: () => void;
+  /** Messages about published ports that are in use already, by `serverKey`. */
   readonly takenPorts: ReadonlyMap<string, NetworkProblem>;
   /** Ports that are still in use by tasks which are being replaced. */
   readonly passingPorts: ReadonlySet<string>;
@@ -118,14 +120,16 @@ export class NetworkWaiters {
    * rescheduled to another node.
    */
   #refuseTakenPorts(ports: readonly PublishedPort[]): void {
-    const { takenPorts, passingPorts } = this.#state();
-    for (const { protocol, published, count } of ports) {
+    const { takenPorts, passingPorts, doubtPorts } = this.#state();
+    for (const port of ports) {
       // A range works without some of its ports.
-      if (count) continue;
-      const key = `${protocol}/${published}`;
+      if (port.count) continue;
+      const key = serverKey(port);
       const problem = takenPorts.get(key)?.sentence;
       if (passingPorts.has(key)) continue;
-      if (problem !== undefined) throw new StartError(problem, { NodeOnly: true });
+      if (problem === undefined) continue;
+      doubtPorts();
+      throw new StartError(problem, { NodeOnly: true });
     }
   }
 

@@ -8,6 +8,7 @@ import {
 import type { RelayedPort } from "../../core/network/relay/relayed_ports.ts";
 import { type NetworkProblem, portProblem } from "../../model/network_problem.ts";
 import type { TakenLook } from "./taken_ports.ts";
+import { serverKey } from "../../core/network/port_spans.ts";
 
 /**
  * A userspace relay for the published ports of one protocol. It handles the cases that the kernel
@@ -29,7 +30,7 @@ const MAX_RELAYED = 8_192;
 
 /**
  * Serves the published ports that the agent relays in userspace. Returns a problem for each port
- * or range that cannot be served, keyed by `protocol/port`. The node should still accept tasks despite
+ * or range that cannot be served, keyed by `serverKey`. The node should still accept tasks despite
  * these errors, because other nodes would run into the same errors.
  */
 export function relayAll(
@@ -55,7 +56,7 @@ export function relayAll(
       : failures.get(relayedKey(port));
   const found = new Map<string, NetworkProblem>();
   for (const { server, first, fits, ports } of wanted) {
-    if (!first || problems.has(relayedKey(first))) continue;
+    if (!first || problems.has(serverKey(server))) continue;
     const failed = ports.find(reasonOf);
     if (fits && !failed) continue;
     const [how, kind] = first.header
@@ -67,7 +68,7 @@ export function relayAll(
     const what = `is not ${
       server.count && fits ? "fully " : ""
     }answered ${how} on this node: ${reason}`;
-    found.set(relayedKey(first), portProblem(server, server.name, what, kind));
+    found.set(serverKey(server), portProblem(server, server.name, what, kind));
   }
   return found;
 }

@@ -1,11 +1,12 @@
 import type { PublishedServer } from "../../core/network/balancing/balancer.ts";
-import { portFinder } from "../../core/network/port_spans.ts";
+import { portFinder, serverKey } from "../../core/network/port_spans.ts";
 import {
   type NetworkProblem,
   portProblem,
   takenPortAdvice,
   THE_AGENT,
 } from "../../model/network_problem.ts";
+import type { PublishedPort } from "../../model/session.ts";
 
 type Port = {
   readonly protocol: "tcp" | "udp" | "sctp";
@@ -22,6 +23,12 @@ interface Use {
   readonly held: boolean;
 }
 
+interface Listener extends Pick<Use, "key" | "user" | "port"> {
+  readonly protocol: string;
+  /** The first address of the server whose port it has. */
+  readonly address: string | undefined;
+}
+
 /** Linux gives clients' sockets a port from here on. For UDP, they look like those of servers. */
 const FIRST_CLIENT_PORT = 32_768;
 
@@ -29,7 +36,7 @@ const FIRST_CLIENT_PORT = 32_768;
 export interface TakenLook {
   /** Ports that the mesh may serve. */
   readonly free: readonly PublishedServer[];
-  /** The ports on which another program listens, by `protocol/port`; one for a range. */
+  /** The ports on which another program listens, by `serverKey`; one for a range. */
   readonly problems: ReadonlyMap<string, NetworkProblem>;
   /**
    * The keys of {@link problems} whose port is held by a task on this node, in host mode. That task
@@ -50,7 +57,7 @@ export class TakenPorts {
   #holder = portFinder<PublishedServer>([]);
   #known = "";
   #looked: ReadonlySet<string> = new Set();
-  #found: ReadonlyMap<string, string> = new Map();
+  #found: readonly Listener[] = [];
 
   readonly #ofTasks: () => Promise<ReadonlySet<string>>;
   #passing: ReadonlySet<string> = new Set();
@@ -68,41 +75,41 @@ export class TakenPorts {
   }
 
   /** Whether the last check included the port. */
-  hasLooked({ protocol, published }: { readonly protocol: string; readonly published: number }) {
-    return this.#looked.has(`${protocol}/${published}`);
+  hasLooked(port: PublishedPort): boolean {
+    return this.#looked.has(serverKey(port));
+  }
+
+  /** Makes the next check ask the machine again, because a task was refused. */
+  doubt(): void {
+    this.#known = "";
   }
 
   async look(
     published: readonly PublishedServer[],
     audit: boolean,
   ): Promise<TakenLook> {
-    const asked = published.map((server) => [keyOf(server), server.count, server.addresses]).join();
+    const asked = published.map((server) => [serverKey(server), server.count, server.addresses])
+      .join();
     const again = (audit && published.length > 0) || this.#passing.size > 0;
     if (asked !== this.#known || again) {
-      this.#found = published.length === 0 ? new Map() : await this.#users(
-        published.map(({ protocol, published: port, count, addresses }) => ({
-          protocol,
-          port,
-          ...(count ? { count } : {}),
-          ...(addresses ? { addresses } : {}),
-        })),
+      this.#found = await this.#find(published);
+      const ofTasks = this.#found.length > 0 ? await this.#ofTasks() : new Set();
+      this.#passing = new Set(
+        this.#found.filter(({ protocol, port }) => ofTasks.has(`${protocol}/${port}`))
+          .map(({ key }) => key),
       );
-      const ofTasks = this.#found.size > 0 ? await this.#ofTasks() : new Set();
-      this.#passing = new Set([...this.#found.keys()].filter((key) => ofTasks.has(key)));
       this.#known = asked;
     }
-    this.#looked = new Set(published.map(keyOf));
+    this.#looked = new Set(published.map(serverKey));
     const problems = new Map<string, NetworkProblem>();
     const serverAt = portFinder(published);
     const taken = Map.groupBy(
-      [...this.#found].map(([key, user]) => {
-        const [protocol = "", number] = key.split("/");
-        const port = Number(number);
-        const held = user !== THE_AGENT &&
-          hadAll(this.#holder(protocol, port), serverAt(protocol, port));
-        return { key, user, protocol, port, held };
+      this.#found.map(({ key, user, protocol, port, address }) => {
+        const server = serverAt(protocol, port, address);
+        const held = user !== THE_AGENT && hadAll(this.#holder(protocol, port, address), server);
+        return { key, user, protocol, port, held, server };
       }).sort((a, b) => a.port - b.port),
-      ({ protocol, port }) => serverAt(protocol, port),
+      ({ server }) => server,
     );
     const free = published.flatMap((server) => {
       const uses = taken.get(server) ?? [];
@@ -110,12 +117,35 @@ export class TakenPorts {
       const told = uses.filter(({ protocol, port }) =>
         !server.count || protocol !== "udp" || port < FIRST_CLIENT_PORT
       );
-      if (told[0]) problems.set(keyOf(server), this.#problem(server, told[0], told.length - 1));
+      if (told[0]) problems.set(serverKey(server), this.#problem(server, told[0], told.length - 1));
       if (lost.length === 0) return [server];
       return server.count ? [{ ...server, except: [...server.except ?? [], ...lost] }] : [];
     });
     this.#holder = portFinder(free);
     return { free, problems, passing: this.#passing };
+  }
+
+  /** Asks once more for each further server of a port, because an answer has each number once. */
+  async #find(published: readonly PublishedServer[]): Promise<Listener[]> {
+    const groups = [
+      ...Map.groupBy(published, (one) => `${one.protocol}/${one.published}`).values(),
+    ];
+    const found: Listener[] = [];
+    for (let i = 0;; i++) {
+      const servers = groups.flatMap((group) => group[i] ?? []);
+      if (servers.length === 0) return found;
+      const serverAt = portFinder(servers);
+      const users = await this.#users(servers.map(({ protocol, published, count, addresses }) => (
+        { protocol, port: published, ...(count && { count }), ...(addresses && { addresses }) }
+      )));
+      for (const [name, user] of users) {
+        const [protocol = "", number] = name.split("/");
+        const port = Number(number);
+        const server = serverAt(protocol, port);
+        const key = server && !server.count ? serverKey(server) : name;
+        found.push({ key, user, protocol, port, address: server?.addresses?.[0] });
+      }
+    }
   }
 
   #problem(server: PublishedServer, { key, user, port, held }: Use, more: number): NetworkProblem {
@@ -134,5 +164,3 @@ export class TakenPorts {
 const hadAll = (before: PublishedServer | undefined, now: PublishedServer | undefined): boolean =>
   before !== undefined &&
   (!before.addresses || (now?.addresses?.every((one) => before.addresses!.includes(one)) ?? false));
-
-const keyOf = ({ protocol, published }: PublishedServer) => `${protocol}/${published}`;

@@ -90,3 +90,14 @@ Deno.test("a port that changes its address takes no program's place, and none ta
   assert.equal(await isServed(at(), at(), "fleet itself"), false);
   assert.equal(await isServed(at(), at("127.0.0.1")), true);
 });
+
+Deno.test("a program at one address of a shared port takes only that address", async () => {
+  const taken = new TakenPorts((asked) => {
+    // As the real look-up, this one knows one entry for each port.
+    const isAsked = asked.at(-1)!.addresses!.includes("127.0.0.1");
+    return Promise.resolve(new Map(isAsked ? [["tcp/53", "dnsmasq (pid 7)"]] : []));
+  });
+  const servers = ["127.0.0.1", "127.0.0.2"].map((one) => ({ ...port(53), addresses: [one] }));
+  const { free, problems } = await taken.look(servers, false);
+  assert.deepEqual([free, problems.size], [[servers[1]], 1]);
+});

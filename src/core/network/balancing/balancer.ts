@@ -4,7 +4,8 @@ import type { DesiredNetwork } from "../desired_network.ts";
 import type { Picture } from "../picture.ts";
 import { inSpan } from "../../../model/port_ranges.ts";
 import type { PublishedPort } from "../../../model/session.ts";
-import { overlap } from "../port_spans.ts";
+import { overlap, serverKey } from "../port_spans.ts";
+import { areApart } from "../../../model/port_addresses.ts";
 
 /**
  * Which kernel load balancer is used: nftables alone, or IPVS, which balances the packets that
@@ -104,8 +105,8 @@ export function desiredBalancers(
 
 interface PortOwners {
   /**
-   * Maps `protocol/port` to the id of its owner, which is the oldest service that publishes the
-   * port. A range goes by its first port.
+   * Maps each `serverKey` to the id of its owner, which is the oldest service that publishes the
+   * port at that address. A range goes by its first port.
    */
   readonly owners: ReadonlyMap<string, string>;
   /**
@@ -128,13 +129,16 @@ export function portOwners({ services }: Picture): PortOwners {
   );
   const claims: { readonly id: string; readonly port: PublishedPort }[] = [];
   const ranges: typeof claims = [];
+  const byNumber = new Map<string, typeof claims>();
   for (const [id, { name, ports = [] }] of byAge) {
     for (const port of ports) {
       const key = portKey(port.protocol, port.published);
-      const owner = owners.get(key) ??
+      const same = byNumber.get(key) ?? [];
+      const owner = same.find((claim) => !areApart(claim.port, port))?.id ??
         (port.count ? claims : ranges).find((claim) => overlap(claim.port, port))?.id;
       if (owner === undefined) {
-        owners.set(key, id);
+        owners.set(serverKey(port), id);
+        byNumber.set(key, [...same, { id, port }]);
         claims.push({ id, port });
         if (port.count) ranges.push({ id, port });
       } else if (owner !== id) {
@@ -184,7 +188,7 @@ export function desiredPublished(
   const { owners } = portOwners(picture);
   for (const [serviceId, { name, ports = [] }] of picture.services) {
     for (const port of ports) {
-      if (owners.get(portKey(port.protocol, port.published)) !== serviceId) continue;
+      if (owners.get(serverKey(port)) !== serviceId) continue;
       // The managers' API port is never published, even if a service in the store asks for it.
       const hasApi = port.protocol === "tcp" && inSpan(apiPort, port.published, port.count);
       if (hasApi && !port.count) continue;
@@ -199,5 +203,5 @@ export function desiredPublished(
       found.push({ name, ...port, ...(hasApi && { except: [apiPort] }), reals: behind });
     }
   }
-  return found.sort((a, b) => a.published - b.published || (a.protocol < b.protocol ? -1 : 1));
+  return found.sort((a, b) => a.published - b.published || compareText(serverKey(a), serverKey(b)));
 }

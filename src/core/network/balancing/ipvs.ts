@@ -81,7 +81,7 @@ export function vipMarks(balancers: readonly VirtualServer[]): Map<string, numbe
 
 /**
  * Returns the desired IPVS services, sorted by mark. A published port or virtual address gets no
- * service if it has no tasks. nftables translates ranges.
+ * service if it has no tasks. nftables translates ranges, and ports with addresses.
  */
 export function ipvsServices({ balancers, published }: DesiredState): IpvsService[] {
   const marks = vipMarks(balancers);
@@ -92,7 +92,7 @@ export function ipvsServices({ balancers, published }: DesiredState): IpvsServic
       .sort(byAddress),
   });
   return [
-    ...published.filter(({ count }) => !count).map((server) =>
+    ...published.filter(({ count, addresses }) => !count && !addresses).map((server) =>
       service(portMark(server), server, server.target)
     ),
     ...balancers.map((server) => service(marks.get(server.address) ?? 0, server, 0)),

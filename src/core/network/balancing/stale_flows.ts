@@ -53,7 +53,7 @@ export function staleFlows(
     const { protocol, asked, port, real } = flow;
     const vip = vips.get(asked);
     if (vip) return misses(flow, vip.reals, port, vip.source);
-    const server = flow.isLocal || isLoopback(asked) ? serverAt(protocol, port) : undefined;
+    const server = flow.isLocal || isLoopback(asked) ? serverAt(protocol, port, asked) : undefined;
     if (
       server && (server.addresses?.includes(asked) ?? true) &&
       !networks.some(({ subnet }) => inCidr(asked, subnet))

@@ -45,3 +45,10 @@ Deno.test("a flow keeps a task that serves or drains, and no other", () => {
   assert(isStale({ ...to("10.0.0.7"), seenAs: "10.0.0.3" }), "the node has a new address");
   assert(isStale(to("10.0.0.7"), { ...STATE, networks: [], balancers: [], published: [] }));
 });
+
+Deno.test("a flow to a shared port is judged by the server at its address", () => {
+  const other = { ...STATE.published[2]!, addresses: ["127.0.0.2"], reals: [] };
+  const state = { ...STATE, published: [...STATE.published, other] };
+  assert(!isStale({ asked: "127.0.0.1", port: 55, ...to("10.0.0.7") }, state));
+  assert(isStale({ asked: "127.0.0.2", port: 55, ...to("10.0.0.7") }, state));
+});

@@ -112,6 +112,9 @@ export const VIP_TTL = 5;
  */
 export const TASK_TTL = 1;
 
+/** DNS has no empty label, none above 63 bytes, and no name above 253. */
+const NO_DNS_NAME = /\.\.|[^.]{64}|^.{254}/;
+
 const TASKS_PREFIX = "tasks.";
 
 interface Found {
@@ -298,9 +301,10 @@ function indexNetwork(network: NetworkNames): NetworkIndex {
   const byName = new Map<string, Found>();
   const byAddress = new Map<string, string[]>();
   const point = (address: string, name: string) => {
+    const qualified = `${name}.${network.name}`;
+    if (NO_DNS_NAME.test(qualified)) return;
     const names = byAddress.get(address) ?? [];
     if (!names.length) byAddress.set(address, names);
-    const qualified = `${name}.${network.name}`;
     if (!names.includes(qualified)) names.push(qualified);
   };
   /**

@@ -11,6 +11,7 @@ import { isLoopback } from "../../../model/port_addresses.ts";
 import { isIPv4 } from "../../../base/addresses.ts";
 import { TUNNEL_DEVICE } from "../../../model/tunnel.ts";
 import { spanText } from "../../../model/port_ranges.ts";
+import { serverKey } from "../port_spans.ts";
 
 type Protocol = PublishedServer["protocol"];
 
@@ -334,9 +335,11 @@ function keptSources(
 ): string[] {
   const subnets = [...networks.map(({ subnet }) => subnet), LOCALHOST].join(", ");
   return published.filter(({ source }) => source !== undefined).flatMap((server) => {
+    const addresses = server.addresses?.filter(isIPv4);
+    if (addresses?.length === 0) return [];
     const byNft = `ct status dnat meta l4proto ${server.protocol} ct original proto-dst ${
       spanText(server.published, server.count)
-    }`;
+    }${addresses ? ` ct original ip daddr ${setOf(addresses)}` : ""}`;
     const which = [
       ...(mesh === "ipvs" && !server.count ? [`meta mark ${hex(portMark(server))}`] : []),
       ...(mesh === "nftables" || server.addresses || server.count ||
@@ -470,8 +473,7 @@ function chainOf({ address }: VirtualServer): string {
   return `vip-${address.replaceAll(".", "-")}`;
 }
 
-const publishedChain = ({ protocol, published }: PublishedServer) =>
-  `port-${protocol}-${published}`;
+const publishedChain = (server: PublishedServer) => `port-${serverKey(server).replace(/\W/g, "-")}`;
 
 function safe(name: string): string {
   return name.replace(/[^\w.-]/g, "_");

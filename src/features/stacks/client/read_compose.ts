@@ -5,7 +5,7 @@ import { loadStack } from "../../../core/stack/load.ts";
 import type { ComposeText, LoadedStack } from "../../../core/stack/load.ts";
 import { absolutePath, folderOf } from "../../../core/stack/paths.ts";
 import type { Places } from "../../../core/stack/paths.ts";
-import { projectName, topLevelText } from "../../../core/stack/project_name.ts";
+import { normalName, projectName, topLevelText } from "../../../core/stack/project_name.ts";
 import { RULES_KEY } from "../../../core/stack/rules.ts";
 import type { Rules } from "../../../core/stack/rules.ts";
 import { fileText } from "../../../base/text_file.ts";
@@ -117,7 +117,7 @@ export async function readCompose(
     await flags.remembered?.(name() ?? "");
   const rules = word === "compose" ? word : "swarm";
   variables.follow(rules);
-  const ownName = rules === "compose" ? name() : undefined;
+  const ownName = rules === "compose" ? stack ?? (name() && normalName(name()!)) : undefined;
   const lookup: Lookup = (name) =>
     (name === "COMPOSE_PROJECT_NAME" ? ownName : undefined) ?? given(name);
   // With Docker Compose, --profile replaces the variable.

@@ -1,6 +1,6 @@
 /** The one verdict on a deployment, whoever has started it and whether or not a client waits. */
 import { isEvicted } from "../../../model/task.ts";
-import { awaitedBy, dependenciesOf } from "../../../model/dependencies.ts";
+import { awaitedBy, dependenciesOf, isOptional } from "../../../model/dependencies.ts";
 import { timeMs, timeText } from "../../../model/meta.ts";
 import { isJobMode, isRollingOut, modeOf } from "../../../model/service.ts";
 import type { Service } from "../../../model/service.ts";
@@ -9,7 +9,7 @@ import { mayFinish } from "../../../model/task_endings.ts";
 import type { View } from "../../../model/view.ts";
 import type { Deployment, Progress } from "../model/stack.ts";
 import { MAX_SENTENCE_CHARS } from "./keep_version.ts";
-import { startedMs, stateOf } from "./service_state.ts";
+import { isRefusedEverywhere, startedMs, stateOf } from "./service_state.ts";
 import type { ServiceState } from "./service_state.ts";
 import { withCrashes } from "../../../model/task_restarts.ts";
 
@@ -35,7 +35,10 @@ interface Look {
   readonly stableMs: number;
   /** Whether all its tasks run and are healthy, so that it only needs time. */
   readonly runsWell: boolean;
-  readonly tasks: readonly Task[];
+  /** The required services that its tasks wait for. */
+  readonly awaited: readonly string[];
+  /** Set if it has failed, and the client need not wait for it. */
+  readonly warning?: string;
 }
 
 /** Returns the record as it should be now, and when time alone can change it. */
@@ -59,10 +62,12 @@ export function judge(
   const [readyMs, stableMs] = [last((one) => one.readyMs), last((one) => one.stableMs)];
   const times = [...looks.flatMap((one) => [one.readyMs, one.stableMs]), stableMs + RECOVERED_MS];
   const wakeAtMs = Math.min(...[untilMs, ...times].filter((time) => time > nowMs));
+  const Warnings = looks.flatMap(({ warning }) => warning ?? []);
   const open = {
     ...before,
     Services: looks.map(({ progress }) => progress),
-    ...(!before.ReachedAt && readyMs <= nowMs && { ReachedAt: timeText(nowMs) }),
+    ...(!before.ReachedAt && readyMs <= nowMs &&
+      { ReachedAt: timeText(nowMs), ...(Warnings.length > 0 && { Warnings }) }),
   };
   const watch = isWatch ? {} : { Step: "watch", Until: timeText(nowMs + WATCH_MS) } as const;
   const end = (next: Deployment) => ({ next, wakeAtMs });
@@ -100,13 +105,30 @@ function lookAt(view: View, job: Deployment, before: Progress, nowMs: number): L
   const service = view.get("service", before.ID);
   if (!service) {
     const progress = { ...kept, State: "failed", Reason: "the service was removed" } as const;
-    return { progress, readyMs: Infinity, stableMs: Infinity, runsWell: false, tasks: [] };
+    return { progress, readyMs: Infinity, stableMs: Infinity, runsWell: false, awaited: [] };
   }
   const state = stateOf(view, service, before.Changed);
   const { tasks, sinceMs = Infinity, isHealthy } = state;
   const update = before.Changed ? service.UpdateStatus?.State : undefined;
-  const failure = state.failure ?? crashOf(job, before, service, state, nowMs);
-  const needsHealth = job.Goal !== "started" || isAwaited(view, job, before.Name);
+  // The person may have freed the port since an earlier attempt. A takeover has its own limit.
+  const isRefused = job.Step === "judge" && !job.FailsFast && !service.Schedule &&
+    isRefusedEverywhere(tasks, timeMs(job.Until) - job.TimeoutMs);
+  const failure = state.failure ?? (isRefused ? "no node can start it" : undefined) ??
+    crashOf(job, before, service, state, nowMs);
+  const needs = job.Goal === "started" ? needsOf(view, job, before.Name) : [];
+  const needsHealth = job.Goal !== "started" ||
+    needs.some(({ condition, required }) => required && condition === "service_healthy");
+  const isSpared = !job.ReachedAt && needs.length > 0 && !needs.some(({ required }) => required);
+  const trouble = state.failure ?? state.sickness;
+  // The verdict still follows, once the client has returned.
+  if (isSpared && trouble && !job.FailsFast && !update?.includes("rollback")) {
+    return {
+      ...{ progress: { ...kept, State: "waiting" }, awaited: [] },
+      ...{ readyMs: 0, stableMs: Infinity, runsWell: false },
+      warning: `${before.Name} has failed, but is not required: ${trouble}`
+        .slice(0, MAX_SENTENCE_CHARS),
+    };
+  }
   const Reason = failure ?? (needsHealth || job.ReachedAt ? state.sickness : undefined);
   const monitorMs = (service.Spec.UpdateConfig?.Monitor ?? 0) / 1e6 || STABLE_MS;
   const isUpdating = before.Changed && isRollingOut(service);
@@ -136,7 +158,9 @@ function lookAt(view: View, job: Deployment, before: Progress, nowMs: number): L
     ...(Reason && { Reason }),
     ...(Trouble && { Trouble }),
   };
-  return { progress, readyMs, stableMs, runsWell: isHealthy && sinceMs < Infinity, tasks };
+  const awaited = tasks.filter(({ DesiredState }) => DesiredState !== "shutdown").flatMap(awaitedBy)
+    .filter((name) => !isOptional(service.Spec, name));
+  return { progress, readyMs, stableMs, runsWell: isHealthy && sinceMs < Infinity, awaited };
 }
 
 /**
@@ -172,16 +196,19 @@ function crashOf(
   return `a task has ended ${Math.max(0, seconds)} s after its start`;
 }
 
-const isAwaited = (view: View, { Services }: Deployment, service: string): boolean =>
-  Services.flatMap(({ ID }) => dependenciesOf(view.get("service", ID)?.Spec ?? {}))
-    .some(({ name, condition }) => name === service && condition === "service_healthy");
+/** How the deployment's other services depend on this one. */
+const needsOf = (view: View, { Services }: Deployment, service: string) =>
+  Services.flatMap(({ ID }) => {
+    const spec = view.get("service", ID)?.Spec ?? {};
+    return dependenciesOf(spec).filter(({ name }) => name === service)
+      .map(({ condition }) => ({ condition, required: !isOptional(spec, service) }));
+  });
 
 /** A service fails with one that it waits for. Dependencies come first in the list. */
 function withDependents(looks: readonly Look[]): Look[] {
   const failed = new Set<string>();
   return looks.map((look) => {
-    const cause = look.tasks.filter(({ DesiredState }) => DesiredState !== "shutdown")
-      .flatMap(awaitedBy).find((name) => failed.has(name));
+    const cause = look.awaited.find((name) => failed.has(name));
     const Reason = look.progress.Reason ?? (cause && `it waits for ${cause}, which has failed`);
     if (Reason && look.progress.State !== "rolled-back") failed.add(look.progress.Name);
     if (!Reason || look.progress.Reason) return look;
