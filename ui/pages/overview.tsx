@@ -99,9 +99,7 @@ function AppCard({ app, knowsData }: { app: App; knowsData: boolean }) {
           );
         })}
         {services.length > MAX_SERVICES && (
-          <a class="chip" href={`#/${path}`}>
-            {services.length - MAX_SERVICES} more
-          </a>
+          <a class="chip" href={`#/${path}`}>{services.length - MAX_SERVICES} more</a>
         )}
       </span>
       <Facts rows={appFacts(app, knowsData)} />
@@ -112,9 +110,7 @@ function AppCard({ app, knowsData }: { app: App; knowsData: boolean }) {
   );
 }
 
-function Figures(
-  { apps, knowsData }: { apps: readonly App[]; knowsData: boolean },
-) {
+function Figures({ apps, knowsData }: { apps: readonly App[]; knowsData: boolean }) {
   const problems = useProblems();
   const services = store.list("service").map((one) =>
     serviceState(one, store.count(one.id), problems).tone
@@ -122,9 +118,9 @@ function Figures(
   const nodes = store.list("node").map((node) =>
     nodeState(node, store.cluster?.silent.includes(node.id)).tone
   );
-  const backups = [...new Set(apps.flatMap(({ volumes }) => volumes))].filter((
-    { LeftOut },
-  ) => !LeftOut).map((
+  const backups = [...new Set(apps.flatMap(({ volumes }) => volumes))].filter(({ LeftOut }) =>
+    !LeftOut
+  ).map((
     { BackupAt, BackupProblem },
   ) => BackupProblem ? "bad" : BackupAt ? "ok" : "busy");
   return (

@@ -61,9 +61,7 @@ export function Stacks({ asked, name }: { asked: string; name: string }) {
                   </td>
                   <td class="number">{stack.services.length}</td>
                   {usageCells(usage(stack.services))}
-                  <td class="number">
-                    {file ? `${ago(Date.parse(file.Time))} ago` : ""}
-                  </td>
+                  <td class="number">{file ? `${ago(Date.parse(file.Time))} ago` : ""}</td>
                   <td class="wide">{file?.Author}</td>
                 </tr>
               );
@@ -98,11 +96,9 @@ export function Stack(
     return <StackEditor key={version} stack={name} version={version} />;
   }
   const { Versions: files = [], Differences = [] } = stack.kept ?? {};
-  const shown = files.find((file) => String(file.Version) === version) ??
-    files[0];
+  const shown = files.find((file) => String(file.Version) === version) ?? files[0];
   const record = shown && <Deployment key={shown.Version} stack={name} file={shown} />;
-  const isUrgent = shown === files[0] && shown?.Result &&
-    shown.Result !== "converged";
+  const isUrgent = shown === files[0] && shown?.Result && shown.Result !== "converged";
   return (
     <>
       <div class="page-head">
@@ -112,10 +108,7 @@ export function Stack(
           {mayDeploy(name) && (
             <>
               <a class="button primary" href={`#/stack/${name}/edit`}>Edit…</a>
-              <button
-                type="button"
-                onClick={() => showPage(`#/stack/${name}/remove`)}
-              >
+              <button type="button" onClick={() => showPage(`#/stack/${name}/remove`)}>
                 Remove…
               </button>
             </>
@@ -132,10 +125,7 @@ export function Stack(
       {isUrgent && record}
       <section class="card">
         <Facts
-          rows={{
-            Addresses: <Addresses of={stack.services} />,
-            ...appFacts(stack, knowsData),
-          }}
+          rows={{ Addresses: <Addresses of={stack.services} />, ...appFacts(stack, knowsData) }}
         />
       </section>
       <section class="card">
@@ -169,8 +159,9 @@ export function Stack(
           )
           : <Versions stack={stack} />}
       </section>
-      {(asked === "stop" || asked === "start" || asked === "restart") &&
-        mayMaintain(name) && <StackChange key={asked} stack={stack} action={asked} />}
+      {(asked === "stop" || asked === "start" || asked === "restart") && mayMaintain(name) && (
+        <StackChange key={asked} stack={stack} action={asked} />
+      )}
       {asked === "cancel" && mayDeploy(name) && <CancelDeployment stack={name} />}
       {asked === "remove" && mayDeploy(name) && <Remove stack={stack} />}
     </>
@@ -185,17 +176,12 @@ function Versions({ stack }: { stack: StackRow }) {
       caption={`Compose files of ${name}, newest first`}
       head={["Version", "Deployed", "By", "Result", ""]}
     >
-      {kept?.Versions.map((
-        { Version, Author, Time, Result, WarningCount = 0 },
-        i,
-      ) => (
+      {kept?.Versions.map(({ Version, Author, Time, Result, WarningCount = 0 }, i) => (
         <tr key={Version}>
           <td class="number">{Version}{Version === now && " (now)"}</td>
           <td class="number">{dateTime(Date.parse(Time))}</td>
           <td class="wide">{Author}</td>
-          <td
-            class={Result === "failed" || Result === "aborted" ? "tone-bad" : ""}
-          >
+          <td class={Result === "failed" || Result === "aborted" ? "tone-bad" : ""}>
             {Result && mayDeploy(name)
               ? <a href={`#/stack/${name}/record/${Version}`}>{Result}</a>
               : Result}
@@ -203,9 +189,7 @@ function Versions({ stack }: { stack: StackRow }) {
           </td>
           <td class="actions">
             {mayDeploy(name) && i > 0 && Result !== "aborted" && (
-              <a class="button" href={`#/stack/${name}/edit/${Version}`}>
-                Roll back to this…
-              </a>
+              <a class="button" href={`#/stack/${name}/edit/${Version}`}>Roll back to this…</a>
             )}
           </td>
         </tr>

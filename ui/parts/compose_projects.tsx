@@ -26,9 +26,7 @@ export function ComposeProjectsLink() {
   return (
     <p class="soft">
       Docker Compose still runs{" "}
-      <a href="#/stacks">
-        {counted(Projects.length, "project")} that fleet can take over
-      </a>.
+      <a href="#/stacks">{counted(Projects.length, "project")} that fleet can take over</a>.
     </p>
   );
 }
@@ -42,13 +40,9 @@ export function ComposeProjects() {
       <p class="soft">
         Run a project's command as root on its node. It shows a plan and asks, and the project keeps
         its data.
-        {Silent.length > 0 &&
-          ` The projects of ${Silent.join(", ")} are unknown.`}
+        {Silent.length > 0 && ` The projects of ${Silent.join(", ")} are unknown.`}
       </p>
-      <Table
-        caption="Projects of Docker Compose"
-        head={["Project", "Node", "State", "Take over"]}
-      >
+      <Table caption="Projects of Docker Compose" head={["Project", "Node", "State", "Take over"]}>
         {Projects.map((project) => (
           <tr key={`${project.NodeID} ${project.Name}`}>
             <td>

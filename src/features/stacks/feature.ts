@@ -18,12 +18,7 @@ import { findProjects } from "./adapters/compose_projects.ts";
 export const stacks: Feature<Pick<Host, "engine">> = {
   name: "stacks",
   level: 3,
-  tables: {
-    stack: Stack,
-    version: Version,
-    deployment: Deployment,
-    edit: Edit,
-  },
+  tables: { stack: Stack, version: Version, deployment: Deployment, edit: Edit },
   methods,
   audited: { stack: "name" },
   afterEdit: noteEdit,

@@ -5,15 +5,9 @@ import { World } from "./world.ts";
 const PATH = "/fleet/compose-projects";
 
 /** Creates a container with Compose's labels, which are given without their prefix. */
-async function composed(
-  { engine }: World,
-  labels: Record<string, string>,
-  runs = true,
-) {
+async function composed({ engine }: World, labels: Record<string, string>, runs = true) {
   const all = Object.entries({ service: "web", oneoff: "False", ...labels });
-  const Labels = Object.fromEntries(
-    all.map(([key, text]) => [`com.docker.compose.${key}`, text]),
-  );
+  const Labels = Object.fromEntries(all.map(([key, text]) => [`com.docker.compose.${key}`, text]));
   const name = `c${engine.containers.size}`;
   const body = { Image: "busybox", Labels };
   await engineCall(engine, "POST", `/containers/create?name=${name}`, { body });
@@ -38,24 +32,11 @@ Deno.test("the list of Compose's projects has the command that takes each over",
   await composed(world, shop);
   await composed(world, shop, false);
   await composed(world, { ...shop, oneoff: "True" });
-  await composed(
-    world,
-    inFolder("blog", "/data/compose/7", "docker-compose.yml"),
-    false,
-  );
-  const { Projects: [blog, found, ...more], Silent } = await world.ask(
-    "GET",
-    PATH,
-  );
+  await composed(world, inFolder("blog", "/data/compose/7", "docker-compose.yml"), false);
+  const { Projects: [blog, found, ...more], Silent } = await world.ask("GET", PATH);
   assert.deepEqual([more, Silent], [[], []]);
   assert.deepEqual(found, {
-    ...{
-      Name: "shop",
-      Node: "h1",
-      NodeID: "node1",
-      Folder: folder,
-      Runs: true,
-    },
+    ...{ Name: "shop", Node: "h1", NodeID: "node1", Folder: folder, Runs: true },
     Status: "created(1), running(2)",
     ConfigFiles: [`${folder}/compose.yaml`, `${folder}/prod.yaml`],
     Command: `cd '${folder}' && fleet up -p shop -f compose.yaml -f prod.yaml --env-file prod.env`,
@@ -71,13 +52,7 @@ Deno.test("the list of Compose's projects has the command that takes each over",
 
 Deno.test("the list of Compose's projects names silent nodes, and is for administrators", async () => {
   await using world = new World();
-  await assert.rejects(
-    world.ask("GET", PATH, undefined, "dora"),
-    /may not send/,
-  );
+  await assert.rejects(world.ask("GET", PATH, undefined, "dora"), /may not send/);
   world.isSilent = true;
-  assert.deepEqual(await world.ask("GET", PATH), {
-    Projects: [],
-    Silent: ["h1"],
-  });
+  assert.deepEqual(await world.ask("GET", PATH), { Projects: [], Silent: ["h1"] });
 });

@@ -58,11 +58,9 @@ class InFolder extends FakeEnvironment {
   folder = "";
   override cwd = () => this.folder;
   override readFile = (path: string) =>
-    Deno.readFile(path.startsWith("/") ? path : `${this.folder}/${path}`).catch(
-      () => {
-        throw new FleetError("not-found", `no such file: ${path}`);
-      },
-    );
+    Deno.readFile(path.startsWith("/") ? path : `${this.folder}/${path}`).catch(() => {
+      throw new FleetError("not-found", `no such file: ${path}`);
+    });
   override exists = (path: string) => Deno.stat(path).then(() => true, () => false);
   examinePath = (path: string, packs: boolean) =>
     examinePath(path, packs ? Deno.readFile : undefined);
@@ -89,8 +87,7 @@ export class World implements AsyncDisposable {
   readonly #apps = new Map<string, (request: Request) => Promise<Response>>();
   readonly #api = api({
     answer: (target, { method }) =>
-      method === "DELETE" &&
-        this.disk.delete(target.split("/volumes/")[1] ?? "")
+      method === "DELETE" && this.disk.delete(target.split("/volumes/")[1] ?? "")
         ? new Response(null, { status: 204 })
         : this.images.answer(target),
     backend: {
@@ -99,11 +96,7 @@ export class World implements AsyncDisposable {
         if (this.isSilent) throw new FleetError("unavailable", "no answer");
         const Result = await this.#answer(new URL(`http://h1/${path}`));
         const body = new Response(`${JSON.stringify({ Result })}\n`).body!;
-        return answerConnection({
-          status: 200,
-          contentType: "text/plain",
-          body,
-        });
+        return answerConnection({ status: 200, contentType: "text/plain", body });
       },
     },
   });
@@ -113,41 +106,22 @@ export class World implements AsyncDisposable {
     this.change((tx) => {
       const node = tx.get("node", "node1")!;
       const disk = hasDisk && { Volumes: { Level: DATA_LEVEL } };
-      const Description = {
-        Hostname: "h1",
-        Levels: levelsOf(FEATURES),
-        ...disk,
-      };
-      tx.update("node", {
-        ...node,
-        Description,
-        Status: { State: "ready", Addr: "10.0.0.1" },
-      });
+      const Description = { Hostname: "h1", Levels: levelsOf(FEATURES), ...disk };
+      tx.update("node", { ...node, Description, Status: { State: "ready", Addr: "10.0.0.1" } });
     });
   }
 
   put(name: string): void {
-    this.disk.set(name, {
-      name,
-      isShared: false,
-      isEmpty: false,
-      birth: `b${++this.#ids}`,
-    });
+    this.disk.set(name, { name, isShared: false, isEmpty: false, birth: `b${++this.#ids}` });
   }
 
   #answer({ pathname, searchParams }: URL): unknown {
-    if (pathname === "/volume-remove") {
-      return this.disk.delete(searchParams.get("name")!);
-    }
+    if (pathname === "/volume-remove") return this.disk.delete(searchParams.get("name")!);
     if (pathname === "/data-users") return this.users;
     if (pathname === "/compose-projects") {
       return findProjects(this.engine, new AbortController().signal);
     }
-    const unused = this.volumes.map((name) => ({
-      name,
-      isShared: false,
-      isEmpty: true,
-    }));
+    const unused = this.volumes.map((name) => ({ name, isShared: false, isEmpty: true }));
     return [...unused, ...this.disk.values()];
   }
 
@@ -157,10 +131,7 @@ export class World implements AsyncDisposable {
     const result = write(tx);
     const changes = tx.changes();
     if (changes.length > 0) {
-      this.store.apply(
-        this.store.index + 1,
-        decodeChanges(encodeChanges(changes)),
-      );
+      this.store.apply(this.store.index + 1, decodeChanges(encodeChanges(changes)));
     }
     return result;
   }
@@ -169,18 +140,11 @@ export class World implements AsyncDisposable {
     await this.beforeCall(method);
     const newId = () => `of${String(++this.#ids).padStart(23, "0")}`;
     const result = this.change((tx) => {
-      const context = {
-        tx,
-        nowMs: tx.nowMs,
-        newId,
-        managers: [],
-      } as unknown as ControlContext;
+      const context = { tx, nowMs: tx.nowMs, newId, managers: [] } as unknown as ControlContext;
       return performAudited(context, method, args, { actor, via: "node1" });
     });
     if (/^(stack|service)\./.test(method)) {
-      for (const name of this.change(settle)) {
-        if (!this.disk.has(name)) this.put(name);
-      }
+      for (const name of this.change(settle)) if (!this.disk.has(name)) this.put(name);
     }
     return result;
   };
@@ -195,21 +159,10 @@ export class World implements AsyncDisposable {
   }
 
   /** Runs a command line. `text` has all its output. */
-  async run(
-    line: string,
-    { at = "shop", as = "root", remote, types, ...more }: Place = {},
-  ) {
+  async run(line: string, { at = "shop", as = "root", remote, types, ...more }: Place = {}) {
     const TUNNEL = `unix://${this.#socket(as)}`;
-    const variables = {
-      FLEET_HOST: remote ? "ssh://h1" : TUNNEL,
-      TUNNEL,
-      ...more.variables,
-    };
-    const env = new InFolder({
-      ...more,
-      variables,
-      ...(types && { stdin: types, isTTY: true }),
-    });
+    const variables = { FLEET_HOST: remote ? "ssh://h1" : TUNNEL, TUNNEL, ...more.variables };
+    const env = new InFolder({ ...more, variables, ...(types && { stdin: types, isTTY: true }) });
     env.folder = `${this.root}/${at}`;
     const code = await runCli(line.split(" "), env);
     return { code, text: env.out.text + env.err.text };
@@ -233,17 +186,9 @@ export class World implements AsyncDisposable {
 
   /** @throws the message of a refusal */
   // deno-lint-ignore no-explicit-any
-  async ask<T = any>(
-    method: string,
-    path: string,
-    body?: unknown,
-    as = "root",
-  ): Promise<T> {
+  async ask<T = any>(method: string, path: string, body?: unknown, as = "root"): Promise<T> {
     const headers = { "content-type": "application/json" };
-    const init = {
-      method,
-      ...(body !== undefined && { headers, body: JSON.stringify(body) }),
-    };
+    const init = { method, ...(body !== undefined && { headers, body: JSON.stringify(body) }) };
     const response = await this.#app(as)(new Request(`http://h1${path}`, init));
     const answer = JSON.parse(await response.text() || "null");
     if (!response.ok) throw new Error(answer.message);
@@ -255,10 +200,7 @@ export class World implements AsyncDisposable {
   }
 
   /** What the dashboard's editor shows of a version, and sends back. */
-  async editor(
-    From?: number,
-    as?: string,
-  ): Promise<DeployRequest & { Project: StackProject }> {
+  async editor(From?: number, as?: string): Promise<DeployRequest & { Project: StackProject }> {
     const path = `${STACK}/versions/${From ?? "latest"}`;
     const { File } = await this.ask("GET", path, undefined, as);
     const Project = await this.ask("GET", `${path}/project`, undefined, as);
@@ -267,9 +209,7 @@ export class World implements AsyncDisposable {
 
   /** Deploys a new checkout with these files, as the leader does for a commit. */
   async commit(files: Files): Promise<void> {
-    await Deno.remove(`${this.root}/repos/r`, { recursive: true }).catch(
-      () => {},
-    );
+    await Deno.remove(`${this.root}/repos/r`, { recursive: true }).catch(() => {});
     this.write(files, "repos/r");
     const host = {
       options: { dataDir: this.root, socket: this.#socket("root") },
@@ -278,10 +218,7 @@ export class World implements AsyncDisposable {
     };
     const { signal: leading } = new AbortController();
     const job = {
-      ...{
-        access: { id: "r", url: "", secrets: {} },
-        stack: { name: "shop", folder: "" },
-      },
+      ...{ access: { id: "r", url: "", secrets: {} }, stack: { name: "shop", folder: "" } },
       ...{ leading, repo: "home", commit: "c1", prune: false, all: false },
     };
     const tools = new OwnRepos(host as unknown as Host);
@@ -289,23 +226,13 @@ export class World implements AsyncDisposable {
   }
 
   /** Changes a service without its stack's file, as the dashboard's forms do. */
-  async update(
-    key: string,
-    change: (spec: ServiceSpec) => ServiceSpec,
-    as: string,
-    query = "",
-  ) {
+  async update(key: string, change: (spec: ServiceSpec) => ServiceSpec, as: string, query = "") {
     const { Spec, Version } = await this.ask("GET", `/services/shop_${key}`);
     const path = `/services/shop_${key}/update?version=${Version.Index}${query}`;
     await this.ask("POST", path, change(Spec), as);
   }
 
-  async rotate(
-    kind: "secret" | "config",
-    name: string,
-    text: string,
-    as: string,
-  ): Promise<void> {
+  async rotate(kind: "secret" | "config", name: string, text: string, as: string): Promise<void> {
     const { Version } = this.store.byName(kind, name)!;
     const path = `/fleet/${kind}s/${name}/rotate?version=${Version.Index}`;
     await this.ask("POST", path, { Data: btoa(text) }, as);
@@ -325,8 +252,7 @@ export class World implements AsyncDisposable {
 
   /** Oldest first. */
   versions() {
-    return historyOf(this.store, "shop").map(({ version }) => version)
-      .reverse();
+    return historyOf(this.store, "shop").map(({ version }) => version).reverse();
   }
 
   services() {
@@ -335,21 +261,12 @@ export class World implements AsyncDisposable {
 
   /** All objects that a deployment can change. */
   state() {
-    const tables = [
-      "service",
-      "network",
-      "secret",
-      "config",
-      "stack",
-      "version",
-    ] as const;
+    const tables = ["service", "network", "secret", "config", "stack", "version"] as const;
     return tables.map((table) => [...this.store.all(table)]);
   }
 
   #app(user: string) {
-    if (!this.#apps.has(user)) {
-      this.#apps.set(user, this.#api.appOf(user, PEOPLE[user]));
-    }
+    if (!this.#apps.has(user)) this.#apps.set(user, this.#api.appOf(user, PEOPLE[user]));
     return this.#apps.get(user)!;
   }
 
@@ -373,16 +290,8 @@ function settle(tx: Transaction): string[] {
   for (const job of [...tx.all("deployment")]) {
     if (job.Step === "stop") advance(tx, job.ID);
     if (job.Step !== "judge") continue;
-    const Services = job.Services.map((one) => ({
-      ...one,
-      State: "ready" as const,
-    }));
-    tx.update("deployment", {
-      ...job,
-      Services,
-      Step: "done",
-      Result: "converged",
-    });
+    const Services = job.Services.map((one) => ({ ...one, State: "ready" as const }));
+    tx.update("deployment", { ...job, Services, Step: "done", Result: "converged" });
   }
   const [At, made] = [timeText(tx.nowMs), [] as string[]];
   for (const { Spec } of tx.all("service")) {
@@ -394,10 +303,7 @@ function settle(tx: Transaction): string[] {
         Stack: "shop",
         Lasting: followsCompose(Spec.Labels),
       }];
-      tx.create("volume", {
-        ID,
-        Places: [{ NodeID: "node1", UsedAt: At, Filled: true, Users }],
-      });
+      tx.create("volume", { ID, Places: [{ NodeID: "node1", UsedAt: At, Filled: true, Users }] });
       made.push(ID);
     }
   }

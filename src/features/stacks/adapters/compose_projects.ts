@@ -15,9 +15,7 @@ export async function findProjects(
     .filter(({ Labels }) => composeServiceOf(Labels) !== undefined)
     .filter(({ Labels }) => Labels!["com.docker.compose.oneoff"] !== "True")
     .sort((a, b) => b.Created - a.Created);
-  const projects = [
-    ...Map.groupBy(containers, ({ Labels }) => Labels![PROJECT_LABEL] ?? ""),
-  ];
+  const projects = [...Map.groupBy(containers, ({ Labels }) => Labels![PROJECT_LABEL] ?? "")];
   return await Promise.all(
     projects.slice(0, MAX_PROJECTS).map(async ([name, own]) => {
       // The newest container has the files of the last `docker compose up`.
@@ -31,11 +29,8 @@ export async function findProjects(
       const states = [...Map.groupBy(own, ({ State = "" }) => State)];
       return {
         ...{ name, folder, files, envFiles: paths("environment_file") },
-        states: Object.fromEntries(
-          states.map(([state, { length }]) => [state, length]),
-        ),
-        hasFiles: files.length > 0 &&
-          (await Promise.all(files.map(exists))).every(Boolean),
+        states: Object.fromEntries(states.map(([state, { length }]) => [state, length])),
+        hasFiles: files.length > 0 && (await Promise.all(files.map(exists))).every(Boolean),
       };
     }),
   );

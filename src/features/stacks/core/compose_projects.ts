@@ -20,18 +20,10 @@ export function listedProject(found: FoundProject, node: Node): ComposeProject {
     ...hasFiles ? [] : [`copy the project's files to a folder on ${Node}, and go there`],
   ];
   return {
-    ...{
-      Name: name,
-      Node,
-      NodeID: node.ID,
-      Folder: folder,
-      ConfigFiles: files,
-    },
+    ...{ Name: name, Node, NodeID: node.ID, Folder: folder, ConfigFiles: files },
     Status: Object.keys(states).sort().map((state) => `${state}(${states[state]})`).join(", "),
     Runs: LIVE_STATES.some((state) => states[state]),
-    Command: commands.map((words) => words.map(shellWord).join(" ")).join(
-      " && ",
-    ),
+    Command: commands.map((words) => words.map(shellWord).join(" ")).join(" && "),
     ...(steps.length > 0 && { Before: `First ${steps.join("; then ")}.` }),
   };
 }

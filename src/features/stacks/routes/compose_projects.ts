@@ -18,10 +18,7 @@ export async function composeProjects(
   backend: Backend,
   given: AbortSignal,
 ): Promise<ComposeProjects> {
-  const { value: nodes } = await backend.read(
-    (view) => [...view.all("node")],
-    given,
-  );
+  const { value: nodes } = await backend.read((view) => [...view.all("node")], given);
   const signal = AbortSignal.any([given, AbortSignal.timeout(ASK_TIMEOUT_MS)]);
   const open = nodes.filter(({ Status }) => Status.State !== "down");
   const [Projects, silent] = [[] as ComposeProject[], new Set(nodes)];

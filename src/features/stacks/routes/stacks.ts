@@ -44,10 +44,7 @@ const VersionBody = obj({
   Services: opt(list(obj({ Name: str, Changed: bool }))),
 });
 const AbortedBody = obj({ File: str, Reason: str, ...logFields });
-const VerdictBody = obj({
-  Result: oneOf(["converged", "failed"]),
-  Reason: opt(str),
-});
+const VerdictBody = obj({ Result: oneOf(["converged", "failed"]), Reason: opt(str) });
 const ImportBody = obj({
   Networks: list(CreateRequest),
   Secrets: list(SecretSpec),
@@ -64,10 +61,7 @@ const stackIn = (c: Context) => {
 const numberIn = (c: Context) => {
   const text = c.req.param("version") ?? "";
   if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
-  throw new FleetError(
-    "invalid",
-    `"${text}" is not a version: see fleet stack history`,
-  );
+  throw new FleetError("invalid", `"${text}" is not a version: see fleet stack history`);
 };
 const versionIn = (c: Context) => c.req.param("version") === "latest" ? undefined : numberIn(c);
 const index = (c: Context, name: string): number | undefined =>
@@ -77,12 +71,7 @@ function listed(view: View, Name: string): ListedStack {
   const current = currentVersion(view, Name);
   const Differences = current ? differencesOf(view, current) : [];
   const Deployed = current ? deployedBy(view, current) : [];
-  return {
-    Name,
-    Versions: versionsOf(view, Name, true),
-    Differences,
-    Deployed,
-  };
+  return { Name, Versions: versionsOf(view, Name, true), Differences, Deployed };
 }
 
 function details(view: View, name: string, NodeID: string): StackDetails {
@@ -100,28 +89,19 @@ function details(view: View, name: string, NodeID: string): StackDetails {
 async function keep(
   c: Context,
   { own, actor: author, reader }: RouteParts,
-  body: {
-    File: string;
-    Warnings?: readonly string[];
-    Output?: string;
-    Reason?: string;
-  },
+  body: { File: string; Warnings?: readonly string[]; Output?: string; Reason?: string },
   given?: readonly { Name: string; Changed: boolean }[],
 ): Promise<number> {
   const [name, { signal }] = [stackIn(c), c.req.raw];
   const { File: text, Warnings = [], Output = "", Reason } = body;
   const { value: all } = await own.read((view) => {
     checkManagersDeploy(view);
-    return servicesOf(view, name).map(({ Spec }) => ({
-      Name: Spec.Name ?? "",
-      Changed: false,
-    }));
+    return servicesOf(view, name).map(({ Spec }) => ({ Name: Spec.Name ?? "", Changed: false }));
   });
-  const File = await (reader ?? (await import("./deploy.ts")).IN_PROCESS)
-    .withoutSecretValues(
-      name,
-      text,
-    );
+  const File = await (reader ?? (await import("./deploy.ts")).IN_PROCESS).withoutSecretValues(
+    name,
+    text,
+  );
   const version = bounded({
     File,
     Warnings,
@@ -129,11 +109,7 @@ async function keep(
     ...(Reason !== undefined && { Aborted: Reason }),
   });
   const services = given?.filter(({ Name }) => all.some((one) => one.Name === Name)) ?? all;
-  return (await own.call(
-    "stack.deploy",
-    { name, author, version, services },
-    signal,
-  )).number;
+  return (await own.call("stack.deploy", { name, author, version, services }, signal)).number;
 }
 
 /**
@@ -145,61 +121,38 @@ export const stackRoutes: readonly Route[] = [
     right: "see",
     dashboard: "read-only",
     serve: (c, { backend }) =>
-      read(
-        c,
-        backend,
-        (view) => stacksWithVersions(view).map((name) => listed(view, name)),
-      ),
+      read(c, backend, (view) => stacksWithVersions(view).map((name) => listed(view, name))),
   }),
-  route(
-    "GET /fleet/compose-projects",
-    "List the projects that Docker Compose has on the nodes",
-    {
-      dashboard: "operator",
-      serve: async (c, { backend }) => c.json(await composeProjects(backend, c.req.raw.signal)),
-    },
-  ),
+  route("GET /fleet/compose-projects", "List the projects that Docker Compose has on the nodes", {
+    dashboard: "operator",
+    serve: async (c, { backend }) => c.json(await composeProjects(backend, c.req.raw.signal)),
+  }),
   route("GET /fleet/stacks/:stack", "Read a stack with its list of data", {
     right: "see",
     dashboard: "read-only",
     serve: (c, { backend }) =>
-      read(
-        c,
-        backend,
-        (view) => details(view, stackIn(c), backend.localState().nodeId),
-      ),
+      read(c, backend, (view) => details(view, stackIn(c), backend.localState().nodeId)),
   }),
-  route(
-    "POST /fleet/stacks/:stack/plan",
-    "Plan a deployment, without asking registries",
-    {
-      right: "deploy",
-      dashboard: "operator",
-      body: [DeployRequest, "compose file"],
-      async serve(c, parts) {
-        const { quickPlan } = await import("./deploy.ts");
-        const plan = await quickPlan(
-          parts,
-          stackIn(c),
-          parts.body,
-          c.req.raw.signal,
-        );
-        const { answer: { Plan: { Lines }, Warnings: Notes }, lost: Lost } = plan;
-        const refusals = plan.refusals.filter((one) => one !== plan.unconsented);
-        const Missing = [...new Set(refusals.map(({ message }) => message))];
-        return c.json({ Lines, Notes, Missing, Lost });
-      },
+  route("POST /fleet/stacks/:stack/plan", "Plan a deployment, without asking registries", {
+    right: "deploy",
+    dashboard: "operator",
+    body: [DeployRequest, "compose file"],
+    async serve(c, parts) {
+      const { quickPlan } = await import("./deploy.ts");
+      const plan = await quickPlan(parts, stackIn(c), parts.body, c.req.raw.signal);
+      const { answer: { Plan: { Lines }, Warnings: Notes }, lost: Lost } = plan;
+      const refusals = plan.refusals.filter((one) => one !== plan.unconsented);
+      const Missing = [...new Set(refusals.map(({ message }) => message))];
+      return c.json({ Lines, Notes, Missing, Lost });
     },
-  ),
+  }),
   route("POST /fleet/stacks/:stack/deploy", "Deploy a compose file", {
     right: "deploy",
     dashboard: "operator",
     body: [DeployRequest, "compose file"],
     async serve(c, parts) {
       const { deployStack } = await import("./deploy.ts");
-      return c.json(
-        await deployStack(parts, stackIn(c), parts.body, c.req.raw.signal),
-      );
+      return c.json(await deployStack(parts, stackIn(c), parts.body, c.req.raw.signal));
     },
   }),
   route("POST /fleet/stacks/:stack/files", "Store a project's edited files for a restart", {
@@ -227,65 +180,40 @@ export const stackRoutes: readonly Route[] = [
       });
     },
   }),
-  route(
-    "POST /fleet/stacks/:stack/import",
-    "Deploy a stack from the specs of its objects",
-    {
-      right: "deploy",
-      body: [ImportBody, "stack"],
-      async serve(c, parts) {
-        const { importStack } = await import("./import.ts");
-        return c.json({
-          Version: await importStack(
-            parts,
-            stackIn(c),
-            parts.body,
-            c.req.raw.signal,
-          ),
-        });
-      },
+  route("POST /fleet/stacks/:stack/import", "Deploy a stack from the specs of its objects", {
+    right: "deploy",
+    body: [ImportBody, "stack"],
+    async serve(c, parts) {
+      const { importStack } = await import("./import.ts");
+      return c.json({
+        Version: await importStack(parts, stackIn(c), parts.body, c.req.raw.signal),
+      });
     },
-  ),
-  route(
-    "POST /fleet/stacks/:stack/down",
-    "Remove a stack's services, and keep its history",
-    {
-      right: "deploy",
-      dashboard: "operator",
-      body: [DownRequest, "services"],
-      async serve(c, parts) {
-        const { takeDown } = await import("./remove.ts");
-        return c.json(
-          await takeDown(parts, stackIn(c), parts.body, c.req.raw.signal),
-        );
-      },
+  }),
+  route("POST /fleet/stacks/:stack/down", "Remove a stack's services, and keep its history", {
+    right: "deploy",
+    dashboard: "operator",
+    body: [DownRequest, "services"],
+    async serve(c, parts) {
+      const { takeDown } = await import("./remove.ts");
+      return c.json(await takeDown(parts, stackIn(c), parts.body, c.req.raw.signal));
     },
-  ),
-  route(
-    "POST /fleet/stacks/:stack/eject/plan",
-    "Plan a stack's way back to Docker Compose",
-    {
-      body: [EjectRequest, "project"],
-      async serve(c, parts) {
-        const { checkedEject } = await import("./eject.ts");
-        return c.json(
-          await checkedEject(parts, stackIn(c), parts.body, c.req.raw.signal),
-        );
-      },
+  }),
+  route("POST /fleet/stacks/:stack/eject/plan", "Plan a stack's way back to Docker Compose", {
+    body: [EjectRequest, "project"],
+    async serve(c, parts) {
+      const { checkedEject } = await import("./eject.ts");
+      return c.json(await checkedEject(parts, stackIn(c), parts.body, c.req.raw.signal));
     },
-  ),
-  route(
-    "POST /fleet/stacks/:stack/eject",
-    "Prepare the data of a stack that is down for Compose",
-    {
-      body: [EjectRequest, "project"],
-      async serve(c, parts) {
-        const { finishEject } = await import("./eject.ts");
-        await finishEject(parts, stackIn(c), parts.body, c.req.raw.signal);
-        return c.body(null, 204);
-      },
+  }),
+  route("POST /fleet/stacks/:stack/eject", "Prepare the data of a stack that is down for Compose", {
+    body: [EjectRequest, "project"],
+    async serve(c, parts) {
+      const { finishEject } = await import("./eject.ts");
+      await finishEject(parts, stackIn(c), parts.body, c.req.raw.signal);
+      return c.body(null, 204);
     },
-  ),
+  }),
   route("POST /fleet/stacks/:stack/pull", "Pull an image for the stack's next deployment", {
     right: "deploy",
     body: [PullRequest, "image"],
@@ -294,19 +222,15 @@ export const stackRoutes: readonly Route[] = [
       return c.body(null, 204);
     },
   }),
-  route(
-    "POST /fleet/stacks/:stack/cancel",
-    "Cancel the deployment that is under way",
-    {
-      right: "deploy",
-      dashboard: "operator",
-      async serve(c, { own }) {
-        await own.read(checkManagersDeploy);
-        await own.call("stack.cancel", { name: stackIn(c) }, c.req.raw.signal);
-        return c.body(null, 204);
-      },
+  route("POST /fleet/stacks/:stack/cancel", "Cancel the deployment that is under way", {
+    right: "deploy",
+    dashboard: "operator",
+    async serve(c, { own }) {
+      await own.read(checkManagersDeploy);
+      await own.call("stack.cancel", { name: stackIn(c) }, c.req.raw.signal);
+      return c.body(null, 204);
     },
-  ),
+  }),
   route(
     "GET /fleet/stacks/:stack/deployments/:version",
     "Follow a version's deployment, or `down`",
@@ -315,13 +239,8 @@ export const stackRoutes: readonly Route[] = [
       dashboard: "read-only",
       query: { after: index },
       async serve(c, { backend, query }) {
-        const id = recordId(
-          stackIn(c),
-          c.req.param("version") === "down" ? "down" : numberIn(c),
-        );
-        return c.json(
-          await nextRecord(backend, id, query.after, c.req.raw.signal),
-        );
+        const id = recordId(stackIn(c), c.req.param("version") === "down" ? "down" : numberIn(c));
+        return c.json(await nextRecord(backend, id, query.after, c.req.raw.signal));
       },
     },
   ),
@@ -329,11 +248,7 @@ export const stackRoutes: readonly Route[] = [
     right: "deploy",
     dashboard: "operator",
     async serve(c, parts) {
-      await (await import("./remove.ts")).removeStack(
-        parts,
-        stackIn(c),
-        c.req.raw.signal,
-      );
+      await (await import("./remove.ts")).removeStack(parts, stackIn(c), c.req.raw.signal);
       return c.body(null, 204);
     },
   }),
@@ -354,71 +269,46 @@ export const stackRoutes: readonly Route[] = [
         // Somebody with more rights may deploy the file later, and it keeps no variables or folder.
         const request = { File, Folder: { Path: "/", Home: "/" } };
         const { quickPlan, together } = await import("./deploy.ts");
-        const { refusals } = await quickPlan(
-          parts,
-          stackIn(c),
-          request,
-          c.req.raw.signal,
-        );
+        const { refusals } = await quickPlan(parts, stackIn(c), request, c.req.raw.signal);
         if (refusals[0]?.kind === "forbidden") throw together(refusals);
       }
-      return c.json(
-        { Version: await keep(c, parts, parts.body, Services) },
-        201,
-      );
+      return c.json({ Version: await keep(c, parts, parts.body, Services) }, 201);
     },
   }),
-  route(
-    "POST /fleet/stacks/:stack/aborted",
-    "Record a deployment that was not completed",
-    {
-      right: "deploy",
-      body: [AbortedBody, "deployment"],
-      serve: async (c, parts) => c.json({ Version: await keep(c, parts, parts.body) }, 201),
+  route("POST /fleet/stacks/:stack/aborted", "Record a deployment that was not completed", {
+    right: "deploy",
+    body: [AbortedBody, "deployment"],
+    serve: async (c, parts) => c.json({ Version: await keep(c, parts, parts.body) }, 201),
+  }),
+  route("POST /fleet/stacks/:stack/versions/:version/result", "Record a deployment's result", {
+    right: "deploy",
+    body: [VerdictBody, "result"],
+    async serve(c, { own, body: { Result: result, Reason: reason = "" } }) {
+      const args = { name: stackIn(c), number: numberIn(c), result, reason };
+      await own.read(checkManagersDeploy);
+      await own.call("stack.conclude", args, c.req.raw.signal);
+      return c.body(null, 204);
     },
-  ),
-  route(
-    "POST /fleet/stacks/:stack/versions/:version/result",
-    "Record a deployment's result",
-    {
-      right: "deploy",
-      body: [VerdictBody, "result"],
-      async serve(c, { own, body: { Result: result, Reason: reason = "" } }) {
-        const args = { name: stackIn(c), number: numberIn(c), result, reason };
-        await own.read(checkManagersDeploy);
-        await own.call("stack.conclude", args, c.req.raw.signal);
-        return c.body(null, 204);
-      },
+  }),
+  route("GET /fleet/stacks/:stack/versions/:version/record", "Read a deployment's record", {
+    right: "files",
+    dashboard: "operator",
+    serve: (c, { backend }) => read(c, backend, (view) => recordOf(view, stackIn(c), versionIn(c))),
+  }),
+  route("GET /fleet/stacks/:stack/versions/:version/project", "Read variables and files", {
+    right: "deploy",
+    dashboard: "operator",
+    serve(c, { backend, person }) {
+      const [stack, wanted] = [stackIn(c), versionIn(c)];
+      if (person) checkStack(person, stack);
+      return read(c, backend, (view) =>
+        shownProject(
+          wanted === undefined
+            ? currentVersion(view, stack)
+            : findVersion(view, stack, wanted).version,
+        ));
     },
-  ),
-  route(
-    "GET /fleet/stacks/:stack/versions/:version/record",
-    "Read a deployment's record",
-    {
-      right: "files",
-      dashboard: "operator",
-      serve: (c, { backend }) =>
-        read(c, backend, (view) => recordOf(view, stackIn(c), versionIn(c))),
-    },
-  ),
-  route(
-    "GET /fleet/stacks/:stack/versions/:version/project",
-    "Read variables and files",
-    {
-      right: "deploy",
-      dashboard: "operator",
-      serve(c, { backend, person }) {
-        const [stack, wanted] = [stackIn(c), versionIn(c)];
-        if (person) checkStack(person, stack);
-        return read(c, backend, (view) =>
-          shownProject(
-            wanted === undefined
-              ? currentVersion(view, stack)
-              : findVersion(view, stack, wanted).version,
-          ));
-      },
-    },
-  ),
+  }),
   route(
     "GET /fleet/stacks/:stack/versions/:version{latest|[1-9][0-9]{0,8}}",
     "Read a compose file",
@@ -427,11 +317,7 @@ export const stackRoutes: readonly Route[] = [
       dashboard: "operator",
       async serve(c, { backend }) {
         const { fileOf } = await import("./written_file.ts");
-        return await read(
-          c,
-          backend,
-          (view) => ({ File: fileOf(view, stackIn(c), versionIn(c)) }),
-        );
+        return await read(c, backend, (view) => ({ File: fileOf(view, stackIn(c), versionIn(c)) }));
       },
     },
   ),
