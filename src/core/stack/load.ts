@@ -32,7 +32,7 @@ import type { Path, Source, Value, Values } from "./yaml_source.ts";
 import { withLinkOrder } from "./convert_networks.ts";
 import { checkNetworks } from "./check_networks.ts";
 import { filterValues, mapValues } from "../../base/records.ts";
-import { normalName } from "./project_name.ts";
+import { normalName } from "./naming.ts";
 
 /** The text of a compose file. `name` is the file's path, used as a prefix in error messages. */
 export interface ComposeText {

@@ -66,3 +66,8 @@ export function nameOf(
 ): string {
   return entry?.name ?? (entry?.external ? key : `${stack}_${key}`);
 }
+
+/** `My.App` becomes `myapp`. */
+export function normalName(name: string): string {
+  return name.toLowerCase().replace(/[^a-z0-9_-]/g, "").replace(/^[_-]+/, "");
+}

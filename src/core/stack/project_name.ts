@@ -3,6 +3,7 @@ import { Expansion } from "./expansion.ts";
 import { counted, substituteLoosely } from "./interpolate.ts";
 import type { Lookup } from "./interpolate.ts";
 import type { ComposeText } from "./load.ts";
+import { normalName } from "./naming.ts";
 import { withOddSpace } from "./odd_spaces.ts";
 import { parseYaml } from "./yaml_source.ts";
 
@@ -35,9 +36,4 @@ export function topLevelText(
   } catch (error) {
     throw withOddSpace(error, new Map(texts.map(({ name, text }) => [name, text])));
   }
-}
-
-/** `My.App` becomes `myapp`. */
-export function normalName(name: string): string {
-  return name.toLowerCase().replace(/[^a-z0-9_-]/g, "").replace(/^[_-]+/, "");
 }
