@@ -95,6 +95,10 @@ const STACK: Entries = {
     summary: "List the services that have newer images or versions",
     load: () => import("./stack/outdated.ts"),
   },
+  update: {
+    summary: "Take newer images safely: if they fail, the old version and its data come back",
+    load: () => import("./stack/update.ts"),
+  },
   history: {
     summary: "List the compose files that a stack was deployed from, or print one",
     load: () => import("./stack/history.ts"),

@@ -15,6 +15,7 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   up: () => import("../tests/bench/up.ts"),
   crash: () => import("../tests/bench/crash.ts"),
   pulls: () => import("../tests/bench/pulls.ts"),
+  "safe-update": () => import("../tests/bench/safe_update.ts"),
   cli: () => import("../tests/bench/cli.ts"),
   lab: () => import("../tests/bench/lab.ts"),
   idle: () => import("../tests/bench/idle.ts"),

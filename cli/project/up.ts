@@ -10,6 +10,7 @@ import { defineVerb, type VerbContext } from "../verb.ts";
 import { addressLines } from "./addresses.ts";
 import { addProjectFlags, composeFlags } from "./project_flags.ts";
 import { unknownService } from "../../src/features/stacks/model/request.ts";
+import { SAFE } from "../stack/follow_update.ts";
 
 export const RESOLVE = { always: "always", missing: "changed", never: "never" } as const;
 
@@ -33,6 +34,7 @@ export const addUpFlags = <F>(command: FleetCommand<F>) =>
     )
     .flag("-q, --quiet", "Print problems only")
     .flag("--remove-orphans", "Remove services that are no longer in the file")
+    .flag(...SAFE)
     .list("--scale <service=number>", "Run this number of replicas", parseScale)
     .list(...START_EMPTY)
     .value(

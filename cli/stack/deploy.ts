@@ -27,6 +27,7 @@ import { followDeployment } from "./follow.ts";
 import { START_EMPTY, submitter } from "./lost_data.ts";
 import { thisMachine } from "./machine.ts";
 import { managersStack } from "./stack_details.ts";
+import { SAFE, showUpdate } from "./follow_update.ts";
 
 export interface DeployFlags extends ComposeFlags, BuildFlags {
   readonly detach?: boolean;
@@ -36,6 +37,7 @@ export interface DeployFlags extends ComposeFlags, BuildFlags {
   readonly ignoresOrphans?: boolean;
   readonly prune?: boolean;
   readonly resolveImage?: ResolveImage;
+  readonly safe?: boolean;
   readonly startEmpty?: readonly string[];
   readonly timeout?: number;
   /** Set by `fleet up`: what it waits for. */
@@ -60,6 +62,7 @@ export const verb = defineVerb({
         "When to ask the registry for image digests: always, changed or never (default always)",
         choice("always", "changed", "never"),
       )
+      .flag(...SAFE)
       .list(...START_EMPTY)
       .value("--timeout <duration>", "Time to wait for the services (default 10m)", parseDuration)
       .flag("--with-registry-auth", "Send your registry login to the nodes")
@@ -109,6 +112,9 @@ export async function deployFiles(
     thisMachine(context, input, details, flags),
     findTakeover(context, input.desired, details),
   ]);
+  if (takeover && flags.safe) {
+    throw new FleetError("invalid", "a takeover keeps the images that run: leave out --safe");
+  }
   const submit = submitter(context, stack, flags);
   const unbuilt: DeployRequest = {
     ...{ ...input.request, Folder, Prune: prune },
@@ -116,6 +122,7 @@ export async function deployFiles(
     SendLogins: flags.withRegistryAuth === true,
     Goal: flags.until ?? "stable",
     ...(timeout && { TimeoutMs: Math.ceil(timeout / 1e6) }),
+    ...(flags.safe !== undefined && { Safe: flags.safe }),
     ...(selection && { Selection: selection }),
     ...(takeover && { Takeover: takeoverRequest(takeover) }),
   };
@@ -150,6 +157,10 @@ export async function deployFiles(
   }
   const start = async (takeover?: AbortSignal) => {
     const answer = await send(false);
+    if (answer.Update !== undefined) {
+      for (const line of answer.Plan.Changes) say(line);
+      return await showUpdate(context, stack, answer.Update, flags);
+    }
     for (const line of doneLines(answer)) say(line);
     if (flags.detach && !takeover) return;
     if (flags.follow && !takeover) return await flags.follow(answer.Deployment!);

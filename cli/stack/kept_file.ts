@@ -8,6 +8,7 @@ import { warningOnce } from "../warning_once.ts";
 import type { StackDetails, StackVersion } from "../../src/features/stacks/model/request.ts";
 import { followDeployment } from "./follow.ts";
 import { START_EMPTY, submitter } from "./lost_data.ts";
+import { SAFE, showUpdate } from "./follow_update.ts";
 
 type Plan = Record<"Lines" | "Notes" | "Missing", string[]> & { Lost?: unknown[] };
 
@@ -18,6 +19,7 @@ export function addKeptFlags<F>(command: FleetCommand<F>) {
     .flag("-d, --detach", "Do not wait for the services to converge")
     .flag("--prune", "Remove services that are no longer in the file")
     .flag("-q, --quiet", "Print problems only")
+    .flag(...SAFE)
     .list(...START_EMPTY)
     .value("--timeout <duration>", "Time to wait for the services (default 10m)", parseDuration)
     .flag("-y, --yes", "Do not ask for confirmation");
@@ -57,6 +59,7 @@ export async function deployKept(
     // Somebody may deploy while the editor or the question is open.
     After: Versions[0]?.Version ?? 0,
     ...{ File: text, Prune: flags.prune === true, ...(from && { From: from }) },
+    ...(flags.safe !== undefined && { Safe: flags.safe }),
     ...(flags.timeout && { TimeoutMs: Math.ceil(flags.timeout / 1e6) }),
   };
   const plan = await client.post<Plan>(
@@ -70,8 +73,9 @@ export async function deployKept(
   for (const note of plan.Notes) warn(note);
   if (!flags.quiet) { for (const line of plan.Lines) print(line); }
   await confirm(env, `Deploy ${stack}?`, flags.yes);
-  const { Version, Warnings, Deployment } = await submit(body);
+  const { Version, Warnings, Deployment, Update } = await submit(body);
   for (const warning of Warnings) warn(warning);
+  if (Update !== undefined) return await showUpdate(context, stack, Update, flags);
   if (!flags.quiet) print(`Deployed ${stack}, version ${Version}`);
   if (!flags.detach) return await followDeployment(context, Deployment!, flags);
 }

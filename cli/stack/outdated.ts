@@ -27,7 +27,7 @@ export const verb = defineVerb({
       .addHelpText("after", "\nThis command changes no service.")
       .examples("fleet stack outdated", "fleet stack outdated --refresh shop"),
   async run(context, stacks, flags) {
-    const { env, print, warn } = context;
+    const { env, print } = context;
     for (const stack of stacks) await checkStack(context, stack);
     const all = await checked(context, stacks, flags.refresh === true);
     const rows = all.flatMap((one) =>
@@ -42,9 +42,7 @@ export const verb = defineVerb({
       }))
     );
     if (rows.length > 0 || flags.format) env.stdout.write(renderList(SHAPE, rows, flags));
-    for (const [note, some] of Map.groupBy(all, noteOf)) {
-      if (note) warn(printableLine(`${some.map(({ Service }) => Service).join(", ")}: ${note}`));
-    }
+    warnOfUnchecked(context, all);
     if (flags.format) return;
     if (rows.some(({ Step }) => Step === "major")) print(MAJOR_ADVICE);
     const times = all.flatMap(({ CheckedAt, Problem }) => Problem ? [] : CheckedAt ?? []).sort();
@@ -59,14 +57,14 @@ export const verb = defineVerb({
 });
 
 /** @throws FleetError not-found */
-async function checkStack({ client }: VerbContext, stack: string): Promise<void> {
+export async function checkStack({ client }: VerbContext, stack: string): Promise<void> {
   const filters = filtersText([], { label: [`${STACK_LABEL}=${stack}`] });
   if ((await client.get<ApiService[]>("/services", { query: { filters } })).length > 0) return;
   throw new FleetError("not-found", `the stack ${stack} has no services: see fleet stack ls`);
 }
 
 /** Waits for the images that have had no check yet, or with `refresh` for all. */
-async function checked(
+export async function checked(
   { client, env, warn }: VerbContext,
   Stacks: readonly string[],
   refresh: boolean,
@@ -89,6 +87,12 @@ async function checked(
     await env.sleep(POLL_MS);
   }
   return all;
+}
+
+export function warnOfUnchecked({ warn }: VerbContext, all: readonly ServiceUpdates[]): void {
+  for (const [note, some] of Map.groupBy(all, noteOf)) {
+    if (note) warn(printableLine(`${some.map(({ Service }) => Service).join(", ")}: ${note}`));
+  }
 }
 
 function noteOf({ Skipped, Problem, Pending }: ServiceUpdates): string | undefined {

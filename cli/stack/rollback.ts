@@ -3,14 +3,30 @@ import { parseUint } from "../spec/values.ts";
 import { defineVerb } from "../verb.ts";
 import { addKeptFlags, deployKept, keptFile } from "./kept_file.ts";
 import { managersStack } from "./stack_details.ts";
+import { printableLine } from "../../src/base/printable.ts";
+import { stackPath } from "../../src/features/stacks/client/deployments.ts";
+import type { UpdateAnswer } from "../../src/features/updates/model/update.ts";
+import { confirm } from "../confirm.ts";
+import type { VerbContext } from "../verb.ts";
+import { showUpdate } from "./follow_update.ts";
+import type { KeptFlags } from "./kept_file.ts";
 
 export const verb = defineVerb({
   define: (command) =>
     addKeptFlags(command.argument("<stack>", "Name"))
+      .flag("--data", "Go back to the version and the data before the last safe update")
       .value("--to <version>", "Version in fleet stack history (default the one before)", parseUint)
-      .examples("fleet stack rollback shop", "fleet stack rollback --to 3 shop"),
+      .examples(
+        "fleet stack rollback shop",
+        "fleet stack rollback --to 3 shop",
+        "fleet stack rollback --data shop",
+      ),
   async run(context, [stack = ""], flags) {
     const details = await managersStack(context.client, stack);
+    if (flags.data && flags.to !== undefined) {
+      throw new FleetError("invalid", "a checkpoint has one version: leave out --to or --data");
+    }
+    if (flags.data) return await withData(context, stack, flags);
     const version = flags.to ?? details.Versions.find(({ Previous }) => Previous)?.Version;
     if (version === undefined) {
       throw new FleetError("not-found", `the cluster keeps no earlier file of the stack ${stack}`);
@@ -19,3 +35,14 @@ export const verb = defineVerb({
     return await deployKept(context, stack, text, flags, details, version);
   },
 });
+
+async function withData(context: VerbContext, stack: string, flags: KeptFlags): Promise<number> {
+  const { client, env, print, warn } = context;
+  const path = `${stackPath(stack)}/update/undo`;
+  const plan = await client.post<UpdateAnswer>(path, { body: { DryRun: true } });
+  for (const line of plan.Lines) print(printableLine(line));
+  for (const line of plan.Warnings) warn(printableLine(line));
+  await confirm(env, "Give up these writes?", flags.yes);
+  const { ID = "" } = await client.post<UpdateAnswer>(path, { body: {} });
+  return await showUpdate(context, stack, ID, flags);
+}

@@ -305,6 +305,17 @@ const ROUTES: Readonly<Record<string, unknown>> = {
   },
   "POST /fleet/stacks/shop/deploy": { Version: 3, Services: [], Warnings: [] },
   "POST /fleet/stacks/shop/cancel": {},
+  "POST /fleet/outdated/check": {},
+  "GET /fleet/updates": [{
+    ...{ Stack: "shop", Settings: { Schedule: "0 4 * * 0", Exclude: ["shop_media"] } },
+    Last: {
+      ...{ ID: "u1", At: "2026-11-15T04:01:00Z", Outcome: "undone", HadData: true },
+      Failure: { Reason: "shop_web answers with status 500 at port 80", Log: "no table notes" },
+    },
+  }],
+  "POST /fleet/stacks/shop/update/settings": {},
+  "POST /fleet/stacks/shop/update": { Lines: [], Warnings: ["shop_db: for 17.2 (major), …"] },
+  "POST /fleet/stacks/shop/update/undo": { Lines: ["This gives up …"], Warnings: [] },
   "GET /fleet/outdated": [{
     ...{ ID: "s", Service: "shop_db", Stack: "shop", Image: "postgres:16.4" },
     CheckedAt: "2026-11-20T09:00:00Z",

@@ -66,7 +66,8 @@ function asideNote({ Kind, Until, NeededBy, LastBecause }: AsideVolume): string 
   if (Kind === "previous") return "the previous copy";
   if (Kind === "copy") return "set aside: the last copy before its source lost data";
   if (Kind === "unfinished" && NeededBy) return `part of a running ${NeededBy}`;
-  const until = Until ? ` by a move, until ${Until.slice(0, 16).replace("T", " ")} UTC` : "";
+  const why = Kind === "checkpoint" ? "before an update" : "by a move";
+  const until = Until ? ` ${why}, until ${Until.slice(0, 16).replace("T", " ")} UTC` : "";
   return `set aside${until}${LastBecause ? `; ${LastBecause}` : ""}`;
 }
 

@@ -18,6 +18,7 @@ const RELEASE_TESTS: readonly string[] = [
   "browser/dashboard_recovery",
   // CI has the same routes in tests/scenario.
   "browser/dashboard_stack_data",
+  "browser/dashboard_update",
   // CI has the stock client, other clients and Compose, without Swarm beside them.
   "clients/comparison",
   // CI has the proxy under load in domains/domains.
@@ -62,6 +63,8 @@ const RELEASE_TESTS: readonly string[] = [
   "stacks/one_off",
   // CI has the same rules in tests/scenario/stacks, and unit tests of the proxy and the mesh.
   "stacks/half_migrated",
+  // CI has a good and a crashing update in stacks/safe_update, and new leaders in tests/scenario.
+  "stacks/safe_update_faults",
   // CI has IPVS and ESP on Debian's kernel in vm/mesh_kernel.
   "vm/engines",
   "vm/service",

@@ -241,6 +241,7 @@ export const PROGRAMS: readonly Program[] = [
     ["sysctl", "procps"],
     ["losetup", "mount"],
     ["mkfs.ext4", "e2fsprogs"],
+    ["mkfs.xfs", "xfsprogs"],
     ["ss", "iproute2"],
     ["perl", "perl-base"],
     ["script", "bsdutils"],

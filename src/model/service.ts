@@ -121,6 +121,12 @@ export const Service = obj({
   CheckedLabels: opt(list(str)),
   /** Internal: set if the service is a one-off container. */
   OneOff: opt(OneOff),
+  /**
+   * Internal: set during a safe update of the service's stack, when nobody else may change it.
+   * `closed` also closes its published ports and domains, and `stopped` also ends its tasks. Needs
+   * level 3.
+   */
+  Hold: opt(oneOf(["fixed", "closed", "stopped"])),
 });
 export type Service = Infer<typeof Service>;
 
@@ -177,3 +183,7 @@ export function isMeshed({ Spec, Domains = [] }: Pick<Service, "Spec" | "Domains
 export function endpointOf(spec: ServiceSpec): NonNullable<Service["Endpoint"]> {
   return { Spec: { Mode: "vip", ...spec.EndpointSpec }, Ports: spec.EndpointSpec?.Ports ?? [] };
 }
+
+/** Whether a safe update keeps visitors away from the service. */
+export const isClosed = ({ Hold }: Pick<Service, "Hold">): boolean =>
+  Hold === "closed" || Hold === "stopped";

@@ -274,6 +274,8 @@ export interface WebAssignment {
 export interface WebSite extends Domain {
   readonly serviceId: string;
   readonly service: string;
+  /** Set during a safe update. `serviceId` then names no service, so older nodes close it too. */
+  readonly isClosed?: true;
 }
 
 /** Maximum number of status updates in one message. */

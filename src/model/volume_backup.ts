@@ -104,6 +104,8 @@ export const VolumeJob = obj({
   Stack: opt(str),
   /** All nodes on which a stack's job keeps the tasks stopped, because replicas share a name. */
   Nodes: opt(list(str)),
+  /** Set if a safe update of `Stack` has reserved the volume, and does the work. Needs level 3. */
+  OfUpdate: opt(bool),
 });
 export type VolumeJob = Infer<typeof VolumeJob>;
 

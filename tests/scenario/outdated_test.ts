@@ -348,7 +348,7 @@ test("the command checks new images at once, and names the line to change", asyn
   };
   assert.deepEqual((await lines("fleet stack outdated work")).slice(1, -1), [
     "work_app | R/app:v1.2-slim | v1.3-slim | set APP_VERSION=v1.3 (line 7 of the compose file)",
-    "work_cache | R/cache:latest | new image | fleet up --pull always cache",
+    "work_cache | R/cache:latest | new image | fleet stack update work",
     "work_db | R/db:16.4 | 16.6 | write image: R/db:16.6 in line 2 of the compose file",
     "work_db | R/db:16.4 | 17.2 (major) | write image: R/db:17.2 in line 2 of the compose file",
     "work_fixed | R/fixed:latest | new image | write image: R/fixed:latest@sha256:… in line 3 of compose.override.yaml",

@@ -15,6 +15,7 @@ import { ServiceCells } from "./services.tsx";
 import { StackEditor } from "./stack_editor.tsx";
 import { CancelDeployment, Deployment } from "./deployment.tsx";
 import { ComposeProjects } from "../parts/compose_projects.tsx";
+import { SafeUpdates } from "../parts/safe_update.tsx";
 
 /**
  * The page that lists all stacks. If the `asked` prop is `new`, the page shows the editor for a new
@@ -146,6 +147,7 @@ export function Stack(
         </Table>
       </section>
       <RecentHistory app={name} />
+      {stack.kept && <SafeUpdates name={name} asked={asked} updates={stack.updates} />}
       <StackData name={name} asked={asked} />
       {!isUrgent && mayDeploy(name) && record}
       <section class="card">

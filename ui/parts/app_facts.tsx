@@ -1,6 +1,7 @@
 import {
   Archive,
   ArchiveRestore,
+  CircleArrowUp,
   CircleStop,
   ExternalLink,
   Play,
@@ -22,7 +23,7 @@ import type { Upkeep } from "../stack_upkeep.ts";
 import { store } from "../store.ts";
 import { Dot } from "./basics.tsx";
 import { Icon } from "./icon.tsx";
-import { AppUpdates, useUpdates } from "./updates.tsx";
+import { AppUpdates, hasNewImage, useUpdates } from "./updates.tsx";
 
 const VOLUMES_EVERY_MS = 5_000;
 const ICONS = { start: Play, restart: RotateCw, stop: CircleStop };
@@ -101,7 +102,7 @@ export function appFacts(app: App, knowsData: boolean) {
 
 /** Links to an app's logs, and to the dialogs that apply to it now. */
 export function AppActions(
-  { app: { name, path, services, volumes }, quiet }: { app: App; quiet?: boolean },
+  { app: { name, path, services, volumes, updates, kept }, quiet }: { app: App; quiet?: boolean },
 ) {
   const look = quiet ? "button quiet" : "button";
   const actions = (Object.keys(UPKEEP) as Upkeep[]).filter((action) =>
@@ -119,6 +120,11 @@ export function AppActions(
       <a class={look} href={`#/logs/${path}`} aria-label={`Logs of ${name}`}>
         <Icon of={ScrollText} />Logs
       </a>
+      {quiet && kept && hasNewImage(updates) && mayDeploy(name) && (
+        <a class={look} href={`#/${path}/update`} aria-label={`Update ${name}`}>
+          <Icon of={CircleArrowUp} />Update…
+        </a>
+      )}
       {actions.map((action) => (
         <a
           key={action}

@@ -4,6 +4,7 @@ import { changeText, MAJOR_ADVICE, updateText } from "../../src/features/updates
 import type { ServiceUpdates } from "../../src/features/updates/model/outdated.ts";
 import { getJson, mayDeploy } from "../api.ts";
 import { showPage, useLoaded, useStore } from "../hooks.ts";
+import { useStacks } from "../stack_rows.ts";
 
 const MAX_SERVICES = 4;
 
@@ -26,6 +27,10 @@ export function useUpdates(): ReadonlyMap<string, ServiceUpdates> {
   return loaded.kind === "there" ? loaded.value : new Map();
 }
 
+/** Whether `fleet stack update` has something to take. */
+export const hasNewImage = (updates: readonly ServiceUpdates[] = []): boolean =>
+  updates.some(({ Updates }) => Updates.some(({ Command }) => Command));
+
 /** For an app's card. */
 export function AppUpdates({ of }: { of: readonly ServiceUpdates[] }) {
   return (
@@ -46,10 +51,12 @@ export function AppUpdates({ of }: { of: readonly ServiceUpdates[] }) {
 /** For a service's page: each update, with the way to take it. */
 export function NewerImage({ service: { id, stack } }: { service: ServiceRow }) {
   const { Updates = [], Problem } = useUpdates().get(id) ?? {};
+  const isKept = useStacks().some(({ name, kept }) => name === stack && kept);
   return (
     <>
       {Updates.map((update) => {
         const { Kind, Image, Step, Change } = update;
+        const page = isKept ? `#/stack/${stack}/update` : `#/service/${id}/renew`;
         return (
           <p class="problem-way" key={Image}>
             <span>
@@ -62,7 +69,7 @@ export function NewerImage({ service: { id, stack } }: { service: ServiceRow }) 
             {Kind === "digest" && !Change && mayDeploy(stack) && (
               <button
                 type="button"
-                onClick={() => showPage(`#/service/${id}/renew`)}
+                onClick={() => showPage(page)}
               >
                 Update…
               </button>

@@ -168,8 +168,8 @@ export class DockerExecutor implements Executor {
   }
 
   /** Pulls an image before its task arrives, so that the task starts at once. @throws Error */
-  async fetchImage(image: string, auth: string | undefined, signal: AbortSignal): Promise<void> {
-    await this.#parts.images.ensure(image, auth, signal);
+  async fetchImage(image: string, auth: string | undefined, signal: AbortSignal): Promise<string> {
+    return await this.#parts.images.ensure(image, auth, signal);
   }
 
   async taskIds(signal: AbortSignal): Promise<string[]> {

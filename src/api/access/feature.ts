@@ -10,6 +10,8 @@ type SpecCheck = (view: View, person: Person, spec: ServiceSpec, before?: Servic
 
 /** What a feature adds to the checks of requests. */
 export interface AccessFeature extends StoredFeature {
+  /** @throws FleetError forbidden if a deployer must not replace this volume or folder */
+  checkOwnData?(view: View, person: Person, stack: string, name: string): void;
   /** Checks the objects that a service uses. A maintainer has only the service's stack here. */
   readonly useChecks?: readonly SpecCheck[];
   readonly specChecks?: readonly SpecCheck[];
@@ -21,3 +23,16 @@ export interface AccessFeature extends StoredFeature {
 }
 
 export const accessFeatures = (view: View): readonly AccessFeature[] => view.features;
+
+/** @throws FleetError forbidden if the person must not replace one of these volumes and folders */
+export function checkOwnData(
+  view: View,
+  person: Person | undefined,
+  stack: string,
+  names: readonly string[],
+): void {
+  if (!person || person.role === "administrator") return;
+  for (const feature of accessFeatures(view)) {
+    for (const name of names) feature.checkOwnData?.(view, person, stack, name);
+  }
+}

@@ -7,6 +7,7 @@ import type { ControlContext } from "./context.ts";
 import { find, findVersion } from "./lookup.ts";
 import { controlFeatures } from "./feature.ts";
 import { fileIds } from "../../model/file_versions.ts";
+import { checkStackNotHeld } from "../../model/stack_hold.ts";
 
 /** SwarmKit's limits: a secret must be smaller than 500 KiB, a config smaller than 1,000 KiB. */
 const MAX_BYTES = { secret: 500 * 1024, config: 1000 * 1024 } as const;
@@ -77,6 +78,7 @@ export function updateFileObject(
 
 export function removeFileObject({ tx }: ControlContext, kind: Kind, id: string): null {
   const object = find(tx, kind, id);
+  checkStackNotHeld(tx, object.Spec);
   const users = usersOf(tx, kind, id);
   if (users.length > 0) {
     const noun = users.length === 1 ? "service" : "services";

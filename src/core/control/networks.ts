@@ -29,6 +29,7 @@ import { chooseSubnets } from "../allocator/ipv6_subnets.ts";
 import { nodeNetworkSubnets, withNode } from "./node_networks.ts";
 import { checkManagersKnow } from "./manager_versions.ts";
 import { renumberCommand } from "../../model/renumbering.ts";
+import { checkStackNotHeld } from "../../model/stack_hold.ts";
 
 /** The label that marks the engine's predefined networks. Services may use these networks. */
 export const PREDEFINED_LABEL = "com.docker.swarm.predefined";
@@ -220,6 +221,7 @@ export function removeNetwork(
   args: ControlArgs<"network.remove">,
 ): null {
   const network = find(tx, "network", args.id);
+  checkStackNotHeld(tx, network.Spec);
   if (isPredefined(network)) {
     throw new FleetError(
       "forbidden",

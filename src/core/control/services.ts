@@ -32,6 +32,7 @@ import { keepsSpecOfRun } from "../../model/task_endings.ts";
 import { makesSameTasks } from "../../model/significant_spec.ts";
 import { hostNameWarnings } from "./host_name_warnings.ts";
 import { checkNetworkSettings, portAddressWarnings } from "./network_settings.ts";
+import { checkNotHeld } from "../../model/stack_hold.ts";
 
 /** Creates a service, with a generated name if it has none. The orchestrator creates its tasks. */
 export function createService(
@@ -98,6 +99,7 @@ export function updateService(
       `${service.Spec.Name} is a one-off container, and runs only once: end it with "fleet service rm ${service.Spec.Name}", or use "fleet compose run" again`,
     );
   }
+  checkNotHeld(service);
   if (args.rollback === "previous") {
     rollBackService(context, service);
     return {
@@ -175,7 +177,7 @@ function appliesFromNextRun(view: View, service: Service, spec: ServiceSpec): bo
 }
 
 export function removeService({ tx }: ControlContext, args: ControlArgs<"service.remove">): null {
-  find(tx, "service", args.id);
+  checkNotHeld(find(tx, "service", args.id));
   tx.remove("service", args.id);
   return null;
 }

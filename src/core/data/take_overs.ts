@@ -73,7 +73,9 @@ export function dueTakeOvers(
 export function isLostForGood(view: View, set: CopiedSet, nowMs: number, lapse?: Lapse): boolean {
   const { names, from, plan } = set;
   const volumes = names.map((name) => view.get("volume", name)!);
-  if (volumes.some(({ Move, Job }) => Move || Job?.Kind === "restore")) return false;
+  if (volumes.some(({ Move, Job }) => Move || Job?.OfUpdate || Job?.Kind === "restore")) {
+    return false;
+  }
   const node = view.get("node", from);
   if (!node) {
     const name = placeOn(volumes[0], from)?.NodeName ?? "";

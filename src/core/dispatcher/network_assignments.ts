@@ -27,7 +27,7 @@ import {
   servicesOnNetwork,
   tasksOnNetwork,
 } from "../../model/relations.ts";
-import { ingressPorts } from "../../model/service.ts";
+import { ingressPorts, isClosed } from "../../model/service.ts";
 import type { Service } from "../../model/service.ts";
 import { compareStates } from "../../model/task_state.ts";
 import { containerKey, taskName } from "../../model/task.ts";
@@ -140,7 +140,7 @@ export function serviceOf(
 }
 
 function publishedPorts(service: Service): PublishedPort[] {
-  if (ingressPorts(service.Spec).length === 0) return [];
+  if (isClosed(service) || ingressPorts(service.Spec).length === 0) return [];
   const addressesOf = portAddresses(service.Spec);
   return servedPorts(service).flatMap((port) => {
     const { PublishedPort: published, TargetPort: target, Protocol, PublishMode } = port;

@@ -7,7 +7,7 @@ import {
   networksWithGateway,
   tasksOnNetwork,
 } from "../../model/relations.ts";
-import { isMeshed } from "../../model/service.ts";
+import { isClosed, isMeshed } from "../../model/service.ts";
 import type { Service } from "../../model/service.ts";
 import type { Task } from "../../model/task.ts";
 import { isOnNode } from "../../model/task_transitions.ts";
@@ -157,8 +157,8 @@ function isStarting({ ServiceID, Status, Spec }: Task): boolean {
 }
 
 /** Nodes do not learn how far a service's update, job or schedule is. */
-function seenByNodes({ Spec, Endpoint, Domains }: Service): unknown {
-  return [Spec, Endpoint, Domains];
+function seenByNodes(service: Service): unknown {
+  return [service.Spec, service.Endpoint, service.Domains, isClosed(service)];
 }
 
 function hasSameAddress(before: Node, after: Node): boolean {

@@ -10,6 +10,7 @@ import type { Config } from "../../model/config.ts";
 import type { Secret } from "../../model/secret.ts";
 import type { FileKind } from "../../model/file_versions.ts";
 import type { View } from "../../model/view.ts";
+import type { Task } from "../../model/task.ts";
 
 /** What a feature does in each pass over a service, before and after its tasks are decided. */
 export interface OrchestratorFeature extends StoredFeature {
@@ -27,6 +28,7 @@ export interface OrchestratorFeature extends StoredFeature {
 export function orchestrate(situation: Situation, serviceId: string): Outcome {
   const service = situation.view.get("service", serviceId);
   if (!service) return removeAll(situation, serviceId);
+  if (service.Hold === "stopped") return removeAll(situation, serviceId, hasDoneItsWork);
   const draft = new Draft(situation, serviceId);
   const features: readonly OrchestratorFeature[] = situation.view.features;
   for (const feature of features) feature.beforeTasks?.(draft);
@@ -51,12 +53,19 @@ export function orchestrate(situation: Situation, serviceId: string): Outcome {
   return draft.outcome();
 }
 
-/** Stops and removes the tasks of a deleted service. */
-function removeAll(situation: Situation, serviceId: string): Outcome {
+/** Without this task, a job would run again. */
+const hasDoneItsWork = ({ Status }: Task): boolean => Status.State === "complete";
+
+/** Stops and removes the tasks of a service, so that none of them can start later. */
+function removeAll(
+  situation: Situation,
+  serviceId: string,
+  stays: (task: Task) => boolean = () => false,
+): Outcome {
   const draft = new Draft(situation, serviceId);
   for (const task of [...draft.tasks()]) {
     if (draft.isFull) break;
-    draft.raise(task, "remove");
+    if (!stays(task)) draft.raise(task, "remove");
   }
   return draft.outcome();
 }

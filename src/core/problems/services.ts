@@ -15,6 +15,7 @@ import type { Action, Check, Problem } from "../../model/problem.ts";
 import { poorHealth } from "../../model/task_health.ts";
 import { awaitedNodes, nodesOf } from "./absent_nodes.ts";
 import { withCrashes } from "../../model/task_restarts.ts";
+import { isClosed } from "../../model/service.ts";
 
 /** A longer wait for a node is an error. */
 export const PENDING_MS = 5_000;
@@ -27,6 +28,8 @@ const reasonsOf = (tasks: readonly Task[]): string =>
 /** Whether enough tasks of a service run and, if not, why. */
 export function* serviceChecks(view: View, service: Service, nowMs: number): Iterable<Check> {
   const { ID, Spec, UpdateStatus: update } = service;
+  // A safe update tells its own result.
+  if (isClosed(service)) return;
   const [Subject, Page] = [Spec.Name ?? ID, `#/service/${ID}`];
   const WayOut = `fleet diagnose ${shellWord(Subject)}`;
   const own = { Subject, Page, Severity: "warning", WayOut } as const;

@@ -1,25 +1,49 @@
+import type { NodeCalls } from "../../roles/exchange/node_calls.ts";
 import type { Feature } from "../feature.ts";
 import { registriesOf } from "./adapters/registries.ts";
+import { begin, cancel, forgetJobs } from "./core/job.ts";
 import { methods } from "./core/methods.ts";
+import { planIfSafe } from "./core/plan.ts";
+import { keepsFile, refuseDuringUpdate } from "./core/records.ts";
 import { newerImages, notice, problems } from "./core/report.ts";
+import { updateMethods } from "./core/update_methods.ts";
+import { updateProblems } from "./core/update_problems.ts";
 import type { Registries } from "./leader/check_tag.ts";
 import { checkTags } from "./leader/checker.ts";
+import { runUpdates } from "./leader/updater.ts";
 import { Tag } from "./model/tag.ts";
+import { StackUpdates } from "./model/update.ts";
 import { outdatedRoutes } from "./routes/outdated.ts";
+import { updateRoutes } from "./routes/updates.ts";
+import { updateCalls } from "./wiring/node_calls.ts";
+import { updateNews } from "./core/news.ts";
 
-export const updates: Feature<Registries> = {
+export const updates: Feature<{ readonly registries: Registries; readonly calls: NodeCalls }> = {
   name: "updates",
   level: 3,
-  tables: { tag: Tag },
-  methods,
-  audited: { outdated: "cluster" },
-  problems,
+  tables: { tag: Tag, update: StackUpdates },
+  methods: { ...methods, ...updateMethods },
+  audited: { outdated: "cluster", update: "name" },
+  safeUpdates: { plan: planIfSafe, begin, cancel },
+  settle: refuseDuringUpdate,
+  keeps: keepsFile,
+  afterRestore: forgetJobs,
+  problems: (view, nowMs) => [...problems(view, nowMs), ...updateProblems(view, nowMs)],
   notice,
-  routes: outdatedRoutes,
-  liveTables: ["tag"],
+  news: { update: updateNews },
+  routes: [...outdatedRoutes, ...updateRoutes],
+  liveTables: ["tag", "update"],
   newerImages,
-  open: ({ engine, node }) =>
-    registriesOf(engine, (image, signal) => node.registryLogin(image, signal)),
-  lead: (leader, own) =>
-    leader.group.go("newer images", (signal) => checkTags(leader, own, signal)),
+  open: (host) => ({
+    registries: registriesOf(
+      host.engine,
+      (image, signal) => host.node.registryLogin(image, signal),
+    ),
+    calls: updateCalls(host),
+  }),
+  nodeCalls: ({ calls }) => calls,
+  lead(leader, { registries }) {
+    leader.group.go("newer images", (signal) => checkTags(leader, registries, signal));
+    runUpdates(leader, leader.group.signal);
+  },
 };

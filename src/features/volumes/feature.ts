@@ -26,6 +26,8 @@ import { StackBackups } from "./model/stack_backup.ts";
 import { recordSeal } from "./adapters/record_seal.ts";
 import { doubtLeases } from "./core/control/volume_leases.ts";
 import { leftTimes } from "./leader/left_times.ts";
+import { checkpoints } from "./core/control/checkpoints.ts";
+import { checkOwnData } from "./routes/stack_rehearsal.ts";
 
 export const volumes: Feature<OwnVolumes> = {
   name: "volumes",
@@ -36,6 +38,8 @@ export const volumes: Feature<OwnVolumes> = {
   methods,
   nodesData,
   reconcilers: () => [leftTimes],
+  checkpoints,
+  checkOwnData,
   giveUpData: (context, data, asker) => void performNoted(context, "volume.reset", data, asker),
   routes: [
     ...volumeRoutes,

@@ -277,6 +277,11 @@ function stickyLines({ serviceId, Port, Plain }: WebSite): string[] {
   ];
 }
 
+const CLOSED_PAGE = "<!doctype html><meta name=viewport content=width=device-width>" +
+  "<title>Back soon</title><h1>Back soon</h1><p>This app is being updated. Try again in a minute.";
+const CLOSED = '  http-request return status 503 content-type "text/html; charset=utf-8" ' +
+  `hdr Retry-After 30 hdr Cache-Control no-store string ${quoted(CLOSED_PAGE)}`;
+
 function backendLines(site: WebSite, name: string, logins: string, trusts: boolean): string[] {
   const { Plain, Logins = [], Path = "", Strip, To } = site;
   const isSecure = trusts ? WAS_HTTPS : "{ ssl_fc }";
@@ -303,6 +308,7 @@ function backendLines(site: WebSite, name: string, logins: string, trusts: boole
     ...(site.Sticky ? stickyLines(site) : []),
     ...allowRules(site),
     ...secure,
+    ...(site.isClosed ? [CLOSED] : []),
     ...(Logins.length === 0 ? [] : [
       `  http-request auth realm ${quoted(site.Host)} unless { http_auth(${logins}) }`,
     ]),

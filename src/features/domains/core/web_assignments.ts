@@ -13,6 +13,7 @@ import { DASHBOARD_ID, dashboardOf } from "../../../model/dashboard.ts";
 import { ALLOW_LEVEL } from "../../../model/domain.ts";
 import { nodeLevel } from "../../../model/levels.ts";
 import { subnetOf } from "../../../model/network.ts";
+import { isClosed } from "../../../model/service.ts";
 
 /** The assignments computed from the store at the Raft index `index`. All sessions share them. */
 interface Shared {
@@ -133,6 +134,7 @@ function sitesOf(view: View): WebSite[] {
       ...domain,
       serviceId: service.ID,
       service: service.Spec.Name ?? service.ID,
+      ...(isClosed(service) && { serviceId: "none", isClosed: true as const }),
     }))
   );
 }

@@ -50,6 +50,8 @@ export function sentenceOf(news: News): string {
     case "backup":
     case "restore":
       return `the ${Kind}${data} ${why ? `failed${why}` : "succeeded"}`;
+    case "update":
+      return why ? `the safe update ended${why}` : "the safe update succeeded";
     case "move":
       return `the move${data} from ${From} to ${To} ${why ? `failed${why}` : "succeeded"}`;
   }

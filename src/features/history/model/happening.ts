@@ -17,7 +17,7 @@ const KINDS = [
   ...["created", "changed", "scaled", "restarted", "stopped", "started", "removed"] as const,
   ...["update-paused", "rolled-back"] as const,
   ...["node-lost", "node-away", "node-back", "node-drained"] as const,
-  ...["backup", "restore", "move"] as const,
+  ...["backup", "restore", "move", "update"] as const,
 ] as const;
 
 const newsFields = {

@@ -16,6 +16,8 @@ import { BuildLog } from "../../../core/stack/build_log.ts";
 import { follow, recordAborted, stackDetails, submit } from "../../stacks/client/deployments.ts";
 import type { DeployAnswer } from "../../stacks/model/request.ts";
 import { stackService } from "../../../model/compose_labels.ts";
+import { followUpdate } from "../../stacks/client/safe_update.ts";
+import { resultText } from "../../updates/model/update.ts";
 
 declare module "../../../wiring/file_reader.ts" {
   interface ReaderJobs {
@@ -79,6 +81,12 @@ export class OwnRepos implements RepoTools {
       const { answer } = await this.#submit(client, job, enough, false);
       changed();
       const env = { now: Date.now, sleep: this.#env.sleep };
+      if (answer.Update !== undefined) {
+        // A newer commit must wait, because the stack takes no deployment meanwhile.
+        const following = { client, env, signal: job.leading };
+        const result = await followUpdate(job.stack.name, answer.Update, following);
+        return result.Outcome === "updated" ? undefined : resultText(result);
+      }
       const { Result, Reason } = await follow(answer.Deployment!, { client, env, signal: enough });
       if (Result === "cancelled") return "its deployment was cancelled";
       return Result === "failed"

@@ -9,7 +9,7 @@ import { BuildError } from "../../../core/stack/build_error.ts";
 
 const RETRY_MS = 300;
 /** Requests in a row that may fail, as during a change of leader or a restart of the agent. */
-const MAX_FAILURES = 200;
+export const MAX_FAILURES = 200;
 /** A verdict that is this late will not come, because the cluster has no leader. */
 const MAX_LATE_MS = 120_000;
 
@@ -56,13 +56,16 @@ export const hasSucceeded = ({ Result, ReachedAt, Goal }: Deployment, goal = Goa
   ReachedAt !== undefined && GOALS.indexOf(Goal) >= GOALS.indexOf(goal) &&
     (Result === "deploying" || goal === "started");
 
-interface Following {
+export interface Following<State = Deployment> {
   readonly client: ApiClient;
   readonly env: { now(): number; sleep(ms: number, signal?: AbortSignal): Promise<void> };
   readonly signal: AbortSignal;
   /** Gets each state of the record, the first one too. */
-  readonly show?: (record: Deployment) => void;
+  readonly show?: (record: State) => void;
 }
+
+export const mayPass = (error: unknown): boolean =>
+  error instanceof ConnectError || error instanceof ApiError && error.status >= 500;
 
 /**
  * Returns the record once the deployment has met its goal or has ended.
@@ -86,9 +89,7 @@ export async function follow(
       if (next.Version.Index > after) [record, changedMs] = [next, env.now()];
       failures = 0;
     } catch (error) {
-      const passes = error instanceof ConnectError ||
-        error instanceof ApiError && error.status >= 500;
-      if (!passes || ++failures > MAX_FAILURES) throw error;
+      if (!mayPass(error) || ++failures > MAX_FAILURES) throw error;
       await env.sleep(RETRY_MS, signal);
     }
   }

@@ -55,7 +55,7 @@ export function findVersion(view: View, stack: string, wanted?: number): Kept {
 export function versionsOf(view: View, stack: string, all = false): StackVersion[] {
   const history = historyOf(view, stack);
   const [newest, ...earlier] = history[0]?.version.Repeats ? history.slice(1) : history;
-  const previous = earlier.filter(hasRun)
+  const previous = earlier.filter((one) => hasRun(one) && !one.deployment?.Undone)
     .find((one) => !hasRun(newest!) || !runsTheSame(one.version, newest!.version));
   return history.filter((one) => all || hasRun(one))
     .map((one) => ({ ...summaryOf(one), Previous: one === previous }));

@@ -13,7 +13,7 @@ import type { Deployment, Progress, StackData } from "../model/stack.ts";
 import { storeStack, withOneOffs } from "./data_list.ts";
 import { settleEdits } from "./edits.ts";
 import type { FileEdits } from "./edits.ts";
-import { currentVersion, findVersion } from "./history.ts";
+import { currentVersion, findVersion, historyOf } from "./history.ts";
 import { advance } from "./job.ts";
 import { keepVersion, MAX_SENTENCE_CHARS } from "./keep_version.ts";
 import type { NewVersion } from "./keep_version.ts";
@@ -25,6 +25,9 @@ import { newHistoryConfig } from "./history_config.ts";
 import { LEASE_MS, takeStep } from "./one_offs.ts";
 import type { Step } from "./one_offs.ts";
 import type { Service } from "../../../model/service.ts";
+import { checkNotHeld } from "../../../model/stack_hold.ts";
+import { safeUpdatesOf } from "./safe_updates.ts";
+import { currentDeployment } from "../model/revival.ts";
 
 /** Time for the tasks to stop, in addition to their grace period. */
 const STOP_MARGIN_MS = 120_000;
@@ -54,6 +57,10 @@ interface Methods {
       services: readonly Pick<Progress, "Name" | "Changed" | "Held">[];
       /** The services of the file that the deployment leaves out. */
       others?: readonly string[];
+      /** The services whose tasks all begin anew, although no write may change them. */
+      restarted?: readonly string[];
+      /** The number of the version whose checkpoint is back. */
+      undoesAfter?: number;
       job?: Partial<Pick<Deployment, "Goal" | "TimeoutMs" | "FailsFast">>;
       data?: readonly StackData[];
       edits?: FileEdits;
@@ -62,6 +69,8 @@ interface Methods {
     };
     result: { number: number; deployment: Deployment };
   };
+  /** Begins a safe update, which makes this deployment once its checkpoint exists. */
+  "stack.deploy-safely": { args: Methods["stack.deploy"]["args"]; result: { id: string } };
   /** Makes the writes of a deployment that do not fit in its entry of the log. */
   "stack.write": { args: Writes; result: null };
   /** Makes the writes for the one-off container `service`, and begins its client's lease. */
@@ -105,8 +114,14 @@ export const methods: Handlers<keyof Methods> = {
     write(context, args, asker);
     giveUpData(context, args.givenUp ?? [], asker);
     const names = services.map(({ Name }) => Name);
-    const isIdle = writes.length === 0 && !services.some(({ Changed }) => Changed);
+    const isIdle = writes.length === 0 && !args.restarted &&
+      !services.some(({ Changed }) => Changed);
     const all = [...names, ...args.others ?? []];
+    for (const { version: { Number }, deployment } of args.undoesAfter ? historyOf(tx, name) : []) {
+      if (deployment && Number > args.undoesAfter!) {
+        tx.update("deployment", { ...deployment, Undone: true });
+      }
+    }
     const number = keepVersion(tx, { stack: name, author, version, services: all, isIdle });
     const ID = recordId(name, number);
     const Spec = newHistoryConfig(tx, name);
@@ -118,7 +133,7 @@ export const methods: Handlers<keyof Methods> = {
     settleEdits(tx, name, { names, author, number, edits: args.edits });
     // A second `fleet up` joins the deployment that the first one has begun.
     const open = tx.get("deployment", ID);
-    const Services = services.flatMap((one): Progress[] => {
+    const Services = withRestarted(services, args.restarted).flatMap((one): Progress[] => {
       const service = tx.byName("service", one.Name);
       if (!service) return [];
       const Spec = service.SpecVersion?.Index ?? 0;
@@ -129,6 +144,7 @@ export const methods: Handlers<keyof Methods> = {
     const job = { ...newJob(tx, name, args.job), Services };
     return { number, deployment: start(tx, { ID, ...job }, args.data) };
   },
+  "stack.deploy-safely": (context, args) => safeUpdatesOf(context.tx)!.begin(context, args),
   "stack.write": write,
   "stack.run"(context, args, asker) {
     const { tx } = context;
@@ -168,7 +184,9 @@ export const methods: Handlers<keyof Methods> = {
     handBack(tx, folders);
     return null;
   },
-  "stack.cancel"({ tx }, { name }) {
+  "stack.cancel"(context, { name }) {
+    const { tx } = context;
+    if (safeUpdatesOf(tx)?.cancel(context, name)) return null;
     const open = currentDeployment(tx, name);
     if (open?.Step !== "judge") {
       throw new FleetError(
@@ -196,14 +214,21 @@ export const methods: Handlers<keyof Methods> = {
   },
 };
 
-export const currentDeployment = (view: View, stack: string): Deployment | undefined =>
-  view.get("deployment", view.get("stack", stack)?.Current ?? "");
+type Judged = Pick<Progress, "Name" | "Changed" | "Held">;
+
+/** With `restarted`, the verdict ignores the other services that stay as they are. */
+function withRestarted(services: readonly Judged[], restarted?: readonly string[]): Judged[] {
+  if (!restarted) return [...services];
+  const changed = services.filter(({ Changed }) => Changed).map(({ Name }) => Name);
+  return [...new Set([...changed, ...restarted])].map((Name) => ({ Name, Changed: true }));
+}
 
 /** Notes the data of the services first, because the writes may remove them. */
 function write(context: ControlContext, args: Writes, asker?: Asker): null {
   const { tx } = context;
   const { name, writes = [], freed = [], basedOn } = args;
   checkManagersDeploy(tx);
+  withOneOffs(tx, name).forEach(checkNotHeld);
   if (basedOn !== undefined && basedOn !== (currentVersion(tx, name)?.Number ?? 0)) {
     throw new FleetError("out-of-sequence", `${name} was deployed meanwhile: deploy it again`);
   }

@@ -7,6 +7,7 @@ import { inPortOrder } from "../../../core/stack/port_order.ts";
 import { referencesOf, withIds } from "../../../core/stack/references.ts";
 import type { NetworkSpec } from "../../../model/network.ts";
 import type { View } from "../../../model/view.ts";
+import type { ServiceSpec } from "../../../model/service_spec.ts";
 
 type Method =
   | `service.${"create" | "update" | "remove"}`
@@ -87,3 +88,9 @@ export function withCurrentIds(view: View, write: Write): Write {
   });
   return { ...write, args: { ...write.args, spec } } as Write;
 }
+
+/** The specs that these writes give to services. */
+export const specsOf = ({ writes }: { readonly writes: readonly Write[] }): ServiceSpec[] =>
+  writes.flatMap((one) =>
+    one.method === "service.create" || one.method === "service.update" ? [one.args.spec] : []
+  );

@@ -101,6 +101,8 @@ export const DeployRequest = obj({
   Repo: opt(str),
   /** The volumes and folders without whose data the services may start, if it is lost. */
   StartEmpty: opt(list(str)),
+  /** Whether this is a safe update. By default, the stack's setting says so. */
+  Safe: opt(bool),
   ...logFields,
 });
 export type DeployRequest = Infer<typeof DeployRequest>;
@@ -136,8 +138,10 @@ export interface DeployAnswer {
   readonly Plan: ShownPlan;
   /** The images that this node lacks, and must read to find their volumes. */
   readonly Pulls: readonly string[];
-  /** Absent if nothing was deployed. */
+  /** Absent if nothing was deployed, or nothing yet. */
   readonly Deployment?: Deployment;
+  /** The id of the safe update that will make the deployment. */
+  readonly Update?: string;
 }
 
 /** What a restart gives a service. `Edited` has paths in the container, or such as `config shop_app`. */

@@ -1,7 +1,8 @@
 /** What a backup reads of a stack, and what a restore gives back. */
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import type { View } from "../../../model/view.ts";
-import type { Source, Stack, Version } from "./stack.ts";
+import { recordId } from "./stack.ts";
+import type { Deployment, Source, Stack, Version } from "./stack.ts";
 
 export interface Revival {
   readonly specs: readonly ServiceSpec[];
@@ -17,6 +18,12 @@ export const versionInUse = (view: View, stack: string): Version | undefined =>
   [...view.all("version")].filter(({ Stack, Aborted }) => Stack === stack && Aborted === undefined)
     .sort((a, b) => b.Number - a.Number)[0];
 
+export const currentDeployment = (view: View, stack: string): Deployment | undefined =>
+  view.get("deployment", view.get("stack", stack)?.Current ?? "");
+
+export const storedVersion = (view: View, stack: string, number: number): Version | undefined =>
+  view.get("version", recordId(stack, number));
+
 /** Whether a deployment of the stack waits for its verdict. */
 export const isDeploying = (view: View, stack: string): boolean =>
-  view.get("deployment", storedStack(view, stack)?.Current ?? "")?.Step === "judge";
+  currentDeployment(view, stack)?.Step === "judge";

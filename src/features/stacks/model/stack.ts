@@ -132,6 +132,8 @@ export const Deployment = obj({
   /** When all services first met the goal. */
   ReachedAt: opt(str),
   Result: oneOf(RESULTS),
+  /** Set once a checkpoint from before this version has come back. */
+  Undone: opt(bool),
   Reason: opt(str),
 });
 export type Deployment = Infer<typeof Deployment>;

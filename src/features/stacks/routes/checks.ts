@@ -22,7 +22,7 @@ import { volumeEntries } from "../core/data_list.ts";
 import { doubles } from "../core/doubles.ts";
 import { undoneChanges } from "../core/edits.ts";
 import { withConstraints } from "../core/job.ts";
-import { currentDeployment } from "../core/methods.ts";
+import { currentDeployment } from "../model/revival.ts";
 import type { FreedSubnet } from "../core/methods.ts";
 import { lostData, startingEmpty } from "../core/lost_data.ts";
 import type { Loss } from "../core/lost_data.ts";

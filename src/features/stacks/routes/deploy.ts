@@ -33,6 +33,10 @@ import { Images } from "./images.ts";
 import { KEEP_MS } from "../core/one_offs.ts";
 import type { RunRequest } from "../model/one_off.ts";
 import { replicasOf } from "../../../model/service.ts";
+import { olderImages, refuseRepeat } from "../core/older_images.ts";
+import { safeUpdatesOf } from "../core/safe_updates.ts";
+import { specsOf } from "../core/writes.ts";
+import { checkOwnData } from "../../../api/access/feature.ts";
 
 /** The maximum length of a compose file, in characters. Compose files are handwritten and small. */
 const MAX_FILE_CHARS = 1024 * 1024;
@@ -57,6 +61,7 @@ interface Planned {
   readonly unconsented: FleetError | undefined;
   readonly args: ControlArgs<"stack.deploy">;
   readonly draft: Draft;
+  readonly isSafe: boolean;
 }
 
 /**
@@ -72,7 +77,7 @@ export async function deployStack(
   const plan = await planner(parts, stack, request, signal);
   for (let attempt = 1;; attempt++) {
     try {
-      const { answer, refusals, args, draft } = await plan();
+      const { answer, refusals, args, draft, isSafe } = await plan();
       if (refusals.length > 0) throw together(refusals);
       if (request.DryRun || answer.Pulls.length > 0) return answer;
       if (request.Run) {
@@ -80,6 +85,7 @@ export async function deployStack(
         const one = await commitOneOff(parts.own, args, { ...request.Run, replicas }, signal);
         return { ...answer, Services: [one] };
       }
+      if (isSafe) return { ...answer, Update: await beginUpdate(parts.own, args, signal) };
       const { number, deployment } = await commit(parts.own, args, signal);
       const Services = deployment.Services.map(({ ID, Name }) => ({
         ...{ ID, Name },
@@ -199,7 +205,23 @@ async function planner(
     const { plan, writes, refusals, held, unconsented } = checked;
     // A client that has read the files has printed the remarks on them, with their real places.
     const notes = Folder ? [] : read.notes;
-    const Warnings = [...new Set([...notes, ...images.warnings, ...checked.warnings])];
+    const specs = specsOf({ writes });
+    // A takeover, a one-off container and a start without lost data have no checkpoint to make.
+    const isWanted = Takeover || request.Run || checked.givenUp.length > 0 ? false : request.Safe;
+    const [safe, older] = await look((view) => {
+      const safe = safeUpdatesOf(view)?.plan(view, stack, specs, isWanted);
+      checkOwnData(view, person, stack, safe?.Data ?? []);
+      return [safe, olderImages(view, stack, specs)] as const;
+    });
+    const Warnings = [
+      ...new Set([
+        ...notes,
+        ...images.warnings,
+        ...checked.warnings,
+        ...older,
+        ...safe?.Warnings ?? [],
+      ]),
+    ];
     const isNeeded = Project && (hasEntries(Project) || read.paths.length > 0);
     const { Project: _, ...rest } = source;
     const version = bounded({
@@ -208,6 +230,7 @@ async function planner(
       Warnings: [...request.Warnings ?? [], ...Warnings],
       Output: request.Output ?? "",
     });
+    if (request.Repo) await look((view) => refuseRepeat(view, stack, version, writes));
     if (bytesOf(version) > MAX_VERSION_BYTES) {
       throw new FleetError(
         "invalid",
@@ -232,11 +255,12 @@ async function planner(
       },
       ...(!Folder && { edits: current ? editsOf(applied) : {} }),
     };
-    const Plan = shownPlan(plan, request.Prune === true);
+    const shown = shownPlan(plan, request.Prune === true);
+    const Plan = { ...shown, Lines: [...shown.Lines, ...safe?.Lines ?? []] };
     const Pulls = [...images.lacking];
     const lost = checked.lost.map(({ nodeId: _, services: __, ...shown }) => shown);
     const answer = { Version: 0, Services: [], Warnings, Plan, Pulls };
-    return { refusals, lost, unconsented, args, answer, draft };
+    return { refusals, lost, unconsented, args, answer, draft, isSafe: safe !== undefined };
   };
 }
 
@@ -306,15 +330,32 @@ async function commitOneOff(
 
 const isOfFile = ({ method }: Write): boolean => /^(secret|config)/.test(method);
 
+/** An update also stores the old spec or data, and every write has its entry in the audit log. */
+const sizeOf = (write: Write): number =>
+  bytesOf(write) * (write.method.endsWith("create") ? 1 : 2) + 1024;
+
+/** The job keeps the deployment in one record, so large secrets and configs go ahead. */
+async function beginUpdate(
+  backend: Backend,
+  args: Planned["args"],
+  signal: AbortSignal,
+): Promise<string> {
+  const { name, writes: all = [], basedOn = 0 } = args;
+  const isLarge =
+    all.reduce((sum, one) => sum + sizeOf(one), bytesOf(args.version)) > ROOM_BYTES / 2;
+  const early = all.filter((one) => isLarge && isOfFile(one));
+  signal.throwIfAborted();
+  for (const one of early) await backend.call("stack.write", { name, writes: [one], basedOn });
+  const wish = { ...args, writes: all.filter((one) => !early.includes(one)) };
+  return (await backend.call("stack.deploy-safely", wish)).id;
+}
+
 /**
  * Sends the deployment as one call. Writes that do not fit in its entry of the log go ahead:
  * secrets and configs first, because the stack's services do not use them yet.
  */
 export async function commit(backend: Backend, args: Planned["args"], signal: AbortSignal) {
   const { writes = [] } = args;
-  // An update also stores the old spec or data, and every write has its entry in the audit log.
-  const sizeOf = (write: Write) =>
-    bytesOf(write) * (write.method.endsWith("create") ? 1 : 2) + 1024;
   let excess = writes.reduce((sum, one) => sum + sizeOf(one), bytesOf(args.version) - ROOM_BYTES);
   signal.throwIfAborted();
   if (excess <= 0) return await backend.call("stack.deploy", args);

@@ -5,7 +5,7 @@ import type { RouteParts } from "../../../api/routes/parts.ts";
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import { stackService } from "../../../model/compose_labels.ts";
 import { withOneOffs } from "../core/data_list.ts";
-import { checkManagersDeploy, currentDeployment } from "../core/methods.ts";
+import { checkManagersDeploy } from "../core/methods.ts";
 import { stackOf } from "../core/old_versions.ts";
 import { dataOfServices } from "../core/own_data.ts";
 import type { Write } from "../core/writes.ts";
@@ -15,6 +15,7 @@ import { readAs, together } from "./deploy.ts";
 import { nextRecord } from "./follow.ts";
 import { rehearse } from "./rehearsal.ts";
 import { ownVolumes, removeVolumes } from "./remove_volumes.ts";
+import { currentDeployment } from "../model/revival.ts";
 
 /** A verdict that is this late will not come. */
 const LATE_MS = 120_000;

@@ -113,7 +113,8 @@ function digestsAfter(
   const needed = new Set([...users.map(({ digest }) => digest), ...newest ? [newest] : []]);
   const all = new Map(known?.Digests.map((one) => [one.Digest, one]));
   for (const Digest of needed) {
-    all.set(Digest, { Digest, SeenAt: now, ...all.get(Digest), ...contents.get(Digest) });
+    const seen = { Digest, SeenAt: now, ...(Digest === newest && { WasNewest: true }) };
+    all.set(Digest, { ...seen, ...all.get(Digest), ...contents.get(Digest) });
   }
   return [...all.values()]
     .filter(({ Digest }, i) => needed.has(Digest) || i >= all.size - MAX_DIGESTS)

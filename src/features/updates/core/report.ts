@@ -54,7 +54,7 @@ function versionTags(image: string, found: Tag["Versions"][number] | undefined):
   }));
 }
 
-function movedTag(
+export function movedTag(
   view: View,
   { Digests, Newest, CheckedAt = "" }: Tag,
   { service, image, digest, wantsDigests }: Watched,

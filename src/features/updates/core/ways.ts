@@ -1,7 +1,5 @@
 /** How to take an update. Lines are found in the text, because the agent loads no YAML parser. */
 import { IMAGE_LABEL } from "../../../core/stack/naming.ts";
-import { REPO_LABEL } from "../../../model/repo_names.ts";
-import { hasComposeRules } from "../../../model/rules_line.ts";
 import { taggedImage } from "../../../model/tagged_image.ts";
 import type { View } from "../../../model/view.ts";
 import { currentVersions } from "../../stacks/model/parts.ts";
@@ -30,8 +28,7 @@ export function withWays(view: View, all: readonly ServiceUpdates[]): ServiceUpd
     if (one.Updates.length === 0) return one;
     const { Stack, Service, ID } = one;
     const version = current.get(Stack);
-    const { [IMAGE_LABEL]: written, [REPO_LABEL]: repo } = view.get("service", ID)?.Spec.Labels ??
-      {};
+    const written = view.get("service", ID)?.Spec.Labels?.[IMAGE_LABEL];
     if (!read.has(Stack)) read.set(Stack, version ? imageLines(version) : []);
     const key = Service.slice(Stack.length + 1);
     const changed = (update: Update): Update => {
@@ -42,10 +39,8 @@ export function withWays(view: View, all: readonly ServiceUpdates[]): ServiceUpd
         const Value = Digest && written.includes("@") ? `${Image}@${Digest}` : Image;
         return { ...update, Change: line ? changeOf(line, Value) : { Value } };
       }
-      const Command = repo
-        ? `fleet repo sync ${repo}`
-        : version?.Folder && hasComposeRules(version.File)
-        ? `fleet up --pull always ${key}`
+      const Command = version
+        ? `fleet stack update ${update.Step === "major" ? "--major " : ""}${Stack}`
         : `fleet service update --image ${Image} ${Service}`;
       return { ...update, Command };
     };

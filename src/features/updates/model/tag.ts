@@ -17,7 +17,13 @@ const Content = obj(contentFields);
 export type Content = Infer<typeof Content>;
 
 /** `SeenAt` is when fleet first saw it. An image's own date is the publisher's word. */
-const SeenDigest = obj({ Digest: str, SeenAt: str, ...contentFields });
+const SeenDigest = obj({
+  Digest: str,
+  SeenAt: str,
+  /** Unset if fleet has only seen a service run it, so that it may be older than earlier ones. */
+  WasNewest: opt(bool),
+  ...contentFields,
+});
 export type SeenDigest = Infer<typeof SeenDigest>;
 
 /** Its id is the image's name with the tag, as services write it. */

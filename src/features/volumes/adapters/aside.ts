@@ -9,8 +9,11 @@ import type { Swap } from "./swap.ts";
 const [OLDEST_KEPT, NEWEST_KEPT] = [2, 3];
 
 export interface AsideNote {
-  /** `moved` is the source's data after a move. `copy` is a copy whose source has lost data. */
-  readonly kind?: "moved" | "copy";
+  /**
+   * `moved` is the source's data after a move. `copy` is a copy whose source has lost data.
+   * `checkpoint` is the data before a safe update.
+   */
+  readonly kind?: "moved" | "copy" | "checkpoint";
   /** When the data is deleted. Without it, the data stays until a person prunes it. */
   readonly until?: string;
   readonly labels?: Readonly<Record<string, string>>;

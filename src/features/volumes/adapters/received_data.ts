@@ -356,7 +356,7 @@ export class ReceivedData {
   async removeAside(signal: AbortSignal, ids?: readonly string[]): Promise<string[]> {
     const own = await this.#own(signal);
     const all = this.#leftovers(own).filter(({ kind }) =>
-      ids || (kind !== "previous" && kind !== "copy")
+      ids || (kind !== "previous" && kind !== "copy" && kind !== "checkpoint")
     );
     const removed = [];
     for (const id of ids ?? all.map(({ id }) => id)) {

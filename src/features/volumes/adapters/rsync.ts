@@ -174,6 +174,38 @@ export async function sendFolder(
   }
 }
 
+/**
+ * Makes `to` an exact copy of another folder of this node. The reading side is confined as in
+ * {@link sendFolder}, because a container could swap a folder for a link meanwhile.
+ * @throws FleetError unavailable
+ */
+export async function copyFolder(
+  from: string,
+  to: string,
+  { only, checksum, holes, signal }: Pick<Receiving, "only" | "checksum" | "holes" | "signal">,
+): Promise<void> {
+  const settings = await Deno.makeTempFile({ prefix: "fleet-rsync-" });
+  try {
+    await Deno.writeTextFile(settings, settingsFor(false));
+    const args = [
+      ...[...OPTIONS, "--whole-file", ...(only ? ONLY_LISTED : ["--delete"])],
+      ...[...(checksum ? ["--checksum"] : []), ...(holes ? ["--sparse"] : [])],
+      ...["rsync://here/data/", `${to}/`],
+    ];
+    const child = start(args, signal, from, {
+      RSYNC_CONNECT_PROG: 'exec rsync --server --daemon --config="$SETTINGS" .',
+      SETTINGS: settings,
+    });
+    if (only) ReadableStream.from([only]).pipeTo(child.stdin).catch(() => {});
+    const [wrong] = await Promise.all([firstText(child.stderr), firstText(child.stdout)]);
+    const { code } = await child.status;
+    signal.throwIfAborted();
+    if (code !== 0 && code !== VANISHED) throw failure(wrong);
+  } finally {
+    await Deno.remove(settings);
+  }
+}
+
 /** A backslash only escapes in a pattern that has a wildcard. */
 const patternOf = (path: string): string =>
   /[*?[]/.test(basename(path)) ? basename(path).replace(/[*?[\\]/g, "\\$&") : basename(path);
@@ -188,12 +220,17 @@ const settingsFor = (filter: string | false): string =>
   ].join("\n");
 
 /** Starts rsync without the agent's environment variables, which could name a proxy. */
-function start(args: readonly string[], signal: AbortSignal, cwd = "/"): Deno.ChildProcess {
+function start(
+  args: readonly string[],
+  signal: AbortSignal,
+  cwd = "/",
+  env: Readonly<Record<string, string>> = {},
+): Deno.ChildProcess {
   return new Deno.Command("rsync", {
     args: [...args],
     cwd,
     clearEnv: true,
-    env: { PATH: Deno.env.get("PATH") ?? "/usr/sbin:/usr/bin:/sbin:/bin", LC_ALL: "C" },
+    env: { PATH: Deno.env.get("PATH") ?? "/usr/sbin:/usr/bin:/sbin:/bin", LC_ALL: "C", ...env },
     stdin: args.includes("--server") || args.includes("--from0") ? "piped" : "null",
     stdout: "piped",
     stderr: "piped",

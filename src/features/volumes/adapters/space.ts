@@ -5,14 +5,14 @@ import { disk } from "../../../adapters/health/machine.ts";
 import { discardTree, sizeOf } from "./folders.ts";
 
 /** Disk space that must remain free after a transfer. */
-const SPARE_BYTES = 256 * 1024 * 1024;
+export const SPARE_BYTES = 256 * 1024 * 1024;
 /**
  * Before a transfer, this node may measure how much of the volume's data it already has. This is
  * the timeout for measuring. It is short, because the transfer's ticket expires soon.
  */
 const HELD_TIMEOUT_MS = 10_000;
 /** The operating system's error text for a full disk, which appears in rsync's output. */
-const DISK_FULL = "No space left on device";
+export const DISK_FULL = "No space left on device";
 
 /**
  * Checks that data of this size fits into `folder`. Files that are in one of the trees `held` need

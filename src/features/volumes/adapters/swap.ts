@@ -39,7 +39,7 @@ interface Journal extends Swap {
   readonly isCleared?: boolean;
 }
 
-const isMountPoint = (path: string): boolean => mountOf(readMounts(), path).path === path;
+export const isMountPoint = (path: string): boolean => mountOf(readMounts(), path).path === path;
 
 /** Whether a rename can move an entry from one of these folders to the other. */
 function canRename(a: string, b: string): boolean {

@@ -138,7 +138,8 @@ export class VolumeBackups {
   /** Aborts cancelled jobs, and starts waiting jobs, oldest first. */
   #next(signal: AbortSignal): void {
     if (signal.aborted) return;
-    const volumes = [...this.#work.options.store.all("volume")].filter(({ Job }) => Job);
+    const volumes = [...this.#work.options.store.all("volume")]
+      .filter(({ Job }) => Job && !Job.OfUpdate);
     const ids = new Set(volumes.map(({ Job }) => Job!.ID));
     for (const [id, { control }] of this.#running) if (!ids.has(id)) control.abort();
     const order = ({ Job, ID }: Volume) => `${Job!.StartedAt} ${Job!.ID} ${ID}`;

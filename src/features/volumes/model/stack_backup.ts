@@ -10,6 +10,7 @@ import { ServiceSpec } from "../../../model/service_spec.ts";
 import { BackupPlan } from "../../../model/volume_backup.ts";
 import type { BackupRepository } from "../../../model/volume_backup.ts";
 import { Stack, Version } from "../../stacks/model/stack.ts";
+import type { View } from "../../../model/view.ts";
 
 /** The level of the feature that all managers and the nodes with the data need. */
 export const STACK_LEVEL = 3;
@@ -95,6 +96,9 @@ declare module "../../../model/objects.ts" {
     backup: StackBackups;
   }
 }
+
+export const runningJob = (view: View, stack: string): StackJob["Kind"] | undefined =>
+  view.get("backup", stack)?.Job?.Kind;
 
 /** What a stack runs. Services name their networks, because ids do not outlast `fleet down`. */
 export const StackState = obj({

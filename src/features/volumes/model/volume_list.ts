@@ -82,4 +82,4 @@ export const nameOfAside = (id: string): string => id.slice(0, id.lastIndexOf("@
 
 /** Whether a prune deletes the data only if a person names its id. */
 export const isSpared = ({ Kind, LastBecause }: AsideVolume): boolean =>
-  Kind === "previous" || LastBecause !== undefined;
+  Kind === "previous" || Kind === "checkpoint" || LastBecause !== undefined;

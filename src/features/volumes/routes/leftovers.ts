@@ -32,7 +32,15 @@ export function asideRows(
     const name = nameOfAside(ID);
     const { Move, Job } = view.get("volume", name) ?? {};
     const isCopied = ID.endsWith("@unfinished") && copying.some((due) => due.names.includes(name));
-    const work = Move ? "move" : Job?.Kind === "restore" ? "restore" : isCopied ? "copy" : "";
+    const work = Move
+      ? "move"
+      : Job?.OfUpdate
+      ? "update"
+      : Job?.Kind === "restore"
+      ? "restore"
+      : isCopied
+      ? "copy"
+      : "";
     const loss = kind === "copy" ? "its source has lost data since" : lossOf(view, name);
     return {
       ...{ ID, Node: node.name, Bytes },

@@ -72,7 +72,7 @@ export function rehearseRestore(
 }
 
 /** A deployer must not replace what another stack uses or has used, nor a folder of the host. */
-function checkOwnData(view: View, person: Person, stack: string, name: string): void {
+export function checkOwnData(view: View, person: Person, stack: string, name: string): void {
   const places = view.get("volume", name)?.Places ?? [];
   const owners = [
     ...othersMounting(view, stack, name).map(stackOf),

@@ -21,10 +21,14 @@ import type { NodeCalls } from "../../../roles/exchange/node_calls.ts";
 import type { Host } from "../../node_part.ts";
 import type { DataGuard } from "../node/data_guard.ts";
 import { openDataGuard } from "./data_guard.ts";
+import { Checkpoints } from "../adapters/checkpoints.ts";
+import { CHECKPOINT_STEPS, CheckpointRequest } from "../model/checkpoint.ts";
 
 const PROGRESS_MS = 1_000;
 const LIST_TIMEOUT_MS = 15_000;
 const EXPIRE_EVERY_MS = 60 * 60_000;
+/** It becomes a part of a path. */
+const TIME = /^[\d:.TZ-]{24}$/;
 const STORES: readonly Store[] = ["incoming", "copies"];
 const QUIETS: readonly Quiet[] = ["use", "freeze", "unused"];
 
@@ -40,6 +44,7 @@ export class OwnVolumes {
   readonly #tasks: Host["tasks"];
   readonly #logger: Host["logger"];
   readonly #backups: OwnBackups;
+  readonly #checkpoints: Checkpoints;
   readonly #asideTimes = new AsideTimes();
   #expiry: ReturnType<typeof setInterval> | undefined;
 
@@ -49,6 +54,7 @@ export class OwnVolumes {
     this.#tasks = tasks;
     this.#logger = logger;
     this.#volumes = new NodeVolumes(engine, dataDir, logger);
+    this.#checkpoints = new Checkpoints(this.#volumes);
     this.guard = openDataGuard(engine, this.#volumes, logger);
     this.#backups = new OwnBackups(engine, this.#volumes, this.guard, dataDir, logger.faults);
   }
@@ -63,11 +69,16 @@ export class OwnVolumes {
     await this.#backups.start();
     const { faults } = this.#logger;
     const expire = () =>
-      this.#volumes.expire(Date.now(), AbortSignal.timeout(LIST_TIMEOUT_MS)).then(
+      this.#expire(Date.now(), AbortSignal.timeout(LIST_TIMEOUT_MS)).then(
         () => faults?.end("old-data-stays"),
         (error) => faults?.note("old-data-stays", error),
       );
     Deno.unrefTimer(this.#expiry = setInterval(expire, EXPIRE_EVERY_MS));
+  }
+
+  async #expire(nowMs: number, signal: AbortSignal): Promise<void> {
+    await this.#volumes.expire(nowMs, signal);
+    await this.#checkpoints.expire(nowMs, signal);
   }
 
   async close(): Promise<void> {
@@ -191,6 +202,14 @@ export class OwnVolumes {
           signal,
         )
       ),
+      "checkpoint": longCall(async (query, signal) => {
+        const step = oneOf(CHECKPOINT_STEPS, query.get("step"));
+        const request = decode(CheckpointRequest, JSON.parse(text(query, "request")), "request");
+        request.names.forEach(dataName);
+        if (!TIME.test(request.at)) throw new FleetError("invalid", `"${request.at}" is no time`);
+        if (step === "copy") await this.guard.checkSource(request.names, signal);
+        await this.#checkpoints[step](request, signal);
+      }),
       "volume-keep": longCall((query, signal) => volumes.received.keep(name(query), signal)),
       "volume-adopt": longCall((query, signal) => {
         const labels = JSON.parse(query.get("labels") ?? "{}") as Record<string, string>;

@@ -25,6 +25,7 @@ import {
   folderAround,
   meantName,
   namesOf,
+  servicesOf,
   stackHoldings,
   stackOf,
 } from "../stack_data.ts";
@@ -39,6 +40,7 @@ import {
   workingNode,
 } from "./volume_jobs.ts";
 import { findVolume } from "./volumes.ts";
+import { checkNotHeld } from "../../../../model/stack_hold.ts";
 
 /** The maximum number of parts in one job. */
 const MAX_PARTS = 500;
@@ -187,6 +189,7 @@ export function startStackRestore(
 ): { id: string } {
   const { tx, nowMs } = context;
   checkManagersKnowStacks(tx);
+  servicesOf(tx, name).forEach(checkNotHeld);
   const open = tx.get("backup", name)?.Job;
   if (open && open.Problem === undefined) throw busy(name, open);
   if (open) dropJob(tx, name);
@@ -227,7 +230,7 @@ function storeJob(
 
 function dropJob(tx: Transaction, stack: string): void {
   for (const { Job, ...volume } of [...tx.all("volume")]) {
-    if (Job?.Stack === stack) saveVolume(tx, volume);
+    if (Job?.Stack === stack && !Job.OfUpdate) saveVolume(tx, volume);
   }
   put(tx, stack, { Job: undefined });
 }

@@ -12,6 +12,7 @@ import type { ControlContext } from "../../../../core/control/context.ts";
 import type { ControlArgs } from "../../../../core/control/methods.ts";
 import { saveVolume, withoutPlace } from "../../../../core/control/volume_places.ts";
 import { backupsFollow, findVolume, isAway, runningUsers, storedSentence } from "./volumes.ts";
+import { beingUpdated } from "../../../../model/stack_hold.ts";
 
 const MAX_COPIES = 5;
 /**
@@ -114,6 +115,7 @@ export function takeOver(
   const mayRun = isUsed || (set.from !== "" && isAway(tx, set.from) && !isStopped);
   for (const [i, each] of set.names.entries()) {
     const volume = findVolume(tx, each);
+    if (volume.Job?.OfUpdate) throw beingUpdated(volume.Job.Stack!);
     if (volume.Move || volume.Job?.Kind === "restore") {
       throw new FleetError("conflict", `${dataTitle(each)} is being moved or restored`);
     }

@@ -24,6 +24,7 @@ import type { ControlArgs } from "../../../../core/control/methods.ts";
 import { perform } from "../../../../core/control/perform.ts";
 import { saveVolume, withoutOrigin, withoutPlace } from "../../../../core/control/volume_places.ts";
 import { findVolume } from "./volumes.ts";
+import { beingUpdated } from "../../../../model/stack_hold.ts";
 
 /** The maximum length of a stored message from a node, in characters. */
 const MAX_SENTENCE = 1_000;
@@ -188,6 +189,7 @@ export function cancelJob(
   const { Job } = findVolume(tx, name);
   const title = dataTitle(name);
   if (!Job) throw new FleetError("not-found", `no backup, restore or check of ${title} is running`);
+  if (Job.OfUpdate) throw beingUpdated(Job.Stack!);
   if (Job.Stack !== undefined) return perform(context, "stack.cancel-job", { name: Job.Stack });
   if (Job.Replacing && tx.get("node", Job.NodeID)) {
     const other = `, or restore on another node: fleet volume restore --node NODE ${

@@ -35,6 +35,7 @@ import type { ControlArgs } from "../../../../core/control/methods.ts";
 import { noRepository } from "./volume_backups.ts";
 import { savedSlotsOn, withBackupResult } from "./volume_job_ends.ts";
 import { findVolume } from "./volumes.ts";
+import { beingUpdated } from "../../../../model/stack_hold.ts";
 
 /** The maximum number of volumes and folders in one job. */
 const MAX_NAMES = 100;
@@ -123,6 +124,7 @@ function namesField(names: readonly string[]): Pick<VolumeJob, "Names"> {
 }
 
 export function checkIdle({ ID, Job, Move }: Volume): void {
+  if (Job?.OfUpdate) throw beingUpdated(Job.Stack!);
   if (Job) throw new FleetError("conflict", `a ${Job.Kind} of ${Job.Stack ?? ID} runs already`);
   if (Move) throw new FleetError("conflict", `${dataTitle(ID)} is being moved`);
 }

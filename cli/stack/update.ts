@@ -1,0 +1,112 @@
+import { humanDuration, NS_PER_MS, parseDuration } from "../../src/base/duration.ts";
+import { FleetError } from "../../src/base/errors.ts";
+import { printableLine } from "../../src/base/printable.ts";
+import { stackDetails, stackPath } from "../../src/features/stacks/client/deployments.ts";
+import {
+  DEFAULT_MIN_AGE_MS,
+  minuteText,
+  resultText,
+  stepText,
+} from "../../src/features/updates/model/update.ts";
+import type { UpdateAnswer, UpdateStatus } from "../../src/features/updates/model/update.ts";
+import { confirmOnTerminal } from "../confirm.ts";
+import { defineVerb } from "../verb.ts";
+import type { VerbContext } from "../verb.ts";
+import { showUpdate } from "./follow_update.ts";
+import { checked, checkStack, warnOfUnchecked } from "./outdated.ts";
+
+export const verb = defineVerb({
+  define: (command) =>
+    command.argument("<stack>", "Name")
+      .flag("--always-safe", "Setting: every deployment is a safe update; =false ends that")
+      .flag("-d, --detach", "Do not wait for the result")
+      .flag("--dry-run", "Only show the plan")
+      .list("--exclude <data>", "Setting: leave this volume or folder out of checkpoints")
+      .list("--include <data>", "Setting: undo --exclude")
+      .flag("--major", "Also take images of a new major version")
+      .value(
+        "--min-age <duration>",
+        "Setting: --schedule takes only images that fleet has known this long (default 72h)",
+        parseDuration,
+      )
+      .flag("-q, --quiet", "Print problems only")
+      .value("--schedule <cron>", "Setting: update without a person at these times, or never")
+      .flag("--status", "Show the settings, the checkpoint and the last result")
+      .value("--time-zone <name>", "Setting: time zone of --schedule (default UTC)")
+      .value(
+        "--timeout <duration>",
+        "Time for the new version to start (default 10m)",
+        parseDuration,
+      )
+      .flag("-y, --yes", "Do not ask for confirmation")
+      .addHelpText(
+        "after",
+        "\nTakes the newer images of the same tags. The app is closed to visitors until the new version\n" +
+          "works; otherwise the old version and its data come back. With a setting, nothing is updated\n" +
+          "now. For a new tag, change the file and run fleet up --safe.",
+      )
+      .examples(
+        "fleet stack update shop",
+        "fleet stack update --exclude ./photos shop",
+        "fleet stack update --schedule '0 4 * * 0' --time-zone Europe/Berlin shop",
+      ),
+  async run(context, [stack = ""], flags) {
+    const { client, env, print, warn } = context;
+    const { alwaysSafe, exclude = [], include = [], minAge, schedule, timeZone } = flags;
+    const settings = {
+      ...(alwaysSafe !== undefined && { Always: alwaysSafe }),
+      ...(exclude.length > 0 && { Exclude: exclude }),
+      ...(include.length > 0 && { Include: include }),
+      ...(minAge !== undefined && { MinAgeMs: Math.round(minAge / NS_PER_MS) }),
+      ...(schedule !== undefined && { Schedule: schedule === "never" ? "" : schedule }),
+      ...(timeZone !== undefined && { Zone: timeZone }),
+    };
+    const path = `${stackPath(stack)}/update`;
+    const isSetting = Object.keys(settings).length > 0;
+    if (isSetting && flags.dryRun) throw new FleetError("invalid", "a setting has no --dry-run");
+    await stackDetails(client, stack);
+    if (isSetting) await client.post(`${path}/settings`, { body: settings });
+    if (isSetting || flags.status) return await printStatus(context, stack);
+    await checkStack(context, stack);
+    warnOfUnchecked(context, await checked(context, [stack], true));
+    const body = {
+      Major: flags.major === true,
+      ...(flags.timeout && { TimeoutMs: Math.ceil(flags.timeout / NS_PER_MS) }),
+    };
+    const plan = await client.post<UpdateAnswer>(path, { body: { ...body, DryRun: true } });
+    const say = flags.quiet ? () => {} : print;
+    for (const line of plan.Lines) say(printableLine(line));
+    for (const line of plan.Warnings) warn(printableLine(line));
+    if (!plan.Changes) return say(`${stack} has no newer image to take.`);
+    if (flags.dryRun) return;
+    await confirmOnTerminal(env, `Update ${stack}?`, flags.yes);
+    const { ID } = await client.post<UpdateAnswer>(path, { body });
+    return ID === undefined
+      ? say(`${stack} was updated meanwhile.`)
+      : await showUpdate(context, stack, ID, flags);
+  },
+});
+
+async function printStatus(context: VerbContext, stack: string): Promise<void> {
+  const all = await context.client.get<UpdateStatus[]>("/fleet/updates");
+  const found = all.find(({ Stack }) => Stack === stack);
+  if (!found) await checkStack(context, stack);
+  const { Settings = {}, Job, Checkpoint, Last } = found ?? {};
+  const { Always, Exclude, Schedule, Zone = "UTC", MinAgeMs = DEFAULT_MIN_AGE_MS } = Settings;
+  const age = humanDuration(MinAgeMs).toLowerCase();
+  const rows = {
+    "Now": Job && (Job.Problem ? `the way back waits: ${Job.Problem}` : stepText(Job)),
+    "Safe updates": Always ? "every deployment" : "fleet stack update and fleet up --safe",
+    "Schedule": Schedule
+      ? `${Schedule} (${Zone}), for images that fleet has known for ${age}`
+      : "none",
+    "Left out": Exclude?.join(", "),
+    "Checkpoint": Checkpoint?.StoppedAt &&
+      `of ${minuteText(Checkpoint.StoppedAt)}, kept until ${minuteText(Checkpoint.Until)}`,
+    "Last update": Last && `${minuteText(Last.At)}: ${resultText(Last)}`,
+    "Its log": Last?.Failure?.Log,
+  };
+  for (const [name, text] of Object.entries(rows)) {
+    if (text) context.print(`${`${name}:`.padEnd(14)}${printableLine(text)}`);
+  }
+}

@@ -1,0 +1,77 @@
+/** What a node finds out about a task's container and a new image, for the leader's verdict. */
+import { textFrom } from "../../../adapters/docker/container_text.ts";
+import { engineGet } from "../../../adapters/docker/engine.ts";
+import type { EngineApi } from "../../../adapters/docker/engine.ts";
+import type { Inspection, ListedContainer } from "../../../adapters/docker/inspection.ts";
+import { close, writeAll } from "../../../base/duplex.ts";
+import { readLogFrames } from "../../../base/log_frames.ts";
+import type { Probe } from "../model/update.ts";
+
+const CONNECT_MS = 2_000;
+const ANSWER_MS = 10_000;
+const LOG_CHARS = 240;
+
+const inspect = (engine: EngineApi, id: string, signal: AbortSignal): Promise<Inspection> =>
+  engineGet(engine, `/containers/${encodeURIComponent(id)}/json`, signal);
+
+/** Returns the HTTP status, 0 if the port only accepts connections, and null if it does not. */
+export async function probe(
+  engine: EngineApi,
+  container: string,
+  { Port: port, Host, Path = "/" }: Probe,
+  signal: AbortSignal,
+): Promise<number | null> {
+  const { NetworkSettings } = await inspect(engine, container, signal);
+  const { Networks } = NetworkSettings as NonNullable<ListedContainer["NetworkSettings"]>;
+  const addresses = Object.entries(Networks ?? {})
+    .flatMap(([name, { IPAddress }]) => name === "host" ? "127.0.0.1" : IPAddress || []);
+  for (const hostname of addresses) {
+    const limit = AbortSignal.any([signal, AbortSignal.timeout(CONNECT_MS)]);
+    const connection = await Deno.connect({ hostname, port, signal: limit }).catch(() => undefined);
+    if (!connection) continue;
+    const timer = setTimeout(() => close(connection), ANSWER_MS);
+    try {
+      if (Host === undefined) return 0;
+      const head =
+        `GET ${Path} HTTP/1.1\r\nHost: ${Host}\r\nUser-Agent: fleet\r\nConnection: close`;
+      await writeAll(connection, new TextEncoder().encode(`${head}\r\n\r\n`));
+      const bytes = new Uint8Array(4_096);
+      const text = new TextDecoder().decode(bytes.subarray(0, await connection.read(bytes) ?? 0));
+      return Number(/^HTTP\/1\.[01] (\d{3})/.exec(text)?.[1] ?? 0);
+    } catch {
+      return 0;
+    } finally {
+      clearTimeout(timer);
+      close(connection);
+    }
+  }
+  return null;
+}
+
+export async function lastLines(
+  engine: EngineApi,
+  id: string,
+  signal: AbortSignal,
+): Promise<string> {
+  const container = await inspect(engine, id, signal);
+  const path = `/containers/${container.Id}/logs?stdout=1&stderr=1&tail=20`;
+  const response = await engine.request("GET", path, { signal });
+  let text = "";
+  if (container.Config.Tty) text = await response.text();
+  else if (response.body) {
+    const decoder = new TextDecoder();
+    for await (const { payload } of readLogFrames(response.body)) text += decoder.decode(payload);
+  }
+  return textFrom(container, text, { maxChars: LOG_CHARS });
+}
+
+/** The paths at which an image declares volumes. */
+export async function volumePaths(
+  engine: EngineApi,
+  image: string,
+  signal: AbortSignal,
+): Promise<string[]> {
+  type Image = { readonly Config?: { readonly Volumes?: object | null } };
+  const { Config } = await engineGet<Image>(engine, `/images/${image}/json`, signal);
+  return Object.keys(Config?.Volumes ?? {});
+}

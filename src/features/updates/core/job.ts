@@ -1,0 +1,308 @@
+/**
+ * The steps of a safe update, each in one entry of the log. The entry that opens the entrances also
+ * ends the job, so no automatic way back can follow a visitor's write.
+ */
+import { FleetError } from "../../../base/errors.ts";
+import { printableSentence } from "../../../base/printable.ts";
+import type { Asker, ControlContext } from "../../../core/control/context.ts";
+import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
+import type { ControlArgs } from "../../../core/control/methods.ts";
+import { perform } from "../../../core/control/perform.ts";
+import { Transaction } from "../../../core/store/transaction.ts";
+import { awaitedServices } from "../../../model/dependencies.ts";
+import { timeMs, timeText } from "../../../model/meta.ts";
+import type { Service } from "../../../model/service.ts";
+import type { ServiceSpec } from "../../../model/service_spec.ts";
+import { isSameSpec } from "../../../model/significant_spec.ts";
+import { beingUpdated } from "../../../model/stack_hold.ts";
+import type { Task } from "../../../model/task.ts";
+import { isUp } from "../../../model/task_restarts.ts";
+import { isTerminal } from "../../../model/task_state.ts";
+import type { View } from "../../../model/view.ts";
+import { storedStack, storedVersion, versionInUse } from "../../stacks/model/revival.ts";
+import { DEFAULT_TIMEOUT_MS } from "../../stacks/model/stack.ts";
+import type { Version } from "../../stacks/model/stack.ts";
+import { KEPT_DAYS } from "../model/update.ts";
+import type { Checkpoint, Failure, Job, Probe, UpdateResult } from "../model/update.ts";
+import { coverOf } from "./plan.ts";
+import {
+  checkpointsOf,
+  hasData,
+  hold,
+  put,
+  servicesOf,
+  withNetworkIds,
+  withNetworkNames,
+  withOneOffs,
+} from "./records.ts";
+import { usableCheckpoint } from "./rollback_plan.ts";
+import { runningJob } from "../../volumes/model/stack_backup.ts";
+
+export type Wish = ControlArgs<"stack.deploy">;
+
+/** The app is closed meanwhile. */
+const MAX_TRIAL_MS = 6 * 3_600_000;
+const MAX_REASON_CHARS = 1_000;
+const CANCELLED: Failure = { Reason: "it was cancelled" };
+
+export const specsOf = ({ writes = [] }: Pick<Wish, "writes">): ServiceSpec[] =>
+  writes.flatMap((one) =>
+    one.method === "service.create" || one.method === "service.update" ? [one.args.spec] : []
+  );
+export const imageOf = (spec: ServiceSpec | undefined): string =>
+  spec?.TaskTemplate?.ContainerSpec?.Image ?? "";
+export const wishOf = ({ Wish }: Job): Wish => JSON.parse(Wish!) as Wish;
+
+/** The tasks that may still write. A node that is down stops its own when it is back. */
+export const liveTasks = (view: View, { ID }: Service): Task[] =>
+  [...view.tasksOfService(ID)].filter(({ Status, NodeID = "" }) =>
+    !isTerminal(Status.State) && view.get("node", NodeID)?.Status.State !== "down"
+  );
+
+/** @throws FleetError unavailable */
+function checkFree(view: View, stack: string): void {
+  checkManagersKnow(view, "updates", "safe updates", 3);
+  if (view.get("update", stack)?.Job) throw beingUpdated(stack);
+  const Kind = runningJob(view, stack);
+  if (Kind) throw new FleetError("unavailable", `a ${Kind} of ${stack} runs: update afterwards`);
+  const oneOff = withOneOffs(view, stack).find((one) => one.OneOff && liveTasks(view, one)[0]);
+  if (!oneOff) return;
+  throw new FleetError(
+    "unavailable",
+    `the one-off container ${oneOff.Spec.Name} runs: update afterwards`,
+  );
+}
+
+/** @throws FleetError conflict, out-of-sequence, unavailable */
+export function begin(
+  context: ControlContext,
+  wish: Wish,
+  OnlyImages: boolean = false,
+): { id: string } {
+  const { tx, nowMs } = context;
+  const { name, basedOn, writes = [] } = wish;
+  checkFree(tx, name);
+  const StackVersion = versionInUse(tx, name)?.Number;
+  const isStale = writes.some((one) =>
+    one.method === "service.update" &&
+    tx.get("service", one.args.id)?.Version.Index !== one.args.version
+  );
+  if (isStale || (basedOn !== undefined && basedOn !== (StackVersion ?? 0))) {
+    throw new FleetError("out-of-sequence", `${name} was changed meanwhile: try again`);
+  }
+  const [services, specs] = [servicesOf(tx, name), specsOf(wish)];
+  const Before: Checkpoint = {
+    ...{ At: timeText(nowMs), Until: timeText(nowMs + KEPT_DAYS * 24 * 3_600_000) },
+    Parts: coverOf(tx, name, specs).parts,
+    Services: services.map(({ Spec }) => withNetworkNames(tx, Spec)),
+    Data: storedStack(tx, name)?.Data ?? [],
+    ...(StackVersion && { StackVersion }),
+  };
+  const Working = services.filter((one) => liveTasks(tx, one).some(({ Status }) => isUp(Status)))
+    .map(({ Spec }) => Spec.Name!);
+  const fields = { Before, Working, Wish: JSON.stringify(wish), OnlyImages };
+  return store(context, name, { ...fields, Author: wish.author });
+}
+
+export function beginRollback(
+  context: ControlContext,
+  name: string,
+  asker?: Asker,
+): { id: string } {
+  checkFree(context.tx, name);
+  const Before = usableCheckpoint(context.tx, name, context.nowMs);
+  const Author = asker?.actor ?? "";
+  const begun = store(context, name, { Author, Before, Working: [], IsRollback: true });
+  // What refuses the old services must do so before their data is back.
+  const trial = new Transaction(context.tx, context.nowMs);
+  restoreServices({ ...context, tx: trial }, name, trial.get("update", name)!.Job!);
+  return begun;
+}
+
+function store(
+  context: ControlContext,
+  stack: string,
+  fields: Omit<Job, "ID" | "Step" | "Probes">,
+): { id: string } {
+  const { tx } = context;
+  const job: Job = { ...fields, ID: context.newId(), Step: "prepare", Probes: [] };
+  checkpointsOf(tx).reserve(context, reservation(stack, job));
+  hold(tx, servicesOf(tx, stack), "fixed");
+  put(tx, stack, { Job: job });
+  return { id: job.ID };
+}
+
+const reservation = (stack: string, { ID: id, Before }: Job) => ({
+  stack,
+  id,
+  parts: Before.Parts,
+});
+
+/** Ends the step `prepare`. */
+export function close(context: ControlContext, stack: string, job: Job, Probes: readonly Probe[]) {
+  const { tx, nowMs } = context;
+  if (job.IsRollback) return beginUndo(context, stack, job);
+  if (!hasData(job)) return deploy(context, stack, { ...job, Probes });
+  hold(tx, servicesOf(tx, stack), "closed");
+  const next: Job = { ...job, Step: "stop", Probes, ClosedAt: timeText(nowMs) };
+  put(tx, stack, { Job: next, Checkpoint: undefined });
+  hold(tx, nextToStop(tx, stack), "stopped");
+}
+
+/** As with Compose, a service stops after those that depend on it, which may still write to it. */
+export function nextToStop(view: View, stack: string): Service[] {
+  const services = servicesOf(view, stack);
+  const open = services.filter(({ Hold }) => Hold !== "stopped");
+  const running = services.filter((one) => liveTasks(view, one).length > 0);
+  const needed = running.flatMap(({ Spec }) => awaitedServices(Spec)).map(({ name }) => name);
+  const free = open.filter(({ Spec }) => !needed.includes(Spec.Name!));
+  const isCircle = free.length === 0 && !running.some(({ Hold }) => Hold === "stopped");
+  return isCircle ? open : free;
+}
+
+/** Starts the new version. The entrances of a stack with data stay closed. */
+export function deploy(context: ControlContext, stack: string, job: Job): void {
+  const { tx, nowMs } = context;
+  const [wish, isClosed] = [wishOf(job), hasData(job)];
+  const { Wish: _, ...rest } = job;
+  release(tx, stack, isClosed);
+  // Nobody could change the specs, but their holds have changed the versions.
+  const writes = (wish.writes ?? []).map((one) =>
+    one.method === "service.update"
+      ? { ...one, args: { ...one.args, version: tx.get("service", one.args.id)!.Version.Index } }
+      : one
+  );
+  // A deployment takes secrets by name, and a name can belong to a version that was undone.
+  for (const { method, args } of job.OnlyImages ? writes : []) perform(context, method, args);
+  const restarted = [...specsOf(wish).map(({ Name = "" }) => Name), ...isClosed ? job.Working : []];
+  const { TimeoutMs = DEFAULT_TIMEOUT_MS } = wish.job ?? {};
+  const trial = {
+    TimeoutMs: Math.min(TimeoutMs, MAX_TRIAL_MS),
+    Goal: "stable",
+    FailsFast: true,
+  } as const;
+  const { deployment } = perform(context, "stack.deploy", {
+    ...wish,
+    writes: job.OnlyImages ? [] : writes,
+    restarted,
+    job: trial,
+  });
+  hold(tx, servicesOf(tx, stack), isClosed ? "closed" : "fixed");
+  const Before = { ...job.Before, StoppedAt: timeText(nowMs) };
+  const JudgedUntil = timeText(nowMs + deployment.TimeoutMs);
+  put(tx, stack, { Job: { ...rest, Step: "judge", Before, JudgedUntil } });
+}
+
+/** Lets the job itself change the services. Stopped ones have no rollout to continue. */
+function release(tx: Transaction, stack: string, areStopped: boolean): void {
+  put(tx, stack, { Job: undefined });
+  for (const { Hold: _, UpdateStatus, ...service } of servicesOf(tx, stack)) {
+    tx.update("service", { ...service, ...(UpdateStatus && !areStopped && { UpdateStatus }) });
+  }
+}
+
+export function beginUndo(context: ControlContext, stack: string, job: Job, failure?: Failure) {
+  const { tx, nowMs } = context;
+  const closed = hasData(job) && { ClosedAt: job.ClosedAt ?? timeText(nowMs) };
+  put(tx, stack, {
+    Job: { ...job, ...closed, Step: "undo", ...(failure && { Failure: failure }) },
+  });
+  if (!closed) return;
+  hold(tx, servicesOf(tx, stack), "stopped");
+  checkpointsOf(tx).beginRestore(context, reservation(stack, job));
+}
+
+/** The data is back, so the old specs follow. They keep the secrets and configs of then. */
+export function restoreServices(context: ControlContext, stack: string, job: Job): void {
+  const { tx } = context;
+  const { Services: specs, Data: data, StackVersion } = job.Before;
+  release(tx, stack, hasData(job));
+  checkpointsOf(tx).release(context, reservation(stack, job), true);
+  const names = specs.map(({ Name = "" }) => Name);
+  for (const { ID: id, Spec } of servicesOf(tx, stack)) {
+    if (!names.includes(Spec.Name!)) perform(context, "service.remove", { id });
+  }
+  for (const spec of specs.map((one) => withNetworkIds(tx, one))) {
+    const now = tx.byName("service", spec.Name!);
+    if (!now) perform(context, "service.create", { spec });
+    else if (!isSameSpec(now.Spec, spec)) {
+      perform(context, "service.update", { id: now.ID, version: now.Version.Index, spec });
+    }
+  }
+  const then = storedVersion(tx, stack, StackVersion ?? 0);
+  if (!then || specs.length === 0) return;
+  const version = repeated(then, `Version ${then.Number} again, from before the update.\n`);
+  const args = {
+    name: stack,
+    author: job.Author,
+    version,
+    data,
+    services: [],
+    others: names,
+    undoesAfter: then.Number,
+  };
+  perform(context, "stack.deploy", { ...args, restarted: job.IsRollback ? names : job.Working });
+}
+
+/** A new version with the files of another. */
+export const repeated = (
+  { File, Project, Overrides, Folder }: Version,
+  Output: string,
+): Wish["version"] => ({
+  ...{ File, Warnings: [], Output },
+  ...{ ...(Project && { Project }), ...(Overrides && { Overrides }), ...(Folder && { Folder }) },
+});
+
+/** Opens the entrances. */
+export function end(
+  context: ControlContext,
+  stack: string,
+  job: Job,
+  { Outcome, Failure, Cancelled }: Pick<UpdateResult, "Outcome" | "Failure" | "Cancelled">,
+): void {
+  const { tx, nowMs } = context;
+  release(tx, stack, false);
+  checkpointsOf(tx).release(context, reservation(stack, job), false);
+  const StackVersion = versionInUse(tx, stack)?.Number;
+  const Last: UpdateResult = {
+    ...{ ID: job.ID, At: timeText(nowMs), Outcome, HadData: hasData(job) },
+    ...(Failure && { Failure: { ...Failure, Reason: sentence(Failure.Reason) } }),
+    ...(Cancelled && { Cancelled }),
+    ...(StackVersion && { StackVersion }),
+    ...(job.ClosedAt && { ClosedMs: Math.max(0, nowMs - timeMs(job.ClosedAt)) }),
+  };
+  put(tx, stack, { Last });
+  if (Outcome === "updated") put(tx, stack, { Checkpoint: hasData(job) ? job.Before : undefined });
+  if (Outcome === "rolled-back") put(tx, stack, { Checkpoint: undefined });
+}
+
+export const sentence = (text: string): string =>
+  printableSentence(text).slice(0, MAX_REASON_CHARS);
+
+/** @throws FleetError conflict while the way back makes progress */
+export function cancel(context: ControlContext, stack: string): boolean {
+  const { tx } = context;
+  const job = tx.get("update", stack)?.Job;
+  if (!job) return false;
+  if (job.Step === "judge") beginUndo(context, stack, { ...job, Cancelled: true }, CANCELLED);
+  else if (job.Step !== "undo") {
+    end(context, stack, job, { Outcome: "unchanged", Failure: CANCELLED, Cancelled: true });
+  } else if (job.Problem === undefined) {
+    throw new FleetError("conflict", `${stack} is going back to its checkpoint: let that finish`);
+  } else {
+    // No version may start by itself on data that is restored in part.
+    const Reason = `its way back was given up (${job.Problem}), and its services were removed`;
+    end(context, stack, job, { Outcome: "failed", Failure: { Reason } });
+    const services = servicesOf(tx, stack).map(({ ID }) => ID);
+    perform(context, "stack.down", { name: stack, services, networks: [] });
+  }
+  return true;
+}
+
+/** A job in a backup of the cluster has ended since, and visitors may have written. */
+export function forgetJobs(tx: Transaction): void {
+  for (const { ID, Job } of [...tx.all("update")]) {
+    if (Job) release(tx, ID, false);
+    put(tx, ID, { Checkpoint: undefined });
+  }
+}

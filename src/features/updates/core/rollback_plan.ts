@@ -1,0 +1,64 @@
+/** Whether a stack's checkpoint can come back, and what that gives up. */
+import { humanDuration } from "../../../base/duration.ts";
+import { FleetError } from "../../../base/errors.ts";
+import { timeMs } from "../../../model/meta.ts";
+import { dataTitle } from "../../../model/task_data.ts";
+import type { View } from "../../../model/view.ts";
+import { KEPT_DAYS, minuteText } from "../model/update.ts";
+import type { Checkpoint, UpdatePlan } from "../model/update.ts";
+import { titlesOf } from "./plan.ts";
+import { checkpointsOf, servicesOf } from "./records.ts";
+
+/** @throws FleetError not-found, conflict */
+export function usableCheckpoint(view: View, stack: string, nowMs: number): Checkpoint {
+  const { Checkpoint: kept } = view.get("update", stack) ?? {};
+  if (!kept || timeMs(kept.Until) <= nowMs) {
+    throw new FleetError(
+      "not-found",
+      `the stack ${stack} has no checkpoint: a safe update keeps one for ${KEPT_DAYS} days, and fleet stack restore brings back a backup`,
+    );
+  }
+  if (servicesOf(view, stack).length === 0) {
+    throw new FleetError("conflict", `the stack ${stack} is down: run fleet up first`);
+  }
+  const { parts } = checkpointsOf(view).dataOf(view, stack, [
+    ...kept.Services,
+    ...servicesOf(view, stack).map(({ Spec }) => Spec),
+  ]);
+  const isThere = ({ Name, NodeID }: Checkpoint["Parts"][number]) =>
+    parts.some((one) => one.Name === Name && one.NodeID === NodeID);
+  const moved = kept.Parts.find((part) => !isThere(part));
+  if (!moved) return kept;
+  throw new FleetError(
+    "conflict",
+    `${moved.Name} was moved, removed or shared after the checkpoint: fleet volume restore ${moved.Name}@${kept.At} brings back only its data`,
+  );
+}
+
+export function planRollback(
+  view: View,
+  stack: string,
+  nowMs: number,
+): UpdatePlan & { checkpoint: Checkpoint } {
+  const checkpoint = usableCheckpoint(view, stack, nowMs);
+  const { Parts, StackVersion, At, StoppedAt = At } = checkpoint;
+  const specs = servicesOf(view, stack).map(({ Spec }) => Spec);
+  const { parts, elsewhere } = checkpointsOf(view).dataOf(view, stack, specs);
+  const others = new Set([...parts.map(({ Name }) => Name), ...elsewhere])
+    .difference(new Set(Parts.map(({ Name }) => Name)));
+  const age = humanDuration(nowMs - timeMs(StoppedAt)).toLowerCase();
+  return {
+    checkpoint,
+    Data: Parts.map(({ Name }) => Name),
+    Lines: [
+      `${stack} goes back to ${
+        StackVersion ? `version ${StackVersion}` : "its services"
+      } and the data of ${minuteText(StoppedAt)}.`,
+      `This gives up all that was written since then (${age}) to ${titlesOf(Parts)}.`,
+      "The present data is set aside: fleet volume ls lists it.",
+    ],
+    Warnings: [...others].map((name) =>
+      `${dataTitle(name)} is not in the checkpoint, and stays as it is`
+    ),
+  };
+}

@@ -1,0 +1,135 @@
+import { FleetError } from "../../../base/errors.ts";
+import type { ControlContext } from "../../../core/control/context.ts";
+import type { Handlers } from "../../../core/control/feature.ts";
+import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
+import { cronRule } from "../../../model/cron_rule.ts";
+import { timeText } from "../../../model/meta.ts";
+import { storedStack } from "../../stacks/model/revival.ts";
+import type { Failure, Job, Probe, UpdateSettings } from "../model/update.ts";
+import {
+  begin,
+  beginRollback,
+  beginUndo,
+  close,
+  deploy,
+  end,
+  nextToStop,
+  restoreServices,
+  sentence,
+} from "./job.ts";
+import type { Wish } from "./job.ts";
+import { checkpointsOf, hold, put, servicesOf } from "./records.ts";
+import { beginScheduled } from "./schedule.ts";
+
+/** What the leader has done or found. Each belongs to one step of a job. */
+export type Progress =
+  | { readonly kind: "prepared"; readonly probes: readonly Probe[] }
+  | { readonly kind: "some-stopped" | "saved" | "passed" | "restored" }
+  | { readonly kind: "given-up" | "rejected" | "left"; readonly failure: Failure }
+  | { readonly kind: "stuck"; readonly problem: string };
+
+const STEPS: Readonly<Record<Progress["kind"], readonly Job["Step"][]>> = {
+  "prepared": ["prepare"],
+  "some-stopped": ["stop"],
+  "saved": ["stop"],
+  "given-up": ["prepare", "stop"],
+  "passed": ["judge"],
+  "rejected": ["judge"],
+  "left": ["judge"],
+  "stuck": ["undo"],
+  "restored": ["undo"],
+};
+
+interface Methods {
+  /** Begins a safe update that changes only digests. */
+  "update.begin": { args: Wish; result: { id: string } };
+  /** Gives the stack's schedule its turn. */
+  "update.schedule": { args: { name: string }; result: null };
+  /** Begins to bring back the checkpoint of the last update. */
+  "update.roll-back": { args: { name: string }; result: { id: string } };
+  /** Does nothing if the job has left the step. */
+  "update.progress": { args: { name: string; id: string; progress: Progress }; result: null };
+  /** An empty `Schedule` ends unattended updates. */
+  "update.set": {
+    args: { name: string; settings: UpdateSettings; include?: readonly string[] };
+    result: null;
+  };
+}
+
+declare module "../../../core/control/methods.ts" {
+  interface ControlMethods extends Methods {}
+}
+
+export const updateMethods: Handlers<keyof Methods> = {
+  "update.begin": (context, wish) => begin(context, wish, true),
+  "update.schedule": (context, { name }) => beginScheduled(context, name),
+  "update.roll-back": (context, { name }, asker) => beginRollback(context, name, asker),
+  "update.progress"(context, { name, id, progress }) {
+    const job = context.tx.get("update", name)?.Job;
+    if (job?.ID === id && STEPS[progress.kind].includes(job.Step)) {
+      advance(context, name, job, progress);
+    }
+    return null;
+  },
+  "update.set"({ tx, nowMs }, { name, settings, include = [] }) {
+    checkManagersKnow(tx, "updates", "safe updates", 3);
+    const specs = servicesOf(tx, name).map(({ Spec }) => Spec);
+    if (specs.length === 0 && !storedStack(tx, name)) {
+      throw new FleetError("not-found", `there is no stack ${name}: see fleet stack ls`);
+    }
+    const old = tx.get("update", name)?.Settings ?? {};
+    const { dataOf, meantName } = checkpointsOf(tx);
+    const known = [...dataOf(tx, name, specs).parts.map(({ Name }) => Name), ...old.Exclude ?? []];
+    const meant = (given: string) => meantName(tx, name, given, known);
+    const Exclude = [...new Set([...old.Exclude ?? [], ...settings.Exclude?.map(meant) ?? []])]
+      .filter((one) => !include.map(meant).includes(one)).sort();
+    const isAround = (inner: string) => (outer: string) =>
+      inner.startsWith(`${outer}/`) && !Exclude.includes(outer);
+    const inner = Exclude.find((one) => known.some(isAround(one)));
+    if (inner !== undefined) {
+      throw new FleetError(
+        "invalid",
+        `${inner} is a part of ${known.find(isAround(inner))}: leave out both, or neither`,
+      );
+    }
+    const { Always, Schedule, Zone, MinAgeMs } = { ...old, ...settings };
+    if (Schedule && cronRule(Schedule, Zone ?? "UTC").next(nowMs) === undefined) {
+      throw new FleetError("invalid", `schedule "${Schedule}" is never due`);
+    }
+    const Settings = {
+      ...{ ...(Always && { Always }), ...(Exclude.length > 0 && { Exclude }) },
+      ...{ ...(Schedule && { Schedule }), ...(Zone && { Zone }) },
+      ...(MinAgeMs !== undefined && { MinAgeMs: Math.max(0, MinAgeMs) }),
+    };
+    put(tx, name, { Settings, DueAfter: timeText(nowMs) });
+    return null;
+  },
+};
+
+function advance(context: ControlContext, name: string, job: Job, progress: Progress): void {
+  const { tx } = context;
+  switch (progress.kind) {
+    case "prepared":
+      return close(context, name, job, progress.probes);
+    case "some-stopped":
+      return hold(tx, nextToStop(tx, name), "stopped");
+    case "saved":
+      return deploy(context, name, job);
+    case "given-up":
+      return end(context, name, job, { Outcome: "unchanged", Failure: progress.failure });
+    case "passed":
+      return end(context, name, job, { Outcome: "updated" });
+    case "rejected":
+      return beginUndo(context, name, job, progress.failure);
+    case "left":
+      return end(context, name, job, { Outcome: "failed", Failure: progress.failure });
+    case "stuck":
+      return put(tx, name, { Job: { ...job, Problem: sentence(progress.problem) } });
+    case "restored":
+      restoreServices(context, name, job);
+      return end(context, name, job, {
+        ...job,
+        Outcome: job.IsRollback ? "rolled-back" : "undone",
+      });
+  }
+}

@@ -1,0 +1,40 @@
+import type { Problem } from "../../../model/problem.ts";
+import { timeMs } from "../../../model/meta.ts";
+import type { View } from "../../../model/view.ts";
+import { versionInUse } from "../../stacks/model/revival.ts";
+import { KEPT_DAYS, resultText } from "../model/update.ts";
+
+const RESULTS = {
+  unchanged: ["An update did not begin", "mend that, and run fleet stack update"],
+  undone: [
+    "An update was undone",
+    "nothing is lost, and no schedule tries these images again; to try again, run fleet stack update",
+  ],
+  failed: ["An update has failed", "deploy a version that works, or run fleet stack restore"],
+} as const;
+
+/** A bad result is listed until the stack's next version, or for a week. */
+export function* updateProblems(view: View, nowMs: number): Iterable<Problem> {
+  for (const { ID: stack, Job, Last } of view.all("update")) {
+    const about = { Subject: `stack ${stack}`, Page: `#/stack/${stack}` };
+    if (Job?.Problem) {
+      yield {
+        ...{ ...about, Kind: "update-stuck", Severity: "error", Title: "A way back is stuck" },
+        Sentence: `it stays closed, because its checkpoint cannot be restored: ${Job.Problem}`,
+        WayOut: `mend that; or fleet stack cancel ${stack} gives up, and removes its services`,
+      };
+    }
+    const { Outcome = "updated", Failure } = Last ?? {};
+    if (Job || !Last || Last.Cancelled || Outcome === "updated" || Outcome === "rolled-back") {
+      continue;
+    }
+    const isOld = timeMs(Last.At) + KEPT_DAYS * 24 * 3_600_000 < nowMs;
+    if (isOld || versionInUse(view, stack)?.Number !== Last.StackVersion) continue;
+    const [Title, way] = RESULTS[Outcome];
+    const log = Failure?.Log ? `. Its log ends: ${Failure.Log}` : "";
+    yield {
+      ...{ ...about, Kind: "update-failed", Title, WayOut: `${way} ${stack}` },
+      ...{ Severity: Outcome === "failed" ? "error" : "warning", Sentence: resultText(Last) + log },
+    };
+  }
+}

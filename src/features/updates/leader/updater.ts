@@ -1,0 +1,118 @@
+/** The leader's loop that takes each safe update through its steps. Any leader continues them. */
+import { sleep, untilBeat } from "../../../base/clock.ts";
+import { NS_PER_MS } from "../../../base/duration.ts";
+import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
+import { slotName } from "../../../model/task.ts";
+import { liveTasks, nextToStop } from "../core/job.ts";
+import { hasData, servicesOf } from "../core/records.ts";
+import { dueStacks } from "../core/schedule.ts";
+import type { Job } from "../model/update.ts";
+import { prepare } from "./prepare.ts";
+import { onCheckpoints, patiently, report } from "./run.ts";
+import type { Parts, Run } from "./run.ts";
+import { verdict } from "./verdict.ts";
+
+const SCHEDULE_LOOK_MS = 60_000;
+const STOP_LOOK_MS = 100;
+/** The time for tasks to stop, in addition to their grace periods. */
+const STOP_MS = 3 * 60_000;
+/** The pause before a step begins again. The way back is tried until it works. */
+const RETRY_MS = 5_000;
+
+export function runUpdates(parts: Parts, leading: AbortSignal): void {
+  const { store, clock, logger, perform } = parts;
+  const running = new Map<string, { job: Job; stop: AbortController }>();
+  const look = () => {
+    for (const [stack, { job, stop }] of running) {
+      const { Job: now, Checkpoint: kept, Last } = store.get("update", stack) ?? {};
+      if (now?.ID === job.ID && now.Step === job.Step) continue;
+      stop.abort();
+      running.delete(stack);
+      const isNeeded = now?.ID === job.ID || kept?.At === job.Before.At ||
+        Last?.Outcome === "failed";
+      // A node that misses this deletes the checkpoint at the next update, or when it expires.
+      if (!isNeeded) {
+        onCheckpoints({ ...parts, stack, job, signal: leading }, "drop").catch(() => {});
+      }
+    }
+    for (const { ID: stack, Job: job } of store.all("update")) {
+      if (!job || running.has(stack)) continue;
+      const stop = new AbortController();
+      running.set(stack, { job, stop });
+      void untilNextStep({ ...parts, stack, job, signal: AbortSignal.any([leading, stop.signal]) });
+    }
+  };
+  const startDue = async () => {
+    for (const name of dueStacks(store, clock.now())) await perform("update.schedule", { name });
+  };
+  let cancel = () => {};
+  const regularly = () => {
+    cancel = clock.after(untilBeat(clock, SCHEDULE_LOOK_MS), () => {
+      startDue().catch((error) => logger.log("warn", `no update has begun: ${messageOf(error)}`));
+      regularly();
+    });
+  };
+  const unsubscribe = store.onApply(look, ["update"]);
+  leading.addEventListener("abort", () => [unsubscribe, cancel].forEach((end) => end()));
+  look();
+  regularly();
+}
+
+async function untilNextStep(run: Run): Promise<void> {
+  const { job: { Step }, clock, logger, signal, stack } = run;
+  while (!signal.aborted) {
+    await STEPS[Step](run).catch(async (error: unknown) => {
+      signal.throwIfAborted();
+      const problem = messageOf(error);
+      if (Step === "judge") throw error;
+      if (Step !== "undo") {
+        await report(run, { kind: "given-up", failure: { Reason: problem } });
+      } else if (problem !== run.store.get("update", stack)?.Job?.Problem) {
+        await report(run, { kind: "stuck", problem });
+      }
+    }).catch((error: unknown) => {
+      if (!signal.aborted) logger.log("warn", `the update of ${stack} waits: ${messageOf(error)}`);
+    });
+    await sleep(clock, RETRY_MS, signal).catch(() => {});
+  }
+}
+
+const STEPS: Readonly<Record<Job["Step"], (run: Run) => Promise<void>>> = {
+  prepare: async (run) => await report(run, { kind: "prepared", probes: await prepare(run) }),
+  async stop(run) {
+    await whenStopped(run);
+    await patiently(run, () => onCheckpoints(run, "finish"));
+    await report(run, { kind: "saved" });
+  },
+  async judge(run) {
+    const failure = await verdict(run);
+    if (!failure) return await report(run, { kind: "passed" });
+    // Without all parts of the checkpoint, the old version would meet new data.
+    const lack = await onCheckpoints(run, "check").catch((error: unknown) => error);
+    if (kindOf(lack) !== "not-found") return await report(run, { kind: "rejected", failure });
+    const Reason = `${failure.Reason}; ${messageOf(lack)}`;
+    await report(run, { kind: "left", failure: { ...failure, Reason } });
+  },
+  async undo(run) {
+    if (hasData(run.job)) await whenStopped(run);
+    await patiently(run, () => onCheckpoints(run, "restore"));
+    await report(run, { kind: "restored" });
+  },
+};
+
+/** @throws FleetError timeout */
+async function whenStopped(run: Run): Promise<void> {
+  const { store, clock, stack, signal } = run;
+  const graces = servicesOf(store, stack)
+    .map(({ Spec }) => (Spec.TaskTemplate?.ContainerSpec?.StopGracePeriod ?? 0) / NS_PER_MS);
+  const giveUpMs = graces.reduce((sum, ms) => sum + ms, clock.monotonic() + STOP_MS);
+  for (;; await sleep(clock, STOP_LOOK_MS, signal)) {
+    if (nextToStop(store, stack).length > 0) await report(run, { kind: "some-stopped" });
+    const services = servicesOf(store, stack);
+    const [left] = services.flatMap((service) => liveTasks(store, service));
+    if (!left && services.every(({ Hold }) => Hold === "stopped")) return;
+    if (left && clock.monotonic() > giveUpMs) {
+      throw new FleetError("timeout", `task ${slotName(left)} does not stop: see fleet doctor`);
+    }
+  }
+}

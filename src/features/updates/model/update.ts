@@ -1,0 +1,173 @@
+/** The record of a stack's safe updates, and what clients see of it. */
+import { bool, int, list, obj, oneOf, opt, str } from "../../../model/json.ts";
+import type { Infer } from "../../../model/json.ts";
+import { metaFields } from "../../../model/meta.ts";
+import { ServiceSpec } from "../../../model/service_spec.ts";
+import { Stack } from "../../stacks/model/stack.ts";
+import { StackPart } from "../../volumes/model/stack_backup.ts";
+import type { View } from "../../../model/view.ts";
+
+export const KEPT_DAYS = 7;
+export const DEFAULT_MIN_AGE_MS = 3 * 24 * 3_600_000;
+/** The time in which a new version must work, after all its tasks have run for 5 s. */
+export const TRIAL_MS = 10_000;
+
+export const UpdateSettings = obj({
+  /** Whether every deployment that replaces tasks is a safe update. */
+  Always: opt(bool),
+  /** The volumes and folders that checkpoints leave out. */
+  Exclude: opt(list(str)),
+  /** A cron expression for unattended updates, in `Zone`. */
+  Schedule: opt(str),
+  Zone: opt(str),
+  /** How long fleet must have known an image before an unattended update takes it. */
+  MinAgeMs: opt(int),
+});
+export type UpdateSettings = Infer<typeof UpdateSettings>;
+
+/** A stack as it was before an update. */
+const Checkpoint = obj({
+  /** Names the data on the nodes, which delete it at `Until`. */
+  At: str,
+  Until: str,
+  /** When the app was stopped. The data has every write until then. */
+  StoppedAt: opt(str),
+  /** Empty for a stack without data. */
+  Parts: list(StackPart),
+  Services: list(ServiceSpec),
+  Data: Stack.entries.Data,
+  StackVersion: opt(int),
+});
+export type Checkpoint = Infer<typeof Checkpoint>;
+
+/** A port that answered before the update, and so must answer afterwards. */
+export const Probe = obj({
+  Service: str,
+  Port: int,
+  /** Set if the port must answer an HTTP request for this host and path. */
+  Host: opt(str),
+  Path: opt(str),
+});
+export type Probe = Infer<typeof Probe>;
+
+const Failure = obj({
+  Reason: str,
+  /** The end of the failing container's log, without secret values. */
+  Log: opt(str),
+});
+export type Failure = Infer<typeof Failure>;
+
+const Job = obj({
+  ID: str,
+  Author: str,
+  /**
+   * `prepare`: images and data are copied while the app serves. `stop`: the app stops for the
+   * checkpoint. `judge`: the new version runs without visitors. `undo`: the checkpoint comes back.
+   */
+  Step: oneOf(["prepare", "stop", "judge", "undo"]),
+  Before: Checkpoint,
+  /** The arguments of `stack.deploy` as JSON, until the step `judge`. A rollback has none. */
+  Wish: opt(str),
+  IsRollback: opt(bool),
+  /** Set if only digests change. Such an update gives no names to new volumes of an image. */
+  OnlyImages: opt(bool),
+  /** The services that worked before. */
+  Working: list(str),
+  Probes: list(Probe),
+  ClosedAt: opt(str),
+  JudgedUntil: opt(str),
+  Failure: opt(Failure),
+  Cancelled: opt(bool),
+  /** Why the step `undo` has not finished. The leader keeps trying. */
+  Problem: opt(str),
+});
+export type Job = Infer<typeof Job>;
+
+const UpdateResult = obj({
+  ID: str,
+  At: str,
+  /**
+   * `unchanged`: it ended before the new version started. `undone`: the new version has failed.
+   * `failed`: that could not be undone. `rolled-back`: a person has brought the checkpoint back.
+   */
+  Outcome: oneOf(["updated", "unchanged", "undone", "failed", "rolled-back"]),
+  Failure: opt(Failure),
+  /** Set if a person has ended it. */
+  Cancelled: opt(bool),
+  HadData: bool,
+  /** The stack's version afterwards. */
+  StackVersion: opt(int),
+  /** How long the entrances were closed. */
+  ClosedMs: opt(int),
+});
+export type UpdateResult = Infer<typeof UpdateResult>;
+
+/** Its id is the stack's name. A job can hold secrets, so no route answers with this record. */
+export const StackUpdates = obj({
+  ...metaFields,
+  Settings: UpdateSettings,
+  /** The schedule has had its turn up to this time. */
+  DueAfter: opt(str),
+  Job: opt(Job),
+  Checkpoint: opt(Checkpoint),
+  Last: opt(UpdateResult),
+});
+export type StackUpdates = Infer<typeof StackUpdates>;
+
+declare module "../../../model/objects.ts" {
+  interface Objects {
+    update: StackUpdates;
+  }
+}
+
+export const hasCheckpoint = (view: View, stack: string): boolean =>
+  view.get("update", stack)?.Checkpoint !== undefined;
+
+export interface UpdateStatus {
+  readonly Stack: string;
+  readonly Settings: UpdateSettings;
+  readonly Job?: Pick<Job, "ID" | "Step" | "IsRollback" | "Failure" | "Problem"> & {
+    readonly HasData: boolean;
+  };
+  readonly Checkpoint?: Pick<Checkpoint, "StoppedAt" | "Until" | "StackVersion">;
+  readonly Last?: UpdateResult;
+}
+
+export interface UpdatePlan {
+  /** The volumes and folders of the checkpoint. */
+  readonly Data: readonly string[];
+  readonly Lines: readonly string[];
+  /** What the way back cannot cover, and what the update leaves out. */
+  readonly Warnings: readonly string[];
+}
+
+export interface UpdateAnswer extends UpdatePlan {
+  /** False if there is no newer image to take. */
+  readonly Changes: boolean;
+  /** The job's id; absent after a dry run. */
+  readonly ID?: string;
+}
+
+export const minuteText = (time: string): string => `${time.slice(0, 16).replace("T", " ")} UTC`;
+
+export function stepText({ Step, HasData, IsRollback }: NonNullable<UpdateStatus["Job"]>): string {
+  if (IsRollback) return Step === "prepare" ? "Pulling the old images" : "Restoring the checkpoint";
+  return {
+    prepare: HasData ? "Pulling images and copying data, while the app serves" : "Pulling images",
+    stop: "Closed to visitors: stopping the app for its checkpoint",
+    judge: "Trying the new version",
+    undo: `Going back to the old version${HasData ? " and its data" : ""}`,
+  }[Step];
+}
+
+export function resultText({ Outcome, Failure, HadData, ClosedMs }: UpdateResult): string {
+  const closed = ClosedMs === undefined ? "" : `, after ${Math.round(ClosedMs / 1000)} s closed`;
+  const back = `the old version${HadData ? " and its data are" : " is"} back`;
+  return {
+    "updated": `the new version works and serves${closed}`,
+    "unchanged": `nothing was changed: ${Failure?.Reason}`,
+    "undone": `the update was undone, and ${back}: ${Failure?.Reason}`,
+    "failed": `the update has failed, and was not undone: ${Failure?.Reason}`,
+    "rolled-back": back,
+  }[Outcome];
+}

@@ -1,0 +1,136 @@
+/** Routes that update a stack safely, and bring its checkpoint back. */
+import type { Context } from "hono";
+import { authorised } from "../../../api/access/changes.ts";
+import { read } from "../../../api/routes/read.ts";
+import { route } from "../../../api/routes/route.ts";
+import type { Route } from "../../../api/routes/route.ts";
+import type { RouteParts } from "../../../api/routes/parts.ts";
+import { FleetError } from "../../../base/errors.ts";
+import { checkStackName } from "../../../core/stack/naming.ts";
+import { bool, list, obj, opt, str, uint } from "../../../model/json.ts";
+import type { Person } from "../../../model/person.ts";
+import type { ServiceSpec } from "../../../model/service_spec.ts";
+import type { View } from "../../../model/view.ts";
+import { specsOf } from "../core/job.ts";
+import { newImages } from "../core/new_images.ts";
+import { planUpdate } from "../core/plan.ts";
+import { servicesOf, statusOf, withNetworkIds } from "../core/records.ts";
+import { planRollback } from "../core/rollback_plan.ts";
+import { UpdateSettings } from "../model/update.ts";
+import type { UpdateAnswer } from "../model/update.ts";
+import { checkOwnData } from "../../../api/access/feature.ts";
+
+const UpdateBody = obj({ Major: opt(bool), DryRun: opt(bool), TimeoutMs: opt(uint) });
+const SettingsBody = obj({ ...UpdateSettings.entries, Include: opt(list(str)) });
+
+function stackIn(c: Context): string {
+  const stack = c.req.param("stack") ?? "";
+  checkStackName(stack);
+  return stack;
+}
+
+/** A person's rights count only if a majority of the managers confirms them. */
+async function confirmed<T>(c: Context, { own }: RouteParts, look: (view: View) => T): Promise<T> {
+  const { value, stale } = await own.read(look, c.req.raw.signal);
+  if (!stale) return value;
+  throw new FleetError("unavailable", "no majority of managers answers: try again");
+}
+
+/** The spec as this person may give it to its service. @throws FleetError forbidden */
+function allowed(view: View, person: Person | undefined, spec: ServiceSpec): ServiceSpec {
+  if (!person) return spec;
+  const now = view.byName("service", spec.Name ?? "");
+  return now
+    ? authorised(view, person, "service.update", { id: now.ID, version: now.Version.Index, spec })
+      .spec
+    : authorised(view, person, "service.create", { spec }).spec;
+}
+
+/** The guard has checked the person's rights to the stack for all routes that change it. */
+export const updateRoutes: readonly Route[] = [
+  route("GET /fleet/updates", "List the settings and results of the stacks' safe updates", {
+    right: "see",
+    dashboard: "read-only",
+    serve: (c, { backend }) => read(c, backend, (view) => [...view.all("update")].map(statusOf)),
+  }),
+  route("POST /fleet/stacks/:stack/update", "Take the newer images of a stack's tags, safely", {
+    right: "deploy",
+    dashboard: "operator",
+    body: [UpdateBody, "update"],
+    async serve(c, parts) {
+      const { own, person, actor: author, body: { Major: major = false, DryRun, TimeoutMs } } =
+        parts;
+      const name = stackIn(c);
+      const { wish, answer } = await confirmed(c, parts, (view) => {
+        const { wish, lines, skipped } = newImages(view, name, {
+          author,
+          major,
+          nowMs: Date.now(),
+        });
+        const plan = wish
+          ? planUpdate(view, name, specsOf(wish))
+          : { Lines: [], Warnings: [], Data: [] };
+        checkOwnData(view, person, name, plan.Data);
+        const writes = (wish?.writes ?? []).map((one) =>
+          one.method === "service.update"
+            ? { ...one, args: { ...one.args, spec: allowed(view, person, one.args.spec) } }
+            : one
+        );
+        const answer: UpdateAnswer = {
+          ...{ Lines: [...lines, ...plan.Lines], Warnings: [...skipped, ...plan.Warnings] },
+          Data: plan.Data,
+          Changes: wish !== undefined,
+        };
+        return { wish: wish && { ...wish, writes, job: TimeoutMs ? { TimeoutMs } : {} }, answer };
+      });
+      if (DryRun || !wish) return c.json(answer);
+      const { id: ID } = await own.call("update.begin", wish, c.req.raw.signal);
+      return c.json({ ...answer, ID } as UpdateAnswer);
+    },
+  }),
+  route("POST /fleet/stacks/:stack/update/settings", "Change how a stack is updated", {
+    right: "deploy",
+    dashboard: "operator",
+    body: [SettingsBody, "settings"],
+    async serve(c, parts) {
+      const { own, person, body: { Include: include = [], ...settings } } = parts;
+      const name = stackIn(c);
+      await confirmed(c, parts, (view) => {
+        if (settings.Schedule) checkOwnData(view, person, name, planUpdate(view, name, []).Data);
+        // A schedule changes images without a person, so its author must be allowed to.
+        for (const { Spec } of settings.Schedule ? servicesOf(view, name) : []) {
+          const { ContainerSpec: old, ...task } = Spec.TaskTemplate ?? {};
+          const Image = `${old?.Image?.split("@")[0]}@sha256:${"0".repeat(64)}`;
+          allowed(view, person, {
+            ...Spec,
+            TaskTemplate: { ...task, ContainerSpec: { ...old, Image } },
+          });
+        }
+      });
+      await own.call("update.set", { name, settings, include }, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
+  route(
+    "POST /fleet/stacks/:stack/update/undo",
+    "Bring back the version and data before an update",
+    {
+      right: "deploy",
+      dashboard: "operator",
+      body: [obj({ DryRun: opt(bool) }), "rollback"],
+      async serve(c, parts) {
+        const { own, person, body } = parts;
+        const name = stackIn(c);
+        const answer = await confirmed(c, parts, (view): UpdateAnswer => {
+          const { checkpoint: { Services }, ...plan } = planRollback(view, name, Date.now());
+          for (const spec of Services) allowed(view, person, withNetworkIds(view, spec));
+          checkOwnData(view, person, name, plan.Data);
+          return { ...plan, Changes: true };
+        });
+        if (body.DryRun) return c.json(answer);
+        const { id: ID } = await own.call("update.roll-back", { name }, c.req.raw.signal);
+        return c.json({ ...answer, ID } as UpdateAnswer);
+      },
+    },
+  ),
+];

@@ -1,0 +1,114 @@
+import assert from "node:assert/strict";
+import { needing } from "../../../../tests/support/needs.ts";
+import type { EngineApi } from "../../../adapters/docker/engine.ts";
+import { disk } from "../../../adapters/health/machine.ts";
+import { must } from "../../../adapters/lab_hosts/process.ts";
+import { silentLogger } from "../../../base/log.ts";
+import { listAside } from "./aside.ts";
+import { Checkpoints } from "./checkpoints.ts";
+import { namesIn } from "./folders.ts";
+import { NodeVolumes } from "./node_volumes.ts";
+
+const { test } = needing("mount rights", "rsync", "mkfs.ext4", "mkfs.xfs");
+const { signal } = new AbortController();
+
+/** With `fs`, the folder `disk` has a file system of its own. */
+async function node(fs?: "ext4" | "xfs") {
+  const root = await Deno.makeTempDir({ dir: "/var/tmp", prefix: "checkpoints-" });
+  const sh = (line: string) => must(["sh", "-ec", `cd ${root}; ${line}`]);
+  await sh("mkdir engine disk");
+  if (fs) await sh(`truncate -s 512M image; mkfs.${fs} -q image; mount -o loop image disk`);
+  await sh("mkdir disk/data; cd disk/data; echo one >a; echo same >b; mkdir sub; ln b sub/link");
+  const request = (_: string, path: string) =>
+    Promise.resolve(
+      Response.json(path.startsWith("/info") ? { DockerRootDir: `${root}/engine` } : []),
+    );
+  const boot = () =>
+    new Checkpoints(
+      new NodeVolumes({ request } as unknown as EngineApi, `${root}/engine`, silentLogger),
+    );
+  const { now } = Date;
+  // Files count as settled at once, so that the margin hides no fault of the proof.
+  Date.now = () => now() + 5_000;
+  const wish = (day = 1, names = [`${root}/disk/data`]) => (
+    { stack: "shop", names, at: `2026-01-0${day}T00:00:00.000Z`, until: "2026-01-09T00:00:00.000Z" }
+  );
+  return {
+    ...{ root, sh, boot, wish },
+    list: () => sh("cd disk/data; find . -printf '%p %y %m %U %n %T@\\n' | sort; grep -r . | sort"),
+    aside: () => listAside(`${root}/engine/fleet-volumes`),
+    async [Symbol.asyncDispose]() {
+      Date.now = now;
+      await sh(`umount --lazy disk 2>/dev/null || true; rm -r ${root}`);
+    },
+  };
+}
+
+for (const [fs, restarts] of [[undefined, false], ["ext4", true], ["xfs", false]] as const) {
+  const where = `${fs ?? "the engine's disk"}${restarts ? ", with a restart of the agent" : ""}`;
+  test(`a checkpoint has the last write, and comes back beside the failed data: ${where}`, async () => {
+    await using world = await node(fs);
+    const { sh, wish, aside } = world;
+    let checkpoints = world.boot();
+    await checkpoints.copy(wish(), signal);
+    assert.deepEqual(aside(), []);
+    await assert.rejects(checkpoints.check(wish(), signal), { kind: "not-found" });
+    // The first change keeps the file's size and time.
+    await sh(
+      "cd disk/data; cp -p a ../a; echo two >a; touch -r ../a a; rm b; echo new >c; chown 7 sub",
+    );
+    const stopped = await world.list();
+    if (restarts) checkpoints = world.boot();
+    await checkpoints.finish(wish(), signal);
+    await sh("cd disk/data; echo migrated >a; rm -r sub");
+    for (const _ of ["once", "again"]) await world.boot().restore(wish(), signal);
+    assert.deepEqual(await world.list(), stopped);
+    await checkpoints.drop(wish(), signal);
+    const [failed, ...others] = aside();
+    assert.deepEqual([Deno.readTextFileSync(`${failed!.path}/a`), others], ["migrated\n", []]);
+  });
+}
+
+test("a disk without room refuses the copy and keeps the last checkpoint; clones need no room", async () => {
+  for (const fs of ["ext4", "xfs"] as const) {
+    await using world = await node(fs);
+    const { sh, wish, aside, root } = world;
+    const checkpoints = world.boot();
+    const both = async (day: number) => {
+      await checkpoints.copy(wish(day), signal);
+      await checkpoints.finish(wish(day), signal);
+    };
+    await both(1);
+    await sh(
+      "fallocate -l 80M disk/data/large; dd if=/dev/zero of=disk/data/more bs=1M count=40 status=none; sync -f disk",
+    );
+    const { free } = disk(`${root}/disk`);
+    if (fs === "ext4") {
+      await assert.rejects(both(2), /needs 0.4 GB, and the disk has 0.3 GB free: .* --exclude/);
+      await checkpoints.drop(wish(2), signal);
+    } else await both(2);
+    assert.deepEqual(aside().map(({ id }) => id.split("@")[1]), [wish(fs === "ext4" ? 1 : 2).at]);
+    assert.ok(free - disk(`${root}/disk`).free < 2 ** 22);
+    await checkpoints.expire(Date.parse(wish().until), signal);
+    assert.deepEqual(namesIn(`${root}/disk`).filter((name) => name !== "lost+found"), ["data"]);
+  }
+});
+
+test("a link that has become a folder leads no write out of the copy, and a single file comes back", async () => {
+  await using world = await node();
+  const { sh, root } = world;
+  const wish = world.wish(1, [`${root}/disk/data`, `${root}/disk/file`]);
+  await sh(
+    `mkdir outside; echo host >outside/x; ln -s ${root}/outside disk/data/d; echo old >disk/file`,
+  );
+  const checkpoints = world.boot();
+  await checkpoints.copy(wish, signal);
+  await sh("cd disk/data; rm d; mkdir d; echo container >d/x");
+  await checkpoints.finish(wish, signal);
+  await sh("echo new >disk/file");
+  await checkpoints.restore(wish, signal);
+  const texts = ["outside/x", "disk/data/d/x", "disk/file"].map((path) =>
+    Deno.readTextFileSync(`${root}/${path}`)
+  );
+  assert.deepEqual(texts, ["host\n", "container\n", "old\n"]);
+});

@@ -1,0 +1,97 @@
+/** Safe updates with a full disk, and with a power cut of the data's node or the leader at each step. */
+import assert from "node:assert/strict";
+import type { Job } from "../../../src/features/updates/model/update.ts";
+import { until } from "../../support/until.ts";
+import { withFleetLab } from "../support/fleet_lab.ts";
+import { addDisks, cutPower, powerOn, volumesOf } from "../support/power_cuts.ts";
+import { REGISTRY_SETTINGS } from "../support/registry.ts";
+import { UpdatedShop } from "../support/updated_shop.ts";
+
+const ONLY = Deno.env.get("FLEET_UPDATE_FAULTS") ?? "";
+
+Deno.test("no fault during an update loses an acknowledged row", async (t) => {
+  await withFleetLab("safe-faults", 2, async (lab) => {
+    await Promise.all(lab.lab.hosts.map(addDisks));
+    await lab.form();
+    await using shop = await UpdatedShop.start(lab);
+    await shop.must("up");
+    shop.visit();
+    let { version } = await shop.serving();
+    const step = (name: string, fn: () => Promise<void>) =>
+      t.step({ name, fn, ignore: !name.match(ONLY) });
+    const isWhole = async () =>
+      assert.deepEqual(await shop.serving(), { version, lost: [], isMigrated: false });
+
+    await step("a version that answers 500 is undone", async () => {
+      await shop.push("errors");
+      const { stderr } = await shop.fleet("stack update shop");
+      assert.match(
+        stderr,
+        /are back: shop_app answers with status 500 at port 8000[^]*no table notes/,
+      );
+      await isWhole();
+    });
+
+    await step("a full disk refuses the update while the app serves", async () => {
+      await shop.push("good");
+      const h2 = lab.host("h2");
+      const fill = 'fallocate -l $(($(df --output=avail -k "$0" | tail -1) - 100000))K "$0/filler"';
+      assert.equal((await h2.exec(["sh", "-c", fill, volumesOf(h2)])).code, 0);
+      const { stderr } = await shop.fleet("stack update shop");
+      await h2.exec(["rm", `${volumesOf(h2)}/filler`]);
+      assert.match(
+        stderr,
+        /nothing was changed: h2: a checkpoint of .* needs 0.3 GB, and the disk has 0.1 GB/,
+      );
+      assert.equal((await shop.status())?.Last?.ClosedMs, undefined);
+      await isWhole();
+    });
+
+    const cuts: readonly (readonly [Job["Step"] | "open", "good" | "crashes"])[] = [
+      ["prepare", "crashes"],
+      ["stop", "crashes"],
+      ["judge", "crashes"],
+      ["undo", "crashes"],
+      ["judge", "good"],
+      ["open", "good"],
+    ];
+    let newest = "";
+    for (const [at, kind] of cuts) {
+      for (const [name, role] of [["h2", "node"], ["h1", "leader"]] as const) {
+        await step(
+          `a power cut of the ${role} at "${at}", with a version that is ${kind}`,
+          async () => {
+            if (kind === "good" || newest !== kind) await shop.push(newest = kind);
+            await shop.must("stack outdated --refresh shop");
+            const { ID } = await lab.post<{ ID: string }>("h1", "/fleet/stacks/shop/update", {});
+            await until(
+              `the step ${at}`,
+              async () => {
+                const { Job, Last } = await shop.status() ?? {};
+                return at === "open" ? Last?.ID === ID : Job?.Step === at;
+              },
+              120_000,
+              10,
+            );
+            await cutPower(lab.host(name));
+            await powerOn(lab.host(name));
+            await until(
+              "the end",
+              async () => (await shop.status().catch(() => {}))?.Last?.ID === ID,
+              300_000,
+            );
+            const { Outcome, Failure } = (await shop.status())!.Last!;
+            console.log(Outcome, Failure?.Reason ?? "");
+            assert.ok(
+              ["undone", "unchanged", ...kind === "good" ? ["updated"] : []].includes(Outcome),
+            );
+            if (Outcome === "updated") {
+              version = shop.pushed;
+            }
+            await isWhole();
+          },
+        );
+      }
+    }
+  }, { engineSettings: REGISTRY_SETTINGS });
+});
