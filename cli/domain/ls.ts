@@ -24,7 +24,7 @@ export const verb = defineVerb({
       Name: domain.Name,
       Target: domain.To ?? `${domain.Service}:${domain.Port}`,
       Certificate: certificateText(domain),
-      OpenTo: openTo(domain),
+      OpenTo: openTo(domain).join(", "),
       Problem: domain.Problem ?? "",
     }));
     env.stdout.write(renderList(SHAPE, rows, flags));

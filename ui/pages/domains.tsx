@@ -83,7 +83,7 @@ function List({ domains }: { readonly domains: readonly ListedDomain[] }) {
               {To ??
                 (ServiceID ? <a href={`#/service/${ServiceID}`}>{Service}:{Port}</a> : Service)}
             </td>
-            <td>{openTo(domain)}</td>
+            <td>{openTo(domain).map((who, i) => <div key={i}>{who}</div>)}</td>
             <td>{Signer && `${SIGNERS[Signer]}, until ${Until.slice(0, 10)}`}</td>
             <td>{Problem && <span class="wrong">{Problem}</span>}</td>
             <td class="actions">

@@ -44,7 +44,7 @@ export async function elsewhere<T>(work: () => T | Promise<T>): Promise<T> {
   }
 }
 
-export async function measure(request: () => Promise<unknown>) {
+async function measure(request: () => Promise<unknown>) {
   const beganMs = cpuMs();
   [turnMs, stallMs] = [beganMs, 0];
   // This timer stands for the heartbeats.

@@ -59,6 +59,12 @@ const REQUESTS: Record<string, [most: number, make: (count: number) => object]> 
       [name, [most, make]],
     ) => [name, [most, (n: number) => ({ File: JSON.stringify(make(n)) })]]),
   ),
+  "text from variables": [250, (n) => ({
+    File: JSON.stringify({
+      services: entries(n, (i) => `s${i}`, service({ environment: { A: "${A}" } })),
+    }),
+    Project: { Variables: [{ Name: "A", Value: "a".repeat(30_000) }], Files: [] },
+  })],
   "included files": [200, (n) => ({
     File: JSON.stringify({ include: many(n, (i) => `${i}.yaml`) }),
     Project: {

@@ -292,7 +292,7 @@ Deno.test("an older manager or node never opens a restricted domain to everybody
       .map(({ serviceId }) => serviceId === id);
   };
   assert.deepEqual([served("n1"), served("old")], [[true, true, true], [false, false, true]]);
-  const listed = listDomains(cluster.store, 0).map(openTo);
+  const listed = listDomains(cluster.store, 0).flatMap(openTo);
   assert.deepEqual(listed, ["everybody", "private addresses", "everybody"]);
 });
 

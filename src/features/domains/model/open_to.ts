@@ -1,8 +1,8 @@
 import { PRIVATE } from "../../../model/address_lists.ts";
 import type { ListedDomain } from "./listed_domain.ts";
 
-/** Who can open a domain, for lists. */
-export function openTo({ Allow, HasLogin }: ListedDomain): string {
-  const who = Allow?.map((entry) => entry === PRIVATE ? "private addresses" : entry).join(", ");
-  return `${who ?? "everybody"}${HasLogin ? ", with a login" : ""}`;
-}
+/** Who can open a domain, as the items of a list. */
+export const openTo = ({ Allow = ["everybody"], HasLogin }: ListedDomain): string[] => [
+  ...Allow.map((entry) => entry === PRIVATE ? "private addresses" : entry),
+  ...HasLogin ? ["with a login"] : [],
+];
