@@ -73,7 +73,8 @@ const RELEASE_TESTS: readonly string[] = [
 /** CI has the same inputs at an eighth of their size. */
 export const FULL_LIMITS_JOB: Job = {
   name: "limits at their full size",
-  args: [...TEST, "tests/scenario/limits/full_size.ts"],
+  // Its log has the figures.
+  args: [...TEST.filter((flag) => flag !== "--quiet"), "tests/scenario/limits/full_size.ts"],
   needsCore: true,
 };
 
