@@ -39,6 +39,7 @@ Deno.test("a stack is deployed from a text, which the cluster keeps with its aut
   assert.deepEqual(plan.body.Lines, [
     "network shop_default: is created",
     "service shop_web: is created",
+    "    opens *:8080->80/tcp",
   ]);
   assert.equal((await deploy(web("nginx:1"))).body.Version, 1);
   assert.equal(image(), "nginx:1");
