@@ -34,3 +34,13 @@ export function pause(ms: number, signal: AbortSignal): Promise<void> {
 
 /** Lets timers and sockets run between two parts of a long computation. */
 export const giveTurn = (): Promise<void> => new Promise((resolve) => setTimeout(resolve));
+
+const RESPONSES = new WeakMap<ReadableStream, Response>();
+
+/**
+ * Keeps a response of `fetch` alive as long as its body. Deno forgets the request's signal when it
+ * collects the response, and no abort would then end a stream that somebody still reads.
+ */
+export function keepAbortable(response: Response): void {
+  if (response.body) RESPONSES.set(response.body, response);
+}

@@ -1,4 +1,5 @@
 import { withoutRpcCode } from "../base/rpc_code.ts";
+import { keepAbortable } from "../base/abortable.ts";
 import { FleetError } from "../base/errors.ts";
 import { trustMachineAuthorities, unixHttpClient } from "../base/outgoing.ts";
 import type { ErrorKind } from "../base/errors.ts";
@@ -143,6 +144,7 @@ export function connect(
       if (options.signal?.aborted) throw options.signal.reason;
       throw connectError(shown, error, method !== "GET" && method !== "HEAD");
     }
+    if (options.signal) keepAbortable(response);
     if (response.headers.get(STALE_HEADER) === "true") onStale();
     if (response.ok) return response;
     throw new ApiError(response.status, await errorText(response));

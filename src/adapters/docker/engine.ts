@@ -1,4 +1,4 @@
-import { abortable } from "../../base/abortable.ts";
+import { abortable, keepAbortable } from "../../base/abortable.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { LineSplitter } from "../../base/lines.ts";
 import { unixHttpClient } from "../../base/outgoing.ts";
@@ -246,6 +246,7 @@ export class Engine implements EngineApi {
       this.#version = undefined;
       throw noAnswer(this.socket, error);
     }
+    if (signal) keepAbortable(response);
     // Renegotiate if the engine's version has changed. An upgrade does not always cause a
     // connection error, because systemd can keep the socket open while the engine restarts.
     const offered = response.headers.get("api-version") ?? this.#offered;
