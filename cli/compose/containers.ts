@@ -6,6 +6,7 @@ import { filtersText } from "../../src/client/query.ts";
 import { IMAGE_LABEL } from "../../src/core/stack/naming.ts";
 import { CONTAINER_NAME_LABEL } from "../../src/model/compose_labels.ts";
 import { taggedImage } from "../../src/model/tagged_image.ts";
+import { isOneOff } from "../../src/model/one_off.ts";
 import { resumedSpec } from "../../src/model/stopped.ts";
 import { isDown, shownState } from "../../src/model/task_restarts.ts";
 import { isTerminal } from "../../src/model/task_state.ts";
@@ -52,7 +53,9 @@ export function containersOf(
   tasks: readonly ApiTask[],
 ): Container[] {
   return services.flatMap(({ key, service }): Container[] => {
-    const own = service.Spec.TaskTemplate?.ContainerSpec?.Labels?.[CONTAINER_NAME_LABEL];
+    const own = isOneOff(service.Spec)
+      ? `${project}-${key}`
+      : service.Spec.TaskTemplate?.ContainerSpec?.Labels?.[CONTAINER_NAME_LABEL];
     const named = (index: number) => (
       { key, service, index, name: own ?? `${project}-${key}-${index}` }
     );

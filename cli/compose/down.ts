@@ -33,9 +33,10 @@ export const verb = defineVerb({
       const replicated = services.filter(({ service }) => service.Spec.Mode?.Replicated);
       await stopServices(context, { name, services: replicated }, timeout);
     }
+    const going = [...services, ...prunes ? project.oneOffs : []].map(({ key }) => key);
     const code = await down(
       { ...context, print: context.warn },
-      isWhole ? [] : services.map(({ key }) => key),
+      isWhole ? [] : going,
       {
         ...{ ...projectFlags(context), projectName: name },
         ...(volumes && { volumes }),

@@ -5,7 +5,8 @@ import type { ApiNode, ApiService, ApiTask } from "../../src/client/api_types.ts
 import { segment } from "../../src/client/query.ts";
 import { DEFAULT_STOP_GRACE_NS } from "../../src/model/defaults.ts";
 import { awaitedServices } from "../../src/model/dependencies.ts";
-import { isStopped, resumedSpec, stoppedSpec, withStop } from "../../src/model/stopped.ts";
+import { isPaused } from "../../src/model/service.ts";
+import { isStopped, resumedSpec, withStop } from "../../src/model/stopped.ts";
 import { isTerminal } from "../../src/model/task_state.ts";
 import { restartedSpec } from "../everyday/restart.ts";
 import type { FleetCommand } from "../fleet_command.ts";
@@ -83,7 +84,13 @@ export async function signalContainer({ client }: VerbContext, id: string, signa
 export async function stopServices(context: VerbContext, project: Chosen, seconds?: number) {
   const { services, containers } = await look(context, project);
   const running = services.filter((one) => !hasEnded(one, containers));
-  for (const { service } of running) stoppedSpec(service.Spec);
+  const other = running.find(({ service }) => !service.Spec.Mode?.Replicated)?.key;
+  if (other !== undefined) {
+    throw new FleetError(
+      "invalid",
+      `${other} is a global service or a job, which cannot be stopped: name the others, or use "fleet compose down ${other}"`,
+    );
+  }
   for (const group of seconds === 0 ? [running] : inOrder(running).reverse()) {
     const changed = group.filter(({ service }) => !isStopped(service.Spec));
     for (const { service } of changed) await putService(context, service, withStop(service.Spec));
@@ -134,7 +141,6 @@ async function untilEnded(context: VerbContext, project: Chosen, seconds = Infin
  * @throws FleetError unavailable if a container does not start, timeout
  */
 export async function startServices(context: VerbContext, project: Chosen): Promise<void> {
-  const { env, warn } = context;
   const { services, containers } = await look(context, project);
   const resting = services.filter((one) =>
     isStopped(one.service.Spec) || one.service.Spec.Mode?.Replicated && hasEnded(one, containers)
@@ -147,10 +153,24 @@ export async function startServices(context: VerbContext, project: Chosen): Prom
     await putService(context, service, spec, { query: { order: "stop-first" } });
     since ??= (await getService(context, service.ID)).UpdatedAt;
   }
+  await untilRunning(context, { ...project, services: resting }, since!);
+  for (const { service } of resting) context.warn(`${service.Spec.Name} started`);
+}
+
+/**
+ * Waits until the services' present specs have their containers, and names those that crash.
+ * @param since the time of the change
+ * @throws FleetError unavailable if a container does not start, timeout
+ */
+export async function untilRunning(context: VerbContext, project: Chosen, since: string) {
+  const { env, warn } = context;
   const untilMs = env.now() + START_MS;
-  const seen = await watch(context, { ...project, services: resting }, (seen) => {
+  const { containers } = await watch(context, project, (seen) => {
     if (haveStarted(seen)) return seen;
-    const failure = startFailure(seen, since!);
+    const paused = seen.services.find(({ service }) => isPaused(service));
+    const failure = startFailure(seen, since) ??
+      (paused &&
+        `${paused.key}: ${paused.service.UpdateStatus?.Message}; see "fleet compose logs ${paused.key}"`);
     if (failure) throw new FleetError("unavailable", failure);
     if (env.now() < untilMs) return;
     throw new FleetError(
@@ -158,6 +178,5 @@ export async function startServices(context: VerbContext, project: Chosen): Prom
       'some containers have not started: see "fleet compose ps --all"',
     );
   }, { isCurrent: true });
-  for (const { service } of resting) warn(`${service.Spec.Name} started`);
-  for (const line of crashLines(seen.containers)) warn(line);
+  for (const line of crashLines(containers)) warn(line);
 }

@@ -1,6 +1,7 @@
 import { FleetError } from "../../src/base/errors.ts";
 import type { ApiService, ApiTask } from "../../src/client/api_types.ts";
 import { STACK_LABEL } from "../../src/core/stack/naming.ts";
+import { isOneOff } from "../../src/model/one_off.ts";
 import { printJson } from "../json_flag.ts";
 import { naturalCompare } from "../render/natural_sort.ts";
 import { renderTable } from "../render/table.ts";
@@ -28,7 +29,10 @@ export const verb = defineVerb({
       client.get<ApiTask[]>("/tasks"),
       plainProjects(context, all === true),
     ]);
-    const byStack = Map.groupBy(services, ({ Spec }) => Spec.Labels?.[STACK_LABEL] ?? "");
+    const byStack = Map.groupBy(
+      services.filter(({ Spec }) => !isOneOff(Spec)),
+      ({ Spec }) => Spec.Labels?.[STACK_LABEL] ?? "",
+    );
     byStack.delete("");
     const own = [...byStack].map(([Name, members]) => {
       const project = { name: Name, services: members.map((service) => ({ key: "", service })) };

@@ -60,6 +60,7 @@ run -P -p 81:80 web
 run -v data web
 cp a b
 kill -s HUP web
+restart web
 stop -t 60
 stop
 ps -a

@@ -10,6 +10,7 @@ import { readCompose } from "../../src/features/stacks/client/read_compose.ts";
 import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
 import { unknownService } from "../../src/features/stacks/model/request.ts";
 import { stackService } from "../../src/model/compose_labels.ts";
+import { isOneOff } from "../../src/model/one_off.ts";
 import { oldContainers } from "../project/compose_project.ts";
 import { composeFlags } from "../project/project_flags.ts";
 import { naturalCompare } from "../render/natural_sort.ts";
@@ -34,6 +35,8 @@ export interface Project {
   readonly orphans: readonly ProjectService[];
   /** All deployed services. */
   readonly deployed: readonly ProjectService[];
+  /** The containers of `run`, with keys such as `web-run-1a2b3c`. They are in no other list. */
+  readonly oneOffs: readonly ProjectService[];
 }
 
 /** The flags before the verb. */
@@ -100,17 +103,19 @@ export async function findProject(
   checkStackName(name);
   const query = { filters: filtersText([], stackFilter(name)) };
   const active = Object.keys(file?.services ?? {});
-  const deployed = (await context.client.get<ApiService[]>("/services", { query }))
+  const all = (await context.client.get<ApiService[]>("/services", { query }))
     .map((service) => {
       const { Name = "" } = service.Spec;
       const key = [...active, ...inactive, ...keys].find((key) => stackService(name, key) === Name);
       return { key: key ?? Name.replace(`${name}_`, ""), service };
     }).sort((a, b) => naturalCompare(a.key, b.key));
+  const deployed = all.filter(({ service }) => !isOneOff(service.Spec));
   const known = [...new Set([...active, ...deployed.map(({ key }) => key)])];
   if (known.length > 0) checkKeys(keys, known);
   const wanted = keys.length > 0 ? keys : file ? active : known;
   return {
     ...{ name, file, lookup, deployed },
+    oneOffs: all.filter((one) => !deployed.includes(one)),
     services: deployed.filter(({ key }) => wanted.includes(key)),
     orphans: deployed.filter(({ key }) => file && ![...active, ...inactive].includes(key)),
   };

@@ -1,6 +1,7 @@
 import { humanDuration } from "../../src/base/duration.ts";
 import { FleetError } from "../../src/base/errors.ts";
-import { projectLabels } from "../../src/model/compose_labels.ts";
+import { projectLabels, stackService } from "../../src/model/compose_labels.ts";
+import { originalOf } from "../../src/model/one_off.ts";
 import { poorHealth } from "../../src/model/task_health.ts";
 import { addFormatFlags } from "../list_flags.ts";
 import { renderList } from "../render/list.ts";
@@ -43,7 +44,7 @@ function parseFilter(text: string) {
 export const verb = defineVerb({
   define: (command) =>
     addFormatFlags(command.argument("[service...]", "Only these services"))
-      .flag("-a, --all", "Include containers that do not run")
+      .flag("-a, --all", "Include containers that do not run, and those of run")
       .list("--filter <filter>", "The same as --status, written as status=running", parseFilter)
       .flag("--no-trunc", "Show ids and commands in full")
       .flag("--orphans", "Include services that are not in the file (default true)")
@@ -53,12 +54,20 @@ export const verb = defineVerb({
   async run(context, keys, flags) {
     const { client, env, print } = context;
     const project = await openProject(context, keys);
-    const services = keys.length > 0 || flags.orphans === false
-      ? project.services
-      : project.deployed;
+    const chosen = keys.length > 0 || flags.orphans === false ? project.services : project.deployed;
+    const oneOffs = project.oneOffs.filter(({ service }) =>
+      flags.all &&
+      (keys.length === 0 ||
+        keys.some((key) => stackService(project.name, key) === originalOf(service.Spec.Labels)))
+    );
+    const services = [...chosen, ...oneOffs];
     const asked: string[] = [...flags.status ?? [], ...flags.filter ?? []];
     const states = asked.length > 0 || flags.all ? asked : ["running", "restarting"];
     const containers = (await listContainers(client, { ...project, services }))
+      .map((one) => ({
+        ...one,
+        key: originalOf(one.service.Spec.Labels)?.slice(project.name.length + 1) ?? one.key,
+      }))
       .filter(({ state }) => states.length === 0 || states.includes(state));
     if (flags.quiet || flags.services) {
       const words = containers.map(({ id, key }) => flags.quiet ? id : key).filter(Boolean);

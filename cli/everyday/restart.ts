@@ -66,14 +66,19 @@ interface Options {
   readonly nodeId?: string | undefined;
   /** How to find the project whose edited files the services get. */
   readonly project?: ProjectFlags;
+  /** Whether an old task ends before its successor starts, unless the service names an order. */
+  readonly stopsFirst?: boolean;
+  /** Replaces the wait until a service is stable. Returns false if the person interrupts it. */
+  readonly wait?: (id: string) => Promise<boolean>;
 }
 
 /** Restarts the services one by one, and then those that restart with them. Leaves out jobs. */
 export async function restartServices(
   context: VerbContext,
   given: readonly ApiService[],
-  { quiet, noDeps, nodeId, project = {} }: Options,
+  options: Options,
 ): Promise<void> {
+  const { noDeps, nodeId, project = {} } = options;
   const named = given.filter(({ Spec }) => !isJobMode(modeOf(Spec)));
   const services = inOrder(noDeps ? named : await withDependents(context, named));
   const { sendEditedFiles } = await import("./edited_files.ts");
@@ -82,7 +87,7 @@ export async function restartServices(
     const { ID, Spec: { Name } } = service;
     const files = edited.find((one) => one.Name === Name && one.Edited.length > 0);
     if (files) context.print(`${Name} gets the edited ${files.Edited.join(", ")}`);
-    if (await restart(context, ID, named.includes(service) ? nodeId : undefined, quiet, files)) {
+    if (await restart(context, ID, named.includes(service) ? nodeId : undefined, options, files)) {
       context.print(`${Name} restarted`);
       continue;
     }
@@ -136,11 +141,13 @@ async function restart(
   context: VerbContext,
   id: string,
   nodeId: string | undefined,
-  quiet: boolean,
+  { quiet, stopsFirst, wait }: Options,
   files: ServiceFiles | undefined,
 ): Promise<boolean> {
   const service = await getService(context, id);
-  const order = restartOrder(service.Spec);
+  const order = stopsFirst && !service.Spec.UpdateConfig?.Order
+    ? "stop-first"
+    : restartOrder(service.Spec);
   // An older leader does not warn.
   if (!resumedSpec(service.Spec)) {
     for (const warning of startFirstWarnings(service.Spec, ["update", "rollback"])) {
@@ -149,7 +156,7 @@ async function restart(
   }
   const spec = restartedSpec(service.Spec, nodeId);
   await putService(context, service, files ? withFiles(spec, files) : spec, { query: { order } });
-  return await waitForService(context, id, { quiet });
+  return await (wait?.(id) ?? waitForService(context, id, { quiet }));
 }
 
 /**

@@ -37,10 +37,14 @@ async function run(root: string, script: string, side: string, variables: Record
       "-c",
       `. ${INPUTS}/functions.sh; ${command}`,
     ], {
-      ...{ cwd, timeoutMs: 180_000 },
+      ...{ cwd, timeoutMs: 120_000 },
       env: { ...variables, NAME, DOCKER_BUILDKIT: "0" },
     });
-    console.log(`${NAME} ${Math.round(performance.now() - beganMs)} ms: ${command}`);
+    Deno.writeTextFileSync(
+      "/tmp/compose-times",
+      `${NAME} ${Math.round(performance.now() - beganMs)} ms: ${command}\n`,
+      { append: true },
+    );
     const printed = result.stdout.replaceAll(NAME, "NAME").replaceAll(variables["PORT"]!, "PORT")
       .trim().split(/\s+/).join(" ");
     if (printed === out && result.code === Number(code)) continue;
@@ -112,6 +116,10 @@ Deno.test("command lines do the same with fleet compose as with Docker Compose",
       ),
     );
     assert.equal(wrong.flat().length, 0, wrong.flat().join("\n"));
+    const { stdout } = await capture(["sh", "-c", `echo row | ${BINARY} exec tool wc -c`], {
+      ...{ cwd: `${root}/fleet-shop`, env: sides.fleet },
+    });
+    assert.equal(stdout, "4\n");
     const volumes = await Promise.all([h1, h2].map((host) => host.docker(["volume", "ls", "-q"])));
     assert.deepEqual(volumes.map(({ stdout }) => stdout.includes("fleet-shop_rows")), [
       false,

@@ -6,6 +6,8 @@ deployer() { FLEET_HOST=$REMOTE FLEET_TOKEN=$DEPLOYER "$@"; }
 # Prints the variable $2 of the service $1.
 variable() { compose exec $1 sh -c "echo \$$2"; }
 
+starts_of() { compose logs $1 | grep -c ready; }
+
 # Prints some fields of a JSON text.
 fields() { grep -oE "\"($(IFS='|' && echo "$*"))\":[^,}]*" | sort; }
 

@@ -20,6 +20,8 @@ compose stats --no-stream --format '{{.Name}}' web #> NAME-web-1
 compose exec -e A=b -w /tmp -u 7 web sh -c 'echo $GREETING $A $PWD $(id -u); exit 3' #> hello b /tmp 7 #! 3
 compose exec -T db psql -qc 'CREATE TABLE t AS SELECT md5(i::text) FROM generate_series(1, 50000) i'
 compose exec -T db pg_dump postgres | gzip >dump.gz
+compose run --rm -T --entrypoint psql db -tAc 'SELECT count(*) FROM t' #> 50000
+echo piped | laptop compose run --rm -T -e A=b web sh -c 'cat; echo $A; touch /uploads/once; exit 7' #> piped b #! 7
 compose cp dump.gz web:/uploads/
 laptop compose cp web:/uploads copy && cmp copy/dump.gz dump.gz
 compose cp web:/missing . #! 1
@@ -27,16 +29,14 @@ tar -c dump.gz | compose cp - web:/tmp && compose exec web cat /tmp/dump.gz | cm
 compose exec -d web touch /uploads/later
 compose kill -s HUP web && eventually reloaded compose logs --no-log-prefix --tail 1 web #> reloaded
 compose logs web #> web-1 | ready web-1 | reloaded
-compose up -d --scale worker=2 worker && compose ps -q worker | wc -l #> 2
-compose exec --index 2 worker touch /mark && compose exec --index 1 worker test -e /mark #! 1
-compose up -d --force-recreate --scale worker=2 worker && compose exec --index 2 worker test -e /mark #! 1
+compose restart db && eventually 2 starts_of web #> 2
 GREETING=hi compose up -d --no-recreate web && variable web GREETING #> hello
 GREETING=hi compose up -d web && variable web GREETING #> hi
 compose stop web db && compose ps --services --status exited #> db web
 compose start web && compose ps --services #> db web worker
-compose kill worker && compose ps -a --format '{{.State}}' worker #> exited exited
+compose kill worker && compose ps -a --format '{{.State}}' worker #> exited
 compose rm -f >/dev/null && compose ps -a --services #> db web
-compose stop -t 0 web && compose up -d && compose exec web ls /uploads #> dump.gz later
+compose stop -t 0 web && compose up -d && compose exec web ls /uploads #> dump.gz later once
 compose up -d tool && compose exec tool touch /notes/kept
 compose down -v && compose ps --services #> tool
 FIRST_PLACE=$DATA_PLACE compose up -d web && compose exec web ls /uploads

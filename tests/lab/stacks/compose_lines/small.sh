@@ -4,6 +4,9 @@ deployer compose ps -a --format '{{.Service}} {{.State}}' #> server exited tests
 CODE=5 deployer compose up -d
 eventually 5 deployer compose ps -a --format '{{.ExitCode}}' tests #> 5
 deployer compose logs --no-log-prefix --tail 1 tests #> tested
+CODE=5 deployer compose up --abort-on-container-exit tests | grep -c tested #> 1 #! 5
+deployer compose run --rm --no-deps tests echo once #> once
+deployer compose restart server && deployer compose stop && deployer compose ps -q
 deployer compose down -t 1 && deployer compose ps -aq
 interrupted_at serving up server #! 130
 compose ps -a --format '{{.Service}} {{.State}}' #> server exited
