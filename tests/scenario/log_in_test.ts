@@ -290,6 +290,12 @@ Deno.test("on TCP, a certificate has its account's rights; without one, all of t
   const upgrade: [string, string][] = [["connection", "upgrade"], ["upgrade", "h2c"]];
   assert.match(await send("ann", "GET", "/version", "", upgrade), /ann is a viewer.*upgrade/);
   assert.equal(await send("ops", "GET", "/version", "", upgrade), "served");
+  // A route of the cluster, such as that of `compose run`, never hands its connection to an engine.
+  await root("POST", "/fleet/users", { Name: "rita", Role: "deployer", Stacks: ["shop"] });
+  const run = "/fleet/stacks/shop/runs/x";
+  assert.equal(await send("rita", "POST", run, "", upgrade), "served");
+  assert.match(await send("ann", "POST", run, "", upgrade), /ann is a viewer/);
+  assert.match(await send("rita", "GET", "/networks", "", upgrade), /rita is a deployer.*upgrade/);
   assert.match(await send(undefined, "GET", "/info"), /a client certificate is necessary/);
   assert.match(await send("ops", "GET", "/info", "fleet_guess"), /unknown or has expired/);
   const { Token } = await root("POST", "/fleet/users/ann/tokens", {

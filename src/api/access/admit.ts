@@ -3,7 +3,7 @@ import type { View } from "../../model/view.ts";
 import type { Backend } from "../backend.ts";
 import { header } from "../front/request_head.ts";
 import type { RequestHead } from "../front/request_head.ts";
-import { apiPath } from "../front/route_choice.ts";
+import { apiPath, isClusterPath } from "../front/route_choice.ts";
 import { asViewer } from "../sight/hide.ts";
 import { actionOf } from "./actions.ts";
 import { refusal } from "./changes.ts";
@@ -48,8 +48,9 @@ export async function admit(
   proven();
   if (person) {
     checkRequest(routes, person, head.method, path);
-    // Refuse an HTTP upgrade, because later requests on the connection would not be checked.
-    if (person.role !== "administrator" && header(head, "upgrade") !== undefined) {
+    // Refuse an upgrade that can reach an engine, because later requests would not be checked.
+    const upgrades = header(head, "upgrade") !== undefined && !isClusterPath(path);
+    if (person.role !== "administrator" && upgrades) {
       throw refusal(person, "upgrade a connection: leave out the header Upgrade");
     }
   }
