@@ -29,7 +29,6 @@ async function run(root: string, script: string, side: string, variables: Record
       assert.match(line, /^(#.*)?$/);
       continue;
     }
-    const beganMs = performance.now();
     const result = await capture([
       "bash",
       "-o",
@@ -40,11 +39,6 @@ async function run(root: string, script: string, side: string, variables: Record
       ...{ cwd, timeoutMs: 120_000 },
       env: { ...variables, NAME, DOCKER_BUILDKIT: "0" },
     });
-    Deno.writeTextFileSync(
-      "/tmp/compose-times",
-      `${NAME} ${Math.round(performance.now() - beganMs)} ms: ${command}\n`,
-      { append: true },
-    );
     const printed = result.stdout.replaceAll(NAME, "NAME").replaceAll(variables["PORT"]!, "PORT")
       .trim().split(/\s+/).join(" ");
     if (printed === out && result.code === Number(code)) continue;
