@@ -21,7 +21,7 @@ export const verb = defineVerb({
     const project = await findProject(context, keys);
     const { name, file, deployed, orphans } = project;
     const prunes = keys.length === 0 &&
-      (removeOrphans ?? /^(1|true)$/i.test(project.lookup("COMPOSE_REMOVE_ORPHANS") ?? ""));
+      (removeOrphans ?? /^(1|t|true|y)$/i.test(project.lookup("COMPOSE_REMOVE_ORPHANS") ?? ""));
     const services = [...project.services, ...prunes ? orphans : []];
     checkTimeout({ services }, timeout);
     const isWhole = keys.length === 0 && services.length === deployed.length;
