@@ -150,7 +150,6 @@ Deno.test("one-off containers", async (t) => {
       await lab.host("h2").stop("agent", "SIGKILL");
       await lab.host("h2").startAgent();
       await until("the client's end", async () => /-run-\w+: /.test(await sh("cat log")));
-      console.log(await sh("cat log"));
       await none();
     });
 
