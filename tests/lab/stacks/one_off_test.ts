@@ -73,9 +73,11 @@ Deno.test("one-off containers", async (t) => {
     });
 
     await t.step("a terminal has its size and its keys", async () => {
+      // Engine 20.10 takes the size only after the start.
+      const keys = "for i in $(seq 99); do stty size | grep 91 && exit 5; sleep 0.1; done; exit";
       const inner = `stty rows 31 cols 91; ${RUN} web sh`;
       const { code, stdout } = await attempt(
-        `printf 'stty size; exit 5\\n' | script -qec '${inner}' /dev/null`,
+        `echo '${keys}' | script -qec '${inner}' /dev/null`,
       );
       assert.match(`${code} ${stdout}`, /^5 .*31 91/s);
     });
