@@ -40,7 +40,7 @@ const world = await pageWorld();
 const browser = await launchBrowser();
 try {
   const page = await browser.newPage({
-    viewport: { width: 1360, height: 810 },
+    viewport: { width: 1360, height: 900 },
     deviceScaleFactor: pattern ? 1 : 1.5,
   });
   if (!pattern) await deploySamples(world);
