@@ -64,7 +64,7 @@ const RELEASE_TESTS: readonly string[] = [
   // CI has the same rules in tests/scenario/stacks, and unit tests of the proxy and the mesh.
   "services/half_migrated",
   // CI has a good and a crashing update in stacks/safe_update, and new leaders in tests/scenario.
-  "stacks/safe_update_faults",
+  "services/safe_update_faults",
   // CI has IPVS and ESP on Debian's kernel in vm/mesh_kernel.
   "vm/engines",
   "vm/service",

@@ -6,6 +6,7 @@ import type { Inspection, ListedContainer } from "../../../adapters/docker/inspe
 import { close, writeAll } from "../../../base/duplex.ts";
 import { readLogFrames } from "../../../base/log_frames.ts";
 import type { Probe } from "../model/update.ts";
+import { abortable } from "../../../base/abortable.ts";
 
 const CONNECT_MS = 2_000;
 const ANSWER_MS = 10_000;
@@ -25,27 +26,44 @@ export async function probe(
   const { Networks } = NetworkSettings as NonNullable<ListedContainer["NetworkSettings"]>;
   const addresses = Object.entries(Networks ?? {})
     .flatMap(([name, { IPAddress }]) => name === "host" ? "127.0.0.1" : IPAddress || []);
-  for (const hostname of addresses) {
-    const limit = AbortSignal.any([signal, AbortSignal.timeout(CONNECT_MS)]);
-    const connection = await Deno.connect({ hostname, port, signal: limit }).catch(() => undefined);
-    if (!connection) continue;
-    const timer = setTimeout(() => close(connection), ANSWER_MS);
-    try {
-      if (Host === undefined) return 0;
-      const head =
-        `GET ${Path} HTTP/1.1\r\nHost: ${Host}\r\nUser-Agent: fleet\r\nConnection: close`;
-      await writeAll(connection, new TextEncoder().encode(`${head}\r\n\r\n`));
-      const bytes = new Uint8Array(4_096);
-      const text = new TextDecoder().decode(bytes.subarray(0, await connection.read(bytes) ?? 0));
-      return Number(/^HTTP\/1\.[01] (\d{3})/.exec(text)?.[1] ?? 0);
-    } catch {
-      return 0;
-    } finally {
-      clearTimeout(timer);
-      close(connection);
+  // The mesh's network drops connections to a closed port, so no address may hold up the others.
+  const connection = await firstConnection(addresses, port);
+  if (!connection) return null;
+  const timer = setTimeout(() => close(connection), ANSWER_MS);
+  try {
+    if (Host === undefined) return 0;
+    const head = `GET ${Path} HTTP/1.1\r\nHost: ${Host}\r\nUser-Agent: fleet\r\nConnection: close`;
+    await writeAll(connection, new TextEncoder().encode(`${head}\r\n\r\n`));
+    const bytes = new Uint8Array("HTTP/1.1 200".length);
+    for (
+      let at = 0, count: number | null = 0;
+      count !== null && at < bytes.length;
+      at += count ?? 0
+    ) {
+      count = await connection.read(bytes.subarray(at));
     }
+    const text = new TextDecoder().decode(bytes);
+    return Number(/^HTTP\/1\.[01] (\d{3})/.exec(text)?.[1] ?? 0);
+  } catch {
+    return 0;
+  } finally {
+    clearTimeout(timer);
+    close(connection);
   }
-  return null;
+}
+
+async function firstConnection(
+  addresses: readonly string[],
+  port: number,
+): Promise<Deno.Conn | undefined> {
+  const late = new AbortController();
+  const timer = setTimeout(() => late.abort(), CONNECT_MS);
+  const all = addresses.map((hostname) => Deno.connect({ hostname, port, signal: late.signal }));
+  const first = await abortable(Promise.any(all), late.signal).catch(() => undefined);
+  clearTimeout(timer);
+  for (const one of all) one.then((other) => other === first || close(other), () => {});
+  late.abort();
+  return first;
 }
 
 export async function lastLines(

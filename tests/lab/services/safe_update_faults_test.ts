@@ -24,9 +24,9 @@ Deno.test("no fault during an update loses an acknowledged row", async (t) => {
 
     await step("a version that answers 500 is undone", async () => {
       await shop.push("errors");
-      const { stderr } = await shop.fleet("stack update shop");
+      const { stdout, stderr } = await shop.fleet("stack update shop");
       assert.match(
-        stderr,
+        stdout + stderr,
         /are back: shop_app answers with status 500 at port 8000[^]*no table notes/,
       );
       await isWhole();
