@@ -60,7 +60,7 @@ const RELEASE_TESTS: readonly string[] = [
   // CI has these updates in tests/scenario, and real ones in services/orchestration.
   "services/update_matrix",
   // CI has the plan, the rules on data and the client's lease in tests/scenario.
-  "stacks/one_off",
+  "services/one_off",
   // CI has the same rules in tests/scenario/stacks, and unit tests of the proxy and the mesh.
   "services/half_migrated",
   // CI has a good and a crashing update in stacks/safe_update, and new leaders in tests/scenario.

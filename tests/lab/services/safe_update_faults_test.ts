@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import type { Job } from "../../../src/features/updates/model/update.ts";
 import { until } from "../../support/until.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";
-import { addDisks, cutPower, powerOn, volumesOf } from "../support/power_cuts.ts";
-import { REGISTRY_SETTINGS } from "../support/registry.ts";
+import { addDisks, cutPower, powerOn, sh, volumesOf } from "../support/power_cuts.ts";
+import { LabRegistry, REGISTRY_SETTINGS } from "../support/registry.ts";
 import { UpdatedShop } from "../support/updated_shop.ts";
 
 const ONLY = Deno.env.get("FLEET_UPDATE_FAULTS") ?? "";
@@ -36,9 +36,9 @@ Deno.test("no fault during an update loses an acknowledged row", async (t) => {
       await shop.push("good");
       const h2 = lab.host("h2");
       const fill = 'fallocate -l $(($(df --output=avail -k "$0" | tail -1) - 100000))K "$0/filler"';
-      assert.equal((await h2.exec(["sh", "-c", fill, volumesOf(h2)])).code, 0);
+      await sh(h2, fill, volumesOf(h2));
       const { stderr } = await shop.fleet("stack update shop");
-      await h2.exec(["rm", `${volumesOf(h2)}/filler`]);
+      await sh(h2, 'rm "$0/filler"; sync -f "$0"', volumesOf(h2));
       assert.match(
         stderr,
         /nothing was changed: h2: a checkpoint of .* needs 0.3 GB, and the disk has 0.1 GB/,
@@ -75,6 +75,7 @@ Deno.test("no fault during an update loses an acknowledged row", async (t) => {
             );
             await cutPower(lab.host(name));
             await powerOn(lab.host(name));
+            if (name === shop.desk) await LabRegistry.start(lab.host(name));
             await until(
               "the end",
               async () => (await shop.status().catch(() => {}))?.Last?.ID === ID,
@@ -85,6 +86,7 @@ Deno.test("no fault during an update loses an acknowledged row", async (t) => {
             assert.ok(
               ["undone", "unchanged", ...kind === "good" ? ["updated"] : []].includes(Outcome),
             );
+            assert.doesNotMatch(Failure?.Reason ?? "", /GB free/);
             if (Outcome === "updated") {
               version = shop.pushed;
             }
