@@ -4,7 +4,7 @@ import { bool, int, obj, opt, str } from "./json.ts";
 
 type Labels = Readonly<Record<string, string>> | undefined;
 
-/** Service label: the slot whose data the one-off container uses, such as `shop_web.1`. */
+/** Service and container label: the slot whose data the one-off container uses, such as `shop_web.1`. */
 export const ONE_OFF_LABEL = "io.fleet.one-off";
 /**
  * Container label: a client attaches before the start, and the end of its input ends the

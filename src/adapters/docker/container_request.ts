@@ -91,7 +91,10 @@ function hostConfig(
   const spec = task.Spec.ContainerSpec ?? {};
   const limits = task.Spec.Resources?.Limits;
   const swap = task.Spec.Resources?.SwapBytes;
-  const log = task.Spec.LogDriver ?? task.LogDriver;
+  // The output of an attached command is for its client alone, and all viewers read logs.
+  const log = isAttached(spec)
+    ? { Name: "none", Options: {} }
+    : task.Spec.LogDriver ?? task.LogDriver;
   const labelled = files.filter(({ relabel }) => relabel);
   return compact({
     NetworkMode: networks.mode,

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { makeTask } from "../../../tests/support/make_task.ts";
 import { containerRequest } from "./container_request.ts";
+import { ATTACHED_LABEL } from "../../model/one_off.ts";
 import { expand } from "../../model/task_template.ts";
 
 const NODE = { id: "node1", hostname: "h1", architecture: "x86_64", os: "linux" };
@@ -220,4 +221,12 @@ Deno.test("a host name that is too long after expansion is cut to Linux's limit"
     ServiceAnnotations: { Name: "web", Labels: { place: "ü".repeat(40) } },
   })["Hostname"];
   assert.equal(label, "ü".repeat(31));
+});
+
+Deno.test("the output of an attached one-off container reaches no log", () => {
+  const { HostConfig } = request({
+    LogDriver: { Name: "journald" },
+    container: { Labels: { [ATTACHED_LABEL]: "" } },
+  });
+  assert.deepEqual(HostConfig["LogConfig"], { Type: "none", Config: {} });
 });

@@ -1,4 +1,5 @@
 import { projectLabels } from "../../model/compose_labels.ts";
+import { isOneOff, ONE_OFF_LABEL } from "../../model/one_off.ts";
 import { taskName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 
@@ -39,6 +40,8 @@ export function containerLabels(task: Task): Record<string, string> {
     ...projectLabels(task.ServiceAnnotations?.Name ?? "", task.ServiceAnnotations?.Labels),
     ...task.Spec.ContainerSpec?.Labels,
     ...NO_UPDATES,
+    ...(isOneOff(task.ServiceAnnotations) &&
+      { [ONE_OFF_LABEL]: task.ServiceAnnotations!.Labels![ONE_OFF_LABEL]! }),
     [LABEL.task]: "",
     [LABEL.taskId]: task.ID,
     [LABEL.taskName]: taskName(task),

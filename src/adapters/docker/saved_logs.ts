@@ -5,6 +5,7 @@ import { concatBytes } from "../../base/concat_bytes.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { STACK_LABEL } from "../../core/stack/naming.ts";
+import { ONE_OFF_LABEL } from "../../model/one_off.ts";
 import { MAX_SAVED_BYTES, MAX_SAVED_LINES } from "../../model/saved_log.ts";
 import type { SavedLog } from "../../model/saved_log.ts";
 import type { EngineApi } from "./engine.ts";
@@ -41,6 +42,8 @@ export class SavedLogs {
   /** Never throws: neither a full disk nor a log driver may keep a container from its removal. */
   async save({ Id, Config: { Labels, Tty = false }, State }: Inspection): Promise<void> {
     const label = (name: string) => Labels?.[name] ?? "";
+    // The output of a command may be a database's dump, and all viewers read saved logs.
+    if (label(ONE_OFF_LABEL)) return;
     const log: SavedLog = {
       Task: label(LABEL.taskId),
       ServiceID: label(LABEL.serviceId),

@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
+import { makeTask } from "../../../tests/support/make_task.ts";
 import { concatBytes } from "../../base/concat_bytes.ts";
 import { silentLogger } from "../../base/log.ts";
 import { readLogFrames } from "../../base/log_frames.ts";
+import { ONE_OFF_LABEL } from "../../model/one_off.ts";
 import { MAX_SAVED_BYTES } from "../../model/saved_log.ts";
 import type { EngineApi } from "./engine.ts";
 import type { Inspection } from "./inspection.ts";
-import { LABEL } from "./labels.ts";
+import { containerLabels, LABEL } from "./labels.ts";
 import { MAX_OF_SERVICE, SavedLogs } from "./saved_logs.ts";
 
 const bytes = (text: string) => new TextEncoder().encode(text);
@@ -89,4 +91,13 @@ Deno.test("an unreadable log, an odd name and a damaged file stop nothing", asyn
   world.state.log = [];
   await logs.save(container("t3"));
   assert.deepEqual([world.files().length, (await logs.read("t1")).length], [1, 0]);
+});
+
+Deno.test("the output of a one-off container is not saved", async () => {
+  using world = node();
+  for (const [Name, own] of [["db", {}], ["db-run", { [ONE_OFF_LABEL]: "db.1" }]] as const) {
+    const Labels = containerLabels(makeTask(Name, { ServiceAnnotations: { Name, Labels: own } }));
+    await world.open().save({ ...container(Name), Config: { Labels } } as Inspection);
+  }
+  assert.deepEqual(world.files().map((file) => file.split("~")[1]), ["db"]);
 });

@@ -1,5 +1,6 @@
 import { messageOf } from "../../base/errors.ts";
 import { textOf } from "../../base/http/answer.ts";
+import { isAttached } from "../../model/one_off.ts";
 import type { SavedLog } from "../../model/saved_log.ts";
 import type { Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
@@ -55,10 +56,12 @@ export interface Gathering {
   readonly failures: Map<string, string>;
 }
 
-/** The tasks that have had a container, and so have a log. */
+/** The tasks that have had a container, and so have a log. Attached one-off containers have none. */
 export async function withContainers({ backend, selection }: Gathering): Promise<Task[]> {
   const { value } = await backend.read((view) => selection.tasks(view));
-  return value.filter((task) => task.NodeID && task.Status.ContainerStatus?.ContainerID);
+  return value.filter((task) =>
+    task.NodeID && task.Status.ContainerStatus?.ContainerID && !isAttached(task.Spec.ContainerSpec)
+  );
 }
 
 /**
