@@ -49,7 +49,7 @@ export const verb: Verb<UpdateFlags> = {
         context.warn(`${flag}: ${reference} has no such entry, so nothing was removed`);
       }
       const pin = flags.image !== undefined && !flags.noResolveImage;
-      const spec = pin ? await pinImage(context, draft) : draft;
+      const spec = pin ? await pinImage(context, draft, service.Spec) : draft;
       const image = spec.TaskTemplate?.ContainerSpec?.Image ?? "";
       await putService(context, service, spec, {
         query: flags.withRegistryAuth ? {} : { registryAuthFrom: "spec" },

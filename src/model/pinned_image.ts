@@ -4,6 +4,12 @@ import type { Platform, ServiceSpec } from "./service_spec.ts";
 /** Container label: the digest of the last push under the name of an image that is not pinned. */
 export const PUSHED_LABEL = "io.fleet.pushed";
 
+/**
+ * How long the lookup of a tag with one login waits for the leader, and then for the engine. The
+ * engine may have a proxy that the leader lacks.
+ */
+export const LOOKUP_MS = { leader: 5_000, engine: 10_000 } as const;
+
 /** A registry's data about an image: Docker's `GET /distribution/{name}/json`. */
 export interface Distribution {
   readonly Descriptor?: { readonly digest?: string };

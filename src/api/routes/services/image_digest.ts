@@ -1,10 +1,10 @@
 import type { Context } from "hono";
 import { FleetError } from "../../../base/errors.ts";
 import { isImageReference } from "../../../model/image_reference.ts";
-import { pinnedSpec } from "../../../model/pinned_image.ts";
+import { LOOKUP_MS, pinnedSpec } from "../../../model/pinned_image.ts";
 import type { Distribution } from "../../../model/pinned_image.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
-import { isPullLimit, pullLimitError } from "../../../model/pull_limit.ts";
+import { isPullLimit, withRunningImage } from "../../../model/pull_limit.ts";
 import { apiPath } from "../../front/route_choice.ts";
 import type { FeatureParts } from "../parts.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
@@ -14,21 +14,20 @@ import { looseBoolean } from "../query.ts";
 
 /** Starting with this minor API version, clients pin images to a digest themselves. */
 const CLIENTS_PIN_FROM = 30;
-/** How long the creation or update of a service waits for the registry's answer. */
-const LOOKUP_TIMEOUT_MS = 10_000;
 
 /**
  * Pins the service's image to its current digest. As in Docker, this is done for clients that are
  * too old to pin images themselves. Any client can also ask for pinning with `?resolveImage=true`.
  * The registry is asked with the credentials from `logins`. If the digest cannot be found, the spec
  * stays unchanged, and a warning explains the consequences.
- * @throws FleetError conflict at the registry's limit
+ * @throws FleetError conflict at the registry's limit, unless `running` has the same tag
  */
 export async function pinImage(
   context: Context,
   engine: EngineFetch,
   spec: ServiceSpec,
   logins: LookupLogins,
+  running?: ServiceSpec,
 ): Promise<{ spec: ServiceSpec; warnings: string[] }> {
   const image = spec.TaskTemplate?.ContainerSpec?.Image ?? "";
   const unpinned = image !== "" && !image.includes("@") && isImageReference(image);
@@ -39,7 +38,10 @@ export async function pinImage(
   } catch (error) {
     context.req.raw.signal.throwIfAborted();
     const why = error instanceof Error ? error.message : String(error);
-    if (isPullLimit(why)) throw pullLimitError(image);
+    if (isPullLimit(why)) {
+      const kept = withRunningImage(spec, running);
+      return { spec: kept.spec, warnings: [kept.warning] };
+    }
     return {
       spec,
       warnings: [
@@ -78,14 +80,15 @@ export async function distribution(
   logins: LookupLogins,
   signal: AbortSignal,
 ): Promise<Distribution> {
-  const limit = AbortSignal.any([signal, AbortSignal.timeout(LOOKUP_TIMEOUT_MS)]);
+  const limit = () =>
+    AbortSignal.any([signal, AbortSignal.timeout(LOOKUP_MS.leader + LOOKUP_MS.engine)]);
   // The reference is not encoded: all its characters are valid in a path, and the engine's route
   // needs its slashes.
   const target = `/distribution/${image}/json`;
   const response = await askWithLogins(
     image,
     logins,
-    (headers) => engine(target, { method: "GET", negotiated: true, headers, signal: limit }),
+    (headers) => engine(target, { method: "GET", negotiated: true, headers, signal: limit() }),
   );
   const body = await response.json() as Distribution & { message?: string };
   if (response.ok) return body;

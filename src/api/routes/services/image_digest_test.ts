@@ -1,7 +1,7 @@
 import { deepStrictEqual } from "node:assert/strict";
 import { Hono } from "hono";
 import { Engine } from "../../../adapters/docker/engine.ts";
-import { pinImage } from "./image_digest.ts";
+import { distribution, pinImage, withLeadersLookups } from "./image_digest.ts";
 
 const DIGEST = `sha256:${"a".repeat(64)}`;
 
@@ -39,5 +39,29 @@ Deno.test("an image is pinned by an engine that refuses old API versions", async
     engine.close();
     await server.shutdown();
     await Deno.remove(folder, { recursive: true });
+  }
+});
+
+Deno.test("the engine has its own time after the leader's lookups have timed out", async () => {
+  const { timeout } = AbortSignal;
+  const limits: { leftMs: number; end: AbortController }[] = [];
+  const pass = (ms: number) => limits.forEach((one) => (one.leftMs -= ms) <= 0 && one.end.abort());
+  AbortSignal.timeout = (leftMs) => {
+    limits.push({ leftMs, end: new AbortController() });
+    return limits.at(-1)!.end.signal;
+  };
+  try {
+    const engine = withLeadersLookups(async (_, { headers, signal }) => {
+      pass(9_000);
+      signal!.throwIfAborted();
+      const status = headers?.["x-registry-auth"] === "cluster" ? 200 : 401;
+      return Response.json({ Descriptor: { digest: DIGEST } }, { status });
+    }, { lookUp: async () => void pass(5_000), share: async () => false });
+    const given = btoa(JSON.stringify({ username: "ann", password: "expired" }));
+    const logins = { given, ofCluster: async () => "cluster" };
+    const found = await distribution(engine, "app:1", logins, new AbortController().signal);
+    deepStrictEqual(found.Descriptor?.digest, DIGEST);
+  } finally {
+    AbortSignal.timeout = timeout;
   }
 });

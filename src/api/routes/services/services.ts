@@ -129,6 +129,7 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
         engine,
         withoutStalePlatforms(given, service.Spec),
         logins(c, auth ?? authOf(stored)),
+        service.Spec,
       );
     // `docker stack deploy` drops the label of a stop, and `docker service scale` keeps it. Only the
     // client's name tells that deployment from `fleet start`.

@@ -10,6 +10,7 @@ import { registryApp } from "../routes/registry/registry.ts";
 import { parseHostPort } from "../../../base/addresses.ts";
 import { abortable } from "../../../base/abortable.ts";
 import { isImageReference } from "../../../model/image_reference.ts";
+import { LOOKUP_MS } from "../../../model/pinned_image.ts";
 import { registryOf } from "../../../model/registry_login.ts";
 import { FleetError } from "../../../base/errors.ts";
 import { resultLines } from "../../../base/http/result_lines.ts";
@@ -36,8 +37,6 @@ import { helperProgram, isHelperName } from "../model/logins.ts";
  * waiting for that login.
  */
 const HELPER_TIMEOUT_MS = 20_000;
-/** After this time, the engine looks a tag up. It may have a proxy that the leader lacks. */
-const LOOK_UP_MS = 5_000;
 /** Such a registry is another one on each node. */
 const LOOPBACK = /^(localhost|127\.|\[::1\])/;
 /** Time limit for getting a new copy of a damaged file. */
@@ -150,7 +149,7 @@ export class OwnImages {
     signal: AbortSignal,
   ): Promise<Response | undefined> {
     if (!isImageReference(image) || image.includes("@") || LOOPBACK.test(registryOf(image))) return;
-    const limit = AbortSignal.any([signal, AbortSignal.timeout(LOOK_UP_MS)]);
+    const limit = AbortSignal.any([signal, AbortSignal.timeout(LOOKUP_MS.leader)]);
     const found = await abortable(this.cluster.lookUp(image, auth, limit), limit).catch(() => {});
     return found ? Response.json(found.body, { status: found.status }) : undefined;
   }
