@@ -51,9 +51,17 @@ export const manifestIn = (bytes: Uint8Array): Infer<typeof Manifest> =>
 export const configIn = (bytes: Uint8Array): ImageConfig =>
   decode(ImageConfig, parsed(bytes), "the image's configuration");
 
-/** @throws FleetError invalid */
+/** Leaves out what cannot be a tag. @throws FleetError invalid */
 export const tagsIn = (bytes: Uint8Array): readonly string[] =>
-  decode(obj({ tags: opt(list(str)) }), parsed(bytes), "the list of tags").tags ?? [];
+  (decode(obj({ tags: opt(list(str)) }), parsed(bytes), "the list of tags").tags ?? [])
+    .filter((tag) => /^\w[\w.-]{0,127}$/.test(tag));
+
+/** @throws FleetError invalid */
+export function tokenIn(bytes: Uint8Array): string {
+  const Answer = obj({ token: opt(str), access_token: opt(str) });
+  const { token, access_token: other = "" } = decode(Answer, parsed(bytes), "the registry's token");
+  return token || other;
+}
 
 function parsed(bytes: Uint8Array): unknown {
   try {

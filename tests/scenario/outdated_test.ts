@@ -1,5 +1,6 @@
 /** The command, the routes and the leader's loops in virtual time, with a real registry. */
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import type { EngineApi } from "../../src/adapters/docker/engine.ts";
 import { Group } from "../../src/base/group.ts";
 import { Transaction } from "../../src/core/store/transaction.ts";
@@ -11,8 +12,9 @@ import { listUpdates, problems } from "../../src/features/updates/core/report.ts
 import { checkTags } from "../../src/features/updates/leader/checker.ts";
 import { updateText } from "../../src/features/updates/model/outdated.ts";
 import { levelsOf } from "../../src/model/levels.ts";
-import { timeMs } from "../../src/model/meta.ts";
+import { timeMs, timeText } from "../../src/model/meta.ts";
 import { registryAuthHeader } from "../../src/model/registry_login.ts";
+import type { Role } from "../../src/model/roles.ts";
 import { FEATURES } from "../../src/wiring/features.ts";
 import { CliCluster } from "../support/cli_cluster.ts";
 import { CountedRegistry, LOGIN } from "../support/counted_registry.ts";
@@ -46,9 +48,11 @@ async function world({ isPrivate = false } = {}) {
   const clock = new ManualClock(Date.now());
   const logins = new Map<string, string>();
   const messages: Message[] = [];
+  const log = { refuses: (_entry: string): boolean => false };
   const write = async (run: (tx: Transaction) => unknown) => {
     const tx = new Transaction(store, clock.now());
     run(tx);
+    if (log.refuses(JSON.stringify(tx.changes()))) throw new Error("the entry is too large");
     store.apply(store.index + 1, tx.changes());
   };
   const logger = { log: (_: string, text: string) => assert.fail(text) } as never;
@@ -72,7 +76,8 @@ async function world({ isPrivate = false } = {}) {
       "the end of the checks",
       () =>
         dueTags(store, clock.now())
-          .every(([image]) => onlyWanted && !store.get("tag", image)?.Wanted),
+          .map(([image]) => store.get("tag", image))
+          .every((tag) => onlyWanted && !tag?.Wanted && !tag?.Tries),
       20_000,
       2,
     );
@@ -86,7 +91,7 @@ async function world({ isPrivate = false } = {}) {
     assert.ok(response.ok, await response.text());
   };
   return {
-    ...{ registry, cluster, store, clock, logins, messages, digests, newLeader, send },
+    ...{ registry, cluster, store, clock, logins, messages, digests, newLeader, send, log, idle },
     [Symbol.asyncDispose]: () => ends.disposeAsync(),
     async run(Name: string, image: string, digest: string, more: object = {}) {
       const TaskTemplate = {
@@ -374,4 +379,86 @@ test("nothing is checked or stored while a manager is older", async () => {
   assert.match((await w.cluster.fleet("stack outdated --refresh")).err, /upgrade it first/);
   assert.match((await w.cluster.fleet("stack outdated")).err, /web: a manager is older/);
   assert.equal(w.store.count("tag"), 0);
+});
+
+test("a registry at localhost is asked over plain HTTP, as the engine does", async () => {
+  await using w = await world();
+  const digest = await w.registry.pushSingle("app", ["1", "2"]);
+  const Image = `${w.registry.address.replace("127.0.0.1", "localhost")}/app:1@${digest}`;
+  await w.run("web", "app:1", digest, { Image });
+  await w.after(0);
+  assert.deepEqual(w.found(), ["web | 2 (major)"]);
+});
+
+test("a registry's odd platforms are not stored, and a failed write ends the check", async () => {
+  await using w = await world();
+  const old = await w.registry.pushSingle("app", ["latest"]);
+  await w.run("web", "app:latest", old);
+  const platform = { os: "linux", architecture: "s390x" };
+  const index = JSON.stringify({
+    manifests: [
+      { digest: old, platform: { ...platform, os: "x".repeat(9_000) } },
+      { digest: "x".repeat(9_000), platform },
+      { digest: old, platform },
+    ],
+  });
+  const digest = `sha256:${createHash("sha256").update(index).digest("hex")}`;
+  w.registry.intercept = (_, path) =>
+    path.endsWith("latest") || path.endsWith(digest) ? new Response(index) : undefined;
+  w.log.refuses = (entry) => entry.includes(digest);
+  await w.after(0);
+  assert.deepEqual(w.found(), ["web | the result of its check could not be stored"]);
+  w.log.refuses = () => false;
+  await w.after(6 * HOUR);
+  const { Platforms } = [...w.store.all("tag")][0]!.Digests.find((one) => one.Digest === digest)!;
+  assert.deepEqual(Platforms, [{ Name: "linux/s390x", Digest: old }]);
+});
+
+test("a check that three leaders did not survive waits like a failed one", async () => {
+  await using w = await world();
+  await w.run("web", "app:latest", await w.registry.pushSingle("app", ["latest"]));
+  let asked = 0;
+  w.registry.intercept = () => void (++asked <= 5 && w.newLeader());
+  await w.send("/fleet/outdated/check", {});
+  await w.idle();
+  assert.deepEqual([asked, w.found()], [3, ["web | its check was interrupted 3 times"]]);
+});
+
+test("a deployer's refresh is for own stacks and once in 10 s; an administrator's always asks", async () => {
+  await using w = await world();
+  for (const Name of ["shop", "blog"]) {
+    const Image = `${w.registry.address}/${Name}:latest@${await w.registry.pushSingle(Name, [
+      "latest",
+    ])}`;
+    const Labels = { "com.docker.stack.namespace": Name };
+    await w.send("/services/create", { Name, Labels, TaskTemplate: { ContainerSpec: { Image } } });
+  }
+  await w.after(0);
+  const refresh = async (role: Role, Stacks: string[] = []) => {
+    const person = { id: "p", name: "dora", role, ...(role === "deployer" && { stacks: ["sh*"] }) };
+    const { status } = await w.cluster.api.appOf("dora", person)(
+      new Request("http://fleet/fleet/outdated/check", {
+        ...{ method: "POST", headers: { "content-type": "application/json" } },
+        body: JSON.stringify({ Stacks }),
+      }),
+    );
+    await w.idle();
+    return [status, ...w.registry.take().map(({ path }) => path.split("/")[0])];
+  };
+  assert.deepEqual(await refresh("deployer", ["blog"]), [403]);
+  assert.deepEqual(await refresh("deployer"), [204, "shop"]);
+  const { index } = w.store;
+  assert.deepEqual([await refresh("deployer", ["shop"]), w.store.index], [[204], index]);
+  assert.deepEqual(await refresh("administrator"), [204, "blog", "shop"]);
+  // The control methods have a clock of their own, which stands still.
+  w.cluster.api.write((tx) => {
+    const tag = tx.get("tag", `${w.registry.address}/shop:latest`)!;
+    tx.update("tag", { ...tag, WantedAt: timeText(timeMs(tag.WantedAt) - 10_000) });
+  });
+  assert.deepEqual(await refresh("deployer", ["shop"]), [204, "shop"]);
+
+  let during: Promise<void> | undefined;
+  w.registry.intercept = () =>
+    void (during ??= w.send("/fleet/outdated/check", { Stacks: ["shop"] }));
+  assert.deepEqual(await refresh("administrator", ["shop"]), [204, "shop", "shop"]);
 });

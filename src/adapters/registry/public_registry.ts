@@ -1,5 +1,6 @@
 import { inCidr } from "../../base/cidr.ts";
 import { FleetError } from "../../base/errors.ts";
+import { IMAGE_REGISTRY } from "../../model/cluster_image.ts";
 import { HUB, repositoryOf } from "../../model/registry_login.ts";
 import type { PullLogin } from "../../model/registry_login.ts";
 import { engineGet } from "../docker/engine.ts";
@@ -34,7 +35,11 @@ export async function openPublic(
   if (login?.identitytoken) {
     throw new FleetError("unavailable", `${registry} has a login that only engines can use`);
   }
-  const host = registry.replace(/:\d+$/, "");
+  const address = registry.replace(/^localhost(?=:|$)/, "127.0.0.1");
+  if (address === IMAGE_REGISTRY) {
+    throw new FleetError("unavailable", `${registry} is the cluster's registry: write ${address}`);
+  }
+  const host = address.replace(/:\d+$/, "");
   const isInsecure = IndexConfigs[registry]?.Secure === false ||
     (InsecureRegistryCIDRs ?? []).some((cidr) => inCidr(host, cidr));
   const { username, password } = login ?? {};

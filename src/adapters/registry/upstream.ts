@@ -1,11 +1,13 @@
 import { createHash } from "node:crypto";
+import { abortable } from "../../base/abortable.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { isDigest } from "../../model/cluster_image.ts";
-import { tagsIn } from "../../model/remote_image.ts";
+import { tagsIn, tokenIn } from "../../model/remote_image.ts";
 import type { FetchedManifest, TagHead } from "../../model/remote_image.ts";
 import { HUB } from "../../model/registry_login.ts";
 import { fetchOutside } from "../outgoing/fetch_outside.ts";
 import type { OutsideRequest } from "../outgoing/fetch_outside.ts";
+import { addressesOf, isOffLimits } from "./local_targets.ts";
 
 /** The host of Docker Hub's registry API. */
 const HUB_HOST = "registry-1.docker.io";
@@ -20,6 +22,9 @@ const ANSWER_TIMEOUT_MS = 10_000;
 const STALL_MS = 60_000;
 /** The limit for a manifest, a configuration, or a page of tags. Docker Hub may send all tags at once. */
 const MAX_ANSWER_BYTES = 16 * 1024 * 1024;
+const MAX_TOKEN_BYTES = 64 * 1024;
+const MAX_REDIRECTS = 10;
+const REDIRECTS = [301, 302, 303, 307, 308];
 const TAGS_PER_PAGE = 1_000;
 const MAX_PAGES = 200;
 const MAX_TAGS = 200_000;
@@ -46,6 +51,11 @@ export class Upstream {
    * response causes the header to be replaced.
    */
   readonly #authorization = new Map<string, { readonly login: string; readonly header: string }>();
+  readonly #resolve: typeof addressesOf;
+
+  constructor(resolve: typeof addressesOf = addressesOf) {
+    this.#resolve = resolve;
+  }
 
   /** @throws FleetError unavailable, unauthorized, not-found */
   async head(repository: Repository, tag: string, signal: AbortSignal): Promise<TagHead> {
@@ -83,9 +93,10 @@ export class Upstream {
   async tags(repository: Repository, signal: AbortSignal): Promise<string[]> {
     let tags: string[] = [];
     let query = `n=${TAGS_PER_PAGE}`;
-    for (let page = 0; page < MAX_PAGES && tags.length <= MAX_TAGS; page++) {
+    for (let page = 0; page < MAX_PAGES; page++) {
       const { bytes, headers } = await this.#read(repository, `tags/list?${query}`, signal);
       tags = tags.concat(tagsIn(bytes));
+      if (tags.length > MAX_TAGS) break;
       // Only the link's query counts, so that the login goes to no other address.
       const next = /<[^<>?]*\?([^<>]*)>\s*;\s*rel="?next/.exec(headers.get("link") ?? "")?.[1];
       if (next === undefined) return tags;
@@ -133,20 +144,45 @@ export class Upstream {
     method = "GET",
   ): Promise<{ readonly bytes: Uint8Array; readonly headers: Headers }> {
     const timeout = AbortSignal.timeout(ANSWER_TIMEOUT_MS);
-    const fails = (how: string) => new FleetError("unavailable", `${repository.registry} ${how}`);
+    const { registry } = repository;
     try {
       const limit = AbortSignal.any([signal, timeout]);
-      const { body, headers } = await this.#get(repository, path, limit, method);
-      const pieces: Uint8Array<ArrayBuffer>[] = [];
-      let size = 0;
-      for await (const piece of body ?? []) {
-        if ((size += piece.length) > MAX_ANSWER_BYTES) throw fails("sends too long an answer");
-        pieces.push(piece);
-      }
-      return { bytes: await new Blob(pieces).bytes(), headers };
+      const response = await this.#get(repository, path, limit, method);
+      const bytes = await bodyOf(registry, response, MAX_ANSWER_BYTES);
+      return { bytes, headers: response.headers };
     } catch (error) {
-      throw timeout.aborted ? fails("does not answer in time") : error;
+      if (!timeout.aborted) throw error;
+      throw new FleetError("unavailable", `${registry} does not answer in time`);
     }
+  }
+
+  /** Follows redirects itself, to check each address that the registry at `home` has chosen. */
+  async #fetch(
+    home: URL,
+    url: URL,
+    init: OutsideRequest & { readonly signal: AbortSignal },
+  ): Promise<Response> {
+    const headers = new Headers(init.headers);
+    const fails = (how: string) => new FleetError("unavailable", `${home.host} ${how}`);
+    const resolve = ({ hostname }: URL) => abortable(this.#resolve(hostname), init.signal);
+    for (let redirects = 0; redirects <= MAX_REDIRECTS; redirects++) {
+      // `fetch` would also read a `file:` URL.
+      if (!/^https?:$/.test(url.protocol)) throw fails("points to an address without HTTP");
+      if (url.origin !== home.origin) {
+        const [own, target] = await Promise.all([resolve(home), resolve(url)]);
+        if (isOffLimits(own, target, url.port)) {
+          throw fails(`points to ${url.host}, a local address that fleet does not ask for it`);
+        }
+      }
+      const response = await fetchOutside(url, { ...init, headers, redirect: "manual" });
+      const location = REDIRECTS.includes(response.status) && response.headers.get("location");
+      if (!location) return response;
+      await response.body?.cancel();
+      const next = new URL(location, url);
+      if (next.origin !== url.origin) headers.delete("authorization");
+      url = next;
+    }
+    throw fails("redirects too often");
   }
 
   async #get(
@@ -162,12 +198,13 @@ export class Upstream {
     const trust = trustFor(registry);
     let failure: unknown;
     for (const protocol of isInsecure ? ["https", "http"] : ["https"]) {
+      const home = `${protocol}://${host}`;
+      const send: Send = (url, init) =>
+        this.#fetch(new URL(home), new URL(url), { ...init, signal, ...trust });
       const ask = (authorization: string | undefined) =>
-        fetchOutside(`${protocol}://${host}/v2/${name}/${path}`, {
+        send(`${home}/v2/${name}/${path}`, {
           method,
           headers: { accept: ACCEPT, ...(authorization ? { authorization } : {}) },
-          signal,
-          ...trust,
         });
       try {
         const known = this.#authorization.get(key);
@@ -175,7 +212,7 @@ export class Upstream {
         if (response.status === 401) {
           await response.body?.cancel();
           const challenge = response.headers.get("www-authenticate") ?? "";
-          const authorization = await authorize(challenge, repository, signal, trust);
+          const authorization = await authorize(challenge, repository, send);
           if (this.#authorization.size >= MAX_AUTHORIZATIONS) this.#authorization.clear();
           this.#authorization.set(key, { login, header: authorization });
           response = await ask(authorization);
@@ -223,8 +260,7 @@ function checkLimit(registry: string, { status, headers }: Response): void {
 async function authorize(
   challenge: string,
   { registry, name, login }: Repository,
-  signal: AbortSignal,
-  trust: Trust,
+  send: Send,
 ): Promise<string> {
   const basic = login &&
     `Basic ${new TextEncoder().encode(`${login.username}:${login.password}`).toBase64()}`;
@@ -242,20 +278,29 @@ async function authorize(
   const url = new URL(realm);
   url.searchParams.set("service", values.get("service") ?? "");
   url.searchParams.set("scope", `repository:${name}:pull`);
-  const response = await fetchOutside(url, {
-    ...(basic ? { headers: { authorization: basic } } : {}),
-    signal,
-    ...trust,
-  });
+  const response = await send(url, basic ? { headers: { authorization: basic } } : {});
   if (!response.ok) {
     await response.body?.cancel();
     checkLimit(registry, response);
     throw new FleetError("unauthorized", `${registry} refuses the login (${response.status})`);
   }
-  const { token, access_token: other } = await response.json() as Record<string, string>;
-  return `Bearer ${token ?? other}`;
+  return `Bearer ${tokenIn(await bodyOf(registry, response, MAX_TOKEN_BYTES))}`;
 }
 
+/** @throws FleetError unavailable */
+async function bodyOf(registry: string, { body }: Response, maxBytes: number): Promise<Uint8Array> {
+  const pieces: Uint8Array<ArrayBuffer>[] = [];
+  let size = 0;
+  for await (const piece of body ?? []) {
+    if ((size += piece.length) > maxBytes) {
+      throw new FleetError("unavailable", `${registry} sends too long an answer`);
+    }
+    pieces.push(piece);
+  }
+  return await new Blob(pieces).bytes();
+}
+
+type Send = (url: string | URL, init: OutsideRequest) => Promise<Response>;
 type Trust = Pick<OutsideRequest, "client" | "authorities">;
 const trusts = new Map<string, Trust>();
 

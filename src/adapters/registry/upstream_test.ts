@@ -89,7 +89,7 @@ needing("openssl").test(
       isInsecure: false,
     };
     const program = `const { Upstream } = await import("${import.meta.resolve("./upstream.ts")}");
-const digest = "sha256:" + "a".repeat(64), { signal } = new AbortController();
+const digest = "${DIGEST}", { signal } = new AbortController();
 const { bytes } = await new Upstream().manifest(${JSON.stringify(repository)}, digest, signal);
 await Deno.stdout.write(bytes);`;
     try {
@@ -108,3 +108,68 @@ await Deno.stdout.write(bytes);`;
     }
   },
 );
+
+const serve = (answer: (url: URL, headers: Headers) => Response) =>
+  Deno.serve(
+    { hostname: "127.0.0.1", port: 0, onListen: () => {} },
+    ({ url, headers }) => answer(new URL(url), headers),
+  );
+const at = ({ addr }: Deno.HttpServer<Deno.NetAddr>, host = "127.0.0.1") => (
+  { registry: `${host}:${addr.port}`, name: "app", isInsecure: true }
+);
+const challenge = (text: string) =>
+  new Response(null, { status: 401, headers: { "www-authenticate": text } });
+
+Deno.test("a registry's tags and tokens have bounded sizes", async () => {
+  let answer = (_: URL) => Response.json({ tags: ["1.0", "1".repeat(129), "a b", "-", "v2_x"] });
+  await using server = serve((url) => answer(url));
+  const tags = () => new Upstream().tags(at(server), signal);
+  assert.deepEqual(await tags(), ["1.0", "v2_x"]);
+  answer = () => Response.json({ tags: Array(200_001).fill("1") });
+  await assert.rejects(tags(), /too many tags/);
+  answer = ({ origin, pathname }) =>
+    pathname === "/token"
+      ? Response.json({ token: "t", more: "x".repeat(100_000) })
+      : challenge(`Bearer realm="${origin}/token"`);
+  await assert.rejects(tags(), /too long an answer/);
+});
+
+Deno.test("a registry elsewhere cannot send the leader to its own loopback", async () => {
+  let asked = 0;
+  await using local = serve(() => (asked++, new Response("{}")));
+  const target = `http://127.0.0.1:${local.addr.port}/`;
+  let answer = (_: URL) => Response.redirect(target, 307);
+  await using server = serve((url) => answer(url));
+  // The guard takes this test's registry for a remote one.
+  const upstream = new Upstream((host) =>
+    Promise.resolve([host.replace("localhost", "192.0.2.1")])
+  );
+  const read = () => upstream.config(at(server, "localhost"), DIGEST, signal);
+  await assert.rejects(read(), /points to 127.0.0.1:\d+, a local address/);
+  answer = () => challenge(`Bearer realm="${target}"`);
+  await assert.rejects(read(), /a local address/);
+  answer = ({ origin, pathname }) =>
+    pathname === "/token" ? Response.redirect(target) : challenge(`Bearer realm="${origin}/token"`);
+  await assert.rejects(read(), /a local address/);
+  assert.equal(asked, 0);
+});
+
+Deno.test("redirects are bounded, and the login stays with the registry", async () => {
+  const logins: (string | null)[] = [];
+  await using storage = serve((_, headers) => {
+    logins.push(headers.get("authorization"));
+    return new Response("{}");
+  });
+  let target = `http://127.0.0.1:${storage.addr.port}/`;
+  await using server = serve(({ origin, pathname }, headers) =>
+    headers.has("authorization")
+      ? Response.redirect(pathname === "/moved" ? target : `${origin}/moved`, 307)
+      : challenge('Basic realm="r"')
+  );
+  const login = { username: "ann", password: "secret" };
+  const read = () => new Upstream().config({ ...at(server), login }, DIGEST, signal);
+  await read();
+  assert.deepEqual(logins, [null]);
+  target = `http://127.0.0.1:${server.addr.port}/moved`;
+  await assert.rejects(read(), /redirects too often/);
+});

@@ -16,6 +16,8 @@ const UNUSED_MS = 30 * DAY_MS;
 /** Of each tag, besides the digests that services run. */
 const MAX_DIGESTS = 30;
 export const MAX_TAGS = 1_000;
+/** After so many checks without a result, the check itself may be what ends the leaders. */
+export const MAX_TRIES = 3;
 
 /** The result of a check. After a failure, it has what was learned until then. */
 export interface Finding {
@@ -45,7 +47,8 @@ export const hasRoom = (view: View, image: string): boolean =>
 
 /** Whether the next check cannot wait until it is due. */
 export function isPending(tag: Tag | undefined, { digest, filter }: Watched): boolean {
-  return !tag || tag.Wanted === true || !tag.Digests.some(({ Digest }) => Digest === digest) ||
+  return !tag || tag.Wanted === true || tag.Tries !== undefined ||
+    !tag.Digests.some(({ Digest }) => Digest === digest) ||
     (filter !== undefined && !tag.Versions.some(({ Filter }) => Filter === filterKey(filter)));
 }
 
@@ -67,6 +70,20 @@ export function unusedTags(view: View, nowMs: number): string[] {
   return [...view.all("tag")]
     .filter(({ ID, DueAt }) => !used.has(ID) && (isFull || timeMs(DueAt) + UNUSED_MS < nowMs))
     .map(({ ID }) => ID).sort();
+}
+
+export function ensureTag(tx: Transaction, ID: string): Tag {
+  if (!tx.get("tag", ID)) {
+    tx.create("tag", { ID, Digests: [], Versions: [], DueAt: timeText(tx.nowMs) });
+  }
+  return tx.get("tag", ID)!;
+}
+
+/** Records a try before the registry is asked. A wish from now on gets a check of its own. */
+export function beginCheck(tx: Transaction, image: string): void {
+  if (!mayCheck(tx) || !hasRoom(tx, image)) return;
+  const { Wanted: _, ...tag } = ensureTag(tx, image);
+  tx.update("tag", { ...tag, Tries: (tag.Tries ?? 0) + 1 });
 }
 
 /** Stores a check of `image`. `users` are its services at the beginning of the check. */
@@ -100,7 +117,7 @@ export function storeFinding(
     ...(failure?.retryAfterMs && { PausedUntil: after(failure.retryAfterMs) }),
   };
   if (!known) return void tx.create("tag", fields);
-  const { Wanted: _wanted, Failure: _failure, PausedUntil: _paused, ...rest } = known;
+  const { Tries: _tries, Failure: _failure, PausedUntil: _paused, ...rest } = known;
   tx.update("tag", { ...rest, ...fields });
 }
 

@@ -1,16 +1,25 @@
 import type { Handlers } from "../../../core/control/feature.ts";
 import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
 import { STACK_LABEL } from "../../../core/stack/naming.ts";
-import { timeText } from "../../../model/meta.ts";
-import { hasRoom, isPending } from "./checks.ts";
+import { timeMs, timeText } from "../../../model/meta.ts";
+import { coversStack } from "../../../model/person.ts";
+import type { Person } from "../../../model/person.ts";
+import { ensureTag, hasRoom, isPending } from "./checks.ts";
 import { watchedTags } from "./watched.ts";
+
+/** Deployers get one check of a tag in this time. */
+const DEPLOYER_GAP_MS = 10_000;
 
 interface Methods {
   /**
    * Makes the leader check the images of these stacks now; of all services if none is named. With
-   * `onlyNew`, only the images that have had no check yet.
+   * `onlyNew`, only the images that have had no check yet. Those are due anyway, so a `deployer`
+   * also gets them for other stacks.
    */
-  "outdated.check": { args: { stacks: readonly string[]; onlyNew: boolean }; result: null };
+  "outdated.check": {
+    args: { stacks: readonly string[]; onlyNew: boolean; deployer?: Pick<Person, "stacks"> };
+    result: null;
+  };
 }
 
 declare module "../../../core/control/methods.ts" {
@@ -18,22 +27,21 @@ declare module "../../../core/control/methods.ts" {
 }
 
 export const methods: Handlers<keyof Methods> = {
-  "outdated.check"({ tx, nowMs }, { stacks, onlyNew }) {
+  "outdated.check"({ tx, nowMs }, { stacks, onlyNew, deployer }) {
     checkManagersKnow(tx, "updates", "checks for newer images", 3);
     for (const [ID, users] of watchedTags(tx)) {
-      const isMeant = stacks.length === 0 ||
-        users.some(({ service }) => stacks.includes(service.Spec.Labels?.[STACK_LABEL] ?? ""));
-      if (!isMeant || !hasRoom(tx, ID)) continue;
+      const meant = users.map(({ service }) => service.Spec.Labels?.[STACK_LABEL] ?? "")
+        .filter((stack) => stacks.length === 0 || stacks.includes(stack));
+      if (meant.length === 0 || !hasRoom(tx, ID)) continue;
       const known = tx.get("tag", ID);
-      if (onlyNew && !users.some((user) => isPending(known, user))) continue;
-      if (known) tx.update("tag", { ...known, Wanted: true });
-      else {tx.create("tag", {
-          ID,
-          Digests: [],
-          Versions: [],
-          DueAt: timeText(nowMs),
-          Wanted: true,
-        });}
+      if (deployer && known?.Wanted) continue;
+      const isNew = !known?.Tries && users.some((user) => isPending(known, user));
+      const isRecent = Math.abs(nowMs - timeMs(known?.WantedAt)) < DEPLOYER_GAP_MS;
+      const mayRepeat = !deployer ||
+        (!isRecent && meant.some((stack) => coversStack(deployer, stack)));
+      if (!isNew && (onlyNew || !mayRepeat)) continue;
+      const stamp = deployer && !isNew && { WantedAt: timeText(nowMs) };
+      tx.update("tag", { ...ensureTag(tx, ID), Wanted: true, ...stamp });
     }
     return null;
   },

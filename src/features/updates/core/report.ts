@@ -7,7 +7,16 @@ import type { View } from "../../../model/view.ts";
 import { updateText } from "../model/outdated.ts";
 import type { ServiceUpdates, Update } from "../model/outdated.ts";
 import type { SeenDigest, Tag } from "../model/tag.ts";
-import { DAY_MS, dueTags, hasRoom, isPending, MAX_TAGS, mayCheck, pauses } from "./checks.ts";
+import {
+  DAY_MS,
+  dueTags,
+  hasRoom,
+  isPending,
+  MAX_TAGS,
+  MAX_TRIES,
+  mayCheck,
+  pauses,
+} from "./checks.ts";
 import { filterKey, outsideImages, platformsOf, tagOf, watchedTags } from "./watched.ts";
 import type { Watched } from "./watched.ts";
 
@@ -104,7 +113,10 @@ export function notice(view: View, sinceMs: number, nowMs: number): Notice | und
   const isNew = ({ SeenAt }: { readonly SeenAt: string }) => timeMs(SeenAt) > sinceMs;
   const mayHaveNews = ({ Digests, Versions }: Tag) =>
     (Digests.length > 1 && Digests.some(isNew)) || Versions.some(({ Tags }) => Tags.some(isNew));
-  if (![...view.all("tag")].some(mayHaveNews) || dueTags(view, nowMs).length > 0) return undefined;
+  // A tag whose result is never stored must not hold back the news of all others.
+  const isAwaited = (image: string) => (view.get("tag", image)?.Tries ?? 0) <= MAX_TRIES;
+  if (![...view.all("tag")].some(mayHaveNews)) return undefined;
+  if (dueTags(view, nowMs).some(([image]) => isAwaited(image))) return undefined;
   const news = listUpdates(view, nowMs).filter(({ Updates }) => Updates.some(isNew));
   if (news.length === 0) return undefined;
   return {

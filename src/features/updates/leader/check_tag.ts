@@ -1,9 +1,10 @@
 /** Asks a registry about one tag, one request at a time. */
 import { factsOf, kindOf, messageOf } from "../../../base/errors.ts";
 import { printableSentence } from "../../../base/printable.ts";
+import { isDigest } from "../../../model/cluster_image.ts";
 import { repositoryOf } from "../../../model/registry_login.ts";
 import { configIn, manifestIn } from "../../../model/remote_image.ts";
-import type { RemoteRepository } from "../../../model/remote_image.ts";
+import type { ImageConfig, RemoteRepository } from "../../../model/remote_image.ts";
 import type { View } from "../../../model/view.ts";
 import type { Finding } from "../core/checks.ts";
 import { newerTags, versionIn } from "../core/versions.ts";
@@ -12,6 +13,7 @@ import type { TagFilter, Watched } from "../core/watched.ts";
 import type { Content } from "../model/tag.ts";
 
 const MAX_PLATFORMS = 32;
+const PLATFORM = /^[\w.-]{1,32}\/[\w.-]{1,32}$/;
 const MAX_REASON_CHARS = 300;
 const REFUSALS: readonly string[] = ["unauthorized", "not-found"];
 
@@ -125,16 +127,23 @@ async function readContent(
 ): Promise<Content> {
   const read = async (digest: string) => manifestIn((await remote.manifest(digest)).bytes);
   const top = await read(digest);
-  const listed = top.manifests?.flatMap(({ digest: Digest, platform: { os, architecture } = {} }) =>
-    // Attestations have the platform unknown/unknown.
-    os && os !== "unknown" ? [{ Name: `${os}/${architecture}`, Digest }] : []
-  ).slice(0, MAX_PLATFORMS);
+  const listed = top.manifests?.flatMap(({ digest, platform }) => platformIn(platform, digest))
+    .slice(0, MAX_PLATFORMS);
   const part = listed?.find(({ Name }) => used.includes(Name));
   const { config } = part ? await read(part.Digest) : top;
   if (!config) return { Platforms: listed ?? [] };
   const settings = configIn(await remote.config(config.digest));
   return {
-    Platforms: listed ?? [{ Name: `${settings.os}/${settings.architecture}`, Digest: digest }],
+    Platforms: listed ?? platformIn(settings, digest),
     ...versionIn(repositoryOf(image).name, settings),
   };
+}
+
+/** Empty for an attestation, whose platform is unknown/unknown, and for texts unfit to be stored. */
+function platformIn(
+  { os = "", architecture = "" }: Pick<ImageConfig, "os" | "architecture"> = {},
+  Digest: string,
+): NonNullable<Content["Platforms"]> {
+  const Name = `${os}/${architecture}`;
+  return os !== "unknown" && PLATFORM.test(Name) && isDigest(Digest) ? [{ Name, Digest }] : [];
 }

@@ -3,7 +3,8 @@ import { Rest, untilBeat } from "../../../base/clock.ts";
 import { messageOf } from "../../../base/errors.ts";
 import { registryOf } from "../../../model/registry_login.ts";
 import type { Leader } from "../../../roles/manager/cluster_work.ts";
-import { dueTags, storeFinding, unusedTags } from "../core/checks.ts";
+import { beginCheck, dueTags, MAX_TRIES, storeFinding, unusedTags } from "../core/checks.ts";
+import type { Finding } from "../core/checks.ts";
 import type { Watched } from "../core/watched.ts";
 import { checkTag } from "./check_tag.ts";
 import type { Registries } from "./check_tag.ts";
@@ -12,6 +13,10 @@ import type { Registries } from "./check_tag.ts";
 const LOOK_MS = 300_000;
 /** Each registry has one request at a time, and this many registries are asked at once. */
 const MAX_REGISTRIES = 4;
+
+const failed = (reason: string): Finding => (
+  { contents: new Map(), versions: new Map(), failure: { reason } }
+);
 
 type Parts = Pick<Leader, "store" | "writer" | "clock" | "logger">;
 
@@ -22,7 +27,7 @@ export async function checkTags(
 ): Promise<void> {
   const { store, clock, logger } = leader;
   const rest = new Rest();
-  let isWanted = [...store.all("tag")].some(({ Wanted }) => Wanted);
+  let isWanted = [...store.all("tag")].some(({ Wanted, Tries }) => Wanted || Tries);
   const unsubscribe = store.onApply((changes) => {
     if (!changes.some((change) => change.table === "tag" && change.object.Wanted)) return;
     isWanted = true;
@@ -52,11 +57,19 @@ async function checkDue(
       for (const id of unusedTags(tx, tx.nowMs)) tx.remove("tag", id);
     }, signal);
   }
+  const errors: unknown[] = [];
   const checkAll = async (due: readonly [string, Watched[]][]) => {
     const lists = new Map<string, readonly string[]>();
     for (const [image, users] of due) {
-      const finding = await checkTag(registries, { view: store, image, users, lists }, signal);
-      await writer.write((tx) => storeFinding(tx, image, users, finding), signal);
+      const tries = store.get("tag", image)?.Tries ?? 0;
+      await writer.write((tx) => beginCheck(tx, image), signal);
+      const finding = tries < MAX_TRIES
+        ? await checkTag(registries, { view: store, image, users, lists }, signal)
+        : failed(`its check was interrupted ${MAX_TRIES} times`);
+      const keep = (one: Finding) =>
+        writer.write((tx) => storeFinding(tx, image, users, one), signal);
+      await keep(finding).catch(() => keep(failed("the result of its check could not be stored")))
+        .catch((error: unknown) => errors.push(error));
       if (finding.failure?.retryAfterMs) return;
     }
   };
@@ -67,4 +80,5 @@ async function checkDue(
     for (let due = queue.shift(); due; due = queue.shift()) await checkAll(due);
   }));
   for (const result of results) if (result.status === "rejected") throw result.reason;
+  if (errors.length > 0) throw errors[0];
 }

@@ -1,5 +1,5 @@
 /** What the cluster has learned about the tags that its services run. */
-import { bool, list, obj, opt, str } from "../../../model/json.ts";
+import { bool, int, list, obj, opt, str } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
 import { metaFields } from "../../../model/meta.ts";
 
@@ -44,6 +44,10 @@ export const Tag = obj({
   DueAt: str,
   /** A person waits for the next check. */
   Wanted: opt(bool),
+  /** When a deployer last asked for a check. */
+  WantedAt: opt(str),
+  /** The checks that have begun since the last result. */
+  Tries: opt(int),
   /** Why the last check was not complete, and since when checks fail. Viewers see it. */
   Failure: opt(obj({ Reason: str, Since: str })),
   /** After status 429, no tag of this registry is checked until then. */

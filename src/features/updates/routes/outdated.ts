@@ -1,3 +1,4 @@
+import { checkStack } from "../../../api/access/changes.ts";
 import { read } from "../../../api/routes/read.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
@@ -15,8 +16,15 @@ export const outdatedRoutes: readonly Route[] = [
   route("POST /fleet/outdated/check", "Ask the registries for newer images now", {
     right: "files",
     body: [obj({ Stacks: opt(list(str)), OnlyNew: opt(bool) }), "stacks"],
-    async serve(c, { own, body: { Stacks: stacks = [], OnlyNew: onlyNew = false } }) {
-      await own.call("outdated.check", { stacks, onlyNew }, c.req.raw.signal);
+    async serve(c, { own, unaudited, person, body }) {
+      const { Stacks: stacks = [], OnlyNew: onlyNew = false } = body;
+      const { signal } = c.req.raw;
+      if (person && person.role !== "administrator") {
+        for (const stack of stacks) checkStack(person, stack);
+        const deployer = person.stacks ? { stacks: person.stacks } : {};
+        // An entry in the audit log would make each repeated request a write.
+        await unaudited.call("outdated.check", { stacks, onlyNew, deployer }, signal);
+      } else await own.call("outdated.check", { stacks, onlyNew }, signal);
       return c.body(null, 204);
     },
   }),
