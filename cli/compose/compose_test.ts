@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import type { DeployRequest } from "../../src/features/stacks/model/request.ts";
+import { TAKEOVER_LABEL } from "../../src/model/compose_labels.ts";
 import { isStopped } from "../../src/model/stopped.ts";
 import type { CliCluster } from "../../tests/support/cli_cluster.ts";
 import { composeCluster, logAnswer } from "../../tests/support/compose_cluster.ts";
@@ -92,9 +93,18 @@ Deno.test("a project that Docker Compose runs is not reported as stopped", async
     "/containers/c/json": found,
   };
   await using cluster = composeCluster({ engine: (path) => answers[path] });
-  const { code, err } = await typing(cluster)("compose stop");
-  assert.equal(code, 1);
-  assert.match(err, /work still belongs to Docker Compose/);
+  for (const line of ["stop", "down", "down -v", "down db"]) {
+    const { code, err } = await typing(cluster)(`compose ${line}`);
+    assert.equal(code, 1, line);
+    assert.match(err, /work still belongs to Docker Compose/);
+  }
+  assert.equal((await typing(cluster)("down")).code, 0);
+  const containers = [{ id: "c", restart: { Name: "no" }, runs: false, networks: {} }];
+  const Data = btoa(JSON.stringify({ containers, networks: [], volumes: {} }));
+  const Spec = { Name: "takeover.1", Labels: { [TAKEOVER_LABEL]: "work" }, Data };
+  cluster.api.write((tx) => tx.create("config", { ID: "t", Spec }));
+  answers["/containers/c/update"] = {};
+  assert.match((await typing(cluster)("compose down")).err, /The takeover is undone/);
 });
 
 Deno.test("pull reports a failure that the engine names after its first line", async () => {

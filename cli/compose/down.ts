@@ -7,7 +7,7 @@ import { down } from "../project/down.ts";
 import { managersStack } from "../stack/stack_details.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { addTimeoutFlag, checkTimeout, stopServices } from "./lifecycle.ts";
-import { findProject, projectFlags } from "./project.ts";
+import { openProject, projectFlags } from "./project.ts";
 import type { Project } from "./project.ts";
 
 export const verb = defineVerb({
@@ -18,7 +18,7 @@ export const verb = defineVerb({
       .refused("--rmi <which>", 'is not possible: leave it out, and then use "fleet image prune"')
       .examples("fleet compose down", "fleet compose down --volumes --remove-orphans"),
   async run(context, keys, { timeout, removeOrphans, volumes }) {
-    const project = await findProject(context, keys);
+    const project = await openProject(context, keys, { givesBack: keys.length === 0 });
     const { name, file, deployed, orphans } = project;
     const prunes = keys.length === 0 &&
       (removeOrphans ?? /^(1|t|true|y)$/i.test(project.lookup("COMPOSE_REMOVE_ORPHANS") ?? ""));

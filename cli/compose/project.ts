@@ -13,6 +13,7 @@ import { stackService } from "../../src/model/compose_labels.ts";
 import { isOneOff } from "../../src/model/one_off.ts";
 import { oldContainers } from "../project/compose_project.ts";
 import { composeFlags } from "../project/project_flags.ts";
+import { readTakeover } from "../project/takeover_record.ts";
 import { naturalCompare } from "../render/natural_sort.ts";
 import type { VerbContext } from "../verb.ts";
 import type { GroupFlags } from "./group.ts";
@@ -124,14 +125,20 @@ export async function findProject(
 /**
  * Like {@link findProject}, for the verbs that would seem to succeed on a project that they cannot
  * reach: a script may copy a database's files after `stop`.
+ * @param givesBack whether the verb undoes an unfinished takeover, which is then no obstacle
  * @throws FleetError conflict if Docker Compose runs the project on the connected node
  */
-export async function openProject(context: VerbContext, keys: readonly string[]): Promise<Project> {
+export async function openProject(
+  context: VerbContext,
+  keys: readonly string[],
+  { givesBack = false } = {},
+): Promise<Project> {
   const project = await findProject(context, keys);
   const { name, deployed } = project;
-  if (deployed.length > 0 || (await oldContainers(context.client, name)).length === 0) {
-    return project;
-  }
+  const old = deployed.length > 0 ? [] : await oldContainers(context.client, name);
+  if (old.length === 0) return project;
+  const recorded = givesBack ? (await readTakeover(context.client, name)).containers : [];
+  if (recorded.some(({ id }) => old.some((one) => one.id === id))) return project;
   throw new FleetError(
     "conflict",
     `the project ${name} still belongs to Docker Compose: use "docker compose", or take it over with "fleet compose up -d"`,

@@ -207,6 +207,7 @@ async function startDependencies(
     if (keys.length === 0) return;
     const code = await up(context, keys, {
       ...{ ...projectFlags(context), detach: true, noDeps: true, quiet, withRegistryAuth },
+      ...{ noRecreate: true, removeOrphans: false },
       profile: [...projectFlags(context).profile ?? [], ...file.services[key]?.profiles ?? []],
       builds: buildsOf(input, keys, build),
       ...(pull && { pull }),

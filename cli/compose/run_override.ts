@@ -4,6 +4,7 @@ import { defined } from "../../src/base/records.ts";
 import type { ComposeText } from "../../src/core/stack/load.ts";
 import { absolutePath } from "../../src/core/stack/paths.ts";
 import type { StackFile } from "../../src/core/stack/stack_file.ts";
+import { FLAG_VOLUME_LABEL } from "../../src/model/one_off.ts";
 import type { CliEnvironment } from "../environment.ts";
 
 export interface Overrides {
@@ -44,7 +45,9 @@ export function overrideText(
   });
   // A name that the file does not declare is the volume's whole name, as with `docker run`.
   const foreign = mounts.flatMap(([source = ""]) =>
-    /^[./]/.test(source) || Object.hasOwn(file.volumes, source) ? [] : [[source, { name: source }]]
+    /^[./]/.test(source) || Object.hasOwn(file.volumes, source)
+      ? []
+      : [[source, { name: source, labels: { [FLAG_VOLUME_LABEL]: "True" } }]]
   );
   const service = defined({
     // Another entrypoint does not get the service's command.

@@ -17,6 +17,8 @@ export const RESOLVE = { always: "always", missing: "changed", never: "never" } 
 /** `fleet compose up` sets the fields that are no flags. */
 type UpFlags = FlagsOf<typeof define> & Pick<DeployFlags, "builds" | "follow"> & {
   readonly start?: boolean;
+  /** The named services are missing, and all others must stay as they are. */
+  readonly noRecreate?: boolean;
 };
 
 /** The flags that mean the same to `fleet up` and `fleet compose up`. */
@@ -70,6 +72,8 @@ export async function up(
     ...composeFlags(given, services),
     ...(given.noBuild ? { build: false } : {}),
     ...(given.waitTimeout ? { timeout: given.waitTimeout } : {}),
+    // A safe update would stop the services that run.
+    ...(given.noRecreate && { safe: given.safe ?? false }),
     detach: false,
     resolveImage: given.pull ? RESOLVE[given.pull] : "as-compose",
     until: given.detach && !given.wait ? "started" : "healthy",
@@ -89,10 +93,11 @@ export async function up(
   const selection = {
     ...{ Services: services, Inactive: inactive, Scale },
     ...{ NoDeps: given.noDeps === true, ForceRecreate: given.forceRecreate === true },
+    ...(given.noRecreate && { NoRecreate: true }),
     ...(given.start !== undefined && { Start: given.start }),
   };
   const isSet = (name: string) => /^(1|t|true|y)$/i.test(input.lookup(name)?.trim() ?? "");
-  const prune = given.removeOrphans === true || isSet("COMPOSE_REMOVE_ORPHANS");
+  const prune = given.removeOrphans ?? isSet("COMPOSE_REMOVE_ORPHANS");
   const ignoresOrphans = isSet("COMPOSE_IGNORE_ORPHANS");
   if (prune && ignoresOrphans) {
     throw new FleetError(

@@ -4,6 +4,8 @@ import { bool, int, obj, opt, str } from "./json.ts";
 
 type Labels = Readonly<Record<string, string>> | undefined;
 
+/** Volume label: only `--volume` names it, so it is not the project's. */
+export const FLAG_VOLUME_LABEL = "com.docker.compose.oneoff";
 /** Service and container label: the slot whose data the one-off container uses, such as `shop_web.1`. */
 export const ONE_OFF_LABEL = "io.fleet.one-off";
 /**
@@ -13,6 +15,8 @@ export const ONE_OFF_LABEL = "io.fleet.one-off";
 export const ATTACHED_LABEL = "io.fleet.attached";
 
 export const OneOff = obj({
+  /** The only one who may attach. The first session deletes this, so there is no second. */
+  Creator: opt(str),
   /** The task stays prepared until its client is attached. */
   IsHeld: opt(bool),
   /** While a client follows it: when it is removed, unless the client's manager renews this time. */

@@ -1,6 +1,6 @@
 /** Which containers keep a task from starting, because they write to its data. */
 import type { TaskSpec } from "./service_spec.ts";
-import { commonMounts } from "./task_data.ts";
+import { cleanPath, commonMounts } from "./task_data.ts";
 
 /** A container's writable mount of some data. */
 export interface Writer {
@@ -41,6 +41,16 @@ export const isSecondWriter = (task: Writer, other: PlainWriter): boolean =>
 export const areDatabases = (...writers: Writer[]): boolean =>
   writers.every(({ target }) => DATABASE_PATH.test(target));
 
+const DATABASE_PROGRAM =
+  /^(postgres(ql)?|postgis|pgvector|pgvecto-rs|timescaledb(-ha)?|mysql(-server)?|mariadb|percona(-server)?|mongo(db)?|redis(-stack(-server)?)?|valkey|keydb)$/;
+
+/** Whether the image or `PGDATA` says that this is a database, wherever its mount is. */
+export function runsDatabase(spec: TaskSpec, { image, target }: Writer): boolean {
+  const folder = spec.ContainerSpec?.Env?.findLast((one) => one.startsWith("PGDATA="))?.slice(7);
+  return DATABASE_PROGRAM.test(programOf(image)) ||
+    folder !== undefined && `${cleanPath(folder)}/`.startsWith(`${cleanPath(target)}/`);
+}
+
 const keepState = (...writers: Writer[]): boolean =>
   writers.every(({ target }) => STATE_PATH.test(target));
 
@@ -60,7 +70,8 @@ export const isDouble = (a: ServiceWriter, b: ServiceWriter): boolean =>
   (a.target === b.target || keepState(a, b));
 
 /** The images of databases start their server without a command, or with flags only. */
-const SERVER_COMMAND = /^(\S*entrypoint\S* ?)?($|-|(\S*\/)?(postgres|mysqld|mariadbd|mongod)( |$))/;
+const SERVER_COMMAND =
+  /^(\S*entrypoint\S* ?)?($|-|(\S*\/)?(postgres|mysqld|mariadbd|mongod|(redis|valkey|keydb)-server)( |$))/;
 
 /** Whether both start a database's server, even with different flags. A client such as psql is none. */
 export const areServers = (a: ServiceWriter, b: ServiceWriter): boolean =>

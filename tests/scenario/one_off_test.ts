@@ -8,7 +8,13 @@ import { chunksOf, writeAll } from "../../src/base/duplex.ts";
 import { frame } from "../../src/base/log_frames.ts";
 import type { StackFile } from "../../src/core/stack/stack_file.ts";
 import { oneOffPlan } from "../../src/features/stacks/core/one_off_spec.ts";
-import { expire, KEEP_MS, LEASE_MS, oneOffState } from "../../src/features/stacks/core/one_offs.ts";
+import {
+  clientOf,
+  expire,
+  KEEP_MS,
+  LEASE_MS,
+  oneOffState,
+} from "../../src/features/stacks/core/one_offs.ts";
 import type { Step } from "../../src/features/stacks/core/one_offs.ts";
 import { serveOneOff } from "../../src/features/stacks/routes/attach.ts";
 import { waitsForDouble } from "../../src/features/volumes/core/task_writers.ts";
@@ -119,6 +125,32 @@ Deno.test("a client may run beside a database, and a second server may not", asy
   assert.match(waitsForDouble(server, [cluster.task(ids[2]!)])!.Command!, /service rm shop_db-run/);
 });
 
+Deno.test("a database is also known by its image or PGDATA, on any path", async () => {
+  const cases: [string, string[], string[], string[], boolean][] = [
+    ["redis:7", [], [], [], true],
+    ["valkey/valkey:8", [], ["valkey-server", "--save", "1"], ["valkey-server"], true],
+    ["mine:1", ["PGDATA=/data/pg"], [], [], true],
+    ["redis:7", [], [], ["redis-cli"], false],
+    ["mine:1", ["PGDATA=/database"], [], [], false],
+    ["mine:1", [], [], [], false],
+  ];
+  const cluster = new Cluster(["n1"], "stay");
+  cluster.addService(db());
+  const id = cluster.start(db());
+  await cluster.run();
+  for (const [Image, Env, serves, runs, isRefused] of cases) {
+    const Mounts = [{ Type: "volume", Source: "rows", Target: "/data" }] as const;
+    const as = (name: string, Args: string[]): Task => (
+      { ...cluster.task(name), Spec: { ContainerSpec: { Image, Env, Args, Mounts } } }
+    );
+    const [one, server] = [as(id, runs), as("shop_db", serves)];
+    assert.equal(waitsForDouble(one, [server]) !== undefined, isRefused, `${Image} ${Env} ${runs}`);
+    // Two databases may share a folder for their dumps.
+    const other = { ...server, ServiceAnnotations: { Name: "shop_other" } };
+    assert.equal(waitsForDouble(one, [other]), undefined);
+  }
+});
+
 Deno.test("the leader removes it when its manager is silent, or its time after the end is over", async () => {
   const cluster = new Cluster(["n1"], "stay");
   const [followed, left] = [cluster.start(db()), cluster.start(db(), { KeepMs: KEEP_MS })];
@@ -217,7 +249,8 @@ Deno.test("a client that vanishes takes its container along", async () => {
 Deno.test("the agent's socket hands the connection to the one-off container's route", async () => {
   const { app, write } = api();
   const Spec = { Name: "shop_x", Labels: { "com.docker.stack.namespace": "shop" } };
-  const OneOff = { IsHeld: true, Until: "2030-01-01T00:00:00Z", KeepMs: 0, Replicas: 1 };
+  const [Creator, Until] = [clientOf({ actor: "test" }), "2030-01-01T00:00:00Z"];
+  const OneOff = { Creator, IsHeld: true, Until, KeepMs: 0, Replicas: 1 };
   write((tx) => tx.create("service", { ID: "x", Spec, OneOff }));
   const [near, far] = duplexPair();
   const dialEngine = () => Promise.reject(new Error("not part of this"));

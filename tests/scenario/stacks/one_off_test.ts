@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { stateOf } from "../../../src/features/volumes/core/stack_state.ts";
 import { takeStep } from "../../../src/features/stacks/core/one_offs.ts";
 import { mountsOf } from "../../../src/core/stack/unnamed_volumes.ts";
+import { forgetSuperseded } from "../../../src/core/orchestrator/superseded.ts";
 import { STACK, World } from "./world.ts";
 
 const FILES = {
@@ -54,7 +55,7 @@ Deno.test("before the first up, run starts the dependencies and not the service"
   assert.deepEqual(names(world), ["shop_db"]);
   assert.match(Spec.Name!, /^shop_web-run-\w{6}$/);
   assert.deepEqual(container.Args, ["migrate", "--to", "$5"]);
-  assert.deepEqual(container.Secrets!.map(({ SecretName }) => SecretName).at(-1), "shop_key");
+  assert.deepEqual(container.Secrets!.at(-1)!.File!.Name, "key");
   assert.deepEqual(mountsOf(Spec).map(({ Source, Target }) => [Source, Target]).slice(0, 2), [
     ["shop_files", "/files"],
     [undefined, "/modules"],
@@ -157,4 +158,104 @@ Deno.test("run refuses lost data, and a node that cannot attach", async () => {
   await run(world, "-d db psql");
   world.disk.delete("shop_rows");
   assert.match(await world.refused("compose run -d db psql"), /volume shop_rows .* is missing/);
+});
+
+Deno.test("only its creator attaches to a one-off container, and only once", async () => {
+  await using world = shop();
+  const Folder = { Path: "/", Home: "/" };
+  const create = async (Name: string, as: string, volumes = "") => {
+    const File = `services: {web: {image: "app:1", volumes: [${volumes}]}}`;
+    const { Services } = await world.deploy({ File, Folder, Run: { Service: "web", Name } }, as);
+    return Services[0]!.ID;
+  };
+  const attach = (id: string, as: string) => world.ask("POST", `${STACK}/runs/${id}`, {}, as);
+  const [roots, doras] = [await create("a", "root", "/:/host"), await create("b", "dora")];
+  await assert.rejects(attach(roots, "dora"), /no one-off container/);
+  await assert.rejects(attach(doras, "root"), /no one-off container/);
+  for (const [id, as] of [[roots, "root"], [doras, "dora"]] as const) {
+    await attach(id, as);
+    await assert.rejects(attach(id, as), /no one-off container/);
+  }
+  for (const line of ["POST exec", "POST attach", "GET archive", "PUT archive"]) {
+    const [method, what] = line.split(" ") as [string, string];
+    const asked = world.ask(method, `/containers/shop_a/${what}`, undefined, "dora");
+    await assert.rejects(asked, /dora is a deployer and may not send/);
+  }
+});
+
+const WITH_FILES = `services:
+  db: {image: "postgres:17", secrets: [key], configs: [conf]}
+  web: {image: app:1, secrets: [key], configs: [conf], depends_on: [db]}
+secrets: {key: {file: ./key}}
+configs: {conf: {file: ./conf/a}}
+`;
+
+const filesOf = (world: World) => [...world.store.all("secret"), ...world.store.all("config")];
+
+Deno.test("a one-off container has its own copies of differing secrets and configs", async () => {
+  for (const as of ["root", "dora"]) {
+    await using world = shop();
+    const place = { as, remote: true };
+    world.write({ "compose.yaml": WITH_FILES });
+    await world.fleet("up", place);
+    const before = filesOf(world);
+    world.write({ key: "stale", "conf/a": "stale" });
+    const { Spec, container } = await run(world, "web true", place);
+    const own = [
+      ["secret", container.Secrets![0]!.SecretID!],
+      ["config", container.Configs![0]!.ConfigID!],
+    ] as const;
+    const sweep = () =>
+      world.change((tx) => {
+        for (const [kind, id] of own) if (forgetSuperseded(tx, kind, id)[0]) tx.remove(kind, id);
+      });
+    sweep();
+    for (const [kind, id] of own) assert.equal(world.store.get(kind, id)!.Spec.Data, btoa("stale"));
+    assert.deepEqual((await world.deploy(await world.editor())).Plan.Changes, []);
+    await world.fleet(`service rm ${Spec.Name}`);
+    sweep();
+    assert.deepEqual(filesOf(world), before);
+  }
+});
+
+for (const line of ["run web true", "up -d --no-recreate", "up -d --no-recreate cache"]) {
+  Deno.test(`compose ${line} adds a service, and leaves the running ones alone`, async () => {
+    await using world = shop();
+    const file = (more: string) => WITH_FILES.replace("services:", `services:\n  ${more}`);
+    world.write({ "compose.yaml": file("old: {image: app:1}") });
+    await world.fleet("up");
+    await world.fleet("stack update --always-safe shop");
+    const before = [world.services(), filesOf(world)];
+    world.write({
+      "compose.yaml": file("cache: {image: app:1, secrets: [key]}").replace("[db]", "[db, cache]"),
+      ...{ key: "stale", "conf/a": "stale" },
+    });
+    const calls: string[] = [];
+    world.beforeCall = (method) => {
+      calls.push(method);
+      assert.notEqual(method, "stack.deploy-safely");
+    };
+    const variables = line.startsWith("run") ? { COMPOSE_REMOVE_ORPHANS: "1" } : {};
+    const { text } = await world.run(`compose ${line}`, { variables });
+    assert(calls.includes("stack.deploy"), text);
+    assert.match(text, /secret shop_key differs from its file, and stays/);
+    const others = world.services().filter((one) => !one.OneOff && one.Spec.Name !== "shop_cache");
+    const files = filesOf(world).filter(({ Spec }) => !Spec.Name!.includes("run-"));
+    assert.deepEqual([others, files], before);
+  });
+}
+
+Deno.test("down -v deletes the volumes that only run has used, and no external one", async () => {
+  for (const line of ["compose down -v", "down -v"]) {
+    await using world = new World({ hasDisk: true });
+    world.write({
+      "compose.yaml": `services: {web: {image: "app:1", volumes: ["data:/d", "far:/f"]}}
+volumes: {data: , far: {external: true}}`,
+    });
+    world.put("far");
+    const { ID } = await run(world, "-v other:/o web generate");
+    world.change((tx) => takeStep(tx, ID, "remove"));
+    assert.match(await world.fleet(line), /Removing volume shop_data on h1/);
+    assert.deepEqual([...world.disk.keys()].sort(), ["far", "other"]);
+  }
 });

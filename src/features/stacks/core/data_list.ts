@@ -1,11 +1,15 @@
 /** The stack's list of data: which volume or folder each mount means. */
+import { STACK_LABEL } from "../../../core/stack/naming.ts";
 import { rulesOfServices } from "../../../core/stack/rules.ts";
 import { mountsOf, pathOf, unnamedVolumes } from "../../../core/stack/unnamed_volumes.ts";
 import type { VolumesByPath } from "../../../core/stack/unnamed_volumes.ts";
 import type { Transaction } from "../../../core/store/transaction.ts";
+import { FLAG_VOLUME_LABEL } from "../../../model/one_off.ts";
 import type { Service } from "../../../model/service.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
+import { commonMounts, isFolder } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
+import { isVolumeName } from "../../../model/volume.ts";
 import type { Stack, StackData } from "../model/stack.ts";
 import { stackOf } from "./old_versions.ts";
 
@@ -30,6 +34,33 @@ export const listedVolumes = (data: readonly StackData[], service: string): Volu
 export const volumeEntries = (Service: string, volumes: VolumesByPath): StackData[] =>
   Object.entries(volumes).map(([Target, Source]) => ({ Service, Target, Source }));
 
+/** The names, each with whether it stands for a folder. External volumes lack the stack's label. */
+export const declaredVolumes = (spec: ServiceSpec, stack: string): (readonly [string, boolean])[] =>
+  mountsOf(spec).filter(({ Source = "", VolumeOptions }) =>
+    isVolumeName(Source) && VolumeOptions?.Labels?.[STACK_LABEL] === stack &&
+    !VolumeOptions.Labels[FLAG_VOLUME_LABEL]
+  ).map((mount) => {
+    const [data] = commonMounts({ ContainerSpec: { Mounts: [mount] } });
+    return [mount.Source!, isFolder(data?.name ?? "")];
+  });
+
+/** No version names the volumes of a one-off container, and `down --volumes` must find them. */
+export function noteOneOffVolumes(tx: Transaction, name: string, spec: ServiceSpec): void {
+  const stack = tx.get("stack", name)!;
+  const own = [...new Map(declaredVolumes(spec, name))].map(([Name, IsBound]) => ({
+    Name,
+    IsBound,
+  }));
+  const OneOffVolumes = [...own, ...unmounted(stack, [spec])].slice(0, MAX_ENTRIES);
+  tx.update("stack", { ...stack, OneOffVolumes });
+  storeStack(tx, name);
+}
+
+function unmounted({ OneOffVolumes = [] }: Stack, specs: readonly ServiceSpec[]) {
+  const mounted = new Set(specs.flatMap(mountsOf).map(({ Source }) => Source));
+  return OneOffVolumes.filter(({ Name }) => !mounted.has(Name));
+}
+
 /** The rules of a stack's running services, or else of its last deployment. */
 export function rulesOfStack(view: View, stack: string): Stack["Rules"] {
   const specs = servicesOf(view, stack).map(({ Spec }) => Spec);
@@ -46,8 +77,8 @@ export function storeStack(
   { Data: added = [], ...change }: Partial<Pick<Stack, "Data" | "Current">> = {},
 ): void {
   const before = tx.get("stack", name);
-  const running = servicesOf(tx, name)
-    .flatMap(({ Spec }) => volumeEntries(Spec.Name ?? "", unnamedVolumes(Spec)));
+  const specs = servicesOf(tx, name).map(({ Spec }) => Spec);
+  const running = specs.flatMap((spec) => volumeEntries(spec.Name ?? "", unnamedVolumes(spec)));
   const mounts = Map.groupBy(
     [...running, ...added, ...before?.Data ?? []],
     (one) => JSON.stringify([one.Service, one.Target, one.Path, isFolderEntry(one)]),
@@ -59,7 +90,8 @@ export function storeStack(
     return Earlier.length > 0 ? { ...newest, Earlier } : newest;
   });
   const fields = { Rules: rulesOfStack(tx, name), Data, ...change };
-  if (before) tx.update("stack", { ...before, ...fields });
+  const ofRuns = before?.OneOffVolumes && { OneOffVolumes: unmounted(before, specs) };
+  if (before) tx.update("stack", { ...before, ...fields, ...ofRuns });
   else tx.create("stack", { ID: name, ...fields });
 }
 

@@ -10,7 +10,7 @@ import { timeText } from "../../../model/meta.ts";
 import type { View } from "../../../model/view.ts";
 import { DEFAULT_TIMEOUT_MS, recordId } from "../model/stack.ts";
 import type { Deployment, Progress, StackData } from "../model/stack.ts";
-import { storeStack, withOneOffs } from "./data_list.ts";
+import { noteOneOffVolumes, storeStack, withOneOffs } from "./data_list.ts";
 import { settleEdits } from "./edits.ts";
 import type { FileEdits } from "./edits.ts";
 import { currentVersion, findVersion, historyOf } from "./history.ts";
@@ -22,8 +22,8 @@ import type { HandedBack } from "./handed_back.ts";
 import { withCurrentIds } from "./writes.ts";
 import type { Write } from "./writes.ts";
 import { newHistoryConfig } from "./history_config.ts";
-import { LEASE_MS, takeStep } from "./one_offs.ts";
-import type { Step } from "./one_offs.ts";
+import { claim, LEASE_MS, takeStep } from "./one_offs.ts";
+import type { OneOffService, Step } from "./one_offs.ts";
 import type { Service } from "../../../model/service.ts";
 import { checkNotHeld } from "../../../model/stack_hold.ts";
 import { safeUpdatesOf } from "./safe_updates.ts";
@@ -82,6 +82,7 @@ interface Methods {
     };
     result: { id: string };
   };
+  "stack.attach": { args: { name: string; id: string; client: string }; result: OneOffService };
   "stack.one-off": { args: { id: string; step: Step }; result: null };
   /** Removes services, and their networks once the tasks have stopped. */
   "stack.down": {
@@ -153,8 +154,10 @@ export const methods: Handlers<keyof Methods> = {
     const service = tx.byName("service", args.service)!;
     const OneOff = { ...args.oneOff, Until: timeText(tx.nowMs + LEASE_MS) };
     tx.update("service", { ...service, OneOff });
+    noteOneOffVolumes(tx, args.name, service.Spec);
     return { id: service.ID };
   },
+  "stack.attach": ({ tx }, { name, id, client }) => claim(tx, name, id, client),
   "stack.one-off"({ tx }, { id, step }) {
     takeStep(tx, id, step);
     return null;

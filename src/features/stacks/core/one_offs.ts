@@ -1,10 +1,12 @@
 /** The life of a one-off container: its client's lease, its state, and its removal. */
+import { FleetError } from "../../../base/errors.ts";
 import type { Transaction } from "../../../core/store/transaction.ts";
 import { stateSinceMs } from "../../../core/orchestrator/restart.ts";
 import { waitsForPerson } from "../../../model/data_waits.ts";
 import { awaitedBy } from "../../../model/dependencies.ts";
 import { fileIds } from "../../../model/file_versions.ts";
 import { timeMs, timeText } from "../../../model/meta.ts";
+import type { Person } from "../../../model/person.ts";
 import type { Service } from "../../../model/service.ts";
 import { isStopped } from "../../../model/stopped.ts";
 import { INTERRUPTED, waitOf } from "../../../model/task.ts";
@@ -14,6 +16,7 @@ import type { View } from "../../../model/view.ts";
 import { sentenceOf } from "../../../model/wait.ts";
 import type { RunEnd } from "../model/one_off.ts";
 import { spareParts } from "./keep_version.ts";
+import { stackOf } from "./old_versions.ts";
 import { stateOf } from "./service_state.ts";
 
 /** A one-off container outlives the manager that has its client by at most this time. */
@@ -22,6 +25,30 @@ export const KEEP_MS = 24 * 3_600_000;
 
 /** What the manager with the client tells the leader. `leave` lets it run or stay without one. */
 export type Step = "renew" | "start" | "leave" | "remove";
+
+export type OneOffService = Pick<Service, "ID" | "OneOff">;
+
+/** An account's id is part of it, because a new account can have a removed one's name. */
+export const clientOf = (
+  { person, actor }: { person?: Person | undefined; actor: string },
+): string => `${person?.id ?? ""} ${actor}`;
+
+/**
+ * Gives the container's one session to its creator, whose rights were checked for its settings.
+ * @throws FleetError not-found
+ */
+export function claim(tx: Transaction, stack: string, id: string, client: string): OneOffService {
+  const service = tx.get("service", id);
+  if (service?.OneOff?.Creator !== client || stackOf(service) !== stack) {
+    throw new FleetError(
+      "not-found",
+      `no one-off container ${id} of ${stack} waits for you: use "fleet compose run"`,
+    );
+  }
+  const { Creator: _, ...OneOff } = service.OneOff;
+  tx.update("service", { ...service, OneOff });
+  return { ID: id, OneOff };
+}
 
 export function takeStep(tx: Transaction, id: string, step: Step): void {
   const service = tx.get("service", id);

@@ -56,6 +56,8 @@ const Selection = obj({
   Inactive: list(str),
   NoDeps: opt(bool),
   ForceRecreate: opt(bool),
+  /** No secret or config that a service uses is replaced. */
+  NoRecreate: opt(bool),
   Scale: opt(map(uint)),
   /** With `true`, stopped services start. With `false`, new services are created as stopped. */
   Start: opt(bool),

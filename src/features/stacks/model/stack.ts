@@ -27,6 +27,8 @@ export const Stack = obj({
   Rules: oneOf(["compose", "swarm"]),
   /** Newest first. */
   Data: list(StackData),
+  /** The stack's named volumes that one-off containers have mounted, and no service since. */
+  OneOffVolumes: opt(list(obj({ Name: str, IsBound: bool }))),
   /** The id of the newest deployment, the only one that the leader works on. */
   Current: opt(str),
 });

@@ -9,10 +9,9 @@ import { readAnswer, textOf } from "../../../base/http/answer.ts";
 import { frame, readLogFrames } from "../../../base/log_frames.ts";
 import { parseJson } from "../../../base/parse_json.ts";
 import { decode } from "../../../model/json.ts";
-import type { Service } from "../../../model/service.ts";
 import type { Task } from "../../../model/task.ts";
 import { LEASE_MS, oneOffState } from "../core/one_offs.ts";
-import type { OneOffState, Step } from "../core/one_offs.ts";
+import type { OneOffService, OneOffState, Step } from "../core/one_offs.ts";
 import { ClientMessage, FRAME } from "../model/one_off.ts";
 import type { ManagerMessage, RunEnd } from "../model/one_off.ts";
 
@@ -28,13 +27,17 @@ const MAX_REFUSAL_BYTES = 4_096;
 const encoder = new TextEncoder();
 
 /** Resolves when the client has got the end, or has vanished. Never throws. */
-export async function serveOneOff(node: Backend, service: Service, client: Duplex): Promise<void> {
+export async function serveOneOff(
+  node: Backend,
+  service: OneOffService,
+  client: Duplex,
+): Promise<void> {
   await new Session(node, service, client).run();
 }
 
 class Session {
   readonly #node: Backend;
-  readonly #service: Service;
+  readonly #service: OneOffService;
   readonly #client: Duplex;
   readonly #over = new AbortController();
   readonly #gone = new AbortController();
@@ -47,7 +50,7 @@ class Session {
   #sent: Promise<void> = Promise.resolve();
   #wake = (): void => {};
 
-  constructor(node: Backend, service: Service, client: Duplex) {
+  constructor(node: Backend, service: OneOffService, client: Duplex) {
     [this.#node, this.#service, this.#client] = [node, service, client];
   }
 

@@ -133,9 +133,7 @@ function checkWrites(
       const Options = { node: wish.nodeId, ...network.Options };
       return specOf((isHere ? { ...network, Options } : network) as Parameters<typeof specOf>[0]);
     });
-    // A new version of a secret or config for a one-off container restarts no service.
-    const except = Run ? observed.services.map(({ ID }) => ID) : [];
-    const writes = writesOf(stack, { ...applied, services: sent }, { networks, files, except });
+    const writes = writesOf(stack, { ...applied, services: sent }, { networks, files });
     return rehearse(view, writes, person, { freed: found.freed, givenUp: resets });
   };
   const { after, writes, impossible, doubted, ...rehearsal } = rehearsed(plan.services);

@@ -30,7 +30,7 @@ import { draftPlan } from "./draft.ts";
 import type { Draft, Wish } from "./draft.ts";
 import { missingVolumes } from "./external_volumes.ts";
 import { Images } from "./images.ts";
-import { KEEP_MS } from "../core/one_offs.ts";
+import { clientOf, KEEP_MS } from "../core/one_offs.ts";
 import type { RunRequest } from "../model/one_off.ts";
 import { replicasOf } from "../../../model/service.ts";
 import { olderImages, refuseRepeat } from "../core/older_images.ts";
@@ -82,7 +82,7 @@ export async function deployStack(
       if (request.DryRun || answer.Pulls.length > 0) return answer;
       if (request.Run) {
         const replicas = replicasOf(draft.plan.services[0]!.spec);
-        const one = await commitOneOff(parts.own, args, { ...request.Run, replicas }, signal);
+        const one = await commitOneOff(parts, args, { ...request.Run, replicas }, signal);
         return { ...answer, Services: [one] };
       }
       if (isSafe) return { ...answer, Update: await beginUpdate(parts.own, args, signal) };
@@ -313,7 +313,7 @@ async function isStillOn(backend: Backend, { nodeId, subnet }: SubnetOnNode, giv
 
 /** Secrets and configs go ahead, because together they may not fit in one entry of the log. */
 async function commitOneOff(
-  backend: Backend,
+  { own: backend, person, actor }: RouteParts,
   { name, writes: all = [], freed = [], services, givenUp = [] }: Planned["args"],
   { Detach, Keep, replicas: Replicas }: RunRequest & { readonly replicas: number },
   signal: AbortSignal,
@@ -323,7 +323,8 @@ async function commitOneOff(
     await backend.call("stack.write", { name, writes: [file] });
   }
   const [service, writes] = [services[0]!.Name, all.filter((one) => !isOfFile(one))];
-  const oneOff = { IsHeld: !Detach, KeepMs: Keep ? KEEP_MS : 0, Replicas };
+  const Creator = clientOf({ person, actor });
+  const oneOff = { Creator, IsHeld: !Detach, KeepMs: Keep ? KEEP_MS : 0, Replicas };
   const args = { name, writes, freed, service, oneOff, givenUp };
   return { ID: (await backend.call("stack.run", args)).id, Name: service, Changed: true };
 }

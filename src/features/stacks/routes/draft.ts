@@ -21,6 +21,7 @@ import { lostFile, placePaths } from "../core/paths.ts";
 import type { PlacedPaths } from "../core/paths.ts";
 import { plannedFile } from "../core/planned_files.ts";
 import { selected } from "../core/selection.ts";
+import { withCopies, withoutReplacements } from "../core/spared_files.ts";
 import type { PlannedFile } from "../core/writes.ts";
 import type { DeployRequest } from "../model/request.ts";
 import type { Version } from "../model/stack.ts";
@@ -61,10 +62,18 @@ export function draftPlan(view: View, wish: Wish): Draft {
   const paths = placePaths(view, stack, read, { Folder, base });
   const written = desiredStack(stack, paths.file);
   const options = { stack, person, from, contents: Folder && (Folder.Contents ?? {}) };
-  const files = [...written.files.map((file) => plannedFile(view, file, options)), ...paths.packed];
+  const asWritten = {
+    files: [...written.files.map((file) => plannedFile(view, file, options)), ...paths.packed],
+    ...{ services: written.services, notes: paths.notes },
+  };
+  const { files, ...spared } = request.Run
+    ? withCopies(asWritten, `${stack}_run-${crypto.randomUUID().slice(0, 6)}`)
+    : Selection?.NoRecreate
+    ? withoutReplacements(view, asWritten)
+    : asWritten;
   const observed = observe(view, wish, files);
   // The file of a stack that has no version shows secret values as hidden.
-  const machines = withMachines(view, stack, written.services, Folder?.Node);
+  const machines = withMachines(view, stack, spared.services, Folder?.Node);
   const services = machines.services.map((spec) => {
     const now = observed.services.find(({ Spec }) => Spec.Name === spec.Name);
     return now ? withStoredLogins(spec, now.Spec) : spec;
@@ -82,7 +91,7 @@ export function draftPlan(view: View, wish: Wish): Draft {
     return { desired, paths, observed, notes: paths.notes, ...part };
   }
   const plan = Selection ? selected(whole, observed, stack, Selection) : whole;
-  const [notes, current] = [[...paths.notes, ...machines.notes], currentVersion(view, stack)];
+  const [notes, current] = [[...spared.notes, ...machines.notes], currentVersion(view, stack)];
   return { desired, paths, files, observed, whole, plan, current, notes };
 }
 

@@ -57,8 +57,8 @@ export async function takeDown(
   const names = going.map(({ Name = "" }) => Name);
   const volumes = !Volumes
     ? []
-    : (await ownVolumes(parts, name, keys.length > 0 ? names : [], signal))
-      .filter((one) => !External.includes(one.name) && (Only?.includes(one.name) ?? true));
+    : (await ownVolumes(parts, name, keys.length > 0 ? names : [], Only, signal))
+      .filter((one) => !External.includes(one.name));
   const kept = async () => (await own.read((view) => dataOfServices(view, going), signal)).value;
   // The records must know which data is filled, to notice later that it was emptied.
   const question = (await kept()).map(({ Name, NodeID }) => ({ name: Name, nodeIds: [NodeID] }));

@@ -5,15 +5,10 @@ import { messageOf } from "../../../base/errors.ts";
 import { defined } from "../../../base/records.ts";
 import { nameOfNode, nameOfPlace } from "../../../core/data/reasons.ts";
 import { desiredStack } from "../../../core/stack/desired.ts";
-import { STACK_LABEL } from "../../../core/stack/naming.ts";
-import { mountsOf } from "../../../core/stack/unnamed_volumes.ts";
 import { servicesMounting } from "../../../model/relations.ts";
-import type { ServiceSpec } from "../../../model/service_spec.ts";
-import { commonMounts, isFolder } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
-import { isVolumeName } from "../../../model/volume.ts";
 import type { NodeData } from "../../../model/volume.ts";
-import { isFolderEntry, servicesOf } from "../core/data_list.ts";
+import { declaredVolumes, isFolderEntry, servicesOf } from "../core/data_list.ts";
 import { currentVersion } from "../core/history.ts";
 import { outsideUser, wasUsedBy } from "../core/own_data.ts";
 import type { UsersByNode } from "../../../model/plain_user.ts";
@@ -27,19 +22,23 @@ export interface OwnVolume {
 }
 
 /**
- * The named and anonymous volumes of the stack's newest file and of its running services.
+ * The named and anonymous volumes of the stack's newest file, of its running services, and of its
+ * one-off containers.
  * @param chosen the services; all if there are none
+ * @param only if it is given, no other volume counts
  */
 export async function ownVolumes(
   { own, reader = IN_PROCESS }: RouteParts,
   stack: string,
   chosen: readonly string[],
+  only: readonly string[] | undefined,
   signal: AbortSignal,
 ): Promise<OwnVolume[]> {
-  const { value: { version, running, listed } } = await own.read((view) => ({
+  const { value: { version, running, listed, ofRuns } } = await own.read((view) => ({
     version: currentVersion(view, stack),
     running: servicesOf(view, stack).map(({ Spec }) => Spec),
     listed: view.get("stack", stack)?.Data.filter((one) => !isFolderEntry(one)) ?? [],
+    ofRuns: view.get("stack", stack)?.OneOffVolumes ?? [],
   }), signal);
   const { File = "", Project, Overrides, Folder } = version ?? {};
   const source = { File, ...defined({ Project, Overrides, Folder }) };
@@ -47,22 +46,16 @@ export async function ownVolumes(
   const specs = [...running, ...desired?.services ?? []]
     .filter(({ Name = "" }) => chosen.length === 0 || chosen.includes(Name));
   const found = new Map([
+    ...(only || chosen.length === 0 ? ofRuns : []).map((one) => [one.Name, one.IsBound] as const),
     ...listed.filter(({ Service }) => specs.some(({ Name }) => Name === Service))
       .map(({ Source }) => [Source, false] as const),
-    ...specs.flatMap((spec) => declared(spec, stack)),
+    ...specs.flatMap((spec) => declaredVolumes(spec, stack)),
   ]);
   for (const { name } of desired?.externalVolumes ?? []) found.delete(name);
-  return [...found].sort().map(([name, isBound]) => ({ name, isBound }));
+  return [...found].filter(([name]) => only?.includes(name) ?? true).sort().map((
+    [name, isBound],
+  ) => ({ name, isBound }));
 }
-
-/** Only the mount of a volume that is not external has the stack's label. */
-const declared = (spec: ServiceSpec, stack: string): (readonly [string, boolean])[] =>
-  mountsOf(spec).filter(({ Source = "", VolumeOptions }) =>
-    isVolumeName(Source) && VolumeOptions?.Labels?.[STACK_LABEL] === stack
-  ).map((mount) => {
-    const [data] = commonMounts({ ContainerSpec: { Mounts: [mount] } });
-    return [mount.Source!, isFolder(data?.name ?? "")];
-  });
 
 /** Removes the volumes on all nodes, with their records, so that the next deployment starts empty. */
 export async function removeVolumes(

@@ -33,7 +33,7 @@ import { recordId } from "../model/stack.ts";
 import { composeProjects } from "./compose_projects.ts";
 import { nextRecord } from "./follow.ts";
 import { upgraded } from "../../../api/front/upgrade.ts";
-import { stackOf } from "../core/old_versions.ts";
+import { clientOf } from "../core/one_offs.ts";
 import { STREAM_HEADER } from "../../../api/front/front.ts";
 
 const VersionBody = obj({
@@ -165,15 +165,10 @@ export const stackRoutes: readonly Route[] = [
   }),
   route("POST /fleet/stacks/:stack/runs/:id", "Start a one-off container, and attach to it", {
     right: "deploy",
-    async serve(c, { backend, unaudited }) {
-      const [stack, id] = [stackIn(c), c.req.param("id")];
-      const { value: service } = await backend.read((view) => view.get("service", id));
-      if (!service?.OneOff?.Until || stackOf(service) !== stack) {
-        throw new FleetError(
-          "not-found",
-          `no one-off container ${id} of ${stack} waits for a client: use "fleet compose run"`,
-        );
-      }
+    async serve(c, { unaudited, person, actor }) {
+      const wish = { name: stackIn(c), id: c.req.param("id"), client: clientOf({ person, actor }) };
+      await unaudited.read(checkManagersDeploy);
+      const service = await unaudited.call("stack.attach", wish, c.req.raw.signal);
       const { serveOneOff } = await import("./attach.ts");
       return c.body(upgraded((client) => serveOneOff(unaudited, service, client)), 200, {
         [STREAM_HEADER]: "1",

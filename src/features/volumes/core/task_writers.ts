@@ -1,11 +1,17 @@
 /** Finds a database that runs twice on one node, as two services on the same data. */
-import { areDatabases, areServers, isDouble, writerOf } from "../../../model/second_writer.ts";
+import {
+  areDatabases,
+  areServers,
+  isDouble,
+  runsDatabase,
+  writerOf,
+} from "../../../model/second_writer.ts";
 import { isListedAsShared } from "../../../model/shared_data.ts";
 import type { Task } from "../../../model/task.ts";
 import { dataMounts, dataTitle } from "../../../model/task_data.ts";
 import type { Wait } from "../../../model/wait.ts";
 import { SHARED_DATA_LABEL } from "../../../model/volume.ts";
-import { isOneOff } from "../../../model/one_off.ts";
+import { isOneOff, originalOf } from "../../../model/one_off.ts";
 
 /** A deployment refuses this earlier, but Docker's own commands create services without one. */
 export function waitsForDouble(task: Task, running: Iterable<Task>): Wait | undefined {
@@ -17,7 +23,10 @@ export function waitsForDouble(task: Task, running: Iterable<Task>): Wait | unde
       const other = writerOf(Spec, mount.name);
       const pair = [task.ServiceAnnotations, ServiceAnnotations];
       const isTwice = pair.some(isOneOff) ? areServers : isDouble;
-      return other && areDatabases(own, other) && isTwice(own, other) &&
+      const [first, second] = pair.map((one) => originalOf(one?.Labels) ?? one?.Name);
+      // On other paths, two different services may only share a folder for dumps.
+      const isOneDatabase = pair.some(isOneOff) && first === second && runsDatabase(task.Spec, own);
+      return other && (isOneDatabase || areDatabases(own, other)) && isTwice(own, other) &&
         partOf(Spec, other.target) === partOf(task.Spec, own.target);
     });
     if (!double) continue;
