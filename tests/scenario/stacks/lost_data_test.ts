@@ -235,6 +235,13 @@ for (const [what, prepare] of Object.entries(KEEPERS)) {
   });
 }
 
+Deno.test("down --volumes names the command that deletes a volume without a record", async () => {
+  await using world = await shop();
+  await KEEPERS["the stack has never used"]!(world);
+  const { text } = await world.run("down -v");
+  assert.match(text, /no record that shop used it there.*: fleet volume rm --node h1 shop_rows$/m);
+});
+
 Deno.test("down --volumes removes nothing while a node with the data is silent", async () => {
   await using world = await shop();
   world.isSilent = true;

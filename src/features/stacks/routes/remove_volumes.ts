@@ -137,7 +137,7 @@ function removalsOf(
       ? "its data is on another machine"
       : isOwn
       ? undefined
-      : `${stack} has never used it there`;
+      : `fleet has no record that ${stack} used it there. To delete it: fleet volume rm --node ${Node} ${name}`;
     if (Stays !== undefined) return { ...step, Stays };
     return failure ? { ...step, Stays: failure, HasFailed: true } : step;
   });

@@ -118,7 +118,10 @@ async function wipe(turn: Turn): Promise<void> {
 /** The person wants a new blog. Each piece of data needs its own consent. */
 async function startAnew(turn: Turn): Promise<void> {
   const { site } = turn;
-  await down(site, "--volumes ");
+  const { code, stderr } = await site.try("fleet down --volumes -p blog");
+  assert(code === 0 || site.isTurbulent, stderr);
+  // A node that has left and joined again has data without a record.
+  for (const line of stderr.match(/fleet volume rm .*/g) ?? []) await site.type(`${line} --yes`);
   await shell(site, turn.home, `rm -r ${BLOG_FOLDER}/*`);
   await refused(turn, BLOG_FOLDER);
   // The database may start on any node, and a node can have a folder that it has left there.
