@@ -80,7 +80,9 @@ export async function lastLines(
     const decoder = new TextDecoder();
     for await (const { payload } of readLogFrames(response.body)) text += decoder.decode(payload);
   }
-  return textFrom(container, text, { maxChars: LOG_CHARS });
+  // A program that keeps crashing repeats its last words.
+  const lines = text.split("\n").filter((line, at, all) => line !== all[at - 1]);
+  return textFrom(container, lines.join("\n"), { maxChars: LOG_CHARS });
 }
 
 /** The paths at which an image declares volumes. */
