@@ -44,7 +44,8 @@ function oldCluster() {
       .map(([table, object]) => ({ op: "create", table, object }) as Change),
   );
   setLevel(2);
-  const [jobs, migration] = stackReconcilers();
+  const [jobs, migration] = ["deployments", "older stacks"]
+    .map((wanted) => stackReconcilers().find(({ name }) => name === wanted));
   const due = new Set(migration!.allKeys(store));
   store.onApply((changes) => {
     for (const change of changes.filter(({ table }) => migration!.tables!.includes(table))) {

@@ -103,7 +103,7 @@ const REFUSED: readonly (readonly [string, Record<string, string>, RegExp, strin
   ["a port twice", two('ports: ["81:81"]'), /81/],
   ["a port of another stack", two('ports: ["90:80"]'), /'90' is already in use/],
   ["a missing network", two("networks: [lan]", "lan: {external: true}"), /lan/],
-  ["a name that is too long", two(`networks: [n]`, `n: {name: ${"n".repeat(70)}}`), /nnn/],
+  ["a name that is too long", two(`networks: [n]`, `n: {name: ${"n".repeat(128)}}`), /nnn/],
   [
     "two networks on one subnet",
     two("networks: [a, b]", "a: &n {ipam: {config: [subnet: 10.9.0.0/24]}}, b: *n"),
