@@ -9,6 +9,7 @@ import { withFleetLab } from "../support/fleet_lab.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
 import { type Block, blocksOf, guidePages } from "../../support/guide_blocks.ts";
 import { until } from "../../support/until.ts";
+import { loadProxyImage } from "../support/proxy_image.ts";
 import { writeFleetOfLab } from "../support/typed.ts";
 
 const NAME = "guide";
@@ -33,7 +34,7 @@ function asHere(script: string, lab: FleetLab): string {
 
 /**
  * Runs a code block from the guide on each of the block's hosts, and returns the output. The block
- * sees the shell variables that earlier blocks have passed on.
+ * sees the folder and the shell variables that earlier blocks have passed on.
  */
 async function runBlock(lab: FleetLab, block: Block, folder: string): Promise<string> {
   let said = "";
@@ -47,7 +48,8 @@ ${asHere(block.script, lab)}
 set +e
 for name in ${[...KEPT, ...here ? KEPT_HERE : []].join(" ")}; do
   eval "[ -z \\"\\$$name\\" ] || printf \\"export $name='%s'\\n\\" \\"\\$$name\\""
-done >${state}`;
+done >${state}
+echo "cd '$PWD'" >>${state}`;
     const options = { timeoutMs: 300_000 };
     const output = here
       ? await capture(["sh", "-c", script], {
@@ -90,6 +92,7 @@ Deno.test("the guide's commands work as described", async (t) => {
     await writeFleetOfLab(`${folder}/bin`, NAME);
     await Deno.writeTextFile(`${folder}/compose.yaml`, COMPOSE);
     await withFleetLab(NAME, 3, async (lab) => {
+      await loadProxyImage([lab.host("h1")]);
       for (const page of await guidePages()) {
         const text = await Deno.readTextFile(fromRoot(page));
         const blocks = blocksOf(page, text).filter(({ hosts }) => hosts.length > 0);
