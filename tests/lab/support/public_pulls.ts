@@ -27,7 +27,7 @@ export async function pullsOnce(lab: FleetLab, folder: string): Promise<void> {
 
   for (const tag of ["1", "2", "3"]) await pushApp(registry, `app:${tag}`);
   const { said } = await fleet("1", "stack outdated --refresh public");
-  assert.match(said, /public_one .* new image .* fleet up --pull always one\n.* 2 \(major\) /);
+  assert.match(said, /public_one .* new image .* fleet stack update public\n.* 2 \(major\) /);
 
   registry.intercept = () => new Response(null, { status: 429 });
   for (const words of ["up", `service create -d ${registry.address}/app:2`]) {
