@@ -102,6 +102,9 @@ Deno.test("replicas follow a load that rises and falls, without a failed request
     };
 
     const address = `${lab.host("h1").address}:8080`;
+    // The mesh gets a task a moment after the manager has seen it run.
+    const ask = ["curl", "-sf", "-m", "10", `http://${address}/alive`];
+    await until("the first answer", async () => (await lab.host("h2").exec(ask)).code === 0);
     const wrong = await askMeanwhile(lab, `http://${address}/alive`, async () => {
       const load = await startLoad(lab.host("h2"), { connections: 3, targets: [address] });
       await reaches(2);
