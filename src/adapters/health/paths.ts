@@ -34,7 +34,15 @@ export async function reach(address: string, port: number): Promise<Reached> {
 }
 
 /** The running UDP echo servers, by local address. */
-const echoes = new Map<string, { readonly port: number; readonly keepOpen: () => void }>();
+const echoes = new Map<
+  string,
+  { readonly port: number; readonly keepOpen: () => void; readonly close: () => void }
+>();
+
+/** Frees `port` for a network, which matters more than a test of the paths. */
+export function closeEchoes(port: number): void {
+  for (const one of echoes.values()) if (one.port === port) one.close();
+}
 
 /**
  * Opens a UDP echo server on `address`, or reuses an open one. Returns its port: `wanted` if that
@@ -42,7 +50,7 @@ const echoes = new Map<string, { readonly port: number; readonly keepOpen: () =>
  *
  * `wanted` is the VXLAN port, which is free until the node has an overlay network. While the echo
  * server holds that port, the kernel cannot use it for VXLAN. The server therefore closes after
- * {@link ECHO_IDLE_MS} without datagrams.
+ * {@link ECHO_IDLE_MS} without datagrams, or by {@link closeEchoes}.
  */
 export function echo(address: string, wanted: number): { readonly port: number } {
   const known = echoes.get(address);
@@ -60,6 +68,7 @@ export function echo(address: string, wanted: number): { readonly port: number }
   }
   const { port } = socket.addr as Deno.NetAddr;
   const close = () => {
+    clearTimeout(timer);
     echoes.delete(address);
     socket.close();
   };
@@ -68,7 +77,7 @@ export function echo(address: string, wanted: number): { readonly port: number }
     clearTimeout(timer);
     timer = setTimeout(close, ECHO_IDLE_MS);
   };
-  echoes.set(address, { port, keepOpen });
+  echoes.set(address, { port, keepOpen, close });
   void (async () => {
     try {
       for (let i = 0; i < MAX_ECHOES; i++) {
@@ -77,10 +86,9 @@ export function echo(address: string, wanted: number): { readonly port: number }
         // Ignore a failed reply, because the sender retries.
         await socket.send(bytes, from).catch(() => {});
       }
-      clearTimeout(timer);
       close();
     } catch {
-      // The timer has closed the socket.
+      // The socket was closed.
     }
   })();
   return { port };

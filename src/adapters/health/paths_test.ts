@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { echo, probe } from "./paths.ts";
+import { closeEchoes, echo, probe } from "./paths.ts";
 
 Deno.test("an echo continues after an answer that could not be sent", async () => {
   const { listenDatagram } = Deno;
@@ -44,4 +44,15 @@ Deno.test("a probe tells a damaged datagram from an intact one", async () => {
   }
   assert.deepEqual((await probing).map(({ changed }) => changed), [false, true]);
   socket.close();
+});
+
+Deno.test("an echo gives its port up for a network, and keeps another one", async () => {
+  const { port } = echo("127.0.0.1", 0);
+  const answers = async () => (await probe("127.0.0.1", "127.0.0.1", port, 200))[0]!.ok;
+  closeEchoes(port + 1);
+  assert.ok(await answers());
+  closeEchoes(port);
+  // The network is made by another program, too.
+  await new Deno.Command("true").output();
+  Deno.listenDatagram({ transport: "udp", hostname: "127.0.0.1", port }).close();
 });

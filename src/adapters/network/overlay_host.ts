@@ -9,6 +9,7 @@ import { NETWORK_LABEL, OPTION } from "../../model/network.ts";
 import { engineCall, EngineError, engineGet } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { taskPorts } from "../docker/host_ports.ts";
+import { closeEchoes } from "../health/paths.ts";
 import { portUsers } from "../host/port_users.ts";
 import type { UsedPort } from "../host/port_users.ts";
 import type { Flow } from "../../core/network/balancing/stale_flows.ts";
@@ -353,6 +354,7 @@ export class OverlayHost {
   }
 
   async #batch(operations: readonly Operation[], signal: AbortSignal): Promise<Failure[]> {
+    for (const one of operations) if (one.op === "add-vxlan") closeEchoes(one.spec.port);
     const lines = operations.flatMap(batchLines);
     const failures: Failure[] = [];
     for (const tool of ["ip", "bridge"] as const) {
