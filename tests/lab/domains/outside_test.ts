@@ -60,19 +60,21 @@ Deno.test("an image from a registry is served under its domains", async (t) => {
       await says(/^hello$/, () => curl("-H", "Host: a.lan", h1.address));
     });
 
-    await t.step("a worker gets the attestations while the registry is off", async () => {
+    await t.step("a worker gets its platform while the registry is off", async () => {
       const copies = () => lab.get<{ Name: string; Digest: string }[]>("h1", "/fleet/images");
       await until("the whole copy", async () => (await copies()).length === 1);
       const [{ Name, Digest } = assert.fail()] = await copies();
       await registry.stop();
-      // These are the requests that Engine 29 adds to a pull.
       const base = `http://${Name.replace("/", "/v2/")}`;
       const read = async (path: string) => JSON.parse(await curl(`${base}/${path}`));
-      const { digest } = (await read(`manifests/${Digest}`)).manifests[1];
-      const { config, layers, errors } = await read(`manifests/${digest}`);
+      const [{ digest }, attestation] = (await read(`manifests/${Digest}`)).manifests;
+      const { config, errors } = await read(`manifests/${digest}`);
       assert.equal(errors, undefined);
       assert.equal((await read(`blobs/${config.digest}`)).errors, undefined);
-      assert.match((await read(`blobs/${layers[0].digest}`)).predicateType, /provenance/);
+      // Attestations cost a pull, and only Engine 29 needs them: see public_images_test.ts.
+      const unneeded = await read(`manifests/${attestation.digest}`);
+      assert.equal(unneeded.errors[0].code, "MANIFEST_UNKNOWN");
+      // These are the requests that Engine 29 adds to a pull.
       for (const path of [`referrers/${digest}`, `manifests/${digest.replace(":", "-")}`]) {
         assert.match(await curl("-w", "%{http_code}", `${base}/${path}`), /404$/);
       }

@@ -129,6 +129,8 @@ Deno.test("engine's proxy: it ends with its agent, however the agent ends", asyn
       maker.kill("SIGKILL");
       await maker.status;
     }
-    await until("the proxy has ended", async () => await ask(published) === undefined);
+    // A proxy that is ending resets the connections that it has not accepted yet.
+    const hasEnded = () => ask(published).then((answer) => answer === undefined, () => false);
+    await until("the proxy has ended", hasEnded);
   });
 });
