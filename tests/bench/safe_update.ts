@@ -6,6 +6,7 @@ import { withFleetLab } from "../lab/support/fleet_lab.ts";
 import { sh, volumesOf } from "../lab/support/power_cuts.ts";
 import { REGISTRY_SETTINGS } from "../lab/support/registry.ts";
 import { UpdatedShop } from "../lab/support/updated_shop.ts";
+import { until } from "../support/until.ts";
 import { printTable } from "./figures.ts";
 
 /** A table of that size has files of 1 GB, and the rows of the last minute are in its last one. */
@@ -60,8 +61,13 @@ export async function run(): Promise<void> {
         await writer;
         await sh(host, 'rm "$0.done"', volumesOf(host));
         own.push([`${to} GB`, fs, gap!, whole!]);
+        console.log(own.at(-1)!.join("  "));
       }
       await shop.must("down");
+      await until(
+        "the node has removed the app's network",
+        async () => (await host.docker(["network", "inspect", "shop_default"])).code !== 0,
+      );
       const env = {
         ...host.env(),
         DOCKER_HOST: `unix://${host.layout.engineSocket}`,
