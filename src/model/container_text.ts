@@ -13,7 +13,9 @@ const SECRET_NAME = /pass|pwd|_pw$|secret|token|keys?(_|$)|credential|auth(_|$)|
 const SWITCH = /^(true|false)$/i;
 /** Passwords in `scheme://user:…@host`, in `user:…@tcp(host)` and in `password=…`. */
 const PASSWORDS = [
-  /:\/\/[^\s/:@]{0,256}:(\S{1,256})@/dg,
+  /:\/\/[^\s/:]{0,256}:(\S{1,256})@/dg,
+  // A user name of this length is a token.
+  /:\/\/([^\s/:@]{16,256})@/dg,
   /:(?!\/\/)([^\s:]{1,256})@(?:tcp|unix)\(/dg,
   /(?:password|passwd|pwd|secret|token) ?= ?["']?([^\s;&"']{1,256})/dgi,
 ];
@@ -40,7 +42,14 @@ function formsOf(secret: string): string[] {
   const lines = secret.split("\n").map((line) => line.trim());
   const settings = lines.flatMap((line) => /^[^=:]*[=:]\s*["']?([^"']+)/.exec(line)?.[1] ?? []);
   const plain = [...lines, ...settings, ...passwordsIn(secret)];
-  return [...plain, ...plain.map((one) => encodeURIComponent(one.toWellFormed()))];
+  return [...new Set([...plain, ...plain.flatMap(urlFormsOf)])];
+}
+
+/** Python, Go and PHP encode more characters than JavaScript, and may write a space as `+`. */
+function urlFormsOf(text: string): string[] {
+  const usual = encodeURIComponent(text.toWellFormed());
+  const strict = usual.replace(/[!'()*]/g, (c) => `%${c.charCodeAt(0).toString(16).toUpperCase()}`);
+  return [usual, strict, strict.replaceAll("%20", "+")];
 }
 
 function* piecesOf(value: string): Iterable<string> {

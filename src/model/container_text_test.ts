@@ -47,3 +47,14 @@ Deno.test("a cut through a secret shows no part of it", () => {
     }
   }
 });
+
+Deno.test("an address loses its password behind a user with @, and a token in place of a user", () => {
+  const shown = (text: string, ...secrets: string[]) =>
+    shownText(text, secrets, { maxChars: 300, keep: "end" });
+  assert.equal(shown("smtp://me@a.test:hunter22@mail:587"), "smtp://me@a.test:(hidden)@mail:587");
+  assert.equal(shown("https://0123456789abcdefgh@a.test/x"), "https://(hidden)@a.test/x");
+  assert.equal(shown("ssh://git@a.test:22/x"), "ssh://git@a.test:22/x");
+  for (const form of ["p%21a%28s%29s%2Aw+d", "p%21a%28s%29s%2Aw%20d"]) {
+    assert.equal(shown(`got ${form}`, "p!a(s)s*w d"), "got (hidden)");
+  }
+});
