@@ -37,7 +37,7 @@ export class Attachment {
   /** Aborted by Ctrl-C. */
   readonly interrupted: AbortSignal = this.#interrupt.signal;
 
-  /** `keys` are the named services, and `wanted` all that `up` starts. */
+  /** `keys` are the named services, and `wanted` are the services that `up` starts. */
   constructor(
     context: VerbContext,
     { keys, wanted }: { readonly keys: readonly string[]; readonly wanted: readonly string[] },

@@ -145,7 +145,7 @@ export async function openProject(
   );
 }
 
-/** The services `keys` and all that they depend on. */
+/** The services `keys` and their dependencies. */
 export function withDependencies(file: StackFile | undefined, keys: readonly string[]): string[] {
   const all = new Set(keys);
   for (const key of all) {

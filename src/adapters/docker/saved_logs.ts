@@ -19,7 +19,7 @@ const MAX_AGE_MS = 30 * 86_400_000;
 /** A removal waits this long at most for the engine's log. */
 const READ_MS = 2_000;
 const FRAME_HEAD = 8;
-/** A file's name has all that is known of its log, so that the folder needs no index. */
+/** A file's name describes its log, so the folder needs no index. */
 const FILE = /^(\d+)~([\w.-]+)~([\w.-]+)~([\w.-]+)~([\w.-]*)~(tty|frames)\.gz$/;
 
 type Kept = SavedLog & { readonly bytes: number };

@@ -76,7 +76,7 @@ export function checkRepository(url: string, env: RepositoryAccess["env"]): void
 /** The address of a repository, with any embedded password replaced by `***`. */
 export const shownUrl = (url: string): string => url.replace(/(:\/\/[^:/]*):[^/]*@/, "$1:***@");
 
-/** The first version of restic with all that fleet uses, and the first that compresses. */
+/** The oldest restic that fleet can use, and the oldest that compresses. */
 export const RESTIC = { oldest: "0.12", compressing: "0.14" } as const;
 export const NEWER_RESTIC =
   `install restic ${RESTIC.compressing} or newer there, such as a release from restic.net in /usr/local/bin`;
