@@ -236,12 +236,12 @@ export const PROGRAMS: readonly Program[] = [
     ["ssh-keygen", "openssh-client"],
     ["docker-registry", "docker-registry"],
     ["htpasswd", "apache2-utils"],
-  ]),
-  ...checked(["tests"], "tests fail", [
-    ["sysctl", "procps"],
     ["losetup", "mount"],
     ["mkfs.ext4", "e2fsprogs"],
     ["mkfs.xfs", "xfsprogs"],
+  ]),
+  ...checked(["tests"], "tests fail", [
+    ["sysctl", "procps"],
     ["ss", "iproute2"],
     ["perl", "perl-base"],
     ["script", "bsdutils"],

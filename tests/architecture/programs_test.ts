@@ -100,6 +100,18 @@ Deno.test("the table has every program that the tests start on the machine itsel
   assert.deepEqual(lacking, []);
 });
 
+Deno.test("deno task test installs every program that a unit test needs", async () => {
+  const installed = programsOf("agent", "lab", "unit tests").map(({ name }) => name);
+  const needs = new Set<string>();
+  for (const file of await sourceFiles(["src", "cli", "scripts", "client", "ui", "tests"])) {
+    for (const [, list] of (await read(file)).matchAll(/^(?:const .* = )?needing\(([^)]*)\)/gm)) {
+      for (const [, need] of list!.matchAll(/"(.+?)"/g)) needs.add(need!);
+    }
+  }
+  const lacking = needs.difference(new Set([...installed, ...OF_ITS_KIND]));
+  assert.deepEqual([...lacking].sort(), ["mount rights", "root"]);
+});
+
 Deno.test("programs are found wherever a source file names them", () => {
   const found = startedPrograms(
     "example.ts",
