@@ -1,6 +1,6 @@
 import { FleetError } from "../../src/base/errors.ts";
 import type { ApiService } from "../../src/client/api_types.ts";
-import type { ApiClient } from "../../src/client/client.ts";
+import { type ApiClient, ApiError } from "../../src/client/client.ts";
 import type { CliEnvironment } from "../environment.ts";
 import { segment } from "../../src/client/query.ts";
 import { followsCompose } from "../../src/model/compose_labels.ts";
@@ -17,6 +17,9 @@ import { chooseTask } from "./task_choice.ts";
  */
 const EXIT_LOOKS = 20;
 const EXIT_WAIT_MS = 100;
+/** A backup or a copy freezes a container for at most 30 s. */
+const FREEZE_WAIT_MS = 40_000;
+const FREEZE_POLL_MS = 500;
 
 export const addExecFlags = <F>(command: FleetCommand<F>) =>
   command.list("-e, --env <variable>", "Set a variable (NAME=value)")
@@ -95,19 +98,17 @@ export async function execIn(
   const { tty, interactive: input, detach = false } = flags;
   const size = tty ? env.stdout.size() : undefined;
   const consoleSize = size ? { ConsoleSize: [size.rows, size.columns] } : {};
-  const { Id } = await client.post<{ Id: string }>(`/containers/${segment(container)}/exec`, {
-    body: {
-      Cmd: command,
-      Tty: tty,
-      AttachStdin: input,
-      AttachStdout: !detach,
-      AttachStderr: !detach,
-      ...(flags.privileged ? { Privileged: true } : {}),
-      ...consoleSize,
-      ...(flags.env ? { Env: flags.env } : {}),
-      ...(flags.user === undefined ? {} : { User: flags.user }),
-      ...(flags.workdir === undefined ? {} : { WorkingDir: flags.workdir }),
-    },
+  const { Id } = await createExec(context, container, reference, {
+    Cmd: command,
+    Tty: tty,
+    AttachStdin: input,
+    AttachStdout: !detach,
+    AttachStderr: !detach,
+    ...(flags.privileged ? { Privileged: true } : {}),
+    ...consoleSize,
+    ...(flags.env ? { Env: flags.env } : {}),
+    ...(flags.user === undefined ? {} : { User: flags.user }),
+    ...(flags.workdir === undefined ? {} : { WorkingDir: flags.workdir }),
   });
   const path = `/exec/${segment(Id)}`;
   if (detach) {
@@ -121,6 +122,29 @@ export async function execIn(
   });
   await passStreams(context, upgraded, { tty, input, resizePath: `${path}/resize` });
   return await exitCode(client, env, path, reference);
+}
+
+/** Waits for a paused container, so that a nightly dump survives fleet's nightly backup. */
+async function createExec(
+  { client, env, warn }: VerbContext,
+  container: string,
+  reference: string,
+  body: object,
+): Promise<{ Id: string }> {
+  for (let waitedMs = 0;; waitedMs += FREEZE_POLL_MS) {
+    try {
+      return await client.post(`/containers/${segment(container)}/exec`, { body });
+    } catch (error) {
+      // Only the engine's wording tells a paused container from a stopped one.
+      const isPaused = error instanceof ApiError && error.message.includes(" is paused");
+      if (!isPaused || waitedMs >= FREEZE_WAIT_MS) throw error;
+    }
+    if (waitedMs === 0) {
+      const seconds = FREEZE_WAIT_MS / 1000;
+      warn(`${reference} is paused, perhaps for a backup or a copy: waiting up to ${seconds} s`);
+    }
+    await env.sleep(FREEZE_POLL_MS);
+  }
 }
 
 /** The command's exit code. The engine may report it a moment after the streams end. */

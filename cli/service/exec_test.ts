@@ -7,6 +7,7 @@ import { answerFixture, NODES, SERVICES, TASKS } from "../testing/fixture.ts";
 
 const CONTAINER = "c".repeat(64);
 const EXEC = `${"e".repeat(64)}.${"t".repeat(25)}`;
+const PAUSED = `Container ${CONTAINER} is paused, unpause the container before exec`;
 const encoder = new TextEncoder();
 
 function frame(stream: number, text: string): Uint8Array {
@@ -32,12 +33,16 @@ class ExecAgent implements AsyncDisposable {
   /** Returns the response to `GET /exec/ID/json`, which reports the state of the command. */
   exit: () => unknown = () => ({ ExitCode: 42, Running: false });
   tasks = tasks;
+  /** The container is paused for this many requests to create a command. */
+  pausedFor = 0;
   readonly #folder = Deno.makeTempDirSync({ prefix: "fleet-exec-" });
   readonly #listener: Deno.UnixListener;
 
   constructor(readonly start: "frames" | "raw" | "refuse", answer: Answer = answerFixture) {
     this.agent = new FakeAgent((request) => {
-      if (request.path === `/containers/${CONTAINER}/exec`) return { Id: EXEC };
+      if (request.path === `/containers/${CONTAINER}/exec`) {
+        return this.pausedFor-- > 0 ? refusal(409, PAUSED) : { Id: EXEC };
+      }
       if (request.path === `/exec/${EXEC}/json`) return this.exit();
       if (request.path === `/exec/${EXEC}/resize`) return new Response(null, { status: 201 });
       if (request.path === "/tasks") {
@@ -150,6 +155,20 @@ Deno.test("service exec returns both streams and the command's exit code", async
     },
   }]);
   assert.deepEqual(agent.started, [{ Detach: false, Tty: false }]);
+});
+
+Deno.test("service exec waits for the end of a backup's freeze, but not for ever", async () => {
+  await using agent = new ExecAgent("frames");
+  const exec = () => runFleet(["service", "exec", "web2", "pg_dump"], { host: agent.host });
+  agent.pausedFor = 3;
+  const { code, out, err } = await exec();
+  assert.deepEqual({ code, out }, { code: 42, out: "out\n" });
+  assert.equal(err, "web2 is paused, perhaps for a backup or a copy: waiting up to 40 s\nerr\n");
+  agent.pausedFor = Infinity;
+  const refused = await exec();
+  assert.equal(refused.code, 1);
+  assert(refused.err.endsWith(`${PAUSED}\n`), refused.err);
+  assert.equal(agent.started.length, 1);
 });
 
 Deno.test("service exec finds the running task of a job", async () => {
