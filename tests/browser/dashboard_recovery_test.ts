@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { fromRoot } from "../../scripts/run.ts";
 import { withFleetLab } from "../lab/support/fleet_lab.ts";
+import { inContainer } from "../lab/support/in_container.ts";
 import { until } from "../support/until.ts";
 import { violations } from "./support/accessibility.ts";
 import { launchBrowser, newPage } from "./support/browser.ts";
@@ -17,7 +18,7 @@ Deno.test("the dashboard recovers each app of a lost node from its newest source
     const fleet = (line: string) => lab.fleet("h1", ...line.split(" "));
     const run = async (app: string, command: string) => {
       const [{ host = "h1", id = "" } = {}] = await lab.containers(app);
-      return (await lab.tryDocker(host, ["exec", id, "sh", "-c", command])).stdout.trim();
+      return (await inContainer(lab, { host, id }, command)).stdout.trim();
     };
     await fleet(`volume repository ${nas}/volumes`);
     for (const app of APPS) {

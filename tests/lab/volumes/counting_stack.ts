@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import { until } from "../../support/until.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
+import { inContainer } from "../support/in_container.ts";
 import { POSTGRES_IMAGE } from "../support/postgres_image.ts";
 
 const DATABASE = "[ -e /data/db ] || exec /bin/serve-database; " +
@@ -69,8 +70,7 @@ export class CountingStack {
   async inApp(command: string): Promise<string> {
     const [container] = await this.lab.containers("shop_app");
     if (!container) return "";
-    const exec = ["exec", container.id, "sh", "-c", command];
-    return (await this.lab.host(container.host).docker(exec)).stdout.trim();
+    return (await inContainer(this.lab, container, command)).stdout.trim();
   }
 
   async count(): Promise<number> {

@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import { withFleetLab } from "../support/fleet_lab.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
+import { inContainer } from "../support/in_container.ts";
 import { until } from "../../support/until.ts";
 import { loadPostgresImage, POSTGRES_IMAGE } from "../support/postgres_image.ts";
 
@@ -43,20 +44,13 @@ async function typed(lab: FleetLab, host: string, line: string): Promise<string>
 async function inTask(lab: FleetLab, service: string, command: string): Promise<string> {
   const [container] = await lab.containers(service);
   if (!container) return "";
-  const exec = ["exec", container.id, "sh", "-c", command];
-  return (await lab.host(container.host).docker(exec, { timeoutMs: 180_000 })).stdout.trim();
+  return (await inContainer(lab, container, command, 180_000)).stdout.trim();
 }
 
 /** What each replica of the wiki has in its volume, with the replica's node. */
 async function pages(lab: FleetLab): Promise<string[]> {
   const found = await Promise.all((await lab.containers("wiki")).map(async ({ host, id }) => {
-    const { stdout } = await lab.host(host).docker([
-      "exec",
-      id,
-      "sh",
-      "-c",
-      "echo $SLOT $(cat /data/word)",
-    ]);
+    const { stdout } = await inContainer(lab, { host, id }, "echo $SLOT $(cat /data/word)");
     return `${stdout.trim()} on ${host}`;
   }));
   return found.sort();

@@ -8,6 +8,7 @@ import type { ListedVolume } from "../../../src/features/volumes/model/volume_li
 import { must } from "../../../src/adapters/lab_hosts/process.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
+import { inContainer } from "../support/in_container.ts";
 import { until } from "../../support/until.ts";
 import { loadPostgresImage, POSTGRES_IMAGE } from "../support/postgres_image.ts";
 
@@ -35,10 +36,7 @@ const volumesOf = async (lab: FleetLab) =>
 async function inDatabase(lab: FleetLab, command: string): Promise<string> {
   const [container] = await lab.containers("db");
   if (!container) throw new Error("the database has no container");
-  const { code, stdout, stderr } = await lab.host(container.host).docker(
-    ["exec", container.id, "sh", "-c", command],
-    { timeoutMs: 60_000 },
-  );
+  const { code, stdout, stderr } = await inContainer(lab, container, command);
   if (code !== 0) throw new Error(stderr);
   return stdout.trim();
 }
@@ -297,9 +295,7 @@ Deno.test("volumes keep their data when they move or a node is lost", async (t) 
     );
 
     await t.step("a manager from an older backup keeps the newest data in use", async () => {
-      // A copy can have frozen the database for a moment.
-      const create = "CREATE TABLE IF NOT EXISTS newest (n integer)";
-      await until("the database has written", async () => await asked(lab, create) === "");
+      await asked(lab, "CREATE TABLE newest (n integer)");
       await lab.host("h1").stop("agent", "SIGKILL");
       await Deno.remove(lab.host("h1").layout.dataDir, { recursive: true });
       await lab.host(other).boot();
