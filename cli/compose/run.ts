@@ -20,6 +20,7 @@ import { managersStack } from "../stack/stack_details.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { warningOnce } from "../warning_once.ts";
 import { findProject, projectFlags, withDependencies } from "./project.ts";
+import { folderTargets, folderWarner, withFolderAdvice } from "./run_folders.ts";
 import { overrideText } from "./run_override.ts";
 import { followRun, sizeOf } from "./run_streams.ts";
 import type { BuildFlags } from "../../src/features/stacks/client/build.ts";
@@ -91,8 +92,11 @@ export const verb = defineVerb({
       Ports: flags.servicePorts === true || flags.publish !== undefined,
       Aliases: flags.useAliases === true,
     };
-    const created = await create(context, input, request, flags);
+    const targets = folderTargets(flags.volume);
+    const created = await create(context, input, request, flags)
+      .catch((error) => Promise.reject(withFolderAdvice(error, targets)));
     if (typeof created === "number") return created;
+    const onPlaced = await folderWarner(context, created, targets);
     let isInterrupted = false;
     const stopListening = env.onInterrupt(() => {
       if (isInterrupted) env.exit(INTERRUPTED);
@@ -100,7 +104,7 @@ export const verb = defineVerb({
       client.remove(`/services/${created.ID}`).catch(() => env.exit(INTERRUPTED));
     });
     const end = await client.upgradeConnection(`${stackPath(stack)}/runs/${created.ID}`, {})
-      .then((upgraded) => followRun(context, upgraded, streams)).finally(stopListening);
+      .then((upgraded) => followRun(context, upgraded, streams, onPlaced)).finally(stopListening);
     if (isInterrupted) return INTERRUPTED;
     if (!end) {
       throw new FleetError(
@@ -152,7 +156,7 @@ async function create(
   input: StackInput,
   Run: RunRequest,
   flags: Flags,
-): Promise<{ ID: string; Name: string } | number> {
+): Promise<{ ID: string; Name: string; hereId: string | undefined } | number> {
   const { name: stack } = input.desired;
   const details = await managersStack(context.client, stack);
   if ((await findTakeover(context, input.desired, details))?.containers.length) {
@@ -179,7 +183,7 @@ async function create(
     answer = await submit({ ...request, Pull: true });
   }
   for (const warning of answer.Warnings) context.warn(warning);
-  return answer.Services[0]!;
+  return { ...answer.Services[0]!, hereId: request.Folder?.Node };
 }
 
 /** Deploys the dependencies that are missing, and starts those that do not run. None is replaced. */

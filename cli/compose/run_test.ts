@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { isStopped } from "../../src/model/stopped.ts";
 import { composeCluster } from "../../tests/support/compose_cluster.ts";
+import { refusal } from "../testing/fake_agent.ts";
 
 const files = {
   "compose.yaml": `services:
@@ -23,4 +24,14 @@ Deno.test("run starts the dependencies that are stopped or have ended, and leave
   assert.deepEqual([stopped(), versions()], [[true, true], [1, 1]]);
   await cluster.fleet("compose run web", { files });
   assert.deepEqual([stopped(), versions()], [[false, true], [1, 2]]);
+});
+
+Deno.test("run does not advise moving the folder of --volume to the data", async () => {
+  const apart = "its volumes are on different nodes (a on h2, /b on h1): fleet volume move /b h2";
+  await using cluster = composeCluster({
+    answer: ({ path }) => path.endsWith("/deploy") ? refusal(409, apart) : undefined,
+  });
+  const { err } = await cluster.fleet("compose run -v /b:/b other", { files });
+  assert.match(err, /\(a on h2, \/b on h1\): add :ro .* through a pipe/);
+  assert.match((await cluster.fleet("compose run other", { files })).err, /fleet volume move/);
 });

@@ -40,6 +40,8 @@ export interface ManagerMessage {
   readonly Note?: string;
   /** Input and output are connected. */
   readonly Attached?: boolean;
+  /** The id of the container's node. It comes with `Attached`. */
+  readonly Node?: string | undefined;
   /** The last message. Without it, some output may be lost. */
   readonly End?: RunEnd;
 }

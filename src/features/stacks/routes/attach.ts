@@ -125,7 +125,7 @@ class Session {
   }
 
   /** Connects to the prepared container, and only then lets it start, so that no byte is lost. */
-  async #attach({ ID: taskId, Spec: { ContainerSpec: spec } }: Task): Promise<void> {
+  async #attach({ ID: taskId, NodeID, Spec: { ContainerSpec: spec } }: Task): Promise<void> {
     const { signal } = this.#over;
     const path = `attach?stream=1&stdout=1&stderr=1&stdin=${spec?.OpenStdin ? 1 : 0}`;
     const headers = [["upgrade", "tcp"], ["content-length", "0"]] as const;
@@ -140,7 +140,7 @@ class Session {
       this.#wake();
     });
     this.#container.resolve(container);
-    await this.#say({ Attached: true });
+    await this.#say({ Attached: true, Node: NodeID });
     await this.#take("start");
   }
 

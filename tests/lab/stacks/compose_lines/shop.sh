@@ -22,6 +22,7 @@ compose exec -T db psql -qc 'CREATE TABLE t AS SELECT md5(i::text) FROM generate
 compose exec -T db pg_dump postgres | gzip >dump.gz
 compose run --rm -T --entrypoint psql db -tAc 'SELECT count(*) FROM t' #> 50000
 echo piped | laptop compose run --rm -T -e A=b web sh -c 'cat; echo $A; touch /uploads/once; exit 7' #> piped b #! 7
+compose run --rm --no-deps -v /run/$NAME:/out web true 2>err && { [ -z "$DATA_PLACE" ] || grep -q 'on h2, not on this machine' err; }
 compose cp dump.gz web:/uploads/
 laptop compose cp web:/uploads copy && cmp copy/dump.gz dump.gz
 compose cp web:/missing . #! 1
