@@ -1,6 +1,6 @@
 import { FleetError } from "../../src/base/errors.ts";
 import type { ApiService } from "../../src/client/api_types.ts";
-import { type ApiClient, ApiError } from "../../src/client/client.ts";
+import { type ApiClient, ApiError, parseHost } from "../../src/client/client.ts";
 import type { CliEnvironment } from "../environment.ts";
 import { segment } from "../../src/client/query.ts";
 import { followsCompose } from "../../src/model/compose_labels.ts";
@@ -120,7 +120,17 @@ export async function execIn(
     Tty: tty,
     ...consoleSize,
   });
-  await passStreams(context, upgraded, { tty, input, resizePath: `${path}/resize` });
+  try {
+    await passStreams(context, upgraded, { tty, input, resizePath: `${path}/resize` });
+  } catch (error) {
+    // Unread input turns the end of the connection into a reset, as when psql stops at an error.
+    if (!input || (error as Error).name !== "ConnectionReset") throw error;
+    // A unix socket delivers all output before its reset. TCP may not.
+    if (parseHost(client.host).socket === undefined) {
+      context.warn(`${reference} has not read all input, and its output may be incomplete`);
+      return await exitCode(client, env, path, reference) || EXIT.failed;
+    }
+  }
   return await exitCode(client, env, path, reference);
 }
 

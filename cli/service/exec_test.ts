@@ -298,3 +298,11 @@ Deno.test("service exec names tasks that do not run, and shows the agent's refus
     { code: 1, err: "Error response from daemon: This node is not a swarm manager.\n" },
   );
 });
+
+Deno.test("service exec returns the exit code of a command that leaves its input unread", async () => {
+  await using agent = new ExecAgent("frames");
+  const { code, out, err } = await runFleet(["service", "exec", "-i", "web2", "psql"], {
+    ...{ host: agent.host, stdin: "x".repeat(2 ** 21) },
+  });
+  assert.deepEqual({ code, out, err }, { code: 42, out: "out\n", err: "err\n" });
+});
