@@ -36,9 +36,9 @@ export function startFailure({ containers, tasks }: Look, since: string): string
       ["failed", "rejected"].includes(one.Status.State) &&
       Date.parse(one.CreatedAt) >= Date.parse(since)
     );
-    const cause = waitsForPerson(task)
-      ? task
-      : refused.length > (state === "exited" ? 0 : 1) && refused.at(-1);
+    // The leader may not have seen the refusal yet, and may try another node.
+    const isLast = state === "exited" && task.DesiredState === "shutdown";
+    const cause = waitsForPerson(task) ? task : refused.length > (isLast ? 0 : 1) && refused.at(-1);
     if (cause) return `${name} does not start: ${cause.Status.Err}`;
   }
 }

@@ -500,3 +500,15 @@ Deno.test("judge: a port that is taken on every node fails the deployment at onc
   taken.clear();
   assert((await run(world, web("app:2"), UP)).ok, "the same file succeeds once the port is free");
 });
+
+Deno.test("judge: fleet up does not wait for a host port that another service keeps", async () => {
+  await using world = await StackWorld.start(2);
+  const one = { image: "app:1", ports: [{ target: 80, published: 80, mode: "host" }] };
+  const old = { ...one, deploy: { replicas: 2 } };
+  assert((await run(world, file({ old }), UP)).ok);
+  const { ok, seconds } = await run(world, file({ old, web: one }), UP);
+  assert(!ok && seconds < 20, `${seconds} s`);
+  assert.match(reason(world, 2), /no node can start it: .*port 80/);
+  const freed = file({ old: { ...old, ports: [] }, web: one });
+  assert((await run(world, freed, UP)).ok, "the same deployment can free the port");
+});

@@ -1,5 +1,5 @@
 /** The one verdict on a deployment, whoever has started it and whether or not a client waits. */
-import { isEvicted } from "../../../model/task.ts";
+import { isEvicted, waitOf } from "../../../model/task.ts";
 import { awaitedBy, dependenciesOf, isOptional } from "../../../model/dependencies.ts";
 import { timeMs, timeText } from "../../../model/meta.ts";
 import { isJobMode, isRollingOut, modeOf } from "../../../model/service.ts";
@@ -9,6 +9,7 @@ import { mayFinish } from "../../../model/task_endings.ts";
 import type { View } from "../../../model/view.ts";
 import type { Deployment, Progress } from "../model/stack.ts";
 import { MAX_SENTENCE_CHARS } from "./keep_version.ts";
+import { placementProblem } from "./placement.ts";
 import { isRefusedEverywhere, startedMs, stateOf } from "./service_state.ts";
 import type { ServiceState } from "./service_state.ts";
 import { withCrashes } from "../../../model/task_restarts.ts";
@@ -112,7 +113,8 @@ function lookAt(view: View, job: Deployment, before: Progress, nowMs: number): L
   const update = before.Changed ? service.UpdateStatus?.State : undefined;
   // The person may have freed the port since an earlier attempt. A takeover has its own limit.
   const isRefused = job.Step === "judge" && !job.FailsFast && !service.Schedule &&
-    isRefusedEverywhere(tasks, timeMs(job.Until) - job.TimeoutMs);
+    (isRefusedEverywhere(tasks, timeMs(job.Until) - job.TimeoutMs) ||
+      job.Goal !== "stable" && lacksHostPort(view, service, tasks));
   const failure = state.failure ?? (isRefused ? "no node can start it" : undefined) ??
     crashOf(job, before, service, state, nowMs);
   const needs = job.Goal === "started" ? needsOf(view, job, before.Name) : [];
@@ -162,6 +164,11 @@ function lookAt(view: View, job: Deployment, before: Progress, nowMs: number): L
     .filter((name) => !isOptional(service.Spec, name));
   return { progress, readyMs, stableMs, runsWell: isHealthy && sinceMs < Infinity, awaited };
 }
+
+/** Whether a task waits for a host port that no update or ending task will free. */
+const lacksHostPort = (view: View, service: Service, tasks: readonly Task[]): boolean =>
+  tasks.some((task) => waitOf(task)?.Kind === "host-port") &&
+  placementProblem(view, service) !== undefined;
 
 /**
  * Until the goal is met, a crash decides nothing: many apps end until their database answers.
