@@ -192,3 +192,43 @@ Deno.test("fleet exec passes a pipe to a service of fleet up, and warns for any 
     );
   }
 });
+
+Deno.test("a project that Docker Compose runs on another node is not reported as stopped", async () => {
+  const Projects = [{ Name: "work", Node: "h2", Runs: true, ConfigFiles: [] }];
+  await using cluster = composeCluster({
+    answer: ({ path }) => path === "/fleet/compose-projects" ? { Projects, Silent: [] } : undefined,
+  });
+  for (const line of ["stop", "kill", "down"]) {
+    const { code, err } = await typing(cluster)(`compose ${line}`);
+    assert.equal(code, 1, line);
+    assert.match(err, /work still belongs to Docker Compose on h2/);
+  }
+});
+
+Deno.test("start brings the files that were edited since the stop", async () => {
+  await using cluster = composeCluster();
+  const file = "services: {db: {image: x, configs: [c]}}\nconfigs: {c: {file: ./c}}";
+  const fleet = (line: string, text = "one") =>
+    cluster.fleet(line, { files: { "compose.yaml": file, "/work/c": text } });
+  await fleet("compose up -d");
+  await fleet("compose stop");
+  assert.match((await fleet("compose start", "two")).err, /gets the edited/);
+  const [used] = cluster.service("work_db")!.Spec.TaskTemplate!.ContainerSpec!.Configs!;
+  assert.equal(cluster.api.store.get("config", used!.ConfigID!)!.Spec.Data, btoa("two"));
+});
+
+Deno.test("COMPOSE_PROJECT_NAME needs no files, but a broken file stays an error", async () => {
+  await using cluster = composeCluster();
+  await typing(cluster)("compose up -d");
+  const variables = { COMPOSE_PROJECT_NAME: "work" };
+  assert.equal((await cluster.fleet("compose ps --services", { variables })).out, "db\nweb\n");
+  const files = { "compose.yaml": "services: [" };
+  assert.equal((await cluster.fleet("compose down -v", { variables, files })).code, 1);
+});
+
+Deno.test("cp names the way to the data of a stopped service", async () => {
+  await using cluster = composeCluster();
+  const fleet = typing(cluster);
+  await fleet("compose up --no-start");
+  assert.match((await fleet("compose cp dump db:/data")).err, /"fleet compose start db".* tar db/);
+});

@@ -1,5 +1,6 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { dockerAccess } from "../../src/features/stacks/client/engines.ts";
+import { isStopped } from "../../src/model/stopped.ts";
 import { EXIT } from "../exit_codes.ts";
 import { defineVerb } from "../verb.ts";
 import { addIndexFlag, runningOf } from "./containers.ts";
@@ -28,6 +29,13 @@ export const verb = defineVerb({
       throw new FleetError("invalid", "write exactly one of the two paths as SERVICE:PATH");
     }
     const project = await openProject(context, [key]);
+    if (project.services.some(({ service }) => isStopped(service.Spec))) {
+      const tar = from.key ? "c FOLDER >files.tar" : "x -C FOLDER <files.tar";
+      throw new FleetError(
+        "conflict",
+        `${key} is stopped and has no container: use "fleet compose start ${key}", or reach its named volumes and folders with "fleet compose run --no-deps --entrypoint tar ${key} ${tar}"`,
+      );
+    }
     const all = await runningOf(context.client, project, key, {
       index,
       fits: ({ id }) => id !== "",

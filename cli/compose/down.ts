@@ -18,7 +18,7 @@ export const verb = defineVerb({
       .refused("--rmi <which>", 'is not possible: leave it out, and then use "fleet image prune"')
       .examples("fleet compose down", "fleet compose down --volumes --remove-orphans"),
   async run(context, keys, { timeout, removeOrphans, volumes }) {
-    const project = await openProject(context, keys, { givesBack: keys.length === 0 });
+    const project = await openProject(context, keys, { givesBack: keys.length === 0, stops: true });
     const { name, file, deployed, orphans } = project;
     const prunes = keys.length === 0 &&
       (removeOrphans ?? /^(1|t|true|y)$/i.test(project.lookup("COMPOSE_REMOVE_ORPHANS") ?? ""));

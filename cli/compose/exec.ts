@@ -3,6 +3,7 @@ import { addExecFlags, execIn } from "../service/exec.ts";
 import { defineVerb } from "../verb.ts";
 import { addIndexFlag, runningOf } from "./containers.ts";
 import { openProject } from "./project.ts";
+import { warnOfCopies } from "./reload.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -22,6 +23,7 @@ export const verb = defineVerb({
     const command = words[0] === "--" ? words.slice(1) : words;
     if (command.length === 0) throw new FleetError("invalid", "name the command to run");
     const project = await openProject(context, [key]);
+    if (command.some((word) => /\breload\b/.test(word))) warnOfCopies(context, project);
     const [{ id, name }] = await runningOf(client, project, key, flags);
     const variables = flags.env?.flatMap((entry) => {
       const value = entry.includes("=") ? undefined : project.lookup(entry);

@@ -2,6 +2,7 @@ import { defineVerb } from "../verb.ts";
 import { isRunning, listContainers } from "./containers.ts";
 import { signalContainer, stopServices } from "./lifecycle.ts";
 import { openProject } from "./project.ts";
+import { warnOfCopies } from "./reload.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -10,11 +11,12 @@ export const verb = defineVerb({
       .value("-s, --signal <name>", "Signal to send (default SIGKILL, which stops the services)")
       .examples("fleet compose kill", "fleet compose kill -s HUP proxy"),
   async run(context, keys, { signal = "SIGKILL", removeOrphans }) {
-    const found = await openProject(context, keys);
+    const found = await openProject(context, keys, { stops: true });
     const orphans = removeOrphans && keys.length === 0 ? found.orphans : [];
     const project = { ...found, services: [...found.services, ...orphans] };
     // A node would start a killed container again.
     if (/^((SIG)?KILL|9)$/i.test(signal)) return await stopServices(context, project, 0);
+    if (/^((SIG)?HUP|1)$/i.test(signal)) warnOfCopies(context, project);
     for (const { id, name } of (await listContainers(context.client, project)).filter(isRunning)) {
       await signalContainer(context, id, signal);
       context.warn(`Sent ${signal} to ${name}`);

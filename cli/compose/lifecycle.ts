@@ -3,13 +3,16 @@ import { NS_PER_MS } from "../../src/base/duration.ts";
 import { FleetError, kindOf, messageOf } from "../../src/base/errors.ts";
 import type { ApiNode, ApiService, ApiTask } from "../../src/client/api_types.ts";
 import { segment } from "../../src/client/query.ts";
+import { withFiles } from "../../src/features/stacks/model/request.ts";
 import { DEFAULT_STOP_GRACE_NS } from "../../src/model/defaults.ts";
 import { awaitedServices } from "../../src/model/dependencies.ts";
 import { isPaused } from "../../src/model/service.ts";
 import { isStopped, resumedSpec, withStop } from "../../src/model/stopped.ts";
 import { isTerminal } from "../../src/model/task_state.ts";
+import { sendEditedFiles } from "../everyday/edited_files.ts";
 import { restartedSpec } from "../everyday/restart.ts";
 import type { FleetCommand } from "../fleet_command.ts";
+import type { ProjectFlags } from "../project/project_flags.ts";
 import { getService, putService } from "../service/shared.ts";
 import { parseUint } from "../spec/values.ts";
 import type { VerbContext } from "../verb.ts";
@@ -138,19 +141,30 @@ async function untilEnded(context: VerbContext, project: Chosen, seconds = Infin
 
 /**
  * Starts the services that are stopped or have ended, dependencies first.
+ * @param source the project whose edited files they get, if any
  * @throws FleetError unavailable if a container does not start, timeout
  */
-export async function startServices(context: VerbContext, project: Chosen): Promise<void> {
+export async function startServices(
+  context: VerbContext,
+  project: Chosen,
+  source?: ProjectFlags,
+): Promise<void> {
   const { services, containers } = await look(context, project);
   const resting = services.filter((one) =>
     isStopped(one.service.Spec) || one.service.Spec.Mode?.Replicated && hasEnded(one, containers)
   );
   if (resting.length === 0) return;
+  const edited = source &&
+    await sendEditedFiles(context, resting.map(({ service }) => service), source);
   // The cluster holds each task back until its dependencies are ready.
   let since: string | undefined;
   for (const { service } of inOrder(resting).flat()) {
     const spec = resumedSpec(service.Spec) ?? restartedSpec(service.Spec, undefined);
-    await putService(context, service, spec, { query: { order: "stop-first" } });
+    const files = edited?.find(({ Name, Edited }) => Name === spec.Name && Edited.length > 0);
+    if (files) context.warn(`${spec.Name} gets the edited ${files.Edited.join(", ")}`);
+    await putService(context, service, files ? withFiles(spec, files) : spec, {
+      query: { order: "stop-first" },
+    });
     since ??= (await getService(context, service.ID)).UpdatedAt;
   }
   await untilRunning(context, { ...project, services: resting }, since!);

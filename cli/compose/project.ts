@@ -6,7 +6,7 @@ import type { Lookup } from "../../src/core/stack/interpolate.ts";
 import { checkStackName } from "../../src/core/stack/naming.ts";
 import { predecessorsOf } from "../../src/core/stack/sharing.ts";
 import type { StackFile } from "../../src/core/stack/stack_file.ts";
-import { readCompose } from "../../src/features/stacks/client/read_compose.ts";
+import { NoProjectError, readCompose } from "../../src/features/stacks/client/read_compose.ts";
 import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
 import { unknownService } from "../../src/features/stacks/model/request.ts";
 import { stackService } from "../../src/model/compose_labels.ts";
@@ -17,6 +17,7 @@ import { readTakeover } from "../project/takeover_record.ts";
 import { naturalCompare } from "../render/natural_sort.ts";
 import type { VerbContext } from "../verb.ts";
 import type { GroupFlags } from "./group.ts";
+import { plainProjects } from "./plain_projects.ts";
 
 export interface ProjectService {
   /** The service's name in the compose file. */
@@ -26,7 +27,7 @@ export interface ProjectService {
 
 export interface Project {
   readonly name: string;
-  /** Undefined if `-p` alone names the project. */
+  /** Undefined if only a name chooses the project. */
   readonly file: StackFile | undefined;
   /** The variables of the environment and of `.env`. */
   readonly lookup: Lookup;
@@ -85,7 +86,7 @@ function checkKeys(keys: readonly string[], known: readonly string[]): void {
 }
 
 /**
- * As with Compose, `-p` without `-f` needs no files.
+ * As with Compose, `-p` without `-f` needs no files, and neither does COMPOSE_PROJECT_NAME.
  * @param keys services that the person has named
  * @throws FleetError invalid for a mistake in the files, or a service that the project lacks
  */
@@ -95,12 +96,20 @@ export async function findProject(
   { needsFile = false } = {},
 ): Promise<Project> {
   const { projectName, file: names } = projectFlags(context);
+  const variable = (name: string) => context.env.variable(name);
+  const withoutFiles = (name: string) => ({
+    name,
+    file: undefined,
+    inactive: [],
+    lookup: variable,
+  });
   const { name, file, lookup, inactive } = projectName === undefined || names || needsFile
-    ? await read(context, keys)
-    : {
-      ...{ name: projectName, file: undefined, inactive: [] },
-      lookup: (name: string) => context.env.variable(name),
-    };
+    ? await read(context, keys).catch((error) => {
+      const name = variable("COMPOSE_PROJECT_NAME");
+      if (needsFile || !name || !(error instanceof NoProjectError)) throw error;
+      return withoutFiles(name);
+    })
+    : withoutFiles(projectName);
   checkStackName(name);
   const query = { filters: filtersText([], stackFilter(name)) };
   const active = Object.keys(file?.services ?? {});
@@ -126,22 +135,35 @@ export async function findProject(
  * Like {@link findProject}, for the verbs that would seem to succeed on a project that they cannot
  * reach: a script may copy a database's files after `stop`.
  * @param givesBack whether the verb undoes an unfinished takeover, which is then no obstacle
+ * @param stops whether the verb stops the project, so that the other nodes count too
  * @throws FleetError conflict if Docker Compose runs the project on the connected node
  */
 export async function openProject(
   context: VerbContext,
   keys: readonly string[],
-  { givesBack = false } = {},
+  { givesBack = false, stops = false } = {},
 ): Promise<Project> {
   const project = await findProject(context, keys);
   const { name, deployed } = project;
   const old = deployed.length > 0 ? [] : await oldContainers(context.client, name);
-  if (old.length === 0) return project;
+  if (old.length === 0) {
+    if (stops && deployed.length === 0) await checkOtherNodes(context, name);
+    return project;
+  }
   const recorded = givesBack ? (await readTakeover(context.client, name)).containers : [];
   if (recorded.some(({ id }) => old.some((one) => one.id === id))) return project;
   throw new FleetError(
     "conflict",
     `the project ${name} still belongs to Docker Compose: use "docker compose", or take it over with "fleet compose up -d"`,
+  );
+}
+
+async function checkOtherNodes(context: VerbContext, name: string): Promise<void> {
+  const found = (await plainProjects(context, false)).find(({ Name }) => Name === name);
+  if (!found) return;
+  throw new FleetError(
+    "conflict",
+    `the project ${name} still belongs to Docker Compose on ${found.Node}: use "docker compose" there, or see "fleet compose ls" to take it over`,
   );
 }
 

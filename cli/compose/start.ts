@@ -1,7 +1,7 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { defineVerb } from "../verb.ts";
 import { startServices } from "./lifecycle.ts";
-import { openProject, withDependencies } from "./project.ts";
+import { openProject, projectFlags, withDependencies } from "./project.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -18,6 +18,6 @@ export const verb = defineVerb({
     }
     const wanted = withDependencies(project.file, project.services.map(({ key }) => key));
     const services = project.deployed.filter(({ key }) => wanted.includes(key));
-    await startServices(context, { ...project, services });
+    await startServices(context, { ...project, services }, projectFlags(context));
   },
 });

@@ -7,7 +7,7 @@ export const verb = defineVerb({
     addTimeoutFlag(command.argument("[service...]", "Only these services"))
       .examples("fleet compose stop", "fleet compose stop -t 2 web"),
   async run(context, keys, { timeout }) {
-    const project = await openProject(context, keys);
+    const project = await openProject(context, keys, { stops: true });
     checkTimeout(project, timeout);
     await stopServices(context, project, timeout);
   },

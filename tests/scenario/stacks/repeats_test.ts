@@ -136,3 +136,12 @@ Deno.test("restart says what it cannot bring, and restarts anyway", async () => 
   }
   assert.deepEqual(contents(world, "db"), ["one", "new", "one"]);
 });
+
+Deno.test("a reload says that it sees no edited file", async () => {
+  await using world = await shop();
+  for (const line of ["kill -s HUP db", "exec db nginx -s reload"]) {
+    const { text } = await world.run(`compose ${line}`);
+    assert.match(text, /db has a copy of \/motd: .*"fleet compose restart db"/);
+  }
+  assert.doesNotMatch((await world.run("compose exec db ls")).text, /a copy/);
+});

@@ -205,11 +205,14 @@ async function projectFiles(env: FileEnvironment, start: string): Promise<string
     }
     if (folderOf(folder) === folder) break;
   }
-  throw new FleetError(
+  throw new NoProjectError(
     "invalid",
     `there is no compose.yaml in ${start} or above: name the file with --file`,
   );
 }
+
+/** No file was named, and the search has found none. */
+export class NoProjectError extends FleetError {}
 
 async function firstThere(
   env: FileEnvironment,
