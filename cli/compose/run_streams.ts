@@ -21,7 +21,7 @@ export async function followRun(
   { env, warn }: VerbContext,
   { connection, first }: UpgradedConnection,
   { tty, input }: { readonly tty: boolean; readonly input: boolean },
-  onPlaced: (nodeId: string) => void,
+  onPlaced?: (nodeId: string) => void,
 ): Promise<RunEnd | undefined> {
   let sent = Promise.resolve();
   const send = (stream: number, payload: Uint8Array) =>
@@ -51,7 +51,7 @@ export async function followRun(
       if (End) return End;
       if (Note) warn(isRaw ? `${Note}\r` : Note);
       if (!Attached) continue;
-      if (Node) onPlaced(Node);
+      if (Node) onPlaced?.(Node);
       // Until now, Ctrl-C has cancelled the wait.
       if (tty && input) env.stdin.setRaw(isRaw = true);
       resize();
