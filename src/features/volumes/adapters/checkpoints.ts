@@ -24,6 +24,8 @@ import { gigabytes } from "../../../base/quantities.ts";
 
 /** The second pass catches up with the changes during the first, which can take hours. */
 const LIVE_PASSES = 2;
+/** Room for a restore's journal and the old version's start, if the new one has filled the disk. */
+const BALLAST_BYTES = 32 * 1024 * 1024;
 
 interface Note extends AsideNote {
   readonly stack: string;
@@ -40,6 +42,7 @@ interface Entry {
 }
 
 const draftOf = ({ tree }: Note): string => `${tree}.part`;
+const ballastOf = ({ folder }: Entry): string => `${folder}/ballast`;
 const receiptOf = ({ folder }: Entry): string => `${folder}/restored`;
 
 export class Checkpoints {
@@ -55,7 +58,8 @@ export class Checkpoints {
   }
 
   /**
-   * Copies the data while it is in use. The stack's earlier checkpoints go once the new one fits.
+   * Copies the data while it is in use. The stack's earlier checkpoints go afterwards, unless the
+   * new one needs their room.
    * @throws FleetError invalid without room; conflict, not-found, unavailable
    */
   copy(request: CheckpointRequest, caller: AbortSignal): Promise<void> {
@@ -70,13 +74,15 @@ export class Checkpoints {
       const earlier = entriesIn(own).filter(({ folder, note }) =>
         note.stack === request.stack && !folder.endsWith(`@${request.at}`)
       );
-      await checkRoom(all, earlier, signal);
-      for (const entry of earlier) await this.#remove(entry);
+      const isTight = await checkRoom(all, earlier, signal);
+      for (const entry of isTight ? earlier : []) await this.#remove(entry);
+      if (all[0]) await Deno.writeFile(ballastOf(all[0][1]), new Uint8Array(BALLAST_BYTES));
       const slow = all.filter(([data, { note }]) => !note.clones && !isFile(data));
       for (let pass = 0; pass < LIVE_PASSES; pass++) {
         for (const [data, { note }] of slow) await this.#pass(data.folder, note, true, signal);
       }
       for (const [, { note }] of slow) await flush(draftOf(note));
+      for (const entry of isTight ? [] : earlier) await this.#remove(entry);
     });
   }
 
@@ -132,6 +138,7 @@ export class Checkpoints {
       for (const name of names) {
         const entry = whole(own, name, at);
         if (exists(receiptOf(entry))) continue;
+        await removeTree(ballastOf(entry));
         if (!await local.locate(name, signal)) {
           await engine.ensure(name, entry.note.labels ?? {}, signal);
         }
@@ -274,12 +281,13 @@ async function canClone(tree: string): Promise<boolean> {
   }
 }
 
-/** The room of the `earlier` checkpoints and of begun drafts counts as free. */
+/** Returns whether the `earlier` checkpoints must make room. That of begun drafts counts as free. */
 async function checkRoom(
   all: readonly (readonly [LocalVolume, Entry])[],
   earlier: readonly Entry[],
   signal: AbortSignal,
-): Promise<void> {
+): Promise<boolean> {
+  let isTight = false;
   const diskOf = ({ note }: Entry) =>
     exists(dirname(note.tree)) ? Deno.statSync(dirname(note.tree)).dev : undefined;
   for (const [disk, some] of Map.groupBy(all, ([, entry]) => diskOf(entry))) {
@@ -292,6 +300,7 @@ async function checkRoom(
     let freed = 0;
     for (const { note } of earlier.filter(isCopied)) freed += await sizeOf(note.tree, signal) ?? 0;
     const { free } = diskSpace(dirname(some[0]![1].note.tree));
+    isTight ||= bytes + SPARE_BYTES > free;
     if (bytes + SPARE_BYTES <= free + freed) continue;
     const titles = some.map(([{ name }]) => dataTitle(name)).join(", ");
     throw new FleetError(
@@ -301,4 +310,5 @@ async function checkRoom(
       } free: make room, or leave data out with fleet stack update --exclude`,
     );
   }
+  return isTight;
 }

@@ -94,6 +94,30 @@ test("a disk without room refuses the copy and keeps the last checkpoint; clones
   }
 });
 
+test("a copy that fails keeps the last checkpoint", async () => {
+  await using world = await node();
+  const { sh, wish, aside } = world;
+  const checkpoints = world.boot();
+  await checkpoints.copy(wish(1), signal);
+  await checkpoints.finish(wish(1), signal);
+  const next = aside()[0]!.trees[1]!.replace(wish(1).at, wish(2).at);
+  await sh(`mkdir '${next}'; ln -s /nowhere/draft '${next}/data.part'`);
+  await assert.rejects(checkpoints.copy(wish(2), signal));
+  await checkpoints.check(wish(1), signal);
+});
+
+test("a checkpoint comes back after the new version has filled the engine's disk", async () => {
+  await using world = await node("ext4");
+  const { sh, wish } = world;
+  await sh("mv engine disk; ln -s disk/engine engine");
+  const [checkpoints, before] = [world.boot(), await world.list()];
+  await checkpoints.copy(wish(), signal);
+  await checkpoints.finish(wish(), signal);
+  await sh("cd disk/data; ! fallocate -l 1G table; sync -f .; cat /dev/zero >log || sync -f .");
+  await checkpoints.restore(wish(), signal);
+  assert.deepEqual(await world.list(), before);
+});
+
 test("a link that has become a folder leads no write out of the copy, and a single file comes back", async () => {
   await using world = await node();
   const { sh, root } = world;
