@@ -81,8 +81,8 @@ export async function lastLines(
     for await (const { payload } of readLogFrames(response.body)) text += decoder.decode(payload);
   }
   // A program that keeps crashing repeats its last words.
-  const lines = text.split("\n").filter((line, at, all) => line !== all[at - 1]);
-  return textFrom(container, lines.join("\n"), { maxChars: LOG_CHARS });
+  const lines = text.split("\n").filter((line, at, all) => line.trim() && line !== all[at - 1]);
+  return textFrom(container, lines.join(" | "), { maxChars: LOG_CHARS });
 }
 
 /** The paths at which an image declares volumes. */

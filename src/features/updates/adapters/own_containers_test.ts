@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
-import { probe } from "./own_containers.ts";
+import { lastLines, probe } from "./own_containers.ts";
 import { giveTurn } from "../../../base/abortable.ts";
 
 const Networks = { closed: { IPAddress: "127.0.0.2" }, open: { IPAddress: "127.0.0.1" } };
@@ -12,6 +12,20 @@ const ask = (Port: number) =>
     { Service: "web", Port, Host: "localhost" },
     new AbortController().signal,
   );
+
+Deno.test("the end of a log keeps its lines apart, and hides a secret of several lines", async () => {
+  const Config = { Tty: true, Env: ["PASSWORD=first-half\nsecond-half"] };
+  const request = async (_: string, path: string) =>
+    path.includes("/logs")
+      ? new Response("skipping\n\nfirst-half\nsecond-half\nno\nno\n")
+      : Response.json({ Config });
+  const text = await lastLines(
+    { request } as unknown as EngineApi,
+    "web",
+    new AbortController().signal,
+  );
+  assert.equal(text, "skipping | (hidden) | (hidden) | no");
+});
 
 Deno.test("a probe tells a status that comes in pieces from another protocol and a closed port", async () => {
   const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
