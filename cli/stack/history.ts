@@ -51,11 +51,11 @@ export const verb = defineVerb({
       return void env.stdout.write(File);
     }
     const versions = await keptVersions(context, stack);
-    const rows = versions.map(({ Version, Time, Author, Result = "", WarningCount }) => ({
+    const rows = versions.map(({ Version, Time, Author, Result = "", Undone, WarningCount }) => ({
       Version: String(Version),
       CreatedAt: ago(Time, env.now()),
       Author,
-      Result,
+      Result: Undone ? "undone" : Result,
       Warnings: String(WarningCount || ""),
     }));
     env.stdout.write(renderList(SHAPE, rows, flags));
@@ -66,7 +66,7 @@ export const verb = defineVerb({
 function recordText(record: DeploymentRecord, nowMs: number): string {
   const { Version, Time, Author, Result = "no result was kept", Reason, Warnings, Output } = record;
   const sections = [
-    `Version ${Version}, ${ago(Time, nowMs)} by ${Author}: ${Result}`,
+    `Version ${Version}, ${ago(Time, nowMs)} by ${Author}: ${record.Undone ? "undone" : Result}`,
     Reason,
     Warnings.map((warning) => `Warning: ${warning}`).join("\n"),
     Output.trimEnd(),

@@ -29,7 +29,13 @@ export const verb = defineVerb({
     if (flags.data) return await withData(context, stack, flags);
     const version = flags.to ?? details.Versions.find(({ Previous }) => Previous)?.Version;
     if (version === undefined) {
-      throw new FleetError("not-found", `the cluster keeps no earlier file of the stack ${stack}`);
+      const others = details.Versions.length > 1
+        ? ` that differs and has worked: see fleet stack history ${stack}, and choose with --to`
+        : "";
+      throw new FleetError(
+        "not-found",
+        `the cluster keeps no earlier file of the stack ${stack}${others}`,
+      );
     }
     const text = await keptFile(context, stack, version);
     return await deployKept(context, stack, text, flags, details, version);

@@ -55,13 +55,28 @@ export function findVersion(view: View, stack: string, wanted?: number): Kept {
 export function versionsOf(view: View, stack: string, all = false): StackVersion[] {
   const history = historyOf(view, stack);
   const [newest, ...earlier] = history[0]?.version.Repeats ? history.slice(1) : history;
-  const previous = earlier.filter((one) => hasRun(one) && !one.deployment?.Undone)
+  // A rollback keeps the newer secrets, so they do not tell which version it has restored.
+  const areAlike = earlier.map((one) =>
+    hasRun(one) && runsTheSame(withoutFiles(one.version), withoutFiles(newest!.version))
+  );
+  const isGivenUp = ({ deployment }: Kept, at: number) =>
+    deployment?.Undone || (deployment && hasFailed(deployment) && areAlike.includes(true, at + 1));
+  const previous = earlier.filter((one, at) => hasRun(one) && !isGivenUp(one, at))
     .find((one) => !hasRun(newest!) || !runsTheSame(one.version, newest!.version));
   return history.filter((one) => all || hasRun(one))
     .map((one) => ({ ...summaryOf(one), Previous: one === previous }));
 }
 
 type Content = Pick<Version, "File" | "Project" | "Overrides" | "Parts">;
+
+const withoutFiles = ({ Parts, ...rest }: Content): Content => ({
+  ...rest,
+  ...(Parts && { Parts: { ...Parts, Files: [] } }),
+});
+
+/** A rollback often comes before the verdict on a version that crashes. */
+const hasFailed = ({ Result, Services }: Deployment): boolean =>
+  Result === "failed" || (Result !== "converged" && Services.some(({ Trouble }) => Trouble));
 
 /** Whether two versions have the same files, variables, images, configs and secrets. */
 export function runsTheSame(earlier: Content, later: Content): boolean {
@@ -81,7 +96,8 @@ function summaryOf({ version, deployment }: Kept): StackVersion {
   const { Number: Version, Time, Author, Warnings, Overrides } = version;
   const Result = deployment?.Result;
   const record = Result && { Result, WarningCount: Warnings.length };
-  return { Version, Time, Author, ...record, ...(Overrides && { Overrides }) };
+  const undone = deployment?.Undone && { Undone: true };
+  return { Version, Time, Author, ...record, ...undone, ...(Overrides && { Overrides }) };
 }
 
 /** The record of a deployment, by default of the newest. @throws FleetError not-found */

@@ -220,6 +220,8 @@ export interface StackVersion {
   readonly Author: string;
   /** Absent if fleet 0.1.0 has stored the version. */
   readonly Result?: DeploymentResult;
+  /** Set once a checkpoint from before this version has come back, whatever its result was. */
+  readonly Undone?: boolean;
   readonly WarningCount?: number;
   /** The project's files that are merged over the compose file. */
   readonly Overrides?: readonly string[];
