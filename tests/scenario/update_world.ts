@@ -42,6 +42,13 @@ export function shopFile(image = "app:latest", app: object = {}, hasData = true)
   });
 }
 
+/** Updates pull by digest, so the engine's tag stays at the first version. */
+function engineImage(path: string): Response | undefined {
+  const [found, Id = digest(1)] = /\/images\/app:latest(?:@(.*))?\/json/.exec(path) ?? [];
+  if (!found) return undefined;
+  return Response.json({ Id, Created: `2025-01-0${Id.at(-1)}`, RepoDigests: [`app@${Id}`] });
+}
+
 async function updateWorld() {
   const clock = new ManualClock(Date.now());
   const { store, write, backend, appOf } = api({
@@ -49,7 +56,7 @@ async function updateWorld() {
     answer: (path) =>
       path.includes("/distribution/app")
         ? Response.json({ Descriptor: { digest: digest(world.pushed) } })
-        : undefined,
+        : engineImage(path),
   });
   write((tx) => {
     const Description = {

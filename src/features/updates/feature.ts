@@ -4,7 +4,7 @@ import { registriesOf } from "./adapters/registries.ts";
 import { begin, cancel, forgetJobs } from "./core/job.ts";
 import { methods } from "./core/methods.ts";
 import { planIfSafe } from "./core/plan.ts";
-import { keepsFile, refuseDuringUpdate } from "./core/records.ts";
+import { forgetResults, keepsFile, refuseDuringUpdate } from "./core/records.ts";
 import { newerImages, notice, problems } from "./core/report.ts";
 import { updateMethods } from "./core/update_methods.ts";
 import { updateProblems } from "./core/update_problems.ts";
@@ -27,6 +27,7 @@ export const updates: Feature<{ readonly registries: Registries; readonly calls:
   safeUpdates: { plan: planIfSafe, begin, cancel },
   settle: refuseDuringUpdate,
   keeps: keepsFile,
+  afterConfigRemoval: forgetResults,
   afterRestore: forgetJobs,
   problems: (view, nowMs) => [...problems(view, nowMs), ...updateProblems(view, nowMs)],
   notice,

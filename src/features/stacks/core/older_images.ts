@@ -5,17 +5,45 @@ import type { View } from "../../../model/view.ts";
 import { servicesOf } from "./data_list.ts";
 import { hasRun, historyOf, runsTheSame } from "./history.ts";
 import { imageOf } from "./missing.ts";
-import { hasCheckpoint } from "../../updates/model/update.ts";
+import { hasCheckpoint, updatedImages } from "../../updates/model/update.ts";
 import { FleetError } from "../../../base/errors.ts";
-import type { Source } from "../model/stack.ts";
+import type { Source, Version } from "../model/stack.ts";
 import { specsOf } from "./writes.ts";
 import type { Write } from "./writes.ts";
+
+/** The image that has last run on the stack's present data, by the name of each service. */
+export function lastImages(view: View, stack: string): Map<string, string> {
+  const deployed = historyOf(view, stack).filter(({ deployment }) => !deployment?.Undone)
+    .reverse().flatMap(({ version }) => version.Parts?.Services ?? []);
+  return new Map([
+    ...Object.entries(updatedImages(view, stack)),
+    ...deployed.map(({ Name, Image }) => [Name, Image] as const),
+    ...servicesOf(view, stack).map(({ Spec }) => [Spec.Name!, imageOf(Spec)] as const),
+  ]);
+}
+
+/** One warning for each service that gets an image whose last try was undone. */
+export function undoneImages(view: View, stack: string, specs: readonly ServiceSpec[]): string[] {
+  const history = historyOf(view, stack);
+  if (!history.some(({ deployment }) => deployment?.Undone)) return [];
+  const last = lastImages(view, stack);
+  return specs.filter((spec) => imageOf(spec) !== last.get(spec.Name!)).flatMap((spec) => {
+    const tried = history.find(({ version }) => hasImage(version, spec));
+    return tried?.deployment?.Undone
+      ? `${spec.Name} gets the image of version ${tried.version.Number}, which was undone`
+      : [];
+  });
+}
+
+const hasImage = ({ Parts }: Version, spec: ServiceSpec) =>
+  Parts?.Services.some(({ Name, Image }) => Name === spec.Name && Image === imageOf(spec));
 
 /** One warning for each service that gets an image of the past, in a stack that keeps its data. */
 export function olderImages(view: View, stack: string, specs: readonly ServiceSpec[]): string[] {
   const all = [...specs, ...servicesOf(view, stack).map(({ Spec }) => Spec)];
   if (!all.some(({ TaskTemplate }) => writtenSources(TaskTemplate).length > 0)) return [];
-  const versions = historyOf(view, stack).filter(hasRun).map(({ version }) => version);
+  const versions = historyOf(view, stack).filter((one) => hasRun(one) && !one.deployment?.Undone)
+    .map(({ version }) => version);
   const way = hasCheckpoint(view, stack)
     ? `fleet stack rollback --data ${stack} also brings back the data before the last update`
     : "restore a backup if the newer image has changed it";
@@ -53,11 +81,7 @@ export function refuseRepeat(
   if (specs.length === 0 || writes.some(({ method }) => /^(secret|config)/.test(method))) return;
   const same = historyOf(view, stack).find(({ version, deployment }) =>
     deployment?.Undone && runsTheSame(source, version) &&
-    specs.every((spec) =>
-      version.Parts?.Services.some(({ Name, Image }) =>
-        Name === spec.Name && Image === imageOf(spec)
-      )
-    )
+    specs.every((spec) => hasImage(version, spec))
   )?.version.Number;
   if (same === undefined) return;
   throw new FleetError(

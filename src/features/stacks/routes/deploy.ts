@@ -33,7 +33,7 @@ import { Images } from "./images.ts";
 import { clientOf, KEEP_MS } from "../core/one_offs.ts";
 import type { RunRequest } from "../model/one_off.ts";
 import { replicasOf } from "../../../model/service.ts";
-import { olderImages, refuseRepeat } from "../core/older_images.ts";
+import { olderImages, refuseRepeat, undoneImages } from "../core/older_images.ts";
 import { safeUpdatesOf } from "../core/safe_updates.ts";
 import { specsOf } from "../core/writes.ts";
 import { checkOwnData } from "../../../api/access/feature.ts";
@@ -209,9 +209,16 @@ async function planner(
     // A takeover, a one-off container and a start without lost data have no checkpoint to make.
     const isWanted = Takeover || request.Run || checked.givenUp.length > 0 ? false : request.Safe;
     const [safe, older] = await look((view) => {
-      const safe = safeUpdatesOf(view)?.plan(view, stack, specs, isWanted);
+      // The file or the tag still names an undone image, which must not meet the data unguarded.
+      const undone = undoneImages(view, stack, specs);
+      const safe = safeUpdatesOf(view)?.plan(
+        view,
+        stack,
+        specs,
+        undone.length > 0 ? isWanted ?? true : isWanted,
+      );
       checkOwnData(view, person, stack, safe?.Data ?? []);
-      return [safe, olderImages(view, stack, specs)] as const;
+      return [safe, [...undone, ...olderImages(view, stack, specs)]] as const;
     });
     const Warnings = [
       ...new Set([

@@ -17,6 +17,7 @@ import type { View } from "../../../model/view.ts";
 import { servicesOf } from "../core/data_list.ts";
 import { currentVersion } from "../core/history.ts";
 import { withMachines } from "../core/machines.ts";
+import { lastImages } from "../core/older_images.ts";
 import { lostFile, placePaths } from "../core/paths.ts";
 import type { PlacedPaths } from "../core/paths.ts";
 import { plannedFile } from "../core/planned_files.ts";
@@ -52,6 +53,8 @@ export interface Draft {
   readonly whole: StackPlan;
   readonly plan: StackPlan;
   readonly current: Version | undefined;
+  /** The image that each service has run last. */
+  readonly ran: ReadonlyMap<string, string>;
   readonly notes: readonly string[];
 }
 
@@ -81,6 +84,7 @@ export function draftPlan(view: View, wish: Wish): Draft {
   const desired = { ...written, services, files };
   if (base) checkOldFiles(view, base, services, paths);
   const whole = planStack(desired, observed, Resolve, Repo ? { [REPO_LABEL]: Repo } : {});
+  const ran = lastImages(view, stack);
   if (request.Run) {
     const only = { Services: [request.Run.Service], Inactive: [], NoDeps: true };
     const plan = { ...selected(whole, observed, stack, only), gone: [] };
@@ -88,11 +92,11 @@ export function draftPlan(view: View, wish: Wish): Draft {
     const used = files.filter(({ kind, name }) => uses[`${kind}s`].includes(name));
     // No version keeps the file, so the rest of it needs no rights.
     const part = { files: used, whole: plan, plan, current: undefined };
-    return { desired, paths, observed, notes: paths.notes, ...part };
+    return { desired, paths, observed, ran, notes: paths.notes, ...part };
   }
   const plan = Selection ? selected(whole, observed, stack, Selection) : whole;
   const [notes, current] = [[...spared.notes, ...machines.notes], currentVersion(view, stack)];
-  return { desired, paths, files, observed, whole, plan, current, notes };
+  return { desired, paths, files, observed, whole, plan, current, ran, notes };
 }
 
 /** A file of 0.2.0 names the secrets with the project's files, and somebody may have replaced one. */

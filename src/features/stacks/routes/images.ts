@@ -58,11 +58,11 @@ export class Images {
    */
   async resolve(
     given: ServicePlan,
-    { observed, current }: { observed: ObservedStack; current: Version | undefined },
+    { observed, ran }: { observed: ObservedStack; ran: ReadonlyMap<string, string> },
     from?: Version,
   ): Promise<ServicePlan> {
     let service = pinned(given, observed, this.#request, from) ??
-      await this.#local(given, observed, current);
+      await this.#local(given, observed, ran.get(given.name));
     const image = imageOf(service.spec);
     if (!isImageReference(image)) return service;
     if (service.resolveImage) {
@@ -153,7 +153,7 @@ export class Images {
   async #local(
     service: ServicePlan,
     observed: ObservedStack,
-    last?: Version,
+    last = "",
   ): Promise<ServicePlan> {
     const { Folder, Takeover, Resolve, Selection } = this.#request;
     const written = taggedImage(service.spec.Labels?.[IMAGE_LABEL] ?? imageOf(service.spec));
@@ -189,10 +189,9 @@ export class Images {
     if (running.split("@", 1)[0] !== written) {
       // A deployment pulls by digest, which leaves the engine's tag behind. After `down`, that
       // older image must not start on the newer one's data.
-      const ran = last?.Parts?.Services.find(({ Name }) => Name === service.name)?.Image ?? "";
-      const [tag, before] = ran.split("@");
+      const [tag, before] = last.split("@");
       const isBehind = digest && before && tag === written && before !== digest &&
-        !await this.#isLater(local, await this.#inspect(ran), written);
+        !await this.#isLater(local, await this.#inspect(last), written);
       if (digest) return pin(isBehind ? before : digest);
       if (policy || !await this.#ofRegistry(written).catch(() => undefined)) return service;
       return { ...withSpec(service, withoutPull(service.spec), observed), resolveImage: false };

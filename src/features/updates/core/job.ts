@@ -230,7 +230,7 @@ export function restoreServices(context: ControlContext, stack: string, job: Job
     }
   }
   const then = storedVersion(tx, stack, StackVersion ?? 0);
-  if (!then || specs.length === 0) return;
+  if (!then) return;
   const version = repeated(then, `Version ${then.Number} again, from before the update.\n`);
   const args = {
     name: stack,
@@ -268,10 +268,13 @@ export function end(
     ...{ ID: job.ID, At: timeText(nowMs), Outcome, HadData: hasData(job) },
     ...(Failure && { Failure: { ...Failure, Reason: sentence(Failure.Reason) } }),
     ...(Cancelled && { Cancelled }),
+    ...(job.Before.Services.length === 0 && { WasDown: true }),
     ...(StackVersion && { StackVersion }),
     ...(job.ClosedAt && { ClosedMs: Math.max(0, nowMs - timeMs(job.ClosedAt)) }),
   };
-  put(tx, stack, { Last });
+  const images = servicesOf(tx, stack).map(({ Spec }) => [Spec.Name!, imageOf(Spec)] as const);
+  const isKnown = images.length > 0 || Outcome === "rolled-back";
+  put(tx, stack, { Last, ...(isKnown && { Images: Object.fromEntries(images) }) });
   if (Outcome === "updated") put(tx, stack, { Checkpoint: hasData(job) ? job.Before : undefined });
   if (Outcome === "rolled-back") put(tx, stack, { Checkpoint: undefined });
 }

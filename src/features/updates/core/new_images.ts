@@ -1,5 +1,6 @@
 /** The deployment that gives a stack's services the newer images of their tags, and nothing else. */
 import { FleetError } from "../../../base/errors.ts";
+import { STACK_LABEL } from "../../../core/stack/naming.ts";
 import { timeMs } from "../../../model/meta.ts";
 import type { Service } from "../../../model/service.ts";
 import type { View } from "../../../model/view.ts";
@@ -56,6 +57,8 @@ export function newImages(view: View, stack: string, choice: Choice): NewImages 
     if (update && !choice.major && (problem || update.Step === "major")) {
       const why = problem ?? `${updateText(update)}: read its release notes first`;
       skipped.push(`${name} stays (${why}); --major takes it`);
+    } else if (update && !watched.some((other) => tries(other, one, stack))) {
+      skipped.push(`${name} stays (it is stopped, so its new image cannot be tried)`);
     } else if (update) {
       taken.push([one.service, `${update.Image}@${update.Digest}`]);
       lines.push(`${name}: ${update.Image}, ${updateText(update)}`);
@@ -73,6 +76,11 @@ export function newImages(view: View, stack: string, choice: Choice): NewImages 
   };
   return { wish, lines, skipped };
 }
+
+/** A stopped worker follows the app that runs its image, or it would start old code on new data. */
+const tries = ({ service: { Spec, Schedule }, image }: Watched, other: Watched, stack: string) =>
+  image === other.image && Spec.Labels?.[STACK_LABEL] === stack &&
+  (Schedule !== undefined || Spec.Mode?.Replicated?.Replicas !== 0);
 
 /** A schedule takes the newest image that is old enough, or frequent releases would starve it. */
 function chosen(

@@ -76,7 +76,11 @@ export function planUpdate(view: View, stack: string, specs: readonly ServiceSpe
   )
     .filter((image) => !image.includes("@"));
   const stays = "the way back leaves it as it is";
+  const isDown = servicesOf(view, stack).length === 0;
   const Warnings = [
+    ...isDown
+      ? [`${stack} is down: its ports cannot be compared, and the way back leaves it down`]
+      : [],
     ...leftOut.map((name) => `${dataTitle(name)} is left out: ${stays}`),
     ...[...new Set(unpinned)].map((image) =>
       `${image} has no digest: the way back starts what this tag names then`

@@ -2,7 +2,9 @@
 import { controlFeatures } from "../../../core/control/feature.ts";
 import { STACK_LABEL } from "../../../core/stack/naming.ts";
 import type { Transaction } from "../../../core/store/transaction.ts";
+import type { Config } from "../../../model/config.ts";
 import type { Service } from "../../../model/service.ts";
+import { VERSION_LABEL } from "../../../model/stack_version.ts";
 import type { View } from "../../../model/view.ts";
 import type { Job, StackUpdates, UpdateStatus } from "../model/update.ts";
 import type { Settled } from "../../../core/control/feature.ts";
@@ -66,6 +68,13 @@ export function refuseDuringUpdate(
   const stack = Labels?.[STACK_LABEL] ?? "";
   if (tx.get("update", stack)?.Job) throw beingUpdated(stack);
   return { stored: {}, warnings: [] };
+}
+
+/** A new stack of this name numbers its versions anew. The checkpoint's data stays set aside. */
+export function forgetResults(tx: Transaction, { Spec: { Labels = {} } }: Config): void {
+  const stack = Labels[STACK_LABEL] ?? "";
+  if (Labels[VERSION_LABEL] !== "all" || !tx.get("update", stack)) return;
+  put(tx, stack, { Checkpoint: undefined, Last: undefined });
 }
 
 /** The data of a checkpoint knows only the passwords of its time. */

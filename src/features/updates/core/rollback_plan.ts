@@ -1,6 +1,8 @@
 /** Whether a stack's checkpoint can come back, and what that gives up. */
 import { humanDuration } from "../../../base/duration.ts";
 import { FleetError } from "../../../base/errors.ts";
+import { shellWord } from "../../../base/shell_words.ts";
+import { nameOfNode } from "../../../core/data/reasons.ts";
 import { timeMs } from "../../../model/meta.ts";
 import { dataTitle } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
@@ -29,6 +31,15 @@ export function usableCheckpoint(view: View, stack: string, nowMs: number): Chec
     parts.some((one) => one.Name === Name && one.NodeID === NodeID);
   const moved = kept.Parts.find((part) => !isThere(part));
   if (!moved) return kept;
+  if (parts.some(({ Name }) => Name === moved.Name) && view.get("node", moved.NodeID)) {
+    const node = nameOfNode(view, moved.NodeID);
+    throw new FleetError(
+      "conflict",
+      `${moved.Name} has left ${node}, where its checkpoint is: run fleet volume move ${
+        shellWord(moved.Name)
+      } ${node} first`,
+    );
+  }
   throw new FleetError(
     "conflict",
     `${moved.Name} was moved, removed or shared after the checkpoint: fleet volume restore ${moved.Name}@${kept.At} brings back only its data`,
@@ -56,6 +67,7 @@ export function planRollback(
       } and the data of ${minuteText(StoppedAt)}.`,
       `This gives up all that was written since then (${age}) to ${titlesOf(Parts)}.`,
       "The present data is set aside: fleet volume ls lists it.",
+      ...checkpoint.Services.length === 0 ? [`${stack} was down then, and so goes down.`] : [],
     ],
     Warnings: [...others].map((name) =>
       `${dataTitle(name)} is not in the checkpoint, and stays as it is`

@@ -1,5 +1,5 @@
 /** The record of a stack's safe updates, and what clients see of it. */
-import { bool, int, list, obj, oneOf, opt, str } from "../../../model/json.ts";
+import { bool, int, list, map, obj, oneOf, opt, str } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
 import { metaFields } from "../../../model/meta.ts";
 import { ServiceSpec } from "../../../model/service_spec.ts";
@@ -95,6 +95,8 @@ const UpdateResult = obj({
   /** Set if a person has ended it. */
   Cancelled: opt(bool),
   HadData: bool,
+  /** Set if the stack was down before the update, and so is down after a way back. */
+  WasDown: opt(bool),
   /** The stack's version afterwards. */
   StackVersion: opt(int),
   /** How long the entrances were closed. */
@@ -111,6 +113,8 @@ export const StackUpdates = obj({
   Job: opt(Job),
   Checkpoint: opt(Checkpoint),
   Last: opt(UpdateResult),
+  /** Each service's image after the last update. Like the data, this outlasts the stack. */
+  Images: opt(map(str)),
 });
 export type StackUpdates = Infer<typeof StackUpdates>;
 
@@ -122,6 +126,9 @@ declare module "../../../model/objects.ts" {
 
 export const hasCheckpoint = (view: View, stack: string): boolean =>
   view.get("update", stack)?.Checkpoint !== undefined;
+
+export const updatedImages = (view: View, stack: string): Readonly<Record<string, string>> =>
+  view.get("update", stack)?.Images ?? {};
 
 export interface UpdateStatus {
   readonly Stack: string;
@@ -160,9 +167,11 @@ export function stepText({ Step, HasData, IsRollback }: NonNullable<UpdateStatus
   }[Step];
 }
 
-export function resultText({ Outcome, Failure, HadData, ClosedMs }: UpdateResult): string {
+export function resultText({ Outcome, Failure, HadData, WasDown, ClosedMs }: UpdateResult): string {
   const closed = ClosedMs === undefined ? "" : `, after ${Math.round(ClosedMs / 1000)} s closed`;
-  const back = `the old version${HadData ? " and its data are" : " is"} back`;
+  const back = WasDown
+    ? "the stack is down as before, with its old data"
+    : `the old version${HadData ? " and its data are" : " is"} back`;
   return {
     "updated": `the new version works and serves${closed}`,
     "unchanged": `nothing was changed: ${Failure?.Reason}`,
