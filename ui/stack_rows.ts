@@ -35,7 +35,8 @@ export const currentFile = (stack: StackRow | undefined): StackVersion | undefin
  */
 export function stackRollback(stack: ListedStack | undefined, page: string): string | undefined {
   if (!stack?.Deployed.some((id) => page === `#/service/${id}/rollback`)) return undefined;
-  const earlier = stack.Versions.filter(({ Result }) => Result !== "aborted").slice(1);
+  const earlier = stack.Versions.filter(({ Result, Undone }) => Result !== "aborted" && !Undone)
+    .slice(1);
   const target = earlier.find(({ Previous }) => Previous) ?? earlier[0];
   return target && `#/stack/${stack.Name}/edit/${target.Version}`;
 }

@@ -42,7 +42,7 @@ Deno.test("an app's card names a newer image, and its update is undone with one 
     await page.click("a[aria-label='Update shop']");
     await look("plan", "dialog li:has-text('Checkpoint')");
     await page.click("dialog[open] .buttons button:last-child");
-    await look("trial", "[data-stack-updates]:has-text('Trying the new version')");
+    await look("trial", "[data-updating]:has-text('Trying the new version')");
     await page.waitForSelector("[data-stack-updates]:has-text('the update was undone')");
     assert.deepEqual(await shop.serving(), { version: 1, lost: [], isMigrated: false });
     await look("undone", "[data-stack-updates] code:has-text('cannot start with')");

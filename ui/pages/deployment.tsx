@@ -22,7 +22,7 @@ export function Deployment({ stack, file }: { stack: string; file: StackVersion 
   return (
     <section class="card" data-record>
       <div class="page-head">
-        <h2>Version {Version}{Result && `: ${Result}`}</h2>
+        <h2>Version {Version}{Result && `: ${file.Undone ? "undone" : Result}`}</h2>
         {Result === "deploying" && mayDeploy(stack) && (
           <a class="button" href={`#/stack/${stack}/cancel`}>Cancel the deployment…</a>
         )}

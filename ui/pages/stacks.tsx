@@ -15,7 +15,7 @@ import { ServiceCells } from "./services.tsx";
 import { StackEditor } from "./stack_editor.tsx";
 import { CancelDeployment, Deployment } from "./deployment.tsx";
 import { ComposeProjects } from "../parts/compose_projects.tsx";
-import { SafeUpdates } from "../parts/safe_update.tsx";
+import { SafeUpdates, UpdateBanner, useUpdateStatus } from "../parts/safe_update.tsx";
 
 /**
  * The page that lists all stacks. If the `asked` prop is `new`, the page shows the editor for a new
@@ -86,6 +86,7 @@ export function Stack(
   const { apps, knowsData } = useApps();
   const usage = useUsage();
   const stack = apps.find(({ path }) => path === `stack/${name}`);
+  const update = useUpdateStatus(name);
   if (!stack) {
     return (
       <Empty title="No such stack">
@@ -117,6 +118,7 @@ export function Stack(
         </div>
       </div>
       <Problems of={stack.problems} />
+      {update?.Job && <UpdateBanner job={update.Job} />}
       {Differences.length > 0 && (
         <p class="banner" data-differences>
           <strong>This stack differs from its file:</strong>{" "}
@@ -147,7 +149,13 @@ export function Stack(
         </Table>
       </section>
       <RecentHistory app={name} />
-      {stack.kept && <SafeUpdates name={name} asked={asked} updates={stack.updates} />}
+      {stack.kept && update && (
+        <SafeUpdates
+          status={update}
+          asked={asked}
+          updates={stack.updates}
+        />
+      )}
       <StackData name={name} asked={asked} />
       {!isUrgent && mayDeploy(name) && record}
       <section class="card">
@@ -164,7 +172,7 @@ export function Stack(
       {(asked === "stop" || asked === "start" || asked === "restart") && mayMaintain(name) && (
         <StackChange key={asked} stack={stack} action={asked} />
       )}
-      {asked === "cancel" && mayDeploy(name) && <CancelDeployment stack={name} />}
+      {asked === "cancel" && !update?.Job && mayDeploy(name) && <CancelDeployment stack={name} />}
       {asked === "remove" && mayDeploy(name) && <Remove stack={stack} />}
     </>
   );
@@ -178,14 +186,16 @@ function Versions({ stack }: { stack: StackRow }) {
       caption={`Compose files of ${name}, newest first`}
       head={["Version", "Deployed", "By", "Result", ""]}
     >
-      {kept?.Versions.map(({ Version, Author, Time, Result, WarningCount = 0 }, i) => (
+      {kept?.Versions.map(({ Version, Author, Time, Result, Undone, WarningCount = 0 }, i) => (
         <tr key={Version}>
           <td class="number">{Version}{Version === now && " (now)"}</td>
           <td class="number">{dateTime(Date.parse(Time))}</td>
           <td class="wide">{Author}</td>
-          <td class={Result === "failed" || Result === "aborted" ? "tone-bad" : ""}>
+          <td class={Undone || Result === "failed" || Result === "aborted" ? "tone-bad" : ""}>
             {Result && mayDeploy(name)
-              ? <a href={`#/stack/${name}/record/${Version}`}>{Result}</a>
+              ? <a href={`#/stack/${name}/record/${Version}`}>{Undone ? "undone" : Result}</a>
+              : Undone
+              ? "undone"
               : Result}
             {WarningCount > 0 && ", with warnings"}
           </td>

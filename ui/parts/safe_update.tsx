@@ -22,18 +22,33 @@ interface Props {
 
 const pathOf = (stack: string): string => `/api/fleet/stacks/${stack}/update`;
 
+/** Undefined until it is loaded. */
+export function useUpdateStatus(name: string): UpdateStatus | undefined {
+  const key = useStore().list("update").map(({ v }) => v).join();
+  const loaded = useLoaded(key, (signal) => getJson<UpdateStatus[]>("/api/fleet/updates", signal));
+  if (loaded.kind !== "there") return undefined;
+  return loaded.value.find(({ Stack }) => Stack === name) ?? { Stack: name, Settings: {} };
+}
+
+/** The card is too far down the page to explain why the app is closed. */
+export function UpdateBanner({ job }: { job: NonNullable<UpdateStatus["Job"]> }) {
+  return (
+    <p class="banner" data-updating>
+      <strong>A safe update is under way.</strong> {stepText(job)}.
+      {job.HasData && job.Step === "judge" && " Visitors get in once it works."}
+    </p>
+  );
+}
+
 /** `asked` names the dialog that is open. */
 export function SafeUpdates(
-  { name, asked, updates = [] }: {
-    name: string;
+  { status, asked, updates = [] }: {
+    status: UpdateStatus;
     asked: string;
     updates?: readonly ServiceUpdates[] | undefined;
   },
 ) {
-  const key = useStore().list("update").map(({ v }) => v).join();
-  const loaded = useLoaded(key, (signal) => getJson<UpdateStatus[]>("/api/fleet/updates", signal));
-  if (loaded.kind !== "there") return null;
-  const status = loaded.value.find(({ Stack }) => Stack === name) ?? { Stack: name, Settings: {} };
+  const name = status.Stack;
   const props = { status, onClose: () => backTo(`#/stack/${name}`) };
   const isMajor = updates.some(({ Updates }) =>
     Updates.some((one) => one.Command && one.Step === "major")
@@ -45,7 +60,9 @@ export function SafeUpdates(
         <>
           {asked === "update" && <Update {...props} isMajor={isMajor} />}
           {asked === "undo-update" && <Undo {...props} />}
-          {asked === "cancel-update" && <Cancel {...props} />}
+          {(asked === "cancel-update" || (asked === "cancel" && status.Job)) && (
+            <Cancel {...props} />
+          )}
           {asked === "update-settings" && <Settings {...props} />}
         </>
       )}
