@@ -19,6 +19,7 @@ import {
 } from "./compose_program.ts";
 import { oldContainers } from "./compose_project.ts";
 import { checkContainers, composeSide, ejectLines } from "./eject_plan.ts";
+import { advanceTags } from "./engine_tags.ts";
 import { addProjectFlags, composeFlags } from "./project_flags.ts";
 import { removeServices } from "./remove_services.ts";
 import { readTakeover } from "./takeover_record.ts";
@@ -82,6 +83,7 @@ export const verb = defineVerb({
     await confirm(env, `Hand ${stack} back?`, flags.yes);
 
     await bringHome(context, plan, details.NodeID, { isDown: false });
+    await advanceTags(context, Object.values(plan.Images));
     await fetchImages(context, compose, input);
     try {
       await removeServices(context, stack);

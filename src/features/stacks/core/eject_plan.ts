@@ -20,6 +20,7 @@ import { isVolumeName } from "../../../model/volume.ts";
 import type { EjectPlan, EjectRequest, Homecoming } from "../model/eject.ts";
 import type { ShownPlan } from "../model/request.ts";
 import { servicesOf } from "./data_list.ts";
+import { lastImages } from "./older_images.ts";
 import { currentVersion } from "./history.ts";
 import { stackOf } from "./old_versions.ts";
 
@@ -74,7 +75,8 @@ export function planEject(view: View, leaving: Leaving): EjectPlan {
     if (isAnonymous) (Anonymous[service] ??= {})[target] = name;
   }
   const Repo = services.map(({ Spec }) => Spec.Labels?.[REPO_LABEL]).find(Boolean);
-  return { Node: nameOfNode(view, nodeId), Data, Anonymous, Left, ...(Repo && { Repo }) };
+  const Images = Object.fromEntries(lastImages(view, stack));
+  return { Node: nameOfNode(view, nodeId), Data, Anonymous, Images, Left, ...(Repo && { Repo }) };
 }
 
 function usesOf({ mounts, request }: Leaving): Use[] {

@@ -46,6 +46,8 @@ export interface EjectPlan {
   readonly Data: readonly Homecoming[];
   /** For each service, the names of its anonymous volumes by their paths. */
   readonly Anonymous: Readonly<Record<string, Readonly<Record<string, string>>>>;
+  /** The image that each service has run last. */
+  readonly Images: Readonly<Record<string, string>>;
   /** The stack's data that Compose would not mount. */
   readonly Left: readonly { readonly Name: string; readonly Node: string }[];
   /** The Git repository that has deployed the stack. */
