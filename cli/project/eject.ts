@@ -1,6 +1,6 @@
 /** Hands a stack back to Docker Compose. See DESIGN.md for the order. */
 import { FleetError, kindOf, messageOf } from "../../src/base/errors.ts";
-import { parseHost } from "../../src/client/client.ts";
+import { ignoreMissing, parseHost } from "../../src/client/client.ts";
 import { segment } from "../../src/client/query.ts";
 import { stackPath } from "../../src/features/stacks/client/deployments.ts";
 import { readStackInput } from "../../src/features/stacks/client/stack_input.ts";
@@ -124,8 +124,11 @@ async function bringHome(
 ): Promise<void> {
   const { client } = context;
   const pathOf = (name: string) => `/fleet/volumes/${segment(name)}`;
+  // The cluster forgets an empty volume once its tasks are gone.
   const isOn = async (name: string, id: string) =>
-    (await client.get<Volume>(pathOf(name))).Places.some(({ NodeID }) => NodeID === id);
+    (await client.get<Volume>(pathOf(name)).catch(ignoreMissing))?.Places.some(({ NodeID }) =>
+      NodeID === id
+    );
   const away = Data.filter(({ NodeID }) => NodeID !== nodeId);
   if (!isDown && away.some(({ Inner }) => Inner.length > 0)) return;
   // An inner folder travels within the outer one. This removes only its record.
