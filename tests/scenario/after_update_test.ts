@@ -1,6 +1,8 @@
 /** Safe updates together with the other commands of a stack. */
 import assert from "node:assert/strict";
 import { perform } from "../../src/core/control/perform.ts";
+import { newsInState } from "../../src/features/history/core/news.ts";
+import { sentenceOf } from "../../src/features/history/core/sentence.ts";
 import { currentVersion, versionsOf } from "../../src/features/stacks/core/history.ts";
 import { resultText } from "../../src/features/updates/model/update.ts";
 import { shopFile, withShop } from "./update_world.ts";
@@ -75,6 +77,23 @@ Deno.test("an ordinary deployment of an undone image is a safe update", async ()
   await world.ended();
   assert.deepEqual([world.runs(), world.data.schema], [1, 1]);
   assert.match(Warnings.join(), /shop_app gets the image of version 2, which was undone/);
+});
+
+Deno.test("the plan names a volume that has no data for the checkpoint", async () => {
+  using world = await withShop();
+  const file = shopFile("app:latest", {
+    volumes: ["media:/media", "/srv/new:/new", "/var/run/docker.sock:/s"],
+  });
+  const { Warnings } = await world.deploy(file, { Safe: true, DryRun: true });
+  assert.deepEqual(Warnings.join("\n").match(/.+(?= has no known data)/g), ["folder /srv/new"]);
+});
+
+Deno.test("the history tells of a rollback with the data", async () => {
+  using world = await withShop();
+  await update(world, 2);
+  await world.ask(`${SHOP}/update/undo`);
+  await world.ended();
+  assert.match(newsInState(world.store).map(sentenceOf).join(), /restore of the checkpoint/);
 });
 
 Deno.test("a stopped service gets no image that nobody has tried", async () => {

@@ -3,7 +3,7 @@ import { STACK_LABEL } from "../../../core/stack/naming.ts";
 import { isOnHost } from "../../../model/service_domains.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import { makesSameTasks } from "../../../model/significant_spec.ts";
-import { dataTitle } from "../../../model/task_data.ts";
+import { commonMounts, dataTitle } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
 import type { StackPart } from "../../volumes/model/stack_backup.ts";
 import { KEPT_DAYS } from "../model/update.ts";
@@ -76,6 +76,9 @@ export function planUpdate(view: View, stack: string, specs: readonly ServiceSpe
   )
     .filter((image) => !image.includes("@"));
   const stays = "the way back leaves it as it is";
+  const known = [...namesOf(parts), ...leftOut, ...elsewhere];
+  const empty = specs.flatMap(({ TaskTemplate }) => commonMounts(TaskTemplate))
+    .filter(({ name, writes }) => writes && !known.some((one) => `${name}/`.startsWith(`${one}/`)));
   const isDown = servicesOf(view, stack).length === 0;
   const Warnings = [
     ...isDown
@@ -84,6 +87,13 @@ export function planUpdate(view: View, stack: string, specs: readonly ServiceSpe
     ...leftOut.map((name) => `${dataTitle(name)} is left out: ${stays}`),
     ...[...new Set(unpinned)].map((image) =>
       `${image} has no digest: the way back starts what this tag names then`
+    ),
+    ...new Set(
+      empty.map(({ name }) =>
+        `${
+          dataTitle(name)
+        } has no known data to save: the way back leaves what the new version writes there`
+      ),
     ),
     ...elsewhere.map((name) => `${dataTitle(name)} is shared with others: ${stays}`),
   ];
