@@ -96,6 +96,11 @@ Deno.test("the history tells of a rollback with the data", async () => {
   assert.match(newsInState(world.store).map(sentenceOf).join(), /restore of the checkpoint/);
 });
 
+Deno.test("an unknown time zone is refused also without a schedule", async () => {
+  using world = await withShop();
+  await assert.rejects(world.ask(`${SHOP}/update/settings`, { Zone: "Mars" }), /Mars/);
+});
+
 Deno.test("a stopped service gets no image that nobody has tried", async () => {
   using world = await withShop();
   await world.deploy(shopFile("app:latest", { deploy: { replicas: 0 } }));

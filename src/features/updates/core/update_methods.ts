@@ -93,7 +93,7 @@ export const updateMethods: Handlers<keyof Methods> = {
       );
     }
     const { Always, Schedule, Zone, MinAgeMs } = { ...old, ...settings };
-    if (Schedule && cronRule(Schedule, Zone ?? "UTC").next(nowMs) === undefined) {
+    if (cronRule(Schedule || "@daily", Zone || "UTC").next(nowMs) === undefined) {
       throw new FleetError("invalid", `schedule "${Schedule}" is never due`);
     }
     const Settings = {
