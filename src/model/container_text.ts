@@ -9,16 +9,19 @@ const PIECE_CHARS = 32;
 const SEARCHED_CHARS = 4_096;
 /** With more than this, the search would hold up the agent, so nothing is shown. */
 const MAX_SECRET_CHARS = 600_000;
-const SECRET_NAME = /pass|pwd|_pw$|secret|token|keys?(_|$)|credential|auth(_|$)|salt|dsn/i;
+const SECRET_NAME = /pass|pwd|pw$|secret|token|keys?(_|$)|credential|auth(_|$)|salt|dsn|webhook/i;
 const SWITCH = /^(true|false)$/i;
-/** Passwords in `scheme://user:…@host`, in `user:…@tcp(host)` and in `password=…`. */
+/** Passwords in `scheme://user:…@host`, in `user:…@tcp(host)`, in `password=…` and in JSON. */
 const PASSWORDS = [
   /:\/\/[^\s/:]{0,256}:(\S{1,256})@/dg,
   // A user name of this length is a token.
   /:\/\/([^\s/:@]{16,256})@/dg,
   /:(?!\/\/)([^\s:]{1,256})@(?:tcp|unix)\(/dg,
-  /(?:password|passwd|pwd|secret|token) ?= ?["']?([^\s;&"']{1,256})/dgi,
+  /(?:password|passwd|pwd|secret|token|api_?key) ?= ?["']?([^\s;&"']{1,256})/dgi,
+  /(?:password|passwd|pwd|secret|token|api_?key)(?: ?=|["']:) ?["']([^"'\n]{1,256})["']/dgi,
 ];
+/** The last field of a line, as in `.pgpass` or `requirepass …`. Shorter ones are often plain words. */
+const LAST_FIELD = /[\s:/]([^\s:/]{8,256})$/;
 
 /** The values of the variables that are marked as secret, or have such a name or a password. */
 export const secretValues = (
@@ -37,12 +40,27 @@ const passwordsIn = (text: string): string[] => matchesIn(text).map((found) => f
 const matchesIn = (text: string): RegExpExecArray[] =>
   PASSWORDS.flatMap((pattern) => [...text.matchAll(pattern)]);
 
-/** A program prints a secret as a whole, a line or a setting of it, or inside a URL. */
+/** A program prints a secret as a whole, a line or a setting of it, or inside a URL or JSON. */
 function formsOf(secret: string): string[] {
   const lines = secret.split("\n").map((line) => line.trim());
   const settings = lines.flatMap((line) => /^[^=:]*[=:]\s*["']?([^"']+)/.exec(line)?.[1] ?? []);
-  const plain = [...lines, ...settings, ...passwordsIn(secret)];
-  return [...new Set([...plain, ...plain.flatMap(urlFormsOf)])];
+  const fields = lines.flatMap((line) => LAST_FIELD.exec(line)?.[1] ?? []);
+  const plain = new Set([...lines, ...settings, ...fields, ...passwordsIn(secret)]);
+  return [...plain].flatMap((text) => [
+    text,
+    ...text.includes("%") ? [decoded(text)] : [],
+    .../[^\w.-]/.test(text) ? new Set(urlFormsOf(text)) : [],
+    .../["\\&<>\t]/.test(text) ? new Set(jsonFormsOf(text)) : [],
+  ]);
+}
+
+/** Decodes the ASCII characters of a password that was written for a URL. */
+const decoded = (text: string): string => text.replace(/%[2-7][\da-f]/gi, decodeURIComponent);
+
+/** Go also escapes the characters of HTML. */
+function jsonFormsOf(text: string): string[] {
+  const usual = JSON.stringify(text).slice(1, -1);
+  return [usual, usual.replace(/[&<>]/g, (c) => `\\u00${c.charCodeAt(0).toString(16)}`)];
 }
 
 /** Python, Go and PHP encode more characters than JavaScript, and may write a space as `+`. */

@@ -58,3 +58,29 @@ Deno.test("an address loses its password behind a user with @, and a token in pl
     assert.equal(shown(`got ${form}`, "p!a(s)s*w d"), "got (hidden)");
   }
 });
+
+Deno.test("a password is hidden outside the file or address that has it", () => {
+  const files = [
+    '{"user":"ann","password":"p@ss&word1","port":1}',
+    "db:5432:app:ann:p@ss&word1\n",
+    "requirepass p@ss&word1\n",
+  ];
+  const variables = [
+    "NEO4J_AUTH=neo4j/p@ss&word1",
+    "LDAP_BINDPW=p@ss&word1",
+    "SLACK_WEBHOOK=https://a.test/p@ss&word1",
+    "DB=pg://ann:p%40ss%26word1@db/app",
+    "DB=host=db password='p@ss&word1'",
+    "URL=http://a.test/?apikey=p%40ss%26word1&a=%",
+  ];
+  for (const given of [...files, ...variables]) {
+    const secrets = files.includes(given) ? [given] : secretValues([given], {});
+    assert.equal(shownText("bad p@ss&word1", secrets, END), "bad (hidden)", given);
+  }
+});
+
+Deno.test("a secret is hidden in a log of JSON", () => {
+  for (const form of ['a&b\\"c%', 'a\\u0026b\\"c%']) {
+    assert.equal(shownText(`{"got":"${form}"}`, ['a&b"c%'], END), '{"got":"(hidden)"}');
+  }
+});
