@@ -1,6 +1,7 @@
 /** Published ports that answer only at some addresses of their hosts. */
 import { canonicalAddress } from "../base/address_range.ts";
 import { FleetError } from "../base/errors.ts";
+import { perObject } from "../base/per_object.ts";
 import { ownLabel } from "./own_labels.ts";
 import type { PortConfig, ServiceSpec, TaskSpec } from "./service_spec.ts";
 import {
@@ -161,6 +162,8 @@ interface AtAddresses {
   readonly source?: string | undefined;
 }
 
+const setOf = perObject((addresses: readonly string[]) => new Set(addresses));
+
 /**
  * Whether two uses of one port number can both be served. The kernel tells single ports apart by
  * their address. The agent's relay, which has IPv6 and the PROXY protocol, knows each number once.
@@ -169,7 +172,7 @@ export function areApart(a: AtAddresses, b: AtAddresses): boolean {
   const isRelayed = ({ addresses = [], source }: AtAddresses) =>
     source === "proxy" || addresses.some((one) => one.includes(":"));
   return !!a.addresses && !!b.addresses && !a.count && !b.count &&
-    !a.addresses.some((one) => b.addresses!.includes(one)) && !(isRelayed(a) && isRelayed(b));
+    setOf(a.addresses).isDisjointFrom(setOf(b.addresses)) && !(isRelayed(a) && isRelayed(b));
 }
 
 /** Returns a look-up for what {@link areApart} must know of a service's port. */

@@ -19,16 +19,17 @@ interface Wish {
   readonly Hostname?: string | undefined;
   readonly container?: string | undefined;
   readonly port?: number | undefined;
+  readonly mode?: string | undefined;
 }
 
-function spec(stack: string, { key, on, Hostname, container, port }: Wish) {
+function spec(stack: string, { key, on, Hostname, container, port, mode }: Wish) {
   const Labels = container ? { [CONTAINER_NAME_LABEL]: container } : {};
   const { TaskTemplate, ...rest } = specOf(`${stack}_${key}`, stack, { Hostname, Labels });
   const Networks = Object.entries(on).map(([Target, more]) => ({
     Target,
     Aliases: [key, ...more],
   }));
-  const Ports = port ? [{ PublishedPort: port, TargetPort: 80 }] : [];
+  const Ports = port ? [{ PublishedPort: port, TargetPort: 80, PublishMode: mode }] : [];
   return { ...rest, TaskTemplate: { ...TaskTemplate, Networks }, EndpointSpec: { Ports } };
 }
 
@@ -127,6 +128,7 @@ function requestsOf(stack: keyof typeof PEOPLE) {
     Hostname: maybe(fc.oneof(name, fc.constantFrom("db", "postgres", `${stack}-a`))),
     container: maybe(name),
     port: maybe(fc.constantFrom(8080, 8081, 8082)),
+    mode: fc.constantFrom("ingress", "host"),
   });
 }
 
@@ -212,6 +214,18 @@ Deno.test("an older service does not join a shared network on which a younger on
   await deploy("wanda", "wiki", { key: "admin", on: { "a-proxy": [] } });
   const { text } = await deploy("deployer", "shop", { key: "admin", on: { "a-proxy": [] } });
   assert.match(text, /name admin, which belongs to wiki_admin/);
+});
+
+Deno.test("a deployer's task cannot wait for another stack's port with mode=host", async () => {
+  const { deploy, root } = await twoStacks();
+  const wish = { key: "mail", on: {}, port: 993, mode: "host" };
+  for (const key of ["mail", "spare"]) {
+    assert.equal((await deploy("wanda", "wiki", { ...wish, key })).status, 201);
+  }
+  const { text } = await deploy("deployer", "shop", wish);
+  assert.match(text, /port 993, which belongs to wiki_mail/);
+  await root("POST", "/services/create", spec("shop", wish));
+  assert.equal((await deploy("deployer", "shop", { ...wish, Hostname: "a" })).status, 200);
 });
 
 Deno.test("a deployer's own networks take any name, and a refusal names the owner", async () => {

@@ -14,7 +14,7 @@ import { isUpkeep } from "./upkeep.ts";
 import { checkUses, stackOf } from "./uses.ts";
 import type { Person } from "../../model/person.ts";
 import { accessFeatures } from "./feature.ts";
-import { checkSharedNames } from "./shared_names.ts";
+import { checkHostPorts, checkSharedNames } from "./shared_names.ts";
 
 /** Its message ends with the command that allows the access, so a caller can add flags. */
 export class HostAccessError extends FleetError {}
@@ -36,6 +36,7 @@ function checkResult(view: View, person: Person, spec: ServiceSpec, before?: Ser
     for (const check of useChecks) check(view, giver, spec, before);
     for (const check of specChecks) check(view, person, spec, before);
   }
+  checkHostPorts(view, person, spec, before);
 }
 
 /** The service's spec without the container labels that nodes ignore. They give no access. */

@@ -4,6 +4,9 @@ import { CONTAINER_NAME_LABEL } from "../../model/compose_labels.ts";
 import type { Network } from "../../model/network.ts";
 import { coversStack } from "../../model/person.ts";
 import type { Person } from "../../model/person.ts";
+import { sharedPorts } from "../../model/port_clashes.ts";
+import { portKey } from "../../model/free_ports.ts";
+import { eachPort } from "../../model/port_ranges.ts";
 import { servicesOnNetwork, tasksOnNetwork } from "../../model/relations.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import { isShortName, stacksInName } from "../../model/stack_names.ts";
@@ -76,6 +79,32 @@ export function checkSharedNames(
   }
 }
 
+/**
+ * A task with another stack's port in host mode would wait, and get the port at that stack's next
+ * update. The leader refuses all other clashes. @throws FleetError forbidden
+ */
+export function checkHostPorts(
+  view: View,
+  person: Person,
+  spec: ServiceSpec,
+  before: ServiceSpec = {},
+): void {
+  const onHost = ({ EndpointSpec }: ServiceSpec) =>
+    eachPort(EndpointSpec?.Ports?.filter(({ PublishMode }) => PublishMode === "host"));
+  const added = new Map(onHost(spec).map((port) => [portKey(port), port]));
+  for (const port of onHost(before)) added.delete(portKey(port));
+  if (added.size === 0) return;
+  const others = [...view.all("service")].filter(({ Spec }) =>
+    !coversStack(person, stackOf(Spec.Labels))
+  );
+  const [shared] = sharedPorts({ EndpointSpec: { Ports: [...added.values()] } }, others);
+  if (!shared) return;
+  throw new FleetError(
+    "forbidden",
+    `${spec.Name} may not have the port ${shared.number}, which belongs to ${shared.other.Spec.Name}: choose another one, or ask an administrator`,
+  );
+}
+
 const hostnameOf = ({ TaskTemplate }: ServiceSpec): string | undefined => {
   const name = TaskTemplate?.ContainerSpec?.Hostname || undefined;
   return name?.includes("{{") ? name : name?.toLowerCase();
@@ -145,8 +174,9 @@ function namesOn(
   for (const { Target = "", Aliases = [] } of [...TaskTemplate.Networks ?? [], ...Networks]) {
     const network = view.get("network", Target) ?? view.byName("network", Target);
     if (!network) continue;
-    const names = Aliases.map((name) => name.toLowerCase());
-    found.set(network, new Set([...found.get(network) ?? [], ...names]));
+    const names = found.get(network) ?? new Set();
+    for (const name of Aliases) names.add(name.toLowerCase());
+    found.set(network, names);
   }
   return found;
 }

@@ -4,7 +4,7 @@ import { encryptedPort } from "../../model/network.ts";
 import { FREE_PORTS, portKey, withFreePorts } from "../../model/free_ports.ts";
 import { ingressPorts } from "../../model/service.ts";
 import type { Endpoint, Service } from "../../model/service.ts";
-import type { PortConfig, ServiceSpec } from "../../model/service_spec.ts";
+import type { ServiceSpec } from "../../model/service_spec.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import { dashboardOf } from "../../model/dashboard.ts";
@@ -13,7 +13,6 @@ import {
   hasPort,
   hasRanges,
   inRanges,
-  inSpan,
   MANY_PORTS,
   MIN_RANGE,
   portCount,
@@ -21,7 +20,8 @@ import {
 } from "../../model/port_ranges.ts";
 import { managerBelow, nodeLevel } from "../../model/levels.ts";
 import { nodeName } from "../../model/node.ts";
-import { areApart, hasAddressRanges, portUses } from "../../model/port_addresses.ts";
+import { sharedPorts } from "../../model/port_clashes.ts";
+import { hasAddressRanges } from "../../model/port_addresses.ts";
 import { SOURCE_LABEL } from "../../model/port_source.ts";
 import { REGISTRY_PORT } from "../../model/cluster_image.ts";
 
@@ -53,34 +53,18 @@ export function endpointWithPorts(view: View, spec: ServiceSpec, before?: Servic
 export function checkPublishedPorts(view: View, spec: ServiceSpec, id: string): void {
   const wanted = (spec.EndpointSpec?.Ports ?? []).filter((port) => port.PublishedPort);
   if (wanted.length === 0) return;
-  const useOf = portUses(spec);
   let isShared = new Set(wanted.map(portKey)).size < wanted.length;
-  for (const other of view.all("service")) {
-    if (other.ID === id) continue;
-    // Unlike the spec, the endpoint also contains the ports that fleet chose.
-    for (const taken of other.Endpoint?.Ports ?? other.Spec.EndpointSpec?.Ports ?? []) {
-      const same = wanted.filter((port) => clash(port, taken));
-      isShared ||= same.length > 0;
-      const port = same.find((port) => !areApart(useOf(port), portUses(other.Spec)(taken)));
-      if (!port) continue;
-      throw new FleetError(
-        "invalid",
-        `port '${
-          Math.max(port.PublishedPort!, taken.PublishedPort!)
-        }' is already in use by service '${other.Spec.Name}' (${other.ID}) as ${
-          taken.PublishMode === "host" ? "a host-published" : "an ingress"
-        } port`,
-      );
-    }
+  const others = [...view.all("service")].filter(({ ID }) => ID !== id);
+  for (const { number, other, taken, apartBy } of sharedPorts(spec, others)) {
+    isShared ||= apartBy === "addresses";
+    if (apartBy) continue;
+    const kind = taken.PublishMode === "host" ? "a host-published" : "an ingress";
+    throw new FleetError(
+      "invalid",
+      `port '${number}' is already in use by service '${other.Spec.Name}' (${other.ID}) as ${kind} port`,
+    );
   }
   if (isShared) refuseOldNodes(view, "one port at several addresses");
-}
-
-function clash(a: PortConfig, b: PortConfig): boolean {
-  const [first, other] = [a.PublishedPort, b.PublishedPort];
-  if (!first || !other || (a.PublishMode === "host" && b.PublishMode === "host")) return false;
-  return (inSpan(first, other, b.Count) || inSpan(other, first, a.Count)) &&
-    (a.Protocol ?? "tcp") === (b.Protocol ?? "tcp");
 }
 
 /** The spec as it is stored: with ranges, unless a manager would drop their `Count`. */

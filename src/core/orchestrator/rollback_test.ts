@@ -10,8 +10,9 @@ import { FEATURES } from "../../wiring/features.ts";
 const NOW = Date.UTC(2026, 0, 1);
 const META = { Version: { Index: 0 }, CreatedAt: timeText(NOW), UpdatedAt: timeText(NOW) };
 
-Deno.test("an automatic rollback keeps the published port that was assigned automatically", () => {
-  const spec = (Image: string) => ({
+/** The service after its update has failed. Another service publishes port 8080. */
+function afterFailure(oldPort: object): Service {
+  const spec = (Image: string, port = {}) => ({
     Name: "web",
     // This label asks for a domain. The cluster runs no web proxy, so the rollback must not assign
     // the domain to the service.
@@ -19,7 +20,7 @@ Deno.test("an automatic rollback keeps the published port that was assigned auto
     TaskTemplate: { ContainerSpec: { Image } },
     Mode: { Replicated: { Replicas: 1 } },
     UpdateConfig: { FailureAction: "rollback" as const },
-    EndpointSpec: { Ports: [{ TargetPort: 80 }] },
+    EndpointSpec: { Ports: [{ TargetPort: 80, ...port }] },
   });
   const changes = [
     {
@@ -29,7 +30,7 @@ Deno.test("an automatic rollback keeps the published port that was assigned auto
         ...META,
         ID: "s",
         Spec: spec("bad"),
-        PreviousSpec: spec("good"),
+        PreviousSpec: spec("good", oldPort),
         SpecVersion: { Index: 2 },
         PreviousSpecVersion: { Index: 1 },
         Endpoint: { Ports: [{ TargetPort: 80, PublishedPort: 30_004 }] },
@@ -51,6 +52,11 @@ Deno.test("an automatic rollback keeps the published port that was assigned auto
         DesiredState: "running",
       },
     },
+    {
+      op: "create",
+      table: "service",
+      object: { ...META, ID: "o", Spec: { ...spec("a", { PublishedPort: 8080 }), Name: "wiki" } },
+    },
   ] as unknown as Change[];
   const view = new MemoryStore(FEATURES);
   view.apply(1, changes);
@@ -59,10 +65,18 @@ Deno.test("an automatic rollback keeps the published port that was assigned auto
     { view, nowMs: NOW, newId: () => `new${ids++}` } as unknown as Situation,
     "s",
   );
-  const changed = outcome.changes.find(({ table }) => table === "service") as
-    | { object: Service }
-    | undefined;
-  assert.equal(changed?.object.UpdateStatus?.State, "rollback_started");
-  assert.equal(changed.object.Domains, undefined);
-  assert.deepEqual(changed?.object.Endpoint?.Ports, [{ TargetPort: 80, PublishedPort: 30_004 }]);
+  return (outcome.changes.find(({ table }) => table === "service") as { object: Service }).object;
+}
+
+Deno.test("an automatic rollback keeps the published port that was assigned automatically", () => {
+  const { UpdateStatus, Domains, Endpoint } = afterFailure({});
+  assert.equal(UpdateStatus?.State, "rollback_started");
+  assert.equal(Domains, undefined);
+  assert.deepEqual(Endpoint?.Ports, [{ TargetPort: 80, PublishedPort: 30_004 }]);
+});
+
+Deno.test("an automatic rollback takes no port back from another service", () => {
+  const { State, Message = "" } = afterFailure({ PublishedPort: 8080 }).UpdateStatus!;
+  assert.equal(State, "paused");
+  assert.match(Message, /service wiki now has port 8080/);
 });

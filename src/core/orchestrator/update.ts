@@ -5,6 +5,7 @@ import { updateConfigOf } from "../../model/defaults.ts";
 import { restartPolicyOf } from "../../model/defaults.ts";
 import { timeMs, timeText } from "../../model/meta.ts";
 import { withFreePorts } from "../../model/free_ports.ts";
+import { sharedPorts } from "../../model/port_clashes.ts";
 import { keepScaled } from "../../model/scaling.ts";
 import { isRollingOut } from "../../model/service.ts";
 import type { Service, UpdateStatus } from "../../model/service.ts";
@@ -144,6 +145,12 @@ function stopRollout(draft: Draft, action: string, { ID }: Task): void {
   const { service } = draft;
   draft.startOver();
   const because = `due to failure or early termination of task ${ID}`;
+  const pause = (more = "") =>
+    setStatus(draft, {
+      ...service.UpdateStatus,
+      State: "paused",
+      Message: `update paused ${because}${more}`,
+    });
   if (service.UpdateStatus?.State === "rollback_started") {
     setStatus(draft, {
       ...service.UpdateStatus,
@@ -151,14 +158,12 @@ function stopRollout(draft: Draft, action: string, { ID }: Task): void {
       Message: `rollback paused ${because}`,
     });
   } else if (action === "rollback" && service.PreviousSpec && !isScheduledRestart(service)) {
-    rollBack(draft, service.PreviousSpec, `update rolled back ${because}`);
-  } else {
-    setStatus(draft, {
-      ...service.UpdateStatus,
-      State: "paused",
-      Message: `update paused ${because}`,
-    });
-  }
+    const others = [...draft.situation.view.all("service")].filter(({ ID }) => ID !== service.ID);
+    const lost = sharedPorts(service.PreviousSpec, others).find(({ apartBy }) => !apartBy);
+    if (lost) {
+      pause(`; no rollback, because service ${lost.other.Spec.Name} now has port ${lost.number}`);
+    } else rollBack(draft, service.PreviousSpec, `update rolled back ${because}`);
+  } else pause();
 }
 
 /**
