@@ -14,7 +14,7 @@ export function printableLine(text: string): string {
 
 /** Turns a multi-line message into a single line. */
 export function printableSentence(text: string): string {
-  return printableLine(text.replace(/\s*[\r\n]+\s*/g, " "));
+  return printableLine(text.replace(/\s+/g, (gap) => /[\r\n]/.test(gap) ? " " : gap));
 }
 
 /**

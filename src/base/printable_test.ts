@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import process from "node:process";
 import { jsonText, printable, printableLine, printableSentence, withTexts } from "./printable.ts";
 
 /** Every control character, and every character that reorders text. */
@@ -45,4 +46,10 @@ Deno.test("every string of an object is cleaned; only a certificate keeps its li
     pem,
     bad: printableLine(`${pem}\x1b[2J`),
   });
+});
+
+Deno.test("a long run of spaces does not hold up a sentence", () => {
+  const [text, before] = [`a${" ".repeat(100_000)}b`, process.threadCpuUsage()];
+  assert.equal(printableSentence(text), text);
+  assert.ok(process.threadCpuUsage(before).user < 500_000);
 });

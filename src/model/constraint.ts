@@ -20,14 +20,14 @@ const VALUE = /^[a-z0-9:\-_\s.*()?+[\]\\^$|/]+$/i;
  */
 export function parseConstraints(expressions: readonly string[]): Constraint[] {
   return expressions.map((expression) => {
-    const match = /^\s*(.*?)\s*(==|!=)\s*(.*?)\s*$/.exec(expression);
+    const match = /^(.*?)(==|!=)(.*)/s.exec(expression);
     if (!match) {
       throw new FleetError(
         "internal",
         `constraint expected one operator from ==, !=: "${expression}"`,
       );
     }
-    const [, key = "", operator, value = ""] = match;
+    const [, key = "", operator, value = ""] = match.map((part) => part.trim());
     if (!KEY.test(key)) {
       throw new FleetError("internal", `key '${key}' is invalid in constraint "${expression}"`);
     }

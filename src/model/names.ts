@@ -11,7 +11,7 @@ const MAX_NODE_NAME = 253;
 const MAX_NAME = 63;
 const MAX_FILE_OBJECT_NAME = 64;
 /** The longest comment of an nftables chain, which has its service's name. */
-const MAX_NAME_IN_STACK = 127;
+export const MAX_NAME_IN_STACK = 127;
 
 type Labels = Readonly<Record<string, string>> | undefined;
 

@@ -1,8 +1,9 @@
 /** Which stack a name belongs to, where stacks share one name space. */
+import { MAX_NAME_IN_STACK } from "./names.ts";
 
 /** The stacks whose name `name` can bear, the longest first: `shop_eu-db` bears `shop_eu` and `shop`. */
 export function stacksInName(name: string): string[] {
-  const ends = [...name.matchAll(/[_.-]/g)].map(({ index }) => index);
+  const ends = [...name.slice(0, MAX_NAME_IN_STACK).matchAll(/[_.-]/g)].map(({ index }) => index);
   return [name, ...ends.reverse().map((end) => name.slice(0, end))];
 }
 

@@ -2,6 +2,9 @@
 import assert from "node:assert/strict";
 import { STACK_LABEL } from "../../../src/core/stack/naming.ts";
 import { SECRET_ENV_LABEL } from "../../../src/model/hidden_values.ts";
+import { CONTAINER_NAME_LABEL } from "../../../src/model/compose_labels.ts";
+import { levelsOf } from "../../../src/model/levels.ts";
+import { FEATURES } from "../../../src/wiring/features.ts";
 import { specOf, world } from "../accounts_world.ts";
 import { entries, many } from "./meter.ts";
 import type { Limit } from "./meter.ts";
@@ -34,6 +37,18 @@ const SPECS: Record<string, [most: number, make: (count: number) => object]> = {
     40_000,
     (n) => inTask({ Networks: [{ Target: "proxy", Aliases: many(n, (i) => `a${i}`) }] }),
   ],
+  "parts in a name": [
+    200_000,
+    (n) => inContainer({ Labels: { [CONTAINER_NAME_LABEL]: "a-".repeat(n) } }),
+  ],
+  "entries for one network": [
+    12_000,
+    (n) => inTask({ Networks: many(n, (i) => ({ Target: "proxy", Aliases: [`a${i}`] })) }),
+  ],
+  "spaces in a constraint": [
+    300_000,
+    (n) => inTask({ Placement: { Constraints: [`node.labels.a==b${" ".repeat(n)}c`] } }),
+  ],
   "constraints": [
     20_000,
     (n) => inTask({ Placement: { Constraints: many(n, (i) => `node.labels.a${i}!=b`) } }),
@@ -63,7 +78,7 @@ const SPECS: Record<string, [most: number, make: (count: number) => object]> = {
     })],
 };
 
-export const SPEC_LIMITS: Record<string, Limit> = Object.fromEntries(
+const OF_ONE_SERVICE: Record<string, Limit> = Object.fromEntries(
   Object.entries(SPECS).map((
     [name, [most, make]],
   ) => [`a service with the most ${name}`, [most, async (count) => {
@@ -88,3 +103,34 @@ export const SPEC_LIMITS: Record<string, Limit> = Object.fromEntries(
     };
   }]]),
 );
+
+/** The last of eight services is compared with the ports of all others. */
+const besideOthers = (
+  most: number,
+  make: (count: number, k: number) => object,
+): Limit => [most, async (count) => {
+  const { as, write } = await world();
+  const Description = { Hostname: "h1", Levels: levelsOf(FEATURES) };
+  write((tx) => tx.update("node", { ...tx.get("node", "node1")!, Description }));
+  const create = async (k: number) => {
+    const spec = { ...make(count, k), Name: `shop_${k}` };
+    const { status, text } = await as("deployer")("POST", "/services/create", spec);
+    assert.equal(status, 201, text.slice(0, 300));
+  };
+  for (let k = 1; k < 8; k++) await create(k);
+  return { create: () => create(8) };
+}];
+
+export const SPEC_LIMITS: Record<string, Limit> = {
+  ...OF_ONE_SERVICE,
+  "services that publish most ports": besideOthers(6_000, (n, k) => ({
+    ...inContainer({}),
+    EndpointSpec: { Ports: many(n, (i) => ({ PublishedPort: 6_000 * k + i, TargetPort: 80 })) },
+  })),
+  "services with one port at the most addresses": besideOthers(16_000, (n, k) => ({
+    ...inContainer({
+      Labels: { "fleet.ports": many(n, (i) => `127.${k}.${i >> 8}.${i & 255}:81:80`).join() },
+    }),
+    EndpointSpec: { Ports: [{ PublishedPort: 81, TargetPort: 80 }] },
+  })),
+};
