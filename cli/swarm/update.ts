@@ -11,7 +11,7 @@ export const verb = defineVerb({
       .addHelpText(
         "after",
         "\nThese are the settings of Swarm; fleet policy has fleet's own. For a new version of fleet: fleet upgrade.\n" +
-          "For new images of a project: fleet up --pull always.",
+          "For new images of an app: fleet stack update.",
       )
       .examples("fleet update --task-history-limit 2", "fleet update --autolock=false"),
   async run(context, _args, flags) {
