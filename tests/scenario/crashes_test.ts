@@ -48,6 +48,28 @@ Deno.test("a crash loop stays one task, and is a problem until the program runs 
   );
 });
 
+Deno.test("a slow crash loop is a problem between its crashes, too", async () => {
+  await using world = await StackWorld.start();
+  world.programs["app:1"] = () => ({ ends: 40 });
+  await world.deploy(file({}));
+  await world.pass(150);
+  assert.match(problems(world), /tasks-fail/);
+  world.programs["app:1"] = () => ({});
+  await world.pass(100);
+  assert.doesNotMatch(problems(world), /tasks-fail/);
+});
+
+Deno.test("a loop of exits with 0 is a problem, unless a delay makes it a timer", async () => {
+  await using world = await StackWorld.start();
+  world.programs["app:1"] = () => ({ ends: 1, code: 0 });
+  await world.deploy(file({}));
+  await world.pass(60);
+  assert.match(problems(world), /keeps ending with exit code 0.*"tasks-fail"/);
+  await world.deploy(file({ deploy: { restart_policy: { delay: "5s" } } }));
+  await world.pass(120);
+  assert.doesNotMatch(problems(world), /tasks-fail/);
+});
+
 Deno.test("an update whose container crashes is rolled back", async () => {
   await using world = await StackWorld.start();
   const deploy = { update_config: { failure_action: "rollback" } };

@@ -9,6 +9,8 @@ import { isUp, withCrashes } from "../../model/task_restarts.ts";
 /** A slot that failed within `SERIES_MS` has recovered when its task has run for `STEADY_MS`. */
 const STEADY_MS = 10_000;
 const SERIES_MS = 120_000;
+/** This many restarts by a node are a loop. */
+const LOOP_RESTARTS = 3;
 
 export const sinceMs = (task: Task): number => timeMs(task.Status.Timestamp ?? task.CreatedAt);
 export const isFailed = ({ Status }: Task): boolean =>
@@ -19,9 +21,23 @@ export const newestFirst = (a: Task, b: Task): number => timeMs(b.CreatedAt) - t
 export const logOf = (task: Task | undefined): string | undefined =>
   task?.Status.ContainerStatus?.ContainerID ? task.ID : undefined;
 
+/** A program that keeps crashing after half a minute must outlast that time. */
+function steadyMs({ Status }: Task): number {
+  const { Count = 0, RanMs = 0 } = Status.Restarts ?? {};
+  return Count >= LOOP_RESTARTS && RanMs < SERIES_MS ? Math.max(STEADY_MS, 2 * RanMs) : STEADY_MS;
+}
+
+/** A server that keeps ending with 0 is down, too. With a delay, people repeat a job on purpose. */
+function withLoopError(task: Task): Task {
+  const { Restarts } = task.Status;
+  if (!Restarts || Restarts.InARow <= LOOP_RESTARTS || task.Spec.RestartPolicy?.Delay) return task;
+  const Err = Restarts.Err ?? "its program keeps ending with exit code 0";
+  return { ...task, Status: { ...task.Status, Restarts: { ...Restarts, Err } } };
+}
+
 /** The last failed task of each slot that has not recovered, and does not wait for a node. */
 export function failures(view: View, { ID, Spec }: Service, nowMs: number): Task[] {
-  const tasks = withCrashes(view.tasksOfService(ID));
+  const tasks = withCrashes(Array.from(view.tasksOfService(ID), withLoopError));
   const mode = modeOf(Spec);
   const replicas = mode === "replicated" ? replicasOf(Spec) : Infinity;
   if (replicas === 0 || !tasks.some(isFailed)) return [];
@@ -42,7 +58,7 @@ export function failures(view: View, { ID, Spec }: Service, nowMs: number): Task
       task.Status.State === "complete" ||
       (task.Status.State === "pending" && task.DesiredState !== "ready") ||
       (isUp(task.Status) &&
-        (nowMs - sinceMs(task) >= STEADY_MS || nowMs - sinceMs(failed) > SERIES_MS));
+        (nowMs - sinceMs(task) >= steadyMs(task) || nowMs - sinceMs(failed) > SERIES_MS));
     const node = view.get("node", failed.NodeID ?? "");
     const isActive = node?.Status.State === "ready" &&
       (node.Spec.Availability ?? "active") === "active";
