@@ -1,6 +1,6 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { STACK_LABEL } from "../../src/core/stack/naming.ts";
-import { dataTitle } from "../../src/model/task_data.ts";
+import { dataTitle, isFolder } from "../../src/model/task_data.ts";
 import { NEVER } from "../../src/features/volumes/model/stack_backup.ts";
 import type { StackDataStatus } from "../../src/features/volumes/model/stack_backup.ts";
 import { bytesText } from "../render/text.ts";
@@ -115,8 +115,13 @@ async function report(context: VerbContext, stack: string, id: string): Promise<
     } s`,
   );
   if (LeftOut.length > 0) context.print(`Left out: ${LeftOut.join(", ")}`);
-  for (const name of Elsewhere) {
-    context.warn(`warning: ${dataTitle(name)} is not on a node's own disk, and not in the backup`);
-  }
+  for (const name of Elsewhere) context.warn(unsavedWarning(name));
   if (Note !== undefined) context.warn(`warning: ${Note}`);
+}
+
+export function unsavedWarning(name: string): string {
+  const why = isFolder(name)
+    ? "it is shared between nodes, or a global service mounts it"
+    : "it has a driver or a file system of its own";
+  return `warning: ${dataTitle(name)} is not in the backup: ${why}`;
 }

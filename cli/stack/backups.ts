@@ -4,7 +4,7 @@ import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
 import { ago, timeText } from "../render/text.ts";
 import { defineVerb } from "../verb.ts";
-import { planText } from "./backup.ts";
+import { planText, unsavedWarning } from "./backup.ts";
 import { dataStatus, stackPath } from "./follow_data.ts";
 
 const SHAPE: ListShape = {
@@ -38,6 +38,7 @@ export const verb = defineVerb({
     if (stack === undefined || flags.quiet || flags.format !== undefined) return;
     const status = await dataStatus(context, stack);
     warn(planText(status));
+    for (const name of status.LastBackup?.Elsewhere ?? []) warn(unsavedWarning(name));
     if (status.Problem !== undefined) warn(`warning: ${status.Problem}`);
   },
 });

@@ -5,10 +5,12 @@ import { tasksOn } from "../../../core/data/companions.ts";
 import { dataOf, serviceOfSlot, STACK_LABEL } from "../../../core/data/task_data.ts";
 import { servicesMounting } from "../../../model/relations.ts";
 import type { Service } from "../../../model/service.ts";
+import { isListedAsShared } from "../../../model/shared_data.ts";
 import { slotName } from "../../../model/task.ts";
 import type { Task } from "../../../model/task.ts";
-import { cleanPath, commonMounts, isFolder } from "../../../model/task_data.ts";
+import { cleanPath, commonMounts, isFolder, writtenSources } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
+import { isVolumeName } from "../../../model/volume.ts";
 import type { VolumePlace } from "../../../model/volume.ts";
 import { storedStack } from "../../stacks/model/revival.ts";
 import { boundVolumes } from "./aliases.ts";
@@ -61,9 +63,30 @@ export function stackHoldings(view: View, stack: string): PlacedHolding[] {
     .sort((a, b) => `${a.name} ${a.host}` < `${b.name} ${b.host}` ? -1 : 1);
 }
 
-export const mountedNames = (specs: readonly Service["Spec"][]): string[] => [
+const mountedNames = (specs: readonly Service["Spec"][]): string[] => [
   ...new Set(specs.flatMap(({ TaskTemplate }) => commonMounts(TaskTemplate).map((m) => m.name))),
 ];
+
+/** The services' mounts that no backup takes, because they tie no task to a node. */
+export function unfollowedNames(
+  view: View,
+  specs: readonly Service["Spec"][],
+  saved: readonly string[],
+): string[] {
+  const names = specs.flatMap(({ TaskTemplate, Mode, Labels }) => {
+    const mounts = commonMounts(TaskTemplate);
+    const local = new Set(mounts.map(({ name }) => name));
+    const loose = mounts.filter((mount) =>
+      view.get("volume", mount.name)?.Places.some(({ Shared }) => Shared) ||
+      mount.writes && isFolder(mount.name) && (Mode?.Global || isListedAsShared(Labels, mount))
+    );
+    const ofDrivers = writtenSources(TaskTemplate)
+      .filter((name) => isVolumeName(name) && !local.has(name));
+    return [...loose.map(({ name }) => name), ...ofDrivers];
+  });
+  return [...new Set(names)].filter((name) => !saved.includes(name) && !folderAround(name, saved))
+    .sort();
+}
 
 export const namesOf = (parts: readonly { readonly Name: string }[]): string[] =>
   [...new Set(parts.map(({ Name }) => Name))].sort();

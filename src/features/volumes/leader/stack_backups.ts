@@ -9,7 +9,7 @@ import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
 import { hasToStop, serviceLabels } from "../core/backups.ts";
 import { noRepository } from "../core/control/volume_backups.ts";
-import { mountedNames, namesOf, stackHoldings } from "../core/stack_data.ts";
+import { namesOf, stackHoldings, unfollowedNames } from "../core/stack_data.ts";
 import { planOf } from "../core/stack_schedules.ts";
 import { codeOf, stateOf } from "../core/stack_state.ts";
 import { accessOf } from "../model/backup_repository.ts";
@@ -118,9 +118,7 @@ export async function backUpStack(run: StackRun, { leading, tidy }: Surroundings
   const { Schedule = NEVER, Keep = {} } = planOf(store, name) ?? {};
   const keep = job.Scheduled || Schedule === NEVER ? Keep : {};
   const stays = await tidy(nodeId, { ...request, keep });
-  const elsewhere = mountedNames(state.Services)
-    .filter((each) => store.get("volume", each)?.Places.some(({ Shared }) => Shared))
-    .filter((each) => !saved.some(({ Name }) => Name === each));
+  const elsewhere = unfollowedNames(store, state.Services, namesOf(saved));
   signal.throwIfAborted();
   const result = {
     ...{ ...sizes, Backup, ...(state.Version && { StackVersion: state.Version.Number }) },

@@ -65,7 +65,7 @@ export const StackResult = obj({
   StackVersion: opt(int),
   Names: opt(list(str)),
   LeftOut: opt(list(str)),
-  /** The data that is not in the backup because it is on a network file system. */
+  /** The data that is not in the backup because it ties no task to a node. */
   Elsewhere: opt(list(str)),
   Bytes: opt(int),
   Added: opt(int),
