@@ -22,7 +22,9 @@ const END_MS = 10_000;
 const NO_REPOSITORY = 10;
 const LOCKED = 11;
 const WRONG_PASSWORD = 12;
-const IS_ABSENT = /no such file|does not exist|NoSuchKey|NoSuchBucket|\b404\b|not found/i;
+/** S3 says of a wrong access key that it "does not exist in our records". */
+const IS_ABSENT =
+  /no such file|does not exist(?! in our records)|NoSuchKey|NoSuchBucket|\b404\b|not found/i;
 /** restic leaves such a snapshot out of a list, and still succeeds. */
 const UNREAD_SNAPSHOT = /(?:could not|failed to) load snapshot ([0-9a-f]{8})/;
 

@@ -76,6 +76,14 @@ Deno.test("a restic that is too old for the repository says which version opens 
   });
 });
 
+Deno.test("an unknown key of S3 does not pass for a missing repository", async () => {
+  const text = "Fatal: unable to open config file: Stat: The access key ID you provided does not " +
+    "exist in our records.\nIs there a repository at the following location?";
+  await withStandIn(`echo '${text}' >&2; exit 1`, async (restic) => {
+    await assert.rejects(restic.command(["snapshots"], { signal }), /access key ID/);
+  });
+});
+
 needing("restic").test("a repository can be created in the old format", async () => {
   const folder = await Deno.makeTempDir();
   try {
