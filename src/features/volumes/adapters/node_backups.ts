@@ -105,6 +105,8 @@ export class NodeBackups {
    * saves it, or keep the repository locked.
    */
   readonly #steps = new NewestWins();
+  /** The bytes that the preliminary snapshots of each running backup have added. */
+  readonly #addedAhead = new Map<string, number>();
   readonly records: StackRecords = new StackRecords((access) => this.#restic(access));
 
   constructor(engine: EngineApi, volumes: NodeVolumes, dataDir: string, faults?: Faults) {
@@ -172,7 +174,9 @@ export class NodeBackups {
       const beganMs = performance.now();
       const save = (folders: string[]) =>
         this.#save(backup, { folders, isPass: true, parent }, signal);
-      parent = (await this.#whileInUse(backup, save, signal)).saved.snapshot;
+      const { snapshot, added } = (await this.#whileInUse(backup, save, signal)).saved;
+      parent = snapshot;
+      this.#addedAhead.set(backup.name, added + (this.#addedAhead.get(backup.name) ?? 0));
       if (performance.now() - beganMs < SHORT_PASS_MS) break;
     }
     return parent;
@@ -233,7 +237,10 @@ export class NodeBackups {
           .readAll(namesOf(backup), quiet, (folders) => save({ folders }, signal), signal)
           .then(() => 0);
       const { saved, unread } = await saving!;
-      if (unread.length === 0) return { ...saved, pauseMs };
+      // restic also counts its own lists of files, and a file that changed in each pass.
+      const added = Math.min(saved.bytes, saved.added + (this.#addedAhead.get(backup.name) ?? 0));
+      this.#addedAhead.delete(backup.name);
+      if (unread.length === 0) return { ...saved, added, pauseMs };
       throw new FleetError(
         "invalid",
         `these files could not be read: ${unread.slice(0, NAMED_FILES).join(", ")}`,

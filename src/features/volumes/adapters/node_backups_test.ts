@@ -33,6 +33,7 @@ test("a volume is restored as it was at the moment of the backup", () =>
     const modes = await inModes(`${FILL_WITH_MODES}; ${LIST_WITH_MODES}`);
     await Deno.link(`${data}/word`, `${data}/same`);
     await Deno.symlink("word", `${data}/link`);
+    await Deno.writeFile(`${data}/film`, crypto.getRandomValues(new Uint8Array(60_000)));
     const parent = await backups.readAhead(backup, signal);
     await Deno.writeTextFile(`${data}/word`, "two");
     const saved = await backups.save(backup, "freeze", parent, signal);
@@ -41,6 +42,7 @@ test("a volume is restored as it was at the moment of the backup", () =>
       "POST /containers/c1/unpause",
     ]);
     assert.ok(saved.pauseMs > 0);
+    assert.ok(60_000 <= saved.added && saved.added <= saved.bytes, `${saved.added} were new`);
     await Deno.writeTextFile(`${data}/word`, "three");
 
     const { access } = backup;
