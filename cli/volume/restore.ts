@@ -168,10 +168,16 @@ export async function restoreAll(
       if (isGivenUp && started.has(restore)) await cancel(restore);
     }
     for (const [restore, { ID, Snapshot }] of started) {
-      const [time = ""] = restore.Parts.map(({ Time }) => Time || Snapshot?.Time).sort();
+      const moments = Map.groupBy(
+        restore.Parts,
+        ({ Time }) => timeText(Time || Snapshot?.Time || ""),
+      );
+      const times = [...moments].map(([time, parts]) =>
+        moments.size > 1 ? `${time} (${parts.map(({ Name }) => Name).join(", ")})` : time
+      ).join(" and ");
       await followJob(context, restore.Parts[0]!.Name, ID, "restore").then(
         ({ Bytes = 0 }) =>
-          print(`Restored ${titleOf(restore)}: ${bytesText(Bytes)}, as of ${timeText(time)}`),
+          print(`Restored ${titleOf(restore)}: ${bytesText(Bytes)}, as of ${times}`),
         failed,
       );
     }

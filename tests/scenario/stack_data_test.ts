@@ -396,6 +396,9 @@ Deno.test("a recovery says if a stack's data is from another version than the on
   assert.equal(warnings(), "");
   await world.deploy(shopFile("app:2"));
   assert.match(warnings(), /version 2 .* of version 1: .*fleet stack restore --backup m shop/);
+  // The newest backup leaves that volume out. The advice would take all other data back, too.
+  backups.push({ ...backups[0]!, ID: "n", Time: "2026-02-01T00:00:00Z", Version: 2 });
+  assert.equal(warnings(), "");
 });
 
 Deno.test("data goes where the constraints of then allow, and left-out data elsewhere is named", async () => {

@@ -4,6 +4,7 @@ import { controlFeatures } from "../../../core/control/feature.ts";
 import { isFilledBy } from "../../../core/data/awaited.ts";
 import { nextTaskOf, serviceOfSlot } from "../../../core/data/task_data.ts";
 import { matches, parseConstraints } from "../../../model/constraint.ts";
+import { timeMs } from "../../../model/meta.ts";
 import { replicasOf } from "../../../model/service.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import { cleanPath, dataTitle, isDataName, overlaps } from "../../../model/task_data.ts";
@@ -81,7 +82,12 @@ export function otherVersions(
 ): string[] {
   const moments = snapshots.filter(({ ID }) => Parts.some(({ Snapshot }) => Snapshot === ID))
     .map(({ Moment }) => Moment);
-  return backups.filter(({ ID }) => moments.includes(ID)).flatMap(({ ID, Stack, Version }) => {
+  // An older backup only adds data that was left out since. Going back to it would lose the rest.
+  const used = backups.filter(({ ID, Stack, Time }) =>
+    moments.includes(ID) &&
+    !backups.some((one) => one.Stack === Stack && !one.Foreign && timeMs(one.Time) > timeMs(Time))
+  );
+  return used.flatMap(({ ID, Stack, Version }) => {
     const now = versionInUse(view, Stack)?.Number;
     return now === undefined || Version === undefined || now === Version
       ? []
