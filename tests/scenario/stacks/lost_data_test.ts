@@ -48,6 +48,14 @@ for (const before of ["down", "stop shop_db", "ps"]) {
   });
 }
 
+Deno.test("the refusal names set-aside data, although no task waits for it", async () => {
+  await using world = await shop();
+  await world.fleet("down");
+  world.disk.delete("shop_rows");
+  world.aside.push({ id: "shop_rows@2026-01-01T03:43:00.000Z" });
+  assert.match(await world.refused("up"), /fleet volume restore .*shop_rows@2026-01-01T03:43/);
+});
+
 Deno.test("data that is back needs no consent", async () => {
   await using world = await shop();
   await world.fleet("down");

@@ -75,6 +75,7 @@ export class World implements AsyncDisposable {
   readonly volumes: string[] = [];
   /** With `hasDisk`, the node's data and its containers outside fleet. */
   readonly disk = new Map<string, NodeData>();
+  readonly aside: { id: string }[] = [];
   readonly users: PlainUser[] = [];
   /** Has the containers of Docker Compose. */
   readonly engine = new FakeEngine();
@@ -117,6 +118,7 @@ export class World implements AsyncDisposable {
 
   #answer({ pathname, searchParams }: URL): unknown {
     if (pathname === "/volume-remove") return this.disk.delete(searchParams.get("name")!);
+    if (pathname === "/data-aside") return { Aside: this.aside };
     if (pathname === "/data-users") return this.users;
     if (pathname === "/compose-projects") {
       return findProjects(this.engine, new AbortController().signal);

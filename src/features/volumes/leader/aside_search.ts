@@ -1,16 +1,15 @@
 import { untilBeat } from "../../../base/clock.ts";
-import { companions } from "../../../core/data/companions.ts";
 import { hasDataLevel } from "../../../core/data/looks.ts";
 import { waitsForLostData } from "../../../model/data_waits.ts";
-import { decodeFromNode } from "../../../model/from_agent.ts";
-import { canonical, list, obj, opt, str } from "../../../model/json.ts";
+import { canonical } from "../../../model/json.ts";
 import { managerBelow, nodeLevel } from "../../../model/levels.ts";
 import type { Node } from "../../../model/node.ts";
 import { dataNames } from "../../../model/task_data.ts";
 import type { Applied, View } from "../../../model/view.ts";
 import { AsideData } from "../../../model/volume.ts";
 import { keptAside } from "../core/control/volume_aside.ts";
-import { nameOfAside } from "../model/volume_list.ts";
+import { asideIn, goneNames, withCompanions } from "../core/aside_lists.ts";
+import type { Found } from "../core/aside_lists.ts";
 import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
 
@@ -20,11 +19,6 @@ const ASK_TIMEOUT_MS = 60_000;
 const MAX_ASKED = 16;
 /** A question names this many characters of data. More names need more questions. */
 const MAX_NAMES_CHARS = 2_000;
-
-const Answer = obj({ Aside: list(obj({ id: str, kind: opt(str), writtenAt: opt(str) })) });
-const TIME = /^\d{4}-\d\d-\d\dT[\d:.]{8,12}Z$/;
-
-type Found = { readonly name: string; readonly data: AsideData };
 
 /**
  * Records the set-aside data of the volumes that tasks have lost, so that advice can name it. While
@@ -69,7 +63,7 @@ export class AsideSearch {
 
   async #search(signal: AbortSignal): Promise<void> {
     const { store, perform } = this.#work.options;
-    const names = lostNames(store);
+    const names = withCompanions(store, [...waitedFor(store), ...goneNames(store)]);
     const stale = [...store.all("volume")].filter(({ Aside }) => Aside).map(({ ID }) => ID);
     if (names.length + stale.length === 0 || managerBelow(store, "volumes", 3)) return;
     const nodes = [...store.all("node")]
@@ -103,16 +97,9 @@ export class AsideSearch {
       for (const part of isOld ? [[]] : inParts(names, MAX_NAMES_CHARS)) {
         const what = isOld ? "volume-sizes" : "data-aside";
         const answer = await this.#work.ask(node.ID, what, { names: JSON.stringify(part) }, limit);
-        all.push(...decodeFromNode(Answer, answer, what).Aside);
+        all.push(...asideIn(answer, node.ID, names));
       }
-      return all.flatMap(({ id, kind, writtenAt }): Found[] => {
-        const name = nameOfAside(id);
-        const Time = id.slice(name.length + 1);
-        if (!names.includes(name) || !TIME.test(Time)) return [];
-        const At = writtenAt && TIME.test(writtenAt) && writtenAt < Time ? writtenAt : Time;
-        const Kind = kind === undefined ? "replaced" : kind === "moved" ? kind : "copy";
-        return [{ name, data: { NodeID: node.ID, Time, At, Kind } }];
-      });
+      return all;
     } catch (error) {
       signal.throwIfAborted();
       noteFailure(this.#work.options, "a node did not list its set-aside data", error);
@@ -136,14 +123,8 @@ function isNews(change: Applied): boolean {
     change.previous?.Status.State !== "ready";
 }
 
-/** The data of the tasks that wait for lost data, with all data that belongs to it. */
-function lostNames(view: View): string[] {
-  const own = new Set([...view.waitingTasks()].filter(waitsForLostData).flatMap(dataNames));
-  const all = [...own].flatMap((name) =>
-    (view.get("volume", name)?.Places ?? []).flatMap(({ NodeID }) => companions(view, name, NodeID))
-  );
-  return [...new Set(all)].sort();
-}
+const waitedFor = (view: View): string[] =>
+  [...view.waitingTasks()].filter(waitsForLostData).flatMap(dataNames);
 
 function inParts(names: readonly string[], chars: number): string[][] {
   const parts: string[][] = [[]];

@@ -9,12 +9,13 @@ import { hasDataLevel } from "../../../core/data/looks.ts";
 import { Transaction } from "../../../core/store/transaction.ts";
 import { decodeFromNode } from "../../../model/from_agent.ts";
 import { list } from "../../../model/json.ts";
-import { nodeLevel } from "../../../model/levels.ts";
+import { managerBelow, nodeLevel } from "../../../model/levels.ts";
 import type { Node } from "../../../model/node.ts";
 import { inParts, isUnlisted } from "../../../model/task_data.ts";
 import { NodeData } from "../../../model/volume.ts";
 import { PlainUser } from "../../../model/plain_user.ts";
 import type { UsersByNode } from "../../../model/plain_user.ts";
+import { asideIn, goneNames, withCompanions } from "../core/aside_lists.ts";
 import { askNode } from "./ask_node.ts";
 
 /** For all nodes of one question. A node that stays silent checks its tasks' data itself. */
@@ -23,7 +24,11 @@ const MAX_ASKED = 16;
 const REMOVE_TIMEOUT_MS = 10 * 60_000;
 
 export const nodesData = (backend: Backend, signal: AbortSignal): NodesData => ({
-  refresh: (question) => refreshData(backend, question, signal),
+  async refresh(question) {
+    const answers = await refreshData(backend, question, signal);
+    if (answers.size > 0) await learnAside(backend, question, signal);
+    return answers;
+  },
   plainUsers: (question) => plainUsers(backend, question, signal),
   async remove(name, nodeId) {
     const waiting = AbortSignal.any([signal, AbortSignal.timeout(REMOVE_TIMEOUT_MS)]);
@@ -96,13 +101,40 @@ function refreshData(
   });
 }
 
-/** Nodes of 0.2.0 do not know this call. */
+/** Nodes of 0.2.0 do not know the calls below. */
+const canAnswer = (node: Node) => hasDataLevel(node) && nodeLevel(node, "volumes") >= 3;
+
+/** A refusal names the set-aside data of a new loss, and cannot wait for the leader's search. */
+async function learnAside(backend: Backend, about: Question, signal: AbortSignal): Promise<void> {
+  const { value: question } = await backend.read((view) => {
+    if (managerBelow(view, "volumes", 3)) return [];
+    const lost = goneNames(view)
+      .filter((name) => !view.get("volume", name)!.Aside && about.some((one) => one.name === name));
+    const nodeIds = [...view.all("node")].map(({ ID }) => ID);
+    return withCompanions(view, lost).map((name) => ({ name, nodeIds }));
+  }, signal);
+  const answers = await askEach(
+    backend,
+    question,
+    { canAnswer, signal },
+    (id, names, signal) =>
+      Promise.all(
+        inParts(names).map(async (part) => {
+          const query = { names: JSON.stringify(part) };
+          return asideIn(await askNode(backend, id, "data-aside", query, signal), id, part);
+        }),
+      ),
+  );
+  const lists = [...Map.groupBy([...answers.values()].flat(2), ({ name }) => name)]
+    .map(([name, found]) => ({ name, aside: found.map(({ data }) => data) }));
+  if (lists.length > 0) await backend.call("volume.aside", { lists }, signal);
+}
+
 function plainUsers(
   backend: Backend,
   question: Question,
   signal: AbortSignal,
 ): Promise<UsersByNode> {
-  const canAnswer = (node: Node) => hasDataLevel(node) && nodeLevel(node, "volumes") >= 3;
   return askEach(backend, question, { canAnswer, signal }, async (nodeId, names, signal) => {
     const users: PlainUser[] = [];
     for (const part of inParts(names)) {
