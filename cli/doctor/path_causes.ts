@@ -7,7 +7,7 @@ import { ok, trouble, warning } from "./findings.ts";
 import type { Finding } from "./findings.ts";
 import type { Health } from "./health.ts";
 
-export interface End extends Partial<Pick<Health, "Mtu" | "DataPath" | "Tunnel">> {
+export interface End extends Partial<Pick<Health, "Mtu" | "DataPath" | "Tunnel" | "Networks">> {
   readonly id: string;
   readonly name: string;
   /** The address that others see: from which it reaches the leader, or at which a worker dials it. */

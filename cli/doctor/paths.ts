@@ -115,10 +115,13 @@ async function testPair(client: ApiClient, pair: Pair): Promise<Tested> {
     await client.get<OverlayPath>(`/fleet/nodes/${asker.id}/overlay`, { query: { peer: peer.id } })
       // An older manager lacks the route.
       .catch(ignoreMissing);
-  if (!path || path.Networks.length === 0) {
+  // A network that the peer could not create has its own finding, and says nothing about the path.
+  const Networks = (path?.Networks ?? [])
+    .filter(({ Name, Answers }) => Answers || !Object.hasOwn(peer.Networks?.Problems ?? {}, Name));
+  if (Networks.length === 0) {
     return { pair, finding: await testDatagrams(client, pair) };
   }
-  const own = asker === from ? path : { Networks: path.Networks };
+  const own = asker === from ? { ...path, Networks } : { Networks };
   return { pair, finding: overlayVerdict(pair, own), path: own };
 }
 

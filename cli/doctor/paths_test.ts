@@ -66,3 +66,21 @@ Deno.test("a silent node does not make the paths between other nodes look blocke
   const findings = await paths({ get } as unknown as ApiClient, nodes, facts);
   assert.doesNotMatch(JSON.stringify(findings), /broken|no datagram/);
 });
+
+Deno.test("a network that a node has not created is no sign of a firewall", async () => {
+  const nodes = ["a", "b"].map((ID) => (
+    { ID, Spec: { Name: ID }, Status: { State: "ready", Addr: ID } }
+  )) as unknown as ApiNode[];
+  const answers: Record<string, unknown> = {
+    overlay: { Networks: [{ Name: "ingress", Answers: false }] },
+    echo: { Port: 4789 },
+    probe: [{ ok: true }, { ok: true }],
+  };
+  const get = (path: string) => Promise.resolve(answers[path.split("/")[4]!]);
+  const reports = new Map<string, object>([
+    ["a", { DataPath: { Addr: "a", Own: ["a"] } }],
+    ["b", { Networks: { Problems: { ingress: "it would hide the LAN" } } }],
+  ]);
+  const findings = await paths({ get } as unknown as ApiClient, nodes, { dataPort: 4789, reports });
+  assert.deepEqual(findings.filter(({ level }) => level !== "ok"), []);
+});
