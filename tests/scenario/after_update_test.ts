@@ -140,3 +140,19 @@ Deno.test("a second rollback does not return to the version that has failed", as
   await world.pass(25);
   assert.deepEqual([world.runs(), previous()], [2, 1]);
 });
+
+Deno.test("an empty volume stays with its checkpoint while the app is stopped", async () => {
+  using world = await withShop();
+  world.write((tx) => {
+    const volume = tx.get("volume", "shop_media")!;
+    tx.update("volume", { ...volume, Places: [{ ...volume.Places[0]!, Filled: false }] });
+  });
+  const data = [{ name: "shop_media", isShared: false, isEmpty: true }];
+  const report = { nodeId: "node1", volumes: [], exact: { data, folders: [] }, keepsOthers: true };
+  world.before = (what) => {
+    if (what !== "finish") return;
+    world.write((tx) => perform({ tx, nowMs: tx.nowMs } as never, "volume.report", report));
+  };
+  assert.equal(await update(world, 2), "updated");
+  assert.equal(world.store.get("volume", "shop_media")?.Places[0]?.NodeID, "node1");
+});

@@ -193,7 +193,8 @@ function isIdle(volume: Volume, { view, nodeId, isInUse }: Sighting): boolean {
   const hasMore = (other: Volume) =>
     other.ID !== volume.ID && placeOn(other, nodeId)?.Filled &&
     slots.some((slot) => homeOf(other, slot)?.NodeID === nodeId);
-  return !isInUse && ![...view.all("volume")].some(hasMore);
+  // A safe update has only stopped the tasks, and they must come back to its checkpoint.
+  return !isInUse && !volume.Job?.OfUpdate && ![...view.all("volume")].some(hasMore);
 }
 
 /** Handles data that the node does not have, or has only as a new, empty folder. */
