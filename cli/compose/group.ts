@@ -25,6 +25,7 @@ export function define(group: FleetCommand) {
     .ignored("--ansi <when>", "--compatibility", "--parallel <number>", "--progress <kind>")
     .ignored("--all-resources", "--no-ansi");
   return command.usage("[options] COMMAND")
+    .version(group.parent?.version() ?? "", "-v, --version", "Print version and quit")
     .hook("preSubcommand", (_, verb) => {
       if (!command.opts().dryRun || verb.name() === "up") return;
       command.error(`error: only up has --dry-run: leave it out to run ${verb.name()}`);

@@ -31,6 +31,7 @@ const PLAIN = {
 };
 
 const LINES = `version
+--version
 config --services
 config --profiles
 config --images web
