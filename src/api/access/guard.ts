@@ -27,7 +27,7 @@ export function checkRequest(
   const { role } = person;
   if (role === "administrator") return;
   const reach = actionOf(routes, method, path)?.reach[role] ?? "none";
-  if (reach === "none") throw refusal(person, `send ${method} ${path}`);
+  if (reach === "none") throw refusal(person, `send ${method} ${path}: ask an administrator`);
 }
 
 /** Wraps `backend` so that it refuses changes that the person is not allowed to make. */

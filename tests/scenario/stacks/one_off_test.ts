@@ -179,7 +179,7 @@ Deno.test("only its creator attaches to a one-off container, and only once", asy
   for (const line of ["POST exec", "POST attach", "GET archive", "PUT archive"]) {
     const [method, what] = line.split(" ") as [string, string];
     const asked = world.ask(method, `/containers/shop_a/${what}`, undefined, "dora");
-    await assert.rejects(asked, /dora is a deployer and may not send/);
+    await assert.rejects(asked, /dora is a deployer and may not send .*: ask an administrator/);
   }
 });
 
