@@ -57,7 +57,8 @@ if (!load) {
   Deno.exit(2);
 }
 await setup("tests", "benchmarks");
-// The figures in docs/performance.md are from Engine 20.10.
-Deno.env.set("FLEET_LAB_ENGINE", (await testEngines(["bookworm"])).join(":"));
+// Each benchmark gets the engine that docs/performance.md names for its figures.
+const suite = ["deploy", "failover", "up"].includes(Deno.args[0]!) ? "sid" : "bookworm";
+Deno.env.set("FLEET_LAB_ENGINE", (await testEngines([suite])).join(":"));
 await compile();
 await (await load()).run();
