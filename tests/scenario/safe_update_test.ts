@@ -300,3 +300,43 @@ Deno.test("an update holds failovers back, and refuses an image whose tag has mo
     /being updated/,
   );
 });
+
+const HOST_PORT = { ports: [{ target: 53, published: 53, mode: "host" }] };
+const otherFile = (web: object) =>
+  JSON.stringify({ "x-fleet-rules": "compose", services: { web: { image: "db:1", ...web } } });
+
+Deno.test("the way back waits for a name or port that another stack has taken meanwhile", async () => {
+  const withService = JSON.parse(shopFile());
+  withService.services.eu_web = { image: "db:1" };
+  for (
+    const [file, taken] of [
+      [shopFile("app:latest", HOST_PORT), HOST_PORT],
+      [shopFile("app:latest", { container_name: "api" }), { container_name: "api" }],
+      [JSON.stringify(withService), {}],
+    ] as const
+  ) {
+    using world = await withShop(file);
+    world.push(2);
+    await world.deploy(shopFile(), { Safe: true, Prune: true });
+    await atStep(world, "judge");
+    await world.deploy(otherFile(taken), {}, "shop_eu");
+    await world.ask(`${SHOP}/cancel`);
+    await world.pass(20);
+    assert.match(
+      world.state()!.Job?.Problem ?? "",
+      /(shop_eu_web|outside shop) now has (port 53|the name)/,
+    );
+    world.write((tx) => tx.remove("service", tx.byName("service", "shop_eu_web")!.ID));
+    assert.equal(await world.ended(), "undone");
+    isWhole(world, 1);
+  }
+});
+
+Deno.test("the way back restores a host port that two stacks had before the update", async () => {
+  using world = await withShop(shopFile("app:latest", HOST_PORT));
+  await world.deploy(otherFile(HOST_PORT), {}, "wiki");
+  await world.pass(8);
+  world.push(9);
+  await world.deploy(shopFile(), { Safe: true });
+  assert.equal(await world.ended(), "undone");
+});

@@ -1,14 +1,20 @@
 /** Keeps a person with some stacks from taking names by which others reach each other. */
 import { FleetError } from "../../base/errors.ts";
-import { CONTAINER_NAME_LABEL } from "../../model/compose_labels.ts";
 import type { Network } from "../../model/network.ts";
 import { coversStack } from "../../model/person.ts";
 import type { Person } from "../../model/person.ts";
 import { sharedPorts } from "../../model/port_clashes.ts";
-import { portKey } from "../../model/free_ports.ts";
-import { eachPort } from "../../model/port_ranges.ts";
-import { servicesOnNetwork, tasksOnNetwork } from "../../model/relations.ts";
+import { servicesOnNetwork } from "../../model/relations.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
+import {
+  addedHostPorts,
+  aliasUser,
+  containerName,
+  hostnameOf,
+  namesOn,
+  namesSeenBy,
+  plainNames,
+} from "../../model/shared_names.ts";
 import { isShortName, stacksInName } from "../../model/stack_names.ts";
 import type { View } from "../../model/view.ts";
 import { stackOf } from "./uses.ts";
@@ -42,9 +48,6 @@ export function checkSharedNames(
       others.find((one) => containerName(one) === container)?.Name;
     if (owner) refuse(container, `belongs to ${owner}`);
   }
-  const createdAt = (name = "") => view.byName("service", name)?.CreatedAt;
-  const since = createdAt(before.Name);
-  const isYounger = (other: string) => since !== undefined && since <= createdAt(other)!;
   const had = namesOn(view, before);
   const host = hostnameOf(spec);
   for (const [network, names] of namesOn(view, spec)) {
@@ -62,10 +65,7 @@ export function checkSharedNames(
     const outside = `could stand for an outside address on the shared network ${network.Spec.Name}`;
     for (const name of added) {
       const isShort = isShortName(name, spec.Name ?? "", stackOf(spec.Labels));
-      // Of two short names, the older service's counts, so only a younger one may join.
-      const user = taken.get(name)?.find((one) =>
-        !one.isPrivate && (!isShort || !one.isShort || isYounger(one.service))
-      )?.service;
+      const user = aliasUser(view, taken.get(name), isShort, before);
       // A short name yields to the stack whose name it bears, but not to a service outside stacks.
       const owner = user ?? plain.get(name) ??
         (isShort ? others.find(hasName(name))?.Name : ownerOf(name));
@@ -89,26 +89,18 @@ export function checkHostPorts(
   spec: ServiceSpec,
   before: ServiceSpec = {},
 ): void {
-  const onHost = ({ EndpointSpec }: ServiceSpec) =>
-    eachPort(EndpointSpec?.Ports?.filter(({ PublishMode }) => PublishMode === "host"));
-  const added = new Map(onHost(spec).map((port) => [portKey(port), port]));
-  for (const port of onHost(before)) added.delete(portKey(port));
-  if (added.size === 0) return;
+  const Ports = addedHostPorts(spec, before);
+  if (Ports.length === 0) return;
   const others = [...view.all("service")].filter(({ Spec }) =>
     !coversStack(person, stackOf(Spec.Labels))
   );
-  const [shared] = sharedPorts({ EndpointSpec: { Ports: [...added.values()] } }, others);
+  const [shared] = sharedPorts({ EndpointSpec: { Ports } }, others);
   if (!shared) return;
   throw new FleetError(
     "forbidden",
     `${spec.Name} may not have the port ${shared.number}, which belongs to ${shared.other.Spec.Name}: choose another one, or ask an administrator`,
   );
 }
-
-const hostnameOf = ({ TaskTemplate }: ServiceSpec): string | undefined => {
-  const name = TaskTemplate?.ContainerSpec?.Hostname || undefined;
-  return name?.includes("{{") ? name : name?.toLowerCase();
-};
 
 /**
  * The names that a service's host name stands for. On a node, the engine answers for host names
@@ -138,22 +130,7 @@ function hostNames(view: View, spec: ServiceSpec, network: Network): string[] {
   );
 }
 
-/** The names of the containers outside services on `network`. A service's name would hide them. */
-function plainNames(view: View, { ID }: Network): Map<string, string> {
-  return new Map(
-    [...tasksOnNetwork(view, ID)].flatMap(({ ServiceID, Name, NetworksAttachments = [] }) =>
-      ServiceID !== undefined || !Name
-        ? []
-        : [Name, ...NetworksAttachments.flatMap(({ Aliases = [] }) => Aliases)]
-          .map((name) => [name.toLowerCase(), `the container ${Name}`] as const)
-    ),
-  );
-}
-
 const hasName = (name: string) => ({ Name = "" }: ServiceSpec) => Name.toLowerCase() === name;
-
-const containerName = ({ TaskTemplate }: ServiceSpec): string | undefined =>
-  TaskTemplate?.ContainerSpec?.Labels?.[CONTAINER_NAME_LABEL]?.toLowerCase();
 
 /** Finds the service or stack among `others` whose name a name is or bears. The longer name wins. */
 function owners(others: readonly ServiceSpec[], own: string): (name: string) => string | undefined {
@@ -163,49 +140,4 @@ function owners(others: readonly ServiceSpec[], own: string): (name: string) => 
     const stack = stacksInName(name).find((one) => stacks.has(one) || one === own.toLowerCase());
     return services.get(name) ?? (stack && stacks.has(stack) ? `the stack ${stack}` : undefined);
   };
-}
-
-/** The aliases of a service, on each of its networks. */
-function namesOn(
-  view: View,
-  { TaskTemplate = {}, Networks = [] }: ServiceSpec,
-): Map<Network, Set<string>> {
-  const found = new Map<Network, Set<string>>();
-  for (const { Target = "", Aliases = [] } of [...TaskTemplate.Networks ?? [], ...Networks]) {
-    const network = view.get("network", Target) ?? view.byName("network", Target);
-    if (!network) continue;
-    const names = found.get(network) ?? new Set();
-    for (const name of Aliases) names.add(name.toLowerCase());
-    found.set(network, names);
-  }
-  return found;
-}
-
-interface NameUse {
-  readonly service: string;
-  readonly isShort: boolean;
-  /** Only its own stack resolves the name, and there it wins over any alias. */
-  readonly isPrivate: boolean;
-}
-
-/** The others' names on `network`, and on each further network of its members, such as a proxy. */
-function namesSeenBy(
-  view: View,
-  network: Network,
-  members: readonly ServiceSpec[],
-  isOthers: (spec: ServiceSpec) => boolean,
-): Map<string, NameUse[]> {
-  const networks = new Set([network, ...members.flatMap((one) => [...namesOn(view, one).keys()])]);
-  const uses = [...networks].flatMap((each) => {
-    const specs = [...servicesOnNetwork(view, each.ID)].map(({ Spec }) => Spec).filter(isOthers);
-    const stacks = new Set(specs.map(({ Labels }) => stackOf(Labels)));
-    const isPrivate = each !== network && stacks.size === 1 && !stacks.has("");
-    return specs.flatMap((spec) =>
-      [...namesOn(view, spec).get(each) ?? [], hostnameOf(spec) ?? []].flat().map((name) => {
-        const { Name: service = "", Labels } = spec;
-        return { name, service, isPrivate, isShort: isShortName(name, service, stackOf(Labels)) };
-      })
-    );
-  });
-  return Map.groupBy(uses, ({ name }) => name);
 }

@@ -10,8 +10,8 @@ import { FEATURES } from "../../wiring/features.ts";
 const NOW = Date.UTC(2026, 0, 1);
 const META = { Version: { Index: 0 }, CreatedAt: timeText(NOW), UpdatedAt: timeText(NOW) };
 
-/** The service after its update has failed. Another service publishes port 8080. */
-function afterFailure(oldPort: object): Service {
+/** The service after its update has failed. Another service has port 8080, or `other`. */
+function afterFailure(oldPort: object, old = {}, other = {}): Service {
   const spec = (Image: string, port = {}) => ({
     Name: "web",
     // This label asks for a domain. The cluster runs no web proxy, so the rollback must not assign
@@ -30,7 +30,7 @@ function afterFailure(oldPort: object): Service {
         ...META,
         ID: "s",
         Spec: spec("bad"),
-        PreviousSpec: spec("good", oldPort),
+        PreviousSpec: { ...spec("good", oldPort), ...old },
         SpecVersion: { Index: 2 },
         PreviousSpecVersion: { Index: 1 },
         Endpoint: { Ports: [{ TargetPort: 80, PublishedPort: 30_004 }] },
@@ -55,8 +55,13 @@ function afterFailure(oldPort: object): Service {
     {
       op: "create",
       table: "service",
-      object: { ...META, ID: "o", Spec: { ...spec("a", { PublishedPort: 8080 }), Name: "wiki" } },
+      object: {
+        ...META,
+        ID: "o",
+        Spec: { ...spec("a", { PublishedPort: 8080 }), Name: "wiki", ...other },
+      },
     },
+    { op: "create", table: "network", object: { ...META, ID: "n", Spec: { Name: "proxy" } } },
   ] as unknown as Change[];
   const view = new MemoryStore(FEATURES);
   view.apply(1, changes);
@@ -80,3 +85,28 @@ Deno.test("an automatic rollback takes no port back from another service", () =>
   assert.equal(State, "paused");
   assert.match(Message, /service wiki now has port 8080/);
 });
+
+const inStack = (name: string) => ({ Labels: { "com.docker.stack.namespace": name } });
+const named = (Aliases: string[], ContainerSpec = {}) => ({
+  TaskTemplate: { ContainerSpec, Networks: [{ Target: "n", Aliases }] },
+});
+const HOST_PORT = { EndpointSpec: { Ports: [{ PublishedPort: 53, PublishMode: "host" }] } };
+const CONTAINER = named([], { Labels: { "io.fleet.container-name": "api" } });
+
+for (
+  const [what, old, other] of [
+    ["alias", named(["API"]), named(["api"])],
+    ["host name", named([], { Hostname: "api" }), named(["api"])],
+    ["container name", CONTAINER, CONTAINER],
+    ["host port", HOST_PORT, HOST_PORT],
+  ] as const
+) {
+  Deno.test(`an automatic rollback takes no ${what} back from another stack`, () => {
+    const beside = (spec: object, stack: string) =>
+      afterFailure({}, { ...old, ...inStack("shop") }, { ...spec, ...inStack(stack) })
+        .UpdateStatus!;
+    assert.match(beside(other, "wiki").Message!, /paused .* wiki now has (the name api|port 53)$/);
+    assert.equal(beside(other, "shop").State, "rollback_started");
+    assert.equal(beside(named(["else"]), "wiki").State, "rollback_started");
+  });
+}

@@ -10,6 +10,7 @@ import { keepScaled } from "../../model/scaling.ts";
 import { isRollingOut } from "../../model/service.ts";
 import type { Service, UpdateStatus } from "../../model/service.ts";
 import type { UpdateConfig } from "../../model/service_spec.ts";
+import { takenMeanwhile } from "../../model/shared_names.ts";
 import { isEvicted } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import type { Draft } from "./draft.ts";
@@ -160,9 +161,11 @@ function stopRollout(draft: Draft, action: string, { ID }: Task): void {
   } else if (action === "rollback" && service.PreviousSpec && !isScheduledRestart(service)) {
     const others = [...draft.situation.view.all("service")].filter(({ ID }) => ID !== service.ID);
     const lost = sharedPorts(service.PreviousSpec, others).find(({ apartBy }) => !apartBy);
-    if (lost) {
-      pause(`; no rollback, because service ${lost.other.Spec.Name} now has port ${lost.number}`);
-    } else rollBack(draft, service.PreviousSpec, `update rolled back ${because}`);
+    const taken = lost
+      ? `service ${lost.other.Spec.Name} now has port ${lost.number}`
+      : takenMeanwhile(draft.situation.view, service.PreviousSpec, service.Spec);
+    if (taken) pause(`; no rollback, because ${taken}`);
+    else rollBack(draft, service.PreviousSpec, `update rolled back ${because}`);
   } else pause();
 }
 

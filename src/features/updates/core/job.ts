@@ -13,6 +13,7 @@ import { awaitedServices } from "../../../model/dependencies.ts";
 import { timeMs, timeText } from "../../../model/meta.ts";
 import type { Service } from "../../../model/service.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
+import { takenMeanwhile } from "../../../model/shared_names.ts";
 import { isSameSpec } from "../../../model/significant_spec.ts";
 import { beingUpdated } from "../../../model/stack_hold.ts";
 import type { Task } from "../../../model/task.ts";
@@ -222,8 +223,13 @@ export function restoreServices(context: ControlContext, stack: string, job: Job
   for (const { ID: id, Spec } of servicesOf(tx, stack)) {
     if (!names.includes(Spec.Name!)) perform(context, "service.remove", { id });
   }
+  const own = new Set(servicesOf(tx, stack).map(({ ID }) => ID));
   for (const spec of specs.map((one) => withNetworkIds(tx, one))) {
     const now = tx.byName("service", spec.Name!);
+    const taken = now && !own.has(now.ID)
+      ? `a service outside ${stack} now has the name`
+      : takenMeanwhile(tx, spec, now?.Spec, timeMs(job.Before.At));
+    if (taken) throw new FleetError("conflict", `${spec.Name} cannot go back, because ${taken}`);
     if (!now) perform(context, "service.create", { spec });
     else if (!isSameSpec(now.Spec, spec)) {
       perform(context, "service.update", { id: now.ID, version: now.Version.Index, spec });
