@@ -146,6 +146,8 @@ export async function startAgent(
     },
     tls: { info: () => host.tlsInfo(), onChange: (listener) => host.onTlsChange(listener) },
   });
+  // `fleet up` chooses the addresses that it prints within a second.
+  networks.sync.onTakenPorts(() => agent.describeAgain());
   local.tasks = {
     worker: agent.worker,
     waitingTasks: () => agent.waitingTasks(),

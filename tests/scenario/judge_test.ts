@@ -488,7 +488,7 @@ Deno.test("judge: a port that is taken on every node fails the deployment at onc
   const taken = new Set(["n1"]);
   for (const { id, executor } of world.nodes) {
     executor.beforeStart = () => {
-      if (taken.has(id)) throw new StartError("port 80 is in use", { NodeOnly: true });
+      if (taken.has(id)) throw new StartError("port 80 is in use on this node", { NodeOnly: true });
     };
   }
   assert((await run(world, web("app:1"), UP)).ok, "one node is enough");

@@ -1,5 +1,6 @@
 import { timeText } from "../../model/meta.ts";
 import { managerBelow } from "../../model/levels.ts";
+import { nodeName } from "../../model/node.ts";
 import { progressOf } from "../../model/pull_progress.ts";
 import type { TaskStatusUpdate } from "../../model/session.ts";
 import { containerKey } from "../../model/task.ts";
@@ -48,7 +49,7 @@ export function applyStatusUpdates(
     const owner = key && key !== containerKey(task) ? ownerOf(key) : undefined;
     const isTaken = owner !== undefined && owner.ID !== taskId;
     if (isTaken) refused({ taskId, owner, containerId: said.ContainerStatus!.ContainerID! });
-    const status = isTaken ? withoutClaim(said, task.Status) : said;
+    const status = withNodeName(view, nodeId, isTaken ? withoutClaim(said, task.Status) : said);
     if (!mayMove("agent", task.Status.State, status.State)) continue;
     if (isKnown(status, task.Status)) continue;
     const Status = { ...trimmed(view, status), AppliedAt: now };
@@ -71,6 +72,13 @@ function withoutClaim(said: TaskStatus, before: TaskStatus): TaskStatus {
   const { ContainerID: _, ...rest } = said.ContainerStatus ?? {};
   const id = before.ContainerStatus?.ContainerID;
   return { ...said, ContainerStatus: { ...rest, ...(id ? { ContainerID: id } : {}) } };
+}
+
+/** People read a node's refusal on other machines, and only the managers know the node's name. */
+function withNodeName(view: View, nodeId: string, status: TaskStatus): TaskStatus {
+  const node = status.Fault?.NodeOnly && view.get("node", nodeId);
+  if (!node || !status.Err) return status;
+  return { ...status, Err: status.Err.replace("on this node", () => `on node ${nodeName(node)}`) };
 }
 
 function trimmed(view: View, { Fault, Restarts, ...status }: TaskStatus): TaskStatus {

@@ -85,6 +85,8 @@ export class NetworkSync {
   #silentNodes = NO_SILENT_PEERS;
   #silentTasks = NO_SILENT_PEERS;
   #onSilence: (silent: SilentPeers) => void = () => {};
+  #onTakenPorts: () => void = () => {};
+  #takenPorts = "";
   #isAlone = false;
   /** The assigned picture, changed to avoid the silent peers. */
   #picture: Picture = EMPTY_PICTURE;
@@ -118,6 +120,7 @@ export class NetworkSync {
       wanted: () => this.#picture,
       onInForce: (picture) => {
         this.#inForce = picture;
+        this.#tellTakenPorts();
         this.#tellDone();
       },
       onWorkLeft: () => this.#changed = true,
@@ -153,6 +156,17 @@ export class NetworkSync {
   /** Sets the listener for the silent nodes and tasks. */
   onSilence(listener: (silent: SilentPeers) => void): void {
     this.#onSilence = listener;
+  }
+
+  /** Sets the listener for a change of the published ports that other programs hold. */
+  onTakenPorts(listener: () => void): void {
+    this.#onTakenPorts = listener;
+  }
+
+  #tellTakenPorts(): void {
+    const before = this.#takenPorts;
+    this.#takenPorts = [...this.#passes.results().takenPorts.keys()].join();
+    if (this.#takenPorts !== before) this.#onTakenPorts();
   }
 
   setAlone(isAlone: boolean): void {

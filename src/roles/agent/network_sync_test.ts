@@ -375,6 +375,21 @@ Deno.test("network sync: port 53 stays with the name server, and the part that i
   await end();
 });
 
+Deno.test("network sync: a port that is taken or free again is announced at once", async () => {
+  const { sync, clock, host, end } = setUp();
+  const told: unknown[] = [];
+  sync.onTakenPorts(() => told.push(sync.described().Scopes?.[0]?.Port));
+  host.portUsers = () => Promise.resolve(new Map([["tcp/8080", "nginx"]]));
+  sync.apply(publishing({ name: "web", published: 8080, since: "1" }));
+  await clock.settle();
+  deepStrictEqual(told, ["8080/tcp"]);
+  await clock.advance(30_000);
+  host.portUsers = () => Promise.resolve(new Map());
+  await clock.advance(30_000);
+  deepStrictEqual(told, ["8080/tcp", undefined]);
+  await end();
+});
+
 Deno.test("network sync: if two services publish the same port, the newer one is reported", async () => {
   const { sync, clock, end } = setUp();
   sync.apply(publishing({ name: "young", published: 8080, since: "2" }, {
