@@ -84,8 +84,8 @@ for (const ends of [3, 8]) {
 Deno.test("judge: a client that waits for stable tasks never accepts a crash loop", async () => {
   await using world = await StackWorld.start();
   world.programs["app:1"] = () => ({ ends: 3 });
-  assert.deepEqual(await run(world, web("app:1"), { TimeoutMs: 60_000 }), fails(60));
-  assert.match(reason(world), /within 60 s: .*non-zero exit/);
+  assert.deepEqual(await run(world, web("app:1"), { TimeoutMs: 30_000 }), fails(30));
+  assert.match(reason(world), /within 30 s: .*non-zero exit/);
 });
 
 Deno.test("judge: an app that crashes until its database answers converges", async () => {
@@ -99,6 +99,51 @@ Deno.test("judge: an app that crashes until its database answers converges", asy
     await world.pass(90);
     assert.deepEqual(await history(world), ["converged"]);
     if (goal !== UP) assert.ok(all.every(({ Result }) => Result !== "failed"));
+  }
+});
+
+const APP = { image: "app:1", restart: "unless-stopped" };
+const CHECKED_DB = { image: "db:1", healthcheck: { test: "true" } };
+
+Deno.test("judge: a crash loop fails once the app has nothing to wait for", async () => {
+  const front = { image: "front:1", depends_on: ["web"] };
+  for (
+    const [others, limit] of [
+      [{}, 20],
+      [{ worker: APP }, 20],
+      [{ front, edge: { ...front, depends_on: ["front"] } }, 20],
+      [{ db: CHECKED_DB }, 30],
+      [{ db: { image: "db:1" } }, 240],
+    ] as const
+  ) {
+    await using world = await StackWorld.start();
+    world.programs["app:1"] = () => ({ ends: 0.1 });
+    const File = file({ web: APP, ...others });
+    const { ok, seconds } = await run(world, File, UP);
+    assert(!ok && seconds < limit, `${File}: ${ok} after ${seconds} s`);
+    assert.match(reason(world), /^shop_web: its tasks keep failing: .*non-zero exit/);
+    world.programs["app:1"] = () => ({});
+    assert((await run(world, File, UP)).ok, "earlier crashes do not count");
+  }
+});
+
+Deno.test("judge: a crash loop decides nothing while a slow database starts", async () => {
+  for (
+    const [db, program, seconds] of [
+      [{ image: "db:1" }, {}, 170],
+      [{ image: "db:1" }, { pull: 300 }, 400],
+      [CHECKED_DB, { health: "starting" }, 400],
+    ] as const
+  ) {
+    await using world = await StackWorld.start();
+    world.programs["db:1"] = () => program;
+    world.programs["app:1"] = () => ({ ends: 0.1 });
+    const record = await world.deploy(file({ web: APP, db }), UP);
+    await world.pass(seconds);
+    assert.deepEqual(await history(world), ["deploying"]);
+    world.programs["app:1"] = () => ({});
+    if (db === CHECKED_DB) await world.setHealth("started");
+    assert((await world.follow(record)).ok);
   }
 });
 
@@ -496,7 +541,7 @@ Deno.test("judge: a port that is taken on every node fails the deployment at onc
   taken.add("n2");
   const { ok, seconds } = await run(world, web("app:2"), UP);
   assert(!ok && seconds < 20, `${seconds} s`);
-  assert.match(reason(world, 2), /no node can start it: port 80 is in use/);
+  assert.match(reason(world, 2), /no node can start it: port 80 is in use on node n\d/);
   taken.clear();
   assert((await run(world, web("app:2"), UP)).ok, "the same file succeeds once the port is free");
 });

@@ -8,6 +8,7 @@ import type { Task } from "../../../model/task.ts";
 import { mayFinish } from "../../../model/task_endings.ts";
 import type { View } from "../../../model/view.ts";
 import type { Deployment, Progress } from "../model/stack.ts";
+import { hopelessLoops } from "./crash_loops.ts";
 import { MAX_SENTENCE_CHARS } from "./keep_version.ts";
 import { placementProblem } from "./placement.ts";
 import { isRefusedEverywhere, startedMs, stateOf } from "./service_state.ts";
@@ -28,6 +29,7 @@ const RECOVERED_MS = 60_000;
 const MAX_TAKEOVER_FAILURES = 4;
 /** So many restarts of a container take about as long, because their back-off begins at 100 ms. */
 const MAX_TAKEOVER_RESTARTS = 7;
+const KEEPS_FAILING = "its tasks keep failing";
 
 interface Look {
   readonly progress: Progress;
@@ -56,7 +58,10 @@ export function judge(
   if (isWatch && (nowMs >= untilMs || before.Services.some(isOutdated))) {
     return { next: { ...before, Step: "done" }, wakeAtMs: untilMs };
   }
-  const looks = withDependents(before.Services.map((one) => lookAt(view, before, one, nowMs)));
+  const loops = hopelessLoops(view, before);
+  const looks = withDependents(
+    before.Services.map((one) => lookAt(view, before, one, loops, nowMs)),
+  );
   const last = (time: (look: Look) => number) => Math.max(0, ...looks.map(time));
   const hasFailed = ({ progress }: Look) => progress.Reason !== undefined;
   const failed = looks.some(hasFailed);
@@ -101,7 +106,13 @@ const reasonOf = (services: readonly Progress[]): string =>
       [Name, Reason, Reason!.includes(Trouble?.Err ?? "") ? [] : Trouble!.Err].flat().join(": ")
     ).join("\n").slice(0, MAX_SENTENCE_CHARS);
 
-function lookAt(view: View, job: Deployment, before: Progress, nowMs: number): Look {
+function lookAt(
+  view: View,
+  job: Deployment,
+  before: Progress,
+  loops: ReadonlySet<string>,
+  nowMs: number,
+): Look {
   const { Reason: _, Trouble: __, ...kept } = before;
   const service = view.get("service", before.ID);
   if (!service) {
@@ -116,7 +127,7 @@ function lookAt(view: View, job: Deployment, before: Progress, nowMs: number): L
     (isRefusedEverywhere(tasks, timeMs(job.Until) - job.TimeoutMs) ||
       job.Goal !== "stable" && lacksHostPort(view, service, tasks));
   const failure = state.failure ?? (isRefused ? "no node can start it" : undefined) ??
-    crashOf(job, before, service, state, nowMs);
+    (loops.has(service.ID) ? KEEPS_FAILING : crashOf(job, before, service, state, nowMs));
   const needs = job.Goal === "started" ? needsOf(view, job, before.Name) : [];
   const needsHealth = job.Goal !== "started" ||
     needs.some(({ condition, required }) => required && condition === "service_healthy");
@@ -171,7 +182,7 @@ const lacksHostPort = (view: View, service: Service, tasks: readonly Task[]): bo
   placementProblem(view, service) !== undefined;
 
 /**
- * Until the goal is met, a crash decides nothing: many apps end until their database answers.
+ * Until the goal is met, one crash decides nothing: many apps end until their database answers.
  * Afterwards it counts until the task that followed has run for a while.
  */
 function crashOf(
@@ -189,7 +200,7 @@ function crashOf(
   if (!ReachedAt) {
     const restarts = tasks.reduce((sum, { Status }) => sum + (Status.Restarts?.Count ?? 0), 0);
     return FailsFast && (ended.length >= MAX_TAKEOVER_FAILURES || restarts >= MAX_TAKEOVER_RESTARTS)
-      ? "its tasks keep failing"
+      ? KEEPS_FAILING
       : undefined;
   }
   // A deployment that changes nothing must not clear the record of a version that crashes.

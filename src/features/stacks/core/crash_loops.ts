@@ -1,0 +1,71 @@
+/** Tells an app that cannot start from an app that ends until its database answers. */
+import { awaitedServices } from "../../../model/dependencies.ts";
+import { timeMs } from "../../../model/meta.ts";
+import { servicesOnNetwork } from "../../../model/relations.ts";
+import type { Service } from "../../../model/service.ts";
+import { isDown } from "../../../model/task_restarts.ts";
+import type { View } from "../../../model/view.ts";
+import type { Deployment } from "../model/stack.ts";
+import { stateOf } from "./service_state.ts";
+
+/** The pauses between so many short runs add up to 13 s. */
+const MAX_SHORT_RUNS = 8;
+/** A service without a health check may need this long to answer. */
+const SLOW_START_MS = 180_000;
+/** A check can pass too early, as `pg_isready` does while the database is created. */
+const AFTER_HEALTHY_MS = 20_000;
+
+/** The ids of the services that still crash, although all that they could wait for has started. */
+export function hopelessLoops(view: View, job: Deployment): Set<string> {
+  if (job.ReachedAt || job.Step !== "judge") return new Set();
+  const own = job.Services.flatMap(({ ID }) => view.get("service", ID) ?? []);
+  const loops = own.filter((service) => lastTryMs(view, service) < Infinity);
+  if (loops.length === 0) return new Set();
+  // No service waits for its own dependents. Dependencies come first in the list.
+  const stuck = new Set(loops.map(({ Spec }) => Spec.Name));
+  for (const { Spec } of own) {
+    if (awaitedServices(Spec).some(({ name }) => stuck.has(name))) stuck.add(Spec.Name);
+  }
+  const networks = new Set(
+    loops.flatMap(({ Spec }) => Spec.TaskTemplate?.Networks ?? []).map(({ Target = "" }) => Target),
+  );
+  const neighbours = [...networks].flatMap((id) => [...servicesOnNetwork(view, id)]);
+  const mayHelp = ({ Spec }: Service) => !stuck.has(Spec.Name);
+  const readyMs = Math.max(
+    // The person may have mended the cause since an earlier deployment.
+    timeMs(job.Until) - job.TimeoutMs,
+    ...own.filter(mayHelp).map((one) => answersMs(view, one)),
+    // Another stack's service may be broken for good.
+    ...neighbours.filter(mayHelp).map((one) =>
+      Math.min(answersMs(view, one), timeMs(one.UpdatedAt) + SLOW_START_MS)
+    ),
+  );
+  // One loop can wait for another, so each gets its try.
+  const haveTried = loops.every((service) => lastTryMs(view, service) >= readyMs);
+  return new Set(haveTried ? loops.map(({ ID }) => ID) : []);
+}
+
+/** When the last run of the service's crash loop began; Infinity without a loop. */
+function lastTryMs(view: View, service: Service): number {
+  if (service.Schedule) return Infinity;
+  return Math.min(
+    ...stateOf(view, service, false).tasks.flatMap(({ Status, DesiredState }) => {
+      const { InARow = 0, At, RanMs = 0 } = Status.Restarts ?? {};
+      const isLoop = DesiredState === "running" && isDown(Status) && InARow >= MAX_SHORT_RUNS;
+      return isLoop ? timeMs(At) - RanMs : [];
+    }),
+  );
+}
+
+/** From when on the service is expected to answer, or has done its work. */
+function answersMs(view: View, service: Service): number {
+  const { tasks, sinceMs, isHealthy } = stateOf(view, service, false);
+  if (sinceMs === undefined || !isHealthy) return Infinity;
+  const [check = "NONE"] = service.Spec.TaskTemplate?.ContainerSpec?.Healthcheck?.Test ?? [];
+  const startMs = check === "NONE" ? SLOW_START_MS : AFTER_HEALTHY_MS;
+  return tasks.reduce(
+    (last, { Status }) =>
+      Math.max(last, timeMs(Status.Timestamp) + (Status.State === "running" ? startMs : 0)),
+    0,
+  );
+}
