@@ -113,6 +113,7 @@ export type VolumeJob = Infer<typeof VolumeJob>;
 export const JobResult = obj({
   ID: str,
   NodeID: str,
+  /** When the job ended; for a backup that has saved data, the time of that data. */
   At: str,
   /** Why the work failed; absent after a success. */
   Problem: opt(str),

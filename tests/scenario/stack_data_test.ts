@@ -36,6 +36,22 @@ Deno.test("no node freezes before all are ready, or thaws before all are frozen"
   assert.deepEqual([Job, LastBackup?.Stack], [undefined, "shop"]);
 });
 
+Deno.test("a backup has the time of its moment, however late its job ends", async () => {
+  using world = await stackDataWorld();
+  const [read, after] = [world.hold("h3 backup-read"), world.hold("h3 backup-after")];
+  await world.ask(`${SHOP}/backup`, {});
+  await world.clock.advance(5_000);
+  await read();
+  const savedMs = world.clock.now();
+  await world.clock.advance(5_000);
+  await after();
+  for (
+    const result of [world.state().GoodBackup, world.store.get("volume", "shop_db")!.LastBackup]
+  ) {
+    assert.equal(Date.parse(result!.At), savedMs);
+  }
+});
+
 Deno.test("a failure or a cancellation thaws all nodes, runs their commands, and leaves no backup", async () => {
   for (const path of [undefined, `${SHOP}/cancel-job`, "/fleet/volumes/shop_db/cancel-job"]) {
     using world = await stackDataWorld();

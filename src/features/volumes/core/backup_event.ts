@@ -7,12 +7,12 @@ export function backupEvent({ object, previous }: Applied<"volume">): ChangeEven
     object[which] && object[which].ID !== previous?.[which]?.ID
   );
   if (!ended) return undefined;
-  const { NodeID, At, Problem, Snapshot } = object[ended]!;
+  const { NodeID, Problem, Snapshot } = object[ended]!;
   return {
     action: `${ended === "LastBackup" ? "backup" : "restore"}${
       Problem === undefined ? "" : "_failed"
     }`,
-    ms: timeMs(At),
+    ms: timeMs(object.UpdatedAt),
     attributes: {
       name: object.ID,
       ...(NodeID === "" ? {} : { node: NodeID }),

@@ -17,8 +17,9 @@ const eventOfChange = (object: Volume, previous: Volume = BEFORE) => {
 };
 
 Deno.test("the end of a backup and of a restore is an event, with the reason of a failure", () => {
-  const done = { ...BEFORE, LastBackup: { ...RESULT, Snapshot: "12345678" } };
-  const at = Date.parse(RESULT.At) / 1000;
+  const UpdatedAt = "2026-01-01T03:20:00.000Z";
+  const done = { ...BEFORE, UpdatedAt, LastBackup: { ...RESULT, Snapshot: "12345678" } };
+  const at = Date.parse(UpdatedAt) / 1000;
   const who = { name: "db_data", node: "node1" };
   assert.deepEqual(eventOfChange(done), ["volume", "backup", { ...who, snapshot: "12345678" }, at]);
   assert.equal(eventOfChange({ ...done, BackupOf: "node1" }, done), undefined);

@@ -128,10 +128,10 @@ export function stackEvent({ object, previous }: Applied<"backup">): ChangeEvent
   const ended = (["LastBackup", "LastRestore"] as const)
     .find((which) => object[which] && object[which].ID !== previous?.[which]?.ID);
   if (!ended) return undefined;
-  const { At, Problem: error, Backup: backup } = object[ended]!;
+  const { Problem: error, Backup: backup } = object[ended]!;
   return {
     action: `${ended === "LastBackup" ? "backup" : "restore"}${error ? "_failed" : ""}`,
-    ms: timeMs(At),
+    ms: timeMs(object.UpdatedAt),
     attributes: { name: object.ID, ...(backup && { backup }), ...(error && { error }) },
   };
 }

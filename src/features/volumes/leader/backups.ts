@@ -16,7 +16,7 @@ import { hasDataLevel } from "../../../core/data/looks.ts";
 import { nameOfNode } from "../../../core/data/reasons.ts";
 import { decodeFromNode } from "../../../model/from_agent.ts";
 import { str, uint } from "../../../model/json.ts";
-import { timeMs } from "../../../model/meta.ts";
+import { timeMs, timeText } from "../../../model/meta.ts";
 import { nodeName } from "../../../model/node.ts";
 import { isFolder } from "../../../model/task_data.ts";
 import { clusterOf } from "../../../model/view.ts";
@@ -239,6 +239,7 @@ export class VolumeBackups {
       decodeFromNode(Saved, await ask("backup-save", more), "backup-save");
     const notes = oneByOneNotes(store, name, job);
     let saved: Saved | undefined;
+    let At: string;
     // Run the containers' `after` commands, because a `before` command may have paused an
     // application. If this manager no longer leads, the new leader repeats the backup and runs
     // these commands.
@@ -254,6 +255,7 @@ export class VolumeBackups {
         await ask("backup-read", stops ? { quiet: "unused" } : {}),
         "backup-read",
       );
+      At = timeText(clock.now());
       if (stops) {
         const data = names.map((Name) => ({ Name, NodeID: nodeId }));
         if (!isStopped) await untilOneOffsEnd(this.#work.options, data, signal);
@@ -266,6 +268,8 @@ export class VolumeBackups {
           () => this.#saveStopped({ ...request, quiet: "unused", parent }, nodeId, signal),
           signal,
         );
+        // Stopped tasks have written nothing since the snapshot.
+        At = timeText(clock.now());
         saved = { ...saved, pauseMs: Math.max(0, clock.now() - beganMs) };
         await perform("volume.job-progress", { name, id, job: { Phase: "run" } });
         await this.#requests.whenBack(names, nodeId, tasks, signal);
@@ -283,6 +287,7 @@ export class VolumeBackups {
     signal.throwIfAborted();
     const { snapshot, bytes, added, pauseMs } = saved;
     const result = {
+      At,
       Snapshot: snapshot.slice(0, 8),
       Bytes: bytes,
       Added: added,

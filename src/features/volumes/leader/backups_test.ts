@@ -460,3 +460,18 @@ Deno.test("a failed backup also says that its command for afterwards failed", as
   await answer("backup-after", new FleetError("conflict", "still locked"));
   assert.equal(volume("a").LastBackup?.Problem, "no dump; afterwards, still locked");
 });
+
+Deno.test("a backup has the time of its snapshot, however late its job ends", async () => {
+  const { clock, lead, begin, answer, volume } = world();
+  const end = lead();
+  await begin("a");
+  await clock.advance(5_000);
+  await answer("backup-read", "11111111");
+  const savedMs = clock.now();
+  await clock.advance(5_000);
+  await answer("backup-save", SAVED);
+  await answer("backup-after");
+  await answer("backup-tidy");
+  assert.equal(Date.parse(volume("a").LastBackup!.At), savedMs);
+  end();
+});

@@ -3,7 +3,7 @@ import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import { nameOfNode } from "../../../core/data/reasons.ts";
 import { decodeFromNode } from "../../../model/from_agent.ts";
 import { str } from "../../../model/json.ts";
-import { timeMs } from "../../../model/meta.ts";
+import { timeMs, timeText } from "../../../model/meta.ts";
 import { dataTitle } from "../../../model/task_data.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
@@ -133,6 +133,7 @@ export async function backUpStack(run: StackRun, { leading, tidy }: Surroundings
 interface Outcome {
   readonly parts: readonly Required<StackPart>[];
   readonly state: StackState;
+  readonly At: string;
   readonly Bytes: number;
   readonly Added: number;
   readonly PauseMs: number;
@@ -204,6 +205,7 @@ async function saveMoment(
     const whole: BackupRequest = { ...request, quiet: "freeze", parent: parents[i] ?? "", moment };
     return { nodeId, path: "backup-save", query: { request: JSON.stringify(whole) } };
   });
+  const At = timeText(clock.now());
   const saved = (await atOneMoment(work, moment, calls, signal))
     .map((answer) => decodeFromNode(Saved, answer, "backup-save"));
   if (codeOf(stateOf(store, name)) !== codeOf(state)) {
@@ -222,6 +224,7 @@ async function saveMoment(
   return {
     parts: job.Parts.map((part) => ({ ...part, Snapshot: snapshotOn(part.NodeID).slice(0, 8) })),
     state,
+    At,
     Bytes: saved.reduce((sum, { bytes }) => sum + bytes, 0),
     Added: saved.reduce((sum, { added }) => sum + added, 0),
     PauseMs: Math.max(...saved.map(({ pauseMs }) => pauseMs)),

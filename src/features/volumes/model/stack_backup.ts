@@ -54,6 +54,7 @@ export type StackJob = Infer<typeof StackJob>;
 export const StackResult = obj({
   /** The job's id. */
   ID: str,
+  /** When the job ended; for a backup that has saved data, the time of that data. */
   At: str,
   /** Why the job failed; absent after a success. */
   Problem: opt(str),

@@ -299,7 +299,7 @@ export function endStackJob(
     const { Kind, StartedAt } = job;
     const Job = { ID: id, Kind, StartedAt, NodeID, Slots, Snapshot, Phase: "run" } as const;
     tx.update("volume", { ...volumeToFill(context, Name), Job });
-    endJob(context, { name: Name, id, result: { Stack: name } });
+    endJob(context, { name: Name, id, result: { Stack: name, At: whole.At } });
     if (Kind === "restore") recallBackup(tx, name, Name, NodeID);
   }
   dropJob(tx, name);
