@@ -6,6 +6,7 @@ import { digest, shopFile, withShop } from "./update_world.ts";
 import { removeFileObject } from "../../src/core/control/file_objects.ts";
 import { perform } from "../../src/core/control/perform.ts";
 import { versionsOf } from "../../src/features/stacks/core/history.ts";
+import { advance } from "../../src/features/stacks/core/job.ts";
 
 const SHOP = "/fleet/stacks/shop";
 const DAY = 24 * 3_600_000;
@@ -84,6 +85,34 @@ Deno.test("an undone update is one problem with the log, until the next version"
   await update(world, 2);
   await world.ended();
   assert.deepEqual(world.problems(), []);
+});
+
+Deno.test("a version that empties its volume is undone for its crash, without advice on data", async () => {
+  const ends = [["failed", /non-zero exit \(1\)/], ["complete", /exit \(0\)/]] as const;
+  for (const [State, crash] of ends) {
+    using world = await withShop();
+    const tasks =
+      () => [...world.store.tasksOfService(world.store.byName("service", "shop_app")!.ID)];
+    const next = () => tasks().find(({ DesiredState }) => DesiredState === "ready");
+    await update(world, 9);
+    await world.pass(60, next);
+    world.write((tx) => {
+      const ended = tasks().find(({ Status }) => Status.State === "failed")!;
+      const { Err: _, ...clean } = ended.Status;
+      if (State === "complete") tx.update("task", { ...ended, Status: { ...clean, State } });
+      const Wait = { Kind: "data-missing", Problem: "waits for volume shop_media" } as const;
+      const Err = `${Wait.Problem}; start empty: fleet volume reset shop_media`;
+      tx.update("task", { ...next()!, Wait, Status: { State: "pending", Err } });
+    });
+    world.write((tx) => void advance(tx, "shop.2"));
+    await world.clock.advance(1_000);
+    assert.equal(await world.ended(), "undone");
+    for (const told of [world.problems(), world.store.get("deployment", "shop.2")]) {
+      assert.match(JSON.stringify(told), crash);
+      assert.doesNotMatch(JSON.stringify(told), /fleet volume|waits for/);
+    }
+    assert.equal(world.state()!.Last!.Failure!.Log, "cannot start");
+  }
 });
 
 Deno.test("a failure or a cancel before the new version starts changes nothing", async () => {

@@ -8,15 +8,17 @@ import { nodeName } from "../../../model/node.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import { isTerminal } from "../../../model/task_state.ts";
 import { Deployment } from "../model/stack.ts";
+import { withoutDataAdvice } from "./emptied_data.ts";
 import { judge } from "./judge.ts";
 
 /** @returns when to call again, even if nothing changes */
 export function advance(tx: Transaction, id: string): number | undefined {
   const before = tx.get("deployment", id);
   if (!before || before.Step === "done") return undefined;
-  const { next, wakeAtMs } = before.Step === "stop"
+  const { next: judged, wakeAtMs } = before.Step === "stop"
     ? { next: stop(tx, before), wakeAtMs: timeMs(before.Until) }
     : judge(tx, before, tx.nowMs);
+  const next = judged.Result === before.Result ? judged : withoutDataAdvice(tx, judged);
   const text = (one: Deployment) => JSON.stringify(canonical(Deployment, one));
   if (text(next) !== text(before)) tx.update("deployment", next);
   if (next.ReachedAt) release(tx, next);
