@@ -60,6 +60,20 @@ Deno.test("an undone update of a stack that was down leaves it down, with its ol
   assert.deepEqual([world.runs(), world.data.schema], [1, 1]);
 });
 
+Deno.test("fleet down ends the warning of an earlier update", async () => {
+  using world = await withShop();
+  const warns = () => world.problems().some(({ Kind }) => Kind === "update-failed");
+  await update(world, 9);
+  assert.ok(warns());
+  await down(world);
+  assert.ok(!warns());
+  await world.deploy(shopFile(), { Safe: true });
+  await world.ended();
+  assert.ok(warns());
+  await down(world);
+  assert.ok(!warns());
+});
+
 Deno.test("an ordinary deployment of an undone image is a safe update", async () => {
   using world = await withShop();
   await update(world, 7);

@@ -1,4 +1,5 @@
 /** What a backup reads of a stack, and what a restore gives back. */
+import { timeMs } from "../../../model/meta.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import type { View } from "../../../model/view.ts";
 import { recordId } from "./stack.ts";
@@ -27,3 +28,9 @@ export const storedVersion = (view: View, stack: string, number: number): Versio
 /** Whether a deployment of the stack waits for its verdict. */
 export const isDeploying = (view: View, stack: string): boolean =>
   currentDeployment(view, stack)?.Step === "judge";
+
+/** When the stack's last `fleet down` began, or 0. */
+export function takenDownMs(view: View, stack: string): number {
+  const down = view.get("deployment", recordId(stack, "down"));
+  return down ? timeMs(down.Until) - down.TimeoutMs : 0;
+}

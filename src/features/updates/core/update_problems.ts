@@ -1,8 +1,9 @@
 import type { Problem } from "../../../model/problem.ts";
 import { timeMs } from "../../../model/meta.ts";
 import type { View } from "../../../model/view.ts";
-import { versionInUse } from "../../stacks/model/revival.ts";
+import { takenDownMs, versionInUse } from "../../stacks/model/revival.ts";
 import { KEPT_DAYS, resultText } from "../model/update.ts";
+import { servicesOf } from "./records.ts";
 
 const RESULTS = {
   unchanged: ["An update did not begin", "mend that, and run fleet stack update"],
@@ -13,7 +14,7 @@ const RESULTS = {
   failed: ["An update has failed", "deploy a version that works, or run fleet stack restore"],
 } as const;
 
-/** A bad result is listed until the stack's next version, or for a week. */
+/** A bad result is listed until the stack's next version or `fleet down`, or for a week. */
 export function* updateProblems(view: View, nowMs: number): Iterable<Problem> {
   for (const { ID: stack, Job, Last } of view.all("update")) {
     const about = { Subject: `stack ${stack}`, Page: `#/stack/${stack}` };
@@ -30,6 +31,9 @@ export function* updateProblems(view: View, nowMs: number): Iterable<Problem> {
     }
     const isOld = timeMs(Last.At) + KEPT_DAYS * 24 * 3_600_000 < nowMs;
     if (isOld || versionInUse(view, stack)?.Number !== Last.StackVersion) continue;
+    if (takenDownMs(view, stack) > timeMs(Last.At) && servicesOf(view, stack).length === 0) {
+      continue;
+    }
     const [Title, way] = RESULTS[Outcome];
     const log = Failure?.Log ? `. Its log ends: ${Failure.Log}` : "";
     yield {
