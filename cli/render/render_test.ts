@@ -4,6 +4,7 @@ import { renderList } from "./list.ts";
 import { portsText } from "./services.ts";
 import { renderTable } from "./table.ts";
 import type { ApiTask } from "../../src/client/api_types.ts";
+import { DATA_MOVES } from "../../src/model/task.ts";
 import { imageText, renderTasks } from "./tasks.ts";
 import { ago, bytesText, ellipsis, lifeText, timeText } from "./text.ts";
 
@@ -92,4 +93,13 @@ Deno.test("the progress of a pull is not cut off after a long name of a registry
   const task = { ID: "t", Status: { State: "preparing", Message } } as ApiTask;
   const names = { service: (id: string) => id, node: (id: string) => id };
   assert.equal(renderTasks([task], names, 0, { format: "{{.Error}}" }), `"${Message}"\n`);
+});
+
+Deno.test("a task that was stopped for a move is shut down, without an error", () => {
+  const names = { service: (id: string) => id, node: (id: string) => id };
+  const row = (Err: string) =>
+    renderTasks([{ ID: "t", Status: { State: "rejected", Err } } as ApiTask], names, 0, {
+      format: "{{.CurrentState}}|{{.Error}}",
+    });
+  assert.deepEqual([row(DATA_MOVES), row("no image")], ["Shutdown|\n", 'Rejected|"no image"\n']);
 });

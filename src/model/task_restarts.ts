@@ -3,6 +3,7 @@
  * between two runs, and its status message says that the program is down.
  */
 import { timeMs, timeText } from "./meta.ts";
+import { DATA_MOVES } from "./task.ts";
 import type { Task, TaskStatus } from "./task.ts";
 
 export const DOWN = {
@@ -26,9 +27,11 @@ export const isUp = (status: Said): boolean => status.State === "running" && !is
 export const takesTraffic = (status: Said): boolean =>
   isUp(status) || (status.State === "running" && status.Message === DOWN.restarting);
 
-/** The state that tables show. */
-export const shownState = (status: Said): string =>
-  !isDown(status) ? status.State : status.Message === DOWN.exited ? "exited" : "restarting";
+/** The state that tables show. A task that is rejected for work on its data has not failed. */
+export function shownState(status: Said & { readonly Err?: string | undefined }): string {
+  if (status.Err === DATA_MOVES) return "shutdown";
+  return !isDown(status) ? status.State : status.Message === DOWN.exited ? "exited" : "restarting";
+}
 
 /** The restarts of a slot with this spec, by new tasks and by the node. */
 export const attemptsOf = ({ Attempts = 0, Status }: Task): number =>
@@ -36,6 +39,7 @@ export const attemptsOf = ({ Attempts = 0, Status }: Task): number =>
 
 /** A task's error, with the number of its restarts. */
 export function errorWithRestarts({ Err, Restarts }: TaskStatus): string | undefined {
+  if (Err === DATA_MOVES) return undefined;
   if (!Restarts?.Count) return Err;
   const count = `${Restarts.Count} ${Restarts.Count === 1 ? "restart" : "restarts"}`;
   return `${count}; ${Err ?? `last: ${Restarts.Err ?? "exit (0)"}`}`;
