@@ -4,10 +4,11 @@ import { newTask } from "../../../src/core/orchestrator/new_task.ts";
 import { PACKED_LABEL } from "../../../src/model/packed_files.ts";
 import { timeText } from "../../../src/model/meta.ts";
 import type { Task } from "../../../src/model/task.ts";
+import { shopFile, withShop } from "../update_world.ts";
 import { World } from "./world.ts";
 
 /** Gives the service one task of its current spec, as its node would report it now. */
-function report(world: World, key: string, State: "complete" | "running"): void {
+function report(world: World, key: string, State: Task["Status"]["State"]): void {
   world.change((tx) => {
     const service = tx.byName("service", `shop_${key}`)!;
     for (const { ID } of [...tx.tasksOfService(service.ID)]) tx.remove("task", ID);
@@ -57,6 +58,34 @@ Deno.test("up repeats a finished service if it is named, or its folder has chang
   assert.deepEqual(Plan.Services.map(({ Step }) => Step), ["update", "none"]);
   report(world, "migrate", "running");
   assert.deepEqual(await after("up migrate"), [3, 1]);
+});
+
+Deno.test("a repeat stores no version, and its deployment waits for the new run", async () => {
+  await using world = new World();
+  world.write({ "compose.yaml": "services: {migrate: {image: app:1}}" });
+  await world.fleet("up");
+  for (const State of ["complete", "failed"] as const) {
+    report(world, "migrate", State);
+    await world.fleet("up migrate");
+  }
+  assert.deepEqual([runs(world, "migrate"), world.versions().length], [3, 1]);
+  const { Services: [run] } = world.store.get("deployment", "shop.1")!;
+  const { SpecVersion } = world.store.byName("service", "shop_migrate")!;
+  assert.deepEqual([run!.Changed, run!.Spec], [true, SpecVersion!.Index]);
+  report(world, "migrate", "complete");
+  await world.fleet("up --scale migrate=2 migrate");
+  assert.equal(world.versions().length, 2);
+});
+
+Deno.test("a safe update that only restarts services stores no version", async () => {
+  using world = await withShop();
+  const Selection = { Services: ["app"], Inactive: [], ForceRecreate: true };
+  const again = async () => {
+    await world.deploy(shopFile(), { Safe: true, Selection });
+    return [await world.ended(), [...world.store.all("version")].length];
+  };
+  // The first one adds the warnings of a safe update.
+  assert.deepEqual([await again(), await again()], [["updated", 2], ["updated", 2]]);
 });
 
 const SHOP = {

@@ -51,7 +51,7 @@ export function keepVersion(
     readonly author: string;
     readonly version: NewVersion;
     readonly services: readonly string[];
-    /** Whether the deployment has changed no service. */
+    /** Whether the deployment has changed no service, or only runs ended ones again. */
     readonly isIdle: boolean;
   },
 ): number {

@@ -26,6 +26,7 @@ import { claim, LEASE_MS, takeStep } from "./one_offs.ts";
 import type { OneOffService, Step } from "./one_offs.ts";
 import type { Service } from "../../../model/service.ts";
 import { checkNotHeld } from "../../../model/stack_hold.ts";
+import { isRepeated } from "./repeats.ts";
 import { safeUpdatesOf } from "./safe_updates.ts";
 import { currentDeployment } from "../model/revival.ts";
 
@@ -112,11 +113,13 @@ export const methods: Handlers<keyof Methods> = {
   "stack.deploy"(context, args, asker) {
     const { tx } = context;
     const { name, author, version, services, writes = [] } = args;
+    const changed = services.filter(({ Changed }) => Changed)
+      .map(({ Name }) => tx.byName("service", Name));
     write(context, args, asker);
     giveUpData(context, args.givenUp ?? [], asker);
     const names = services.map(({ Name }) => Name);
-    const isIdle = writes.length === 0 && !args.restarted &&
-      !services.some(({ Changed }) => Changed);
+    const isIdle = writes.length === changed.length &&
+      (changed.length === 0 ? !args.restarted : changed.every((old) => old && isRepeated(tx, old)));
     const all = [...names, ...args.others ?? []];
     for (const { version: { Number }, deployment } of args.undoesAfter ? historyOf(tx, name) : []) {
       if (deployment && Number > args.undoesAfter!) {

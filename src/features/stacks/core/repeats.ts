@@ -4,6 +4,7 @@ import { mountsOf } from "../../../core/stack/unnamed_volumes.ts";
 import { stackService } from "../../../model/compose_labels.ts";
 import { timeMs } from "../../../model/meta.ts";
 import type { Service } from "../../../model/service.ts";
+import { isSameSpec } from "../../../model/significant_spec.ts";
 import { isStopped } from "../../../model/stopped.ts";
 import { finishedTasks } from "../../../model/task_endings.ts";
 import { isTerminal } from "../../../model/task_state.ts";
@@ -47,4 +48,13 @@ export function repeatReason(
     );
   // A folder that is too large to examine may have changed, and Compose repeats the service anyway.
   return changed && `${changed.relative} ${changed.obstacle ? "may have" : "has"} changed`;
+}
+
+/** Whether the only change since `before` starts the service's ended tasks again. */
+export function isRepeated(view: View, before: Service): boolean {
+  const { ID, Spec } = before;
+  const ForceUpdate = (Spec.TaskTemplate?.ForceUpdate ?? 0) + 1;
+  const forced = { ...Spec, TaskTemplate: { ...Spec.TaskTemplate, ForceUpdate } };
+  return isSameSpec(forced, view.get("service", ID)?.Spec ?? {}) &&
+    [...view.tasksOfService(ID)].every(({ Status }) => isTerminal(Status.State));
 }
