@@ -201,6 +201,39 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
       await see("dialog :text('h1 is the only manager')");
     });
 
+    await t.step("a project of Docker Compose has its takeover command", async () => {
+      world.composeProjects.set("node1", [{
+        ...{ name: "mail", states: { running: 2 }, folder: "/srv/mail" },
+        ...{ files: ["/srv/mail/compose.yaml"], envFiles: [], hasFiles: true },
+      }]);
+      await openLoaded(page, world, "#/");
+      await page.click("text=1 project that fleet can take over");
+      await see("tr:has-text('h1'):has-text('cd /srv/mail && fleet up -p mail -f compose.yaml')");
+    });
+
+    await t.step("a domain says who can open it", async () => {
+      await world.send("POST", "/services/create", {
+        Name: "office",
+        Labels: { "fleet.domain": "office.lan:80,allow=10.0.0.0/24" },
+        TaskTemplate: { ContainerSpec: { Image: "office" } },
+      });
+      await openLoaded(page, world, "#/domains");
+      await see("tr:has-text('shop.example.com'):has-text('everybody')");
+      await see("tr:has-text('office.lan'):has-text('10.0.0.0/24'):not(:has-text('everybody'))");
+    });
+
+    await t.step("images without a tag differ by their digests", async () => {
+      for (const digit of "123") {
+        const image = { Name: "app", Digest: `sha256:${digit.repeat(64)}`, Tag: "latest" };
+        const content = { MediaType: "m", Size: 1, Blobs: [], Manifests: [] };
+        await world.backend.call("image.put", { image: { ...image, ...content }, nodeId: "node1" });
+      }
+      await openLoaded(page, world, "#/images");
+      for (const name of ["app@sha256:111", "app@sha256:222", "app:latest"]) {
+        await see(`td:has-text('${name}')`);
+      }
+    });
+
     await t.step("every page is accessible, and no action is off the screen", async () => {
       // The widest of the usual fonts.
       await page.evaluate(() => document.body.style.fontFamily = "DejaVu Sans");

@@ -13,6 +13,7 @@ import type { Backend } from "../../../src/api/backend.ts";
 import { answerConnection } from "../../../src/base/http/answer.ts";
 import { silentLogger } from "../../../src/base/log.ts";
 import { recordHistory } from "../../../src/features/history/leader/recorder.ts";
+import type { FoundProject } from "../../../src/features/stacks/model/compose_projects.ts";
 import type { NodeUsage } from "../../../src/model/node_usage.ts";
 import { Transaction } from "../../../src/core/store/transaction.ts";
 import { DAY_STEP_MS, DAY_STEPS } from "../../../src/model/day_steps.ts";
@@ -49,6 +50,7 @@ export async function pageWorld(
 ) {
   const behaviours = new Map<string, Behaviour>();
   const silent = new Set<string>();
+  const composeProjects = new Map<string, FoundProject[]>();
   const logs = new Map<string, string[]>();
   const followers = new Set<() => void>();
   const managers = () => ({
@@ -83,6 +85,8 @@ export async function pageWorld(
           ? one(JSON.stringify(usageOf(nodeId)))
           : path.startsWith("volume-sizes")
           ? one(`${JSON.stringify({ Result: { Volumes: sizesOn(nodeId), Aside: [] } })}\n`)
+          : path.startsWith("compose-projects")
+          ? one(`${JSON.stringify({ Result: composeProjects.get(nodeId) ?? [] })}\n`)
           : path.startsWith("logs")
           ? readLog(taskId, query, signal)
           : one("");
@@ -220,9 +224,12 @@ export async function pageWorld(
   const url = `http://127.0.0.1:${network.port}`;
   return {
     url,
+    backend: made.backend,
     store,
     write,
     silent,
+    /** By node id. */
+    composeProjects,
     link: (role: UiRole = "operator") =>
       `${url}/#link=${sessions.createLink(role, `${role} of root`)}`,
     /** Sends a request as if it came from a client of the agent's socket. */
