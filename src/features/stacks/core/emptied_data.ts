@@ -3,6 +3,7 @@ import { isEvicted, waitOf } from "../../../model/task.ts";
 import { withCrashes } from "../../../model/task_restarts.ts";
 import type { View } from "../../../model/view.ts";
 import type { Deployment, Progress } from "../model/stack.ts";
+import { reasonOf } from "./judge.ts";
 import { MAX_SENTENCE_CHARS } from "./keep_version.ts";
 
 /**
@@ -11,16 +12,8 @@ import { MAX_SENTENCE_CHARS } from "./keep_version.ts";
  */
 export function withoutDataAdvice(view: View, job: Deployment): Deployment {
   const Services = job.Services.map((one) => reworded(view, one));
-  const changed = Services.filter((one) => !job.Services.includes(one));
-  const lines = job.Reason?.split("\n").map((line) => {
-    const one = changed.find(({ Name }) => line.startsWith(`${Name}: `));
-    return one ? `${one.Name}: ${one.Reason}` : line;
-  });
-  return {
-    ...job,
-    Services,
-    ...(lines && { Reason: lines.join("\n").slice(0, MAX_SENTENCE_CHARS) }),
-  };
+  if (Services.every((one, at) => one === job.Services[at])) return job;
+  return { ...job, Services, ...(job.Reason && { Reason: reasonOf(Services) }) };
 }
 
 function reworded(view: View, progress: Progress): Progress {

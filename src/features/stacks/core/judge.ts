@@ -100,7 +100,7 @@ export function judge(
   return end({ ...open, ...watch, Services, Result: "failed", Reason: reasonOf(Services) });
 }
 
-const reasonOf = (services: readonly Progress[]): string =>
+export const reasonOf = (services: readonly Progress[]): string =>
   services.filter(({ Reason }) => Reason)
     .map(({ Name, Reason, Trouble }) =>
       [Name, Reason, Reason!.includes(Trouble?.Err ?? "") ? [] : Trouble!.Err].flat().join(": ")
