@@ -6,10 +6,10 @@ import { KEPT_DAYS, resultText } from "../model/update.ts";
 import { servicesOf } from "./records.ts";
 
 const RESULTS = {
-  unchanged: ["An update did not begin", "mend that, and run fleet stack update"],
+  unchanged: ["An update did not begin", "mend that, and deploy again or run fleet stack update"],
   undone: [
     "An update was undone",
-    "nothing is lost, and no schedule tries these images again; to try again, run fleet stack update",
+    "nothing is lost, and no schedule tries these images again; to try again, deploy a mended file or run fleet stack update",
   ],
   failed: ["An update has failed", "deploy a version that works, or run fleet stack restore"],
 } as const;
