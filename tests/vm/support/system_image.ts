@@ -21,7 +21,7 @@ export interface SystemImage {
  * The folder in which the image is cached between runs. An existing image is never rebuilt, so
  * increment the number in the folder's name whenever the image changes.
  */
-const CACHE = fromRoot("dist/cache/vm-2");
+const CACHE = fromRoot("dist/cache/vm-3");
 const PACKAGES = [
   ...["ca-certificates", "curl", "systemd", "systemd-sysv", "dbus", "udev", "kmod", "procps"],
   ...["iproute2", "iptables", "nftables", "ipvsadm", "docker.io", "openssh-server", "tcpdump"],
@@ -128,6 +128,10 @@ async function prepareRoot(root: string): Promise<void> {
   await Deno.writeTextFile(`${units}/channel@.service`, CHANNEL_UNIT);
   // Nothing listens at this address, so that look-ups fail at once instead of after a timeout.
   await Deno.writeTextFile(`${root}/etc/resolv.conf`, "nameserver 127.0.0.1\n");
+  // The machines reach no mirror. Without its lists apt fails at once, instead of reading 50 MB
+  // and retrying downloads for each package that the installer asks for.
+  await Deno.remove(`${root}/var/lib/apt/lists`, { recursive: true });
+  await Deno.mkdir(`${root}/var/lib/apt/lists/partial`, { recursive: true });
   const wants = `${units}/basic.target.wants`;
   await Deno.mkdir(wants, { recursive: true });
   for (let i = 0; i < CHANNELS; i++) {
