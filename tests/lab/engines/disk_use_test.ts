@@ -88,6 +88,11 @@ for (const suite of ["sid", "bookworm"] as const) {
       const ids: string[] = [];
       for (const word of ["first", "second", "third"]) {
         await inShop(`WORD=${word} fleet up -d`);
+        // The leader watches the new task for longer, and the cleanup counts converged versions.
+        await until(
+          "the version has converged",
+          async () => !(await lab.fleet("h1", "stack", "history", "shop")).includes("deploying"),
+        );
         ids.push((await docker("inspect", "-f", "{{.Id}}", "127.0.0.1:2378/shop/web")).trim());
       }
       await inShop("WORD= fleet down");
