@@ -73,7 +73,8 @@ function withoutNulls(raw: unknown, depth: number): unknown {
   if (Array.isArray(raw)) return raw.map((item) => withoutNulls(item, depth + 1));
   if (typeof raw !== "object") return raw;
   const out: Record<string, unknown> = {};
-  for (const [key, value] of Object.entries(raw)) {
+  for (const key of Object.keys(raw)) {
+    const value = (raw as Record<string, unknown>)[key];
     if (value !== null && key !== "__proto__") out[key] = withoutNulls(value, depth + 1);
   }
   return out;
@@ -104,14 +105,14 @@ function renamed(schema: SchemaFields | undefined, raw: unknown, depth: number):
   if (Array.isArray(raw)) return raw.map((member) => renamed(schema.item, member, depth + 1));
   const { entries } = schema;
   const out: Record<string, unknown> = {};
-  for (const [key, value] of Object.entries(raw)) {
+  for (const key of Object.keys(raw)) {
     if (key === "__proto__") continue;
     const name = !entries || Object.hasOwn(entries, key) ? key : nameLike(entries, key);
     if (name !== key && (Object.hasOwn(raw, name))) continue;
     const member = entries
       ? Object.hasOwn(entries, name) ? entries[name] : undefined
       : schema.value;
-    out[name] = renamed(member, value, depth + 1);
+    out[name] = renamed(member, (raw as Record<string, unknown>)[key], depth + 1);
   }
   return out;
 }

@@ -24,8 +24,9 @@ const SETTABLE = KNOWN_LABELS.filter(({ isWritten }) => !isWritten)
 
 /** Warns of unknown and misplaced labels, and of two spellings with different values. */
 export function labelWarnings(holder: LabelHolder, labels: Labels = {}): string[] {
-  return Object.keys(labels).filter(isOwnLabel).sort()
-    .flatMap((key) => labelWarning(holder, labels, key) ?? []).slice(0, MAX_WARNINGS);
+  return Object.keys(labels).filter(isOwnLabel).sort().values()
+    .map((key) => labelWarning(holder, labels, key)).filter((text) => text !== undefined)
+    .take(MAX_WARNINGS).toArray();
 }
 
 function labelWarning(holder: LabelHolder, labels: Labels, key: string): string | undefined {

@@ -17,8 +17,9 @@ export function withPlainVolumes<S extends { readonly Labels?: Labels }>(
   spec: S,
   names: readonly string[],
 ): S {
-  const { [PLAIN_VOLUMES_LABEL]: old, ...Labels } = spec.Labels ?? {};
-  if (names.length === 0) return old === undefined ? spec : { ...spec, Labels };
+  if (names.length === 0 && spec.Labels?.[PLAIN_VOLUMES_LABEL] === undefined) return spec;
+  const { [PLAIN_VOLUMES_LABEL]: _, ...Labels } = spec.Labels ?? {};
+  if (names.length === 0) return { ...spec, Labels };
   const value = [...new Set(names)].sort().join(",");
   return { ...spec, Labels: { ...Labels, [PLAIN_VOLUMES_LABEL]: value } };
 }
