@@ -75,7 +75,8 @@ export const FULL_LIMITS_JOB: Job = {
   name: "limits at their full size",
   // Its log has the figures.
   args: [...TEST.filter((flag) => flag !== "--quiet"), "tests/scenario/limits/full_size.ts"],
-  needsCore: true,
+  // It has limits for processor time, which grows beside a lab.
+  runsAlone: true,
 };
 
 /** The jobs of `deno task test release`. */
