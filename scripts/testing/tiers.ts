@@ -75,7 +75,7 @@ export const FULL_LIMITS_JOB: Job = {
   name: "limits at their full size",
   // Its log has the figures.
   args: [...TEST.filter((flag) => flag !== "--quiet"), "tests/scenario/limits/full_size.ts"],
-  // It has limits for processor time, which grows beside a lab.
+  // It measures times.
   runsAlone: true,
 };
 

@@ -9,6 +9,8 @@ const BACKSLASH = 92;
 const COMMA = 44;
 /** The characters that {@link parseJsonInTurns} checks in one turn. */
 const TURN_CHARS = 4 * 1024 * 1024;
+/** The parser cannot take turns, and needs a second for three times as many escapes. */
+export const MAX_BACKSLASHES = 16 * 1024 * 1024;
 
 /**
  * Parses untrusted JSON. Millions of nested brackets would keep the parser busy for seconds, so the
@@ -20,8 +22,9 @@ export function parseJson(text: string): unknown {
   return JSON.parse(text);
 }
 
-/** Like {@link parseJson}, for a text that can be very long. It also refuses too many values. */
+/** Like {@link parseJson}, for a very long text. It also refuses too many values or escapes. */
 export async function parseJsonInTurns(text: string, maxValues: number): Promise<unknown> {
+  if (text.length > MAX_BACKSLASHES) await checkEscapes(text);
   const place = { at: 0, depth: 0, values: 0 };
   while (place.at < text.length) {
     scan(text, place, Math.min(text.length, place.at + TURN_CHARS));
@@ -31,6 +34,20 @@ export async function parseJsonInTurns(text: string, maxValues: number): Promise
     if (text.length > TURN_CHARS) await giveTurn();
   }
   return JSON.parse(text);
+}
+
+async function checkEscapes(text: string): Promise<void> {
+  for (let from = 0, count = 0; from < text.length; from += TURN_CHARS) {
+    const part = text.slice(from, from + TURN_CHARS);
+    for (let at = part.indexOf("\\"); at >= 0; at = part.indexOf("\\", at + 1)) count++;
+    if (count > MAX_BACKSLASHES) {
+      throw new FleetError(
+        "invalid",
+        `JSON has more than ${MAX_BACKSLASHES} backslashes: send less at once`,
+      );
+    }
+    await giveTurn();
+  }
 }
 
 /** The value of a JSON text; undefined if the text is malformed. Does not limit the depth. */

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { MAX_JSON_DEPTH, parseJson, parseJsonInTurns } from "./parse_json.ts";
+import { MAX_BACKSLASHES, MAX_JSON_DEPTH, parseJson, parseJsonInTurns } from "./parse_json.ts";
 
 Deno.test("brackets inside strings do not count as nesting", () => {
   for (
@@ -27,4 +27,10 @@ Deno.test("a long text is checked in turns, and brackets in its strings still co
   const value = ['"[,'.repeat(2_500_000), [1]];
   assert.deepEqual(await parseJsonInTurns(JSON.stringify(value), 3), value);
   await assert.rejects(parseJsonInTurns(JSON.stringify([...value, 2]), 3), /more than 3 values/);
+});
+
+Deno.test("a long text may have escapes up to the limit", async () => {
+  const most = "\\".repeat(MAX_BACKSLASHES / 2);
+  assert.ok(await parseJsonInTurns(JSON.stringify(most), 1) === most);
+  await assert.rejects(parseJsonInTurns(JSON.stringify(`${most}\n`), 1), /16777216 backslashes/);
 });

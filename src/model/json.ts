@@ -50,7 +50,16 @@ export type DeepReadonly<T> = T extends (infer U)[] ? readonly DeepReadonly<U>[]
  * @throws FleetError invalid, with the field's path and what was expected there
  */
 export function decode<S extends v.GenericSchema>(schema: S, raw: unknown, what: string): Infer<S> {
-  const result = v.safeParse(schema, withoutNulls(raw, 0), { abortEarly: true });
+  return decodeWithoutNulls(schema, withoutNulls(raw), what);
+}
+
+/** The second half of {@link decode}, for a result of {@link withoutNulls}. */
+export function decodeWithoutNulls<S extends v.GenericSchema>(
+  schema: S,
+  value: unknown,
+  what: string,
+): Infer<S> {
+  const result = v.safeParse(schema, value, { abortEarly: true });
   if (result.success) return result.output as Infer<S>;
   const issue = result.issues[0];
   const path = v.getDotPath(issue) ?? what;
@@ -65,7 +74,7 @@ function plain(expected: string): string {
   return expected === "Object" ? "an object" : expected === "Array" ? "a list" : expected;
 }
 
-function withoutNulls(raw: unknown, depth: number): unknown {
+export function withoutNulls(raw: unknown, depth: number = 0): unknown {
   if (depth > MAX_JSON_DEPTH) {
     throw new FleetError("invalid", `JSON is nested deeper than ${MAX_JSON_DEPTH}`);
   }

@@ -30,6 +30,8 @@ const MAX_PIECE_BYTES = 64 * 1024;
 const MAX_MERGED = 1_024;
 /** The batches of many tasks are in memory, so merging them waits for nothing by itself. */
 const LINES_PER_TURN = 16 * MAX_MERGED;
+/** The logs that begin to be read in one turn of the event loop. */
+const SOURCES_PER_TURN = 128;
 const encoder = new TextEncoder();
 const ascii = new TextDecoder("latin1");
 const SPACE = 32;
@@ -159,9 +161,12 @@ export type LineSource = AsyncGenerator<readonly LogLine[]>;
  */
 export async function* merged(sources: readonly LineSource[]): LineSource {
   try {
-    const all = await Promise.all(sources.map(async (source, rank) => (
-      { source, rank, lines: await nextLines(source), at: 0 }
-    )));
+    let turn = Promise.resolve();
+    const all = await Promise.all(sources.map(async (source, rank) => {
+      if (rank > 0 && rank % SOURCES_PER_TURN === 0) turn = turn.then(giveTurn);
+      await turn;
+      return { source, rank, lines: await nextLines(source), at: 0 };
+    }));
     const heads: Head[] = [];
     for (const head of all) enqueue(heads, head);
     let out: LogLine[] = [];

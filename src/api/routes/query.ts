@@ -3,7 +3,7 @@ import { giveTurn } from "../../base/abortable.ts";
 import { ownValue } from "../../base/own_value.ts";
 import { FleetError } from "../../base/errors.ts";
 import { parseJson, parseJsonInTurns } from "../../base/parse_json.ts";
-import { decode, withNamesOf } from "../../model/json.ts";
+import { decodeWithoutNulls, withNamesOf, withoutNulls } from "../../model/json.ts";
 import type { Infer } from "../../model/json.ts";
 import type { GenericSchema } from "valibot";
 import { MAX_BODY_VALUES } from "../body_limits.ts";
@@ -81,7 +81,9 @@ export async function bodyOf<S extends GenericSchema>(
   if (isLong) await giveTurn();
   const named = withNamesOf(schema, value);
   if (isLong) await giveTurn();
-  const decoded = decode(schema, named, what);
+  const present = withoutNulls(named);
+  if (isLong) await giveTurn();
+  const decoded = decodeWithoutNulls(schema, present, what);
   if (isLong) await giveTurn();
   return decoded;
 }

@@ -130,6 +130,7 @@ const BODIES: Record<string, (bytes: number) => string> = {
   "the deepest lists": (n) => padding(DEEPEST, n),
   "spaces": (n) => withFile({}).padEnd(n),
   "escaped quotes": (n) => withFile({ Output: '"'.repeat(n / 2) }),
+  "text with the most escapes": (n) => withFile({ Output: 'four"'.repeat(n / 6) }),
   "warnings": (n) => withFile({ Warnings: many(n / 500, (i) => `${i}`.padEnd(490)) }),
   "keys": (n) =>
     withFile({ Folder: { ...folder, Logins: entries(n / 500, (i) => `${i}`.padStart(490)) } }),
