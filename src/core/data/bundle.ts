@@ -27,9 +27,10 @@ export function bundleOf(view: View, task: Task): Bundle {
       if (ID === task.ServiceID || others.has(ID) || others.size >= MAX_BUNDLE) continue;
       const other = nextTaskOf(view, `${Spec.Name}.1`);
       if (!other || Spec.Mode?.Global || Spec.Mode?.GlobalJob) continue;
-      if (!namesOf(other).includes(name)) continue;
+      const otherNames = namesOf(other);
+      if (!otherNames.includes(name)) continue;
       others.set(ID, other);
-      for (const each of namesOf(other)) names.add(each);
+      for (const each of otherNames) names.add(each);
     }
   }
   return { others: [...others.values()], names: [...names] };

@@ -4,6 +4,7 @@ import type { ComposeReader } from "../../../api/compose_reader.ts";
 import { nodesData } from "../../../api/data_feature.ts";
 import { answerOfNode } from "../../../api/node_answer.ts";
 import type { RouteParts } from "../../../api/routes/parts.ts";
+import { giveTurn } from "../../../base/abortable.ts";
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import type { SubnetOnNode } from "../../../core/allocator/subnets.ts";
 import type { ControlArgs } from "../../../core/control/methods.ts";
@@ -44,6 +45,8 @@ const MAX_FILE_CHARS = 1024 * 1024;
 const MAX_ATTEMPTS = 5;
 /** The number of outdated subnets that one plan can clear. */
 const MAX_FREED = 32;
+/** With more services, two checks of a plan in one turn would delay the heartbeats. */
+const MANY_SERVICES = 50;
 const ASK_TIMEOUT_MS = 10_000;
 /** The room for the writes and the version in one entry of the log, which has 1.5 MiB. */
 const ROOM_BYTES = 1200 * 1024;
@@ -182,7 +185,10 @@ async function planner(
     ]);
     const found = { services, lacking, freed, imagePaths: images.volumePaths };
     let users: UsersByNode = new Map();
-    const check = () => look((view) => checkPlan(view, wish, draft, { ...found, users }));
+    const check = async () => {
+      if (services.length > MANY_SERVICES) await giveTurn();
+      return await look((view) => checkPlan(view, wish, draft, { ...found, users }));
+    };
     let checked = await check();
     while (checked.doubted[0] && freed.length < MAX_FREED) {
       const [{ nodeId, subnet }] = checked.doubted;
