@@ -18,6 +18,8 @@ const decoder = new TextDecoder();
  * up the log for every client.
  */
 const MAX_ENTRY_BYTES = 1.5 * 1024 * 1024;
+/** Beyond this, encoding the rest only to name the exact size would stall the manager. */
+const MAX_COUNTED_CHARS = 4 * MAX_ENTRY_BYTES;
 
 /**
  * Encodes changes for the log, with fields in schema order and map keys sorted.
@@ -25,24 +27,29 @@ const MAX_ENTRY_BYTES = 1.5 * 1024 * 1024;
  */
 export function encodeChanges(changes: readonly Change[], features: Features): Uint8Array {
   const schemas = schemasOf(features);
-  const json = JSON.stringify(
-    changes.map((change) =>
-      change.op === "remove" ? { op: "remove", table: change.table, id: change.id } : {
-        op: change.op,
-        table: change.table,
-        object: canonical(schemas[change.table]!, change.object),
-      }
-    ),
-  );
-  const bytes = framed(json);
-  if (bytes.length > MAX_ENTRY_BYTES) {
-    throw new FleetError(
-      "invalid",
-      `the change needs ${bytes.length} bytes in the log; at most ${MAX_ENTRY_BYTES} fit`,
+  const parts: string[] = [];
+  let chars = 0;
+  for (const change of changes) {
+    if (chars > MAX_COUNTED_CHARS) throw tooLarge(`more than ${chars}`);
+    const { op, table } = change;
+    const part = JSON.stringify(
+      op === "remove"
+        ? { op, table, id: change.id }
+        : { op, table, object: canonical(schemas[table]!, change.object) },
     );
+    parts.push(part);
+    chars += part.length;
   }
+  const bytes = framed(`[${parts.join()}]`);
+  if (bytes.length > MAX_ENTRY_BYTES) throw tooLarge(`${bytes.length}`);
   return bytes;
 }
+
+const tooLarge = (bytes: string): FleetError =>
+  new FleetError(
+    "invalid",
+    `the change needs ${bytes} bytes in the log; at most ${MAX_ENTRY_BYTES} fit`,
+  );
 
 /** @throws FleetError corrupt for a format, table or level that this program does not know */
 export function decodeChanges(bytes: Uint8Array, features: Features): Change[] {
