@@ -81,8 +81,10 @@ export function checkSource(where: string, word: string): void {
 export function checkSources(spec: ServiceSpec): void {
   const { Labels = {}, TaskTemplate, Networks = [] } = spec;
   const others = [...TaskTemplate?.Networks ?? [], ...Networks];
-  for (const [label, word] of Object.entries(Labels)) {
+  const names = Object.keys(Labels);
+  for (const label of names) {
     if (!`${label.replace(/^io\./, "")}.`.startsWith(`${SOURCE_LABEL}.`)) continue;
+    const word = Labels[label]!;
     checkSource(label, word);
     // A container uses a single network for all its replies to outside clients. `preserve` only
     // works if that is the routing mesh's network, so the service must have no other networks.
@@ -93,7 +95,7 @@ export function checkSources(spec: ServiceSpec): void {
       );
     }
   }
-  if (!Object.values(Labels).includes("proxy")) return;
+  if (!names.some((name) => Labels[name] === "proxy")) return;
   for (const { Protocol = "tcp", PublishedPort = 0, TargetPort } of eachPort(ingressPorts(spec))) {
     if (Protocol === "tcp") continue;
     if (sourceOf(spec, PublishedPort) !== "proxy") continue;

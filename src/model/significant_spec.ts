@@ -87,7 +87,8 @@ export function trimmed(value: unknown): unknown {
 
 function sorted(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
-  return Object.fromEntries(Object.entries(value).sort(([a], [b]) => a < b ? -1 : 1));
+  const map = value as Record<string, unknown>;
+  return Object.fromEntries(Object.keys(map).sort().map((key) => [key, map[key]]));
 }
 
 function isNothing(value: unknown): boolean {

@@ -47,7 +47,7 @@ export function checkData(
   const data = given ?? "";
   const bytes = Math.floor(data.length * 3 / 4) -
     (data.endsWith("==") ? 2 : data.endsWith("=") ? 1 : 0);
-  if (!/^[A-Za-z0-9+/]*={0,2}$/.test(data)) {
+  if (bytes < MAX_BYTES[kind] && !/^[A-Za-z0-9+/]*={0,2}$/.test(data)) {
     throw new FleetError("invalid", `${kind} data must be base64`);
   }
   if (bytes < 1 || bytes >= MAX_BYTES[kind]) {
