@@ -27,20 +27,18 @@ const MAX_COUNTED_CHARS = 4 * MAX_ENTRY_BYTES;
  */
 export function encodeChanges(changes: readonly Change[], features: Features): Uint8Array {
   const schemas = schemasOf(features);
-  const parts: string[] = [];
-  let chars = 0;
+  let json = "";
   for (const change of changes) {
-    if (chars > MAX_COUNTED_CHARS) throw tooLarge(`more than ${chars}`);
+    if (json.length > MAX_COUNTED_CHARS) throw tooLarge(`more than ${json.length}`);
     const { op, table } = change;
-    const part = JSON.stringify(
+    if (json !== "") json += ",";
+    json += JSON.stringify(
       op === "remove"
         ? { op, table, id: change.id }
         : { op, table, object: canonical(schemas[table]!, change.object) },
     );
-    parts.push(part);
-    chars += part.length;
   }
-  const bytes = framed(`[${parts.join()}]`);
+  const bytes = framed(`[${json}]`);
   if (bytes.length > MAX_ENTRY_BYTES) throw tooLarge(`${bytes.length}`);
   return bytes;
 }
