@@ -50,14 +50,22 @@ export async function examinePath(
       state: isEmpty ? "empty" : "filled",
       packed: pack(entries).toBase64(),
       hasDatabase: entries.some(isDatabase),
-      // Unlike mtime, ctime shows a file that was copied with its old date.
-      changedAtMs: Math.max(0, ...listed.map(({ info }) => Number(info.ctime ?? info.mtime))),
+      changedAtMs: Math.max(0, ...listed.map(({ info }) => lastChangeMs(info))),
     };
   } catch (error) {
     if (error instanceof FleetError) throw error;
     const isMissing = error instanceof Deno.errors.NotFound && listed.length === 0;
     return isMissing ? { state: "missing" } : stuck("is not readable");
   }
+}
+
+/**
+ * Unlike mtime, ctime shows a file that was copied with its old date. But Deno gives it in whole
+ * seconds, so an mtime in the same second is more exact.
+ */
+function lastChangeMs({ ctime, mtime }: Deno.FileInfo): number {
+  const [changedMs, writtenMs] = [Number(ctime ?? mtime), Number(mtime)];
+  return writtenMs > changedMs && writtenMs < changedMs + 1_000 ? writtenMs : changedMs;
 }
 
 function* walk(root: string, one: Listed): Generator<Listed, undefined> {
