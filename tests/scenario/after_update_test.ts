@@ -102,6 +102,24 @@ Deno.test("the plan names a volume that has no data for the checkpoint", async (
   assert.deepEqual(Warnings.join("\n").match(/.+(?= has no known data)/g), ["folder /srv/new"]);
 });
 
+for (const names of [["shop_media"], ["shop_db", "shop_media"]]) {
+  Deno.test(`no new version meets data that began during the pull: ${names}`, async () => {
+    using world = await withShop();
+    const volumes = names.map((name) => world.store.get("volume", name)!);
+    world.write((tx) => names.forEach((name) => tx.remove("volume", name)));
+    world.before = (what) => {
+      if (what !== "update-image") return;
+      world.write((tx) => volumes.splice(0).forEach((one) => tx.create("volume", one)));
+    };
+    assert.equal(await update(world, 2), "unchanged");
+    const last = world.state()!.Last!;
+    assert.match(resultText(last), /shop_media.*update again/);
+    assert.deepEqual([world.runs(), world.data.schema, last.ClosedMs], [1, 1, undefined]);
+    assert.equal(await update(world, 9), "undone");
+    assert.deepEqual(world.names, ["shop_db", "shop_media"]);
+  });
+}
+
 Deno.test("the history tells of a rollback with the data", async () => {
   using world = await withShop();
   await update(world, 2);

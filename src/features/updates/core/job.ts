@@ -25,7 +25,7 @@ import { DEFAULT_TIMEOUT_MS } from "../../stacks/model/stack.ts";
 import type { Version } from "../../stacks/model/stack.ts";
 import { KEPT_DAYS } from "../model/update.ts";
 import type { Checkpoint, Failure, Job, Probe, UpdateResult } from "../model/update.ts";
-import { coverOf } from "./plan.ts";
+import { checkCovered, coverOf } from "./plan.ts";
 import {
   checkpointsOf,
   hasData,
@@ -139,10 +139,11 @@ const reservation = (stack: string, { ID: id, Before }: Job) => ({
   parts: Before.Parts,
 });
 
-/** Ends the step `prepare`. */
+/** Ends the step `prepare`. @throws FleetError conflict */
 export function close(context: ControlContext, stack: string, job: Job, Probes: readonly Probe[]) {
   const { tx, nowMs } = context;
   if (job.IsRollback) return beginUndo(context, stack, job);
+  checkCovered(tx, stack, specsOf(wishOf(job)), job.Before.Parts);
   if (!hasData(job)) return deploy(context, stack, { ...job, Probes });
   hold(tx, servicesOf(tx, stack), "closed");
   const next: Job = { ...job, Step: "stop", Probes, ClosedAt: timeText(nowMs) };

@@ -37,6 +37,27 @@ export function coverOf(view: View, stack: string, specs: readonly ServiceSpec[]
   return { parts: all.parts.filter(isIn), leftOut, elsewhere: all.elsewhere };
 }
 
+/**
+ * An empty volume has no record until a task gets it, so visitors can write to data that the plan
+ * did not know. It is not added here, because a person's rights were checked for the plan's data.
+ * @throws FleetError conflict
+ */
+export function checkCovered(
+  view: View,
+  stack: string,
+  specs: readonly ServiceSpec[],
+  planned: readonly StackPart[],
+): void {
+  const added = coverOf(view, stack, specs).parts.filter(({ Name, NodeID }) =>
+    !planned.some((one) => one.NodeID === NodeID && `${Name}/`.startsWith(`${one.Name}/`))
+  );
+  if (added.length === 0) return;
+  throw new FleetError(
+    "conflict",
+    `the checkpoint lacks ${titlesOf(added)}, which came into use meanwhile: update again`,
+  );
+}
+
 /** Undefined if the deployment is an ordinary one, also because it starts nothing new. */
 export function planIfSafe(
   view: View,
