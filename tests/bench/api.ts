@@ -1,3 +1,4 @@
+import { unixHttpClient } from "../../src/base/outgoing.ts";
 import { until } from "../../src/adapters/lab_hosts/process.ts";
 import type { LabHost } from "../../src/adapters/lab_hosts/host.ts";
 import { FleetLab } from "../lab/support/fleet_lab.ts";
@@ -47,9 +48,7 @@ export async function run(): Promise<void> {
       await fill(socket);
       console.log(`${name}: filled in ${((performance.now() - at) / 1000).toFixed(1)} s`);
     }
-    const clients = sides.map(({ socket }) =>
-      Deno.createHttpClient({ proxy: { transport: "unix", path: socket } })
-    );
+    const clients = sides.map(({ socket }) => unixHttpClient(socket));
     const rows = [[
       "GET",
       ...sides.flatMap(({ name }) => [`${name} p50`, "p99", "bytes"]),
@@ -100,9 +99,9 @@ function side(name: string, host: LabHost, socket: string, process: "agent" | "d
 
 /** Creates all services. Resolves once all their tasks exist and are pending. */
 async function fill(socket: string): Promise<void> {
-  const client = Deno.createHttpClient({ proxy: { transport: "unix", path: socket } });
+  const client = unixHttpClient(socket);
   const call = async (path: string, body?: unknown): Promise<unknown> => {
-    const response = await fetch(`http://docker${path}`, {
+    const response = await fetch(`http://127.0.0.1${path}`, {
       client,
       ...(body === undefined ? {} : {
         method: "POST",
@@ -152,7 +151,7 @@ function service(n: number): unknown {
 
 /** Requests a list route and returns the size of the response in bytes. */
 async function list(client: Deno.HttpClient, route: string): Promise<number> {
-  const response = await fetch(`http://docker${route}`, { client } as RequestInit);
+  const response = await fetch(`http://127.0.0.1${route}`, { client } as RequestInit);
   if (!response.ok) throw new Error(`${route}: ${response.status}`);
   return (await response.arrayBuffer()).byteLength;
 }

@@ -1,3 +1,4 @@
+import { unixHttpClient } from "../../src/base/outgoing.ts";
 import { Engine, engineCall, engineJson } from "../../src/adapters/docker/engine.ts";
 import { until } from "../../src/adapters/lab_hosts/process.ts";
 import type { Lab } from "../../src/adapters/lab_hosts/lab.ts";
@@ -167,7 +168,7 @@ async function removeFromSwarm(lab: Lab): Promise<void> {
  * a subprocess, so that polling takes little CPU time away from the engines.
  */
 async function allRunning(socket: string, size: number): Promise<void> {
-  using client = Deno.createHttpClient({ proxy: { transport: "unix", path: socket } });
+  using client = unixHttpClient(socket);
   const runs = async () => {
     const answer = await fetch("http://127.0.0.1/services?status=true", { client } as RequestInit);
     const [service] = await answer.json() as { ServiceStatus: { RunningTasks: number } }[];

@@ -1,3 +1,4 @@
+import { unixHttpClient } from "../../src/base/outgoing.ts";
 import { until } from "../../src/adapters/lab_hosts/process.ts";
 import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { percentile, printTable } from "./figures.ts";
@@ -63,8 +64,7 @@ async function formFleet(lab: FleetLab): Promise<Store> {
   const names = await lab.fleet("h1", "node", "ls", "--format", "{{.Hostname}} {{.ManagerStatus}}");
   const path = lab.host(/^(\S+) Leader$/m.exec(names)![1]!).layout.fleetSocket;
   return {
-    connect: () =>
-      Deno.createHttpClient({ proxy: { transport: "unix", path }, poolMaxIdlePerHost: 1 }),
+    connect: () => unixHttpClient(path, { poolMaxIdlePerHost: 1 }),
     write: (client, name) =>
       post("http://127.0.0.1/configs/create", client, { Name: name, Data: VALUE }),
   };

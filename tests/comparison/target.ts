@@ -1,3 +1,4 @@
+import { unixHttpClient } from "../../src/base/outgoing.ts";
 import { capture } from "../../src/adapters/lab_hosts/process.ts";
 import type { Step } from "./case_file.ts";
 import { jsonLines, outputLines } from "./normalise.ts";
@@ -21,7 +22,7 @@ export class Target {
 
   constructor(options: TargetOptions) {
     this.#options = options;
-    this.#client = Deno.createHttpClient({ proxy: { transport: "unix", path: options.socket } });
+    this.#client = unixHttpClient(options.socket);
   }
 
   close(): void {
@@ -189,6 +190,6 @@ export class Target {
       client: this.#client,
       signal: AbortSignal.timeout(STEP_TIMEOUT_MS),
     };
-    return fetch(`http://docker${path}`, all);
+    return fetch(`http://127.0.0.1${path}`, all);
   }
 }

@@ -1,6 +1,7 @@
 /** Debian's docker-registry behind a proxy that counts, and that adds the habits of public ones. */
 import { createHash } from "node:crypto";
 import { gzipSync } from "node:zlib";
+import { unixHttpClient } from "../../src/base/outgoing.ts";
 import { must } from "../../src/adapters/lab_hosts/process.ts";
 import { until } from "./until.ts";
 
@@ -47,8 +48,7 @@ export class CountedRegistry implements AsyncDisposable {
       ...{ args: ["serve", `${folder}/config.yml`], stdout: "null", stderr: "null" },
     }).spawn();
     this.#ends.defer(async () => (child.kill("SIGKILL"), void await child.status));
-    const proxy = { transport: "unix", path: `${folder}/socket` } as const;
-    this.#client = this.#ends.use(Deno.createHttpClient({ proxy }));
+    this.#client = this.#ends.use(unixHttpClient(`${folder}/socket`));
     const server = Deno.serve({ hostname, port: 0, onListen() {} }, (one) => this.#count(one));
     this.address = `${hostname}:${this.#ends.use(server).addr.port}`;
   }
@@ -134,7 +134,7 @@ export class CountedRegistry implements AsyncDisposable {
 
   async #send(method: string, path: string, body?: Uint8Array, type = "application/octet-stream") {
     const authorization = `Basic ${btoa(`${LOGIN.username}:${LOGIN.password}`)}`;
-    const response = await fetch(`http://registry${path}`, {
+    const response = await fetch(`http://127.0.0.1${path}`, {
       ...{ method, client: this.#client, headers: { authorization, "content-type": type } },
       ...(body && { body: new Uint8Array(body) }),
     });
@@ -161,7 +161,7 @@ export class CountedRegistry implements AsyncDisposable {
 
   async #forward({ method, headers }: Request, { pathname, searchParams }: URL): Promise<Response> {
     const passed = [...headers].filter(([name]) => ["accept", "authorization"].includes(name));
-    const answer = await fetch(`http://registry${pathname}`, {
+    const answer = await fetch(`http://127.0.0.1${pathname}`, {
       ...{ method, client: this.#client, headers: [...passed, ["accept-encoding", "identity"]] },
     });
     if (!answer.ok || !pathname.endsWith("/tags/list")) return answer;

@@ -4,6 +4,7 @@
  * their requests.
  */
 import assert from "node:assert/strict";
+import { unixHttpClient } from "../../../src/base/outgoing.ts";
 import { capture } from "../../../src/adapters/lab_hosts/process.ts";
 import { withSharedCluster } from "../support/shared_cluster.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
@@ -151,9 +152,7 @@ async function shop(lab: FleetLab): Promise<Readonly<Record<string, string>>> {
 
 async function knownClients(lab: FleetLab): Promise<void> {
   const words = await shop(lab);
-  const client = Deno.createHttpClient({
-    proxy: { transport: "unix", path: lab.host("h1").layout.fleetSocket },
-  });
+  const client = unixHttpClient(lab.host("h1").layout.fleetSocket);
   const problems: string[] = [];
   try {
     for (const { name, queries } of KNOWN_CLIENTS) {
@@ -163,7 +162,10 @@ async function knownClients(lab: FleetLab): Promise<void> {
           (_, plain, encoded) => words[plain ?? encoded]!,
         );
         const [method = "", target] = filled.split(" ");
-        const response = await fetch(`http://fleet${target}`, { method, client } as RequestInit);
+        const response = await fetch(
+          `http://127.0.0.1${target}`,
+          { method, client } as RequestInit,
+        );
         const body = await response.text();
         const wrong = !response.ok
           ? [`${response.status} ${body}`]

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { unixHttpClient } from "../../../src/base/outgoing.ts";
 import { capture } from "../../../src/adapters/lab_hosts/process.ts";
 import type { Output } from "../../../src/adapters/lab_hosts/process.ts";
 import { withSharedCluster } from "../support/shared_cluster.ts";
@@ -123,14 +124,13 @@ Deno.test("the stock client works through fleet's socket as on the engine", asyn
     });
 
     await t.step("a keep-alive connection may alternate between the engine and fleet", async () => {
-      const client = Deno.createHttpClient({
-        proxy: { transport: "unix", path: host.layout.fleetSocket },
+      const client = unixHttpClient(host.layout.fleetSocket, {
         poolMaxIdlePerHost: 1,
       });
       try {
         for (let i = 0; i < 20; i++) {
           const path = ["/nodes", "/containers/json", "/v1.41/services", "/v1.24/version"][i % 4]!;
-          const response = await fetch(`http://fleet${path}`, { client } as RequestInit);
+          const response = await fetch(`http://127.0.0.1${path}`, { client } as RequestInit);
           assert.equal(response.status, 200, path);
           await response.text();
         }
@@ -143,12 +143,13 @@ Deno.test("the stock client works through fleet's socket as on the engine", asyn
       "the client shows its cluster commands, because the ping reports a manager",
       async () => {
         const engine = await host.docker(["version", "-f", "{{.Server.APIVersion}}"]);
-        const client = Deno.createHttpClient({
-          proxy: { transport: "unix", path: host.layout.fleetSocket },
-        });
+        const client = unixHttpClient(host.layout.fleetSocket);
         try {
           for (const method of ["HEAD", "GET"]) {
-            const response = await fetch("http://fleet/_ping", { method, client } as RequestInit);
+            const response = await fetch(
+              "http://127.0.0.1/_ping",
+              { method, client } as RequestInit,
+            );
             await response.text();
             assert.equal(response.headers.get("swarm"), "active/manager");
             assert.equal(response.headers.get("api-version"), engine.stdout.trim());

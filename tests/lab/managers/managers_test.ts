@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { unixHttpClient } from "../../../src/base/outgoing.ts";
 import { dataKeys, stateFiles } from "../../../src/adapters/host/data_directory.ts";
 import { RaftLogStore } from "../../../src/adapters/sqlite/raft_log_store.ts";
 import { type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
@@ -34,12 +35,10 @@ const write = (lab: FleetLab, host: string, name: string) =>
   );
 
 async function createConfigs(lab: FleetLab, host: string, count: number): Promise<void> {
-  const client = Deno.createHttpClient({
-    proxy: { transport: "unix", path: lab.host(host).layout.fleetSocket },
-  });
+  const client = unixHttpClient(lab.host(host).layout.fleetSocket);
   try {
     for (let i = 0; i < count; i++) {
-      const response = await fetch("http://fleet/configs/create", {
+      const response = await fetch("http://127.0.0.1/configs/create", {
         method: "POST",
         client,
         headers: { "content-type": "application/json" },

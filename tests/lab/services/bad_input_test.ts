@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { unixHttpClient } from "../../../src/base/outgoing.ts";
 import { capture } from "../../../src/adapters/lab_hosts/process.ts";
 import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";
@@ -142,16 +143,14 @@ Deno.test("bad input gets one clear sentence and loses nothing", async (t) => {
     });
 
     await t.step("the API's errors have Docker's shape and statuses", async () => {
-      const client = Deno.createHttpClient({
-        proxy: { transport: "unix", path: host.layout.fleetSocket },
-      });
+      const client = unixHttpClient(host.layout.fleetSocket);
       const send = async (
         method: string,
         path: string,
         body?: unknown,
         type = "application/json",
       ) => {
-        const response = await fetch(`http://fleet${path}`, {
+        const response = await fetch(`http://127.0.0.1${path}`, {
           method,
           client,
           ...(body === undefined ? {} : {

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { unixHttpClient } from "../../../src/base/outgoing.ts";
 import { capture } from "../../../src/adapters/lab_hosts/process.ts";
 import { BINARY } from "../support/fleet_lab.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
@@ -186,7 +187,7 @@ async function terminal(lab: FleetLab, host: string, script: string) {
 }
 
 async function post(socket: string, path: string, body: unknown): Promise<string> {
-  const client = Deno.createHttpClient({ proxy: { transport: "unix", path: socket } });
+  const client = unixHttpClient(socket);
   try {
     const init: RequestInit & { client: Deno.HttpClient } = {
       method: "POST",
@@ -194,7 +195,7 @@ async function post(socket: string, path: string, body: unknown): Promise<string
       body: JSON.stringify(body),
       client,
     };
-    return await (await fetch(`http://docker${path}`, init)).text();
+    return await (await fetch(`http://127.0.0.1${path}`, init)).text();
   } finally {
     client.close();
   }

@@ -68,7 +68,9 @@ Deno.test("no fault during an update loses an acknowledged row", async (t) => {
               `the step ${at}`,
               async () => {
                 const { Job, Last } = await shop.status() ?? {};
-                return at === "open" ? Last?.ID === ID : Job?.Step === at;
+                if (at === "open") return Last?.ID === ID;
+                assert.notEqual(Last?.ID, ID, `the update is over: ${JSON.stringify(Last)}`);
+                return Job?.Step === at;
               },
               120_000,
               10,

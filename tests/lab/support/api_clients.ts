@@ -1,3 +1,4 @@
+import { unixHttpClient } from "../../../src/base/outgoing.ts";
 import type { HistoryEvent } from "../../sim/linearizability.ts";
 import type { Operation, Output } from "../../sim/machine.ts";
 import type { FleetLab } from "./fleet_lab.ts";
@@ -155,11 +156,9 @@ export class ApiClients {
     path: string,
     body?: unknown,
   ): Promise<{ status: number; text: string; stale: boolean }> {
-    const client = Deno.createHttpClient({
-      proxy: { transport: "unix", path: this.#lab.host(host).layout.fleetSocket },
-    });
+    const client = unixHttpClient(this.#lab.host(host).layout.fleetSocket);
     try {
-      const response = await fetch(`http://fleet${path}`, {
+      const response = await fetch(`http://127.0.0.1${path}`, {
         method,
         client,
         signal: AbortSignal.timeout(TIMEOUT_MS),

@@ -1,3 +1,4 @@
+import { unixHttpClient } from "../../../src/base/outgoing.ts";
 import { Lab } from "../../../src/adapters/lab_hosts/lab.ts";
 import type { LabHost } from "../../../src/adapters/lab_hosts/host.ts";
 import type { Output } from "../../../src/adapters/lab_hosts/process.ts";
@@ -215,9 +216,10 @@ export class FleetLab {
 
 /** Sends a request to a unix socket and returns the JSON answer. */
 async function ask<T>(socket: string, path: string, request: RequestInit = {}): Promise<T> {
-  using client = Deno.createHttpClient({ proxy: { transport: "unix", path: socket } });
+  using client = unixHttpClient(socket);
   const init: RequestInit & { client: Deno.HttpClient } = { ...request, client };
-  const response = await fetch(`http://fleet${path}`, init);
+  // Deno would look a host name up even for a unix socket, and each lost answer takes 5 s.
+  const response = await fetch(`http://127.0.0.1${path}`, init);
   const text = await response.text();
   if (!response.ok) throw new Error(`${init.method ?? "GET"} ${path}: ${response.status} ${text}`);
   return (text === "" ? {} : JSON.parse(text)) as T;

@@ -1,3 +1,4 @@
+import { unixHttpClient } from "../../../src/base/outgoing.ts";
 import type { FleetLab } from "./fleet_lab.ts";
 
 /**
@@ -10,10 +11,10 @@ export function writeWithoutPause(lab: FleetLab, hosts: readonly string[]) {
   let stopped = false;
   const writers = hosts.map(async (host) => {
     const { fleetSocket: path } = lab.host(host).layout;
-    const client = Deno.createHttpClient({ proxy: { transport: "unix", path } });
+    const client = unixHttpClient(path);
     try {
       for (let i = 0; !stopped; i++) {
-        const response = await fetch("http://fleet/configs/create", {
+        const response = await fetch("http://127.0.0.1/configs/create", {
           method: "POST",
           client,
           headers: { "content-type": "application/json" },
