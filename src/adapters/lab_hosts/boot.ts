@@ -7,6 +7,12 @@ const INHERITED =
 const SYSTEM_FOLDERS = ["/usr/local/sbin", "/usr/sbin", "/sbin"];
 
 /**
+ * If the lab's folder has a shell script of this name, each host runs it at every boot, before its
+ * engine starts. The argument is the host's folder.
+ */
+export const BOOT_HOOK = "at_boot.sh";
+
+/**
  * The script of a host's first process. The arguments are the host's folder, the host's name, and
  * the lines of `/etc/hosts` for all hosts of the lab. The script gives the host its own /run, /sys
  * and /etc, prints `ready`, and stays as process 1, which reaps orphans.
@@ -26,7 +32,6 @@ mount -t sysfs sysfs /sys
 mount --rbind /run/lab/cgroup /sys/fs/cgroup
 umount -l /run/lab/cgroup
 mount -t overlay -o lowerdir=/etc,upperdir=/run/lab/etc,workdir=/run/lab/work etc /etc
-mount --make-rshared /
 rm -rf /etc/docker /etc/resolv.conf
 mkdir -m 0755 /etc/docker
 printf 'nameserver 127.0.0.1\\noptions timeout:1 attempts:1\\n' >/etc/resolv.conf
@@ -35,6 +40,8 @@ printf '127.0.0.1 localhost\\n%s' "$3" >/etc/hosts
 printf '%s' "$2" >/proc/sys/kernel/hostname
 ln -s "$1/docker.sock" /run/docker.sock
 ln -s "$1/fleet.sock" /run/fleet/fleet.sock
+[ ! -f "$1/../${BOOT_HOOK}" ] || sh -e "$1/../${BOOT_HOOK}" "$1" >&2
+mount --make-rshared /
 echo ready
 exec >/dev/null 2>&1
 while :; do sleep infinity & wait; done

@@ -58,6 +58,7 @@ export class FleetLab {
       routers?: readonly RouterSpec[];
       agentArgs?: string[];
       engineSettings?: Record<string, unknown>;
+      files?: () => Promise<Record<string, string>>;
       /** Default: Engine 28. An empty list means the engine that the machine has installed. */
       engines?: readonly string[];
     } = {},
@@ -260,7 +261,7 @@ export async function showLogs(lab: FleetLab): Promise<void> {
 }
 
 /** Copies the agents' logs to the folder in the environment variable FLEET_LOGS, if it is set. */
-async function keepLogs(lab: FleetLab): Promise<void> {
+export async function keepLogs(lab: FleetLab): Promise<void> {
   const folder = Deno.env.get("FLEET_LOGS");
   if (!folder) return;
   await Deno.mkdir(folder, { recursive: true });
