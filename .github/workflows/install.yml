@@ -9,8 +9,8 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - { runner: ubuntu-22.04, arch: x86_64, engine: present }
-          - { runner: ubuntu-22.04-arm, arch: aarch64, engine: present }
+          - { runner: ubuntu-26.04, arch: x86_64, engine: present }
+          - { runner: ubuntu-26.04-arm, arch: aarch64, engine: present }
           - { runner: ubuntu-24.04, arch: x86_64, engine: missing }
           - { runner: ubuntu-24.04-arm, arch: aarch64, engine: missing }
     runs-on: ${{ matrix.runner }}
