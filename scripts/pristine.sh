@@ -5,16 +5,19 @@
 #   scripts/pristine.sh run FOLDER COMMAND…   runs a command in it as root; engines and labs work, too
 #   scripts/pristine.sh remove FOLDER         removes it, with the remains of commands that were killed
 #
-# Uses this machine's settings for apt, npm and certificates. Needs root, apt and Node.
+# Uses this machine's settings for npm and certificates, and on Debian those for apt. Needs root, apt and Node.
 set -euo pipefail
 
 # Where the new root has a copy of this machine's CA certificates. run passes this path in variables.
 TRUST=/etc/machine-certificates.crt
+KEYRING=/usr/share/keyrings/debian-archive-keyring.gpg
 
 fail() {
   printf 'error: %s\n' "$*" >&2
   exit 1
 }
+
+is_debian() { grep -qsx ID=debian /etc/os-release; }
 
 # The mirror that this machine's apt uses for Debian's packages.
 mirror() {
@@ -23,29 +26,32 @@ mirror() {
 }
 
 make() {
-  local root=$1 suite=${2:-bookworm} site node npm certificates
+  local root=$1 suite=${2:-bookworm} site='' node npm certificates
   [ "$(id -u)" -eq 0 ] || fail "a pristine root can be made by root only"
   command -v apt-get >/dev/null || fail "a pristine root is made of Debian packages, and this machine has no apt"
   node=$(command -v node) && npm=$(command -v npx) || fail "node and npx are not on the PATH"
-  if ! command -v debootstrap >/dev/null; then
+  if ! command -v debootstrap >/dev/null || [ ! -e "$KEYRING" ]; then
     apt-get update -qq >/dev/null 2>&1 || true
-    DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends debootstrap >/dev/null 2>&1 ||
-      fail "apt cannot install debootstrap, which makes a pristine root"
+    DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends debootstrap debian-archive-keyring \
+      >/dev/null 2>&1 || fail "apt cannot install debootstrap and debian-archive-keyring, which make a pristine root"
   fi
-  site=$(mirror)
-  [ -n "$site" ] || fail "apt knows no source of packages: see /etc/apt/sources.list.d"
+  # Ubuntu's mirrors have no Debian, so debootstrap uses its default there.
+  if is_debian; then
+    site=$(mirror)
+    [ -n "$site" ] || fail "apt knows no source of packages: see /etc/apt/sources.list.d"
+  fi
   mkdir -p "$root"
   # debootstrap runs in its own namespaces, so that its mounts and processes end with it. unsafe-io keeps dpkg
   # from waiting for the disk, which would take most of the time: this root need not survive a power cut.
-  DPKG_FORCE=unsafe-io alone bash -c 'exec debootstrap --variant=minbase "$@" >"$2.log" 2>&1' _ "$suite" "$root" "$site" ||
-    fail "debootstrap cannot make $suite: $(tail -n 3 "$root.log")"
+  DPKG_FORCE=unsafe-io alone bash -c 'exec debootstrap --variant=minbase "$@" >"$2.log" 2>&1' _ "$suite" "$root" \
+    ${site:+"$site"} || fail "debootstrap cannot make $suite: $(tail -n 3 "$root.log")"
   rm -f "$root.log"
   if grep -qsx "VERSION_CODENAME=$suite" /etc/os-release; then
     rm -f "$root/etc/apt/sources.list"
     cp -a /etc/apt/sources.list "$root/etc/apt/" 2>/dev/null || true
     cp -a /etc/apt/sources.list.d/. "$root/etc/apt/sources.list.d/"
   fi
-  cp -a /etc/apt/apt.conf.d/. "$root/etc/apt/apt.conf.d/"
+  if is_debian; then cp -a /etc/apt/apt.conf.d/. "$root/etc/apt/apt.conf.d/"; fi
   echo force-unsafe-io >"$root/etc/dpkg/dpkg.cfg.d/unsafe-io"
   cp -L /etc/resolv.conf "$root/etc/resolv.conf"
   cp -L /etc/hosts "$root/etc/hosts"

@@ -1,7 +1,7 @@
 /**
  *     deno task test            the checks of `deno task ok`, short simulations, the main job
  *     deno task test AREA…      areas on real components, such as `volumes` or `volumes/leases`
- *     deno task test rest       what CI runs after the first line
+ *     deno task test rest       what CI runs after the first line; it takes areas too
  *     deno task test release    what CI does not run; it skips the jobs that have passed on this
  *                               commit, and takes areas too
  *     deno task test all        everything
@@ -13,14 +13,10 @@ import { messageOf } from "../src/base/errors.ts";
 import { fromRoot } from "./run.ts";
 import { recordDurations } from "./testing/durations.ts";
 import { skip } from "./testing/job.ts";
-import type { Job } from "./testing/job.ts";
 import { Passes } from "./testing/passes.ts";
 import { prepare } from "./testing/prepare.ts";
-import type { RealJob } from "./testing/real_jobs.ts";
-import { select } from "./testing/selection.ts";
+import { isReal, select } from "./testing/selection.ts";
 import { finish, runJobs } from "./testing/session.ts";
-
-const isReal = (job: Job): job is RealJob => "area" in job;
 
 try {
   const { values, positionals } = parseArgs({

@@ -2,21 +2,33 @@
 import type { Job } from "./job.ts";
 import { okJobs, simulationJobs } from "./plain_jobs.ts";
 import { MAIN_JOB, nameOf, oldestEngineJobs, realJob, realTests, shareLabs } from "./real_jobs.ts";
+import type { RealJob } from "./real_jobs.ts";
 import { FULL_LIMITS_JOB, releaseJobs } from "./tiers.ts";
 
 /**
- * Beside `release`, other words choose among the jobs of that tier. Beside `long`, they add theirs.
+ * Beside `release` or `rest`, other words choose among its jobs. Beside `long`, they add theirs.
  * @throws Error for an unknown word, with the known ones, or for one that chooses no job
  */
 export function select(words: readonly string[]): Job[] {
   if (words.length === 0) return usual();
-  if (!words.includes("release")) return shareLabs(named(words));
-  const areas = words.filter((word) => word !== "release");
-  const isRelease = isIn(releaseJobs());
-  const empty = areas.find((area) => !named([area]).some(isRelease));
-  if (empty) throw new Error(`CI has all jobs of ${empty}: omit the word release to run them`);
-  return shareLabs(areas.length > 0 ? named(areas).filter(isRelease) : releaseJobs());
+  const tier = ["release", "rest"].find((word) => words.includes(word));
+  if (!tier) return shareLabs(named(words));
+  const all = tier === "release" ? releaseJobs() : named([tier]);
+  const areas = words.filter((word) => word !== tier);
+  const empty = areas.find((area) => !named([area]).some(isIn(all)));
+  if (empty) {
+    const problem = tier === "release" ? "CI has all jobs of" : "rest has none of the jobs of";
+    throw new Error(`${problem} ${empty}: omit the word ${tier} to run them`);
+  }
+  return shareLabs(areas.length > 0 ? named(areas).filter(isIn(all)) : all);
 }
+
+/** The areas that have a job in `rest`. */
+export function restAreas(): string[] {
+  return [...new Set(named(["rest"]).filter(isReal).map(({ area }) => area))];
+}
+
+export const isReal = (job: Job): job is RealJob => "area" in job;
 
 const usual = (): Job[] => [...okJobs(), ...simulationJobs("short"), realJob(MAIN_JOB)];
 

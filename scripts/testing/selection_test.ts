@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { longestFirst } from "./durations.ts";
 import { attackFiles, testFilesBelow } from "./files.ts";
-import { select } from "./selection.ts";
+import { restAreas, select } from "./selection.ts";
 
 const names = (...words: string[]) => select(words).map(({ name }) => name);
 const filesOf = (...words: string[]) =>
@@ -11,6 +11,13 @@ Deno.test("CI and the release tier together run every test file once", () => {
   assert.deepEqual([...names(), ...names("rest"), ...names("release")].sort(), names("all").sort());
   const all = ["cli", "client", "contrib", "scripts", "src", "tests", "ui"].flatMap(testFilesBelow);
   assert.deepEqual(filesOf("all").sort(), all.sort());
+});
+
+Deno.test("the areas of rest together run each of its tests once", () => {
+  const tests = (...words: string[]) => names(...words).flatMap((name) => name.split(", "));
+  const split = restAreas().flatMap((area) => tests("rest", area));
+  assert.deepEqual(split.sort(), tests("rest").sort());
+  assert.throws(() => select(["rest", "limits"]), /rest has none of the jobs of limits/);
 });
 
 Deno.test("the areas of safety, the clients, the docs, a journey, an upgrade and IPVS stay in CI", () => {
