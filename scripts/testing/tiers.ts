@@ -63,7 +63,8 @@ const RELEASE_TESTS: readonly string[] = [
   "services/one_off",
   // CI has the same rules in tests/scenario/stacks, and unit tests of the proxy and the mesh.
   "services/half_migrated",
-  // CI has a good and a crashing update in stacks/safe_update, and new leaders in tests/scenario.
+  // CI has a good update, a crashing one and a power cut during the trial in stacks/safe_update,
+  // and new leaders in tests/scenario.
   "services/safe_update_faults",
   // CI has IPVS and ESP on Debian's kernel in vm/mesh_kernel.
   "vm/engines",

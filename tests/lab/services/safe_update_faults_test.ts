@@ -1,10 +1,10 @@
 /** Safe updates with a full disk, and with a power cut of the data's node or the leader at each step. */
 import assert from "node:assert/strict";
-import type { Job } from "../../../src/features/updates/model/update.ts";
-import { until } from "../../support/until.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";
-import { addDisks, cutPower, powerOn, sh, volumesOf } from "../support/power_cuts.ts";
-import { LabRegistry, REGISTRY_SETTINGS } from "../support/registry.ts";
+import { addDisks, sh, volumesOf } from "../support/power_cuts.ts";
+import { REGISTRY_SETTINGS } from "../support/registry.ts";
+import { updateWithPowerCut } from "../support/update_power_cut.ts";
+import type { UpdateStep } from "../support/update_power_cut.ts";
 import { UpdatedShop } from "../support/updated_shop.ts";
 
 const ONLY = Deno.env.get("FLEET_UPDATE_FAULTS") ?? "";
@@ -47,7 +47,7 @@ Deno.test("no fault during an update loses an acknowledged row", async (t) => {
       await isWhole();
     });
 
-    const cuts: readonly (readonly [Job["Step"] | "open", "good" | "crashes"])[] = [
+    const cuts: readonly (readonly [UpdateStep, "good" | "crashes"])[] = [
       ["prepare", "crashes"],
       ["stop", "crashes"],
       ["judge", "crashes"],
@@ -62,28 +62,8 @@ Deno.test("no fault during an update loses an acknowledged row", async (t) => {
           `a power cut of the ${role} at "${at}", with a version that is ${kind}`,
           async () => {
             if (kind === "good" || newest !== kind) await shop.push(newest = kind);
-            await shop.must("stack outdated --refresh shop");
-            const { ID } = await lab.post<{ ID: string }>("h1", "/fleet/stacks/shop/update", {});
-            await until(
-              `the step ${at}`,
-              async () => {
-                const { Job, Last } = await shop.status() ?? {};
-                if (at === "open") return Last?.ID === ID;
-                assert.notEqual(Last?.ID, ID, `the update is over: ${JSON.stringify(Last)}`);
-                return Job?.Step === at;
-              },
-              120_000,
-              10,
-            );
-            await cutPower(lab.host(name));
-            await powerOn(lab.host(name));
-            if (name === shop.desk) await LabRegistry.start(lab.host(name));
-            await until(
-              "the end",
-              async () => (await shop.status().catch(() => {}))?.Last?.ID === ID,
-              300_000,
-            );
-            const { Outcome, Failure } = (await shop.status())!.Last!;
+            const host = lab.host(name);
+            const { Outcome, Failure } = await updateWithPowerCut(lab, shop, { host, at });
             console.log(Outcome, Failure?.Reason ?? "");
             assert.ok(
               ["undone", "unchanged", ...kind === "good" ? ["updated"] : []].includes(Outcome),

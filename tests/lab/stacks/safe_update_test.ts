@@ -1,15 +1,18 @@
-/** Safe updates under a visitor who writes all the time. `safe_update_faults` has the power cuts. */
+/** Safe updates under a visitor who writes all the time. `safe_update_faults` has more power cuts. */
 import assert from "node:assert/strict";
 import { until } from "../../support/until.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";
+import { addDisks } from "../support/power_cuts.ts";
 import { loadProxyImage } from "../support/proxy_image.ts";
 import { REGISTRY_SETTINGS } from "../support/registry.ts";
+import { updateWithPowerCut } from "../support/update_power_cut.ts";
 import { UpdatedShop } from "../support/updated_shop.ts";
 
 const whole = (version: number) => ({ version, lost: [], isMigrated: false });
 
 Deno.test("an update keeps every acknowledged row, whether it works or not", async (t) => {
   await withFleetLab("safe", 2, async (lab) => {
+    await addDisks(lab.host("h2"));
     await Promise.all([lab.form(), loadProxyImage(lab.lab.hosts)]);
     const labels = "fleet.domain: 'shop.lan:8000,http-only'";
     await using shop = await UpdatedShop.start(lab, { labels });
@@ -61,6 +64,14 @@ Deno.test("an update keeps every acknowledged row, whether it works or not", asy
       assert.doesNotMatch(stderr, /hunter2/);
       assert.deepEqual(await shop.serving(), whole(1));
       assert.match(await shop.must("volume ls"), /shop_db@.* set aside/);
+    });
+
+    // The checkpoint is seconds old, and the only way back after the new version's migration.
+    await t.step("a power cut of the data's node during the trial loses no row", async () => {
+      const cut = { host: lab.host("h2"), at: "judge" } as const;
+      const { Outcome, Failure } = await updateWithPowerCut(lab, shop, cut);
+      assert.equal(Outcome, "undone", Failure?.Reason);
+      assert.deepEqual(await shop.serving(), whole(1));
     });
   }, { engineSettings: REGISTRY_SETTINGS });
 });
