@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { fromRoot, importedFiles, sourceFiles } from "./source_files.ts";
+import { importedFiles, sourceFiles, sourceText } from "./source_files.ts";
 import { isLeftOut } from "../support/left_out.ts";
 
 const EXPORT =
@@ -38,7 +38,7 @@ async function unusedExports(files: readonly string[]): Promise<string[]> {
   const usedByProduct = new Map<string, Set<string>>();
   const usedByTests = new Map<string, Set<string>>();
   for (const file of files) {
-    const text = (await Deno.readTextFile(fromRoot(file))).replace(/\/\*[\s\S]*?\*\//g, "");
+    const text = sourceText(file).replace(/\/\*[\s\S]*?\*\//g, "");
     texts.set(file, text);
     const words = wordsOf(text);
     const users = isTestCode(file) ? usedByTests : usedByProduct;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { dirname, relative, resolve } from "node:path";
-import { fromRoot, moduleImports, sourceFiles } from "./source_files.ts";
+import { fromRoot, moduleImports, sourceFiles, sourceText } from "./source_files.ts";
 import { FEATURES } from "../../src/wiring/features.ts";
 
 interface Rule {
@@ -69,7 +69,7 @@ Deno.test("only a feature reads its tables and calls its methods", async () => {
   const wrong: string[] = [];
   for (const file of await sourceFiles(["src"])) {
     if (file.endsWith("_test.ts")) continue;
-    const text = await Deno.readTextFile(fromRoot(file));
+    const text = sourceText(file);
     const uses =
       /\b(?:(?:view|tx|store)\.\w+\(|lookUp\(\w+, |table [=!]== |(?:call|perform)\()\s*"([\w.-]+)"/g;
     for (const [, used = ""] of text.matchAll(uses)) {

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { PROGRAMS, programsOf } from "../../src/base/programs.ts";
 import type { Family } from "../../src/base/programs.ts";
 import { shellCommands } from "./shell_commands.ts";
-import { fromRoot, sourceFiles } from "./source_files.ts";
+import { fromRoot, sourceFiles, sourceText } from "./source_files.ts";
 import { startedPrograms } from "./started_programs.ts";
 
 const FAMILIES: readonly Family[] = ["debian", "fedora", "suse", "arch", "alpine"];
@@ -79,10 +79,10 @@ Deno.test("the table has every program that the code starts", async () => {
     }
   };
   for (const file of await sourceFiles(["src", "cli", "scripts", "client"])) {
-    if (!file.endsWith("_test.ts")) look(file, startedPrograms(file, await read(file)));
+    if (!file.endsWith("_test.ts")) look(file, startedPrograms(file, sourceText(file)));
   }
   for (const file of ["install.sh", ".ci/run", ".ci/release_steps", "scripts/pristine.sh"]) {
-    look(file, shellCommands(await read(file)));
+    look(file, shellCommands(sourceText(file)));
   }
   assert.deepEqual(lacking, []);
   // If the search found no programs, the test would pass without checking anything.
@@ -93,7 +93,7 @@ Deno.test("the table has every program that the tests start on the machine itsel
   const lacking: string[] = [];
   for (const file of await sourceFiles(["tests", "src"])) {
     if (!/^tests|test/.test(file)) continue;
-    for (const name of startedPrograms(file, await read(file), { scripts: false })) {
+    for (const name of startedPrograms(file, sourceText(file), { scripts: false })) {
       if (!name.startsWith("?") && !known(name)) lacking.push(`${file}: ${name}`);
     }
   }
@@ -104,7 +104,7 @@ Deno.test("deno task test installs every program that a unit test needs", async 
   const installed = programsOf("agent", "lab", "unit tests").map(({ name }) => name);
   const needs = new Set<string>();
   for (const file of await sourceFiles(["src", "cli", "scripts", "client", "ui", "tests"])) {
-    for (const [, list] of (await read(file)).matchAll(/^(?:const .* = )?needing\(([^)]*)\)/gm)) {
+    for (const [, list] of sourceText(file).matchAll(/^(?:const .* = )?needing\(([^)]*)\)/gm)) {
       for (const [, need] of list!.matchAll(/"(.+?)"/g)) needs.add(need!);
     }
   }
@@ -136,12 +136,10 @@ Deno.test("install.sh installs what the agent starts; REWRITE=1 writes its list"
   const rows = programsOf("agent").map(({ name, packages }) =>
     [name, ...FAMILIES.map((family) => packages[family]![0])].join(" ")
   );
-  const text = await read("install.sh");
+  const text = sourceText("install.sh");
   const list = /^PROGRAMS='([^']*)'$/m;
   if (Deno.env.get("REWRITE")) {
     const written = text.replace(list, `PROGRAMS='${rows.join("\n")}'`);
     await Deno.writeTextFile(fromRoot("install.sh"), written);
   } else assert.deepEqual(list.exec(text)?.[1]?.split("\n"), rows);
 });
-
-const read = (file: string) => Deno.readTextFile(fromRoot(file));

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { codeOnly, fromRoot, sourceFiles } from "./source_files.ts";
+import { codeOnly, sourceFiles, sourceText } from "./source_files.ts";
 
 const EFFECTS: readonly [RegExp, string][] = [
   [/\bDeno\./, "Deno"],
@@ -36,7 +36,7 @@ async function matching(
 ): Promise<string[]> {
   const found: string[] = [];
   for (const file of files) {
-    const lines = codeOnly(await Deno.readTextFile(fromRoot(file))).split("\n");
+    const lines = codeOnly(sourceText(file)).split("\n");
     lines.forEach((line, i) => {
       for (const [pattern, what] of patterns) {
         if (pattern.test(line)) found.push(`${file}:${i + 1}: uses ${what}`);
@@ -82,7 +82,7 @@ Deno.test("file names are snake_case and name a subject, and no file is too long
       wrong.push(`${file}: name it by its subject`);
     }
     if (!/^[a-z0-9_.]+\.ts$/.test(name)) wrong.push(`${file}: file names are snake_case`);
-    const lines = (await Deno.readTextFile(fromRoot(file))).split("\n").length;
+    const lines = sourceText(file).split("\n").length;
     if (lines > MAX_LINES) wrong.push(`${file}: ${lines} lines; split it by subject`);
   }
   assert.deepEqual(wrong, []);

@@ -1,4 +1,5 @@
-import { dirname, relative, resolve } from "node:path";
+import { existsSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
@@ -10,15 +11,21 @@ export function fromRoot(path: string): string {
 
 /** All TypeScript files under the given paths, relative to the checkout, sorted. */
 export async function sourceFiles(paths: readonly string[]): Promise<string[]> {
-  const out: string[] = [];
-  const visit = async (path: string) => {
-    const info = await Deno.stat(fromRoot(path)).catch(() => undefined);
-    if (info?.isFile && /\.tsx?$/.test(path)) out.push(path);
-    if (!info?.isDirectory) return;
-    for await (const entry of Deno.readDir(fromRoot(path))) await visit(`${path}/${entry.name}`);
+  const below = (path: string, isDirectory: boolean): string[] => {
+    if (!isDirectory) return /\.tsx?$/.test(path) ? [path] : [];
+    return [...Deno.readDirSync(fromRoot(path))]
+      .flatMap(({ name, isDirectory }) => below(`${path}/${name}`, isDirectory));
   };
-  for (const path of paths) await visit(path);
-  return out.sort();
+  return paths.filter((path) => existsSync(fromRoot(path)))
+    .flatMap((path) => below(path, Deno.statSync(fromRoot(path)).isDirectory)).sort();
+}
+
+const texts = new Map<string, string>();
+
+/** A file of the checkout. Several tests read all sources, so each is read once in a process. */
+export function sourceText(file: string): string {
+  if (!texts.has(file)) texts.set(file, Deno.readTextFileSync(fromRoot(file)));
+  return texts.get(file)!;
 }
 
 /** The text with comments and string contents blanked out; line numbers stay the same. */
@@ -32,16 +39,12 @@ export function codeOnly(text: string): string {
 /** Returns the project files that `file` imports, without duplicates. */
 export async function importedFiles(file: string): Promise<string[]> {
   const local = (await moduleImports(file)).filter((specifier) => specifier.startsWith("."));
-  return [
-    ...new Set(
-      local.map((path) => relative(fromRoot("."), resolve(fromRoot(dirname(file)), path))),
-    ),
-  ];
+  return [...new Set(local.map((path) => join(dirname(file), path)))];
 }
 
 /** Specifiers of all static, dynamic and type imports and re-exports of a file. */
 export async function moduleImports(file: string): Promise<string[]> {
-  const text = (await Deno.readTextFile(fromRoot(file))).replace(/\/\*[\s\S]*?\*\//g, "");
+  const text = sourceText(file).replace(/\/\*[\s\S]*?\*\//g, "");
   const pattern =
     /(?:^|[\s;])(?:import|export)\s[^"';]*?from\s*["']([^"']+)["']|(?:^|[\s;])import\s*["']([^"']+)["']|\bimport\(\s*["']([^"']+)["']\s*\)/g;
   return [...text.matchAll(pattern)].map((match) => match[1] ?? match[2] ?? match[3]!);

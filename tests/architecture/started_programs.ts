@@ -8,6 +8,10 @@ const WITH_LISTS = new Set([
 ]);
 const SHELLS = /^(?:.*\/)?(?:ba|da)?sh$/;
 const MAX_DEPTH = 8;
+/** Parsing takes most of the time, and only a file with one of these texts can start a program. */
+const MAY_START = new RegExp(
+  `(?<!\\w)(?:${[...COMMANDS, ...WITH_LISTS].join("|")})[!?.\\s]*[(<]|["']-c["']|#!/bin/sh|set -e`,
+);
 
 type Node = Deno.lint.Node;
 
@@ -25,6 +29,7 @@ export function startedPrograms(
   options: { readonly scripts: boolean } = { scripts: true },
 ): Set<string> {
   const found = new Set<string>();
+  if (!MAY_START.test(source)) return found;
   const values = new Map<string, Node>();
   const starts: Node[] = [];
   const lists: Node[] = [];
