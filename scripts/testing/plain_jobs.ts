@@ -1,6 +1,8 @@
 /** The jobs that need neither root nor an engine. */
+import { relative, resolve } from "node:path";
+import { fromRoot } from "../run.ts";
 import { testFilesBelow, usesRealComponents } from "./files.ts";
-import { testJob } from "./job.ts";
+import { TEST, testJob } from "./job.ts";
 import type { Job } from "./job.ts";
 
 const FOLDERS = ["client", "cli", "src", "ui", "tests", "scripts"];
@@ -15,21 +17,49 @@ const LARGE_FOLDERS = [
   "tests/sim",
 ];
 
+/** The files and folders that the type check covers. */
+export const SOURCES: readonly string[] = ["main.ts", ...FOLDERS];
+
+/** The test files that need no engine. */
+export const plainTests = (): string[] =>
+  FOLDERS.flatMap(testFilesBelow).filter((file) => !usesRealComponents(file));
+
 /** The checks that every commit must pass. */
 export function okJobs(): Job[] {
-  const files = FOLDERS.flatMap(testFilesBelow)
-    .filter((file) => !usesRealComponents(file) && file !== SPEED_TEST);
-  const byFolder = Map.groupBy(
-    files,
-    (file) => LARGE_FOLDERS.find((folder) => file.startsWith(`${folder}/`)) ?? "the other folders",
-  );
   return [
     { name: "format", args: ["fmt", "--check"] },
     { name: "lint", args: ["lint", "--quiet"] },
-    { name: "types", args: ["check", "--quiet", "main.ts", ...FOLDERS] },
-    ...[...byFolder].map(([folder, files]) => testJob(`unit tests of ${folder}`, files)),
-    testJob("speed of hot paths", [SPEED_TEST]),
+    { name: "types", args: ["check", "--quiet", ...SOURCES] },
+    ...plainTestJobs(plainTests(), "unit tests"),
   ];
+}
+
+/** Divides test files among processes. The jobs' names begin with `kind`. */
+export function plainTestJobs(files: readonly string[], kind: string): Job[] {
+  const byFolder = Map.groupBy(
+    files.filter((file) => file !== SPEED_TEST),
+    (file) => LARGE_FOLDERS.find((folder) => file.startsWith(`${folder}/`)) ?? "the other folders",
+  );
+  return [
+    ...[...byFolder].map(([folder, files]) => testJob(`${kind} of ${folder}`, files)),
+    ...files.includes(SPEED_TEST) ? [testJob("speed of hot paths", [SPEED_TEST])] : [],
+  ];
+}
+
+/**
+ * The job for the tests in `paths` that have `filter` in their names. No path stands for all.
+ * @throws Error for a path without such a test
+ */
+export function chosenTestsJob(paths: readonly string[], filter?: string): Job {
+  const all = plainTests();
+  const files = paths.flatMap((path) => {
+    const place = relative(fromRoot(""), resolve(Deno.env.get("INIT_CWD") ?? "", path));
+    const found = all.filter((file) => `${file}/`.startsWith(`${place}/`));
+    if (found.length > 0) return found;
+    throw new Error(`${path} has no unit test: name a _test.ts file, or a lab in deno task test`);
+  });
+  const args = filter === undefined ? TEST : [...TEST, `--filter=${filter}`];
+  return { name: "chosen tests", args, files: paths.length > 0 ? files : all };
 }
 
 /**
