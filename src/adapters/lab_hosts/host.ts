@@ -60,6 +60,8 @@ export class LabHost {
   readonly #lab: LabLayout;
   readonly #hosts: readonly HostLayout[];
   readonly #agent: AgentStart;
+  /** The machine's pids under which these processes were last found. */
+  readonly #lastPids = new Map<Daemon | "first", number | undefined>();
 
   constructor(
     lab: LabLayout,
@@ -268,7 +270,7 @@ export class LabHost {
   pid(daemon: Daemon): number | undefined {
     try {
       const inner = Number(Deno.readTextFileSync(`${this.layout.folder}/${daemon}.pid`));
-      const pid = findInner(this.layout.namespace, inner);
+      const pid = this.#find(daemon, inner);
       return pid !== undefined && isAlive(pid) && isRole(pid, daemon) ? pid : undefined;
     } catch {
       return undefined;
@@ -290,7 +292,13 @@ export class LabHost {
   }
 
   #first(): number | undefined {
-    return findInner(this.layout.namespace, 1);
+    return this.#find("first", 1);
+  }
+
+  #find(role: Daemon | "first", inner: number): number | undefined {
+    const pid = findInner(this.layout.namespace, inner, this.#lastPids.get(role));
+    this.#lastPids.set(role, pid);
+    return pid;
   }
 
   #enter(argv: readonly string[]): string[] {

@@ -39,12 +39,14 @@ export function processesInside(links: ReadonlySet<string>): number[] {
 
 /**
  * Translates `inner`, a pid as seen inside a lab host, to the same process's pid on the real
- * machine. `namespace` is the lab host's network namespace.
+ * machine. `namespace` is the lab host's network namespace. The pid `likely` is checked first,
+ * because a search of all processes takes milliseconds.
  */
-export function findInner(namespace: string, inner: number): number | undefined {
+export function findInner(namespace: string, inner: number, likely?: number): number | undefined {
   const wanted = namespaceLink(namespace);
   if (wanted === undefined) return undefined;
-  return pids().find((pid) => link(pid, "net") === wanted && innerPid(pid) === inner);
+  const matches = (pid: number) => link(pid, "net") === wanted && innerPid(pid) === inner;
+  return likely !== undefined && matches(likely) ? likely : pids().find(matches);
 }
 
 /**
