@@ -4,11 +4,23 @@ import { messageOf } from "../../src/base/errors.ts";
 
 /** Default timeout. Long enough for a leader change or a container start on a busy machine. */
 const PATIENCE_MS = 60_000;
-/**
- * Maximum pause between checks. A pause lasts twice as long as the preceding check, up to this
- * limit. Most checks spawn a process, so polling without a pause would starve other tests of CPU.
- */
+/** The longest pause between checks. */
 const MAX_PAUSE_MS = 400;
+/** In a long wait, a pause may take this share of the time so far, up to the limit. */
+const [LONG_PAUSE_SHARE, MAX_LONG_PAUSE_MS] = [0.1, 1_000];
+/** It is also at most this many times as long as the check, so cheap checks stay frequent. */
+const LONG_PAUSE_CHECKS = 10;
+
+/**
+ * The pause after a check: twice as long as the check, and longer in a long wait. Most checks spawn
+ * a process, so polling without a pause would starve other tests of CPU.
+ */
+function pauseMs(checkMs: number, waitedMs: number): number {
+  return Math.max(
+    Math.min(2 * checkMs, MAX_PAUSE_MS),
+    Math.min(LONG_PAUSE_CHECKS * checkMs, LONG_PAUSE_SHARE * waitedMs, MAX_LONG_PAUSE_MS),
+  );
+}
 
 /**
  * Waits until `ready` returns true. If `ready` throws, for example because a command fails while
@@ -24,6 +36,7 @@ export async function until(
   pollMs = 25,
 ): Promise<void> {
   let failure: unknown;
+  const startMs = performance.now();
   const look = async () => {
     failure = undefined;
     const beganMs = performance.now();
@@ -33,8 +46,8 @@ export async function until(
       if (error instanceof assert.AssertionError) throw error;
       failure = error;
     }
-    const pauseMs = Math.min(2 * (performance.now() - beganMs), MAX_PAUSE_MS);
-    await new Promise((resolve) => setTimeout(resolve, pauseMs));
+    const nowMs = performance.now();
+    await new Promise((resolve) => setTimeout(resolve, pauseMs(nowMs - beganMs, nowMs - startMs)));
     return false;
   };
   try {
