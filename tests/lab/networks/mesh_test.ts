@@ -83,11 +83,10 @@ Deno.test("published ports answer on every node", async (t) => {
       let [good, bad] = [0, 0];
       const load = lab.lab.hosts.map(async ({ name, address }) => {
         while (!stop.signal.aborted) {
-          const { stdout } = await lab.host(name).exec([
-            "sh",
-            "-c",
-            `for i in $(seq 20); do curl -sS -o /dev/null -m 30 -w '%{http_code}\\n' http://${address}:8080/ 2>&1; done`,
-          ]);
+          // The server closes each connection, so every request is balanced anew.
+          const curl = "curl -sS -o /dev/null -m 30 --rate 50/s -w '%{http_code}\\n'";
+          const ask = `${curl} 'http://${address}:8080/?[1-50]' 2>&1`;
+          const { stdout } = await lab.host(name).exec(["sh", "-c", ask]);
           for (const line of stdout.trim().split("\n")) line === "200" ? good++ : bad++;
         }
       });
@@ -96,6 +95,8 @@ Deno.test("published ports answer on every node", async (t) => {
         "h1",
         ...["service", "update", "--detach=false", "--quiet", "--no-resolve-image", "--force"],
         ...["--update-order", "start-first", "--update-parallelism", "1"],
+        // The server ignores SIGTERM. This is for the new tasks, which the next step replaces.
+        ...["--stop-grace-period", "1s"],
         ...["--health-cmd", "curl -sf http://127.0.0.1/", "--health-interval", "300ms", "web"],
       );
       stop.abort();
@@ -107,12 +108,9 @@ Deno.test("published ports answer on every node", async (t) => {
     await t.step("a new node answers, and so does a node without tasks", async () => {
       await lab.docker(
         "h1",
-        "service",
-        "update",
-        "--detach",
-        "--constraint-add",
-        "node.hostname==h3",
-        "web",
+        ...["service", "update", "--detach", "--constraint-add", "node.hostname==h3"],
+        // These tasks stay for most of the test, and each check starts a program.
+        ...["--health-interval", "2s", "web"],
       );
       await until(
         "all on h3",
@@ -159,11 +157,13 @@ services:
     image: ${NETWORK_IMAGE}
     command: sh -c "echo data >/www/index.html; exec httpd -f -p 5432 -h /www"
     networks: [back]
+    stop_grace_period: 1s
   app:
     image: ${NETWORK_IMAGE}
     command: sh -c "while ! curl -sf -m 2 http://db:5432/ >/www/index.html; do sleep 0.2; done; exec httpd -f -p 80 -h /www"
     networks: [back, default]
     ports: ["8081:80"]
+    stop_grace_period: 1s
     deploy: {replicas: 2}
 networks:
   back: {}
@@ -521,6 +521,7 @@ networks:
       await lab.docker(
         "h1",
         ...["service", "create", "--detach", "--no-resolve-image", "--name", "last"],
+        ...["--stop-grace-period", "1s"],
         ...["--mode", "global", "--publish", "8080:80", NETWORK_IMAGE, "sleep", "100000"],
       );
       for (const { name } of lab.lab.hosts) {
