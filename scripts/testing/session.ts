@@ -1,4 +1,5 @@
 /** A test run in a terminal: its lanes, its interrupts, its output and its exit code. */
+import { cpus } from "node:os";
 import { fromRoot, run } from "../run.ts";
 import { stateFolder } from "../../src/adapters/lab_hosts/layout.ts";
 import { longestFirst } from "./durations.ts";
@@ -6,10 +7,12 @@ import type { Job, Result } from "./job.ts";
 import { runInLanes } from "./lanes.ts";
 import type { Lane } from "./lanes.ts";
 import { progressOf, summaryOf } from "./report.ts";
+import { isReal } from "./selection.ts";
 
 const LOGS = "dist/test-logs";
-/** Tests on real components wait for much of their time, so two lanes leave two cores partly idle. */
 const LANES = 3;
+/** Tests on real components wait for half of their time, so they need more lanes to fill two cores. */
+const REAL_LANES = 4;
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 interface RunOptions {
@@ -21,7 +24,7 @@ interface RunOptions {
 /** Runs the jobs and prints a line for each. An interrupt ends them, and then this process. */
 export async function runJobs(
   jobs: readonly Job[],
-  { lanes = LANES, onResult }: RunOptions = {},
+  { lanes = jobs.every(isReal) ? REAL_LANES : LANES, onResult }: RunOptions = {},
 ): Promise<Result[]> {
   await Deno.mkdir(fromRoot(LOGS), { recursive: true });
   console.log(`Jobs to run: ${jobs.length}. Their output is in ${LOGS}.`);
@@ -55,10 +58,29 @@ function labLane(number: number): Lane {
   return { env, clean };
 }
 
+/** The time that all cores have worked and rested since the machine's start. */
+function coreTimes(): { readonly busyMs: number; readonly idleMs: number } {
+  const all = cpus().map(({ times }) => times);
+  return {
+    busyMs: all.reduce((sum, { user, nice, sys, irq }) => sum + user + nice + sys + irq, 0),
+    idleMs: all.reduce((sum, { idle }) => sum + idle, 0),
+  };
+}
+
+const CORES_AT_START = coreTimes();
+
+/** Near 100, only less work shortens a run. Far below, more lanes or fewer waits do. */
+function busyPercent(): number {
+  const now = coreTimes();
+  const busyMs = now.busyMs - CORES_AT_START.busyMs;
+  return Math.round(100 * busyMs / Math.max(1, busyMs + now.idleMs - CORES_AT_START.idleMs));
+}
+
 /** Prints the summary and exits. With `FLEET_TEST_NO_SKIP=1`, a skipped test is a failure. */
 export function finish(results: readonly Result[]): never {
   const skipsFail = Deno.env.get("FLEET_TEST_NO_SKIP") === "1";
   const { text, success } = summaryOf(results, { skipsFail });
-  console.log(`\nDone after ${(performance.now() / 60_000).toFixed(1)} minutes.\n${text}`);
+  const minutes = (performance.now() / 60_000).toFixed(1);
+  console.log(`\nDone after ${minutes} minutes, with the cores ${busyPercent()} % busy.\n${text}`);
   Deno.exit(success ? 0 : 1);
 }
