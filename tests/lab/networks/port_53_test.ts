@@ -8,8 +8,8 @@ import { loadNetworkImage } from "../support/network_image.ts";
 
 const TELLS_CLIENT = udpServer(53, 'join(".", unpack("x4C4", $from))');
 
-Deno.test("a home server keeps its address and its ports", async (t) => {
-  await withFleetLab("home", 2, async (lab) => {
+Deno.test("a name server keeps its address and its port", async (t) => {
+  await withFleetLab("port53", 2, async (lab) => {
     const [h1, h2] = [lab.host("h1"), lab.host("h2")];
     const near = (last: number) => h1.address.replace(/\d+$/, String(last));
     const [address, client] = [near(200), near(254)];
