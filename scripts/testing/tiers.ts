@@ -31,6 +31,12 @@ const RELEASE_TESTS: readonly string[] = [
   "engines/engines",
   // CI has the commands of `fleet lab` in guides/lab_verbs.
   "guides/lab",
+  // These check the home server itself. CI has the quick start on it in guides/quick_start.
+  "home/apps",
+  "home/events",
+  "home/folders",
+  "home/journey_faults",
+  "home/parts",
   // CI has power cuts in managers/power_cut, and install.sh in packages/install and machine_add.
   "installed/walk",
   // CI has NAT and a new address in networks/wireguard, and the agent's probes in virtual time.
@@ -40,8 +46,8 @@ const RELEASE_TESTS: readonly string[] = [
   // CI has a flush, a reboot and an address that follows a task in networks/without_manager.
   "networks/healing",
   "networks/hidden_nodes",
-  "networks/home_server",
   "networks/overlay_trouble",
+  "networks/port_53",
   // CI has a refused and renumbered ingress in networks/compose_networks, and the rest in tests/scenario.
   "networks/renumbering",
   // CI has these rules in tests/scenario, with a model of the engine's resolver.

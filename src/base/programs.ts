@@ -261,6 +261,12 @@ export const PROGRAMS: readonly Program[] = [
     ["cfssl", "golang-cfssl"],
     ["nginx", "nginx-light"],
     ["patchelf", "patchelf"],
+    ["dnsmasq", "dnsmasq-base"],
+    ["mkfs.btrfs", "btrfs-progs"],
+    ["btrfs", "btrfs-progs"],
+    ["bindfs", "bindfs"],
+    ["s6-svscan", "s6"],
+    ["strace", "strace"],
     // Runs the arm64 build. The last package provides the C library that the build needs.
     ["qemu-aarch64-static", "qemu-user-static", "libgcc-s1-arm64-cross"],
   ]),
@@ -275,7 +281,6 @@ export const PROGRAMS: readonly Program[] = [
   ...checked(["benchmarks"], "benchmarks fail", [
     ["caddy", "caddy"],
     ["etcd", "etcd-server"],
-    ["dnsmasq", "dnsmasq-base"],
     ["dnsperf", "dnsperf"],
     ["wrk", "wrk"],
     ["iperf3", "iperf3"],

@@ -1,6 +1,9 @@
 /** Finds the blocks of commands in the guide: README.md and docs/. */
 import { fromRoot } from "../../scripts/run.ts";
 
+/** This page runs on the home server. The other pages share a plain lab. */
+export const QUICK_START = "docs/quick-start.md";
+
 /**
  * A block of commands. The comment above it says how it is tested:
  *

@@ -1,36 +1,30 @@
-/** The folders that differ from host to host, and the boot script that mounts them. */
+/** The folders that differ from host to host, and the script that mounts them at boot. */
 
-/** The home folder of user 1000. */
+/** The home folder, and the value of `HOME`. */
 export const HOME = "/home/homelab";
-/** The data disk's mount point. Without that disk, it is a folder beside the home folder. */
+export const DOCKER_SETTINGS = `${HOME}/.docker/config.json`;
+/** The data disk's mount point. Without that disk, it is a folder on the system disk. */
 export const DATA = "/srv/tank";
 /** Holds one folder for each project. */
 export const PROJECTS = `${DATA}/projects`;
+/** The network share's mount point. */
+export const SHARE = "/srv/nas";
 
 /**
- * `own FOLDER NAME` covers FOLDER with one of the host's own, in which NAME is new. The machine's
- * other entries are mounted into it, because the checkout or a cache can be among them.
+ * Covers a folder with one of the host's own, which has the given new entries. The machine's other
+ * entries are mounted into it, because the checkout or a cache can be among them.
  */
-const OWN = `own() {
-  own=$host/system$1
-  mkdir -p "$own/$2"
-  for entry in "$1"/* "$1"/.[!.]*; do
-    name=\${entry##*/}
-    if [ "$name" = "$2" ]; then continue
-    elif [ -L "$entry" ]; then cp -PTf "$entry" "$own/$name"
-    elif [ -d "$entry" ]; then mkdir -p "$own/$name"; mount --rbind "$entry" "$own/$name"
-    fi
-  done
-  mount --rbind "$own" "$1"
-}`;
-
-/** The script that each host runs at boot. Its argument is the host's folder. */
-export function bootScript(): string {
-  const own = (path: string) => `own ${path.replace(/(?<=.)\//, " ")}`;
-  return `host=$1
-umask 022
-${OWN}
-${own(HOME)}
-${own(DATA)}
-`;
+function cover(folder: string, entries: readonly string[]): string {
+  return `own=$host/system${folder}
+mkdir -p ${entries.map((entry) => `"$host/system${entry}"`).join(" ")}
+for entry in ${folder}/* ${folder}/.[!.]*; do
+  case $entry in ${entries.join("|")}) continue ;; esac
+  if [ -L "$entry" ]; then cp -PTf "$entry" "$host/system$entry"
+  elif [ -d "$entry" ]; then mkdir -p "$host/system$entry"; mount --rbind "$entry" "$host/system$entry"
+  fi
+done
+mount --rbind "$own" ${folder}`;
 }
+
+/** Needs the variable `host`, the host's folder. */
+export const MOUNT_FOLDERS = `${cover("/home", [HOME])}\n${cover("/srv", [DATA, SHARE])}`;

@@ -1,4 +1,5 @@
 import { dirname } from "node:path";
+import { stringify } from "yaml";
 import type { LabHost } from "../../../../src/adapters/lab_hosts/host.ts";
 import { findInner } from "../../../../src/adapters/lab_hosts/leftovers.ts";
 import type { Output } from "../../../../src/adapters/lab_hosts/process.ts";
@@ -6,6 +7,9 @@ import { HOME } from "./folders.ts";
 
 /** No command takes this long, even on a machine that is busy with other tests. */
 const COMMAND_MS = 300_000;
+
+/** What a host starts after it has booted, apart from its engine and its agent. */
+export type StartScript = "disks" | "neighbours";
 
 export interface RunOptions {
   /** The folder in the host. Default: the home folder. */
@@ -22,6 +26,7 @@ export interface RunOptions {
  */
 export class HomeHost {
   readonly labHost: LabHost;
+  readonly #scripts: Record<StartScript, string[]> = { disks: [], neighbours: [] };
 
   constructor(labHost: LabHost) {
     this.labHost = labHost;
@@ -50,11 +55,16 @@ export class HomeHost {
     return this.run(["sh", "-ec", script], options);
   }
 
-  /** Runs a shell script that must succeed, and returns its standard output. */
-  async sh(script: string, options: RunOptions = {}): Promise<string> {
-    const { code, stdout, stderr } = await this.try(script, options);
+  /** Runs a program that must succeed, and returns its standard output. */
+  async must(argv: readonly string[], options: RunOptions = {}): Promise<string> {
+    const { code, stdout, stderr } = await this.run(argv, options);
     if (code === 0) return stdout;
-    throw new Error(`${this.name}: ${script}: exit code ${code}\n${stdout}${stderr}`);
+    throw new Error(`${this.name}: ${argv.join(" ")}: exit code ${code}\n${stdout}${stderr}`);
+  }
+
+  /** Runs a shell script that must succeed, and returns its standard output. */
+  sh(script: string, options: RunOptions = {}): Promise<string> {
+    return this.must(["sh", "-ec", script], options);
   }
 
   /**
@@ -74,7 +84,30 @@ export class HomeHost {
     await Deno.writeTextFile(path, text);
   }
 
+  /** Writes a project's `compose.yaml`. */
+  async writeProject(folder: string, project: object): Promise<void> {
+    await this.write(
+      `${folder}/compose.yaml`,
+      stringify(project, { aliasDuplicateObjects: false }),
+    );
+  }
+
   read(inside: string): Promise<string> {
     return Deno.readTextFile(this.path(inside));
+  }
+
+  /** Runs a script now and in every {@link start}. `$host` is the host's folder in the lab. */
+  async atEveryStart(kind: StartScript, script: string): Promise<void> {
+    await this.#runAtStart(script);
+    this.#scripts[kind].push(script);
+  }
+
+  /** Mounts the disks or starts the neighbours of a host that has booted again. */
+  async start(kind: StartScript): Promise<void> {
+    for (const script of this.#scripts[kind]) await this.#runAtStart(script);
+  }
+
+  async #runAtStart(script: string): Promise<void> {
+    await this.sh(script, { env: { host: this.labHost.layout.folder } });
   }
 }

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { fromRoot } from "../../../scripts/run.ts";
 import { HOME } from "../support/home_server/folders.ts";
-import { HomeServer, PROJECTS, withHomeServer } from "../support/home_server/home_server.ts";
+import { type HomeServer, PROJECTS, withHomeServer } from "../support/home_server/home_server.ts";
 
 const FILES = [`${HOME}/note`, `${PROJECTS}/shop/note`];
 

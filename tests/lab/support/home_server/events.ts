@@ -1,0 +1,121 @@
+/** What happens to a home server. A lasting event returns the function that ends it. */
+import type { Output } from "../../../../src/adapters/lab_hosts/process.ts";
+import { until } from "../../../support/until.ts";
+import { type DiskSpec, mountDisk } from "./disks.ts";
+import type { HomeHost, RunOptions, StartScript } from "./home_host.ts";
+
+export type End = () => Promise<void>;
+export type Start = StartScript | "engine" | "agent";
+
+const USUAL_ORDER: readonly Start[] = ["disks", "neighbours", "engine", "agent"];
+
+/** Shuts the host down and starts it again. For a power cut, use `labHost.crash` and `powerOn`. */
+export async function reboot(host: HomeHost, order = USUAL_ORDER): Promise<void> {
+  await host.labHost.stop("agent");
+  await host.labHost.stop("dockerd");
+  await host.labHost.crash();
+  await powerOn(host, order);
+}
+
+/** Boots the host, and starts what `order` names. Without "disks", its data disk is missing. */
+export async function powerOn(host: HomeHost, order = USUAL_ORDER): Promise<void> {
+  await host.labHost.boot();
+  for (const step of order) {
+    if (step === "engine") await host.labHost.startEngine();
+    else if (step === "agent") await host.labHost.startAgent();
+    else await host.start(step);
+  }
+}
+
+/** dockerd answers nothing, while its containers run on. */
+export async function freezeEngine({ labHost }: HomeHost): Promise<End> {
+  labHost.signal("dockerd", "SIGSTOP");
+  await until("the engine is frozen", () => labHost.isPaused("dockerd"));
+  return () => Promise.resolve(labHost.signal("dockerd", "SIGCONT"));
+}
+
+/** Every access to the layout "network share" waits. */
+export async function hangShare(host: HomeHost): Promise<End> {
+  const signal = async (name: string) => void await host.sh(`kill -${name} $(cat /run/nas.pid)`);
+  await signal("STOP");
+  return () => signal("CONT");
+}
+
+/** Each `fsync` of the running agent and of dockerd takes `delayMs` longer. */
+export async function slowFsyncs(host: HomeHost, delayMs = 2_000): Promise<End> {
+  const { folder } = host.labHost.layout;
+  const pids = `$(cat ${folder}/agent.pid ${folder}/dockerd.pid)`;
+  const untilTraced = (isTraced: boolean) =>
+    until(`strace has ${isTraced ? "attached" : "detached"}`, async () => {
+      const tracers = await host.sh(
+        `for pid in ${pids}; do sed -n 's/^TracerPid:\\s*//p' /proc/$pid/task/*/status; done`,
+      );
+      return tracers.trim().split("\n").every((tracer) => (tracer !== "0") === isTraced);
+    });
+  await host.sh(`setsid -f sh -c 'echo $$ >/run/strace.pid; exec "$@" >/dev/null 2>&1' sh \\
+  strace -f -e trace=fsync,fdatasync -e inject=fsync,fdatasync:delay_enter=${delayMs}ms -p "${pids}"`);
+  await untilTraced(true);
+  return async () => {
+    await host.sh("kill $(cat /run/strace.pid)");
+    await untilTraced(false);
+  };
+}
+
+/** Takes all free room of the disk that holds `folder`. @throws Error if it is the machine's disk */
+export async function fillDisk(host: HomeHost, folder: string): Promise<End> {
+  const filler = `${folder}/filler`;
+  await host.sh(
+    `case $(losetup -n -O BACK-FILE "$(findmnt -nvo SOURCE -T ${folder} | tail -n 1)") in
+  */${host.labHost.layout.folder.split("/").slice(-2).join("/")}/*.disk) ;;
+  *) echo "${folder} is on none of the host's own disks: add one to its parts" >&2; exit 1 ;;
+esac
+sync -f ${folder}
+: >${filler}
+for step in 256M 16M 1M 64K 4K; do
+  while fallocate -o "$(stat -c %s ${filler})" -l $step ${filler} 2>/dev/null; do :; done
+done`,
+  );
+  return async () => void await host.sh(`rm ${filler}`);
+}
+
+/** Replaces a folder by its copy from an archive: the same contents in new inodes. */
+export async function restoreFromTar(host: HomeHost, folder: string): Promise<void> {
+  await host.sh(`mkdir ${folder}.new
+tar -C ${folder} -cf - . | tar -C ${folder}.new --numeric-owner -xpf -
+rm -r ${folder}; mv ${folder}.new ${folder}`);
+}
+
+/** Copies a folder to a new disk, which is then mounted there. The old files lie beneath it. */
+export async function copyToNewDisk(host: HomeHost, folder: string, disk: DiskSpec): Promise<void> {
+  await host.sh(`mkdir /run/old; mount --rbind ${folder} /run/old; mount --make-rprivate /run/old`);
+  await host.atEveryStart("disks", mountDisk(disk, folder));
+  await host.sh(`cp -a /run/old/. ${folder}; umount -l /run/old; rmdir /run/old`);
+}
+
+/**
+ * Runs a command, and interrupts it and its children as Ctrl-C does. `when` gets the output so far.
+ * In the result, `stdout` has both streams.
+ * @throws Error if the command ends first
+ */
+export async function pressCtrlC(
+  host: HomeHost,
+  argv: readonly string[],
+  when: (said: string) => boolean | Promise<boolean>,
+  options: RunOptions = {},
+): Promise<Output> {
+  const file = `/run/typed-${crypto.randomUUID()}`;
+  const script = 'echo $$ >"$0.pid"; exec "$@" >"$0" 2>&1';
+  let hasEnded = false;
+  const running = host.run(["setsid", "--wait", "sh", "-c", script, file, ...argv], options)
+    .finally(() => hasEnded = true);
+  try {
+    await until("the moment for Ctrl-C", async () => hasEnded || await when(await host.read(file)));
+    if (hasEnded) {
+      throw new Error(`${argv.join(" ")} ended before Ctrl-C:\n${await host.read(file)}`);
+    }
+  } finally {
+    if (!hasEnded) await host.try(`kill -INT -$(cat ${file}.pid)`);
+    await running;
+  }
+  return { ...await running, stdout: await host.read(file) };
+}
