@@ -50,7 +50,7 @@ Deno.test("a new level is above every released one", () => {
     items!.split(" ").map((item) => ({ name, level: parseInt(item) }))
   );
   const highest = Math.max(...released.map(({ level }) => level));
-  assert.ok(highest >= 2);
+  assert.ok(highest >= 3);
   for (const { name, level } of RECORDED_LEVELS) {
     assert.ok(
       level > highest || released.some((one) => one.name === name && one.level === level),
