@@ -31,9 +31,9 @@ Deno.test("each table belongs to the kernel or to one feature", () => {
   );
 });
 
-for (const { name, level, tables, file, lines } of RECORDED_LEVELS) {
+for (const { name, level, schemas, file, lines } of RECORDED_LEVELS) {
   Deno.test(`the stored schemas of ${name} change only with its level`, () => {
-    const shapes = tablesIn(tables).flatMap((table) => shape(tables[table] as Schema, table));
+    const shapes = Object.entries(schemas).flatMap(([table, schema]) => shape(schema, table));
     const digest = createHash("sha256").update(shapes.sort().join("\n")).digest("hex").slice(0, 16);
     const recorded = lines.find((line) => line.startsWith(`${level} `));
     assert.ok(recorded, `add the line "${level} ${digest}" to ${file}`);

@@ -1,14 +1,33 @@
 /** Each feature's `levels.txt` has a digest of its stored schemas for each of its levels. */
-import { tablesIn } from "../../src/model/objects.ts";
+import { StackRecord } from "../../src/features/volumes/model/stack_backup.ts";
 import { withKernel } from "../../src/model/levels.ts";
 import { FEATURES } from "../../src/wiring/features.ts";
 import { fromRoot } from "./source_files.ts";
 
-/** The kernel and each feature that has tables, with the lines of its `levels.txt`. */
-export const RECORDED_LEVELS = withKernel(FEATURES)
-  .filter(({ tables }) => tablesIn(tables).length > 0)
-  .map((feature) => {
-    const folder = feature.name === "kernel" ? "src/model" : `src/features/${feature.name}`;
-    const file = `${folder}/levels.txt`;
-    return { ...feature, file, lines: Deno.readTextFileSync(fromRoot(file)).trim().split("\n") };
-  });
+interface Stored {
+  readonly name: string;
+  readonly level: number;
+  readonly schemas: object;
+  readonly file: string;
+}
+
+const OWNERS = withKernel(FEATURES);
+
+const TABLES = OWNERS.map(({ name, level, tables }): Stored => {
+  const folder = name === "kernel" ? "src/model" : `src/features/${name}`;
+  return { name, level, schemas: tables, file: `${folder}/levels.txt` };
+}).filter(({ schemas }) => Object.keys(schemas).length > 0);
+
+/** The record of a stack's backup has schemas of several features, so it has the highest level. */
+const STACK_RECORD: Stored = {
+  name: "stack_record",
+  level: Math.max(...OWNERS.map(({ level }) => level)),
+  schemas: { record: StackRecord },
+  file: "src/features/volumes/record_levels.txt",
+};
+
+/** All stored schemas by their owner, with the lines of the owner's file. */
+export const RECORDED_LEVELS = [...TABLES, STACK_RECORD].map((stored) => ({
+  ...stored,
+  lines: Deno.readTextFileSync(fromRoot(stored.file)).trim().split("\n"),
+}));

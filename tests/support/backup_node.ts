@@ -10,7 +10,7 @@ const signal = new AbortController().signal;
 const PASSWORD = "a long password";
 
 /** A fake engine with its data in `folder`, and one container that uses the volume `db_data`. */
-class OneContainer implements EngineApi {
+export class OneContainer implements EngineApi {
   readonly socket = "/fake.sock";
   readonly calls: string[] = [];
   running = true;
