@@ -524,6 +524,22 @@ const ON_TWO_NODES: Assignments = {
   ],
 };
 
+Deno.test("network sync: an ended task leaves IPVS at once, without an audit", async () => {
+  const { sync, clock, host, end } = setUp();
+  const desired = desiredState(applyToPicture(EMPTY_PICTURE, ON_TWO_NODES), FACTS);
+  host.change({ ...assume(desired, NOTHING_OBSERVED), ipvs: [] });
+  const balanced = () => host.state().ipvs?.[0]?.reals.map(({ address }) => address);
+  sync.apply(ON_TWO_NODES);
+  await clock.settle();
+  deepStrictEqual(balanced(), ["10.0.0.11", "10.0.0.12"]);
+  const { audits } = sync.state();
+  const remove = [{ kind: "endpoint", id: "t2" }] as const;
+  sync.apply({ kind: "incremental", appliesTo: 1, resultsIn: 2, update: [], remove });
+  await clock.settle();
+  deepStrictEqual([balanced(), sync.state().audits], [["10.0.0.11"], audits]);
+  await end();
+});
+
 for (const engine of ["hangs", "is down"]) {
   Deno.test(`network sync: a silent peer is avoided and used again while the engine ${engine}`, async () => {
     const { sync, clock, host, dead, end } = setUp();
