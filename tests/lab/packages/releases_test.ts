@@ -10,7 +10,8 @@ import {
   fill,
   stopUpgraded,
 } from "../support/old_cluster.ts";
-import { OLDER_RELEASES, releasedBinary } from "../support/released.ts";
+import { rollBackWiki } from "../support/old_stack.ts";
+import { OLDER_RELEASES, releasedBinary, RELEASES } from "../support/released.ts";
 import type { Release } from "../support/released.ts";
 import { upgradeOnlyManager } from "../support/single_upgrade.ts";
 import { VERSION } from "../../support/versions.ts";
@@ -19,6 +20,17 @@ import type { Extra } from "../support/old_cluster.ts";
 
 const BROKEN = `#!/bin/sh\n[ "$1" = --version ] && echo "fleet version 0.1.9, broken"\n`;
 const CREATE = "service create -q -d --no-resolve-image --init";
+/** Commands that need a higher level than a release has. */
+const UNKNOWN: Partial<Record<Release, readonly string[]>> = {
+  "3cc8c55": [
+    "policy set --viewer-env names",
+    "user add bob",
+    "policy set --image-cleanup 90%",
+    `${CREATE} --mode replicated-job --schedule @daily busybox true`,
+  ],
+  ee5c4e6: ["policy set --viewer-env names"],
+  a61151d: ["network renumber --yes back", "stack rollback --yes wiki", "stack backup wiki"],
+};
 
 for (const release of OLDER_RELEASES) {
   Deno.test(`the only manager of release ${release} is upgraded and goes back`, (t) =>
@@ -93,14 +105,7 @@ async function walk(t: Deno.TestContext, lab: FleetLab, release: Release, folder
       await ready();
       return false;
     }, 180_000);
-    const newer = isFirst
-      ? [
-        "user add bob",
-        "policy set --image-cleanup 90%",
-        `${CREATE} --mode replicated-job --schedule @daily busybox true`,
-      ]
-      : [];
-    for (const line of ["policy set --viewer-env names", ...newer]) {
+    for (const line of UNKNOWN[release]!) {
       await says("h1", line, 1, /manager h2 has a version .*fleet upgrade --all/);
     }
     assert.match(
@@ -110,7 +115,9 @@ async function walk(t: Deno.TestContext, lab: FleetLab, release: Release, folder
   });
 
   await t.step("a manager can go back while another one is still old", async () => {
-    if (!isFirst) await says("h1", back(await releasedBinary("3cc8c55")), 1, /lacks .*volumes 1/);
+    if (!isFirst) {
+      await says("h1", back(await releasedBinary("3cc8c55")), 1, /lacks .*volumes [1-9]/);
+    }
     await says("h1", back(old), 0, /Warning: this node has no release key/);
     await ready();
     await upgrade("h1");
@@ -139,7 +146,7 @@ async function walk(t: Deno.TestContext, lab: FleetLab, release: Release, folder
       "h1",
       `${back(old)} --all`,
       1,
-      /h[12]: fleet 0\.1\.0 lacks .*demote .*Nothing was changed/,
+      new RegExp(`h[12]: fleet ${RELEASES[release]} lacks .*demote .*Nothing was changed`),
     );
     assert.equal((await lab.get<{ Version: string }>("h3", "/fleet/self/about")).Version, VERSION);
   });
@@ -170,6 +177,10 @@ async function walk(t: Deno.TestContext, lab: FleetLab, release: Release, folder
     assert.equal((await scripts("h3")).length, 1, "three upgrades share one restart script");
     assert.deepEqual(await contents(lab, release, extras), before);
   });
+
+  if (release === "a61151d") {
+    await t.step("a stack rolls back to a version that was a config", () => rollBackWiki(lab));
+  }
 
   await t.step(
     "an old node joins only as a worker, and is promoted after its upgrade",

@@ -10,15 +10,9 @@ import { VERSION } from "../../support/versions.ts";
 import { oldRepo } from "../repos/old_repo.ts";
 import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
-import {
-  beginRequests,
-  contents,
-  fill,
-  openLog,
-  readWiki,
-  stopUpgraded,
-} from "../support/old_cluster.ts";
+import { beginRequests, contents, fill, openLog, stopUpgraded } from "../support/old_cluster.ts";
 import type { Extra } from "../support/old_cluster.ts";
+import { restoreWiki, undoWikiUpdate } from "../support/old_stack.ts";
 import { LAST_RELEASE, releasedBinary } from "../support/released.ts";
 
 const OLD = LAST_RELEASE.version;
@@ -57,12 +51,12 @@ async function walk(t: Deno.TestContext, lab: FleetLab, folder: string): Promise
       FLEET_RELEASE_KEY_FILE: `${folder}/release.pem`,
     });
   // Give every host its own executable, as an installation does.
-  for (const { name } of lab.lab.hosts) {
+  await Promise.all(lab.lab.hosts.map(async ({ name }) => {
     await Deno.mkdir(`${folder}/${name}`);
     await Deno.copyFile(old, `${folder}/${name}/fleet`);
     await lab.host(name).stop("agent");
     await start(name);
-  }
+  }));
   await lab.form({ managers: 2 });
   // The old release then stores snapshots as well as log entries.
   await lab.fleet("h1", "update", "--snapshot-interval", "30");
@@ -72,13 +66,12 @@ async function walk(t: Deno.TestContext, lab: FleetLab, folder: string): Promise
   await lab.converged("web", 3);
   const read = () => contents(lab, LAST_RELEASE.commit, extras);
   const before = await read();
-  const endRequests = beginRequests(lab);
-  cleanup.defer(async () => void await endRequests());
 
   /** Splits a command from the guide into arguments, and points it at this test's releases. */
   const words = (line: string) => [...line.split(" ").slice(1), "--from", releases];
   const all = words("fleet upgrade --all");
   const plan = async () => (await lab.try("h1", ...words("fleet upgrade --all --dry-run"))).stdout;
+  const nodes = (host: string) => lab.get<{ Status: { State: string } }[]>(host, "/nodes");
 
   await t.step("the plan: workers first, the leader last; nothing is changed", async () => {
     const said = await plan();
@@ -102,6 +95,9 @@ async function walk(t: Deno.TestContext, lab: FleetLab, folder: string): Promise
     await Deno.writeTextFile(sums, text);
     assert.match(await plan(), new RegExp(`h3 +worker +${OLD} ->`));
   });
+
+  const endRequests = beginRequests(lab);
+  cleanup.defer(async () => void await endRequests());
 
   await t.step("a build that does not start is rolled back, and ends the upgrade", async () => {
     const { code, stderr } = await lab.try("h1", ...all, "--yes", "--version", BROKEN);
@@ -136,7 +132,7 @@ async function walk(t: Deno.TestContext, lab: FleetLab, folder: string): Promise
     await start("h1");
     // Begin the next step as soon as a leader is elected. The new leader has received no
     // heartbeats yet, so all nodes are still in the state `unknown`.
-    await until("a manager leads", async () => (await lab.try("h2", "node", "ls")).code === 0);
+    await until("a manager leads", async () => (await nodes("h2")).length > 0);
   });
 
   await t.step("another command continues the upgrade", async () => {
@@ -151,8 +147,7 @@ async function walk(t: Deno.TestContext, lab: FleetLab, folder: string): Promise
     assert.match(said, new RegExp(`^h3 +worker +${VERSION}, up to date\n`));
     assert.match(said, /\n(All done|Every node is up to date)\.\n$/);
     await until("all ready", async () => {
-      const { stdout } = await lab.try("h1", "node", "ls", "--format", "{{.Status}}");
-      return stdout.trim() === "Ready\nReady\nReady";
+      return (await nodes("h1")).map(({ Status }) => Status.State).join() === "ready,ready,ready";
     });
     assert.match(await lab.fleet("h1", ...all), /\nEvery node is up to date\.\n$/);
     const trials = await Array.fromAsync(Deno.readDir(`${folder}/h1`));
@@ -168,11 +163,9 @@ async function walk(t: Deno.TestContext, lab: FleetLab, folder: string): Promise
     assert.deepEqual(await read(), before);
   });
 
-  await t.step("a stack rolls back to a version that the old release stored", async () => {
-    assert.equal(await readWiki(lab), "second kept second\n");
-    await lab.fleet("h1", "stack", "rollback", "--yes", "--quiet", "wiki");
-    assert.equal(await readWiki(lab), "first kept first\n");
-  });
+  await t.step("a safe update of the old release is undone", () => undoWikiUpdate(lab));
+
+  await t.step("a stack's backup of the old release is restored", () => restoreWiki(lab));
 
   await t.step("a manager names unknown data, and keeps it", async () => {
     for (const host of ["h3", "h2", "h1"]) await stopUpgraded(lab.host(host).layout.dataDir);

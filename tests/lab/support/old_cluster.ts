@@ -1,6 +1,7 @@
 /** Fills a cluster of a release through that release's own command line, and reads it back. */
 import assert from "node:assert/strict";
 import type { FleetLab } from "./fleet_lab.ts";
+import { WIKI_BACKUP, WIKI_IN_CONFIGS, WIKI_UPDATE } from "./old_stack.ts";
 import type { Release } from "./released.ts";
 import { stateFiles } from "../../../src/adapters/host/data_directory.ts";
 import { DataKeys } from "../../../src/adapters/host/data_keys.ts";
@@ -23,8 +24,10 @@ $create --detach=false --name db --network back --constraint node.role==manager 
   busybox sh -c 'echo row >>/rows/all; exec sleep 9999'
 echo 'a long passphrase' >pass`;
 
+const IMAGE = `
+fleet image push busybox:latest`;
+
 const SECOND = `
-fleet image push busybox:latest
 echo password | fleet registry login -u ann --password-stdin 127.0.0.1:2378
 fleet user add ann
 fleet policy set --volumes stay --image-cleanup 99%
@@ -37,34 +40,15 @@ fleet volume update --copies 2 --every 1h rows
 fleet volume repository --password-file pass "$PWD/restic"
 fleet volume backup rows`;
 
-/** Level 2: a project with two versions, each with its file and its variable, and a channel. */
 const THIRD = `
-mkdir wiki
-cat >wiki/compose.yaml <<'END'
-services:
-  web:
-    image: busybox:latest
-    command: sleep 9999
-    init: true
-    env_file: .env
-    volumes: [./page:/page:ro, notes:/notes]
-volumes: { notes: }
-END
-for word in first second; do
-  (cd wiki; echo $word >page; echo WORD=$word >.env; fleet up --quiet --pull never)
-done
-fleet exec wiki_web.1 -- sh -c 'echo kept >/notes/all'
 fleet notify add ping http://$(fleet node inspect --format {{.Status.Addr}} h3):8080/`;
 
 const SCRIPTS: Record<Release, readonly string[]> = {
   "3cc8c55": [FIRST],
-  ee5c4e6: [FIRST, SECOND],
-  a61151d: [FIRST, SECOND, THIRD],
+  ee5c4e6: [FIRST, IMAGE, SECOND],
+  a61151d: [FIRST, IMAGE, SECOND, WIKI_IN_CONFIGS, THIRD],
+  b97e407: [FIRST, IMAGE, WIKI_UPDATE, SECOND, WIKI_BACKUP, THIRD],
 };
-
-/** The file, the variable and the data of the project that `THIRD` deploys. */
-export const readWiki = (lab: FleetLab): Promise<string> =>
-  lab.fleet("h1", "exec", "wiki_web.1", "--", "sh", "-c", "echo $(cat /page /notes/all) $WORD");
 
 /** Further content for a cluster: a script that adds it, and the words of a verb that lists it. */
 export interface Extra {
@@ -82,7 +66,7 @@ export async function fill(
   const script = `cd "$1"; PATH=$1/h1:$PATH ${SCRIPTS[release].join("")}
 fleet backup --passphrase-file pass old.backup`;
   const { code, stdout, stderr } = await lab.host("h1")
-    .exec(["sh", "-exc", script, "sh", folder, more], { timeoutMs: 180_000 });
+    .exec(["sh", "-exc", script, "sh", folder, more], { timeoutMs: 300_000 });
   assert.equal(code, 0, stdout + stderr);
 }
 
@@ -117,11 +101,11 @@ export async function contents(
     ]),
     ...(SCRIPTS[release].includes(THIRD) ? ["notify ls -q", "stack history wiki 1"] : []),
   ];
-  for (const line of lines) {
+  await Promise.all(lines.map(async (line) => {
     const { code, stdout, stderr } = await lab.try("h1", ...line.split(" "));
     assert.ok(code === 0 && stdout.trim(), `${line}: ${stderr}`);
     found[line] = stdout;
-  }
+  }));
   found["policy"] =
     (await lab.get<{ MovesPerMinute: number }>("h1", "/fleet/policy")).MovesPerMinute;
   for (const { host, id } of [...await lab.containers("web"), ...await lab.containers("db")]) {

@@ -2,11 +2,24 @@ import { fromRoot } from "../../../scripts/run.ts";
 import { withFileLock } from "../../../src/adapters/lab_hosts/lock.ts";
 import { must } from "../../../src/adapters/lab_hosts/process.ts";
 
+/** The version of each release by its commit, oldest first. */
+export const RELEASES = {
+  "3cc8c55": "0.1.0",
+  ee5c4e6: "0.1.0",
+  a61151d: "0.2.0",
+  b97e407: "0.3.0",
+} as const;
+export type Release = keyof typeof RELEASES;
+
+const COMMITS = Object.keys(RELEASES) as Release[];
+const LAST = COMMITS.at(-1)!;
 /** CI upgrades from this release. */
-export const LAST_RELEASE = { commit: "a61151d", version: "0.2.0" } as const;
-/** Both are 0.1.0, so an upgrade from them needs `--force`. */
-export const OLDER_RELEASES = ["3cc8c55", "ee5c4e6"] as const;
-export type Release = typeof LAST_RELEASE.commit | typeof OLDER_RELEASES[number];
+export const LAST_RELEASE = { commit: LAST, version: RELEASES[LAST] } as const;
+/** The release tier upgrades from these, which needs `--force`. */
+export const OLDER_RELEASES: readonly Release[] = COMMITS.slice(0, -1);
+
+export const isBefore = (one: Release, other: Release): boolean =>
+  COMMITS.indexOf(one) < COMMITS.indexOf(other);
 
 const BUILD_MS = 300_000;
 /** Builds commit `$2` of the checkout `$1` with the Deno `$3`, unless the file `$4` exists. */

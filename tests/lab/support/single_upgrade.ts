@@ -5,7 +5,7 @@ import { BINARY, withFleetLab } from "./fleet_lab.ts";
 import type { FleetLab } from "./fleet_lab.ts";
 import { stopUpgraded } from "./old_cluster.ts";
 import { loadProxyImage } from "./proxy_image.ts";
-import { LAST_RELEASE, releasedBinary } from "./released.ts";
+import { isBefore, LAST_RELEASE, releasedBinary } from "./released.ts";
 import type { Release } from "./released.ts";
 
 const UI = "127.0.0.1:2380";
@@ -79,11 +79,13 @@ ADDRESS=${host.address} DOMAIN='${isFirst ? "" : "--domain web.lan:80"}'\n`;
     assert.equal((await host.docker(["ps", "-aq"])).stdout, before.stdout);
   });
 
-  await t.step("its ingress is as before, and can be enlarged under the proxy", async () => {
-    await run("new network inspect ingress | grep -F 10.0.0.0/24");
-    await run("new network renumber --yes ingress | grep -F /19");
-    await works();
-  });
+  if (isBefore(release, "b97e407")) {
+    await t.step("its ingress is as before, and can be enlarged under the proxy", async () => {
+      await run("new network inspect ingress | grep -F 10.0.0.0/24");
+      await run("new network renumber --yes ingress | grep -F /19");
+      await works();
+    });
+  }
 
   await t.step("the new version restores the old backup", async () => {
     await run("new leave --force --yes; new restore --yes old.backup");

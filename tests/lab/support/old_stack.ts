@@ -1,0 +1,63 @@
+/** The stack `wiki` in a cluster of a release: scripts that deploy it, and its use after an upgrade. */
+import assert from "node:assert/strict";
+import type { FleetLab } from "./fleet_lab.ts";
+
+/** Each version has its own file and variable. */
+const PROJECT = `
+mkdir wiki
+cat >wiki/compose.yaml <<'END'
+services:
+  web:
+    image: busybox:latest
+    command: sleep 9999
+    init: true
+    env_file: .env
+    volumes: [./page:/page:ro, notes:/notes]
+volumes: { notes: }
+END
+deploy() (cd wiki; echo $1 >page; echo WORD=$1 >.env; fleet up --quiet --pull never $2)
+note() { fleet exec wiki_web.1 -- sh -c "echo $1 >/notes/all"; }`;
+
+/** Level 2: two versions, stored as configs and secrets. */
+export const WIKI_IN_CONFIGS = `${PROJECT}
+deploy first
+deploy second
+note kept`;
+
+/** Level 3: begins a safe update. Its trial takes 15 s, in which the caller can do other work. */
+export const WIKI_UPDATE = `${PROJECT}
+deploy first
+note checkpoint
+deploy second --safe &
+update=$!`;
+
+/** Level 3: follows {@link WIKI_UPDATE}, and needs a backup repository. */
+export const WIKI_BACKUP = `
+wait $update
+note backup
+fleet stack backup wiki
+note kept`;
+
+/** The file, the data and the variable. */
+const readWiki = (lab: FleetLab): Promise<string> =>
+  lab.fleet("h1", "exec", "wiki_web.1", "--", "sh", "-c", "echo $(cat /page /notes/all) $WORD");
+
+/** Rolls back to a version of {@link WIKI_IN_CONFIGS}. */
+export async function rollBackWiki(lab: FleetLab): Promise<void> {
+  assert.equal(await readWiki(lab), "second kept second\n");
+  await lab.fleet("h1", "stack", "rollback", "--yes", "--quiet", "wiki");
+  assert.equal(await readWiki(lab), "first kept first\n");
+}
+
+/** Brings back the version and the checkpoint from before {@link WIKI_UPDATE}. */
+export async function undoWikiUpdate(lab: FleetLab): Promise<void> {
+  assert.equal(await readWiki(lab), "second kept second\n");
+  await lab.fleet("h1", "stack", "rollback", "--data", "--yes", "--quiet", "wiki");
+  assert.equal(await readWiki(lab), "first checkpoint first\n");
+}
+
+/** Brings back the version and the data of {@link WIKI_BACKUP}. */
+export async function restoreWiki(lab: FleetLab): Promise<void> {
+  await lab.fleet("h1", "stack", "restore", "--yes", "wiki");
+  assert.equal(await readWiki(lab), "second backup second\n");
+}
