@@ -70,11 +70,12 @@ export function affected(changed: readonly string[], { sources, tests }: Checkou
 }
 
 function readersOf(file: string, sources: Checkout["sources"]): string[] {
-  const name = file.split("/").at(-1);
+  const name = RegExp.escape(file.split("/").at(-1)!);
   const marks = DATA.flatMap(([pattern, mark]) => mark && pattern.test(file) ? [mark] : []);
-  marks.push(`"${name}"`, `/${name}"`, `/${name}\``);
-  return [...sources].filter(([, { text }]) => marks.some((mark) => text.includes(mark)))
-    .map(([reader]) => reader);
+  // Comments name files in backticks too, so a template counts only if it has a placeholder.
+  const named = [`["/]${name}"`, `\\}[\\w./-]*/${name}\``];
+  const reads = new RegExp([...named, ...marks.map(RegExp.escape)].join("|"));
+  return [...sources].filter(([, { text }]) => reads.test(text)).map(([reader]) => reader);
 }
 
 /** The modules that a test names to start or read them, as in `new URL("../../main.ts", …)`. */

@@ -25,6 +25,8 @@ const IMPORTS: Record<string, string[]> = {
 };
 const TEXTS: Record<string, string> = {
   "tests/scenario/pipe_test.ts": 'new URL("../../cli/main.ts", import.meta.url)',
+  "src/base/time.ts": "/** See `docs/time.md`. */",
+  "cli/main_test.ts": "read(`${root}/docs/time.md`)",
   "tests/support/cluster.ts": 'fromRoot("install.sh")',
 };
 const CHECKOUT = {
@@ -69,6 +71,10 @@ Deno.test("a deleted file selects its importers, and the tests that start them",
 Deno.test("a file that is read selects the tests that import its reader, and no type check", () => {
   assert.deepEqual(testsOf("install.sh"), ["pet_food", "vet", "cars", "layers"]);
   assert.deepEqual(affected(["install.sh"], CHECKOUT).types, []);
+});
+
+Deno.test("a comment that names a page does not read it", () => {
+  assert.deepEqual(testsOf("docs/time.md"), ["main", "layers"]);
 });
 
 Deno.test("the configuration and files of a new kind are unknown", () => {
