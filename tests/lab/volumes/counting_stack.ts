@@ -10,17 +10,23 @@ import { POSTGRES_IMAGE } from "../support/postgres_image.ts";
 
 const DATABASE = "[ -e /data/db ] || exec /bin/serve-database; " +
   "exec /pg/postgres -D /data/db -c listen_addresses=* -c unix_socket_directories=/tmp";
-/** Notes in `start` what each start finds: its version, the secret, and both counters. */
-const APP = `
-sql() { /pg/psql -h db -U postgres -qtAc "$1" 2>/dev/null; }
-until sql "CREATE TABLE IF NOT EXISTS numbers (n int)"; do sleep 0.2; done
-row=$(sql "SELECT coalesce(max(n), 0) FROM numbers")
-n=0; [ -e /data/numbers ] && n=$(busybox tail -n 1 /data/numbers)
-echo "$VERSION $(cat /run/secrets/word) $n $row" >/tmp/start
+/**
+ * Notes in `start` what each start finds: its version, the secret, and both counters. One psql writes
+ * 50 numbers, because a new one for each would keep half a core busy. It ends at the first error.
+ */
+const APP = String.raw`
+psql() { /pg/psql -h db -U postgres -qtA -v ON_ERROR_STOP=1 "$@" 2>/dev/null; }
+last() { busybox tail -n 1 /data/numbers 2>/dev/null || echo 0; }
+until psql -c "CREATE TABLE IF NOT EXISTS numbers (n int)"; do sleep 0.2; done
+row=$(psql -c "SELECT coalesce(max(n), 0) FROM numbers")
+echo "$VERSION $(cat /run/secrets/word) $(last) $row" >/tmp/start
 while :; do
-  n=$((n + 1)); echo $n >>/data/numbers
-  until sql "INSERT INTO numbers VALUES ($n)"; do sleep 0.1; done
-  sleep 0.02
+  from=$(last)
+  until psql -c "INSERT INTO numbers VALUES ($from)"; do sleep 0.1; done
+  for n in $(busybox seq $((from + 1)) $((from + 50))); do
+    echo "\\! echo $n >>/data/numbers"
+    echo "INSERT INTO numbers VALUES ($n); SELECT pg_sleep(0.02);"
+  done | psql >/dev/null
 done`;
 
 export class CountingStack {
