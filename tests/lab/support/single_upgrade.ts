@@ -31,7 +31,8 @@ get() { curl -fsSm5 --noproxy '*' "$@"; }
 [ -s root ] || old domain root >root
 get --cacert root --resolve web.lan:443:$ADDRESS https://web.lan/ | grep hello
 get -H "Authorization: Bearer $(cat token)" ${UI}/api/nodes
-get -H 'Origin: http://${UI}' --json @login ${UI}/session`;
+# A login hashes the password, which takes seconds on a busy machine.
+get -m 60 -H 'Origin: http://${UI}' --json @login ${UI}/session`;
 
 export const upgradeOnlyManager = (t: Deno.TestContext, release: Release): Promise<void> =>
   withFleetLab("single", 1, (lab) => walk(t, lab, release));
