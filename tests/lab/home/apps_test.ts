@@ -1,7 +1,7 @@
 /** Under Docker Compose, the home server's apps and their updates are what their names say. */
 import assert from "node:assert/strict";
 import { until } from "../../support/until.ts";
-import { REGISTRY_NAME } from "../support/home_server/app_kinds.ts";
+import { REGISTRY_NAME, SLOW_SECONDS } from "../support/home_server/app_kinds.ts";
 import { App, type AppName, type Release } from "../support/home_server/apps.ts";
 import type { HomeHost } from "../support/home_server/home_host.ts";
 import { withHomeServer } from "../support/home_server/home_server.ts";
@@ -72,12 +72,14 @@ async function tryReleases(host: HomeHost, name: AppName, registry: LabRegistry)
       await app.publish(release);
       await sh("docker compose pull --ignore-pull-failures");
     }
+    const beganMs = performance.now();
     const { code, stderr } = await host.try("docker compose up -d --pull never", options);
     // Only Gitea's migration makes Compose wait, and see a failure.
     assert.equal(code !== 0, name === "Gitea" && release === "broken", stderr);
     await CHECKS[name][release]?.(sh, host);
     if (release === "broken") assert.equal(await app.visit(), undefined);
     else await app.untilServes(release);
+    if (release === "slow") assert(performance.now() - beganMs >= SLOW_SECONDS * 1_000);
   }
   await sh("docker compose down");
 }

@@ -2,10 +2,11 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { fromRoot } from "../../../scripts/run.ts";
+import { STACKS_FOLDER } from "../../../src/model/bind_settings.ts";
 import { HOME } from "../support/home_server/folders.ts";
 import { type HomeServer, PROJECTS, withHomeServer } from "../support/home_server/home_server.ts";
 
-const FILES = [`${HOME}/note`, `${PROJECTS}/shop/note`];
+const FILES = [`${HOME}/note`, `${PROJECTS}/shop/note`, `${STACKS_FOLDER}/note`];
 
 async function hasOwnFiles({ hosts }: HomeServer): Promise<void> {
   for (const host of hosts) {

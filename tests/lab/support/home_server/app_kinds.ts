@@ -128,7 +128,7 @@ const PLEX: AppKind = {
   name: "plex",
   base: TOOLS_IMAGE,
   port: 32400,
-  script: `mkdir -p /services/plex
+  script: `mkdir -p /services/plex /usr/bin; ln -sf /bin/s6-supervise /usr/bin
 cat >/services/plex/run <<END
 #!/bin/sh
 [ $RELEASE != broken ] || exit 1

@@ -17,14 +17,34 @@ export async function reboot(host: HomeHost, order = USUAL_ORDER): Promise<void>
   await powerOn(host, order);
 }
 
-/** Boots the host, and starts what `order` names. Without "disks", its data disk is missing. */
+/**
+ * Boots the host, and starts what `order` names. Without "disks", its data disk is missing. An order
+ * with "agent" needs "engine" too.
+ */
 export async function powerOn(host: HomeHost, order = USUAL_ORDER): Promise<void> {
-  await host.labHost.boot();
-  for (const step of order) {
-    if (step === "engine") await host.labHost.startEngine();
-    else if (step === "agent") await host.labHost.startAgent();
-    else await host.start(step);
+  const { labHost } = host;
+  await labHost.boot();
+  for (const [i, step] of order.entries()) {
+    if (step === "agent") return await startAgentBefore(host, order.slice(i + 1));
+    await start(host, step);
   }
+}
+
+function start(host: HomeHost, step: Exclude<Start, "agent">): Promise<void> {
+  return step === "engine" ? host.labHost.startEngine() : host.start(step);
+}
+
+/** An agent answers only once its engine does. Until then, a line in its log shows that it runs. */
+async function startAgentBefore(host: HomeHost, later: readonly Start[]): Promise<void> {
+  const { labHost } = host;
+  const before = await labHost.log("agent");
+  const answering = labHost.startAgent();
+  const startOthers = async () => {
+    if (!later.includes("engine")) await answering;
+    await until("the agent runs", async () => await labHost.log("agent") !== before);
+    for (const step of later) if (step !== "agent") await start(host, step);
+  };
+  await Promise.all([answering, startOthers()]);
 }
 
 /** dockerd answers nothing, while its containers run on. */

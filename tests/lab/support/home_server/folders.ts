@@ -1,4 +1,5 @@
 /** The folders that differ from host to host, and the script that mounts them at boot. */
+import { STACKS_FOLDER } from "../../../../src/model/bind_settings.ts";
 
 /** The home folder, and the value of `HOME`. */
 export const HOME = "/home/homelab";
@@ -27,4 +28,7 @@ mount --rbind "$own" ${folder}`;
 }
 
 /** Needs the variable `host`, the host's folder. */
-export const MOUNT_FOLDERS = `${cover("/home", [HOME])}\n${cover("/srv", [DATA, SHARE])}`;
+export const MOUNT_FOLDERS = `${cover("/home", [HOME])}
+${cover("/srv", [DATA, SHARE])}
+mkdir -p ${STACKS_FOLDER} "$host/system/stacks"
+mount --bind "$host/system/stacks" ${STACKS_FOLDER}`;
