@@ -17,7 +17,7 @@ export interface Affected {
   /** The files to type-check, with all that they import. */
   readonly types: readonly string[];
   readonly tests: readonly string[];
-  /** Tests that load a changed file only because they load all features. */
+  /** Tests that load a changed file, but are not about its feature or are simulations. */
   readonly left: readonly string[];
   /** Changed files without a rule. If there is one, the lists above are incomplete. */
   readonly unknown: readonly string[];
@@ -27,6 +27,8 @@ export interface Affected {
 const FEATURE_LIST = "src/wiring/features.ts";
 /** These tests read all sources and most pages, so they run for every change. */
 const ARCHITECTURE = "tests/architecture/";
+/** These tests can take as long as all other checks of a feature, so its files do not select them. */
+const SIMULATIONS = "tests/sim/";
 
 /**
  * The kinds of files that code reads without importing them. A reader has the file's name in a
@@ -51,16 +53,20 @@ export function affected(changed: readonly string[], { sources, tests }: Checkou
   const importers = reverse(sources, (_, { imports }) => imports);
   const users = reverse(sources, (file, { text, imports }) => [...imports, ...started(file, text)]);
 
-  const near = reach([...code, ...readers], users, FEATURE_LIST);
-  const loading = reach([...code, ...readers], users);
+  const starts = [...code, ...readers];
+  const near = reach(starts, users, FEATURE_LIST);
+  const loading = reach(starts, users);
+  const simulated = reach(starts.filter((file) => !/^src\/features\/\w+\//.test(file)), users);
   const features = featuresOf(near);
   const isAbout = (file: string) =>
     features.some((name) =>
       file.includes(name.replace(/s$/, "")) ||
       sources.get(file)?.imports.some((path) => path.startsWith(`src/features/${name}/`))
     );
-  const isChosen = (file: string) =>
-    file.startsWith(ARCHITECTURE) || near.has(file) || (loading.has(file) && isAbout(file));
+  const isChosen = (file: string) => {
+    if (file.startsWith(SIMULATIONS)) return simulated.has(file);
+    return file.startsWith(ARCHITECTURE) || near.has(file) || (loading.has(file) && isAbout(file));
+  };
   return {
     types: [...reach(code, importers, FEATURE_LIST)].filter((file) => sources.has(file)).sort(),
     tests: tests.filter(isChosen),

@@ -62,6 +62,13 @@ Deno.test("a change of the list of features, or of the kernel beside it, selects
   assert.deepEqual(left, []);
 });
 
+Deno.test("a feature's change leaves the simulations out, and the kernel's selects them", () => {
+  const [sim, feed] = ["tests/sim/pets_test.ts", "src/features/pets/core/feed.ts"];
+  const sources = new Map(CHECKOUT.sources).set(sim, { text: "", imports: [feed] });
+  assert.deepEqual(affected([feed], { sources, tests: [sim] }).left, [sim]);
+  assert.deepEqual(affected(["src/base/time.ts"], { sources, tests: [sim] }).tests, [sim]);
+});
+
 Deno.test("a deleted file selects its importers, and the tests that start them", () => {
   const { tests, types } = affected(["cli/deleted.ts"], CHECKOUT);
   assert.deepEqual(short(tests), ["pipe", "main", "layers"]);

@@ -53,8 +53,8 @@ export async function changedPlan(revision?: string): Promise<Plan> {
       `This run had ${tests.length} of the ${checkout.tests.length} test files of \`deno task ok\`.`,
       ...left.length > 0
         ? [
-          `Of the others, ${left.length} load a changed file with the list of all features (${LEFT_LIST}).`,
-          "Only `deno task ok` runs those, and checks the types of that list's importers.",
+          `Of the others, ${left.length} also load a changed file: see ${LEFT_LIST}.`,
+          "Only `deno task ok` runs those and checks all types.",
         ]
         : [],
     ].join("\n"),
