@@ -46,6 +46,7 @@ const LONGEST: readonly string[] = [
   "vm/service",
   "packages/debian13",
   "packages/releases",
+  "stacks/compose_judge_seeds",
 ];
 
 /** `tests/lab/services/logs_test.ts` is `services/logs`. */

@@ -1,0 +1,64 @@
+/** `fleet compose` beside Docker Compose. tests/lab/support/judge/README.md explains the judge. */
+import assert from "node:assert/strict";
+import { describe, subjectOf } from "../support/judge/differences.ts";
+import { FAULTS } from "../support/judge/faults.ts";
+import { INTENDED } from "../support/judge/intended.ts";
+import { withJudge } from "../support/judge/judge.ts";
+import type { Judge } from "../support/judge/judge.ts";
+import type { Known } from "../support/judge/known.ts";
+import { parseScript } from "../support/judge/script.ts";
+import { search } from "../support/judge/search.ts";
+import { allSettled } from "../support/judge/trial.ts";
+
+const SEEDS = [5, 7];
+
+/** Returns a complaint unless the entry's example shows its difference. */
+async function tryExample(judge: Judge, entry: Known): Promise<string[]> {
+  const { example, hosts = 1 } = entry;
+  const { findings } = await judge.run(parseScript(example), { hosts: [hosts], alone: hosts > 1 });
+  const others = findings.filter(({ known }) => !known).map(({ difference }) =>
+    describe(difference)
+  );
+  if (others.length > 0) return [`"${entry.name}" does not explain: ${others.join("; ")}`];
+  const differs = findings.some(({ known }) => known === entry);
+  return differs ? [] : [`"${entry.name}" no longer differs: remove it from its list`];
+}
+
+Deno.test("fleet compose differs from Docker Compose only as the lists say", async (t) => {
+  await withJudge("judge", async (judge) => {
+    await t.step("the judge sees variables, files, names and ports", async () => {
+      const { findings, facts } = await judge.run(
+        parseScript(`add db back-network; add web variable volume local-port alias
+        compose up -d; compose up -d`),
+      );
+      const ofWeb = facts.filter(({ service }) => service === "web" || service === undefined);
+      const lines = ofWeb.map((fact) => `${subjectOf(fact)} ${fact.value}`);
+      assert.deepEqual(lines.filter((line) => !/PATH|HOME/.test(line)).sort(), [
+        "exit code 0",
+        "port web-from-its-host answers",
+        "web: container untouched",
+        "web: file /tmp/web is from step 3",
+        "web: file /volume/web is from step 3",
+        "web: name PROJECT-web-1 answers",
+        "web: name web answers",
+        "web: name web-alias answers",
+        "web: running 1",
+        "web: running at return 1",
+        "web: variable COLOUR red",
+        "web: variable VERSION 1",
+      ]);
+      assert.deepEqual(findings.map(({ difference }) => describe(difference)), []);
+    });
+
+    await t.step("each entry of the lists still differs", async () => {
+      const entries = [...FAULTS, ...INTENDED];
+      const complaints = await allSettled(entries.map((entry) => tryExample(judge, entry)));
+      assert.deepEqual(complaints.flat(), []);
+    });
+
+    await t.step(`seeds ${SEEDS.join(", ")} show no other difference`, async () => {
+      const { unknown } = await search(judge, { seeds: SEEDS, maxShrinks: 1, log: console.log });
+      assert.equal(unknown.length, 0, unknown.join("\n\n"));
+    });
+  });
+});

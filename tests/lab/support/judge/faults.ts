@@ -1,0 +1,103 @@
+/** Differences that are faults of fleet. Remove an entry with its mend. */
+import { after, at, fails, had, hasFlag, isKept, isReplaced, wasRunning } from "./known.ts";
+import type { Known } from "./known.ts";
+
+export const FAULTS: readonly Known[] = [
+  {
+    name: "stop and start lose a container and its files",
+    example: "add web; compose up -d; compose stop; compose start",
+    explains: (d) => isReplaced(d) && at(d, "start") && !wasRunning(d),
+  },
+  {
+    name: "restart loses a container and its files",
+    example: "add web; compose up -d; compose restart",
+    explains: (d) => isReplaced(d) && at(d, "restart"),
+  },
+  {
+    name: "up and run replace a container that has stopped",
+    example: "add web; compose up -d; finish web; compose up -d",
+    explains: (d) => isReplaced(d) && at(d, "up", "run") && !wasRunning(d),
+  },
+  {
+    name: "up replaces a container that only has to restart with its dependency",
+    example: "add db; add web restarts-with-db; compose up -d; add db variable; compose up -d",
+    explains: (d) => isReplaced(d) && at(d, "up") && had(d, "restarts-with-db"),
+  },
+  {
+    name: "cp fails on a stopped service",
+    example: "add web; compose up -d; compose stop; compose cp web:/etc/group .",
+    explains: (d) =>
+      fails(d) && at(d, "cp") && /is stopped and has no container/.test(d.said.fleet),
+  },
+  {
+    name: "up ignores a new image from docker build",
+    example: "add web own-image; compose up -d; rebuild-own-image; compose up -d",
+    explains: (d) =>
+      after(d, "rebuild-own-image") && had(d, "own-image") &&
+      (isKept(d) || d.detail === "OWN" || /No such image: p\d+-own/.test(d.said.fleet)),
+  },
+  {
+    name: "an image from docker build does not reach other nodes",
+    hosts: 2,
+    example: "add side folder; compose up -d; add web own-image; compose up -d",
+    explains: (d) => d.hosts === 2 && /No such image: p\d+-own/.test(d.said.fleet),
+  },
+  {
+    name: "up starts other services although an image does not exist",
+    example: "add db; add web unknown-tag; compose up -d",
+    explains: (d) => at(d, "up", "run") && /app:typo: not found/.test(d.said.compose),
+  },
+  {
+    name: "up returns while the containers that it removes still run",
+    example: "add web slow-stop; compose up -d; compose up -d --scale web=0",
+    explains: (d) =>
+      d.aspect === "running at return" && at(d, "up") && d.fleet > d.compose &&
+      (hasFlag(d, "--remove-orphans", "--scale") || d.fleet === "2"),
+  },
+  {
+    name: "up succeeds although the migration of an unchanged service fails",
+    example: "add job; add web needs-job; compose up -d; add job failing; compose up -d",
+    explains: (d) =>
+      d.aspect === "exit code" && d.fleet === "0" &&
+      /didn't complete successfully/.test(d.said.compose),
+  },
+  {
+    name: "up waits for the health of a service without a check, and succeeds",
+    example: "add db; add web needs-healthy-db; compose up -d",
+    explains: (d) => d.aspect === "exit code" && /no healthcheck configured/.test(d.said.compose),
+  },
+  {
+    name: "an attached up does not end with the job that it names",
+    example: "add db; add job needs-db; compose up job",
+    explains: (d) => d.fleet === "hangs" && at(d, "up") && !hasFlag(d, "-d"),
+  },
+  {
+    name: "a failed post_start hook ends the container",
+    example: "add web failing-hook; compose up -d",
+    explains: (d) => d.aspect !== "container" && /hook exited with status 1/.test(d.said.compose),
+  },
+  {
+    name: "a missing env_file of an unused service blocks the command",
+    example: "add web; add side profile missing-env-file; compose up -d",
+    explains: (d) => fails(d) && /missing.env cannot be read/.test(d.said.fleet),
+  },
+  {
+    name: "create and scale are missing",
+    example: "add web; compose create",
+    explains: (d) => fails(d) && at(d, "create", "scale"),
+  },
+  {
+    name: "a member of another service's network waits for ever for a folder on another node",
+    hosts: 2,
+    example: "add side folder; add db; compose up -d; add web network-of-db folder; compose up -d",
+    explains: (d) =>
+      d.hosts === 2 && d.fleet === "hangs" && had(d, "network-of-db") &&
+      had(d, "folder", "shared-folder"),
+  },
+  {
+    name: "up fails if services come to need one node, and their data is on two",
+    hosts: 2,
+    example: "add db volume; add web volume; compose up -d; add web network-of-db; compose up -d",
+    explains: (d) => fails(d) && /its volumes are on different nodes/.test(d.said.fleet),
+  },
+];
