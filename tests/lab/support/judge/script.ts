@@ -29,7 +29,7 @@ export type Step =
 
 export type Script = readonly Step[];
 
-export function lineOf(step: Step): string {
+function lineOf(step: Step): string {
   return [
     step.kind,
     ..."service" in step ? [step.service] : [],
