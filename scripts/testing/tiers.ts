@@ -69,7 +69,7 @@ const RELEASE_TESTS: readonly string[] = [
   "services/one_off",
   // CI has the same rules in tests/scenario/stacks, and unit tests of the proxy and the mesh.
   "services/half_migrated",
-  // CI has a good update, a crashing one and a power cut during the trial in stacks/safe_update,
+  // CI has a good update, a crashing one and a power cut on the way back in stacks/safe_update,
   // and new leaders in tests/scenario.
   "services/safe_update_faults",
   // CI has a few seeds, and the example of each known difference, in stacks/compose_judge.

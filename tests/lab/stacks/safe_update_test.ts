@@ -66,9 +66,9 @@ Deno.test("an update keeps every acknowledged row, whether it works or not", asy
       assert.match(await shop.must("volume ls"), /shop_db@.* set aside/);
     });
 
-    // The checkpoint is seconds old, and the only way back after the new version's migration.
-    await t.step("a power cut of the data's node during the trial loses no row", async () => {
-      const cut = { host: lab.host("h2"), at: "judge" } as const;
+    // By then the new version has dropped the table, so only the checkpoint has the rows.
+    await t.step("a power cut of the data's node on the way back loses no row", async () => {
+      const cut = { host: lab.host("h2"), at: "undo" } as const;
       const { Outcome, Failure } = await updateWithPowerCut(lab, shop, cut);
       assert.equal(Outcome, "undone", Failure?.Reason);
       assert.deepEqual(await shop.serving(), whole(1));

@@ -36,10 +36,13 @@ export async function updateWithPowerCut(
   await cutPower(host);
   await powerOn(host);
   if (host.name === shop.desk) await LabRegistry.start(host);
-  await until(
-    "the end",
-    async () => (await shop.status().catch(() => {}))?.Last?.ID === ID,
-    END_MS,
-  );
+  const hasEnded = async () => (await shop.status().catch(() => {}))?.Last?.ID === ID;
+  await until("the end", hasEnded, END_MS).catch(async (error: unknown) => {
+    for (const line of ["stack ps --no-trunc shop", "service logs --tail 10 shop_app"]) {
+      const { stdout, stderr } = await shop.fleet(line);
+      console.log(stdout + stderr);
+    }
+    throw error;
+  });
   return (await shop.status())!.Last!;
 }
