@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { GitServer } from "../../support/repos/git_server.ts";
 import { until } from "../../support/until.ts";
-import { withFleetLab } from "../support/fleet_lab.ts";
+import { withHomeServer } from "../support/home_server/home_server.ts";
 
 const on = (host: string) => ({
   deploy: {
@@ -29,7 +29,7 @@ const SHOP = compose({
 }, { volumes: { html: {} } });
 
 Deno.test("the paths of a project", async (t) => {
-  await withFleetLab("paths", 2, async (lab) => {
+  await withHomeServer("paths", { hosts: 2 }, async ({ lab }) => {
     const sh = async (host: string, line: string) => {
       const { code, stdout, stderr } = await lab.host(host)
         .exec(["sh", "-ec", line], { timeoutMs: 90_000 });
@@ -42,13 +42,7 @@ Deno.test("the paths of a project", async (t) => {
       return (await lab.docker(host, "exec", id, "sh", "-c", line)).trim();
     };
     const up = (before = ":") => sh("h1", `cd /srv/shop; ${before}; fleet up`);
-    for (const host of ["h1", "h2"]) {
-      await sh(
-        host,
-        "for d in /srv /var/lib/fleet-stacks; do mkdir -p $d; mount -t tmpfs own $d; done",
-      );
-      await sh(host, "mkdir -p /srv/shop/old");
-    }
+    for (const host of ["h1", "h2"]) await sh(host, "mkdir -p /srv/shop/old");
     await lab.form({ managers: 1 });
 
     await t.step("data stays with the project, and files travel with their modes", async () => {
