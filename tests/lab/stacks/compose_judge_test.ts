@@ -10,7 +10,7 @@ import { parseScript } from "../support/judge/script.ts";
 import { search } from "../support/judge/search.ts";
 import { allSettled } from "../support/judge/trial.ts";
 
-const SEEDS = [5, 7];
+const SEEDS = [7, 22, 30];
 
 /** Returns a complaint unless the entry's example shows its difference. */
 async function tryExample(judge: Judge, entry: Known): Promise<string[]> {

@@ -2,8 +2,8 @@
 import { randomInt, SeededRandom } from "../../../../src/base/random.ts";
 import type { Random } from "../../../../src/base/random.ts";
 import { activeTraits, SERVICES, servicesOf, TRAITS } from "./project.ts";
-import type { Editable, Project, Service, Trait } from "./project.ts";
-import { parseScript, projectAfter, verbOf } from "./script.ts";
+import type { Project, Service, Trait } from "./project.ts";
+import { parseScript, projectAfter, textOf, verbOf } from "./script.ts";
 import type { Script, Step } from "./script.ts";
 
 /** A script has about this many steps after its first `up`. */
@@ -44,7 +44,7 @@ const EVENTS: Weights = {
   ...{ "prune": 1, "restart-engine": 1, "reboot": 1 },
 };
 /** The edits and events that matter to a service with a trait. */
-const CHANGES: Partial<Record<Trait, readonly (`edit ${Editable}` | string)[]>> = {
+const CHANGES: Partial<Record<Trait, readonly string[]>> = {
   "interpolated": ["edit .env"],
   "env-file": ["edit app.env"],
   "config-file": ["edit app.conf"],
@@ -75,6 +75,10 @@ export function generate(seed: number): Script {
     random.float() < { db: 0.8, job: 0.25, web: 1, side: 0.25 }[service]
   );
   const script: Step[] = services.map((service) => newService(random, service));
+  // Without a check, the script would end at its first command.
+  if (services.includes("db") && /needs-healthy-db/.test(textOf(script))) {
+    script.push(...parseScript("add db healthy"));
+  }
   script.push(...parseScript("compose up -d"));
   for (let i = 0; i < STEPS; i++) script.push(nextStep(random, script));
   return script;
