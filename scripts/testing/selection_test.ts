@@ -22,7 +22,8 @@ Deno.test("the areas of rest together run each of its tests once", () => {
 
 Deno.test("the areas of safety, the clients, the docs, a journey, an upgrade and IPVS stay in CI", () => {
   const kept = new RegExp(
-    "/(sim|managers|volumes|security|images|stacks)/|/guides/(?!lab_test)|" +
+    "/(sim|managers|volumes|security|images)/|/guides/(?!lab_test)|" +
+      "/stacks/(?!compose_judge_seeds_test)|" +
       "/(.*chaos|draining|mesh|domains|clients|passthrough|journey|upgrade|mesh_kernel)_test",
   );
   const attacks = attackFiles();
