@@ -18,19 +18,28 @@ try {
     options: { filter: { type: "string" } },
   });
   if (word === "unit" && (more.length > 0 || filter !== undefined)) {
-    finish(await runJobs([chosenTestsJob(more, filter)]));
+    const results = await runJobs([chosenTestsJob(more, filter)]);
+    const isEmpty = results.every(({ passed, failed, skipped }) =>
+      passed + failed + skipped.length === 0
+    );
+    if (filter !== undefined && isEmpty) {
+      throw new Error(`no test has "${filter}" in its name: correct --filter, or omit it`);
+    }
+    finish(results);
   }
-  if (filter !== undefined || more.length > (word === "changed" ? 1 : 0)) {
+  const jobs = okJobs().filter(({ name }) => name.startsWith(word));
+  const isKnown = word === "changed" ? more.length <= 1 : more.length === 0 && jobs.length > 0;
+  if (filter !== undefined || !isKnown) {
     throw new Error(`ok does not take ${Deno.args.join(" ")}: scripts/ok.ts lists its arguments`);
   }
   if (word === "changed") {
-    const { jobs, before, after } = await changedPlan(more[0]);
-    console.log(before);
-    const results = await runJobs(jobs);
-    console.log(`\n${after}`);
+    const plan = await changedPlan(more[0]);
+    console.log(plan.before);
+    const results = await runJobs(plan.jobs);
+    console.log(`\n${plan.after}`);
     finish(results);
   }
-  finish(await runJobs(okJobs().filter(({ name }) => name.startsWith(word))));
+  finish(await runJobs(jobs));
 } catch (error) {
   console.error(messageOf(error));
   Deno.exit(1);

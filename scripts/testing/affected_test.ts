@@ -107,3 +107,8 @@ Deno.test("each kind of data selects its readers in this checkout", async () => 
   const missed = readers.filter(([file, test]) => !affected([file], checkout).tests.includes(test));
   assert.deepEqual(missed, []);
 });
+
+Deno.test("the levels of a backup's record do not select all checks", () => {
+  const checkout = { sources: new Map(), tests: [] };
+  assert.deepEqual(affected(["src/features/volumes/record_levels.txt"], checkout).unknown, []);
+});

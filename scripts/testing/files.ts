@@ -1,9 +1,10 @@
 import { fromRoot } from "../run.ts";
 import { existsSync } from "node:fs";
 
-/** The test files below a folder of the checkout, sorted. */
+/** The test files below a folder of the checkout, sorted, without editors' hidden files. */
 export function testFilesBelow(folder: string): string[] {
   return [...Deno.readDirSync(fromRoot(folder))].flatMap(({ name, isDirectory }) => {
+    if (name.startsWith(".")) return [];
     const path = `${folder}/${name}`;
     return isDirectory ? testFilesBelow(path) : name.endsWith("_test.ts") ? [path] : [];
   }).sort();

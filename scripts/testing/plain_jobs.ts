@@ -54,7 +54,7 @@ export function chosenTestsJob(paths: readonly string[], filter?: string): Job {
   const all = plainTests();
   const files = paths.flatMap((path) => {
     const place = relative(fromRoot(""), resolve(Deno.env.get("INIT_CWD") ?? "", path));
-    const found = all.filter((file) => `${file}/`.startsWith(`${place}/`));
+    const found = all.filter((file) => place === "" || `${file}/`.startsWith(`${place}/`));
     if (found.length > 0) return found;
     throw new Error(`${path} has no unit test: name a _test.ts file, or a lab in deno task test`);
   });

@@ -13,7 +13,8 @@ export function fromRoot(path: string): string {
 export async function sourceFiles(paths: readonly string[]): Promise<string[]> {
   const below = (path: string, isDirectory: boolean): string[] => {
     if (!isDirectory) return /\.tsx?$/.test(path) ? [path] : [];
-    return [...Deno.readDirSync(fromRoot(path))]
+    // Editors keep hidden files beside an open one, such as the dangling link `.#main.ts`.
+    return [...Deno.readDirSync(fromRoot(path))].filter(({ name }) => !name.startsWith("."))
       .flatMap(({ name, isDirectory }) => below(`${path}/${name}`, isDirectory));
   };
   return paths.filter((path) => existsSync(fromRoot(path)))
