@@ -72,7 +72,7 @@ const RELEASE_TESTS: readonly string[] = [
   // CI has a good update, a crashing one and a power cut on the way back in stacks/safe_update,
   // and new leaders in tests/scenario.
   "services/safe_update_faults",
-  // CI has a few seeds, and the example of each known difference, in stacks/compose_judge.
+  // CI has a few seeds, and the example of each known fault, in stacks/compose_judge.
   "stacks/compose_judge_seeds",
   // CI has IPVS and ESP on Debian's kernel in vm/mesh_kernel.
   "vm/engines",

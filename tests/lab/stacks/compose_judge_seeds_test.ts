@@ -1,13 +1,21 @@
-/** A longer run of `deno task judge`, with fixed seeds. */
+/** The longer part of compose_judge_test.ts. */
 import assert from "node:assert/strict";
+import { tryExamples } from "../support/judge/examples.ts";
+import { INTENDED } from "../support/judge/intended.ts";
 import { withJudge } from "../support/judge/judge.ts";
 import { search } from "../support/judge/search.ts";
 
 const SEEDS = Array.from({ length: 60 }, (_, i) => i + 1);
 
-Deno.test(`${SEEDS.length} generated scripts show only the listed differences`, async () => {
+Deno.test("many generated scripts show only the listed differences", async (t) => {
   await withJudge("seeds", async (judge) => {
-    const { unknown } = await search(judge, { seeds: SEEDS, maxShrinks: 1, log: console.log });
-    assert.equal(unknown.length, 0, unknown.join("\n\n"));
+    await t.step("each intended difference still differs", async () => {
+      assert.deepEqual(await tryExamples(judge, INTENDED), []);
+    });
+
+    await t.step(`seeds 1 to ${SEEDS.length}`, async () => {
+      const { unknown } = await search(judge, { seeds: SEEDS, maxShrinks: 1, log: console.log });
+      assert.equal(unknown.length, 0, unknown.join("\n\n"));
+    });
   });
 });

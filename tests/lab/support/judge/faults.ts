@@ -1,5 +1,19 @@
 /** Differences that are faults of fleet. Remove an entry with its mend. */
-import { after, at, fails, had, hasFlag, isKept, isReplaced, wasRunning } from "./known.ts";
+import {
+  after,
+  anyHad,
+  at,
+  fails,
+  had,
+  hasFlag,
+  isCount,
+  isDbTouched,
+  isFor,
+  isKept,
+  isReplaced,
+  succeeds,
+  wasRunning,
+} from "./known.ts";
 import type { Known } from "./known.ts";
 
 export const FAULTS: readonly Known[] = [
@@ -11,7 +25,9 @@ export const FAULTS: readonly Known[] = [
   {
     name: "restart loses a container and its files",
     example: "add web; compose up -d; compose restart",
-    explains: (d) => isReplaced(d) && at(d, "restart"),
+    explains: (d) =>
+      isReplaced(d) && at(d, "restart") &&
+      (isFor(d, d.service) || isFor(d, "db") && had(d, "restarts-with-db")),
   },
   {
     name: "up and run replace a container that has stopped",
@@ -21,7 +37,9 @@ export const FAULTS: readonly Known[] = [
   {
     name: "up replaces a container that only has to restart with its dependency",
     example: "add db; add web restarts-with-db; compose up -d; add db variable; compose up -d",
-    explains: (d) => isReplaced(d) && at(d, "up") && had(d, "restarts-with-db"),
+    explains: (d) =>
+      isReplaced(d) && at(d, "up") && had(d, "restarts-with-db") &&
+      (isDbTouched(d) || hasFlag(d, "--force-recreate")),
   },
   {
     name: "cp fails on a stopped service",
@@ -45,7 +63,7 @@ export const FAULTS: readonly Known[] = [
   {
     name: "up starts other services although an image does not exist",
     example: "add db; add web unknown-tag; compose up -d",
-    explains: (d) => at(d, "up", "run") && /app:typo: not found/.test(d.said.compose),
+    explains: (d) => (isCount(d) || isReplaced(d)) && /app:typo: not found/.test(d.said.compose),
   },
   {
     name: "up returns while the containers that it removes still run",
@@ -58,13 +76,13 @@ export const FAULTS: readonly Known[] = [
     name: "up succeeds although the migration of an unchanged service fails",
     example: "add job; add web needs-job; compose up -d; add job failing; compose up -d",
     explains: (d) =>
-      d.aspect === "exit code" && d.fleet === "0" &&
+      succeeds(d) &&
       /didn't complete successfully/.test(d.said.compose),
   },
   {
     name: "up waits for the health of a service without a check, and succeeds",
     example: "add db; add web needs-healthy-db; compose up -d",
-    explains: (d) => d.aspect === "exit code" && /no healthcheck configured/.test(d.said.compose),
+    explains: (d) => succeeds(d) && /no healthcheck configured/.test(d.said.compose),
   },
   {
     name: "an attached up does not end with the job that it names",
@@ -74,7 +92,8 @@ export const FAULTS: readonly Known[] = [
   {
     name: "a failed post_start hook ends the container",
     example: "add web failing-hook; compose up -d",
-    explains: (d) => d.aspect !== "container" && /hook exited with status 1/.test(d.said.compose),
+    explains: (d) =>
+      (isCount(d) || succeeds(d)) && /hook exited with status 1/.test(d.said.compose),
   },
   {
     name: "a missing env_file of an unused service blocks the command",
@@ -92,6 +111,11 @@ export const FAULTS: readonly Known[] = [
     explains: (d) => after(d, "unpack-folder") && /--start-empty|volume reset/.test(d.said.fleet),
   },
   {
+    name: "up accepts replicas with one container name",
+    example: "add web replicas container-name; compose up -d",
+    explains: (d) => succeeds(d) && /container name must be unique/.test(d.said.compose),
+  },
+  {
     name: "create and scale are missing",
     example: "add web; compose create",
     explains: (d) => fails(d) && at(d, "create", "scale"),
@@ -101,8 +125,8 @@ export const FAULTS: readonly Known[] = [
     hosts: 2,
     example: "add side folder; add db; compose up -d; add web network-of-db folder; compose up -d",
     explains: (d) =>
-      d.hosts === 2 && d.fleet === "hangs" && had(d, "network-of-db") &&
-      had(d, "folder", "shared-folder"),
+      d.hosts === 2 && d.fleet === "hangs" && anyHad(d, "network-of-db") &&
+      anyHad(d, "folder", "shared-folder"),
   },
   {
     name: "up fails if services come to need one node, and their data is on two",

@@ -1,38 +1,57 @@
 /** Differences that stay. Each needs a reason from the cluster, people's data or a released promise. */
-import { after, at, changed, edited, had, isKept, isReplaced, names } from "./known.ts";
+import {
+  at,
+  had,
+  hasFlag,
+  hasNew,
+  isCount,
+  isEdited,
+  isFor,
+  isKept,
+  isReplaced,
+  succeeds,
+  wasRunning,
+} from "./known.ts";
 import type { Known } from "./known.ts";
 import type { Service } from "./project.ts";
+import { verbOf } from "./script.ts";
 
 export const INTENDED: readonly (Known & { readonly reason: string })[] = [
   {
-    name: "anonymous volumes outlive down",
+    name: "anonymous volumes outlive their container",
     reason: "They often hold the only database, which Compose would leave behind without a name.",
     example: "add web anonymous-volume; compose up -d; compose down; compose up -d",
-    explains: (d) =>
-      d.aspect === "file" && d.detail!.startsWith("/anonymous/") && d.compose === "none" &&
-      after(d, "down", "rm", "docker-rm", "prune"),
+    explains: (d) => {
+      const removal = d.script.findLast((step) =>
+        ["down", "rm", "docker-rm", "prune", "drop"].includes(verbOf(step)) ||
+        hasFlag({ step }, `${d.service}=0`)
+      );
+      return d.aspect === "file" && d.detail!.startsWith("/anonymous/") && d.compose === "none" &&
+        removal !== undefined && !hasFlag({ step: removal }, "-v");
+    },
   },
   {
     name: "a container that is stopped or removed past fleet comes back",
     reason: "The cluster stores what must run, and a node cannot tell this from a fault.",
     example: "add web; compose up -d; docker-stop web",
     explains: (d) =>
-      d.aspect === "running" && d.compose === "0" && at(d, "docker-stop", "docker-rm"),
+      isCount(d) && d.compose === "0" && at(d, "docker-stop", "docker-rm") && wasRunning(d) &&
+      isFor(d, d.service),
   },
   {
     name: "a service without a restart policy runs again after a reboot",
     reason: "It also does so on another node when its own is lost, and a reboot looks the same.",
     example: "add web; compose up -d; restart-engine",
     explains: (d) =>
-      d.aspect === "running" && d.compose === "0" && at(d, "reboot", "restart-engine"),
+      isCount(d) && d.compose === "0" && at(d, "reboot", "restart-engine") && wasRunning(d),
   },
   {
-    name: "an edit of a mounted file arrives with the next command",
+    name: "an edit of a mounted file arrives with the next up, start or restart",
     reason: "Each task has a copy of the project's small files, so that it can run on any node.",
     example: "add web config-file; compose up -d; edit app.conf",
     explains: (d) =>
-      d.aspect === "file" && d.fleet < d.compose &&
-      (d.detail === "/etc/app.conf" || d.detail === "/run/secrets/password"),
+      d.aspect === "file" && /^holds version/.test(d.fleet) && d.fleet < d.compose &&
+      !(at(d, "up", "restart") && isFor(d, d.service) && !hasFlag(d, "--no-recreate")),
   },
   {
     name: "up replaces a container whose mounted file was edited",
@@ -40,32 +59,35 @@ export const INTENDED: readonly (Known & { readonly reason: string })[] = [
     example: "add web secret; compose up -d; edit secret.txt; compose up -d",
     explains: (d) =>
       isReplaced(d) && at(d, "up") &&
-      (edited(d, "app.conf") && had(d, "config-file") ||
-        edited(d, "secret.txt") && had(d, "secret")),
+      (isEdited(d, "app.conf") && had(d, "config-file") ||
+        isEdited(d, "secret.txt") && had(d, "secret")),
   },
   {
     name: "a new restart policy replaces no container",
     reason: "The cluster holds the policy, and the container has none that could be out of date.",
     example: "add web; compose up -d; add web always; compose up -d",
     explains: (d) =>
-      isKept(d) && at(d, "up", "run") && changed(d, "always", "unless-stopped", "on-failure"),
+      isKept(d) && at(d, "up", "run") && !hasFlag(d, "--force-recreate") &&
+      hasNew(d, "always", "unless-stopped", "on-failure"),
   },
   {
     name: "a member of another service's network stops and starts with that service",
     reason: "Compose leaves it without a network. Released versions promise that it follows.",
     example: "add db; add web network-of-db; compose up -d; crash db",
-    explains: (d) =>
-      !at(d, "up", "down") && names(d, "db") &&
-      had({ ...d, service: undefined }, "network-of-db") &&
-      (had(d, "network-of-db") || d.aspect === "name"),
+    explains: (d) => {
+      if (at(d, "up", "down") || !isFor(d, "db")) return false;
+      const isMember = (name: string | undefined) =>
+        name !== undefined && had({ ...d, service: name as Service }, "network-of-db");
+      return d.aspect === "name"
+        ? d.compose === "none" && (isMember(d.service) || isMember(/web|side/.exec(d.detail!)?.[0]))
+        : isMember(d.service) && (isCount(d) || d.aspect === "container" || isReplaced(d));
+    },
   },
   {
     name: "replicas share a published port",
     reason: "The routing mesh has the port, and spreads its connections.",
     example: "add web port replicas; compose up -d",
-    explains: (d) =>
-      d.aspect === "exit code" && d.fleet === "0" &&
-      /port is already allocated/.test(d.said.compose),
+    explains: (d) => succeeds(d) && /port is already allocated/.test(d.said.compose),
   },
   {
     name: "a container with its own name also answers to Compose's usual name",

@@ -1,9 +1,9 @@
 /** The form of a difference that a list explains, and the questions that its entries ask. */
 import type { Difference } from "./differences.ts";
-import { activeTraits } from "./project.ts";
+import { activeTraits, SERVICES, servicesOf } from "./project.ts";
 import type { Editable, Service, Trait } from "./project.ts";
 import { mentions, projectAfter, verbOf } from "./script.ts";
-import type { Script } from "./script.ts";
+import type { Script, Step } from "./script.ts";
 
 export interface Known {
   readonly name: string;
@@ -22,30 +22,58 @@ export const at = ({ step }: Difference, ...verbs: string[]): boolean =>
 export const after = ({ script }: Difference, ...verbs: string[]): boolean =>
   script.some((step) => verbs.includes(verbOf(step)));
 
-export const hasFlag = ({ step }: Difference, ...flags: string[]): boolean =>
+export const hasFlag = ({ step }: { readonly step: Step }, ...flags: string[]): boolean =>
   step.kind === "compose" && step.args.some((arg) => flags.includes(arg));
 
-/**
- * Whether the service has had one of these traits at a command, so that its container can have it.
- * For a difference of no service, any service counts.
- */
+const namesNone = (step: Step) => !SERVICES.some((service) => mentions(step, service));
+
+/** Whether the step names this service, or none and so means all. */
+export const isFor = ({ step }: Difference, service: Service | undefined): boolean =>
+  namesNone(step) || (service !== undefined && mentions(step, service));
+
+/** Whether a service has had one of these traits at a command, so that its container can have it. */
 export function had(
-  { script, service }: { script: Script; service?: Service | undefined },
+  { script, service }: { readonly script: Script; readonly service?: Service | undefined },
   ...traits: Trait[]
 ): boolean {
   return script.some((step, i) => {
     if (step.kind !== "compose") return false;
     const project = projectAfter(script.slice(0, i));
-    return (service ? [service] : Object.keys(project.services) as Service[])
+    return (service ? [service] : servicesOf(project))
       .some((name) => activeTraits(project, name).some((trait) => traits.includes(trait)));
   });
 }
+
+export const anyHad = ({ script }: Difference, ...traits: Trait[]): boolean =>
+  had({ script }, ...traits);
+
+/** The steps since the last earlier `up` that applied all edits. */
+function notYetApplied({ script }: Difference): Script {
+  const last = script.slice(0, -1).findLastIndex((step) =>
+    verbOf(step) === "up" && namesNone(step) && !hasFlag({ step }, "--no-recreate")
+  );
+  return script.slice(last + 1);
+}
+
+/** Whether the service has gained or lost one of these traits since that `up`. */
+export const hasNew = (difference: Difference, ...traits: Trait[]): boolean =>
+  notYetApplied(difference).some((step) =>
+    "traits" in step && step.service === difference.service &&
+    step.traits.some((trait) => traits.includes(trait))
+  );
+
+export const isEdited = (difference: Difference, file: Editable): boolean =>
+  notYetApplied(difference).some((step) => step.kind === "edit" && step.file === file);
+
+/** Whether a step since that `up` can have changed db. */
+export const isDbTouched = (difference: Difference): boolean =>
+  notYetApplied(difference).some((step) => verbOf(step) !== "up" || mentions(step, "db"));
 
 /** Whether a container is new where Compose's is not, or has lost its own files for that reason. */
 export function isReplaced({ aspect, detail, compose, fleet }: Difference): boolean {
   return aspect === "container"
     ? fleet.includes("new") && compose !== "new"
-    : aspect === "file" && detail!.startsWith("/tmp/") && fleet.includes("none");
+    : aspect === "file" && /^\/(tmp|memory)\//.test(detail!) && fleet.includes("none");
 }
 
 /** Whether Compose has replaced a container, and fleet has not. */
@@ -55,21 +83,16 @@ export function isKept({ aspect, detail, compose, fleet }: Difference): boolean 
     : aspect === "file" && /^\/(tmp|memory)\//.test(detail!) && compose === "none";
 }
 
+/** Whether the difference is only in the number of containers that run. */
+export const isCount = ({ aspect }: Difference): boolean =>
+  aspect === "running" || aspect === "running at return" || aspect === "runs";
+
 /** Whether the service has run until this step. */
 export const wasRunning = ({ ranBefore, service }: Difference): boolean =>
   ranBefore.includes(service!);
 
-/** Whether a step has added or dropped one of these traits after the first command. */
-export function changed({ script, service }: Difference, ...traits: Trait[]): boolean {
-  return script.slice(script.findIndex(({ kind }) => kind === "compose")).some((step) =>
-    "traits" in step && step.service === service && step.traits.some((t) => traits.includes(t))
-  );
-}
-
-export const edited = ({ script }: Difference, file: Editable): boolean =>
-  script.some((step) => step.kind === "edit" && step.file === file);
-
 export const fails = ({ aspect, fleet }: Difference): boolean =>
   aspect === "exit code" && fleet === "1";
 
-export const names = ({ step }: Difference, service: Service): boolean => mentions(step, service);
+export const succeeds = ({ aspect, fleet }: Difference): boolean =>
+  aspect === "exit code" && fleet === "0";

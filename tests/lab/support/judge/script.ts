@@ -59,6 +59,10 @@ function parseStep(line: string): Step {
   const others = [...IMAGE_EVENTS, ...MACHINE_EVENTS];
   const kind = oneOf(["add", "drop", "edit", "compose", ...SERVICE_EVENTS, ...others], first);
   if (kind === "compose") return { kind, args: words };
+  const allowed = others.includes(kind as OtherEvent) ? 0 : 1;
+  if (kind !== "add" && kind !== "drop" && words.length > allowed) {
+    throw new Error(`"${line}" has too many words: remove "${words.slice(allowed).join(" ")}"`);
+  }
   if (kind === "edit") return { kind, file: oneOf(EDITABLE, words[0]) };
   if (others.includes(kind as OtherEvent)) return { kind: kind as OtherEvent };
   const service = oneOf(SERVICES, words[0]);

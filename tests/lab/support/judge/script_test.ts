@@ -34,6 +34,7 @@ Deno.test("the generator uses every trait, file and event", () => {
 Deno.test("a script with an unknown word is refused, with the known words", () => {
   assert.throws(() => parseScript("add web volum"), /has "volum": write one of .* volume,/);
   assert.throws(() => parseScript("crash"), /write one of db, job, web, side/);
+  assert.throws(() => parseScript("crash web db"), /remove "db"/);
 });
 
 Deno.test("traits add up, and a dependency goes with its service", () => {
