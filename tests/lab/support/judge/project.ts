@@ -25,9 +25,6 @@ export const outerPort = (service: Service, ports: string): string =>
 type Keys = Record<string, unknown>;
 const NAME = "${COMPOSE_PROJECT_NAME}";
 const published = (service: Service) => `${outerPort(service, "${PORTS}")}:${innerPort(service)}`;
-const check = (program: string) => ({
-  healthcheck: { test: ["CMD", program], interval: "1s", retries: 2 },
-});
 
 /** The keys that each trait adds to a service. Of two that conflict, the later one counts. */
 const KEYS = {
@@ -52,8 +49,11 @@ const KEYS = {
   "container-name": (service) => ({ container_name: `${NAME}-${service}-box` }),
   "hostname": (service) => ({ hostname: `${service}-host` }),
   "network-of-db": () => ({ network_mode: "service:db" }),
-  "healthy": () => check("true"),
-  "unhealthy": () => check("false"),
+  // Each check costs processor time, so they are frequent only until the first success.
+  "healthy": () => ({ healthcheck: { test: "true", start_period: "30s", start_interval: "1s" } }),
+  "unhealthy": () => ({
+    healthcheck: { test: "false", start_period: "0s", interval: "1s", retries: 2 },
+  }),
   "on-failure": () => ({ restart: "on-failure" }),
   "always": () => ({ restart: "always" }),
   "unless-stopped": () => ({ restart: "unless-stopped" }),
