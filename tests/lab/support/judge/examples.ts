@@ -14,7 +14,11 @@ export async function tryExamples(judge: Judge, entries: readonly Known[]): Prom
 
 async function tryExample(judge: Judge, entry: Known): Promise<string[]> {
   const { example, hosts = 1 } = entry;
-  const { findings } = await judge.run(parseScript(example), { hosts: [hosts], alone: hosts > 1 });
+  const { findings } = await judge.run(parseScript(example), {
+    hosts: [hosts],
+    alone: hosts > 1,
+    awaited: entry,
+  });
   const others = findings.filter(({ known }) => !known).map(({ difference }) =>
     describe(difference)
   );

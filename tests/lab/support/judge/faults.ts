@@ -123,7 +123,8 @@ export const FAULTS: readonly Known[] = [
   {
     name: "a member of another service's network waits for ever for a folder on another node",
     hosts: 2,
-    example: "add side folder; add db; compose up -d; add web network-of-db folder; compose up -d",
+    example: `add side folder; compose up -d # so db goes to the other node
+      add db; compose up -d; add web network-of-db folder; compose up -d`,
     explains: (d) =>
       d.hosts === 2 && d.fleet === "hangs" && anyHad(d, "network-of-db") &&
       anyHad(d, "folder", "shared-folder"),

@@ -26,6 +26,8 @@ export interface RunOptions {
   readonly lists?: readonly Known[];
   /** No other script runs meanwhile, so that its tasks do not change the placement. */
   readonly alone?: boolean;
+  /** The last step must show this difference, so it gets time to appear. */
+  readonly awaited?: Known | undefined;
 }
 
 export class Judge {
@@ -58,7 +60,7 @@ export class Judge {
   }
 
   async #run(script: Script, options: RunOptions): Promise<Outcome> {
-    const { hosts = [1, 2], lists = [...INTENDED, ...FAULTS] } = options;
+    const { hosts = [1, 2], lists = [...INTENDED, ...FAULTS], awaited } = options;
     const number = this.#count++;
     const setting = {
       ...{ name: `p${number}`, outsider: this.#outsider },
@@ -72,7 +74,7 @@ export class Judge {
     const fleets = this.#fleets.filter((site) => hosts.includes(site.hosts.length))
       .map((site) => new Side(site, setting));
     try {
-      return await runTrial({ setting, compose, fleets, lists }, script);
+      return await runTrial({ setting, compose, fleets, lists, awaited }, script);
     } finally {
       await allSettled([compose, ...fleets].map((side) => side.remove()));
     }

@@ -36,6 +36,7 @@ export interface Trial {
   readonly compose: Side;
   readonly fleets: readonly Side[];
   readonly lists: readonly Known[];
+  readonly awaited: Known | undefined;
 }
 
 /**
@@ -61,7 +62,8 @@ export async function runTrial(trial: Trial, whole: Script): Promise<Outcome> {
       const moves = script.filter(({ kind }) => kind === "move-tag").length;
       await moveTag(outsider, name, moves % 2 === 1 ? 2 : 1);
     }
-    const { found, expected } = await takeStep({ ...trial, fleets }, script);
+    const awaited = i === whole.length - 1 ? trial.awaited : undefined;
+    const { found, expected } = await takeStep({ ...trial, fleets, awaited }, script);
     facts = expected;
     compared += fleets.length;
     findings.push(...found.flat());
@@ -78,7 +80,7 @@ const endsSide = ({ known, difference: { aspect, step } }: Finding): boolean =>
 
 /** Takes the last step of `script`. Returns Compose's facts, and the findings of each other side. */
 async function takeStep(
-  { compose, fleets, lists }: Trial,
+  { compose, fleets, lists, awaited }: Trial,
   script: Script,
 ): Promise<{ expected: readonly Fact[]; found: Finding[][] }> {
   const step = script.at(-1)!;
@@ -99,7 +101,7 @@ async function takeStep(
   const found = await allSettled(views.map(async (view) => {
     const said = { compose: compose.said, fleet: view.side.said };
     const context = { hosts: view.side.site.hosts.length, script, ranBefore, said };
-    const differences = await finalDifferences(reference!, view, context, explain);
+    const differences = await finalDifferences(reference!, view, context, { explain, awaited });
     return differences.map((difference) => ({ difference, known: explain(difference) }));
   }));
   for (const view of [reference!, ...views]) view.side.remember(view.containers);
@@ -111,7 +113,10 @@ async function finalDifferences(
   reference: View,
   view: View,
   context: Context,
-  explain: (difference: Difference) => Known | undefined,
+  { explain, awaited }: {
+    readonly explain: (difference: Difference) => Known | undefined;
+    readonly awaited: Known | undefined;
+  },
 ): Promise<Difference[]> {
   let differences: Difference[] = [];
   let sinceMs: number | undefined;
@@ -120,6 +125,9 @@ async function finalDifferences(
     await view.look(reference);
     differences = diffFacts(reference.facts, view.facts, context);
     sinceMs ??= performance.now();
+    if (awaited && !differences.some(awaited.explains)) {
+      return performance.now() - sinceMs > FINAL_MS.unknown;
+    }
     const passing = differences.filter(({ aspect }) =>
       !view.fixed.some((f) => f.aspect === aspect)
     );
