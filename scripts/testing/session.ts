@@ -7,12 +7,10 @@ import type { Job, Result } from "./job.ts";
 import { runInLanes } from "./lanes.ts";
 import type { Lane } from "./lanes.ts";
 import { progressOf, summaryOf } from "./report.ts";
-import { isReal } from "./selection.ts";
 
 const LOGS = "dist/test-logs";
+/** Tests on real components wait for much of their time, so two lanes leave two cores partly idle. */
 const LANES = 3;
-/** Tests on real components wait for half of their time, so they need more lanes to fill two cores. */
-const REAL_LANES = 4;
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 interface RunOptions {
@@ -24,7 +22,7 @@ interface RunOptions {
 /** Runs the jobs and prints a line for each. An interrupt ends them, and then this process. */
 export async function runJobs(
   jobs: readonly Job[],
-  { lanes = jobs.every(isReal) ? REAL_LANES : LANES, onResult }: RunOptions = {},
+  { lanes = LANES, onResult }: RunOptions = {},
 ): Promise<Result[]> {
   await Deno.mkdir(fromRoot(LOGS), { recursive: true });
   console.log(`Jobs to run: ${jobs.length}. Their output is in ${LOGS}.`);
