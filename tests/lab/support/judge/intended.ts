@@ -91,6 +91,12 @@ export const INTENDED: readonly (Known & { readonly reason: string })[] = [
     explains: (d) => fails(d) && /waits for a node of its own/.test(d.said.fleet),
   },
   {
+    name: "up --wait succeeds beside a job that has ended with 0",
+    reason: "Released versions end with 0 here, and that result is true.",
+    example: "add job; add web; compose up -d --wait",
+    explains: (d) => succeeds(d) && /job-1 exited \(0\)/.test(d.said.compose),
+  },
+  {
     name: "replicas share a published port",
     reason: "The routing mesh has the port, and spreads its connections.",
     example: "add web port replicas; compose up -d",
