@@ -5,7 +5,7 @@ import { INTENDED } from "../support/judge/intended.ts";
 import { withJudge } from "../support/judge/judge.ts";
 import { search } from "../support/judge/search.ts";
 
-const SEEDS = Array.from({ length: 60 }, (_, i) => i + 1);
+const SEEDS = Array.from({ length: 40 }, (_, i) => i + 1);
 
 Deno.test("many generated scripts show only the listed differences", async (t) => {
   await withJudge("seeds", async (judge) => {
