@@ -14,7 +14,7 @@ export interface Checkout {
 }
 
 export interface Affected {
-  /** The files to type-check, with all that they import. */
+  /** The files to type-check. Deno also checks their imports. */
   readonly types: readonly string[];
   readonly tests: readonly string[];
   /** Tests that load a changed file, but are not about its feature or are simulations. */

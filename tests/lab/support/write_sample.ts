@@ -1,5 +1,5 @@
 /**
- * Lets the last release fill a node, and packs all that it has stored for
+ * Runs the last release on a node, and packs the stored files as a sample for
  * `tests/scenario/released_files_test.ts`. Needs root, and takes 8 minutes. Run it once for
  * each release, and never write a sample again:
  *
