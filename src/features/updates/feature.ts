@@ -20,7 +20,7 @@ import { updateNews } from "./core/news.ts";
 
 export const updates: Feature<{ readonly registries: Registries; readonly calls: NodeCalls }> = {
   name: "updates",
-  level: 3,
+  level: 4,
   tables: { tag: Tag, update: StackUpdates },
   methods: { ...methods, ...updateMethods },
   audited: { outdated: "cluster", update: "name" },

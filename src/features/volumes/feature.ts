@@ -31,7 +31,7 @@ import { checkOwnData } from "./routes/stack_rehearsal.ts";
 
 export const volumes: Feature<OwnVolumes> = {
   name: "volumes",
-  level: 3,
+  level: 4,
   problems: (view, nowMs) => [...problems(view, nowMs), ...stackProblems(view, nowMs)],
   figures: [...figures, ...stackFigures],
   tables: { volume: Volume, backup: StackBackups },
