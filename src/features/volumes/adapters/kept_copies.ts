@@ -14,7 +14,9 @@ import {
   isEmpty,
   removeTree,
 } from "./folders.ts";
+import { linkParts } from "./mirror.ts";
 import { notesIn, readNote, writeNote } from "./own_folder.ts";
+import type { Parent } from "./reading/parents.ts";
 
 /** Data counts as lost if less than this part of its bytes or files is left. */
 const LEAST_PART = 0.5;
@@ -33,6 +35,7 @@ export interface CopyFacts {
   /** The first and the last birth among the entries at the top of the folder. */
   readonly firstBirth?: string;
   readonly lastBirth?: string;
+  readonly parents?: readonly Parent[];
 }
 
 interface CopyNote {
@@ -80,8 +83,8 @@ export async function keepCopies(
     isFilled(currentCopy(place)) &&
     (isEmpty(`${place}/next`) || hasLostData(copyNote(place).current ?? {}, facts))
   );
+  if (isLoss) await unshare(copies.map(({ place }) => `${place}/next`));
   for (const { place } of copies) {
-    if (isLoss) await unshare(`${place}/next`);
     await removeTree(`${place}/trash`);
     await removeTree(`${place}/before`);
     if (exists(`${place}/current`)) await removeTree(`${place}/old`);
@@ -99,11 +102,15 @@ export async function keepCopies(
   for (const { place } of copies) await discardTree(`${place}/trash`);
 }
 
-/** Gives a tree its own files. Otherwise a failover would write into the copy that is set aside. */
-async function unshare(tree: string): Promise<void> {
-  await copyTree(tree, `${tree}.own`);
-  await removeTree(tree);
-  await Deno.rename(`${tree}.own`, tree);
+/** Gives trees their own files. Otherwise a failover would write into the copy that is set aside. */
+async function unshare(trees: readonly string[]): Promise<void> {
+  const parts = trees.map((from) => ({ from, to: `${from}.own` }));
+  for (const { from, to } of parts) await copyTree(from, to);
+  await linkParts(parts, new AbortController().signal);
+  for (const { from, to } of parts) {
+    await removeTree(from);
+    await Deno.rename(to, from);
+  }
 }
 
 /** Finishes the journals of {@link keepCopies}. Must run before any other use of a copy. */

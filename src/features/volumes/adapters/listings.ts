@@ -13,6 +13,7 @@ import { basename } from "node:path";
 import { MAX_FRAME_BYTES } from "./channel.ts";
 import { flush } from "./folders.ts";
 import { mountOf, mountsInside, readMounts } from "./mounts.ts";
+import { isWorkName } from "./work_names.ts";
 
 /** File systems on which the proof holds. On tmpfs, for example, a mapped write changes no time. */
 const PROVING = /^(ext[234]|xfs|btrfs|f2fs)$/;
@@ -50,6 +51,7 @@ export class Listings {
     const isWhole = await eachFile(path, signal, (line) => {
       const [ctime, size, blocks, type] = line.split(" ", 4);
       const name = line.slice(line.indexOf("/") + 1) || String.fromCharCode(...single);
+      if (name.split("/").some(isWorkName)) return;
       totals.files++;
       totals.bytes += Number(size);
       totals.diskBytes += 512 * Number(blocks);

@@ -13,6 +13,7 @@ import { fetchSnapshot } from "./fetch_snapshot.ts";
 import { flush } from "./folders.ts";
 import type { Meet } from "./moments.ts";
 import type { NodeVolumes } from "./node_volumes.ts";
+import { parentsOf } from "./reading/parents.ts";
 import { endOrphans, Restic } from "./restic.ts";
 import { StackRecords } from "./stack_records.ts";
 import { taggedNode, tagsOf } from "./snapshot_tags.ts";
@@ -306,7 +307,11 @@ export class NodeBackups {
     const { access, name, stack } = backup;
     const { folders, isPass = false, parent, gate } = run;
     let summary: Summary | undefined;
-    const parts = dataOf(backup).map((data, i) => ({ ...data, path: folders[i]! }));
+    const parts = dataOf(backup).map((data, i) => ({
+      ...data,
+      path: folders[i]!,
+      parents: parentsOf(folders[i]!),
+    }));
     const tags = tagsOf(backup, parts, isPass).flatMap((tag) => ["--tag", tag]);
     // Older versions take the host for a volume's name, so a part's host must not be one.
     const host = stack === undefined ? name : `${stack}@${taggedNode(backup.node)}`;

@@ -4,6 +4,7 @@ import type { Duplex } from "../../../base/duplex.ts";
 import { connectedUser } from "../../../base/connected_user.ts";
 import { FleetError } from "../../../base/errors.ts";
 import { relay, relayStream } from "./relay.ts";
+import { WORK_PATTERNS } from "./work_names.ts";
 
 /**
  * rsync's exit code when source files vanished during the copy. This happens if a program is still
@@ -215,7 +216,7 @@ const settingsFor = (filter: string | false): string =>
   [
     ...["use chroot = yes", "uid = 0", "gid = 0", "read only = yes", "list = no"],
     ...["munge symlinks = no", "log file = /dev/null", "[data]", "path = ."],
-    ...(filter ? [`include from = ${filter}`] : []),
+    ...(filter ? [`include from = ${filter}`] : [`exclude = ${WORK_PATTERNS.join(" ")}`]),
     "",
   ].join("\n");
 

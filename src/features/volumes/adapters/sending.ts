@@ -8,6 +8,7 @@ import type { LocalVolume } from "./engine_volumes.ts";
 import { LOST_AND_FOUND } from "./folders.ts";
 import type { Listings } from "./listings.ts";
 import { birthOf } from "./local_data.ts";
+import { parentsOf } from "./reading/parents.ts";
 import { sendFolder } from "./rsync.ts";
 import { Hello, Want } from "./transfer_messages.ts";
 import type { Part } from "./transfer_messages.ts";
@@ -63,7 +64,12 @@ async function sendPart(
   const part: Part = {
     doubts: doubts === undefined ? "all" : doubts.length > 0 ? "listed" : "none",
     ...{ listing, isFile, holes, diskBytes },
-    facts: { labels, ...counts, ...(isLive || isFile ? {} : birthsIn(folder)) },
+    facts: {
+      labels,
+      parents: parentsOf(folder),
+      ...counts,
+      ...(isLive || isFile ? {} : birthsIn(folder)),
+    },
   };
   // Nothing waits for these writes, so that a target that does not read cannot prolong the freeze.
   void channel.send(part);

@@ -3,6 +3,7 @@
  * its host, and the data as its only entry. A snapshot of several has each under its full path.
  */
 import type { RepositoryAccess } from "../model/backup_repository.ts";
+import type { Parent } from "./reading/parents.ts";
 
 /** A finished snapshot of one name. */
 export const WHOLE = "fleet-volume";
@@ -28,6 +29,8 @@ const NODE = "fleet-node-";
 const PATH = "fleet-path-";
 /** Followed by `NAME=SLOT` for each slot that used the data. */
 const SLOT = "fleet-slot-";
+/** Followed by `NAME=UID.GID.MODE/…` for the folders above the data, nearest first. */
+const PARENTS = "fleet-parents-";
 
 type Tags = readonly string[] | null | undefined;
 
@@ -37,6 +40,8 @@ export interface Part {
   readonly slots: readonly string[];
   /** Where the data is in the snapshot; undefined if the snapshot has nothing else. */
   readonly path?: string;
+  /** The folders above the data, nearest first. Snapshots of 0.3.0 lack them. */
+  readonly parents?: readonly Parent[];
 }
 
 const plainId = (id: string) => id.replace(/[^0-9a-z]/g, "");
@@ -63,13 +68,28 @@ export const originTags = (
   ...stack === undefined ? [] : [STACK + stack],
 ];
 
+const parentText = ({ uid, gid, mode }: Parent): string => `${uid}.${gid}.${mode.toString(8)}`;
+
+function parentsIn(text: string): Pick<Part, "parents"> {
+  const parents = [];
+  for (const each of text.split("/")) {
+    const [, uid, gid, mode] = /^(\d{1,10})\.(\d{1,10})\.([0-7]{1,4})$/.exec(each) ?? [];
+    if (mode === undefined) return {};
+    parents.push({ uid: Number(uid), gid: Number(gid), mode: parseInt(mode, 8) });
+  }
+  return { parents };
+}
+
 export function tagsOf(from: Origin, parts: readonly Required<Part>[], isPass: boolean): string[] {
   const origin = originTags(from.access, from.node, from.stack);
   if (isPass) return [PASS, ...origin];
-  const slots = parts.flatMap(({ name, slots }) => slots.map((slot) => SLOT + pair(name, slot)));
-  if (parts.length === 1 && from.stack === undefined) return [WHOLE, ...origin, ...slots];
+  const facts = parts.flatMap(({ name, slots, parents }) => [
+    ...slots.map((slot) => SLOT + pair(name, slot)),
+    PARENTS + pair(name, parents.map(parentText).join("/")),
+  ]);
+  if (parts.length === 1 && from.stack === undefined) return [WHOLE, ...origin, ...facts];
   const kind = from.stack === undefined ? SET : PART;
-  return [kind, ...origin, ...parts.map(({ name, path }) => PATH + pair(name, path)), ...slots];
+  return [kind, ...origin, ...parts.map(({ name, path }) => PATH + pair(name, path)), ...facts];
 }
 
 export const valuesOf = (tags: Tags, prefix: string): string[] =>
@@ -87,10 +107,13 @@ const pairsOf = (tags: Tags, prefix: string) =>
 export function partsOf(
   { tags, hostname }: { readonly tags?: Tags; readonly hostname: string },
 ): Part[] {
-  const slotsOf = (name: string) =>
-    pairsOf(tags, SLOT).filter(([each]) => each === name).map(([, slot]) => slot);
-  if (!tags?.includes(SET) && !tags?.includes(PART)) {
-    return [{ name: hostname, slots: slotsOf(hostname) }];
-  }
-  return pairsOf(tags, PATH).map(([name, path]) => ({ name, path, slots: slotsOf(name) }));
+  const of = (name: string, prefix: string) =>
+    pairsOf(tags, prefix).filter(([each]) => each === name).map(([, value]) => value);
+  const part = (name: string) => ({
+    name,
+    slots: of(name, SLOT),
+    ...parentsIn(of(name, PARENTS)[0] ?? ""),
+  });
+  if (!tags?.includes(SET) && !tags?.includes(PART)) return [part(hostname)];
+  return pairsOf(tags, PATH).map(([name, path]) => ({ ...part(name), path }));
 }

@@ -10,6 +10,7 @@
  */
 import { bool, int, labels, list, obj, oneOf, opt, str } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
+import { Parent } from "./reading/parents.ts";
 
 /** `bases` has, for each name, the listing that the target's data was last compared with. */
 export const Hello = obj({ bases: list(str) });
@@ -27,6 +28,7 @@ export const Part = obj({
     birth: opt(str),
     firstBirth: opt(str),
     lastBirth: opt(str),
+    parents: opt(list(Parent)),
   }),
 });
 export type Part = Infer<typeof Part>;

@@ -1,0 +1,22 @@
+import { Buffer } from "node:buffer";
+
+/** A path with one character for each byte, because file names need not be UTF-8. */
+export type BytePath = string;
+
+export const bytePath = (path: string): BytePath => Buffer.from(path).toString("latin1");
+
+/** Ends each path with a zero byte, as programs and libc read them. */
+export const packed = (paths: readonly BytePath[]): Uint8Array<ArrayBuffer> =>
+  Buffer.from(paths.map((path) => `${path}\0`).join(""), "latin1");
+
+export const unpacked = (bytes: Uint8Array): BytePath[] =>
+  Buffer.from(bytes).toString("latin1").split("\0").slice(0, -1);
+
+/** The folders above a path, nearest first, without `/`. */
+export function foldersAbove(path: BytePath): BytePath[] {
+  const folders = [];
+  for (let end = path.lastIndexOf("/"); end > 0; end = path.lastIndexOf("/", end - 1)) {
+    folders.push(path.slice(0, end));
+  }
+  return folders;
+}

@@ -1,0 +1,14 @@
+import { obj, uint } from "../../../../model/json.ts";
+import type { Infer } from "../../../../model/json.ts";
+import { foldersAbove } from "./byte_paths.ts";
+
+/** A folder above some data. A node that lacks the folder creates it with this owner and mode. */
+export const Parent = obj({ uid: uint, gid: uint, mode: uint });
+export type Parent = Infer<typeof Parent>;
+
+/** The folders above a path without links, nearest first, without `/`. */
+export const parentsOf = (path: string): Parent[] =>
+  foldersAbove(path).map((folder) => {
+    const { uid, gid, mode } = Deno.statSync(folder);
+    return { uid: uid!, gid: gid!, mode: mode! & 0o7777 };
+  });

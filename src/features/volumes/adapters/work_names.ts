@@ -1,0 +1,17 @@
+/** The folders that fleet makes beside or inside data while it replaces the data. No reader takes them. */
+
+/** Patterns of base names, as find, rsync and restic read them. All but the first are of 0.3.0. */
+export const WORK_PATTERNS: readonly string[] = [
+  ".fleet-work-*",
+  ".fleet-old",
+  ".fleet-new",
+  ".*.fleet-aside-*",
+  ".*.fleet-new-*",
+];
+
+const WORK_NAME = new RegExp(
+  `^(${WORK_PATTERNS.join("|").replaceAll(".", "\\.").replaceAll("*", ".*")})$`,
+  "s",
+);
+
+export const isWorkName = (name: string): boolean => WORK_NAME.test(name);
