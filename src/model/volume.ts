@@ -220,6 +220,8 @@ export const NodeData = obj({
   birth: opt(v.pipe(str, v.maxLength(64))),
   /** The project of Docker Compose that has made the volume. */
   project: opt(v.pipe(str, v.maxLength(256))),
+  /** Where the folder is, if a symbolic link leads there. */
+  path: opt(v.pipe(str, v.maxLength(4_096))),
   /** The result of the node's own check, which holds only for this generation of the data. */
   flaw: opt(obj({ kind: DataFlaw, generation: str })),
 });

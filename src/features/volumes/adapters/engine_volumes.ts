@@ -144,6 +144,12 @@ export class EngineVolumes {
     return found?.State.StartedAt ?? "";
   }
 
+  /** The id of the container's first process; 0 if it does not run. */
+  async pidOf(id: string, signal: AbortSignal): Promise<number> {
+    const found = await engineFind<Inspection>(this.#engine, `/containers/${id}/json`, signal);
+    return found?.State.Pid ?? 0;
+  }
+
   /** The id of the task whose labels the container was created with. */
   async taskOf(container: ListedContainer, signal: AbortSignal): Promise<string | undefined> {
     const isOwn = await hasInheritedLabels(this.#engine, container, signal);

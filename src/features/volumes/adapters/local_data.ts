@@ -1,5 +1,6 @@
 import { FleetError } from "../../../base/errors.ts";
 import {
+  cleanPath,
   dataTitle,
   isBuildFolder,
   isDataName,
@@ -7,12 +8,12 @@ import {
   overlaps,
 } from "../../../model/task_data.ts";
 import type { NodeData } from "../../../model/volume.ts";
-import { LABEL } from "../../../adapters/docker/labels.ts";
 import { checkFolder } from "./engine_volumes.ts";
 import type { EngineVolumes, LocalVolume } from "./engine_volumes.ts";
 import { exists, LOST_AND_FOUND } from "./folders.ts";
 import { isNetworkType, mountsInside, readMounts, resolvePath, touching } from "./mounts.ts";
 import type { ListedContainer } from "../../../adapters/docker/inspection.ts";
+import { writesBelow } from "./open_files.ts";
 import { PROJECT_LABEL } from "../../../model/compose_labels.ts";
 
 /** A container that mounts some data. */
@@ -24,6 +25,15 @@ export interface DataUser {
   readonly startedAt?: string;
   readonly isTask: boolean;
   readonly taskId?: string;
+}
+
+/** A container's mount of some data, or of a folder inside or around it. */
+interface Reach {
+  /** The mount's source, without links. */
+  readonly path: string;
+  readonly writes: boolean;
+  /** Set if the mount is around the data: the data's path in the container. */
+  readonly within?: string;
 }
 
 /** Finds the folder and the containers behind the name of a volume or folder. */
@@ -99,29 +109,79 @@ export class LocalData {
   }
 
   /**
-   * The running containers that use any of the data; with `all`, the other containers too. Mounts
-   * of system paths such as `/` do not count. Neither do the read-only bind mounts of containers
-   * that cannot follow the data, such as a log collector on every node.
+   * The running containers that keep the data from being replaced. A reader does not. Neither does
+   * a file manager with the folder around the data, unless it writes to a file of the data now.
    */
-  async users(data: readonly LocalVolume[], signal: AbortSignal, all = false): Promise<DataUser[]> {
+  users(data: readonly LocalVolume[], signal: AbortSignal): Promise<DataUser[]> {
+    return this.#containers(data, false, signal, async (reaches, { Id }) => {
+      const written = reaches.filter(({ writes }) => writes);
+      const paths = written.flatMap(({ within }) => within ?? []);
+      if (paths.length < written.length) return true;
+      const pid = paths.length > 0 ? await this.#engine.pidOf(Id, signal) : 0;
+      return pid > 0 && await writesBelow(pid, paths);
+    });
+  }
+
+  /** The running containers that can write to any of the data; with `all`, the stopped ones too. */
+  writers(data: readonly LocalVolume[], signal: AbortSignal, all = false): Promise<DataUser[]> {
+    return this.#containers(data, all, signal, (reaches) => reaches.some(({ writes }) => writes));
+  }
+
+  /** The writers, and the readers of the data itself, whose labels can have commands for backups. */
+  mounting(data: readonly LocalVolume[], signal: AbortSignal): Promise<DataUser[]> {
+    return this.#containers(
+      data,
+      false,
+      signal,
+      (reaches) => reaches.some(({ writes, within }) => writes || !within),
+    );
+  }
+
+  /** The paths at or inside the data that running containers have mounted. */
+  async mountedInside(data: readonly LocalVolume[], signal: AbortSignal): Promise<string[]> {
+    const reaches = [...(await this.#reaches(data, false, signal)).values()].flat();
+    return [...new Set(reaches.filter(({ within }) => !within).map(({ path }) => path))];
+  }
+
+  /** Mounts of system paths such as `/` do not count. */
+  async #reaches(
+    data: readonly LocalVolume[],
+    all: boolean,
+    signal: AbortSignal,
+  ): Promise<Map<ListedContainer, Reach[]>> {
     const containers = await this.#engine.containers(all, signal);
     const bound = data.some(({ isBound }) => isBound) ? await this.#engine.list(signal) : [];
     const mounts = readMounts();
-    const uses = async (container: ListedContainer) => {
-      for (const { Type, Name, Source = "", RW } of container.Mounts ?? []) {
-        if (Type === "volume" && data.some(({ name }) => name === Name)) return true;
+    const found = new Map(containers.map((container) => [container, [] as Reach[]]));
+    for (const [container, reaches] of found) {
+      for (const { Type, Name, Source = "", Destination, RW } of container.Mounts ?? []) {
+        const writes = RW !== false;
+        const same = Type === "volume" && data.find(({ name }) => name === Name);
+        if (same) reaches.push({ path: same.folder, writes });
         const source = Type === "bind"
           ? Source
           : bound.find(({ name, isBound }) => isBound && name === Name)?.folder ?? "";
-        if (!isFolder(source) || (RW === false && !isReplica(container))) continue;
+        if (same || !isFolder(source)) continue;
         const { path } = await resolvePath(source, mounts).catch(() => ({ path: source }));
-        if (isDataName(path) && data.some(({ folder }) => overlaps(folder, path))) return true;
+        for (const { folder } of isDataName(path) ? data : []) {
+          if (!overlaps(folder, path)) continue;
+          const rest = folder.slice(path.length);
+          reaches.push({ path, writes, ...(rest && { within: cleanPath(Destination + rest) }) });
+        }
       }
-      return false;
-    };
+    }
+    return found;
+  }
+
+  async #containers(
+    data: readonly LocalVolume[],
+    all: boolean,
+    signal: AbortSignal,
+    counts: (reaches: readonly Reach[], container: ListedContainer) => boolean | Promise<boolean>,
+  ): Promise<DataUser[]> {
     const users: DataUser[] = [];
-    for (const container of containers) {
-      if (!await uses(container)) continue;
+    for (const [container, reaches] of await this.#reaches(data, all, signal)) {
+      if (!await counts(reaches, container)) continue;
       const { Id: id, Names, State: state = "" } = container;
       const name = (Names?.[0] ?? id).replace(/^\//, "");
       const taskId = await this.#engine.taskOf(container, signal);
@@ -132,10 +192,10 @@ export class LocalData {
     return users;
   }
 
-  /** The ids of the tasks whose running containers use any of the data. */
+  /** The ids of the tasks whose running containers can write to any of the data. */
   async taskIds(names: readonly string[], signal: AbortSignal): Promise<string[]> {
     const data = await Promise.all(names.map((name) => this.locate(name, signal)));
-    const users = await this.users(data.flatMap((each) => each ?? []), signal);
+    const users = await this.writers(data.flatMap((each) => each ?? []), signal);
     return users.flatMap(({ taskId }) => taskId ?? []);
   }
 
@@ -156,8 +216,12 @@ export class LocalData {
 
   /** @throws FleetError conflict while a running container uses the data */
   async checkUnused(data: LocalVolume, signal: AbortSignal): Promise<void> {
-    if ((await this.users([data], signal)).length === 0) return;
-    throw new FleetError("conflict", `a container uses ${dataTitle(data.name)} on this node`);
+    const [user] = await this.users([data], signal);
+    if (!user) return;
+    throw new FleetError(
+      "conflict",
+      `a container uses ${dataTitle(data.name)} on this node: ${user.name}`,
+    );
   }
 }
 
@@ -169,12 +233,6 @@ function projectOf({ labels }: LocalVolume): Pick<NodeData, "project"> {
 }
 
 const isHere = ({ folder }: LocalVolume): boolean => exists(folder.replace(/\/[^/]*$/, ""));
-
-/** The task of a global service has its node's id in its name, where a replica has its slot. */
-function isReplica({ Labels }: ListedContainer): boolean {
-  const name = Labels?.[LABEL.taskName];
-  return name !== undefined && !name.includes(`.${Labels?.[LABEL.nodeId]}.`);
-}
 
 /** When the file was created; undefined if its file system does not record that. */
 export const birthOf = ({ birthtime }: Deno.FileInfo): string | undefined =>
@@ -190,13 +248,19 @@ async function stateOf(
       ? await resolvePath(given)
       : { path: given, isNetwork: false };
     if (isNetwork) return SHARED;
+    const link = path === given ? {} : { path };
     return await touching(path, async () => {
       const info = await Deno.stat(path);
       if (!info.isFile && !info.isDirectory) return SHARED;
       // A program can replace a single file by a rename, so a file's birth says nothing.
-      if (info.isFile) return { isShared: false, isEmpty: info.size === 0 };
+      if (info.isFile) return { ...link, isShared: false, isEmpty: info.size === 0 };
       const birth = isBuildFolder(given) ? undefined : birthOf(info);
-      return { isShared: false, isEmpty: !await hasEntries(path), ...(birth ? { birth } : {}) };
+      return {
+        ...link,
+        isShared: false,
+        isEmpty: !await hasEntries(path),
+        ...(birth ? { birth } : {}),
+      };
     });
   } catch (error) {
     const { NotFound, NotADirectory } = Deno.errors;

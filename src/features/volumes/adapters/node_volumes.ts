@@ -244,21 +244,24 @@ export class NodeVolumes {
       throw new FleetError("unavailable", `${titles(names)} got new labels meanwhile: try again`);
     };
     if (quiet === "use") return await read(signal);
-    const running = async () => (await this.data.users(data, signal)).map(({ id }) => id);
     for (let attempt = 0; attempt < MAX_FREEZES; attempt++) {
-      const ids = await running();
-      if (quiet === "unused" && ids.length > 0) throw stillUsed(names);
+      const ids = (await this.data.writers(data, signal)).map(({ id }) => id);
+      const isUsed = quiet === "unused" && ids.length > 0 &&
+        (await this.data.users(data, signal)).length > 0;
+      if (isUsed) throw stillUsed(names);
       const watched = async (limit: AbortSignal) => {
-        const before = await this.data.users(data, signal, true);
+        const before = await this.data.writers(data, signal, true);
         if (before.some(({ id, state }) => isAlive(state) && !ids.includes(id))) return undefined;
         const result = await read(limit);
-        checkStill(names, before, await this.data.users(data, signal, true));
+        checkStill(names, before, await this.data.writers(data, signal, true));
         return { result };
       };
-      const done = ids.length === 0 ? await watched(signal) : await this.#frozen.during(
-        ids,
-        () => watched(AbortSignal.any([signal, AbortSignal.timeout(MAX_FROZEN_MS)])),
-      );
+      const done = ids.length === 0 || quiet === "unused"
+        ? await watched(signal)
+        : await this.#frozen.during(
+          ids,
+          () => watched(AbortSignal.any([signal, AbortSignal.timeout(MAX_FROZEN_MS)])),
+        );
       if (done) return done.result;
     }
     throw new FleetError("unavailable", `containers keep starting with ${titles(names)}`);

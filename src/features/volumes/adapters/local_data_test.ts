@@ -1,0 +1,38 @@
+import assert from "node:assert/strict";
+import type { EngineVolumes } from "./engine_volumes.ts";
+import { LocalData } from "./local_data.ts";
+import type { DataUser } from "./local_data.ts";
+
+const signal = new AbortController().signal;
+
+Deno.test("only a container that writes to the data keeps it from being replaced", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const root = await Deno.realPath(await Deno.makeTempDir());
+  cleanup.defer(() => Deno.remove(root, { recursive: true }));
+  const folder = `${root}/apps/data`;
+  await Deno.mkdir(`${folder}/child`, { recursive: true });
+  await Deno.symlink(folder, `${root}/link`);
+  const paths = { same: folder, link: `${root}/link`, child: `${folder}/child`, parent: root };
+  const containers = Object.entries(paths).flatMap(([name, Source]) =>
+    [true, false].map((RW) => (
+      { Id: RW ? name : `${name}:ro`, Mounts: [{ Type: "bind", Source, Destination: Source, RW }] }
+    ))
+  );
+  const ofVolume = { Id: "volume:ro", Mounts: [{ Type: "volume", Name: "db", RW: false }] };
+  const engine = {
+    containers: () => [...containers, ofVolume],
+    ...{ list: () => [], all: () => [], taskOf: () => undefined, pidOf: () => Deno.pid },
+  };
+  const local = new LocalData(engine as unknown as EngineVolumes, "/agent");
+  const data = [{ name: "db", folder, createdAt: "", labels: {}, isBound: true }];
+  const names = (users: DataUser[]) => users.map(({ name }) => name).join(" ");
+  await Deno.writeTextFile(`${folder}/rows`, "");
+  using _read = await Deno.open(`${folder}/rows`);
+  using _beside = await Deno.create(`${folder}-beside`);
+  assert.equal(names(await local.users(data, signal)), "same link child");
+  assert.equal(names(await local.writers(data, signal)), "same link child parent");
+  using _written = await Deno.create(`${folder}/upload`);
+  assert.equal(names(await local.users(data, signal)), "same link child parent");
+  const described = await local.describe([paths.link, folder], signal);
+  assert.deepEqual(described.map(({ path }) => path), [folder, undefined]);
+});

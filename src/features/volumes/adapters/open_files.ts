@@ -1,0 +1,28 @@
+/** The owner's write bit, which a link in `/proc/PID/fd` has if the file is open for writing. */
+const WRITABLE = 0o200;
+
+const linkOf = (path: string): Promise<string> => Deno.readLink(path).catch(() => "");
+
+/** A process can end at any time. */
+const namesIn = (folder: string): Promise<string[]> =>
+  Array.fromAsync(Deno.readDir(folder), ({ name }) => name).catch(() => []);
+
+/**
+ * Whether a process of a container has a file open for writing at or below one of the `paths`,
+ * which are the container's own. True if the container's first process `pid` cannot be examined.
+ */
+export async function writesBelow(pid: number, paths: readonly string[]): Promise<boolean> {
+  const space = await linkOf(`/proc/${pid}/ns/mnt`);
+  if (space === "") return true;
+  for (const id of await namesIn("/proc")) {
+    if (!/^\d+$/.test(id) || await linkOf(`/proc/${id}/ns/mnt`) !== space) continue;
+    for (const number of await namesIn(`/proc/${id}/fd`)) {
+      const link = `/proc/${id}/fd/${number}`;
+      const file = await linkOf(link);
+      if (!paths.some((path) => `${file}/`.startsWith(`${path}/`))) continue;
+      const info = await Deno.lstat(link).catch(() => undefined);
+      if ((info?.mode ?? 0) & WRITABLE) return true;
+    }
+  }
+  return false;
+}
