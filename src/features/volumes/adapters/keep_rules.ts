@@ -18,6 +18,29 @@ const PERIODS: Readonly<Record<keyof KeepRules, (time: string, index: number) =>
   Yearly: (time) => time.slice(0, 4),
 };
 
+/** A rule with periods spares this many backups by hand, for this long. */
+const [MAX_SPARED, SPARED_MS] = [10, 7 * 24 * 3_600_000];
+
+/**
+ * People make backups just before and just after accidents, and not every accident shows in the
+ * files. So a backup by hand takes neither a scheduled backup's place, nor that day's good one's.
+ */
+export function keptBackups<T extends { readonly time: string }>(
+  backups: readonly T[],
+  keep: KeepRules,
+  isByHand: (backup: T) => boolean,
+): Set<T> {
+  const newestFirst = backups.toSorted((a, b) => timeMs(b.time) - timeMs(a.time));
+  const hasPeriods = Object.entries(keep).some(([rule, count]) => rule !== "Last" && count > 0);
+  const isRecent = ({ time }: T) => timeMs(newestFirst[0]!.time) - timeMs(time) < SPARED_MS;
+  const scheduled = backups.filter((one) => !isByHand(one));
+  return new Set([
+    ...keptByRules(backups, keep),
+    ...keptByRules(scheduled, keep),
+    ...hasPeriods ? newestFirst.filter(isByHand).filter(isRecent).slice(0, MAX_SPARED) : [],
+  ]);
+}
+
 /** Each rule keeps the newest snapshot of its last periods that have one. No rule keeps all. */
 export function keptByRules<T extends { readonly time: string }>(
   snapshots: readonly T[],

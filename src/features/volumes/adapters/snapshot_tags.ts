@@ -2,6 +2,10 @@
  * How restic's tags describe fleet's snapshots. A snapshot of one volume or folder has the name as
  * its host, and the data as its only entry. A snapshot of several has each under its full path.
  */
+import { maybeJson } from "../../../base/parse_json.ts";
+import { decode } from "../../../model/json.ts";
+import { Content } from "../model/losses.ts";
+import type { Lineage } from "../model/losses.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import type { Parent } from "./reading/parents.ts";
 
@@ -31,6 +35,10 @@ const PATH = "fleet-path-";
 const SLOT = "fleet-slot-";
 /** Followed by `NAME=UID.GID.MODE/…` for the folders above the data, nearest first. */
 const PARENTS = "fleet-parents-";
+/** Followed by `NAME=JSON` with the {@link Content} of each name. */
+const CONTENT = "fleet-content-";
+/** A person has started the backup, and no schedule. */
+export const BY_HAND = "fleet-by-hand";
 
 type Tags = readonly string[] | null | undefined;
 
@@ -56,6 +64,9 @@ export interface Origin {
   readonly access: RepositoryAccess;
   readonly node?: string | undefined;
   readonly stack?: string | undefined;
+  readonly isByHand?: boolean | undefined;
+  /** By the data's name. */
+  readonly lineages?: Readonly<Record<string, Lineage>> | undefined;
 }
 
 export const originTags = (
@@ -80,13 +91,20 @@ function parentsIn(text: string): Pick<Part, "parents"> {
   return { parents };
 }
 
-export function tagsOf(from: Origin, parts: readonly Required<Part>[], isPass: boolean): string[] {
+export function tagsOf(
+  from: Origin,
+  parts: readonly (Required<Part> & { readonly content?: Content | undefined })[],
+  isPass: boolean,
+): string[] {
   const origin = originTags(from.access, from.node, from.stack);
   if (isPass) return [PASS, ...origin];
-  const facts = parts.flatMap(({ name, slots, parents }) => [
+  const facts = parts.flatMap(({ name, slots, parents, content }) => [
     ...slots.map((slot) => SLOT + pair(name, slot)),
     PARENTS + pair(name, parents.map(parentText).join("/")),
-  ]);
+    ...content
+      ? [CONTENT + pair(name, JSON.stringify({ ...content, ...from.lineages?.[name] }))]
+      : [],
+  ]).concat(from.isByHand ? BY_HAND : []);
   if (parts.length === 1 && from.stack === undefined) return [WHOLE, ...origin, ...facts];
   const kind = from.stack === undefined ? SET : PART;
   return [kind, ...origin, ...parts.map(({ name, path }) => PATH + pair(name, path)), ...facts];
@@ -103,6 +121,19 @@ export const isOfCluster = (tags: Tags, { cluster }: RepositoryAccess): boolean 
 /** Reads tags of the form `NAME=VALUE`. One broken tag must not hide all other snapshots. */
 const pairsOf = (tags: Tags, prefix: string) =>
   valuesOf(tags, prefix).map((text) => [...new URLSearchParams(text)][0] ?? ["", ""] as const);
+
+/** The content of each name that has a readable tag for it. */
+export function contentsOf(tags: Tags): Map<string, Content> {
+  return new Map(
+    pairsOf(tags, CONTENT).flatMap(([name, text]) => {
+      try {
+        return [[name, decode(Content, maybeJson(text), "content")] as const];
+      } catch {
+        return [];
+      }
+    }),
+  );
+}
 
 export function partsOf(
   { tags, hostname }: { readonly tags?: Tags; readonly hostname: string },

@@ -6,10 +6,14 @@ import type { RepositoryAccess } from "../model/backup_repository.ts";
 import { linkedBySlots } from "../model/snapshot.ts";
 import type { Snapshot } from "../model/snapshot.ts";
 import type { StackBackup } from "../model/stack_backup.ts";
-import { keptByRules } from "./keep_rules.ts";
+import { keptForLosses, lossesIn, lossFields } from "../core/losses.ts";
+import type { Loss, SavedData } from "../core/losses.ts";
+import { keptBackups } from "./keep_rules.ts";
 import type { Restic } from "./restic.ts";
 import {
+  BY_HAND,
   clusterOfTags,
+  contentsOf,
   HAS,
   isOfCluster,
   nodeOf,
@@ -85,6 +89,26 @@ function wholeMoments(found: readonly Listed[]): Moment[] {
   }).sort((a, b) => timeMs(b.time) - timeMs(a.time));
 }
 
+const isByHand = ({ tags }: Listed): boolean => tags?.includes(BY_HAND) ?? false;
+
+/** The volumes and folders of a snapshot, as parts of the backup `id`. */
+function savedIn(snapshot: Listed, id: string): SavedData[] {
+  const { time, tags } = snapshot;
+  const contents = contentsOf(tags);
+  return partsOf(snapshot).map(({ name, slots }) => ({
+    ...{ id: shortId(id), time, name, slots, node: nodeOf(tags), cluster: clusterOfTags(tags) },
+    ...{ isByHand: isByHand(snapshot), content: contents.get(name) ?? {} },
+  }));
+}
+
+const lossesOf = (snapshots: readonly Listed[]): Loss[] =>
+  lossesIn(snapshots.flatMap((each) => savedIn(each, each.id)));
+
+const lossesOfStacks = (moments: readonly Moment[]): Loss[] =>
+  [...Map.groupBy(moments, ({ stack }) => stack).values()].flatMap((own) =>
+    lossesIn(own.flatMap(({ id, parts }) => parts.flatMap((part) => savedIn(part, id))))
+  );
+
 /** Lists and removes the snapshots of a backup repository, and removes its stale locks. */
 export class Snapshots {
   readonly #restic: Restic;
@@ -124,12 +148,15 @@ export class Snapshots {
           ? !ownHistory || nodeOf(each.tags) === taggedNode(node)
           : kin === "same";
       });
-      const kept = keptByRules(history, keep);
+      const kept = keptBackups(history, keep, isByHand);
       for (const each of history) {
         if (!kept.has(each)) surplus.set(each, (surplus.get(each) ?? 0) + 1);
       }
     }
-    const old = [...surplus].filter(([each, count]) => count === partsOf(each).length);
+    const pinned = keptForLosses(lossesOf(finished));
+    const old = [...surplus].filter(([each, count]) =>
+      count === partsOf(each).length && !pinned.has(shortId(each.id))
+    );
     await this.#forget([...waste, ...passes, ...old.map(([each]) => each)], prune, signal);
   }
 
@@ -143,7 +170,9 @@ export class Snapshots {
     const all = (await this.#find([STACK + stack], signal))
       .filter(({ tags }) => isOfCluster(tags, this.#access));
     const whole = wholeMoments(all);
-    const kept = keptByRules(whole, keep);
+    const kept = keptBackups(whole, keep, ({ parts }) => parts.some(isByHand));
+    const pinned = keptForLosses(lossesOfStacks(whole));
+    for (const moment of whole) if (pinned.has(shortId(moment.id))) kept.add(moment);
     // restic skips a snapshot that it cannot read now. So a record that lacks a part keeps the rest.
     const records = all.filter(({ id, tags }) =>
       tags?.includes(RECORD) && !whole.some((moment) => moment.id === id && !kept.has(moment))
@@ -225,6 +254,7 @@ export class Snapshots {
       )
     );
     const all = [...single, ...ofStacks].sort((a, b) => timeMs(b.each.time) - timeMs(a.each.time));
+    const losses = lossesOf([...new Set(all.map(({ each }) => each))]);
     return all.flatMap(({ each: { id, time, summary, tags }, parts, moment }) => {
       const Node = nodeOf(tags);
       const names = parts.map(({ name }) => name);
@@ -237,6 +267,7 @@ export class Snapshots {
         ...(part.slots.length > 0 ? { Slots: part.slots } : {}),
         ...(isOfCluster(tags, this.#access) ? {} : { Foreign: true }),
         ...moment,
+        ...lossFields(losses, shortId(id), part.name),
         Time: time.replace(/\.\d+/, ""),
         ...(Bytes === undefined ? {} : { Bytes }),
       }));
@@ -245,7 +276,9 @@ export class Snapshots {
 
   /** The whole backups of all stacks, newest first. */
   async stacks(signal: AbortSignal): Promise<StackBackup[]> {
-    return wholeMoments(await this.#find([PART, RECORD], signal)).map((moment) => {
+    const moments = wholeMoments(await this.#find([PART, RECORD], signal));
+    const losses = lossesOfStacks(moments);
+    return moments.map((moment) => {
       const { id, stack: Stack, tags, parts } = moment;
       const Version = Number(valuesOf(tags, VERSION)[0]);
       return {
@@ -254,6 +287,7 @@ export class Snapshots {
         Names: [...new Set(parts.flatMap(partsOf).map(({ name }) => name))].sort(),
         Nodes: parts.flatMap((part) => nodeOf(part.tags) ?? []).sort(),
         ...(!isOfCluster(tags, this.#access) && { Foreign: true }),
+        ...lossFields(losses, shortId(id)),
       };
     });
   }

@@ -1,3 +1,4 @@
+import type { DataLoss } from "../../../model/data_loss.ts";
 import { list, obj, opt, str } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
 
@@ -25,6 +26,9 @@ export interface Snapshot {
   readonly Time: string;
   /** Size of the data; only known with restic 0.17 or newer. */
   readonly Bytes?: number;
+  readonly Lost?: readonly DataLoss[];
+  /** Has the volume's name if this is its last snapshot before a loss. No keep rule removes it. */
+  readonly LastGoodOf?: readonly string[];
 }
 
 /** One volume or folder of a restore. */

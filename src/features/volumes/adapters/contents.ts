@@ -1,0 +1,52 @@
+/** The facts about data that show a loss between two backups or copies. */
+import { readLines } from "../../../base/lines.ts";
+import type { Content } from "../model/losses.ts";
+import { LOST_AND_FOUND } from "./folders.ts";
+import { birthOf } from "./local_data.ts";
+import { isWorkName, WORK_PATTERNS } from "./work_names.ts";
+
+/** A folder with more entries at its top is not examined for their births. */
+const MAX_TOP_ENTRIES = 200;
+/** How many folders with a single folder in them can lie above the top, as in `18/docker`. */
+const MAX_WRAPPERS = 4;
+const SKIPS = WORK_PATTERNS.flatMap((pattern) => ["-name", pattern, "-prune", "-o"]);
+
+export async function contentOf(path: string, signal: AbortSignal): Promise<Content> {
+  const find = new Deno.Command("find", {
+    args: [path, ...SKIPS, "-type", "f", "-printf", "%s\n"],
+    ...{ stdout: "piped", stderr: "null", signal } as const,
+  }).spawn();
+  let [bytes, files] = [0, 0];
+  for await (const size of readLines(find.stdout, { maxChars: 32, tooLong: "cut" })) {
+    [bytes, files] = [bytes + Number(size), files + 1];
+  }
+  await find.status;
+  signal.throwIfAborted();
+  return { bytes, files, ...await birthsIn(path) };
+}
+
+/** Empty for a single file, which a program can replace by a rename. */
+export async function birthsIn(
+  path: string,
+): Promise<Pick<Content, "birth" | "firstBirth" | "lastBirth">> {
+  const info = await Deno.stat(path);
+  const birth = birthOf(info);
+  if (birth === undefined || !info.isDirectory) return {};
+  // An entry can vanish meanwhile, or have a name that is not UTF-8.
+  const births = (await topBirths(path, MAX_WRAPPERS).catch(() => [])).sort();
+  return births[0] ? { birth, firstBirth: births[0], lastBirth: births.at(-1)! } : { birth };
+}
+
+async function topBirths(folder: string, wrappers: number): Promise<string[]> {
+  const entries: { name: string; info: Deno.FileInfo }[] = [];
+  for await (const { name } of Deno.readDir(folder)) {
+    if (name === LOST_AND_FOUND || isWorkName(name)) continue;
+    if (entries.length >= MAX_TOP_ENTRIES) return [];
+    entries.push({ name, info: await Deno.lstat(`${folder}/${name}`) });
+  }
+  // An empty file such as `.gitkeep` survives `rm -r *`.
+  const filled = entries.filter(({ name, info }) => !name.startsWith(".") || info.size > 0);
+  return filled.length === 1 && filled[0]!.info.isDirectory && wrappers > 0
+    ? await topBirths(`${folder}/${filled[0]!.name}`, wrappers - 1)
+    : filled.map(({ info }) => birthOf(info) ?? "");
+}
