@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import type { KeepRules } from "../../../model/volume_backup.ts";
 import { lossNote, unusual } from "../model/losses.ts";
 import type { Content } from "../model/losses.ts";
+import type { Snapshot } from "../model/snapshot.ts";
 import type { Restic } from "./restic.ts";
 import { HAS, originTags, RECORD, tagsOf } from "./snapshot_tags.ts";
 import { Snapshots } from "./snapshots.ts";
@@ -32,7 +33,7 @@ function repository(stack: string | undefined, keep: KeepRules) {
     stored.push({ id, time: new Date(nowMs).toISOString(), hostname: "db", tags });
     return id;
   };
-  const list = async () =>
+  const list = async (): Promise<Pick<Snapshot, "ID" | "Lost" | "LastGoodOf">[]> =>
     stack ? await snapshots.stacks(signal) : await snapshots.list(undefined, true, signal);
   return {
     list,
