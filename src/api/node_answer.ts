@@ -1,5 +1,6 @@
 import { readAnswer } from "../base/http/answer.ts";
 import type { HttpAnswer } from "../base/http/answer.ts";
+import type { NodeLink } from "../model/call_node.ts";
 import type { ExchangeRequest } from "../model/exchange.ts";
 import type { Backend } from "./backend.ts";
 
@@ -16,3 +17,22 @@ export async function answerOfNode(
   const whole = { method: "GET", headers: [], ...request };
   return await readAnswer(await backend.exchange(whole, signal), signal);
 }
+
+const clock: NodeLink["clock"] = {
+  after(ms, act) {
+    const timer = setTimeout(act, ms);
+    return () => clearTimeout(timer);
+  },
+};
+
+/** In place of a node's id: this node, which may be in no cluster. */
+export const SELF = "(self)";
+
+/** The way of routes to the nodes, for `callNode`. */
+export const nodeLink = (backend: Backend): NodeLink => ({
+  clock,
+  ask: (nodeId, path, signal) =>
+    nodeId === SELF
+      ? backend.answerSelf(path, signal)
+      : answerOfNode(backend, { taskId: "", nodeId, path }, signal),
+});

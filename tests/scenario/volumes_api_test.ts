@@ -32,7 +32,7 @@ type Write = (change: (tx: Transaction) => void) => void;
 
 Deno.test("a request for an unknown volume does not make the cluster forget data that just arrived", async () => {
   const { ask, store } = world((path, write) => {
-    assert.equal(path, "volumes?");
+    assert.equal(path, "volumes");
     write((tx) => tx.create("volume", { ID: "data", Places: [{ NodeID: "node1" }] }));
     return ["old"];
   });

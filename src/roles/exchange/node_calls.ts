@@ -1,17 +1,20 @@
 import { FleetError } from "../../base/errors.ts";
 import type { HttpAnswer } from "../../base/http/answer.ts";
 import { resultLines } from "../../base/http/result_lines.ts";
+import type { Infer } from "../../model/json.ts";
+import type { CallProgress, NodeCall, ResultOf } from "../../model/node_call.ts";
+import { decodeArgs } from "../../model/node_call.ts";
 import type { OwnAnswers } from "./node.ts";
 import { assert } from "../../base/assert.ts";
 
 type Call<Result> = (query: URLSearchParams, signal: AbortSignal) => Result;
 
 /** A request that managers, or clients of the node's own socket, can send to a node. */
-export type NodeCall = Call<HttpAnswer | Promise<HttpAnswer>>;
-export type NodeCalls = Readonly<Record<string, NodeCall>>;
+type Served = Call<HttpAnswer | Promise<HttpAnswer>>;
+export type NodeCalls = Readonly<Record<string, Served>>;
 
 /** A short call, which answers with JSON. */
-export const jsonCall = (call: Call<unknown>): NodeCall => async (query, signal) => {
+export const jsonCall = (call: Call<unknown>): Served => async (query, signal) => {
   const bytes = new TextEncoder().encode(JSON.stringify(await call(query, signal)));
   const body = (async function* () {
     yield bytes;
@@ -20,8 +23,61 @@ export const jsonCall = (call: Call<unknown>): NodeCall => async (query, signal)
 };
 
 /** A call that may take long. Its answer begins at once, and ends with the result. */
-export const longCall = (call: Call<Promise<unknown>>): NodeCall => (query, signal) =>
+export const longCall = (call: Call<Promise<unknown>>): Served => (query, signal) =>
   resultLines(() => call(query, signal));
+
+const PROGRESS_MS = 1_000;
+
+export interface CallContext {
+  /** Aborts when the caller has gone. */
+  readonly signal: AbortSignal;
+  readonly say: (progress: CallProgress) => void;
+}
+
+type Handler<C extends NodeCall> = (
+  args: Infer<C["args"]>,
+  context: CallContext,
+) => ResultOf<C> | Promise<ResultOf<C>>;
+
+/** Answers all calls of a table. A handler gets only arguments that have passed the row's schema. */
+export function serveCalls<Table extends Readonly<Record<string, NodeCall>>>(
+  table: Table,
+  handlers: { readonly [Name in keyof Table]: Handler<Table[Name]> },
+): NodeCalls {
+  return Object.fromEntries(
+    Object.keys(table).map((name: keyof Table) => [name, served(table[name], handlers[name])]),
+  );
+}
+
+function served<C extends NodeCall>(call: C, handler: Handler<C>): Served {
+  return async (query, signal) => {
+    const run = async (context: CallContext) => await handler(decodeArgs(call, query), context);
+    if (call.answer !== "bytes" && call.jsonBytes === undefined) {
+      return resultLines((say, gone) => run({ say, signal: AbortSignal.any([signal, gone]) }));
+    }
+    const result = await run({ signal, say: () => {} });
+    if (call.answer === "bytes") {
+      const body = result as AsyncIterable<Uint8Array>;
+      return { status: 200, contentType: "application/octet-stream", body };
+    }
+    const body = ReadableStream.from([new TextEncoder().encode(JSON.stringify(result ?? null))]);
+    return { status: 200, contentType: "application/json", body };
+  };
+}
+
+/** Tells the caller every second how many bytes `work` has counted in all. */
+export async function countingBytes<T>(
+  say: CallContext["say"],
+  work: (onBytes: (count: number) => void) => Promise<T>,
+): Promise<{ result: T; Bytes: number }> {
+  let Bytes = 0;
+  const timer = setInterval(() => say({ Bytes }), PROGRESS_MS);
+  try {
+    return { result: await work((count) => void (Bytes += count)), Bytes };
+  } finally {
+    clearInterval(timer);
+  }
+}
 
 export function answering(tables: readonly NodeCalls[]): OwnAnswers {
   const entries = tables.flatMap((table) => Object.entries(table));

@@ -1,33 +1,17 @@
 /** The cluster's side of `fleet eject`. The command line moves the data and takes the stack down. */
-import { answerOfNode } from "../../../api/node_answer.ts";
+import { nodeLink } from "../../../api/node_answer.ts";
 import type { RouteParts } from "../../../api/routes/parts.ts";
 import { kindOf, messageOf } from "../../../base/errors.ts";
-import { resultOf } from "../../../base/http/result_lines.ts";
 import { placeOn } from "../../../core/data/home.ts";
-import { decodeFromNode } from "../../../model/from_agent.ts";
-import { int, list, obj, opt, str } from "../../../model/json.ts";
+import { callNode } from "../../../model/call_node.ts";
 import { dataTitle, isUnlisted } from "../../../model/task_data.ts";
-import { NodeData } from "../../../model/volume.ts";
+import { DATA_CALLS } from "../../volumes/model/data_calls.ts";
 import { withOneOffs } from "../core/data_list.ts";
 import { planEject, refuseEject } from "../core/eject_plan.ts";
 import type { EjectPlan, EjectRequest, Homecoming } from "../model/eject.ts";
 import { quickPlan, readAs } from "./deploy.ts";
 
 const ASK_TIMEOUT_MS = 30_000;
-const Sizes = obj({ Volumes: list(obj({ name: str, bytes: opt(int) })) });
-
-async function ask(
-  { own }: RouteParts,
-  nodeId: string,
-  call: string,
-  values: Readonly<Record<string, unknown>>,
-  signal: AbortSignal,
-): Promise<unknown> {
-  const query = Object.entries(values)
-    .map(([key, value]) => [key, typeof value === "string" ? value : JSON.stringify(value)]);
-  const path = `${call}?${new URLSearchParams(query)}`;
-  return await resultOf(await answerOfNode(own, { taskId: "", nodeId, path }, signal));
-}
 
 async function stored(
   parts: RouteParts,
@@ -60,8 +44,10 @@ export async function checkedEject(
   const { plan, places, nodeId } = await stored(parts, stack, request, given);
   const signal = AbortSignal.any([given, AbortSignal.timeout(ASK_TIMEOUT_MS)]);
   const dataOn = async (id: string, names: readonly string[]) => {
-    const answer = await ask(parts, id, "data", { folders: names.filter(isUnlisted) }, signal);
-    return new Map(decodeFromNode(list(NodeData), answer, "data").map((one) => [one.name, one]));
+    const answer = await callNode(nodeLink(parts.own), id, DATA_CALLS.data, {
+      folders: names.filter(isUnlisted),
+    }, { signal });
+    return new Map(answer.map((one) => [one.name, one]));
   };
   const here = await dataOn(nodeId, plan.Data.flatMap(({ Name, To }) => [Name, To]));
   const Data: Homecoming[] = [];
@@ -69,8 +55,10 @@ export async function checkedEject(
     const names = all.map(({ Name }) => Name);
     const [found, sizes] = id === nodeId ? [here] : await Promise.all([
       dataOn(id, names),
-      ask(parts, id, "volume-sizes", { names: names.filter(isUnlisted) }, signal)
-        .then((answer) => decodeFromNode(Sizes, answer, "volume-sizes").Volumes),
+      callNode(nodeLink(parts.own), id, DATA_CALLS["volume-sizes"], {
+        names: names.filter(isUnlisted),
+      }, { signal })
+        .then((answer) => answer.Volumes),
     ]).catch((error) =>
       refuseEject(stack, `${all[0]!.Node} has its data and does not answer (${messageOf(error)})`)
     );
@@ -80,7 +68,13 @@ export async function checkedEject(
       const isOther = Birth !== undefined && data?.birth !== undefined && data.birth !== Birth;
       if (
         (!data || data.isEmpty) && id === nodeId && Name !== To &&
-        await ask(parts, id, "data-renamed", { name: Name, to: To }, signal)
+        await callNode(
+          nodeLink(parts.own),
+          id,
+          DATA_CALLS["data-renamed"],
+          { name: Name, to: To },
+          { signal },
+        )
       ) {
         Data.push(one);
       } else if (GoneAt || data?.flaw || Filled && (!data || data.isEmpty || isOther)) {
@@ -101,7 +95,9 @@ export async function checkedEject(
   const coming = Data.filter(({ Name, To, NodeID }) => NodeID !== nodeId || Name !== To)
     .map(({ Name: name, To: to, Bytes: bytes = 0 }) => ({ name, to, bytes }));
   if (coming.length > 0) {
-    await ask(parts, nodeId, "data-room", { parts: coming }, signal).catch((error) => {
+    await callNode(nodeLink(parts.own), nodeId, DATA_CALLS["data-room"], { parts: coming }, {
+      signal,
+    }).catch((error) => {
       if (kindOf(error) === "timeout") throw error;
       refuseEject(stack, messageOf(error));
     });
@@ -129,7 +125,9 @@ export async function finishEject(
   const { signal } = new AbortController();
   const renamed = Data.filter(({ Name, To }) => Name !== To);
   for (const { Name: name, To: to } of renamed) {
-    await ask(parts, nodeId, "data-rename", { name, to }, signal);
+    await callNode(nodeLink(parts.own), nodeId, DATA_CALLS["data-rename"], { name, to }, {
+      signal,
+    });
   }
   await parts.backend.call("stack.eject", {
     ...{ name: stack, nodeId },
@@ -141,6 +139,10 @@ export async function finishEject(
     ),
   }, signal);
   for (const { Source: name, Labels: labels } of request.Mounts) {
-    if (labels) await ask(parts, nodeId, "volume-label", { name, labels }, given);
+    if (labels) {
+      await callNode(nodeLink(parts.own), nodeId, DATA_CALLS["volume-label"], { name, labels }, {
+        signal: given,
+      });
+    }
   }
 }

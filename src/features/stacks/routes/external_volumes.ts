@@ -1,12 +1,11 @@
 import type { Backend } from "../../../api/backend.ts";
-import { answerOfNode } from "../../../api/node_answer.ts";
-import { resultOf } from "../../../base/http/result_lines.ts";
+import { nodeLink } from "../../../api/node_answer.ts";
 import { shellWord } from "../../../base/shell_words.ts";
-import { decodeFromNode } from "../../../model/from_agent.ts";
-import { list } from "../../../model/json.ts";
+import { callNode } from "../../../model/call_node.ts";
 import { nodeName } from "../../../model/node.ts";
 import type { View } from "../../../model/view.ts";
-import { isAnonymous, NodeData } from "../../../model/volume.ts";
+import { isAnonymous } from "../../../model/volume.ts";
+import { DATA_CALLS } from "../../volumes/model/data_calls.ts";
 
 const ASK_TIMEOUT_MS = 10_000;
 const MAX_NAMED_NODES = 5;
@@ -29,13 +28,13 @@ export async function missingVolumes(
   const found = new AbortController();
   const asking = AbortSignal.any([signal, found.signal, AbortSignal.timeout(ASK_TIMEOUT_MS)]);
   // The table lacks empty volumes and those of other drivers. This call lists them too.
-  const folders = JSON.stringify([...missing].filter(isAnonymous));
-  const path = `data?${new URLSearchParams({ folders })}`;
+  const folders = [...missing].filter(isAnonymous);
   const silent = new Set(nodes);
   await Promise.allSettled(
     nodes.filter(({ Status }) => Status.State !== "down").map(async (node) => {
-      const answer = await answerOfNode(backend, { taskId: "", nodeId: node.ID, path }, asking);
-      const volumes = decodeFromNode(list(NodeData), await resultOf(answer), "data");
+      const volumes = await callNode(nodeLink(backend), node.ID, DATA_CALLS.data, { folders }, {
+        signal: asking,
+      });
       for (const { name } of volumes) missing.delete(name);
       silent.delete(node);
       if (missing.size === 0) found.abort();

@@ -1,17 +1,18 @@
 /** The work while the app still serves: images, the copy of its data, and how its ports answer. */
 import { FleetError } from "../../../base/errors.ts";
+import type { NodeCallOptions } from "../../../model/call_node.ts";
+import { callNode } from "../../../model/call_node.ts";
 import { followsCompose } from "../../../model/compose_labels.ts";
 import { settingsOf } from "../../../model/container_settings.ts";
-import { list, str } from "../../../model/json.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import { cleanPath } from "../../../model/task_data.ts";
 import { imageOf, liveTasks, specsOf, wishOf } from "../core/job.ts";
 import { probesOf } from "../core/probes.ts";
 import type { Probe } from "../model/update.ts";
-import { askNode, onCheckpoints, patiently } from "./run.ts";
+import { UPDATE_CALLS } from "../model/update_calls.ts";
+import { onCheckpoints, onNode, patiently } from "./run.ts";
 import type { Run } from "./run.ts";
 import { statusAt } from "./verdict.ts";
-import { decodeFromNode } from "../../../model/from_agent.ts";
 
 const PULL_MS = 30 * 60_000;
 
@@ -43,9 +44,11 @@ async function pull(run: Run, spec: ServiceSpec): Promise<void> {
   const nodes = new Set(liveTasks(run.store, service).flatMap(({ NodeID }) => NodeID ?? []));
   await Promise.all([...nodes].map(async (nodeId) => {
     const volumesOf = async (image: string) => {
-      const call = ["update-image", { image, auth: auth ?? "" }] as const;
-      const answer = await patiently(run, () => askNode(run, nodeId, call, PULL_MS));
-      return decodeFromNode(list(str), answer, "update-image").map(cleanPath);
+      const ask = (options: NodeCallOptions) =>
+        callNode(run, nodeId, UPDATE_CALLS["update-image"], { image, auth: auth ?? "" }, options);
+      return (await patiently(run, () => onNode(run, { nodeId, limitMs: PULL_MS }, ask))).map(
+        cleanPath,
+      );
     };
     const paths = await volumesOf(image);
     if (!run.job.OnlyImages || !followsCompose(spec.Labels) || paths.length === 0) return;

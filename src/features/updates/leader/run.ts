@@ -1,10 +1,12 @@
 /** One job on this leader, with its requests to the nodes. */
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
-import { resultOf } from "../../../base/http/result_lines.ts";
 import { isTemporary, retry } from "../../../base/retry.ts";
 import { nameOfNode } from "../../../core/data/reasons.ts";
+import type { NodeCallOptions } from "../../../model/call_node.ts";
+import { callNode } from "../../../model/call_node.ts";
 import type { Leader } from "../../../roles/manager/cluster_work.ts";
 import type { CheckpointStep } from "../../volumes/model/checkpoint.ts";
+import { DATA_CALLS } from "../../volumes/model/data_calls.ts";
 import type { Progress } from "../core/update_methods.ts";
 import type { Job } from "../model/update.ts";
 
@@ -33,13 +35,12 @@ export async function report(
   await perform("update.progress", { name, id: job.ID, progress });
 }
 
-/** @throws FleetError that names the node; timeout after `limitMs` */
-export async function askNode(
-  { ask, store, clock, signal: caller }: Run,
-  nodeId: string,
-  [call, query]: readonly [string, Readonly<Record<string, string>>],
-  limitMs: number,
-): Promise<unknown> {
+/** @throws FleetError that names the node; invalid after `limitMs`, so that no retry follows */
+export async function onNode<T>(
+  { store, clock, signal: caller }: Run,
+  { nodeId, limitMs }: { readonly nodeId: string; readonly limitMs: number },
+  act: (options: NodeCallOptions) => Promise<T>,
+): Promise<T> {
   const late = new AbortController();
   const cancel = clock.after(
     limitMs,
@@ -47,7 +48,7 @@ export async function askNode(
   );
   const signal = AbortSignal.any([caller, late.signal]);
   try {
-    return await resultOf(await ask(nodeId, `${call}?${new URLSearchParams(query)}`, signal));
+    return await act({ signal });
   } catch (error) {
     caller.throwIfAborted();
     const cause = late.signal.aborted ? late.signal.reason : error;
@@ -75,8 +76,12 @@ export async function onCheckpoints(run: Run, step: CheckpointStep): Promise<voi
       const all = parts.map(({ Name }) => Name);
       // A folder inside another is a part of that.
       const names = all.filter((name) => !all.some((outer) => name.startsWith(`${outer}/`)));
-      const request = JSON.stringify({ stack: run.stack, names, at, until });
-      return askNode(run, nodeId, ["checkpoint", { step, request }], LIMITS[step]);
+      const request = { stack: run.stack, names, at, until };
+      return onNode(
+        run,
+        { nodeId, limitMs: LIMITS[step] },
+        (options) => callNode(run, nodeId, DATA_CALLS.checkpoint, { step, request }, options),
+      );
     }),
   );
   for (const result of results) if (result.status === "rejected") throw result.reason;

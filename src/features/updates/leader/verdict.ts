@@ -1,19 +1,17 @@
 /** Judges the new version: by its deployment's verdict, and by the answers at its ports. */
 import { sleep } from "../../../base/clock.ts";
-import { int, str } from "../../../model/json.ts";
+import { callNode } from "../../../model/call_node.ts";
 import { timeMs } from "../../../model/meta.ts";
 import type { Task } from "../../../model/task.ts";
 import { currentDeployment } from "../../stacks/model/revival.ts";
 import { probesOfService, servingTask } from "../core/probes.ts";
 import { TRIAL_MS } from "../model/update.ts";
 import type { Failure, Probe } from "../model/update.ts";
-import { askNode } from "./run.ts";
+import { UPDATE_CALLS } from "../model/update_calls.ts";
 import type { Run } from "./run.ts";
 import { sentence } from "../core/job.ts";
-import { decodeFromNode } from "../../../model/from_agent.ts";
 
 const LOOK_MS = 500;
-const ASK_MS = 20_000;
 /** Proxies and apps answer with these while an app starts or migrates. */
 const NOT_YET = [502, 503, 504];
 /** Any other error fails the update once it has lasted this long. */
@@ -25,9 +23,8 @@ const containerOf = ({ Status }: Task): string => Status.ContainerStatus?.Contai
 export async function statusAt(run: Run, probe: Probe): Promise<number | null> {
   const task = servingTask(run.store, probe.Service);
   if (!task) return null;
-  const query = { container: containerOf(task), probe: JSON.stringify(probe) };
-  const answer = await askNode(run, task.NodeID!, ["update-probe", query], ASK_MS);
-  return answer === null ? null : decodeFromNode(int, answer, "update-probe");
+  const args = { container: containerOf(task), probe };
+  return await callNode(run, task.NodeID!, UPDATE_CALLS["update-probe"], args, run) ?? null;
 }
 
 /** Returns undefined if the new version works. */
@@ -86,6 +83,9 @@ async function unanswered(run: Run): Promise<{ probe: Probe; status: number | nu
 
 async function logOf(run: Run, task: Task | undefined): Promise<string> {
   if (!task?.NodeID || containerOf(task) === "") return "";
-  return await askNode(run, task.NodeID, ["update-log", { container: containerOf(task) }], ASK_MS)
-    .then((answer) => sentence(decodeFromNode(str, answer, "update-log")), () => "");
+  const args = { container: containerOf(task) };
+  return await callNode(run, task.NodeID, UPDATE_CALLS["update-log"], args, run).then(
+    sentence,
+    () => "",
+  );
 }

@@ -1,20 +1,23 @@
 /** Which set-aside data the advice needs, and what nodes say about it. */
 import { companions } from "../../../core/data/companions.ts";
 import { slotsAtHome } from "../../../core/data/home.ts";
-import { decodeFromNode } from "../../../model/from_agent.ts";
-import { list, obj, opt, str } from "../../../model/json.ts";
+import type { AnswerOf } from "../../../model/node_call.ts";
 import type { View } from "../../../model/view.ts";
 import type { AsideData } from "../../../model/volume.ts";
+import type { DATA_CALLS } from "../model/data_calls.ts";
 import { nameOfAside } from "../model/volume_list.ts";
 
-const Answer = obj({ Aside: list(obj({ id: str, kind: opt(str), writtenAt: opt(str) })) });
 const TIME = /^\d{4}-\d\d-\d\dT[\d:.]{8,12}Z$/;
 
 export type Found = { readonly name: string; readonly data: AsideData };
 
 /** The entries for `names` in a node's answer. */
-export function asideIn(answer: unknown, NodeID: string, names: readonly string[]): Found[] {
-  return decodeFromNode(Answer, answer, "data-aside").Aside.flatMap(
+export function asideIn(
+  answer: AnswerOf<typeof DATA_CALLS["data-aside"]>,
+  NodeID: string,
+  names: readonly string[],
+): Found[] {
+  return answer.Aside.flatMap(
     ({ id, kind, writtenAt }): Found[] => {
       const name = nameOfAside(id);
       const Time = id.slice(name.length + 1);

@@ -1,15 +1,18 @@
 import { untilBeat } from "../../../base/clock.ts";
 import { hasDataLevel } from "../../../core/data/looks.ts";
+import { callNode } from "../../../model/call_node.ts";
 import { waitsForLostData } from "../../../model/data_waits.ts";
 import { canonical } from "../../../model/json.ts";
-import { managerBelow, nodeLevel } from "../../../model/levels.ts";
+import { managerBelow } from "../../../model/levels.ts";
 import type { Node } from "../../../model/node.ts";
+import { knowsCall } from "../../../model/node_call.ts";
 import { dataNames } from "../../../model/task_data.ts";
 import type { Applied, View } from "../../../model/view.ts";
 import { AsideData } from "../../../model/volume.ts";
 import { keptAside } from "../core/control/volume_aside.ts";
 import { asideIn, goneNames, withCompanions } from "../core/aside_lists.ts";
 import type { Found } from "../core/aside_lists.ts";
+import { DATA_CALLS } from "../model/data_calls.ts";
 import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
 
@@ -91,12 +94,14 @@ export class AsideSearch {
     const cancel = clock.after(ASK_TIMEOUT_MS, () => late.abort());
     const limit = AbortSignal.any([signal, late.signal]);
     // A node of 0.2.0 lists all its data, and does not know when it was last written.
-    const isOld = nodeLevel(node, "volumes") < 3;
+    const isOld = !knowsCall(node, DATA_CALLS["data-aside"]);
     try {
       const all = [];
       for (const part of isOld ? [[]] : inParts(names, MAX_NAMES_CHARS)) {
-        const what = isOld ? "volume-sizes" : "data-aside";
-        const answer = await this.#work.ask(node.ID, what, { names: JSON.stringify(part) }, limit);
+        const call = DATA_CALLS[isOld ? "volume-sizes" : "data-aside"];
+        const answer = await callNode(this.#work.options, node.ID, call, { names: part }, {
+          signal: limit,
+        });
         all.push(...asideIn(answer, node.ID, names));
       }
       return all;

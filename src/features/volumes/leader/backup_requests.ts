@@ -2,15 +2,16 @@ import { sleep } from "../../../base/clock.ts";
 import { NS_PER_MS } from "../../../base/duration.ts";
 import { factsOf, kindOf } from "../../../base/errors.ts";
 import { isTemporary, retry } from "../../../base/retry.ts";
+import type { NodeCallOptions } from "../../../model/call_node.ts";
+import { callNode } from "../../../model/call_node.ts";
+import type { AnswerOf, ArgsOf, NodeCall } from "../../../model/node_call.ts";
 import { nodesForBackups } from "../core/backups.ts";
 import { tasksWith } from "../core/listing.ts";
-import { obj, str, uint } from "../../../model/json.ts";
-import type { Infer } from "../../../model/json.ts";
 import { dataNames } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
-import type { KeepRules, VolumeJob } from "../../../model/volume_backup.ts";
-import type { RepositoryAccess } from "../model/backup_repository.ts";
-import type { RecordPiece } from "../model/stack_backup.ts";
+import type { VolumeJob } from "../../../model/volume_backup.ts";
+import type { BackupSubject } from "../model/backup_calls.ts";
+import { BACKUP_CALLS } from "../model/backup_calls.ts";
 import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
 
@@ -24,54 +25,6 @@ const START_MS = 2 * 60_000;
 export const MAX_STOPPED_MS = 10 * 60_000;
 /** The maximum number of slots that a snapshot names for each volume or folder. */
 export const MAX_NAMED_SLOTS = 20;
-
-/** A node's answer to `backup-save`. The leader validates these values before storing them. */
-export const Saved = obj({ snapshot: str, bytes: uint, added: uint, pauseMs: uint });
-export type Saved = Infer<typeof Saved>;
-
-/** The parameters of a backup-related request to a node. */
-export interface BackupRequest {
-  readonly access: RepositoryAccess;
-  readonly name?: string;
-  /** The other volumes and folders of the same snapshot. Only for nodes with `DATA_LEVEL`. */
-  readonly others?: readonly string[];
-  /** The slots that use the data, by the data's name. */
-  readonly slots?: Readonly<Record<string, readonly string[]>>;
-  /** The node's name, for the snapshot. */
-  readonly node?: string;
-  /** If true, a list includes the snapshots of several names, which older versions misread. */
-  readonly sets?: boolean;
-  readonly snapshot?: string;
-  /**
-   * An earlier snapshot that already contains most of the data. Files that have not changed since
-   * that snapshot are not read again.
-   */
-  readonly parent?: string;
-  readonly quiet?: "freeze" | "unused";
-  /**
-   * The backup-related labels of each service, keyed by service name. For example, they specify
-   * commands to run in the containers.
-   */
-  readonly services?: Readonly<Record<string, Readonly<Record<string, string>>>>;
-  readonly execLabel?: string | undefined;
-  readonly isSaved?: boolean;
-  readonly create?: boolean;
-  /** Creates the repository in the format of restic before 0.14. Nodes before 0.3.0 ignore it. */
-  readonly oldFormat?: boolean;
-  readonly keep?: KeepRules;
-  /**
-   * If true, the retention rules in `keep` apply only to snapshots of this node's data. Set when
-   * other nodes hold different data for the same volume.
-   */
-  readonly ownHistory?: boolean;
-  readonly prune?: boolean;
-  readonly hosts?: readonly string[];
-  /** Set for the backup of a whole stack. This and the following need `STACK_LEVEL`. */
-  readonly stack?: string;
-  /** The id under which the nodes freeze their containers together. */
-  readonly moment?: string;
-  readonly piece?: RecordPiece;
-}
 
 export const hostsOf = (view: View): string[] =>
   [...view.all("node")].flatMap(({ Description }) => Description?.Hostname ?? []);
@@ -103,17 +56,16 @@ export class BackupRequests {
    * Sends a request to a node. After a temporary failure of the connection or the storage, removes
    * any stale lock left by a killed restic process and retries the request.
    */
-  async ask(
+  async ask<C extends NodeCall>(
     nodeId: string,
-    what: string,
-    request: BackupRequest,
-    signal: AbortSignal,
-    onBytes?: (count: number) => void,
-  ): Promise<unknown> {
-    const query = { request: JSON.stringify(request) };
+    call: C,
+    request: ArgsOf<C> & Pick<BackupSubject, "access">,
+    options: NodeCallOptions,
+  ): Promise<AnswerOf<C>> {
+    const { signal } = options;
     return await this.patiently(
       signal,
-      () => this.#work.ask<unknown>(nodeId, what, query, signal, onBytes),
+      () => callNode(this.#work.options, nodeId, call, request, options),
       async (error) => {
         const host = factsOf(error)?.lockHolder;
         if (host !== undefined) await this.#unlock(nodeId, host, request.access, signal);
@@ -146,14 +98,19 @@ export class BackupRequests {
   async #unlock(
     nodeId: string,
     host: string,
-    access: RepositoryAccess,
+    access: BackupSubject["access"],
     signal: AbortSignal,
   ): Promise<void> {
     const { store } = this.#work.options;
     const holder = nodesForBackups(store).find(({ Description }) => Description?.Hostname === host);
     const request = { access, hosts: this.#isAlone() ? hostsOf(store) : [] };
-    const query = { request: JSON.stringify(request) };
-    await this.#work.ask(holder?.ID ?? nodeId, "backup-unlock", query, signal)
+    await callNode(
+      this.#work.options,
+      holder?.ID ?? nodeId,
+      BACKUP_CALLS["backup-unlock"],
+      request,
+      { signal },
+    )
       .catch((error: unknown) => noteFailure(this.#work.options, "a lock stays", error));
   }
 

@@ -1,5 +1,7 @@
 import { sleep, untilBeat } from "../../../base/clock.ts";
 import { factsOf, FleetError, messageOf } from "../../../base/errors.ts";
+import { callNode } from "../../../model/call_node.ts";
+import type { ArgsOf, CallProgress } from "../../../model/node_call.ts";
 import {
   dueBackups,
   hasToStop,
@@ -14,14 +16,14 @@ import { slotsOn } from "../core/holdings.ts";
 import { dueStacks } from "../core/stack_schedules.ts";
 import { hasDataLevel } from "../../../core/data/looks.ts";
 import { nameOfNode } from "../../../core/data/reasons.ts";
-import { decodeFromNode } from "../../../model/from_agent.ts";
-import { str, uint } from "../../../model/json.ts";
 import { timeMs, timeText } from "../../../model/meta.ts";
 import { nodeName } from "../../../model/node.ts";
 import { isFolder } from "../../../model/task_data.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
 import type { Volume } from "../../../model/volume.ts";
+import type { BackupSubject, Saved } from "../model/backup_calls.ts";
+import { BACKUP_CALLS } from "../model/backup_calls.ts";
 import { accessOf } from "../model/backup_repository.ts";
 import type { BackupRepository, JobKind, VolumeJob } from "../../../model/volume_backup.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
@@ -31,9 +33,7 @@ import {
   MAX_NAMED_SLOTS,
   MAX_STOPPED_MS,
   RETRY_MS,
-  Saved,
 } from "./backup_requests.ts";
-import type { BackupRequest } from "./backup_requests.ts";
 import { refuseOtherNames } from "./other_names.ts";
 import { restore } from "./restores.ts";
 import { backUpStack } from "./stack_backups.ts";
@@ -222,7 +222,7 @@ export class VolumeBackups {
     const isStopped = job.Phase === "stop";
     const stops = isStopped || hasToStop(store, names, nodeId);
     if (stops && !isStopped) await refuseOtherNames(this.#work, { nodeId, names }, signal);
-    const request: BackupRequest = {
+    const request: BackupSubject = {
       access: accessOf(repository, clusterOf(store)?.ID),
       name,
       others: names.filter((other) => other !== name),
@@ -233,10 +233,7 @@ export class VolumeBackups {
       services: serviceLabels(store, names, nodeId),
       execLabel: volumes().find(({ BackupPlan }) => BackupPlan?.ExecLabel)?.BackupPlan?.ExecLabel,
     };
-    const ask = (what: string, more: Partial<BackupRequest> = {}) =>
-      this.#requests.ask(nodeId, what, { ...request, ...more }, signal);
-    const save = async (more: Partial<BackupRequest>) =>
-      decodeFromNode(Saved, await ask("backup-save", more), "backup-save");
+
     const notes = oneByOneNotes(store, name, job);
     let saved: Saved | undefined;
     let At: string;
@@ -246,15 +243,18 @@ export class VolumeBackups {
     const afterwards = async (): Promise<string[]> => {
       if (this.#leading.aborted) return [];
       const after = { ...request, isSaved: saved !== undefined };
-      return await this.#requests.ask(nodeId, "backup-after", after, this.#leading)
+      return await this.#requests.ask(nodeId, BACKUP_CALLS["backup-after"], after, {
+        signal: this.#leading,
+      })
         .then(() => [], (error: unknown) => [messageOf(error)]);
     };
     try {
-      const parent = isStopped ? "" : decodeFromNode(
-        str,
-        await ask("backup-read", stops ? { quiet: "unused" } : {}),
-        "backup-read",
-      );
+      const parent = isStopped
+        ? ""
+        : await this.#requests.ask(nodeId, BACKUP_CALLS["backup-read"], {
+          ...request,
+          ...(stops && { quiet: "unused" }),
+        }, { signal });
       At = timeText(clock.now());
       if (stops) {
         const data = names.map((Name) => ({ Name, NodeID: nodeId }));
@@ -273,7 +273,11 @@ export class VolumeBackups {
         saved = { ...saved, pauseMs: Math.max(0, clock.now() - beganMs) };
         await perform("volume.job-progress", { name, id, job: { Phase: "run" } });
         await this.#requests.whenBack(names, nodeId, tasks, signal);
-      } else saved = await save({ quiet: "freeze", parent });
+      } else {saved = await this.#requests.ask(nodeId, BACKUP_CALLS["backup-save"], {
+          ...request,
+          quiet: "freeze",
+          parent,
+        }, { signal });}
     } catch (error) {
       const reasons = new Set([messageOf(error), ...await afterwards()]);
       throw new FleetError("unavailable", [...reasons].join("; afterwards, "));
@@ -301,13 +305,17 @@ export class VolumeBackups {
    * Backs up the data of a stopped service. Makes a single attempt with a timeout, to keep the
    * service's downtime short.
    */
-  async #saveStopped(request: BackupRequest, nodeId: string, signal: AbortSignal): Promise<Saved> {
+  async #saveStopped(
+    request: ArgsOf<typeof BACKUP_CALLS["backup-save"]>,
+    nodeId: string,
+    signal: AbortSignal,
+  ): Promise<Saved> {
     const limit = AbortSignal.timeout(MAX_STOPPED_MS);
-    const query = { request: JSON.stringify(request) };
     try {
       const either = AbortSignal.any([signal, limit]);
-      const answer = await this.#work.ask<unknown>(nodeId, "backup-save", query, either);
-      return decodeFromNode(Saved, answer, "backup-save");
+      return await callNode(this.#work.options, nodeId, BACKUP_CALLS["backup-save"], request, {
+        signal: either,
+      });
     } catch (error) {
       signal.throwIfAborted();
       if (!limit.aborted) throw error;
@@ -323,7 +331,7 @@ export class VolumeBackups {
   /** Saves the state, and removes old snapshots if no other job runs. Returns why they stay. */
   async #tidy(
     nodeId: string,
-    request: BackupRequest,
+    request: ArgsOf<typeof BACKUP_CALLS["backup-tidy"]>,
     job: AbortSignal,
   ): Promise<string | undefined> {
     const { store, clock, perform } = this.#work.options;
@@ -336,7 +344,9 @@ export class VolumeBackups {
       clock.now() - timeMs(repository.PrunedAt ?? repository.CreatedAt) > PRUNE_EVERY_MS;
     const hosts = hostsOf(store);
     try {
-      await this.#requests.ask(nodeId, "backup-tidy", { ...request, prune, hosts }, signal);
+      await this.#requests.ask(nodeId, BACKUP_CALLS["backup-tidy"], { ...request, prune, hosts }, {
+        signal,
+      });
       if (prune) await perform("repository.pruned", {});
     } catch (error) {
       if (!tidying.signal.aborted) return `old snapshots stay: ${messageOf(error)}`;
@@ -351,15 +361,16 @@ export class VolumeBackups {
   ): Promise<void> {
     const { perform, clock } = this.#work.options;
     let reportedMs = clock.monotonic();
-    const report = (count: number) => {
+    const onProgress = ({ Bytes = 0 }: CallProgress) => {
       if (clock.monotonic() - reportedMs < PROGRESS_MS) return;
       reportedMs = clock.monotonic();
-      if (!Number.isSafeInteger(count)) return;
-      perform("volume.job-progress", { name, id, job: { Bytes: count } }).catch(() => {});
+      perform("volume.job-progress", { name, id, job: { Bytes } }).catch(() => {});
     };
     const request = { access, name, snapshot };
-    const read = await this.#requests.ask(nodeId, "backup-check", request, signal, report);
-    const Bytes = decodeFromNode(uint, read, "backup-check");
+    const Bytes = await this.#requests.ask(nodeId, BACKUP_CALLS["backup-check"], request, {
+      signal,
+      onProgress,
+    });
     await perform("volume.job-ended", { name, id, result: { Bytes } });
   }
 }

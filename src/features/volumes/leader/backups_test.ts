@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import type { BackupRequest } from "../../../../tests/support/backup_request.ts";
 import { controlContext } from "../../../../tests/support/control_context.ts";
 import { makeTask } from "../../../../tests/support/make_task.ts";
 import { ManualClock } from "../../../../tests/support/manual_clock.ts";
@@ -13,7 +14,6 @@ import type { Node } from "../../../model/node.ts";
 import type { Service } from "../../../model/service.ts";
 import { DATA_LEVEL } from "../../../model/volume.ts";
 import { VolumeBackups } from "./backups.ts";
-import type { BackupRequest } from "./backup_requests.ts";
 import { VolumeWork } from "./work.ts";
 import type { LeaderVolumesOptions } from "./work.ts";
 import { decodeChanges, encodeChanges } from "../../../../tests/support/codec.ts";

@@ -1,10 +1,12 @@
 import { untilBeat } from "../../../base/clock.ts";
 import { factsOf, FleetError, messageOf } from "../../../base/errors.ts";
+import { callNode } from "../../../model/call_node.ts";
 import { dueCopies, unwantedCopies } from "../core/copies.ts";
 import type { DueCopy, UnwantedCopy } from "../core/copies.ts";
 import { nodeName } from "../../../model/node.ts";
 import { timeText } from "../../../model/meta.ts";
 import { dataTitle, isFolder } from "../../../model/task_data.ts";
+import { DATA_CALLS } from "../model/data_calls.ts";
 import type { VolumeWork } from "./work.ts";
 
 const LOOK_EVERY_MS = 5_000;
@@ -135,13 +137,17 @@ export class VolumeCopies {
       await this.#work.pass({ ...both, names, quiet: "freeze", at: At }, signal);
     } else {
       await this.#work.transfer({ ...both, name, quiet: "freeze" }, signal);
-      await this.#work.ask(to, "volume-keep", { name }, signal);
+      await callNode(this.#work.options, to, DATA_CALLS["volume-keep"], { name }, { signal });
     }
     return { At, sizes };
   }
 
   async #drop({ volume: name, nodeId, isLast }: UnwantedCopy, signal: AbortSignal): Promise<void> {
-    await this.#work.ask(nodeId, "volume-drop", { name, store: "copies", last: isLast }, signal);
+    await callNode(this.#work.options, nodeId, DATA_CALLS["volume-drop"], {
+      name,
+      store: "copies",
+      last: isLast,
+    }, { signal });
     await this.#work.options.perform("volume.copied", { name, lost: nodeId });
   }
 }

@@ -1,12 +1,11 @@
 import { copiedSets } from "../../../core/data/copied_sets.ts";
 import { unrenewedMs } from "../../../core/data/lease.ts";
 import { addressOf, hasSignedOff, leasedMs } from "../../../core/data/lease_terms.ts";
-import { decodeFromNode } from "../../../model/from_agent.ts";
-import { int } from "../../../model/json.ts";
+import { callNode } from "../../../model/call_node.ts";
 import type { Lapse, NodeLease } from "../../../model/lease.ts";
+import { LEASE_CALLS } from "../../../model/lease_calls.ts";
 import type { Node } from "../../../model/node.ts";
 import type { MachineAnswers } from "../../../roles/manager/lost_agents.ts";
-import { askSoon } from "./leases.ts";
 import type { VolumeWork } from "./work.ts";
 import { tunnelAddressOf } from "../../../model/tunnel_plan.ts";
 
@@ -77,8 +76,9 @@ export class Lapses {
 
   async #quietMs(witnessId: string, holder: string, signal: AbortSignal): Promise<number> {
     if (this.#work.options.store.get("node", witnessId)?.Status.State !== "ready") return 0;
-    const answer = await askSoon(this.#work, [witnessId, "witness-quiet"], { holder }, signal);
-    return decodeFromNode(int, answer, "witness-quiet");
+    return await callNode(this.#work.options, witnessId, LEASE_CALLS["witness-quiet"], { holder }, {
+      signal,
+    });
   }
 
   async #note({ ID: nodeId, Lease }: Node, doubt: NodeLease["Doubt"]): Promise<void> {

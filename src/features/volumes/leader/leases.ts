@@ -10,15 +10,13 @@ import {
 import type { LeaseChange } from "../../../core/data/lease_terms.ts";
 import { hasDataLevel } from "../../../core/data/looks.ts";
 import { nameOfNode } from "../../../core/data/reasons.ts";
-import { decodeFromNode } from "../../../model/from_agent.ts";
-import { int } from "../../../model/json.ts";
-import { LeaseState } from "../../../model/lease.ts";
-import type { LeaseTerms, NodeLease, Witness } from "../../../model/lease.ts";
+import { callNode } from "../../../model/call_node.ts";
+import type { LeaseState, LeaseTerms, NodeLease, Witness } from "../../../model/lease.ts";
+import { LEASE_CALLS } from "../../../model/lease_calls.ts";
 import type { Node } from "../../../model/node.ts";
 import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
 
-const ASK_TIMEOUT_MS = 10_000;
 /** Maximum number of nodes that are asked concurrently. */
 const MAX_ASKED = 16;
 /** Pause before a node gets the same terms again that it has refused. */
@@ -26,23 +24,6 @@ const RETRY_MS = 30_000;
 /** A node that has failed to become a witness is passed over for this long. */
 const UNFIT_MS = 60_000;
 const SECRET_BYTES = 32;
-
-/** Sends a request about leases. A node answers those within seconds. */
-export async function askSoon(
-  work: VolumeWork,
-  [nodeId, path]: readonly [string, string],
-  query: Readonly<Record<string, string>>,
-  signal: AbortSignal,
-): Promise<unknown> {
-  const late = new AbortController();
-  const giveUp = () => late.abort(new FleetError("timeout", "the node does not answer"));
-  const cancel = work.options.clock.after(ASK_TIMEOUT_MS, giveUp);
-  try {
-    return await work.ask(nodeId, path, query, AbortSignal.any([signal, late.signal]));
-  } finally {
-    cancel();
-  }
-}
 
 /**
  * Gives, changes and withdraws leases. New terms are recorded as unconfirmed before any node hears
@@ -117,8 +98,8 @@ export class Leases {
     try {
       const witnesses = await this.#appoint(nodeId, lease, state, signal);
       const given: LeaseTerms = { id: lease.ID, data: lease.Data, witnesses };
-      const query = { turn: state.turn, terms: JSON.stringify(given) };
-      await askSoon(this.#work, [nodeId, "lease-hold"], query, signal);
+      const query = { turn: state.turn, terms: given };
+      await callNode(this.#work.options, nodeId, LEASE_CALLS["lease-hold"], query, { signal });
     } catch (error) {
       signal.throwIfAborted();
       this.#retryAt.set(nodeId, clock.monotonic() + RETRY_MS);
@@ -138,8 +119,11 @@ export class Leases {
       const secret = state.witnesses.find((old) => old.nodeId === nodeId)?.secret ??
         this.#random.bytes(SECRET_BYTES).toHex();
       try {
-        const port = await askSoon(this.#work, [nodeId, "witness"], { holder, secret }, signal);
-        witnesses.push({ nodeId, address, secret, port: decodeFromNode(int, port, "witness") });
+        const port = await callNode(this.#work.options, nodeId, LEASE_CALLS.witness, {
+          holder,
+          secret,
+        }, { signal });
+        witnesses.push({ nodeId, address, secret, port });
       } catch (error) {
         this.#unfitUntil.set(nodeId, clock.monotonic() + UNFIT_MS);
         const name = nameOfNode(store, nodeId);
@@ -155,14 +139,15 @@ export class Leases {
     if (holderIds.length === 0) return;
     if (hasDataLevel(witness)) {
       const query = { holders: holderIds.join(",") };
-      await askSoon(this.#work, [witness.ID, "witness-release"], query, signal);
+      await callNode(this.#work.options, witness.ID, LEASE_CALLS["witness-release"], query, {
+        signal,
+      });
     }
     await perform("volume.witness-released", { nodeId: witness.ID, holderIds });
   }
 
   async #stateOf(nodeId: string, signal: AbortSignal): Promise<LeaseState> {
-    const answer = await askSoon(this.#work, [nodeId, "lease"], {}, signal);
-    return decodeFromNode(LeaseState, answer, "lease");
+    return await callNode(this.#work.options, nodeId, LEASE_CALLS.lease, {}, { signal });
   }
 
   async #record(nodeId: string, lease: NodeLease | undefined): Promise<void> {

@@ -9,13 +9,16 @@
  */
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import { nameOfNode } from "../../../core/data/reasons.ts";
+import type { NodeCallOptions } from "../../../model/call_node.ts";
+import { callNode } from "../../../model/call_node.ts";
+import type { CallProgress } from "../../../model/node_call.ts";
+import { BACKUP_CALLS } from "../model/backup_calls.ts";
 import type { VolumeWork } from "./work.ts";
 
 /** A node call that joins the moment (`adapters/moments.ts`). */
-export interface MomentCall {
+export interface MomentCall<T> {
   readonly nodeId: string;
-  readonly path: string;
-  readonly query: Readonly<Record<string, string>>;
+  send(options: NodeCallOptions): Promise<T>;
 }
 
 /**
@@ -23,12 +26,12 @@ export interface MomentCall {
  * which thaws their containers. `id` must be new, and be the one in the calls.
  * @throws FleetError that names the node
  */
-export async function atOneMoment(
+export async function atOneMoment<T>(
   work: VolumeWork,
   id: string,
-  calls: readonly MomentCall[],
+  calls: readonly MomentCall<T>[],
   caller: AbortSignal,
-): Promise<unknown[]> {
+): Promise<T[]> {
   const failed = new AbortController();
   const signal = AbortSignal.any([caller, failed.signal]);
   const failOn = (nodeId: string) => (error: unknown) => {
@@ -36,17 +39,18 @@ export async function atOneMoment(
     failed.abort(new FleetError(kindOf(error), `${node}: ${messageOf(error)}`));
   };
   const reached = { ready: new Set<string>(), frozen: new Set<string>() };
-  const note = (nodeId: string, progress: unknown) => {
-    const { Reached: step } = progress as { Reached?: unknown };
+  const note = (nodeId: string, { Reached: step }: CallProgress) => {
     if (step !== "ready" && step !== "frozen") return;
     if (reached[step].add(nodeId).size < calls.length) return;
     for (const { nodeId } of calls) {
-      work.ask(nodeId, "moment-pass", { id, step }, signal).catch(failOn(nodeId));
+      callNode(work.options, nodeId, BACKUP_CALLS["moment-pass"], { id, step }, { signal }).catch(
+        failOn(nodeId),
+      );
     }
   };
   const answers = await Promise.all(
-    calls.map(({ nodeId, path, query }) =>
-      work.ask<unknown>(nodeId, path, query, signal, (_, progress) => note(nodeId, progress))
+    calls.map(({ nodeId, send }) =>
+      send({ signal, onProgress: (progress) => note(nodeId, progress) })
         .then((answer) => {
           if (reached.frozen.size === calls.length) return answer;
           throw new FleetError("unavailable", "it did not wait for the other nodes");
@@ -54,5 +58,5 @@ export async function atOneMoment(
     ),
   );
   signal.throwIfAborted();
-  return answers;
+  return answers as T[];
 }

@@ -1,8 +1,10 @@
 import { untilBeat } from "../../../base/clock.ts";
 import { hasDataLevel } from "../../../core/data/looks.ts";
+import { callNode } from "../../../model/call_node.ts";
 import { timeMs } from "../../../model/meta.ts";
 import { MOVED_KEPT_MS } from "../../../model/volume.ts";
 import type { Volume } from "../../../model/volume.ts";
+import { DATA_CALLS } from "../model/data_calls.ts";
 import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
 
@@ -56,7 +58,9 @@ export class MovedData {
       const canAct = source?.Status.State === "ready" && hasDataLevel(source);
       if (!canAct || this.#asked.get(name) === id) continue;
       this.#asked.set(name, id);
-      await this.#work.ask(from, "data-leave", { name, move: id }, signal).catch((error) => {
+      await callNode(this.#work.options, from, DATA_CALLS["data-leave"], { name, move: id }, {
+        signal,
+      }).catch((error) => {
         this.#asked.delete(name);
         noteFailure(this.#work.options, "the old data of a moved volume stays", error);
       });

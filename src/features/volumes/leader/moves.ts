@@ -3,9 +3,12 @@ import { compareText } from "../../../base/compare_text.ts";
 import { NS_PER_MS } from "../../../base/duration.ts";
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import { isTemporary, retry } from "../../../base/retry.ts";
+import { callNode } from "../../../model/call_node.ts";
+import type { ArgsOf, NodeCall } from "../../../model/node_call.ts";
 import type { Task } from "../../../model/task.ts";
 import { dataNames, dataTitle, isFolder } from "../../../model/task_data.ts";
 import type { VolumeMove } from "../../../model/volume.ts";
+import { DATA_CALLS } from "../model/data_calls.ts";
 import { isMovedAway, MovedData } from "./moved_data.ts";
 import { refuseOtherNames } from "./other_names.ts";
 import { noteFailure } from "./work.ts";
@@ -194,7 +197,9 @@ export class VolumeMoves {
     for (const name of names) {
       const volume = this.#work.options.store.get("volume", name);
       if (volume?.LastMove?.ID !== id || !isMovedAway(volume)) continue;
-      await this.#work.ask(from, "volume-remove", { name }, group).catch((error: unknown) =>
+      await callNode(this.#work.options, from, DATA_CALLS["volume-remove"], { name }, {
+        signal: group,
+      }).catch((error: unknown) =>
         noteFailure(this.#work.options, "the old data of a moved volume stays", error)
       );
     }
@@ -245,24 +250,26 @@ export class VolumeMoves {
     const giveUpMs = this.#work.options.clock.monotonic() + STOP_MS + this.#graceMs(running);
     const whenUnused = <T>(act: () => Promise<T>) =>
       this.#patiently(signal, () => this.#whenUnused(signal, giveUpMs, act));
-    const ask = (nodeId: string, path: string, query: Record<string, string>) =>
-      whenUnused(() => this.#work.ask<unknown>(nodeId, path, query, signal));
+    const ask = <C extends NodeCall>(nodeId: string, call: C, args: ArgsOf<C>) =>
+      whenUnused(() => callNode(this.#work.options, nodeId, call, args, { signal }));
     const isOldTarget = this.#work.oldNode(to) !== undefined;
     const names: string[] = [];
     for (const name of running.names) {
       // An earlier leader may have got this far. No task has used the data since.
       const mayBeDone = Phase === "switch" && !isOldTarget;
-      if (!mayBeDone || await ask(to, "data-adopted", { name, at }) !== true) names.push(name);
+      if (!mayBeDone || await ask(to, DATA_CALLS["data-adopted"], { name, at }) !== true) {
+        names.push(name);
+      }
     }
     if (names.length === 0) return 0;
     const { bytes, labels } = await whenUnused(() => this.#pass(running, names, "unused"));
     if (this.#work.oldNode(from) === undefined) {
-      await ask(from, "data-sent", { names: JSON.stringify(names), move: id, at });
+      await ask(from, DATA_CALLS["data-sent"], { names, move: id, at });
     }
     for (const [i, name] of names.entries()) {
-      const query = { name, store: "incoming", labels: JSON.stringify(labels[i] ?? {}), at };
-      await ask(to, "volume-adopt", query);
-      if (isOldTarget) await ask(to, "volume-flush", { name });
+      const query = { name, store: "incoming", labels: labels[i] ?? {}, at } as const;
+      await ask(to, DATA_CALLS["volume-adopt"], query);
+      if (isOldTarget) await ask(to, DATA_CALLS["volume-flush"], { name });
     }
     return bytes;
   }
@@ -283,7 +290,12 @@ export class VolumeMoves {
     // An older target overlooks changes that keep a file's size and time, so it gets all again.
     const anew = isLast && this.#work.oldNode(to) !== undefined;
     for (const name of names) {
-      if (anew) await this.#work.ask(to, "volume-drop", { name, store: "incoming" }, signal);
+      if (anew) {
+        await callNode(this.#work.options, to, DATA_CALLS["volume-drop"], {
+          name,
+          store: "incoming",
+        }, { signal });
+      }
       const each = { ...both, name, anew };
       const onBytes = (bytes: number, total: number) => report?.(sum() + bytes, sum() + total);
       done.push(await this.#work.transfer({ ...each, checksum: isLast }, signal, onBytes));
@@ -323,9 +335,10 @@ export class VolumeMoves {
       const auth = spec?.PullOptions?.RegistryAuth;
       const query = { image: spec?.Image ?? "", ...(auth === undefined ? {} : { auth }) };
       // Only log the failure: the task itself will report why its image is missing.
-      await this.#work.ask(To, "volume-image", query, limit).catch((error: unknown) =>
-        noteFailure(this.#work.options, "the target of a move cannot get an image", error)
-      );
+      await callNode(this.#work.options, To, DATA_CALLS["volume-image"], query, { signal: limit })
+        .catch((error: unknown) =>
+          noteFailure(this.#work.options, "the target of a move cannot get an image", error)
+        );
     }
   }
 

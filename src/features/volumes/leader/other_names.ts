@@ -1,11 +1,11 @@
 import { FleetError } from "../../../base/errors.ts";
 import { shellWord } from "../../../base/shell_words.ts";
 import { serviceOfSlot, STACK_LABEL } from "../../../core/data/task_data.ts";
-import { decodeFromNode } from "../../../model/from_agent.ts";
-import { list, str } from "../../../model/json.ts";
-import { nodeLevel } from "../../../model/levels.ts";
+import { callNode } from "../../../model/call_node.ts";
+import { knowsCall } from "../../../model/node_call.ts";
 import { slotName } from "../../../model/task.ts";
 import { dataNames, dataTitle } from "../../../model/task_data.ts";
+import { DATA_CALLS } from "../model/data_calls.ts";
 import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
 
@@ -25,10 +25,8 @@ export async function refuseOtherNames(
   signal: AbortSignal,
 ): Promise<void> {
   const { store } = work.options;
-  const node = store.get("node", nodeId);
-  if (!node || nodeLevel(node, "volumes") < 3) return;
-  const ids = await work.ask(nodeId, "data-tasks", { names: JSON.stringify(names) }, signal)
-    .then((answer) => decodeFromNode(list(str), answer, "data-tasks"))
+  if (!knowsCall(store.get("node", nodeId), DATA_CALLS["data-tasks"])) return;
+  const ids = await callNode(work.options, nodeId, DATA_CALLS["data-tasks"], { names }, { signal })
     .catch((error: unknown) => {
       signal.throwIfAborted();
       // The work itself tries again, and never touches data that is in use.

@@ -1,28 +1,27 @@
 import { sleep, untilBeat } from "../../../base/clock.ts";
+import { callNode } from "../../../model/call_node.ts";
+import { knowsCall } from "../../../model/node_call.ts";
 import { isOvertaken, reportVolumes } from "../core/control/volume_reports.ts";
 import type { ControlArgs } from "../../../core/control/methods.ts";
 import { Transaction } from "../../../core/store/transaction.ts";
 import { placeOn } from "../../../core/data/home.ts";
 import { hasDataLevel, nodesToAsk } from "../../../core/data/looks.ts";
 import { dataOf } from "../../../core/data/task_data.ts";
-import { decodeFromNode } from "../../../model/from_agent.ts";
-import { list, str } from "../../../model/json.ts";
 import type { Task } from "../../../model/task.ts";
 import { dataNames, inParts, isUnlisted } from "../../../model/task_data.ts";
 import { isTerminal } from "../../../model/task_state.ts";
-import { managerBelow, nodeLevel } from "../../../model/levels.ts";
+import { managerBelow } from "../../../model/levels.ts";
 import type { Applied } from "../../../model/view.ts";
-import { NodeData, VOLUME_NEWS_MS, volumesFingerprint } from "../../../model/volume.ts";
-import type { Volume } from "../../../model/volume.ts";
+import { VOLUME_NEWS_MS, volumesFingerprint } from "../../../model/volume.ts";
+import type { NodeData, Volume } from "../../../model/volume.ts";
+import { DATA_CALLS } from "../model/data_calls.ts";
 import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
 import { nodeName } from "../../../model/node.ts";
 import { messageOf } from "../../../base/errors.ts";
-import { DataRecord } from "../../../model/data_records.ts";
 import { servicesMounting } from "../../../model/relations.ts";
 import { holdOf } from "../../../model/task.ts";
 import { isNews } from "../core/control/volume_recall.ts";
-import { CHECK_LEVEL } from "../core/data_assignment.ts";
 
 /**
  * How often the leader polls the nodes that send no fingerprint of their volumes, such as nodes of
@@ -230,12 +229,13 @@ export class VolumeReports {
   /** Asks a node of a restored cluster for the records that it had before. */
   async #recall(nodeId: string, signal: AbortSignal): Promise<void> {
     const { store, perform } = this.#work.options;
-    const limit = AbortSignal.any([signal, AbortSignal.timeout(ASK_TIMEOUT_MS)]);
-    const answer = nodeLevel(store.get("node", nodeId)!, "volumes") < CHECK_LEVEL
+    const answer = !knowsCall(store.get("node", nodeId), DATA_CALLS["data-recall"])
       ? []
-      : await this.#work.ask<unknown>(nodeId, "data-recall", { node: nodeId }, limit);
+      : await callNode(this.#work.options, nodeId, DATA_CALLS["data-recall"], { node: nodeId }, {
+        signal,
+      });
     let room = MAX_RECALL_CHARS;
-    const records = decodeFromNode(list(DataRecord), answer, "records")
+    const records = answer
       .filter((record) => isNews(store, record) && (room -= JSON.stringify(record).length) >= 0);
     await perform("volume.recall", { nodeId, records });
   }
@@ -247,8 +247,8 @@ export class VolumeReports {
   ): Promise<Pick<Report, "volumes" | "exact">> {
     const { store } = this.#work.options;
     if (!hasDataLevel(store.get("node", nodeId))) {
-      const answer = await this.#work.ask<unknown>(nodeId, "volumes", {}, signal);
-      return { volumes: decodeFromNode(list(str), answer, "volumes") };
+      const answer = await callNode(this.#work.options, nodeId, DATA_CALLS.volumes, {}, { signal });
+      return { volumes: answer };
     }
     const tasks = [...store.tasksOfNode(nodeId), ...this.#pending()]
       .filter(({ Slot, Status }) => Slot !== undefined && !isTerminal(Status.State));
@@ -257,9 +257,9 @@ export class VolumeReports {
       .sort();
     const data: NodeData[] = [];
     for (const part of inParts(folders)) {
-      const query = { folders: JSON.stringify(part) };
-      const answer = await this.#work.ask<unknown>(nodeId, "data", query, signal);
-      data.push(...decodeFromNode(list(NodeData), answer, "data"));
+      const query = { folders: part };
+      const answer = await callNode(this.#work.options, nodeId, DATA_CALLS.data, query, { signal });
+      data.push(...answer);
     }
     return { volumes: [], exact: { data, folders } };
   }

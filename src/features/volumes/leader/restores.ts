@@ -5,11 +5,13 @@
 import { sleep } from "../../../base/clock.ts";
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import { hasDataLevel } from "../../../core/data/looks.ts";
-import { decodeFromNode } from "../../../model/from_agent.ts";
-import { uint } from "../../../model/json.ts";
+import { callNode } from "../../../model/call_node.ts";
+import type { ArgsOf, NodeCall } from "../../../model/node_call.ts";
 import { clusterOf } from "../../../model/view.ts";
+import { BACKUP_CALLS } from "../model/backup_calls.ts";
 import { accessOf } from "../model/backup_repository.ts";
 import type { VolumeJob } from "../../../model/volume_backup.ts";
+import { DATA_CALLS } from "../model/data_calls.ts";
 import type { BackupRequests } from "./backup_requests.ts";
 import { refuseOtherNames } from "./other_names.ts";
 import type { VolumeWork } from "./work.ts";
@@ -70,8 +72,9 @@ async function attempt(run: Restore, pause: Pause): Promise<void> {
   const names = Names.filter((inner) => !Names.some((outer) => inner.startsWith(`${outer}/`)));
   const progress = (job: Pick<VolumeJob, "Bytes" | "Replacing">) =>
     perform("volume.job-progress", { name, id, job: { ...job, Phase: "stop" } });
-  const whenUnused = (what: string, query: Readonly<Record<string, string>>) => {
-    const ask = () => requests.patiently(signal, () => work.ask(NodeID, what, query, signal));
+  const whenUnused = <C extends NodeCall>(call: C, args: ArgsOf<C>) => {
+    const ask = () =>
+      requests.patiently(signal, () => callNode(work.options, NodeID, call, args, run));
     return requests.whenUnused(job, name, ask, signal);
   };
   let { Bytes } = jobOf(run, name);
@@ -85,24 +88,26 @@ async function attempt(run: Restore, pause: Pause): Promise<void> {
   const isNew = hasDataLevel(store.get("node", NodeID));
   // An old node cannot tell when the tasks have stopped. Its single volume is replaced in one step.
   if (!jobOf(run, name).Replacing && (isNew || names.length > 1)) {
-    for (const each of isNew ? names : []) await whenUnused("backup-unused", { name: each });
+    for (const each of isNew ? names : []) {
+      await whenUnused(BACKUP_CALLS["backup-unused"], { name: each });
+    }
     if (!await progress({ Replacing: true })) return;
     pause.isUntouched = true;
   }
   for (const each of names) {
-    const query = { name: each, store: "incoming", at: job.StartedAt };
-    await whenUnused("volume-adopt", query).catch(async (error: unknown) => {
+    const query = { name: each, store: "incoming", at: job.StartedAt } as const;
+    await whenUnused(DATA_CALLS["volume-adopt"], query).catch(async (error: unknown) => {
       if (kindOf(error) !== "not-found") throw error;
       // A person has pruned the fetched data.
       await fetchData(run, each);
-      await whenUnused("volume-adopt", query);
+      await whenUnused(DATA_CALLS["volume-adopt"], query);
     });
     pause.isUntouched = false;
   }
   for (const each of names) {
     await requests.patiently(
       signal,
-      () => work.ask(NodeID, "volume-flush", { name: each }, signal),
+      () => callNode(work.options, NodeID, DATA_CALLS["volume-flush"], { name: each }, { signal }),
     );
   }
   const result = { Bytes, PauseMs: Math.max(0, clock.now() - pause.beganMs) };
@@ -114,12 +119,18 @@ async function fetchData(run: Restore, name: string): Promise<number> {
   const { work, requests, signal } = run;
   const { NodeID, Aside, Snapshot: snapshot = "" } = jobOf(run, name);
   if (Aside !== undefined) {
-    const ask = () => work.ask(NodeID, "backup-aside", { name, id: `${name}@${Aside}` }, signal);
-    return decodeFromNode(uint, await requests.patiently(signal, ask), "backup-aside");
+    const ask = () =>
+      callNode(
+        work.options,
+        NodeID,
+        BACKUP_CALLS["backup-aside"],
+        { name, id: `${name}@${Aside}` },
+        { signal },
+      );
+    return await requests.patiently(signal, ask);
   }
   const { BackupRepository: repository, ID } = clusterOf(work.options.store) ?? {};
   if (!repository) throw new FleetError("conflict", "the cluster has no backup repository");
   const request = { access: accessOf(repository, ID), name, snapshot };
-  const answer = await requests.ask(NodeID, "backup-fetch", request, signal);
-  return decodeFromNode(uint, answer, "backup-fetch");
+  return await requests.ask(NodeID, BACKUP_CALLS["backup-fetch"], request, { signal });
 }

@@ -1,9 +1,10 @@
 /** Backs up a stack: one snapshot on each node, all of one moment, and then the record. */
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import { nameOfNode } from "../../../core/data/reasons.ts";
-import { decodeFromNode } from "../../../model/from_agent.ts";
-import { str } from "../../../model/json.ts";
+import { callNode } from "../../../model/call_node.ts";
+import type { NodeCallOptions } from "../../../model/call_node.ts";
 import { timeMs, timeText } from "../../../model/meta.ts";
+import type { ArgsOf } from "../../../model/node_call.ts";
 import { dataTitle } from "../../../model/task_data.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
@@ -12,12 +13,14 @@ import { noRepository } from "../core/control/volume_backups.ts";
 import { namesOf, stackHoldings, unfollowedNames } from "../core/stack_data.ts";
 import { planOf } from "../core/stack_schedules.ts";
 import { codeOf, stateOf } from "../core/stack_state.ts";
+import { BACKUP_CALLS } from "../model/backup_calls.ts";
+import type { BackupSubject } from "../model/backup_calls.ts";
 import { accessOf } from "../model/backup_repository.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import { MAX_RECORD_CHARS, NEVER, PIECE_CHARS, sealingPassword } from "../model/stack_backup.ts";
 import type { StackJob, StackPart, StackRecord, StackState } from "../model/stack_backup.ts";
-import { MAX_NAMED_SLOTS, MAX_STOPPED_MS, Saved } from "./backup_requests.ts";
-import type { BackupRequest, BackupRequests } from "./backup_requests.ts";
+import { MAX_NAMED_SLOTS, MAX_STOPPED_MS } from "./backup_requests.ts";
+import type { BackupRequests } from "./backup_requests.ts";
 import { atOneMoment } from "./moment.ts";
 import { refuseOtherNames } from "./other_names.ts";
 import type { VolumeWork } from "./work.ts";
@@ -37,14 +40,17 @@ interface Surroundings {
   /** Aborts only when this manager no longer leads. */
   readonly leading: AbortSignal;
   /** Removes old snapshots, and returns why that failed. */
-  tidy(nodeId: string, request: BackupRequest): Promise<string | undefined>;
+  tidy(
+    nodeId: string,
+    request: ArgsOf<typeof BACKUP_CALLS["backup-tidy"]>,
+  ): Promise<string | undefined>;
 }
 
 /** The job's work on one node. */
 interface Share {
   readonly nodeId: string;
   readonly names: readonly string[];
-  readonly request: BackupRequest;
+  readonly request: BackupSubject;
 }
 
 /** @throws FleetError conflict */
@@ -77,7 +83,7 @@ export async function onAllNodes<S extends { readonly nodeId: string }, T>(
 function sharesOf(view: View, stack: string, { Parts }: StackJob): Share[] {
   return [...Map.groupBy(Parts, ({ NodeID }) => NodeID)].map(([nodeId, parts]) => {
     const names = namesOf(parts);
-    const request: BackupRequest = {
+    const request: BackupSubject = {
       ...{ access: repositoryAccess(view), stack, name: names[0]!, others: names.slice(1) },
       slots: Object.fromEntries(
         parts.map((one) => [one.Name, one.Slots.slice(0, MAX_NAMED_SLOTS)]),
@@ -99,7 +105,9 @@ export async function backUpStack(run: StackRun, { leading, tidy }: Surroundings
   const afterwards = async (isSaved: boolean): Promise<string[]> =>
     leading.aborted ? [] : (await Promise.all(shares.map(({ nodeId, names, request }) => {
       const services = { ...request.services, ...serviceLabels(store, names, nodeId) };
-      return requests.ask(nodeId, "backup-after", { ...request, services, isSaved }, leading)
+      return requests.ask(nodeId, BACKUP_CALLS["backup-after"], { ...request, services, isSaved }, {
+        signal: leading,
+      })
         .then(() => [], (error: unknown) => [`${request.node}: ${messageOf(error)}`]);
     }))).flat();
   let outcome: Outcome;
@@ -154,8 +162,7 @@ async function saveData(run: StackRun, shares: readonly Share[]): Promise<Outcom
     const stops = names.length > 0;
     if (stops) await refuseOtherNames(work, { nodeId: share.nodeId, names }, signal);
     const request = { ...share.request, ...(stops && { quiet: "unused" as const }) };
-    const answer = await requests.ask(share.nodeId, "backup-read", request, signal);
-    return decodeFromNode(str, answer, "backup-read");
+    return await requests.ask(share.nodeId, BACKUP_CALLS["backup-read"], request, { signal });
   });
   if (stopped.length === 0) {
     return await requests.patiently(signal, () => saveMoment(run, shares, parents, signal));
@@ -170,7 +177,8 @@ async function saveData(run: StackRun, shares: readonly Share[]): Promise<Outcom
   const limit = AbortSignal.timeout(MAX_STOPPED_MS);
   try {
     for (const { Name, NodeID } of stopped) {
-      const ask = () => work.ask(NodeID, "backup-unused", { name: Name }, signal);
+      const ask = () =>
+        callNode(work.options, NodeID, BACKUP_CALLS["backup-unused"], { name: Name }, { signal });
       await requests.whenUnused({ NodeID }, Name, ask, signal);
     }
     const outcome = await saveMoment(run, shares, parents, AbortSignal.any([signal, limit]));
@@ -202,12 +210,13 @@ async function saveMoment(
   const { store, clock } = work.options;
   const [state, moment] = [stateOf(store, name), `${job.ID}-${clock.now()}`];
   const calls = shares.map(({ nodeId, request }, i) => {
-    const whole: BackupRequest = { ...request, quiet: "freeze", parent: parents[i] ?? "", moment };
-    return { nodeId, path: "backup-save", query: { request: JSON.stringify(whole) } };
+    const whole = { ...request, quiet: "freeze", parent: parents[i] ?? "", moment } as const;
+    const send = (options: NodeCallOptions) =>
+      callNode(work.options, nodeId, BACKUP_CALLS["backup-save"], whole, options);
+    return { nodeId, send };
   });
   const At = timeText(clock.now());
-  const saved = (await atOneMoment(work, moment, calls, signal))
-    .map((answer) => decodeFromNode(Saved, answer, "backup-save"));
+  const saved = await atOneMoment(work, moment, calls, signal);
   if (codeOf(stateOf(store, name)) !== codeOf(state)) {
     throw new FleetError("unavailable", `${name} was changed while its data was read`);
   }
@@ -257,7 +266,7 @@ async function writeRecord(
     ...(state.Version && { version: state.Version.Number }),
   };
   return await requests.patiently(signal, async () => {
-    let answer: unknown;
+    let answer = "";
     for (let offset = 0; offset < whole.length; offset += PIECE_CHARS) {
       const end = offset + PIECE_CHARS;
       const piece = {
@@ -265,14 +274,11 @@ async function writeRecord(
         text: whole.slice(offset, end),
         ...(end >= whole.length && { last }),
       };
-      const request: BackupRequest = { access, node, stack: name, piece };
-      answer = await work.ask(
-        nodeId,
-        "backup-record",
-        { request: JSON.stringify(request) },
+      const request = { access, node, stack: name, piece };
+      answer = await callNode(work.options, nodeId, BACKUP_CALLS["backup-record"], request, {
         signal,
-      );
+      });
     }
-    return decodeFromNode(str, answer, "backup-record").slice(0, 8);
+    return answer.slice(0, 8);
   });
 }

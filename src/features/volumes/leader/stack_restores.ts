@@ -7,8 +7,7 @@ import { sleep } from "../../../base/clock.ts";
 import { NS_PER_MS } from "../../../base/duration.ts";
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import { STACK_LABEL } from "../../../core/data/task_data.ts";
-import { decodeFromNode } from "../../../model/from_agent.ts";
-import { uint } from "../../../model/json.ts";
+import { callNode } from "../../../model/call_node.ts";
 import { timeMs } from "../../../model/meta.ts";
 import { withPlainVolumes } from "../../../model/plain_volumes.ts";
 import { slotName } from "../../../model/task.ts";
@@ -18,6 +17,8 @@ import type { Source } from "../../stacks/model/stack.ts";
 import { nodesForBackups } from "../core/backups.ts";
 import { folderAround, namesOf } from "../core/stack_data.ts";
 import { fileWrites, specsToCreate } from "../core/stack_state.ts";
+import { BACKUP_CALLS } from "../model/backup_calls.ts";
+import { DATA_CALLS } from "../model/data_calls.ts";
 import { recordFrom } from "../model/stack_backup.ts";
 import type { StackJob, StackPart, StackRecord } from "../model/stack_backup.ts";
 import { STOP_LOOK_MS, STOP_MS } from "./backup_requests.ts";
@@ -59,7 +60,10 @@ function readRecord({ work, requests, job, signal }: StackRun): Promise<StackRec
   const nodeId = ids.find((id) => ready.includes(id)) ?? ready[0] ?? ids[0]!;
   const request = { access: repositoryAccess(store), snapshot: job.Backup! };
   return recordFrom(
-    (offset) => requests.ask(nodeId, "backup-recall", { ...request, piece: { offset } }, signal),
+    (offset) =>
+      requests.ask(nodeId, BACKUP_CALLS["backup-recall"], { ...request, piece: { offset } }, {
+        signal,
+      }),
     work.options.seal!,
     clusterOf(store)?.BackupRepository,
   );
@@ -82,12 +86,16 @@ async function attempt(run: StackRun, record: StackRecord): Promise<void> {
     });
   const fetchPart = async ({ NodeID, Name, Snapshot = "" }: StackPart, signal: AbortSignal) => {
     const request = { access: repositoryAccess(store), name: Name, snapshot: Snapshot };
-    const answer = await requests.ask(NodeID, "backup-fetch", request, signal);
-    return decodeFromNode(uint, answer, "backup-fetch");
+    return await requests.ask(NodeID, BACKUP_CALLS["backup-fetch"], request, { signal });
   };
-  const whenUnused = ({ NodeID, Name }: StackPart, what: string, signal: AbortSignal) => {
+  const whenUnused = (
+    { NodeID, Name }: StackPart,
+    what: typeof BACKUP_CALLS["backup-unused"] | typeof DATA_CALLS["volume-adopt" | "volume-flush"],
+    signal: AbortSignal,
+  ) => {
     const query = { name: Name, store: "incoming", at: job.StartedAt };
-    const ask = () => requests.patiently(signal, () => work.ask<void>(NodeID, what, query, signal));
+    const ask = () =>
+      requests.patiently(signal, () => callNode(work.options, NodeID, what, query, { signal }));
     return requests.whenUnused({ NodeID }, Name, ask, signal);
   };
   if (jobOf(run).Phase === "run") {
@@ -104,15 +112,15 @@ async function attempt(run: StackRun, record: StackRecord): Promise<void> {
   }
   if (jobOf(run).Phase === "stop") {
     await whenTasksEnded(run);
-    await eachPart((part, signal) => whenUnused(part, "backup-unused", signal));
+    await eachPart((part, signal) => whenUnused(part, BACKUP_CALLS["backup-unused"], signal));
     await eachPart(async (part, signal) => {
-      await whenUnused(part, "volume-adopt", signal).catch(async (error: unknown) => {
+      await whenUnused(part, DATA_CALLS["volume-adopt"], signal).catch(async (error: unknown) => {
         if (kindOf(error) !== "not-found") throw error;
         // A person has pruned the fetched data.
         await fetchPart(part, signal);
-        await whenUnused(part, "volume-adopt", signal);
+        await whenUnused(part, DATA_CALLS["volume-adopt"], signal);
       });
-      await whenUnused(part, "volume-flush", signal);
+      await whenUnused(part, DATA_CALLS["volume-flush"], signal);
     });
     await progress({ Phase: "start" });
   }

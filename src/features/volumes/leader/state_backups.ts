@@ -1,21 +1,22 @@
-import { FleetError, messageOf } from "../../../base/errors.ts";
+import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import { Turns } from "../../../base/turns.ts";
 import { controlFeatures } from "../../../core/control/feature.ts";
 import { nameOfNode } from "../../../core/data/reasons.ts";
-import { decodeFromNode } from "../../../model/from_agent.ts";
-import { list, str } from "../../../model/json.ts";
-import { managerBelow, nodeLevel } from "../../../model/levels.ts";
+import { callNode } from "../../../model/call_node.ts";
+import { managerBelow } from "../../../model/levels.ts";
 import { timeMs } from "../../../model/meta.ts";
 import { nodeName } from "../../../model/node.ts";
 import type { Node } from "../../../model/node.ts";
+import type { AnswerOf, ArgsOf, NodeCall } from "../../../model/node_call.ts";
+import { knowsCall } from "../../../model/node_call.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { Applied } from "../../../model/view.ts";
 import type { BackupRepository } from "../../../model/volume_backup.ts";
 import { nodesForBackups } from "../core/backups.ts";
 import { urgencyOf } from "../core/state_changes.ts";
+import { STATE_CALLS } from "../model/backup_calls.ts";
 import { accessOf } from "../model/backup_repository.ts";
-import type { RepositoryAccess } from "../model/backup_repository.ts";
-import { imageId, NodesKey } from "../model/recovery.ts";
+import { imageId } from "../model/recovery.ts";
 import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
 
@@ -24,29 +25,11 @@ const DELAY_MS = { soon: 10_000, later: 60 * 60_000 };
 /** The least time between two backups of the state, apart from those that end a volume's backup. */
 const GAP_MS = 5 * 60_000;
 const RETRY_MS = 60_000;
-/** The time limits of one request to a node. */
-const STATE_MS = 5 * 60_000;
-const IMAGE_MS = 60 * 60_000;
 const TIDY_EVERY_MS = 60 * 60_000;
 const PRUNE_EVERY_MS = 7 * 24 * 60 * 60_000;
 /** How many nodes are tried for one step. After a failure, the next attempt begins with others. */
 const MAX_NODES = 5;
 const MAX_IMAGES = 200;
-
-/** The parameters of the node calls about the cluster's state and images. */
-export interface StateRequest {
-  readonly access: RepositoryAccess;
-  /** The leader's offer of the sealed state, and its size. */
-  readonly ticket?: string;
-  readonly bytes?: number;
-  /** The leader's name. */
-  readonly node?: string;
-  readonly images?: readonly string[];
-  readonly image?: string;
-  readonly files?: readonly string[];
-  readonly snapshot?: string;
-  readonly prune?: boolean;
-}
 
 export interface StateSource {
   /** Seals the cluster's state. While `use` runs, a node can fetch it with the ticket. */
@@ -162,7 +145,7 @@ export class StateBackups {
   async #ensureKey(): Promise<void> {
     const { StatePassword, CreatedAt: createdAt } = this.#repository()!;
     if (StatePassword !== undefined) return;
-    const key = decodeFromNode(NodesKey, await this.#ask("backup-key", {}), "backup-key");
+    const key = await this.#ask(STATE_CALLS["backup-key"], {});
     await this.#work.options.perform("repository.keyed", { createdAt, key });
   }
 
@@ -174,17 +157,16 @@ export class StateBackups {
       .sort((a, b) => b.services.length - a.services.length).slice(0, MAX_IMAGES);
     const images = own.map(({ digest }) => imageId(digest));
     const node = nameOfNode(store, this.#leaderId);
-    const answer = await this.#source.offer(
+    const lacking = await this.#source.offer(
       password,
-      (ticket, bytes) => this.#ask("backup-state", { ticket, bytes, node, images }),
+      (ticket, bytes) => this.#ask(STATE_CALLS["backup-state"], { ticket, bytes, node, images }),
     );
-    const lacking = decodeFromNode(list(str), answer, "backup-state");
     const problems: string[] = [];
     for (const { name, digest, files, nodes } of own) {
       const image = imageId(digest);
       // No attempt can save an image that is lost.
       if (!lacking.includes(image) || !nodes.some((id) => store.get("node", id))) continue;
-      await this.#ask("backup-image", { image, files }, { among: nodes, limitMs: IMAGE_MS })
+      await this.#ask(STATE_CALLS["backup-image"], { image, files }, { among: nodes })
         .catch((error: unknown) => problems.push(`image ${name}: ${messageOf(error)}`));
     }
     if (problems.length > 0) throw new FleetError("unavailable", problems.join("; "));
@@ -199,43 +181,40 @@ export class StateBackups {
     const { signal } = this.#tidying = new AbortController();
     const prune =
       clock.now() - timeMs(repository.PrunedAt ?? repository.CreatedAt) > PRUNE_EVERY_MS;
-    await this.#ask("backup-state-tidy", { prune }, { signal, limitMs: IMAGE_MS });
+    await this.#ask(STATE_CALLS["backup-state-tidy"], { prune }, { signal });
     if (prune) await perform("repository.pruned", {});
   }
 
   /** Asks nodes until one succeeds, because the leader itself may not reach the repository. */
-  async #ask(
-    what: string,
-    more: Omit<StateRequest, "access">,
-    how: { among?: readonly string[]; limitMs?: number; signal?: AbortSignal } = {},
-  ): Promise<unknown> {
+  async #ask<C extends NodeCall>(
+    call: C,
+    more: Omit<ArgsOf<C>, "access">,
+    how: { among?: readonly string[]; signal?: AbortSignal } = {},
+  ): Promise<AnswerOf<C>> {
     const { store, clock } = this.#work.options;
     const cluster = clusterOf(store);
     if (!cluster?.BackupRepository) throw new FleetError("conflict", "there is no repository");
     const access = accessOf(cluster.BackupRepository, cluster.ID);
-    const query = { request: JSON.stringify({ access, ...more }) };
+    const args = { access, ...more } as ArgsOf<C>;
     const rank = ({ ID, Role }: Node) =>
       this.#failedMs.get(ID) ?? -Number(Role === "manager") - Number(ID === this.#leaderId);
     const nodes = nodesForBackups(store)
-      .filter((node) => nodeLevel(node, "volumes") >= 3 && (how.among?.includes(node.ID) ?? true))
+      .filter((node) => knowsCall(node, call) && (how.among?.includes(node.ID) ?? true))
       .sort((a, b) => rank(a) - rank(b)).slice(0, MAX_NODES);
     const wanted = AbortSignal.any([this.#signal, how.signal ?? this.#signal]);
     const problems: string[] = [];
     for (const node of nodes) {
-      const late = new AbortController();
-      const giveUp = () => late.abort(new FleetError("timeout", "the repository does not answer"));
-      const cancel = clock.after(how.limitMs ?? STATE_MS, giveUp);
       try {
-        const signal = AbortSignal.any([wanted, late.signal]);
-        const answer = await this.#work.ask<unknown>(node.ID, what, query, signal);
+        const answer = await callNode(this.#work.options, node.ID, call, args, { signal: wanted });
         this.#failedMs.delete(node.ID);
         return answer;
       } catch (error) {
         wanted.throwIfAborted();
         this.#failedMs.set(node.ID, clock.now());
-        problems.push(`${nodeName(node)}: ${messageOf(error)}`);
-      } finally {
-        cancel();
+        const why = kindOf(error) === "timeout"
+          ? "the repository does not answer"
+          : messageOf(error);
+        problems.push(`${nodeName(node)}: ${why}`);
       }
     }
     throw new FleetError(

@@ -5,10 +5,11 @@ import { FleetError } from "../../../base/errors.ts";
 import { Faults } from "../../../base/faults.ts";
 import { resultLines } from "../../../base/http/result_lines.ts";
 import { silentLogger } from "../../../base/log.ts";
+import type { Infer } from "../../../model/json.ts";
 import { levelsOf } from "../../../model/levels.ts";
 import { FEATURES } from "../../../wiring/features.ts";
+import type { STATE_CALLS } from "../model/backup_calls.ts";
 import { StateBackups } from "./state_backups.ts";
-import type { StateRequest } from "./state_backups.ts";
 import { VolumeWork } from "./work.ts";
 import type { LeaderVolumesOptions } from "./work.ts";
 
@@ -31,7 +32,9 @@ function world() {
   const cutOff = new Set<string>();
   const ask: LeaderVolumesOptions["ask"] = (nodeId, path) => {
     const [what, query] = path.split("?");
-    const request = JSON.parse(new URLSearchParams(query).get("request")!) as StateRequest;
+    const request = JSON.parse(new URLSearchParams(query).get("request")!) as Infer<
+      typeof STATE_CALLS["backup-state"]["args"]
+    >;
     return Promise.resolve(resultLines(async () => {
       await Promise.resolve();
       if (cutOff.has(nodeId)) throw new FleetError("not-found", "no repository on this node");

@@ -2,8 +2,10 @@ import { untilBeat } from "../../../base/clock.ts";
 import { kindOf, messageOf } from "../../../base/errors.ts";
 import type { Random } from "../../../base/random.ts";
 import { dueTakeOvers, endedLosses } from "../../../core/data/take_overs.ts";
+import { callNode } from "../../../model/call_node.ts";
 import type { Lapse } from "../../../model/lease.ts";
 import type { MachineAnswers } from "../../../roles/manager/lost_agents.ts";
+import { DATA_CALLS } from "../model/data_calls.ts";
 import { Lapses } from "./lapses.ts";
 import { Leases } from "./leases.ts";
 import type { VolumeWork } from "./work.ts";
@@ -95,7 +97,10 @@ export class TakeOvers {
     const { perform } = this.#work.options;
     try {
       for (const name of names) {
-        await this.#work.ask(nodeId, "volume-adopt", { name, store: "copies" }, signal);
+        await callNode(this.#work.options, nodeId, DATA_CALLS["volume-adopt"], {
+          name,
+          store: "copies",
+        }, { signal });
       }
     } catch (error) {
       // After any other failure, the next look tries again.

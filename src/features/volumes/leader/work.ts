@@ -1,21 +1,12 @@
-import { FleetError, messageOf } from "../../../base/errors.ts";
-import { resultOf } from "../../../base/http/result_lines.ts";
+import { messageOf } from "../../../base/errors.ts";
 import { hasDataLevel } from "../../../core/data/looks.ts";
 import { nameOfNode } from "../../../core/data/reasons.ts";
-import { decodeFromNode } from "../../../model/from_agent.ts";
-import { bool, int, labels, list, obj, str } from "../../../model/json.ts";
+import { callNode } from "../../../model/call_node.ts";
 import { timeMs } from "../../../model/meta.ts";
 import { tunnelAddressOf } from "../../../model/tunnel_plan.ts";
 import type { Leader } from "../../../roles/manager/cluster_work.ts";
+import { DATA_CALLS } from "../model/data_calls.ts";
 import type { RecordSeal } from "../model/stack_backup.ts";
-
-/**
- * How long a node may stay silent while it handles a volume request. `FETCH_SILENCE_MS` applies
- * while the node receives a volume's data. It is shorter, because the node then reports its
- * progress every second.
- */
-const FETCH_SILENCE_MS = 90_000;
-const SILENCE_MS = 15 * 60_000;
 
 export interface LeaderVolumesOptions
   extends Pick<Leader, "store" | "clock" | "logger" | "ask" | "perform"> {
@@ -29,41 +20,6 @@ export class VolumeWork {
 
   constructor(options: LeaderVolumesOptions) {
     this.options = options;
-  }
-
-  /**
-   * Sends a request about volumes to a node, and returns the result.
-   * @throws FleetError with the node's reason; timeout if the node is silent for too long
-   */
-  async ask<T>(
-    nodeId: string,
-    path: string,
-    query: Readonly<Record<string, string | number | boolean>>,
-    signal: AbortSignal,
-    onBytes: (bytes: number, progress: unknown) => void = () => {},
-  ): Promise<T> {
-    const pairs = Object.entries(query).map(([key, value]) => [key, String(value)]);
-    // Time out if the node stays silent, so that one hung node does not delay the work on other
-    // nodes.
-    const silence = new AbortController();
-    const limitMs = ["volume-fetch", "data-fetch"].includes(path) ? FETCH_SILENCE_MS : SILENCE_MS;
-    const giveUp = () => silence.abort(new FleetError("timeout", "the node does not answer"));
-    // Backup requests get no timeout here, because backing up a large volume takes hours. A backup
-    // that stops the volume's services has a separate timeout.
-    const watch = () =>
-      path.startsWith("backup-") ? () => {} : this.options.clock.after(limitMs, giveUp);
-    let cancel = watch();
-    const alive = AbortSignal.any([signal, silence.signal]);
-    try {
-      const answer = await this.options.ask(nodeId, `${path}?${new URLSearchParams(pairs)}`, alive);
-      return await resultOf<T>(answer, (progress) => {
-        cancel();
-        cancel = watch();
-        onBytes((progress as { Bytes: number }).Bytes, progress);
-      });
-    } finally {
-      cancel();
-    }
   }
 
   /**
@@ -93,21 +49,21 @@ export class VolumeWork {
     signal: AbortSignal,
     onBytes: (bytes: number, total: number) => void = () => {},
   ): Promise<Passed> {
-    const { sizes, strangers, ...ticket } = decodeFromNode(
-      OfferOfAll,
-      await this.ask<unknown>(from, "data-offer", { names: JSON.stringify(names), quiet }, signal),
-      "data-offer",
-      (text) => text,
+    const { sizes, strangers, ...ticket } = await callNode(
+      this.options,
+      from,
+      DATA_CALLS["data-offer"],
+      { names, quiet },
+      { signal },
     );
     const total = sizes.reduce((sum, bytes) => sum + bytes, 0);
-    const parts = JSON.stringify(
-      names.map((name) => ({ name, ...this.#heldCopy(name, from, to) })),
-    );
+    const parts = names.map((name) => ({ name, ...this.#heldCopy(name, from, to) }));
     const last = at === undefined ? {} : { at, from };
     const query = { parts, store, first, address: this.#addressOf(from), ...ticket, ...last };
-    const report = (sent: number) => onBytes(Number.isSafeInteger(sent) ? sent : 0, total);
-    const answer = await this.ask<unknown>(to, "data-fetch", query, signal, report);
-    const { Bytes, Labels } = decodeFromNode(FetchedAll, answer, "data-fetch");
+    const { Bytes, Labels } = await callNode(this.options, to, DATA_CALLS["data-fetch"], query, {
+      signal,
+      onProgress: ({ Bytes = 0 }) => onBytes(Bytes, total),
+    });
     return { bytes: Bytes, sizes, labels: Labels, strangers };
   }
 
@@ -142,26 +98,18 @@ export class VolumeWork {
   ): Promise<Transferred> {
     const { name, from, to, store, quiet } = request;
     const { first = false, compare = false, checksum = false, anew = false } = request;
-    const offer = decodeFromNode(
-      Offer,
-      await this.ask<unknown>(from, "volume-offer", { name, quiet }, signal),
-      "volume-offer",
-      // Keep line breaks, because a certificate has several lines.
-      (text) => text,
-    );
+    const offer = await callNode(this.options, from, DATA_CALLS["volume-offer"], { name, quiet }, {
+      signal,
+    });
     const { port, ticket, certificate, bytes, holes, strangers } = offer;
     const connection = { address: this.#addressOf(from), port, ticket, certificate };
     const { continues, isSpare: spare } = this.#heldCopy(name, from, to);
     const how = { first, compare, checksum, continues: continues && !anew };
     const query = { name, spare, store, ...connection, bytes, holes, ...how };
-    const answer = await this.ask<unknown>(
-      to,
-      "volume-fetch",
-      query,
+    const { Bytes } = await callNode(this.options, to, DATA_CALLS["volume-fetch"], query, {
       signal,
-      (sent) => onBytes(Number.isSafeInteger(sent) ? sent : 0, bytes),
-    );
-    const { Bytes } = decodeFromNode(Fetched, answer, "volume-fetch");
+      onProgress: ({ Bytes = 0 }) => onBytes(Bytes, bytes),
+    });
     return { bytes: Bytes, total: bytes, labels: offer.labels, strangers };
   }
 }
@@ -198,28 +146,6 @@ export interface Transferred {
   /** Containers that use the data but belong to no service, so the cluster cannot stop them. */
   readonly strangers: readonly string[];
 }
-
-/** The sending node's answer to a `volume-offer` request. */
-const Offer = obj({
-  port: int,
-  ticket: str,
-  certificate: str,
-  bytes: int,
-  holes: bool,
-  labels,
-  strangers: list(str),
-});
-/** The receiving node's answer to a `volume-fetch` request. */
-const Fetched = obj({ Bytes: int });
-/** The answers to `data-offer` and `data-fetch`. */
-const OfferOfAll = obj({
-  port: int,
-  ticket: str,
-  certificate: str,
-  sizes: list(int),
-  strangers: list(str),
-});
-const FetchedAll = obj({ Bytes: int, Labels: list(labels) });
 
 /** Logs a failure at debug level, because a retry may succeed. */
 export function noteFailure({ logger }: LeaderVolumesOptions, what: string, error: unknown): void {

@@ -1,15 +1,14 @@
 import type { Backend } from "../../../api/backend.ts";
-import { decodeFromNode } from "../../../model/from_agent.ts";
-import { list, str } from "../../../model/json.ts";
-import { nodeLevel } from "../../../model/levels.ts";
+import { nodeLink } from "../../../api/node_answer.ts";
+import { callNode } from "../../../model/call_node.ts";
+import { knowsCall } from "../../../model/node_call.ts";
 import { cleanPath, isDataName, isFolder } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
 import type { Volume } from "../../../model/volume.ts";
 import { placeOn } from "../../../core/data/home.ts";
 import { boundVolumes, isTasksName } from "../core/aliases.ts";
-import { askNode } from "./ask_node.ts";
+import { DATA_CALLS } from "../model/data_calls.ts";
 
-const ASK_TIMEOUT_MS = 10_000;
 /** A question names this many characters of folders at most. */
 const MAX_FOLDERS_CHARS = 4_000;
 
@@ -21,7 +20,7 @@ const MAX_FOLDERS_CHARS = 4_000;
 export async function dataNameOf(
   backend: Backend,
   given: string,
-  caller: AbortSignal,
+  signal: AbortSignal,
   isMeant: (volume: Volume) => unknown = ({ Job, Move }) => Job ?? Move,
 ): Promise<string> {
   const name = isFolder(given) ? cleanPath(given) : given;
@@ -32,15 +31,15 @@ export async function dataNameOf(
     return boundVolumes(view).get(name) ?? (isTasksName(view, name) ? name : questions(view, name));
   });
   if (typeof known === "string") return known;
-  const signal = AbortSignal.any([caller, AbortSignal.timeout(ASK_TIMEOUT_MS)]);
   const answers = await Promise.all(known.map(async ({ nodeId, used }) => {
     let chars = 0;
     const folders = used.filter((each) =>
       isFolder(each) && (chars += each.length) <= MAX_FOLDERS_CHARS
     );
-    const query = { name, folders: JSON.stringify(folders) };
-    const aliases = await askNode(backend, nodeId, "data-aliases", query, signal)
-      .then((answer) => decodeFromNode(list(str), answer, "data-aliases"))
+    const query = { name, folders };
+    const aliases = await callNode(nodeLink(backend), nodeId, DATA_CALLS["data-aliases"], query, {
+      signal,
+    })
       // A job on a silent node fails by itself.
       .catch(() => []);
     return aliases.filter((alias) => used.includes(alias));
@@ -54,7 +53,7 @@ function questions(view: View, name: string): { nodeId: string; used: string[] }
   const own = view.get("volume", name);
   const volumes = [...view.all("volume")];
   return [...view.all("node")].filter((node) =>
-    node.Status.State === "ready" && nodeLevel(node, "volumes") >= 3 &&
+    node.Status.State === "ready" && knowsCall(node, DATA_CALLS["data-aliases"]) &&
     (!own?.Places.length || placeOn(own, node.ID))
   ).map(({ ID: nodeId }) => ({
     nodeId,

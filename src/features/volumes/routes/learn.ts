@@ -1,8 +1,8 @@
+import { nodeLink } from "../../../api/node_answer.ts";
+import { callNode } from "../../../model/call_node.ts";
 import { nodesWithVolumes } from "../core/listing.ts";
-import { decodeFromNode } from "../../../model/from_agent.ts";
-import { list, str } from "../../../model/json.ts";
 import type { Backend } from "../../../api/backend.ts";
-import { askNode } from "./ask_node.ts";
+import { DATA_CALLS } from "../model/data_calls.ts";
 
 /** How long a request waits for the nodes' lists of volumes. */
 const LEARN_TIMEOUT_MS = 15_000;
@@ -19,8 +19,9 @@ export async function learnOf(backend: Backend, name: string, caller: AbortSigna
   if (value.isKnown) return;
   const signal = AbortSignal.any([caller, AbortSignal.timeout(LEARN_TIMEOUT_MS)]);
   await Promise.all(value.nodes.map(async ({ id }) => {
-    const volumes = await askNode(backend, id, "volumes", {}, signal)
-      .then((found) => decodeFromNode(list(str), found, "volumes")).catch(() => undefined);
+    const volumes = await callNode(nodeLink(backend), id, DATA_CALLS.volumes, {}, { signal }).catch(
+      () => undefined,
+    );
     if (!volumes) return;
     const args = { nodeId: id, volumes, keepsOthers: true };
     await backend.call("volume.report", args, signal);

@@ -1,31 +1,29 @@
+import { nodeLink } from "../../../api/node_answer.ts";
 import { FleetError, messageOf } from "../../../base/errors.ts";
+import { callNode } from "../../../model/call_node.ts";
+import type { AnswerOf } from "../../../model/node_call.ts";
 import { dueCopies } from "../core/copies.ts";
 import { lossOf, nodesWithVolumes } from "../core/listing.ts";
 import { hasDataLevel } from "../../../core/data/looks.ts";
-import { decodeFromNode } from "../../../model/from_agent.ts";
-import { bool, int, list, obj, opt, str } from "../../../model/json.ts";
-import type { Infer } from "../../../model/json.ts";
+import { bool, list, obj, opt, str } from "../../../model/json.ts";
 import type { View } from "../../../model/view.ts";
+import { DATA_CALLS } from "../model/data_calls.ts";
 import { isSpared, nameOfAside } from "../model/volume_list.ts";
 import type { AsideVolume } from "../model/volume_list.ts";
 import type { Backend } from "../../../api/backend.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
-import { askNode } from "./ask_node.ts";
 
 /** `Named` says that a person has named the id, and so allows the deletion of a last copy. */
 const Chosen = obj({ Aside: list(obj({ ID: str, Node: str, Named: opt(bool) })) });
-/** A part of a node's answer to `volume-sizes`. */
-export const NodeLeftovers = obj({
-  Aside: list(obj({ id: str, bytes: int, kind: opt(str), until: opt(str) })),
-});
+
 type NamedNode = { readonly id: string; readonly name: string };
 
 /** The rows for a node's leftover data. */
 export function asideRows(
   view: View,
   node: NamedNode,
-  { Aside }: Infer<typeof NodeLeftovers>,
+  { Aside }: Pick<AnswerOf<typeof DATA_CALLS["volume-sizes"]>, "Aside">,
 ): AsideVolume[] {
   const copying = dueCopies(view, Date.now()).filter(({ to }) => to === node.id);
   return Aside.map(({ id: ID, bytes: Bytes, kind, until }) => {
@@ -81,8 +79,9 @@ async function prune(
 ): Promise<{ Deleted: AsideVolume[]; Problems: string[] }> {
   const [deleted, problems]: [AsideVolume[], string[]] = [[], []];
   const pruneNode = async (node: NamedNode) => {
-    const ask = (path: string, query = {}) => askNode(backend, node.id, path, query, signal);
-    const answer = decodeFromNode(NodeLeftovers, await ask("volume-sizes"), "volume-sizes");
+    const answer = await callNode(nodeLink(backend), node.id, DATA_CALLS["volume-sizes"], {}, {
+      signal,
+    });
     const { value: { rows, isNew, isBusy } } = await backend.read((view) => ({
       rows: asideRows(view, node, answer),
       isNew: hasDataLevel(view.get("node", node.id)),
@@ -97,12 +96,14 @@ async function prune(
       if (chosen.length < rows.length) {
         throw new FleetError("conflict", "this node can only delete all at once: upgrade the node");
       }
-      await ask("volume-clear");
+      await callNode(nodeLink(backend), node.id, DATA_CALLS["volume-clear"], {}, { signal });
       return void deleted.push(...chosen);
     }
     for (const row of chosen) {
-      const ids = await ask("data-prune", { ids: JSON.stringify([row.ID]) });
-      if (decodeFromNode(list(str), ids, "data-prune").length > 0) deleted.push(row);
+      const ids = await callNode(nodeLink(backend), node.id, DATA_CALLS["data-prune"], {
+        ids: [row.ID],
+      }, { signal });
+      if (ids.length > 0) deleted.push(row);
     }
   };
   const { value: nodes } = await backend.read(nodesWithVolumes);

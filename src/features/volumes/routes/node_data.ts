@@ -1,22 +1,21 @@
 /** Asks nodes what they have now, because their last reports can be a minute old. */
 import type { Backend } from "../../../api/backend.ts";
 import type { NodesData, Question } from "../../../api/data_feature.ts";
+import { nodeLink } from "../../../api/node_answer.ts";
 import { kindOf } from "../../../base/errors.ts";
 import type { ControlContext } from "../../../core/control/context.ts";
 import { perform } from "../../../core/control/perform.ts";
 import { placeOn } from "../../../core/data/home.ts";
 import { hasDataLevel } from "../../../core/data/looks.ts";
 import { Transaction } from "../../../core/store/transaction.ts";
-import { decodeFromNode } from "../../../model/from_agent.ts";
-import { list } from "../../../model/json.ts";
+import { callNode } from "../../../model/call_node.ts";
 import { managerBelow, nodeLevel } from "../../../model/levels.ts";
 import type { Node } from "../../../model/node.ts";
 import { inParts, isUnlisted } from "../../../model/task_data.ts";
-import { NodeData } from "../../../model/volume.ts";
-import { PlainUser } from "../../../model/plain_user.ts";
-import type { UsersByNode } from "../../../model/plain_user.ts";
+import type { PlainUser, UsersByNode } from "../../../model/plain_user.ts";
+import type { NodeData } from "../../../model/volume.ts";
 import { asideIn, goneNames, withCompanions } from "../core/aside_lists.ts";
-import { askNode } from "./ask_node.ts";
+import { DATA_CALLS } from "../model/data_calls.ts";
 
 /** For all nodes of one question. A node that stays silent checks its tasks' data itself. */
 const ASK_TIMEOUT_MS = 5_000;
@@ -32,7 +31,9 @@ export const nodesData = (backend: Backend, signal: AbortSignal): NodesData => (
   plainUsers: (question) => plainUsers(backend, question, signal),
   async remove(name, nodeId) {
     const waiting = AbortSignal.any([signal, AbortSignal.timeout(REMOVE_TIMEOUT_MS)]);
-    await askNode(backend, nodeId, "volume-remove", { name }, waiting).catch((error) => {
+    await callNode(nodeLink(backend), nodeId, DATA_CALLS["volume-remove"], { name }, {
+      signal: waiting,
+    }).catch((error) => {
       if (kindOf(error) !== "not-found") throw error;
     });
   },
@@ -86,9 +87,9 @@ function refreshData(
     }), signal);
     const [folders, data] = [names.filter(isUnlisted), [] as NodeData[]];
     for (const part of inParts(folders)) {
-      const query = { folders: JSON.stringify(part) };
-      const answer = await askNode(backend, nodeId, "data", query, signal);
-      data.push(...decodeFromNode(list(NodeData), answer, "data"));
+      const query = { folders: part };
+      const answer = await callNode(nodeLink(backend), nodeId, DATA_CALLS.data, query, { signal });
+      data.push(...answer);
     }
     const report = { nodeId, asked, volumes: [], exact: { data, folders } };
     const { value: isNews } = await backend.read((view) => {
@@ -120,8 +121,12 @@ async function learnAside(backend: Backend, about: Question, signal: AbortSignal
     (id, names, signal) =>
       Promise.all(
         inParts(names).map(async (part) => {
-          const query = { names: JSON.stringify(part) };
-          return asideIn(await askNode(backend, id, "data-aside", query, signal), id, part);
+          const query = { names: part };
+          return asideIn(
+            await callNode(nodeLink(backend), id, DATA_CALLS["data-aside"], query, { signal }),
+            id,
+            part,
+          );
         }),
       ),
   );
@@ -138,9 +143,11 @@ function plainUsers(
   return askEach(backend, question, { canAnswer, signal }, async (nodeId, names, signal) => {
     const users: PlainUser[] = [];
     for (const part of inParts(names)) {
-      const query = { names: JSON.stringify(part) };
-      const answer = await askNode(backend, nodeId, "data-users", query, signal);
-      users.push(...decodeFromNode(list(PlainUser), answer, "data-users"));
+      const query = { names: part };
+      const answer = await callNode(nodeLink(backend), nodeId, DATA_CALLS["data-users"], query, {
+        signal,
+      });
+      users.push(...answer);
     }
     return users;
   });

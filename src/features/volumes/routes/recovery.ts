@@ -1,26 +1,24 @@
 /** Routes that bring a cluster back from its backup repository. */
 import type { Backend } from "../../../api/backend.ts";
+import { nodeLink, SELF } from "../../../api/node_answer.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
 import { concatBytes } from "../../../base/concat_bytes.ts";
 import { FleetError, messageOf } from "../../../base/errors.ts";
-import type { HttpAnswer } from "../../../base/http/answer.ts";
-import { resultOf } from "../../../base/http/result_lines.ts";
 import { shellWord } from "../../../base/shell_words.ts";
-import { decodeFromNode } from "../../../model/from_agent.ts";
-import { bool, labels, list, obj, opt, str } from "../../../model/json.ts";
+import { callNode } from "../../../model/call_node.ts";
+import { bool, labels, obj, opt, str } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
 import { nodeName } from "../../../model/node.ts";
-import { NodeData } from "../../../model/volume.ts";
 import { nodesWithVolumes } from "../core/listing.ts";
 import { planRecovery, unsavedPaths } from "../core/recovery_plan.ts";
 import { beginAfterLoss, readdress } from "../core/total_loss.ts";
 import type { Salvage } from "../core/total_loss.ts";
+import { BACKUP_CALLS, STATE_CALLS } from "../model/backup_calls.ts";
 import { checkRepository, shownUrl } from "../model/backup_repository.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
+import { DATA_CALLS } from "../model/data_calls.ts";
 import type { FoundState, RecoveryPlan, StateSnapshot } from "../model/recovery.ts";
-import type { Snapshot } from "../model/snapshot.ts";
-import { askNode } from "./ask_node.ts";
 import { snapshotsOf } from "./repository.ts";
 import { stackBackups } from "./stack_data.ts";
 
@@ -91,17 +89,6 @@ export const recoveryRoutes: readonly Route[] = [
   }),
 ];
 
-/** Asks this node, which is in no cluster yet. */
-function askSelf(
-  backend: Backend,
-  what: string,
-  request: object,
-  signal: AbortSignal,
-): Promise<HttpAnswer> {
-  const query = new URLSearchParams({ request: JSON.stringify(request) });
-  return backend.answerSelf(`${what}?${query}`, signal);
-}
-
 /** Reads the newest state that opens. @throws FleetError invalid, not-found, unauthorized */
 async function openState(
   backend: Backend,
@@ -110,14 +97,20 @@ async function openState(
 ): Promise<{ found: FoundState; file: Uint8Array; access: RepositoryAccess }> {
   checkRepository(url, env);
   const access = { url, password, env };
-  const all = await resultOf<StateSnapshot[]>(
-    await askSelf(backend, "backup-states", { access }, signal),
-  );
+  const all = await callNode(nodeLink(backend), SELF, STATE_CALLS["backup-states"], { access }, {
+    signal,
+  });
   const Warnings: string[] = [];
   for (const Snapshot of candidates(all, wanted, url).slice(0, MAX_TRIED)) {
     try {
       const request = { access, snapshot: Snapshot.ID };
-      const { body } = await askSelf(backend, "backup-state-read", request, signal);
+      const body = await callNode(
+        nodeLink(backend),
+        SELF,
+        STATE_CALLS["backup-state-read"],
+        request,
+        { signal },
+      );
       const file = concatBytes(await Array.fromAsync(body));
       const Facts = await backend.backupFacts(file, password);
       const found = { Snapshot, Facts, Warnings };
@@ -170,12 +163,14 @@ async function salvaged(
   { Snapshot: { Images: images } }: FoundState,
   signal: AbortSignal,
 ): Promise<Salvage & { readonly problems: readonly string[] }> {
-  const all = await resultOf<Snapshot[]>(
-    await askSelf(backend, "backup-list", { access, sets: true }, signal),
-  );
-  const fetched = await resultOf<{ files: string[]; problems: string[] }>(
-    await askSelf(backend, "backup-images-fetch", { access, images }, signal),
-  );
+  const all = await callNode(nodeLink(backend), SELF, BACKUP_CALLS["backup-list"], {
+    access,
+    sets: true,
+  }, { signal });
+  const fetched = await callNode(nodeLink(backend), SELF, STATE_CALLS["backup-images-fetch"], {
+    access,
+    images,
+  }, { signal });
   return { ...fetched, snapshots: all.filter(({ Foreign }) => !Foreign) };
 }
 
@@ -186,11 +181,11 @@ async function missingPaths(backend: Backend, caller: AbortSignal): Promise<stri
   );
   if (paths.length === 0 || nodes.length > MAX_NODES) return [];
   const signal = AbortSignal.any([caller, AbortSignal.timeout(PATHS_MS)]);
-  const query = { folders: JSON.stringify(paths.map(([path]) => path)) };
+  const query = { folders: paths.map(([path]) => path) };
   const answers = await Promise.all(
     nodes.map(({ id }) =>
-      askNode(backend, id, "data", query, signal)
-        .then((answer) => decodeFromNode(list(NodeData), answer, "data"), () => [])
+      callNode(nodeLink(backend), id, DATA_CALLS.data, query, { signal })
+        .catch(() => [])
     ),
   );
   return paths.filter(([path]) => !answers.flat().some(({ name }) => name === path))

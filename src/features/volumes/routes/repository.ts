@@ -1,27 +1,21 @@
 /** Reads the backup repository through the nodes. */
+import { nodeLink } from "../../../api/node_answer.ts";
 import { FleetError, messageOf } from "../../../base/errors.ts";
+import { callNode } from "../../../model/call_node.ts";
+import type { AnswerOf, ArgsOf, NodeCall } from "../../../model/node_call.ts";
 import { boundVolumes } from "../core/aliases.ts";
 import { nodesForBackups } from "../core/backups.ts";
 import { nodeLevel } from "../../../model/levels.ts";
 import { nodeName } from "../../../model/node.ts";
 import { dataTitle, isDataName } from "../../../model/task_data.ts";
 import { clusterOf } from "../../../model/view.ts";
+import { BACKUP_CALLS } from "../model/backup_calls.ts";
 import { accessOf } from "../model/backup_repository.ts";
 import type { Snapshot } from "../model/snapshot.ts";
 import type { Backend } from "../../../api/backend.ts";
-import { askNode } from "./ask_node.ts";
 
 /** Time limit for a node to open the repository or to list its snapshots. */
 const OPEN_TIMEOUT_MS = 120_000;
-
-export async function askRepository<T>(
-  backend: Backend,
-  { nodeId, what, request }: { nodeId: string; what: string; request: object },
-  signal: AbortSignal,
-): Promise<T> {
-  const limit = AbortSignal.any([signal, AbortSignal.timeout(OPEN_TIMEOUT_MS)]);
-  return await askNode<T>(backend, nodeId, what, { request: JSON.stringify(request) }, limit);
-}
 
 /** The nodes that can use a repository. @throws FleetError unavailable if there is none */
 export async function repositoryNodes(
@@ -57,20 +51,21 @@ export async function snapshotsOf(
   const isAll = name === undefined || [...bound.values()].includes(name);
   const wish = { sets: true, ...(isAll ? {} : { name }) };
   // 0.2.0 saved a folder under the name of a volume with `o=bind`, if a person used that name.
-  return (await askAnyNode<Snapshot[]>(backend, { what: "backup-list", wish }, signal)).map((
+  return (await askAnyNode(backend, BACKUP_CALLS["backup-list"], wish, signal)).map((
     each,
   ) => each.With?.length ? each : { ...each, Volume: bound.get(each.Volume) ?? each.Volume });
 }
 
 /**
- * Asks one node after the other about the repository, until one answers. `level` is what it needs.
+ * Asks one node after the other about the repository, until one answers.
  * @throws FleetError not-found without a repository; unavailable
  */
-export async function askAnyNode<T>(
+export async function askAnyNode<C extends NodeCall>(
   backend: Backend,
-  { what, wish, level = 0 }: { what: string; wish: object; level?: number },
+  call: C,
+  args: Omit<ArgsOf<C>, "access">,
   signal: AbortSignal,
-): Promise<T> {
+): Promise<AnswerOf<C>> {
   const { value: cluster } = await backend.read(clusterOf);
   const repository = cluster?.BackupRepository;
   if (!repository) {
@@ -79,11 +74,12 @@ export async function askAnyNode<T>(
       "the cluster has no backup repository: fleet volume repository URL",
     );
   }
-  const request = { ...wish, access: accessOf(repository, cluster.ID) };
+  const request = { ...args, access: accessOf(repository, cluster.ID) } as ArgsOf<C>;
   const problems: string[] = [];
-  for (const { id: nodeId, name } of await repositoryNodes(backend, level)) {
+  for (const { id: nodeId, name } of await repositoryNodes(backend, call.level)) {
     try {
-      return await askRepository(backend, { nodeId, what, request }, signal);
+      const limit = AbortSignal.any([signal, AbortSignal.timeout(OPEN_TIMEOUT_MS)]);
+      return await callNode(nodeLink(backend), nodeId, call, request, { signal: limit });
     } catch (error) {
       signal.throwIfAborted();
       problems.push(`${name}: ${messageOf(error)}`);

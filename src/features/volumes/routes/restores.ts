@@ -1,9 +1,11 @@
+import { nodeLink } from "../../../api/node_answer.ts";
 import { FleetError, kindOf } from "../../../base/errors.ts";
+import { callNode } from "../../../model/call_node.ts";
 import { nodesWithVolumes } from "../core/listing.ts";
 import { planAsideRestore, planRestores } from "../core/restore_plan.ts";
 import type { RestorePlan } from "../core/restore_plan.ts";
-import { decodeFromNode } from "../../../model/from_agent.ts";
 import { decode, list, obj, opt, str } from "../../../model/json.ts";
+import { DATA_CALLS } from "../model/data_calls.ts";
 import { RestorePart } from "../model/snapshot.ts";
 import type { Snapshot } from "../model/snapshot.ts";
 import type { Backend } from "../../../api/backend.ts";
@@ -12,7 +14,6 @@ import { plainText } from "../../../api/routes/query.ts";
 import { chosenSnapshot, snapshotsOf } from "./repository.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
-import { askNode } from "./ask_node.ts";
 import { dataNameOf } from "./data_name.ts";
 
 const ASIDE_TIMEOUT_MS = 30_000;
@@ -21,7 +22,6 @@ const ASIDE = /^(.+)@(\d{4}-\d\d-\d\dT[\d:.]+Z|unfinished)$/;
 
 /** `Parts` and `Node` are those of one restore of a plan. */
 const RestoreBody = obj({ Node: opt(str), Snapshot: opt(str), Parts: opt(list(RestorePart)) });
-const Sizes = obj({ Aside: list(obj({ id: str })) });
 
 type Started = { ID: string; Snapshot?: Snapshot; Restore?: RestorePlan["restores"][number] };
 
@@ -145,8 +145,9 @@ async function asidePlan(
   const asked = nodes.filter((node) => node.id === (nodeId ?? node.id));
   const silent: string[] = [];
   const lists = await Promise.all(asked.map(async (node) => {
-    const { Aside } = await askNode(backend, node.id, "volume-sizes", {}, signal)
-      .then((answer) => decodeFromNode(Sizes, answer, "volume-sizes"))
+    const { Aside } = await callNode(nodeLink(backend), node.id, DATA_CALLS["volume-sizes"], {}, {
+      signal,
+    })
       .catch((error: unknown) => {
         if (kindOf(error) === "canceled") throw error;
         silent.push(node.name);

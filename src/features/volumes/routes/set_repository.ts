@@ -1,16 +1,19 @@
 /** Opens or creates the backup repository, so that the person's password stays on the managers. */
 import type { Backend } from "../../../api/backend.ts";
+import { nodeLink } from "../../../api/node_answer.ts";
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
-import { decodeFromNode } from "../../../model/from_agent.ts";
-import { managerBelow, nodeLevel } from "../../../model/levels.ts";
+import { callNode } from "../../../model/call_node.ts";
+import { managerBelow } from "../../../model/levels.ts";
+import type { AnswerOf, ArgsOf, NodeCall } from "../../../model/node_call.ts";
+import { knowsCall } from "../../../model/node_call.ts";
 import { checkNewPassword } from "../core/control/volume_backups.ts";
 import { isOlder } from "../../../base/versions.ts";
+import { BACKUP_CALLS, STATE_CALLS } from "../model/backup_calls.ts";
 import { NEWER_RESTIC, RESTIC, shownUrl } from "../model/backup_repository.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
-import { NodesKey } from "../model/recovery.ts";
-import { askRepository, repositoryNodes } from "./repository.ts";
+import { repositoryNodes } from "./repository.ts";
 
-type Ask = (nodeId: string, what: string, request: object) => Promise<unknown>;
+type Ask = <C extends NodeCall>(nodeId: string, call: C, args: ArgsOf<C>) => Promise<AnswerOf<C>>;
 type Opener = { readonly id: string; readonly name: string };
 
 /** How many nodes are asked whether they reach the repository, before the request fails. */
@@ -27,14 +30,14 @@ export async function setRepository(
   signal: AbortSignal,
 ): Promise<{ isNew: boolean; problems: string[] }> {
   const { url, password, env } = access;
-  const ask: Ask = (nodeId, what, request) =>
-    askRepository(backend, { nodeId, what, request }, signal);
+  const ask: Ask = (nodeId, call, args) =>
+    callNode(nodeLink(backend), nodeId, call, args, { signal });
   const { value: { managers, keyMakers } } = await backend.read((view) => {
     const nodes = [...view.all("node")];
     const isOld = managerBelow(view, "kernel", 3) !== undefined;
     return {
       managers: nodes.filter(({ Role }) => Role === "manager").map(({ ID }) => ID),
-      keyMakers: nodes.filter((node) => !isOld && nodeLevel(node, "volumes") >= 3)
+      keyMakers: nodes.filter((node) => !isOld && knowsCall(node, STATE_CALLS["backup-key"]))
         .map(({ ID }) => ID),
     };
   });
@@ -59,24 +62,29 @@ export async function setRepository(
     );
   }
   const open = () =>
-    ask(first.id, "backup-open", { access, create: isNew, oldFormat: oldOne !== undefined })
+    ask(first.id, BACKUP_CALLS["backup-open"], {
+      access,
+      create: isNew,
+      oldFormat: oldOne !== undefined,
+    })
       .catch((error: unknown) => {
         if (kindOf(error) !== "unavailable") throw error;
         throw new FleetError("unavailable", `${first.name}: ${messageOf(error)}`);
       });
   const hasKey = keyMakers.includes(first.id);
   if (isNew || !hasKey) await open();
-  const key = !hasKey ? undefined : await ask(first.id, "backup-key", { access }).then(
-    (answer) => decodeFromNode(NodesKey, answer, "backup-key"),
-    async (error: unknown) => {
-      // A repository that can only be read still serves restores.
-      await open();
-      problems.push(
-        `the cluster's state is not saved until a key can be added: ${messageOf(error)}`,
-      );
-      return undefined;
-    },
-  );
+  const key = !hasKey
+    ? undefined
+    : await ask(first.id, STATE_CALLS["backup-key"], { access }).catch(
+      async (error: unknown) => {
+        // A repository that can only be read still serves restores.
+        await open();
+        problems.push(
+          `the cluster's state is not saved until a key can be added: ${messageOf(error)}`,
+        );
+        return undefined;
+      },
+    );
   if (key && !isManager(first)) {
     problems.push(
       `no manager reaches the repository, so worker ${first.name} got the password that also opens the cluster's state`,
@@ -86,7 +94,7 @@ export async function setRepository(
   const forNodes = { ...access, ...(key && { password: key.password, key: key.id }) };
   await Promise.all(
     nodes.filter((node) => node !== first).map(async ({ id, name }) => {
-      await ask(id, "backup-open", { access: forNodes })
+      await ask(id, BACKUP_CALLS["backup-open"], { access: forNodes })
         .catch((error: unknown) => problems.push(`${name}: ${messageOf(error)}`));
     }),
   );
@@ -101,7 +109,7 @@ async function oldRestics(
 ): Promise<{ name: string; version: string }[]> {
   const request = { access: { url, password: "", env: {} } };
   const found = await Promise.all(nodes.map(async ({ id, name }) => {
-    const version = String(await ask(id, "backup-restic", request).catch(() => ""));
+    const version = await ask(id, BACKUP_CALLS["backup-restic"], request).catch(() => "");
     return /^[\d.]{1,20}$/.test(version) && isOlder(version, RESTIC.compressing)
       ? [{ name, version }]
       : [];
@@ -122,7 +130,9 @@ async function findOpener(
   let creator: Opener | undefined;
   let failure: unknown;
   for (const first of nodes.slice(0, MAX_ASKED)) {
-    const error = await ask(first.id, "backup-open", probe).catch((error: unknown) => error);
+    const error = await ask(first.id, BACKUP_CALLS["backup-open"], probe).catch((error: unknown) =>
+      error
+    );
     if (kindOf(error) === "unauthorized") return { first, isNew: false };
     if (kindOf(error) !== "not-found") failure ??= error;
     else {

@@ -8,7 +8,6 @@ import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
 import { FleetError } from "../../../base/errors.ts";
 import { checkStackName } from "../../../core/stack/naming.ts";
-import { decodeFromNode } from "../../../model/from_agent.ts";
 import { bool, list, obj, opt, str } from "../../../model/json.ts";
 import type { Person } from "../../../model/person.ts";
 import { checkManagersKnowStacks } from "../core/control/stack_jobs.ts";
@@ -16,8 +15,14 @@ import { tryStackMove } from "../core/control/stack_moves.ts";
 import { checkStackExists } from "../core/stack_data.ts";
 import { backupSchedules } from "../core/backup_schedules.ts";
 import { stackStatus } from "../core/stack_schedules.ts";
-import { ALL_STACKS, recordFrom, STACK_LEVEL, StackBackup } from "../model/stack_backup.ts";
-import type { RecordSeal, StackMoveAnswer, StackRestoreAnswer } from "../model/stack_backup.ts";
+import { BACKUP_CALLS } from "../model/backup_calls.ts";
+import { ALL_STACKS, recordFrom } from "../model/stack_backup.ts";
+import type {
+  RecordSeal,
+  StackBackup,
+  StackMoveAnswer,
+  StackRestoreAnswer,
+} from "../model/stack_backup.ts";
 import { PlanBody } from "./backups.ts";
 import { askAnyNode } from "./repository.ts";
 import { isRestricted, rehearsal, rehearseRestore } from "./stack_rehearsal.ts";
@@ -46,12 +51,8 @@ function stackIn(c: Context): string {
 /** Newest first, with this cluster's backups before those of other clusters. */
 export async function stackBackups(own: Backend, signal: AbortSignal): Promise<StackBackup[]> {
   await own.read(checkManagersKnowStacks, signal);
-  const answer = await askAnyNode(
-    own,
-    { what: "backup-stacks", wish: {}, level: STACK_LEVEL },
-    signal,
-  );
-  return decodeFromNode(list(StackBackup), answer, "backup-stacks")
+  const answer = await askAnyNode(own, BACKUP_CALLS["backup-stacks"], {}, signal);
+  return answer
     .toSorted((a, b) => Number(a.Foreign ?? false) - Number(b.Foreign ?? false));
 }
 
@@ -126,7 +127,7 @@ export const stackDataRoutes: readonly Route[] = [
       const record = await recordFrom(
         (offset) => {
           const wish = { snapshot: Backup.ID, piece: { offset } };
-          return askAnyNode(own, { what: "backup-recall", wish, level: STACK_LEVEL }, signal);
+          return askAnyNode(own, BACKUP_CALLS["backup-recall"], wish, signal);
         },
         recordSeal,
         keys,

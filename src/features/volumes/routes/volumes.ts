@@ -1,4 +1,6 @@
+import { nodeLink } from "../../../api/node_answer.ts";
 import { FleetError, messageOf } from "../../../base/errors.ts";
+import { callNode } from "../../../model/call_node.ts";
 import { choosePlace, isAway } from "../core/control/volumes.ts";
 import { companions } from "../../../core/data/companions.ts";
 import { copiedSetOf, sourcesOf } from "../../../core/data/copied_sets.ts";
@@ -10,23 +12,22 @@ import { hasDataLevel } from "../../../core/data/looks.ts";
 import { nameOfNode } from "../../../core/data/reasons.ts";
 import { usableCopy } from "../../../core/data/take_overs.ts";
 import type { UsableCopy } from "../../../core/data/take_overs.ts";
-import { decodeFromNode } from "../../../model/from_agent.ts";
 import { slotName } from "../../../model/task.ts";
 import { dataTitle, isFolder } from "../../../model/task_data.ts";
 import { int, obj, opt, str } from "../../../model/json.ts";
 import type { View } from "../../../model/view.ts";
 import { MOVED_KEPT_MS } from "../../../model/volume.ts";
 import type { Volume } from "../../../model/volume.ts";
+import { DATA_CALLS } from "../model/data_calls.ts";
 import type { AsideVolume, ListedVolume } from "../model/volume_list.ts";
 import type { Backend } from "../../../api/backend.ts";
 import { lookUp } from "../../../api/routes/lookup.ts";
 import { looseBoolean, plainText } from "../../../api/routes/query.ts";
 import { dataNameOf } from "./data_name.ts";
 import { learnOf } from "./learn.ts";
-import { asideRows, NodeLeftovers } from "./leftovers.ts";
+import { asideRows } from "./leftovers.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
-import { askNode } from "./ask_node.ts";
 
 /** How long a request to list volumes waits for the nodes to measure the volumes' sizes. */
 const SIZES_TIMEOUT_MS = 15_000;
@@ -37,12 +38,6 @@ const ADOPT_LOOK_MS = 100;
 
 const MoveBody = obj({ From: opt(str), To: opt(str) });
 const UpdateBody = obj({ Copies: opt(int), EveryMs: opt(int), TakeOverMs: opt(int) });
-
-interface NodeVolume {
-  readonly name: string;
-  readonly bytes?: number;
-  readonly createdAt: string;
-}
 
 const find = async (backend: Backend, name: string) =>
   (await backend.read((view) => foundVolume(view, name))).value;
@@ -71,14 +66,9 @@ export const volumeRoutes: readonly Route[] = [
           let chars = 0;
           const names = value.rows.filter(({ NodeID }) => NodeID === id).map(({ Name }) => Name)
             .filter((each) => isFolder(each) && (chars += each.length) <= MAX_NAMES_CHARS);
-          const query = { names: JSON.stringify(names) };
-          const answer = await askNode<{ Volumes: NodeVolume[] }>(
-            backend,
-            id,
-            "volume-sizes",
-            query,
-            signal,
-          );
+          const answer = await callNode(nodeLink(backend), id, DATA_CALLS["volume-sizes"], {
+            names,
+          }, { signal });
           for (const volume of answer.Volumes) {
             const key = `${id} ${volume.name}`;
             const known = rows.get(key) ?? unused(volume.name, { id, name });
@@ -88,9 +78,10 @@ export const volumeRoutes: readonly Route[] = [
               ...(volume.bytes === undefined ? {} : { Bytes: volume.bytes }),
             });
           }
-          const left = decodeFromNode(NodeLeftovers, answer, "volume-sizes");
-          if (left.Aside.length === 0) return;
-          aside.push(...(await backend.read((view) => asideRows(view, { id, name }, left))).value);
+          if (answer.Aside.length === 0) return;
+          aside.push(
+            ...(await backend.read((view) => asideRows(view, { id, name }, answer))).value,
+          );
         } catch (error) {
           problems.push(`${name}: ${messageOf(error)}`);
         }
@@ -247,7 +238,9 @@ export const volumeRoutes: readonly Route[] = [
         throw new FleetError("not-found", `no data of ${dataTitle(name)} is known: name its node`);
       }
       if (!value.isOnlyRecord) {
-        await askNode(backend, value.place, "volume-remove", { name }, c.req.raw.signal);
+        await callNode(nodeLink(backend), value.place, DATA_CALLS["volume-remove"], { name }, {
+          signal: c.req.raw.signal,
+        });
       }
       await backend.call("volume.forget", { name, nodeId: value.place }, c.req.raw.signal);
       return c.body(null, 204);

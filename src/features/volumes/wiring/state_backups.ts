@@ -2,14 +2,14 @@ import { concatBytes } from "../../../base/concat_bytes.ts";
 import { FleetError } from "../../../base/errors.ts";
 import { rolesOf } from "../../../core/pki/route_roles.ts";
 import type { RouteTable } from "../../../model/rpc.ts";
-import { longCall } from "../../../roles/exchange/node_calls.ts";
-import type { NodeCall, NodeCalls } from "../../../roles/exchange/node_calls.ts";
+import type { NodeCalls } from "../../../roles/exchange/node_calls.ts";
+import { serveCalls } from "../../../roles/exchange/node_calls.ts";
 import { LeaderStreams } from "../../../roles/node/leader_streams.ts";
 import type { Host } from "../../node_part.ts";
 import { ClusterSnapshots } from "../adapters/cluster_snapshots.ts";
-import type { StateRequest, StateSource } from "../leader/state_backups.ts";
-import { checkRepository } from "../model/backup_repository.ts";
-import { isSnapshotId } from "../model/snapshot.ts";
+import type { StateSource } from "../leader/state_backups.ts";
+import { STATE_CALLS } from "../model/backup_calls.ts";
+import type { RepositoryAccess } from "../model/backup_repository.ts";
 
 const MESSAGE_BYTES = 64 * 1024;
 
@@ -44,41 +44,23 @@ export class OwnState implements StateSource {
   }
 
   calls(): NodeCalls {
-    const call = (
-      act: (from: ClusterSnapshots, request: StateRequest, signal: AbortSignal) => Promise<unknown>,
-    ): NodeCall => longCall((query, signal) => act(...this.#opened(query), signal));
-    return {
-      "backup-key": call((from, _, signal) => from.ensureNodesKey(signal)),
-      "backup-state": call(async (to, { node = "", images = [], ...offer }, signal) =>
-        await to.saveState(await this.#fetch(offer, signal), { node, images }, signal)
-      ),
-      "backup-image": call((to, { image = "", files = [] }, signal) =>
-        to.saveImage(image, files, signal)
-      ),
-      "backup-state-tidy": call((from, { prune = false }, signal) => from.tidy(prune, signal)),
-      "backup-states": call((from, _, signal) => from.states(signal)),
-      "backup-images-fetch": call((from, { images = [] }, signal) =>
-        from.fetchImages(images, signal)
-      ),
-      "backup-state-read": async (query, signal) => {
-        const [from, { snapshot = "" }] = this.#opened(query);
-        if (!isSnapshotId(snapshot)) {
-          throw new FleetError("invalid", `"${snapshot}" is not a snapshot`);
-        }
-        const body = ReadableStream.from([await from.readState(snapshot, signal)]);
-        return { status: 200, contentType: "application/octet-stream", body };
-      },
-    };
+    const at = (access: RepositoryAccess) => new ClusterSnapshots(access, this.#dataDir);
+    return serveCalls(STATE_CALLS, {
+      "backup-key": ({ access }, { signal }) => at(access).ensureNodesKey(signal),
+      "backup-state": async ({ access, ticket, bytes, ...about }, { signal }) =>
+        await at(access).saveState(await this.#fetch(ticket, bytes, signal), about, signal),
+      "backup-image": ({ access, image, files }, { signal }) =>
+        at(access).saveImage(image, files, signal),
+      "backup-state-tidy": ({ access, prune }, { signal }) => at(access).tidy(prune, signal),
+      "backup-states": ({ access }, { signal }) => at(access).states(signal),
+      "backup-images-fetch": ({ access, images }, { signal }) =>
+        at(access).fetchImages(images, signal),
+      "backup-state-read": async ({ access, snapshot }, { signal }) =>
+        ReadableStream.from([await at(access).readState(snapshot, signal)]),
+    });
   }
 
-  #opened(query: URLSearchParams): [ClusterSnapshots, StateRequest] {
-    const request = JSON.parse(query.get("request") ?? "{}") as StateRequest;
-    // Some addresses and variables make restic run other programs.
-    checkRepository(request.access.url, request.access.env);
-    return [new ClusterSnapshots(request.access, this.#dataDir), request];
-  }
-
-  async #fetch({ ticket, bytes }: StateRequest, signal: AbortSignal): Promise<Uint8Array> {
+  async #fetch(ticket: string, bytes: number, signal: AbortSignal): Promise<Uint8Array> {
     const own = this.#offers.get(ticket);
     if (own) return own;
     const { stream, release } = await this.#streams.open("backup.state", { ticket }, signal);

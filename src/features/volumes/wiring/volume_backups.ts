@@ -1,3 +1,5 @@
+import type { Infer } from "../../../model/json.ts";
+import { countingBytes, serveCalls } from "../../../roles/exchange/node_calls.ts";
 import { checkReplaceable } from "../adapters/swap.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
 import { Moments } from "../adapters/moments.ts";
@@ -5,22 +7,14 @@ import { isStackName } from "../../../core/stack/naming.ts";
 import { NodeBackups } from "../adapters/node_backups.ts";
 import type { NodeVolumes } from "../adapters/node_volumes.ts";
 import { FleetError } from "../../../base/errors.ts";
-import { resultLines } from "../../../base/http/result_lines.ts";
 import { machineFamily, missingOf } from "../../../base/installed.ts";
 import { installCommand, programsOf } from "../../../base/programs.ts";
-import { decode } from "../../../model/json.ts";
 import type { VolumeSupport } from "../../../model/node.ts";
-import { isDataName } from "../../../model/task_data.ts";
-import { checkRepository } from "../model/backup_repository.ts";
-import { isSnapshotId } from "../model/snapshot.ts";
-import { KeepRules } from "../../../model/volume_backup.ts";
+import { BACKUP_CALLS } from "../model/backup_calls.ts";
+import type { BackupSubject } from "../model/backup_calls.ts";
 import type { DataGuard } from "../node/data_guard.ts";
-import type { BackupRequest } from "../leader/backup_requests.ts";
-import { longCall } from "../../../roles/exchange/node_calls.ts";
-import type { NodeCall, NodeCalls } from "../../../roles/exchange/node_calls.ts";
+import type { NodeCalls } from "../../../roles/exchange/node_calls.ts";
 import type { Faults } from "../../../base/faults.ts";
-
-const PROGRESS_MS = 1_000;
 
 /** Returns the reason why this node cannot back up volumes, if there is one. */
 export function backupSupport(): Pick<VolumeSupport, "BackupProblem"> {
@@ -55,72 +49,51 @@ export class OwnBackups {
 
   calls(): NodeCalls {
     const backups = this.#backups;
-    return {
-      "backup-unused": longCall((query, signal) =>
-        this.#checkUnused(checkedName(query.get("name") ?? ""), signal)
-      ),
-      "backup-aside": longCall(async (query, signal) => {
-        const name = checkedName(query.get("name") ?? "");
+    return serveCalls(BACKUP_CALLS, {
+      "backup-unused": ({ name }, { signal }) => this.#checkUnused(name, signal),
+      "backup-aside": async ({ name, id }, { signal }) => {
         await this.#checkRestorable(name, signal);
-        return await this.#volumes.received.fillFromAside(name, query.get("id") ?? "", signal);
-      }),
-      "backup-open": backupCall(({ access, create, oldFormat }, signal) =>
-        backups.open(access, create, signal, oldFormat)
-      ),
-      "backup-restic": backupCall(({ access }, signal) => backups.resticVersion(access, signal)),
-      "backup-read": backupCall(async ({ backup, names, quiet }, signal) => {
-        await this.#guard.checkSource(names, signal);
+        return await this.#volumes.received.fillFromAside(name, id, signal);
+      },
+      "backup-open": ({ access, create, oldFormat }, { signal }) =>
+        backups.open(access, create, signal, oldFormat),
+      "backup-restic": ({ access }, { signal }) => backups.resticVersion(access, signal),
+      "backup-read": async ({ quiet, ...subject }, { signal }) => {
+        await this.#guard.checkSource(namesIn(subject), signal);
         // Fail early if the data is in use by a container that the cluster cannot stop. Otherwise
         // tasks would be stopped for a backup that is bound to fail.
-        for (const each of quiet === "unused" ? names : []) {
+        for (const each of quiet === "unused" ? namesIn(subject) : []) {
           await this.#volumes.refuseStrangers(each, signal);
         }
-        return await backups.readAhead(backup, signal);
-      }),
-      "backup-save": backupCall(async ({ backup, names, parent, quiet, moment }, signal, say) => {
-        await this.#guard.checkSource(names, signal);
+        return await backups.readAhead(backupOf(subject), signal);
+      },
+      "backup-save": async ({ parent, quiet, moment, ...subject }, { signal, say }) => {
+        await this.#guard.checkSource(namesIn(subject), signal);
         const together = moment === undefined ? {} : { meet: this.#moments.join(moment, say) };
-        return await backups.save({ ...backup, ...together }, quiet, parent, signal);
-      }),
-      "moment-pass": longCall((query) =>
-        Promise.resolve().then(() =>
-          this.#moments.pass(query.get("id") ?? "", query.get("step") ?? "")
-        )
-      ),
-      "backup-stacks": backupCall(({ access }, signal) => backups.stacks(access, signal)),
-      "backup-record": backupCall(({ backup, piece }, signal) =>
-        backups.records.write(backup, piece, signal)
-      ),
-      "backup-recall": backupCall(({ access, snapshot, piece }, signal) =>
-        backups.records.read(access, snapshot, piece.offset, signal)
-      ),
-      "backup-after": backupCall(({ backup, isSaved }, signal) =>
-        backups.commandsAfter(backup, isSaved, signal)
-      ),
-      "backup-unlock": backupCall(({ access, tidying: { hosts } }, signal) =>
-        backups.clearLocks(access, hosts, Date.now(), signal)
-      ),
-      "backup-tidy": backupCall(({ backup, tidying }, signal) =>
-        backups.tidy(backup, tidying, signal)
-      ),
-      "backup-list": backupCall(({ access, name, sets }, signal) =>
-        backups.snapshots(access, name || undefined, signal, sets)
-      ),
-      "backup-fetch": backupCall(async ({ access, name, snapshot }, signal) => {
+        return await backups.save({ ...backupOf(subject), ...together }, quiet, parent, signal);
+      },
+      "moment-pass": ({ id, step }) => this.#moments.pass(id, step),
+      "backup-stacks": ({ access }, { signal }) => backups.stacks(access, signal),
+      "backup-record": ({ piece, ...subject }, { signal }) =>
+        backups.records.write(backupOf(subject), piece, signal),
+      "backup-recall": ({ access, snapshot, piece }, { signal }) =>
+        backups.records.read(access, snapshot, piece.offset, signal),
+      "backup-after": ({ isSaved, ...subject }, { signal }) =>
+        backups.commandsAfter(backupOf(subject), isSaved, signal),
+      "backup-unlock": ({ access, hosts }, { signal }) =>
+        backups.clearLocks(access, hosts, Date.now(), signal),
+      "backup-tidy": ({ keep, prune, hosts, ownHistory, ...subject }, { signal }) =>
+        backups.tidy(backupOf(subject), { keep, prune, hosts, ownHistory }, signal),
+      "backup-list": ({ access, name, sets }, { signal }) =>
+        backups.snapshots(access, name, signal, sets),
+      "backup-fetch": async ({ access, name, snapshot }, { signal }) => {
         await this.#checkRestorable(name, signal);
         return await backups.fetch(access, name, snapshot, signal);
-      }),
-      "backup-check": backupCall(async ({ access, snapshot }, signal, say) => {
-        let bytes = 0;
-        const timer = setInterval(() => say({ Bytes: bytes }), PROGRESS_MS);
-        try {
-          await backups.check(access, snapshot, (count) => bytes += count, signal);
-          return bytes;
-        } finally {
-          clearInterval(timer);
-        }
-      }),
-    };
+      },
+      "backup-check": async ({ access, snapshot }, { signal, say }) =>
+        (await countingBytes(say, (onBytes) => backups.check(access, snapshot, onBytes, signal)))
+          .Bytes,
+    });
   }
 
   /** Fails before tasks are stopped for a restore that could not put its data in place. */
@@ -137,57 +110,14 @@ export class OwnBackups {
   }
 }
 
-type Checked = ReturnType<typeof checkedRequest>;
+type Subject = Infer<typeof BackupSubject>;
 
-function backupCall(
-  call: (
-    request: Checked,
-    signal: AbortSignal,
-    say: (progress: object) => void,
-  ) => Promise<unknown>,
-): NodeCall {
-  return (query, signal) => {
-    const request = checkedRequest(query);
-    return resultLines((say) => call(request, signal, say));
-  };
-}
+const namesIn = ({ name, others }: Subject): string[] =>
+  name === undefined ? [] : [name, ...others];
 
-function checkedRequest(query: URLSearchParams) {
-  const { access, name = "", snapshot = "", parent = "", ...request } = JSON.parse(
-    query.get("request") ?? "{}",
-  ) as BackupRequest;
-  const { services = {}, execLabel, quiet = "freeze", isSaved = false } = request;
-  const { create = false, prune = false, hosts = [], ownHistory = false } = request;
-  const keep = decode(KeepRules, request.keep ?? {}, "keep");
-  // Validate the repository's URL and environment variables, which come from a manager. Some
-  // values make restic run other programs, and would give that manager root access to this node.
-  checkRepository(access.url, access.env);
-  const { others = [], slots = {}, sets = false, node } = request;
-  const names = name === "" ? [] : [name, ...others].map(checkedName);
-  for (const id of [snapshot, parent]) {
-    if (id !== "" && !isSnapshotId(id)) {
-      throw new FleetError("invalid", `"${id}" is not a snapshot`);
-    }
-  }
-  const { stack, moment, piece = { offset: 0 } } = request;
+function backupOf({ name = "", node, stack, services, execLabel, ...rest }: Subject) {
   if (stack !== undefined && !isStackName(stack)) {
     throw new FleetError("invalid", `"${stack}" is not a stack's name`);
   }
-  const backup = { access, name, others, slots, node, stack, labels: { services, execLabel } };
-  const tidying = { keep, prune, hosts, ownHistory };
-  const more = {
-    isSaved,
-    create,
-    oldFormat: request.oldFormat === true,
-    sets,
-    tidying,
-    moment,
-    piece,
-  };
-  return { access, backup, name, names, snapshot, parent, quiet, ...more };
-}
-
-function checkedName(name: string): string {
-  if (isDataName(name)) return name;
-  throw new FleetError("invalid", `"${name}" is not a volume name`);
+  return { ...rest, name, node, stack, labels: { services, execLabel } };
 }

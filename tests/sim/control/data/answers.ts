@@ -7,7 +7,7 @@ import { resultLines } from "../../../../src/base/http/result_lines.ts";
 import type { SeededRandom } from "../../../../src/base/random.ts";
 import type { NodeData } from "../../../../src/model/volume.ts";
 import type { Snapshot } from "../../../../src/features/volumes/model/snapshot.ts";
-import type { BackupRequest } from "../../../../src/features/volumes/leader/backup_requests.ts";
+import type { BackupRequest } from "../../../support/backup_request.ts";
 import type { FakeExecutor } from "../../../support/fake_executor.ts";
 import type { Disk } from "./disk.ts";
 import { isEmpty, isPath } from "./history.ts";

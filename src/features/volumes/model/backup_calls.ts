@@ -1,0 +1,200 @@
+/** The requests to a node about the backup repository. */
+import { bool, int, labels, list, map, obj, oneOf, opt, str, uint } from "../../../model/json.ts";
+import type { Infer } from "../../../model/json.ts";
+import {
+  callTable,
+  maybe,
+  noAnswer,
+  textThat,
+  UNLIMITED,
+  withCheck,
+} from "../../../model/node_call.ts";
+import type { Sendable } from "../../../model/node_call.ts";
+import { KeepRules } from "../../../model/volume_backup.ts";
+import { checkRepository } from "./backup_repository.ts";
+import { DataName } from "./data_calls.ts";
+import { NodesKey } from "./recovery.ts";
+import { isSnapshotId } from "./snapshot.ts";
+import { StackBackup } from "./stack_backup.ts";
+
+/** Some addresses and variables make restic run other programs, as root on the node. */
+const access = withCheck(
+  obj({ url: str, password: str, key: opt(str), env: map(str), cluster: opt(str) }),
+  ({ url, env }) => checkRepository(url, env),
+);
+const snapshot = textThat(isSnapshotId, "is not a snapshot");
+const flag = maybe(bool, false);
+const texts = maybe(list(str), []);
+const quiet = maybe(oneOf(["freeze", "unused"]), "freeze");
+const piece = obj({
+  offset: uint,
+  text: opt(str),
+  last: opt(obj({ parts: list(str), version: opt(int) })),
+});
+
+/** One node's share of a backup. */
+export const BackupSubject = obj({
+  access,
+  name: opt(DataName),
+  /** The other volumes and folders of the same snapshot. Only for nodes with `DATA_LEVEL`. */
+  others: maybe(list(DataName), []),
+  /** The slots that use the data, by the data's name. */
+  slots: maybe(map(list(str)), {}),
+  /** The node's name, for the snapshot. */
+  node: opt(str),
+  /** The labels about backups of each service, such as commands to run in its containers. */
+  services: maybe(map(labels), {}),
+  execLabel: opt(str),
+  /** Set for the backup of a whole stack. Needs `STACK_LEVEL`. */
+  stack: opt(str),
+});
+export type BackupSubject = Sendable<typeof BackupSubject>;
+const subject = BackupSubject.entries;
+
+const Saved = obj({ snapshot: str, bytes: uint, added: uint, pauseMs: uint });
+export type Saved = Infer<typeof Saved>;
+
+const ListedSnapshot = obj({
+  ID: str,
+  Volume: str,
+  Node: opt(str),
+  With: opt(list(str)),
+  Slots: opt(list(str)),
+  Foreign: opt(bool),
+  Stack: opt(str),
+  Moment: opt(str),
+  Time: str,
+  Bytes: opt(int),
+});
+
+/** Backing up a large volume takes hours. */
+const long = { isPacked: true, timeoutMs: UNLIMITED } as const;
+const minutes = (count: number) => ({ isPacked: true, timeoutMs: count * 60_000 } as const);
+
+export const BACKUP_CALLS = callTable("volumes", {
+  /** `oldFormat` is that of restic before 0.14. Nodes before 0.3.0 ignore it. */
+  "backup-open": {
+    level: 1,
+    ...minutes(2),
+    args: obj({ access, create: flag, oldFormat: flag }),
+    answer: noAnswer,
+  },
+  /** Answers with a preliminary snapshot. */
+  "backup-read": { level: 1, ...long, args: obj({ ...subject, quiet }), answer: str },
+  "backup-save": {
+    level: 1,
+    ...long,
+    args: obj({
+      ...subject,
+      quiet,
+      /** Files that have not changed since this snapshot are not read again. */
+      parent: maybe(textThat((id) => id === "" || isSnapshotId(id), "is not a snapshot"), ""),
+      /** The id under which the nodes freeze their containers together. Needs `STACK_LEVEL`. */
+      moment: opt(str),
+    }),
+    answer: Saved,
+  },
+  "backup-after": { level: 1, ...long, args: obj({ ...subject, isSaved: flag }), answer: noAnswer },
+  "backup-unlock": { level: 1, ...long, args: obj({ access, hosts: texts }), answer: noAnswer },
+  "backup-tidy": {
+    level: 1,
+    ...long,
+    args: obj({
+      ...subject,
+      keep: maybe(KeepRules, {}),
+      /** Limits `keep` to this node's snapshots, because other nodes have other data of this name. */
+      ownHistory: flag,
+      prune: flag,
+      hosts: texts,
+    }),
+    answer: noAnswer,
+  },
+  /** `sets` adds the snapshots of several names, which older versions misread. */
+  "backup-list": {
+    level: 1,
+    ...long,
+    args: obj({ access, name: opt(DataName), sets: flag }),
+    answer: list(ListedSnapshot),
+  },
+  "backup-fetch": {
+    level: 1,
+    ...long,
+    args: obj({ access, name: DataName, snapshot }),
+    answer: uint,
+  },
+  "backup-check": {
+    level: 1,
+    ...long,
+    args: obj({ access, name: opt(DataName), snapshot }),
+    answer: uint,
+  },
+
+  "backup-unused": {
+    level: 2,
+    timeoutMs: 15 * 60_000,
+    args: obj({ name: DataName }),
+    answer: noAnswer,
+  },
+  "backup-aside": {
+    level: 2,
+    timeoutMs: UNLIMITED,
+    args: obj({ name: DataName, id: str }),
+    answer: uint,
+  },
+
+  /** Answers with restic's version. */
+  "backup-restic": { level: 3, ...minutes(2), args: obj({ access }), answer: maybe(str, "") },
+  "moment-pass": {
+    level: 3,
+    timeoutMs: 15 * 60_000,
+    args: obj({ id: str, step: str }),
+    answer: noAnswer,
+  },
+  "backup-stacks": { level: 3, ...long, args: obj({ access }), answer: list(StackBackup) },
+  /** Answers the last piece with the record's snapshot. */
+  "backup-record": { level: 3, ...long, args: obj({ ...subject, piece }), answer: str },
+  "backup-recall": {
+    level: 3,
+    ...long,
+    args: obj({ access, snapshot, piece }),
+    answer: obj({ Text: str, IsLast: bool }),
+    isVerbatim: true,
+  },
+});
+
+/** About the cluster's own state and images. */
+export const STATE_CALLS = callTable("volumes", {
+  "backup-key": { level: 3, ...minutes(5), args: obj({ access }), answer: NodesKey },
+  /** The leader `node` offers the sealed state. Answers with the images that the repository lacks. */
+  "backup-state": {
+    level: 3,
+    ...minutes(5),
+    args: obj({ access, ticket: str, bytes: uint, node: str, images: texts }),
+    answer: list(str),
+  },
+  "backup-image": {
+    level: 3,
+    ...minutes(60),
+    args: obj({ access, image: str, files: texts }),
+    answer: noAnswer,
+  },
+  "backup-state-tidy": {
+    level: 3,
+    ...minutes(60),
+    args: obj({ access, prune: flag }),
+    answer: noAnswer,
+  },
+  "backup-states": {
+    level: 3,
+    ...long,
+    args: obj({ access }),
+    answer: list(obj({ ID: str, Time: str, Cluster: str, Node: str, Images: list(str) })),
+  },
+  "backup-images-fetch": {
+    level: 3,
+    ...long,
+    args: obj({ access, images: texts }),
+    answer: obj({ files: list(str), problems: list(str) }),
+  },
+  "backup-state-read": { level: 3, ...long, args: obj({ access, snapshot }), answer: "bytes" },
+});

@@ -1,0 +1,156 @@
+/** The requests to a node about its volumes and folders. */
+import { DataRecord } from "../../../model/data_records.ts";
+import { bool, int, labels, list, obj, oneOf, opt, str } from "../../../model/json.ts";
+import {
+  callTable,
+  maybe,
+  noAnswer,
+  noArgs,
+  textThat,
+  UNLIMITED,
+} from "../../../model/node_call.ts";
+import { PlainUser } from "../../../model/plain_user.ts";
+import { isDataName } from "../../../model/task_data.ts";
+import { NodeData } from "../../../model/volume.ts";
+import { CHECKPOINT_STEPS, CheckpointRequest } from "./checkpoint.ts";
+
+export const DataName = textThat(isDataName, "is neither a volume name nor a folder for data");
+/** It becomes a part of a path. */
+const Time = textThat((text) => /^[\d:.TZ-]{24}$/.test(text), "is no time");
+
+const name = DataName;
+const names = maybe(list(DataName), []);
+const texts = maybe(list(str), []);
+const flag = maybe(bool, false);
+const quiet = oneOf(["use", "freeze", "unused"]);
+const store = oneOf(["incoming", "copies"]);
+const ticket = { port: int, ticket: str, certificate: str };
+const source = { ...ticket, store, address: str, first: flag };
+
+/** One hung node must not delay the work on other nodes for ever. */
+const timeoutMs = 15 * 60_000;
+/** A node that receives data reports its progress every second. */
+const receiving = { timeoutMs: UNLIMITED, silenceMs: 90_000 };
+
+export const DATA_CALLS = callTable("volumes", {
+  "volumes": { level: 1, timeoutMs, args: noArgs, answer: list(str) },
+  "volume-sizes": {
+    level: 1,
+    timeoutMs,
+    args: obj({ names }),
+    answer: obj({
+      Volumes: maybe(list(obj({ name: str, bytes: opt(int), createdAt: maybe(str, "") })), []),
+      Aside: list(obj({ id: str, bytes: int, kind: opt(str), until: opt(str) })),
+    }),
+  },
+  "volume-offer": {
+    level: 1,
+    timeoutMs,
+    args: obj({ name, quiet }),
+    answer: obj({ ...ticket, bytes: int, holes: bool, labels, strangers: list(str) }),
+    isVerbatim: true,
+  },
+  "volume-fetch": {
+    level: 1,
+    ...receiving,
+    args: obj({
+      ...source,
+      name,
+      continues: flag,
+      spare: flag,
+      bytes: maybe(int, 0),
+      holes: maybe(bool, true),
+      compare: flag,
+      checksum: flag,
+    }),
+    answer: obj({ Bytes: int }),
+  },
+  "volume-image": {
+    level: 1,
+    timeoutMs,
+    args: obj({ image: str, auth: opt(str) }),
+    answer: noAnswer,
+  },
+  "volume-keep": { level: 1, timeoutMs, args: obj({ name }), answer: noAnswer },
+  "volume-adopt": {
+    level: 1,
+    timeoutMs,
+    args: obj({ name, store, labels: maybe(labels, {}), at: opt(str) }),
+    answer: noAnswer,
+  },
+  "volume-flush": { level: 1, timeoutMs, args: obj({ name }), answer: noAnswer },
+  "volume-drop": { level: 1, timeoutMs, args: obj({ name, store, last: flag }), answer: noAnswer },
+  "volume-remove": { level: 1, timeoutMs, args: obj({ name }), answer: noAnswer },
+  "volume-clear": { level: 1, timeoutMs: UNLIMITED, args: noArgs, answer: noAnswer },
+
+  "data": { level: 2, timeoutMs, args: obj({ folders: texts }), answer: list(NodeData) },
+  "data-offer": {
+    level: 2,
+    timeoutMs,
+    args: obj({ names, quiet }),
+    answer: obj({ ...ticket, sizes: list(int), strangers: list(str) }),
+    isVerbatim: true,
+  },
+  /** The last pass has `at` and `from`. */
+  "data-fetch": {
+    level: 2,
+    ...receiving,
+    args: obj({
+      ...source,
+      parts: list(obj({ name, continues: bool, isSpare: bool })),
+      at: opt(str),
+      from: maybe(str, ""),
+    }),
+    answer: obj({ Bytes: int, Labels: list(labels) }),
+  },
+  "data-sent": { level: 2, timeoutMs, args: obj({ names, move: str, at: str }), answer: noAnswer },
+  "data-adopted": { level: 2, timeoutMs, args: obj({ name, at: str }), answer: flag },
+  "data-leave": { level: 2, timeoutMs, args: obj({ name, move: str }), answer: noAnswer },
+  /** Answers with the deleted ids. */
+  "data-prune": { level: 2, timeoutMs: UNLIMITED, args: obj({ ids: texts }), answer: list(str) },
+
+  "data-recall": {
+    level: 3,
+    timeoutMs: 15_000,
+    args: obj({ node: str }),
+    answer: list(DataRecord),
+  },
+  "data-users": { level: 3, timeoutMs, args: obj({ names }), answer: list(PlainUser) },
+  "data-aside": {
+    level: 3,
+    timeoutMs,
+    args: obj({ names }),
+    answer: obj({ Aside: list(obj({ id: str, kind: opt(str), writtenAt: opt(str) })) }),
+  },
+  "data-aliases": {
+    level: 3,
+    timeoutMs: 10_000,
+    args: obj({ name, folders: texts }),
+    answer: list(str),
+  },
+  "data-tasks": { level: 3, timeoutMs, args: obj({ names }), answer: list(str) },
+  "data-room": {
+    level: 3,
+    timeoutMs,
+    args: obj({ parts: list(obj({ name, to: name, bytes: int })) }),
+    answer: noAnswer,
+  },
+  "data-rename": {
+    level: 3,
+    timeoutMs: UNLIMITED,
+    args: obj({ name, to: name }),
+    answer: noAnswer,
+  },
+  "data-renamed": { level: 3, timeoutMs, args: obj({ name, to: name }), answer: flag },
+  "volume-label": { level: 3, timeoutMs, args: obj({ name, labels }), answer: noAnswer },
+  /** Each step has its own time limit. */
+  "checkpoint": {
+    level: 3,
+    timeoutMs: UNLIMITED,
+    args: obj({
+      step: oneOf(CHECKPOINT_STEPS),
+      request: obj({ ...CheckpointRequest.entries, names: list(DataName), at: Time }),
+    }),
+    answer: noAnswer,
+  },
+});

@@ -1,0 +1,53 @@
+/** Sends a call to a node, and decodes its answer. */
+import type { Clock } from "../base/clock.ts";
+import { FleetError } from "../base/errors.ts";
+import type { HttpAnswer } from "../base/http/answer.ts";
+import { textOf } from "../base/http/answer.ts";
+import { resultOf } from "../base/http/result_lines.ts";
+import { parseJson } from "../base/parse_json.ts";
+import { decodeFromNode } from "./from_agent.ts";
+import { decode } from "./json.ts";
+import { CallProgress, encodeCall, UNLIMITED } from "./node_call.ts";
+import type { AnswerOf, ArgsOf, NodeCall } from "./node_call.ts";
+
+/** A way to the nodes. The `Leader` is one, and routes get theirs from `nodeLink`. */
+export interface NodeLink {
+  ask(nodeId: string, path: string, signal: AbortSignal): Promise<HttpAnswer>;
+  readonly clock: Pick<Clock, "after">;
+}
+
+export interface NodeCallOptions {
+  readonly signal: AbortSignal;
+  readonly onProgress?: ((progress: CallProgress) => void) | undefined;
+}
+
+/** @throws FleetError with the node's reason; timeout; invalid for a malformed answer */
+export async function callNode<C extends NodeCall>(
+  link: NodeLink,
+  nodeId: string,
+  call: C,
+  args: ArgsOf<C>,
+  { signal, onProgress }: NodeCallOptions,
+): Promise<AnswerOf<C>> {
+  const late = new AbortController();
+  const giveUp = () => late.abort(new FleetError("timeout", "the node does not answer"));
+  const limit = (ms = UNLIMITED) => ms === UNLIMITED ? () => {} : link.clock.after(ms, giveUp);
+  const cancelTimeout = limit(call.timeoutMs);
+  let cancelSilence = limit(call.silenceMs);
+  try {
+    const either = AbortSignal.any([signal, late.signal]);
+    const answer = await link.ask(nodeId, encodeCall(call, args), either);
+    if (call.answer === "bytes") return answer.body as AnswerOf<C>;
+    const raw = call.jsonBytes !== undefined
+      ? parseJson(await textOf(answer, call.jsonBytes))
+      : await resultOf(answer, (line) => {
+        cancelSilence();
+        cancelSilence = limit(call.silenceMs);
+        onProgress?.(decodeFromNode(CallProgress, line, "progress"));
+      });
+    return (call.isVerbatim ? decode : decodeFromNode)(call.answer, raw, call.name) as AnswerOf<C>;
+  } finally {
+    cancelTimeout();
+    cancelSilence();
+  }
+}

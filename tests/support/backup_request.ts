@@ -1,0 +1,9 @@
+import type { BACKUP_CALLS } from "../../src/features/volumes/model/backup_calls.ts";
+import type { Infer } from "../../src/model/json.ts";
+
+type Args<Name extends keyof typeof BACKUP_CALLS> = Infer<typeof BACKUP_CALLS[Name]["args"]>;
+
+/** The parameter `request` of any call about backups, as a fake node sees it. */
+export type BackupRequest = Partial<
+  Args<"backup-save"> & Args<"backup-after"> & Args<"backup-tidy"> & Args<"backup-recall">
+>;
