@@ -64,6 +64,7 @@ export const verb = defineVerb({
 
 function asideNote({ Kind, Until, NeededBy, LastBecause }: AsideVolume): string {
   if (Kind === "previous") return "the previous copy";
+  if (Kind === "changes") return "set aside: only the files that a restore has changed";
   if (Kind === "copy") return "set aside: the last copy before its source lost data";
   if (Kind === "unfinished" && NeededBy) return `part of a running ${NeededBy}`;
   const why = Kind === "checkpoint" ? "before an update" : "by a move";

@@ -239,6 +239,8 @@ export const PROGRAMS: readonly Program[] = [
     ["losetup", "mount"],
     ["mkfs.ext4", "e2fsprogs"],
     ["mkfs.xfs", "xfsprogs"],
+    ["mkfs.btrfs", "btrfs-progs"],
+    ["btrfs", "btrfs-progs"],
   ]),
   ...checked(["tests"], "tests fail", [
     ["sysctl", "procps"],
@@ -262,8 +264,6 @@ export const PROGRAMS: readonly Program[] = [
     ["nginx", "nginx-light"],
     ["patchelf", "patchelf"],
     ["dnsmasq", "dnsmasq-base"],
-    ["mkfs.btrfs", "btrfs-progs"],
-    ["btrfs", "btrfs-progs"],
     ["bindfs", "bindfs"],
     ["s6-svscan", "s6"],
     ["strace", "strace"],

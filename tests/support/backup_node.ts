@@ -89,6 +89,11 @@ async function createEmpty(): Promise<string> {
   return access.url;
 }
 
+export async function emptyRepository(url: string) {
+  await new Deno.Command("cp", { args: ["-r", await (empty ??= createEmpty()), url] }).output();
+  return { url, password: PASSWORD, env: {} };
+}
+
 export async function withBackups(
   test: (world: {
     engine: OneContainer;
@@ -107,11 +112,9 @@ export async function withBackups(
     await Deno.mkdir(data, { recursive: true });
     const volumes = new NodeVolumes(engine, folder, silentLogger);
     const backups = new NodeBackups(engine, volumes, folder);
-    const access = { url: `${folder}/repository`, password: PASSWORD, env: {} };
+    const access = await emptyRepository(`${folder}/repository`);
     const backup = { access, name: "db_data", labels: { services: {} } };
     await backups.start();
-    await new Deno.Command("cp", { args: ["-r", await (empty ??= createEmpty()), access.url] })
-      .output();
     await test({ engine, volumes, backups, backup, data, folder });
   } finally {
     await Deno.remove(folder, { recursive: true });

@@ -1,9 +1,8 @@
-import { basename, dirname } from "node:path";
+import { basename } from "node:path";
 import { FleetError } from "../../../base/errors.ts";
-import { exists, isEmpty, namesIn, removeTree } from "./folders.ts";
+import { exists, namesIn, removeTree } from "./folders.ts";
 import { contentOf, keyOf, nameOfKey, readNote, writeNote } from "./own_folder.ts";
-import { checkReplaceable, parkingFor, swap, unpark } from "./swap.ts";
-import type { Swap } from "./swap.ts";
+import { withHolder } from "./replace/places.ts";
 
 /** Of the copies that were set aside because their source lost data, these stay for each name. */
 const [OLDEST_KEPT, NEWEST_KEPT] = [2, 3];
@@ -11,14 +10,19 @@ const [OLDEST_KEPT, NEWEST_KEPT] = [2, 3];
 export interface AsideNote {
   /**
    * `moved` is the source's data after a move. `copy` is a copy whose source has lost data.
-   * `checkpoint` is the data before a safe update.
+   * `checkpoint` is the data before a safe update. `changes` has only the files that a restore
+   * has replaced or removed, and so cannot be restored itself.
    */
-  readonly kind?: "moved" | "copy" | "checkpoint";
+  readonly kind?: "moved" | "copy" | "checkpoint" | "changes";
   /** When the data is deleted. Without it, the data stays until a person prunes it. */
   readonly until?: string;
   readonly labels?: Readonly<Record<string, string>>;
   /** Where the data is, if it stayed on another file system. */
   readonly parked?: string;
+  /** Instead of `parked`: the tree of each of the data's disks, by its path below the data. */
+  readonly pieces?: Readonly<Record<string, string>>;
+  /** A surplus tree that a crash can have left. */
+  readonly spare?: string;
 }
 
 export interface Aside extends AsideNote {
@@ -35,14 +39,16 @@ export interface Aside extends AsideNote {
 export function newAside(own: string, name: string, at: string, note: AsideNote): string {
   const folderAt = (ms: number) => `${own}/aside/${keyOf(own, name)}@${new Date(ms).toISOString()}`;
   let ms = Date.parse(at);
-  while (exists(dataIn(folderAt(ms)))) ms++;
+  while (Object.values(piecesOf(folderAt(ms))).some(exists)) ms++;
   writeNote(`${folderAt(ms)}/note.json`, note);
   return `${folderAt(ms)}/data`;
 }
 
-function dataIn(folder: string): string {
-  const { parked } = readNote<AsideNote>(`${folder}/note.json`) ?? {};
-  return parked === undefined || exists(`${folder}/data`) ? `${folder}/data` : parked;
+/** The trees of an entry in `aside`, by their paths below the data. */
+export function piecesOf(folder: string): Readonly<Record<string, string>> {
+  const { parked, pieces } = readNote<AsideNote>(`${folder}/note.json`) ?? {};
+  return pieces ??
+    { "": parked === undefined || exists(`${folder}/data`) ? `${folder}/data` : parked };
 }
 
 /** Data can be parked on another disk, whose failure must not block the work on all other data. */
@@ -61,10 +67,17 @@ export function listAside(own: string): Aside[] {
     const [key = "", time] = entry.split("@");
     const name = nameOfKey(own, key);
     const note = readNote<AsideNote>(`${folder}/note.json`);
-    const tree = dataIn(folder);
-    if (!isReachable(tree)) return [];
+    const pieces = Object.entries(piecesOf(folder)).sort().map(([, tree]) => tree);
+    const tree = pieces.find(isReachable);
+    if (tree === undefined) return [];
+    const trees = [
+      ...pieces,
+      ...pieces.map(withHolder),
+      ...note?.spare ? [note.spare] : [],
+      folder,
+    ];
     const path = Deno.lstatSync(tree).isDirectory ? contentOf(tree, name) : tree;
-    return [{ ...note, id: `${name}@${time}`, name, path, trees: [tree, folder] }];
+    return [{ ...note, id: `${name}@${time}`, name, path, trees: [...new Set(trees)] }];
   });
 }
 
@@ -86,31 +99,4 @@ export async function expireAside(own: string, nowMs: number): Promise<void> {
   const surplus = [...copies.values()].flatMap((each) => each.slice(OLDEST_KEPT, -NEWEST_KEPT));
   const expired = all.filter(({ until }) => until !== undefined && Date.parse(until) <= nowMs);
   for (const aside of [...surplus, ...expired]) await removeAside(aside);
-}
-
-/**
- * Sets the data at `path` aside, and puts the staged data in its place if there is any. An empty
- * folder is not kept.
- */
-export async function replaceData(
-  own: string,
-  { name, at, note, ...plan }: Omit<Swap, "parked"> & { name: string; at: string; note: AsideNote },
-): Promise<void> {
-  checkReplaceable(plan.path);
-  // An interrupted swap may have left old data in a mount point.
-  for (const { parked, trees } of listAside(own)) {
-    if (parked && dirname(parked) === plan.path) await unpark(parked, `${trees[1]}/data`);
-  }
-  const wanted = newAside(own, name, at, note);
-  const folder = dirname(wanted);
-  const parked = parkingFor(plan.path, wanted, crypto.randomUUID().slice(0, 8));
-  if (parked !== wanted) writeNote(`${folder}/note.json`, { ...note, parked });
-  swap(own, { ...plan, parked });
-  if (isEmpty(parked)) return await removeAside({ trees: [parked, folder] });
-  try {
-    await unpark(parked, wanted);
-    if (exists(wanted) && parked !== wanted) writeNote(`${folder}/note.json`, note);
-  } catch {
-    // The engine's disk has no room. The old data stays in the mount point, and is listed there.
-  }
 }

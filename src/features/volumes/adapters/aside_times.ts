@@ -22,7 +22,7 @@ export class AsideTimes {
     const found = [];
     for (const leftover of listLeftovers(own, () => false)) {
       const { id, name, kind } = leftover;
-      if (kind === "unfinished" || !names.includes(name)) continue;
+      if (kind === "unfinished" || kind === "changes" || !names.includes(name)) continue;
       found.push(kind ? { id, kind } : { id, writtenAt: await this.#lastWrite(leftover, signal) });
     }
     return found;

@@ -39,7 +39,7 @@ async function node(fs?: "ext4" | "xfs") {
     aside: () => listAside(`${root}/engine/fleet-volumes`),
     async [Symbol.asyncDispose]() {
       Date.now = now;
-      await sh(`umount --lazy disk 2>/dev/null || true; rm -r ${root}`);
+      await sh(`umount --lazy disk engine 2>/dev/null || true; rm -r ${root}`);
     },
   };
 }
@@ -73,6 +73,7 @@ test("a disk without room refuses the copy and keeps the last checkpoint; clones
   for (const fs of ["ext4", "xfs"] as const) {
     await using world = await node(fs);
     const { sh, wish, aside, root } = world;
+    await sh("mount -t tmpfs -o size=8m none engine");
     const checkpoints = world.boot();
     const both = async (day: number) => {
       await checkpoints.copy(wish(day), signal);
@@ -80,15 +81,15 @@ test("a disk without room refuses the copy and keeps the last checkpoint; clones
     };
     await both(1);
     await sh(
-      "fallocate -l 80M disk/data/large; dd if=/dev/zero of=disk/data/more bs=1M count=40 status=none; sync -f disk",
+      "fallocate -l 220M disk/data/large; dd if=/dev/zero of=disk/data/more bs=1M count=40 status=none; sync -f disk",
     );
     const { free } = disk(`${root}/disk`);
     if (fs === "ext4") {
-      await assert.rejects(both(2), /needs 0.4 GB, and the disk has 0.3 GB free: .* --exclude/);
+      await assert.rejects(both(2), /needs 2\d\d MB, and its disk has 1\d\d MB free: .* --exclude/);
       await checkpoints.drop(wish(2), signal);
     } else await both(2);
     assert.deepEqual(aside().map(({ id }) => id.split("@")[1]), [wish(fs === "ext4" ? 1 : 2).at]);
-    assert.ok(free - disk(`${root}/disk`).free < 2 ** 22);
+    assert.ok(free - disk(`${root}/disk`).free < 2 ** 23);
     await checkpoints.expire(Date.parse(wish().until), signal);
     assert.deepEqual(namesIn(`${root}/disk`).filter((name) => name !== "lost+found"), ["data"]);
   }

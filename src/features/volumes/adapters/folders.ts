@@ -1,5 +1,6 @@
 import { FleetError } from "../../../base/errors.ts";
 import { LineSplitter } from "../../../base/lines.ts";
+import { isWorkName, WORK_PATTERNS } from "./work_names.ts";
 
 /** Maximum length of a line that {@link hasHoles} reads. Each line holds only two numbers. */
 const MAX_LINE_CHARS = 64;
@@ -19,12 +20,14 @@ export function exists(path: string): boolean {
 /** The folder that `mkfs` puts at the top of a file system. It is no data. */
 export const LOST_AND_FOUND = "lost+found";
 
+export const isDataEntry = (name: string): boolean => name !== LOST_AND_FOUND && !isWorkName(name);
+
 /** Whether a folder has no entries, or a file no bytes. A missing path counts as empty. */
 export function isEmpty(path: string): boolean {
   if (!exists(path)) return true;
   const { isDirectory, size } = Deno.statSync(path);
   if (!isDirectory) return size === 0;
-  for (const { name } of Deno.readDirSync(path)) if (name !== LOST_AND_FOUND) return false;
+  for (const { name } of Deno.readDirSync(path)) if (isDataEntry(name)) return false;
   return true;
 }
 
@@ -74,7 +77,7 @@ function checkDeleted(path: string, { success, stderr }: Deno.CommandOutput): vo
 export async function copyTree(from: string, to: string): Promise<void> {
   await removeTree(to);
   const { success, stderr } = await new Deno.Command("cp", {
-    args: ["-a", "-T", "--", from, to],
+    args: ["-a", "-T", "--reflink=auto", "--", from, to],
     env: { LC_ALL: "C" },
   }).output();
   if (success) return;
@@ -118,8 +121,12 @@ export async function hasHoles(folder: string, signal: AbortSignal): Promise<boo
 export async function sizeOf(folder: string, signal: AbortSignal): Promise<number | undefined> {
   if (signal.aborted) return undefined;
   try {
+    const { isDirectory } = await Deno.lstat(folder);
+    // The patterns would also match a work folder in the given path, so du runs in the folder.
+    const skipped = WORK_PATTERNS.map((pattern) => `--exclude=${pattern}`);
     const { stdout } = await new Deno.Command("du", {
-      args: ["-s", "-B1", "--", folder],
+      args: ["-s", "-B1", ...isDirectory ? [...skipped, "."] : ["--", folder]],
+      cwd: isDirectory ? folder : "/",
       stderr: "null",
       signal,
     }).output();

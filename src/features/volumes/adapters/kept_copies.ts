@@ -52,6 +52,9 @@ interface Keeping {
 
 export const copyNote = (place: string): CopyNote => readNote(`${place}/note.json`) ?? {};
 
+/** The folder with the tree `next` of a move. It is a work folder if the data has another disk. */
+export const landingOf = (place: string): string => readNote(`${place}/landing`) ?? place;
+
 /** An older agent that was killed while it replaced a copy has left the tree `old`. */
 export const currentCopy = (place: string): string | undefined =>
   firstFolder(`${place}/current`, `${place}/old`);
@@ -144,7 +147,13 @@ export async function setCopyAside(own: string, name: string, place: string): Pr
 
 /** Deletes a name's copies. The rename ensures that a half-deleted copy is never used. */
 export async function removeCopy(place: string): Promise<void> {
-  await removeTree(`${place}@deleted`);
-  if (exists(place)) await Deno.rename(place, `${place}@deleted`);
-  await removeTree(`${place}@deleted`);
+  const doomed = `${place}@deleted`;
+  const clear = async () => {
+    for (const tree of new Set([landingOf(doomed), doomed])) {
+      if (exists(tree)) await removeTree(tree);
+    }
+  };
+  await clear();
+  if (exists(place)) await Deno.rename(place, doomed);
+  await clear();
 }

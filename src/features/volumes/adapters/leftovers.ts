@@ -1,8 +1,13 @@
 import { listAside, removeAside } from "./aside.ts";
 import type { Aside } from "./aside.ts";
 import { exists, isEmpty, namesIn } from "./folders.ts";
-import { copyNote, currentCopy, removeCopy } from "./kept_copies.ts";
+import { copyNote, currentCopy, landingOf, removeCopy } from "./kept_copies.ts";
 import { contentOf, nameOfKey } from "./own_folder.ts";
+import { FleetError } from "../../../base/errors.ts";
+import { dataTitle } from "../../../model/task_data.ts";
+import type { Origin, Source } from "./replace/source.ts";
+import { realPath } from "./replace/places.ts";
+import { treeSource } from "./replace/tree_source.ts";
 
 /** Data that no task uses: data that was set aside, a previous copy, or an unfinished transfer. */
 export type Leftover = Omit<Aside, "kind"> & {
@@ -22,7 +27,7 @@ export function listLeftovers(own: string, isRunning: (key: string) => boolean):
   return [
     ...listAside(own),
     ...unfinished.map(({ name, path }): Leftover => (
-      { id: `${name}@unfinished`, name, path, trees: [path], kind: "unfinished" }
+      { id: `${name}@unfinished`, name, path: landingOf(path), trees: [path], kind: "unfinished" }
     )),
     ...placesOf("copies").flatMap(({ name, path: place }): Leftover[] => {
       const [tree, at] = [`${place}/previous`, copyNote(place).previous?.at];
@@ -36,4 +41,42 @@ export function listLeftovers(own: string, isRunning: (key: string) => boolean):
 export function removeLeftover({ kind, trees }: Leftover): Promise<void> {
   const isAside = kind !== "unfinished" && kind !== "previous";
   return isAside ? removeAside({ trees }) : removeCopy(trees[0]!);
+}
+
+/**
+ * Leftovers as the source of a restore, which leaves them as they are.
+ * @param ids the id of each name's leftover
+ * @throws FleetError invalid for data that is not whole
+ */
+export function leftoverSource(own: string, ids: ReadonlyMap<string, string>): Source {
+  const find = (name: string) =>
+    listLeftovers(own, () => false).find(({ id, kind }) =>
+      id === ids.get(name) && kind !== "unfinished"
+    );
+  const lacks = (name: string) =>
+    new FleetError("not-found", `this node does not have ${ids.get(name)}: see fleet volume ls`);
+  const origins = new Map<string, Origin>();
+  for (const name of ids.keys()) {
+    const { kind, path, pieces = {} } = find(name) ?? {};
+    if (path === undefined) continue;
+    if (kind === "changes") {
+      throw new FleetError(
+        "invalid",
+        `${ids.get(name)} has only the files that a restore has changed in ${
+          dataTitle(name)
+        }: copy those that you need from ${Object.values(pieces).filter(exists).join(" and ")}`,
+      );
+    }
+    if (!Object.values(pieces).every(exists)) throw lacks(name);
+    origins.set(name, { from: realPath(path), pieces });
+  }
+  const source = treeSource({ origins, isMovable: false, lacks });
+  return {
+    ...source,
+    async write(...args) {
+      await source.write(...args);
+      // A newer copy may have replaced the previous copy meanwhile.
+      for (const name of origins.keys()) if (!find(name)) throw lacks(name);
+    },
+  };
 }

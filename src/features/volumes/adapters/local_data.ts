@@ -10,7 +10,7 @@ import {
 import type { NodeData } from "../../../model/volume.ts";
 import { checkFolder } from "./engine_volumes.ts";
 import type { EngineVolumes, LocalVolume } from "./engine_volumes.ts";
-import { exists, LOST_AND_FOUND } from "./folders.ts";
+import { exists, isDataEntry } from "./folders.ts";
 import { isNetworkType, mountsInside, readMounts, resolvePath, touching } from "./mounts.ts";
 import type { ListedContainer } from "../../../adapters/docker/inspection.ts";
 import { writesBelow } from "./open_files.ts";
@@ -135,12 +135,6 @@ export class LocalData {
       signal,
       (reaches) => reaches.some(({ writes, within }) => writes || !within),
     );
-  }
-
-  /** The paths at or inside the data that running containers have mounted. */
-  async mountedInside(data: readonly LocalVolume[], signal: AbortSignal): Promise<string[]> {
-    const reaches = [...(await this.#reaches(data, false, signal)).values()].flat();
-    return [...new Set(reaches.filter(({ within }) => !within).map(({ path }) => path))];
   }
 
   /** Mounts of system paths such as `/` do not count. */
@@ -271,6 +265,6 @@ async function stateOf(
 }
 
 async function hasEntries(folder: string): Promise<boolean> {
-  for await (const { name } of Deno.readDir(folder)) if (name !== LOST_AND_FOUND) return true;
+  for await (const { name } of Deno.readDir(folder)) if (isDataEntry(name)) return true;
   return false;
 }

@@ -2,13 +2,12 @@
  * The source's data after a move. The leader can ask for its removal late or twice, so the node
  * sets aside only data that it has sent in that very move, and that has not changed since.
  */
-import { isFolder } from "../../../model/task_data.ts";
 import { MOVED_KEPT_MS } from "../../../model/volume.ts";
-import { replaceData } from "./aside.ts";
 import type { LocalVolume } from "./engine_volumes.ts";
-import { discardTree } from "./folders.ts";
+import { FleetError } from "../../../base/errors.ts";
 import { keyOf, readNote, writeNote } from "./own_folder.ts";
-import { copyOwner, stage } from "./swap.ts";
+import type { Swaps } from "./replace/swaps.ts";
+import { WORK_PATTERNS } from "./work_names.ts";
 
 const noteOf = (own: string, name: string): string => `${own}/sent/${keyOf(own, name)}`;
 
@@ -16,6 +15,8 @@ const noteOf = (own: string, name: string): string => `${own}/sent/${keyOf(own, 
 export interface Sent {
   readonly move: string;
   readonly at: string;
+  /** Where the data was. The link that led there can go aside with other data. */
+  readonly path?: string | undefined;
 }
 
 /** Records that a move has sent all of the data. */
@@ -29,32 +30,42 @@ export const forgetSent = (own: string, name: string): Promise<void> =>
   Deno.remove(noteOf(own, name)).catch(() => {});
 
 /**
- * Sets the sent data aside until it expires. A volume stays behind empty, and a folder is gone.
+ * Sets the sent data aside until it expires. Its folder stays behind empty.
  * Returns false if the data has changed, and so stays.
  */
 export async function setMovedAside(
-  own: string,
+  swaps: Swaps,
   { name, folder: path, labels }: LocalVolume,
   { move, at }: Sent,
-  checkUnused: () => Promise<void>,
+  { checkUnused, signal }: { checkUnused: () => Promise<void>; signal: AbortSignal },
 ): Promise<boolean> {
-  const args = [path, "-cnewer", noteOf(own, name), "-print", "-quit"];
+  const own = await swaps.recover(signal);
+  if (await hasChanged(path, noteOf(own, name))) return false;
+  const check = async () => {
+    await checkUnused();
+    if (lastSent(own, name)?.move !== move) {
+      throw new FleetError("conflict", "the data has moved back");
+    }
+  };
+  await swaps.setAside({ name, path, at, note: { ...movedNote(), labels }, check }, signal);
+  return true;
+}
+
+export const movedNote = (): { kind: "moved"; until: string } => (
+  { kind: "moved", until: new Date(Date.now() + MOVED_KEPT_MS).toISOString() }
+);
+
+/** A file's ctime also changes when another of its hard links goes aside. */
+async function hasChanged(path: string, mark: string): Promise<boolean> {
+  const args = [
+    ...[
+      path,
+      ...WORK_PATTERNS.flatMap((pattern) => ["-name", pattern, "-prune", "-o"]),
+      "-cnewer",
+      mark,
+    ],
+    ...["(", "-type", "d", "-o", "-links", "1", "-o", "-newer", mark, ")", "-print", "-quit"],
+  ];
   const { success, stdout } = await new Deno.Command("find", { args, stderr: "null" }).output();
-  if (!success || stdout.length > 0) return false;
-  await checkUnused();
-  const empty = `${own}/empty/${keyOf(own, name)}`;
-  let staged: string | undefined;
-  if (!isFolder(name)) {
-    await Deno.mkdir(empty, { recursive: true });
-    copyOwner(path, empty);
-    staged = await stage(empty, path, "empty");
-  }
-  // A move back to this node may have replaced the data meanwhile.
-  const isSame = lastSent(own, name)?.move === move;
-  const until = new Date(Date.now() + MOVED_KEPT_MS).toISOString();
-  const note = { kind: "moved", until, labels } as const;
-  if (isSame) await replaceData(own, { name, at, path, staged, note });
-  else if (staged !== undefined) await discardTree(staged);
-  await discardTree(empty);
-  return isSame;
+  return !success || stdout.length > 0;
 }

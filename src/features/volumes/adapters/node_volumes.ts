@@ -169,7 +169,9 @@ export class NodeVolumes {
   /** Records that a move has sent this data, which allows {@link leave}. */
   async sent(names: readonly string[], sent: Sent, signal: AbortSignal): Promise<void> {
     const own = await this.engine.ownFolder(signal);
-    for (const name of names) noteSent(own, name, sent);
+    for (const name of names) {
+      noteSent(own, name, { ...sent, path: (await this.data.locate(name, signal))?.folder });
+    }
   }
 
   /**
@@ -180,15 +182,19 @@ export class NodeVolumes {
     const own = await this.engine.ownFolder(signal);
     const sent = lastSent(own, name);
     if (sent?.move !== move) return;
-    const data = await this.data.locate(name, signal);
+    const data = await this.data.locate(isFolder(name) ? sent.path ?? name : name, signal);
     const isAside = data !== undefined &&
-      await setMovedAside(own, data, sent, () => this.data.checkUnused(data, signal));
+      await setMovedAside(this.received.replacer.swaps, { ...data, name }, sent, {
+        checkUnused: () => this.data.checkUnused(data, signal),
+        signal,
+      });
     if (isAside && !data.isBound) await this.engine.remove(name, signal);
     if (lastSent(own, name)?.move === move) await forgetSent(own, name);
   }
 
   /** Deletes the data that moves have left behind, if its time is over. */
   async expire(nowMs: number, signal: AbortSignal): Promise<void> {
+    await this.received.replacer.expire(nowMs);
     // A silent engine has its own entry in the list of problems.
     const own = await this.engine.ownFolder(signal).catch(() => undefined);
     if (own !== undefined) await expireAside(own, nowMs);

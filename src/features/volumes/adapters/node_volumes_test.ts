@@ -8,6 +8,7 @@ import { must } from "../../../adapters/lab_hosts/process.ts";
 import { readMounts } from "./mounts.ts";
 import { writeNote } from "./own_folder.ts";
 import { beginMove } from "./receiving.ts";
+import { treeSource } from "./replace/tree_source.ts";
 
 const withMounts = needing("mount rights", "rsync");
 const withRsync = needing("rsync");
@@ -74,6 +75,17 @@ const fill = async (folder: string, text: string) => {
   await Deno.writeTextFile(`${folder}/file`, text);
 };
 
+/** Fetches the volume `data` from a source that `work` writes. */
+const fetch = (node: NodeVolumes, work: (folder: string, signal: AbortSignal) => Promise<void>) => {
+  const origins = new Map([["data", { from: "/_data" }]]);
+  const source = treeSource({ origins, isMovable: false, lacks: () => new Error("no data") });
+  return node.received.fill(
+    "data",
+    { ...source, write: (_, root, signal) => work(root, signal) },
+    never(),
+  );
+};
+
 Deno.test("received data replaces a volume's data as a whole, and the old data is set aside", async () => {
   await withNode(async (node, root, engine) => {
     await fill(`${root}/volumes/data/_data`, "old");
@@ -133,7 +145,7 @@ Deno.test("a volume that is larger than the free space is refused before any dat
       () => {},
       never(),
     );
-    await assert.rejects(fetched, /volume data has 10000000\.0 GB, and this node has only .* free/);
+    await assert.rejects(fetched, /volume data needs 10000000\.\d GB, and its disk has .* free/);
   });
 });
 
@@ -179,8 +191,7 @@ Deno.test("a node lists volumes with data or users, and a removed volume no long
 
 Deno.test("a failed restore leaves nothing on the disk, and one that was lost is an error", async () => {
   await withNode(async (node, root) => {
-    const restore = (work: (folder: string) => Promise<void>) =>
-      node.received.fill("data", 1, work, never());
+    const restore = (work: (folder: string) => Promise<void>) => fetch(node, work);
     await restore((folder) => fill(`${folder}/_data`, "first"));
     await node.received.adopt("data", "incoming", {}, never());
     const full = async (folder: string) => {
@@ -188,7 +199,7 @@ Deno.test("a failed restore leaves nothing on the disk, and one that was lost is
       throw new Error("no space left on device");
     };
     await assert.rejects(restore(full), /no space left/);
-    assert.deepEqual(namesIn(`${root}/fleet-volumes/incoming`), []);
+    assert.deepEqual(namesIn(`${root}/fleet-volumes/incoming`), ["data@separate"]);
     await restore((folder) => fill(`${folder}/_data`, "second"));
     await node.received.removeAside(never());
     await assert.rejects(
@@ -222,15 +233,15 @@ Deno.test("what a killed agent was receiving is listed, and can be removed", asy
 Deno.test("a new leader's request ends the one of the lost leader, and continues its work", async () => {
   await withNode(async (node, root) => {
     const begun = Promise.withResolvers<void>();
-    const old = node.received.fill("data", 1, async (_, signal) => {
+    const old = fetch(node, async (_, signal) => {
       const stopped = Promise.withResolvers<never>();
       signal.addEventListener("abort", () => stopped.reject(signal.reason), { once: true });
       begun.resolve();
       await stopped.promise;
-    }, never());
+    });
     old.catch(() => {});
     await begun.promise;
-    await node.received.fill("data", 1, (folder) => fill(`${folder}/_data`, "new"), never());
+    await fetch(node, (folder) => fill(`${folder}/_data`, "new"));
     await assert.rejects(old, /another request continues this work/);
     await node.received.adopt("data", "incoming", {}, never());
     assert.equal(await Deno.readTextFile(`${root}/volumes/data/_data/file`), "new");
@@ -270,7 +281,7 @@ Deno.test("a restore keeps the copy on its node, which may be the newest data of
   await withNode(async (node, root) => {
     await fill(`${root}/volumes/data/_data`, "empty start");
     await fill(`${root}/fleet-volumes/copies/data/current`, "five minutes old");
-    await node.received.fill("data", 1, (folder) => fill(`${folder}/_data`, "last night"), never());
+    await fetch(node, (folder) => fill(`${folder}/_data`, "last night"));
     await node.received.adopt("data", "incoming", {}, never());
     assert.equal(await Deno.readTextFile(`${root}/volumes/data/_data/file`), "last night");
     assert.deepEqual(textsAside(root), ["empty start", "five minutes old"]);
@@ -322,8 +333,7 @@ withRsync.test("a copy of another replica's data is only set aside if it may be 
 withMounts.test("data that fills its new node's disk is removed there, and the move ends at once", async () => {
   await withNode((source, from) =>
     withNode(async (target, to) => {
-      const small = `${to}/fleet-volumes`;
-      await Deno.mkdir(small);
+      const small = `${to}/volumes`;
       const mount = ["-t", "tmpfs", "-o", "size=8m", "small", small];
       assert.ok((await new Deno.Command("mount", { args: mount }).output()).success);
       try {
@@ -340,7 +350,7 @@ withMounts.test("data that fills its new node's disk is removed there, and the m
         const more = { bytes: 0, holes, continues: false, first: false, compare: false };
         const fetching = target.received.fetch({ ...request, ...more }, () => {}, never());
         await assert.rejects(fetching, { kind: "invalid", message: /^the disk is full/ });
-        assert.deepEqual(namesIn(`${small}/incoming/data`), []);
+        assert.deepEqual(namesIn(`${small}/${namesIn(small)}`), []);
       } finally {
         await new Deno.Command("umount", { args: [small] }).output();
       }

@@ -3,39 +3,39 @@ import { close } from "../../../base/duplex.ts";
 import { FleetError } from "../../../base/errors.ts";
 import { NewestWins } from "../../../base/newest_wins.ts";
 import { dataTitle } from "../../../model/task_data.ts";
-import { expireAside, replaceData } from "./aside.ts";
+import { expireAside } from "./aside.ts";
 import { Channel } from "./channel.ts";
 import { connectWithTicket } from "./door.ts";
 import type { EngineVolumes, LocalVolume } from "./engine_volumes.ts";
-import {
-  copyTree,
-  discardTree,
-  exists,
-  firstFolder,
-  flush,
-  removeTree,
-  sizeOf,
-} from "./folders.ts";
+import { exists, firstFolder, flush, sizeOf } from "./folders.ts";
 import {
   copyNote,
   currentCopy,
   finishKeeping,
   keepCopies,
+  landingOf,
   removeCopy,
   setCopyAside,
 } from "./kept_copies.ts";
-import { listLeftovers, removeLeftover } from "./leftovers.ts";
+import { leftoverSource, listLeftovers, removeLeftover } from "./leftovers.ts";
 import type { Leftover } from "./leftovers.ts";
 import type { LocalData } from "./local_data.ts";
-import { forgetSent } from "./moved_away.ts";
-import { contentOf, keyOf, readNote, storeAs } from "./own_folder.ts";
+import { contentOf, keyOf, readNote, storeAs, writeNote } from "./own_folder.ts";
 import { pullData } from "./pulling.ts";
 import type { Landing } from "./pulling.ts";
 import { beginCopy, beginMove, marker, MARKERS, ownOf } from "./receiving.ts";
 import type { Fetch, FetchAll, Store } from "./receiving.ts";
 import { receiveFolder } from "./rsync.ts";
 import { checkSpace, failTransfer } from "./space.ts";
-import { checkReplaceable, finishSwaps, stage } from "./swap.ts";
+import { checkReplaceable } from "./replace/areas.ts";
+import { makeWorkFolder, newWorkPath, placeFor } from "./replace/places.ts";
+import { below, toRaw } from "./replace/raw_path.ts";
+import { earlierResult, Replacer } from "./replace/replacer.ts";
+import type { Replacement } from "./replace/replacer.ts";
+import type { Origin, Source } from "./replace/source.ts";
+import { Swaps } from "./replace/swaps.ts";
+import { treeSource } from "./replace/tree_source.ts";
+import type { PartResult, ReplaceRequest, ReplaceStep } from "../model/replacement.ts";
 import type { Faults } from "../../../base/faults.ts";
 
 /**
@@ -57,7 +57,7 @@ export type ListedAside = Pick<Leftover, "id" | "kind" | "until"> & { readonly b
  * standby copies, and old data that was set aside.
  */
 export class ReceivedData {
-  readonly #engine: EngineVolumes;
+  readonly replacer: Replacer;
   readonly #data: LocalData;
   readonly #faults: Faults | undefined;
   readonly #receiving = new NewestWins();
@@ -69,65 +69,79 @@ export class ReceivedData {
 
   constructor(engine: EngineVolumes, data: LocalData, faults?: Faults) {
     this.#faults = faults;
-    this.#engine = engine;
+    this.replacer = new Replacer(engine, data, new Swaps(engine, faults));
     this.#data = data;
   }
 
-  /**
-   * Receives a volume's data from a backup. `work` gets an empty folder, and must create one
-   * entry in it: the data's folder, or its single file. {@link adopt} then moves this data into the volume. `bytes` is
-   * the minimum space that the data needs. Returns the data's size on disk.
-   * @throws FleetError unavailable without enough space
-   */
-  async fill(
-    name: string,
-    bytes: number,
-    work: (folder: string, signal: AbortSignal) => Promise<void>,
+  /** Takes one step of a replacement. A newer call for the same data cancels it. */
+  async replace(
+    step: ReplaceStep,
+    job: Replacement,
     caller: AbortSignal,
-  ): Promise<number> {
-    return await this.#alone(name, "incoming", caller, async (signal) => {
-      await this.#data.locate(name, signal);
-      await removeTree(await this.#place("incoming", name, signal));
+    store: Store = "incoming",
+  ): Promise<PartResult[]> {
+    if (step === "drop") return await this.replacer.drop(job).then(() => []);
+    const run = (signal: AbortSignal) => this.replacer.run(step, job, signal);
+    return await (step === "plan" ? run(caller) : this.#allAlone(job.names, store, caller, run));
+  }
+
+  /**
+   * Like {@link replace}, with data from a backup or from set-aside data. This node's standby copy
+   * is set aside, because it may be the newest data of a lost node.
+   */
+  async restore(step: ReplaceStep, job: Replacement, signal: AbortSignal): Promise<PartResult[]> {
+    // An older leader or a failed move can have left data, which only takes room.
+    for (const name of step === "plan" || step === "drop" ? [] : job.names) {
+      await this.drop(name, "incoming", signal);
+    }
+    const beforeSwap = async () => {
+      for (const name of job.names) await this.drop(name, "copies", signal, true);
+    };
+    return await this.replace(step, { ...job, beforeSwap }, signal);
+  }
+
+  /**
+   * Fetches one name's data for a leader below level 4, which then calls {@link adopt}. Returns the
+   * data's size on disk.
+   * @throws FleetError not-found; unavailable without enough space
+   */
+  fill(name: string, source: Source, caller: AbortSignal): Promise<number> {
+    return this.#alone(name, "incoming", caller, async (signal) => {
+      const { from, pieces = {} } = source.origins.get(name) ?? {};
+      if (from === undefined || Object.keys(pieces).length > 1) throw source.lacks(name);
       const place = await this.#place("incoming", name, signal);
-      await Deno.remove(marker(place, "adopted")).catch(() => {});
-      this.#bases.delete(`${place}/next`);
+      await removeCopy(place);
       try {
-        await checkSpace(name, { folder: place, bytes });
-        const folder = await Deno.makeTempDir({ dir: place, prefix: "restored-" });
-        await work(folder, signal);
-        const [first] = [...Deno.readDirSync(folder)];
-        if (!first) {
-          throw new FleetError("unavailable", `the backup of ${dataTitle(name)} is empty`);
+        const request = { store: "incoming", first: true } as const;
+        const landing = await this.#landing({ name, continues: false }, request, signal);
+        let bytes = 0;
+        await source.list(from, (entry) => bytes += entry.bytes, signal);
+        await landing.checkSpace(bytes).catch(async () =>
+          landing.checkSpace(Math.min(bytes, await source.leastBytes?.(signal) ?? bytes))
+        );
+        const root = await Deno.makeTempDir({ dir: landing.place, prefix: "restored-" });
+        await source.write([toRaw(from)], root, signal);
+        if (!exists(root + from) || Deno.realPathSync(root + from) !== root + from) {
+          throw source.lacks(name);
         }
-        await Deno.writeTextFile(marker(place, "separate"), "");
-        storeAs(`${folder}/${first.name}`, `${place}/next`);
-        await flush(place);
-        return await sizeOf(`${place}/next`, signal) ?? 0;
+        storeAs(root + from, `${landing.place}/next`);
+        await flush(root);
+        return bytes;
       } catch (error) {
-        // Free the space, because the disk may be full. The next attempt starts from the beginning
-        // anyway.
-        await discardTree(place);
+        // The disk may be full, and the next attempt starts from the beginning anyway.
+        await removeCopy(place).catch(() => {});
         throw error;
       }
     });
   }
 
-  /**
-   * Like {@link fill}, from data that {@link aside} lists as `id`. That data stays as it is.
-   * @throws FleetError not-found
-   */
-  async fillFromAside(name: string, id: string, caller: AbortSignal): Promise<number> {
-    const find = async () => {
-      const found = this.#leftovers(await this.#own(caller)).find((each) => each.id === id);
-      if (found && found.kind !== "unfinished") return found.path;
-      throw new FleetError("not-found", `this node does not have ${id}: see fleet volume ls`);
-    };
-    const path = await find();
-    return await this.fill(name, await sizeOf(path, caller) ?? 0, async (folder) => {
-      await copyTree(path, `${folder}/${basename(path)}`);
-      // A newer copy may have replaced the previous copy meanwhile.
-      await find();
-    }, caller);
+  /** Like {@link fill}, from data that {@link aside} lists as `id`. */
+  async fillFromAside(name: string, id: string, signal: AbortSignal): Promise<number> {
+    return await this.fill(
+      name,
+      leftoverSource(await this.#own(signal), new Map([[name, id]])),
+      signal,
+    );
   }
 
   /**
@@ -173,7 +187,7 @@ export class ReceivedData {
         const sent = await pullData({ channel, address, ...how, onBytes, signal }, landings);
         channel.close();
         const arrived = landings.map((landing, i) => ({ ...landing, ...sent[i]! }));
-        const own = ownOf(arrived[0]!.place);
+        const own = await this.#own(signal);
         if (!last) {
           for (const each of arrived) this.#setBase(`${each.place}/next`, each.listing);
         }
@@ -182,7 +196,11 @@ export class ReceivedData {
             own,
             arrived.map((each) => ({ ...each, facts: { ...each.facts, ...last } })),
           );
-        } else if (store === "incoming") await flush(own);
+        }
+        for (const { name, place, facts } of store === "incoming" ? arrived : []) {
+          if (last) writeNote(`${own}/incoming/${keyOf(own, name)}/note.json`, { current: facts });
+          await flush(place);
+        }
         return sent.map(({ facts }) => facts.labels);
       } catch (error) {
         return await failTransfer(error, landings);
@@ -190,10 +208,7 @@ export class ReceivedData {
         channel.close();
       }
     };
-    return parts.map(({ name }) => name).sort().reduceRight(
-      (inner, name) => (signal) => this.#alone(name, store, signal, inner),
-      pass,
-    )(caller);
+    return this.#allAlone(parts.map(({ name }) => name), store, caller, pass);
   }
 
   async #landing(
@@ -203,24 +218,46 @@ export class ReceivedData {
   ): Promise<Landing & { name: string }> {
     const { name, continues } = part;
     // Refuse a path now, and not when the tasks have stopped or their node is lost.
-    const data = await this.#data.locate(name, signal);
-    if (data) checkReplaceable(data.folder);
+    const path = await this.replacer.pathOf(name, signal);
+    checkReplaceable(path);
     const place = await this.#place(store, name, signal);
     await Deno.remove(marker(place, "adopted")).catch(() => {});
     if (store === "copies" && first) await beginCopy(place, part);
     if (store === "incoming") await beginMove(place, continues);
-    const [next, copy] = [`${place}/next`, `${ownOf(place)}/copies/${basename(place)}/current`];
+    const folder = store === "incoming"
+      ? await this.#ensureLanding(place, name, path, signal)
+      : place;
+    const [next, copy] = [`${folder}/next`, `${ownOf(place)}/copies/${basename(place)}/current`];
     if (!exists(next)) this.#bases.delete(next);
     const like = continues ? firstFolder(copy) : undefined;
     const base = this.#bases.get(firstFolder(next) ?? like ?? "") ?? "";
     const held = [next, copy];
     return {
       name,
-      place,
+      place: folder,
       like,
       base,
-      checkSpace: (bytes) => checkSpace(name, { folder: place, bytes, held }),
+      checkSpace: (bytes) => checkSpace(name, { folder, bytes, held }),
     };
+  }
+
+  /** Moving data arrives on its own disk, unless a running container would see it there. */
+  async #ensureLanding(
+    place: string,
+    name: string,
+    path: string,
+    signal: AbortSignal,
+  ): Promise<string> {
+    if (exists(`${landingOf(place)}/next`)) return landingOf(place);
+    if (landingOf(place) !== place) await removeCopy(place);
+    const [own, data] = [ownOf(place), await this.#data.locate(name, signal)];
+    const best = placeFor(own, path, [path]);
+    const isSeen = data && below(path, best) !== undefined &&
+      (await this.#data.users([data], signal)).length > 0;
+    if (best === own || isSeen) return await this.#place("incoming", name, signal);
+    writeNote(`${place}/landing`, newWorkPath(best));
+    makeWorkFolder(landingOf(place));
+    return landingOf(place);
   }
 
   #setBase(tree: string, listing: string): void {
@@ -246,11 +283,7 @@ export class ReceivedData {
     await expireAside(own, Date.now()).catch(() => {});
   }
 
-  /**
-   * Replaces the data on this node with the received data. The old data is set aside as
-   * `NAME@at`. Safe to retry after an interruption.
-   * @throws FleetError conflict while a container uses the data; not-found without received data
-   */
+  /** Like {@link adoptAll}, for one name. */
   async adopt(
     name: string,
     store: Store,
@@ -258,43 +291,66 @@ export class ReceivedData {
     signal: AbortSignal,
     at: string = new Date().toISOString(),
   ): Promise<void> {
-    await this.#alone(name, store, signal, async () => {
-      const place = await this.#place(store, name, signal);
-      const own = ownOf(place);
-      const receipt = { path: marker(place, "adopted"), value: at };
-      const tree = store === "copies" ? currentCopy(place) : firstFolder(`${place}/next`);
-      // An earlier call adopted the data, but the leader did not get the answer and asks again.
-      const isDone = exists(receipt.path) && (!tree || readNote(receipt.path) !== undefined);
-      // Once the data is in place, a remainder that cannot be deleted must not fail the work.
-      const tidy = () =>
-        removeCopy(place).catch((error) => this.#faults?.note("old-data-stays", error));
-      if (isDone) return await tidy();
-      if (tree === undefined) throw nothingReceived(name);
-      if (!await this.#data.locate(name, signal)) {
-        await this.#engine.ensure(name, { ...copyNote(place).current?.labels, ...labels }, signal);
-      }
-      const data = (await this.#data.locate(name, signal))!;
-      await this.#data.checkUnused(data, signal);
-      checkReplaceable(data.folder);
-      const staged = await stage(contentOf(tree, name), data.folder, store);
-      try {
-        await flush(place);
-        if (store === "incoming") await this.#endCopy(name, place, signal);
-        // Staging can take long. Meanwhile the work may have been cancelled, and a task started.
-        await this.#data.checkUnused(data, signal);
-        signal.throwIfAborted();
-      } catch (error) {
-        if (!staged.startsWith(place)) await discardTree(staged);
-        throw error;
-      }
-      const note = { labels: data.labels };
-      await forgetSent(own, name);
-      await this.#engine.whileInPlace(() =>
-        replaceData(own, { name, at, note, path: data.folder, staged, receipt })
-      );
-      await tidy();
-      await Deno.remove(marker(place, "separate")).catch(() => {});
+    await this.adoptAll("replace", store, { at, parts: [{ name, labels }] }, signal);
+  }
+
+  /**
+   * Like {@link replace}, with the received data.
+   * @throws FleetError not-found without received data
+   */
+  async adoptAll(
+    step: ReplaceStep,
+    store: Store,
+    { at, parts }: Pick<ReplaceRequest, "at" | "parts">,
+    signal: AbortSignal,
+  ): Promise<PartResult[]> {
+    const places = new Map<string, string>();
+    for (const { name } of parts) places.set(name, await this.#place(store, name, signal));
+    const treeIn = (place: string) =>
+      store === "copies" ? currentCopy(place) : firstFolder(`${landingOf(place)}/next`);
+    // An earlier call may have adopted the data without the leader getting the answer.
+    const open = [...places].filter(([, place]) => {
+      const receipt = marker(place, "adopted");
+      return !exists(receipt) || (treeIn(place) && readNote(receipt) === undefined);
     });
+    const origins = new Map(open.flatMap(([name, place]): [string, Origin][] => {
+      const tree = treeIn(place);
+      return tree
+        ? [[name, { from: contentOf(tree, name), parents: copyNote(place).current?.parents }]]
+        : [];
+    }));
+    const results = await this.replace(
+      step,
+      {
+        ...{ at, names: open.map(([name]) => name) },
+        source: () => treeSource({ origins, isMovable: true, lacks: nothingReceived }),
+        labelsOf: (name) => ({
+          ...copyNote(places.get(name)!).current?.labels,
+          ...parts.find((part) => part.name === name)!.labels,
+        }),
+        receipts: open.map(([, place]) => ({ path: marker(place, "adopted"), value: at })),
+        spent: open.flatMap(([, place]) => landingOf(place) === place ? [] : [landingOf(place)]),
+        beforeSwap: async () => {
+          for (const [name, place] of store === "incoming" ? open : []) {
+            await this.#endCopy(
+              name,
+              place,
+              signal,
+            );
+          }
+        },
+      },
+      signal,
+      store,
+    );
+    for (const place of step === "replace" ? places.values() : []) {
+      // Once the data is in place, a remainder that cannot be deleted must not fail the work.
+      await removeCopy(place).catch((error) => this.#faults?.note("old-data-stays", error));
+      await Deno.remove(marker(place, "separate")).catch(() => {});
+    }
+    return parts.map(({ name }) =>
+      results.find((one) => one.name === name) ?? earlierResult(ownOf(places.get(name)!), name, at)
+    );
   }
 
   /** Whether the last {@link adopt} of incoming data had this `at`, and has ended. */
@@ -327,6 +383,18 @@ export class ReceivedData {
     return await this.#receiving.run(`${store} ${name}`, signal, act);
   }
 
+  #allAlone<T>(
+    names: readonly string[],
+    store: Store,
+    caller: AbortSignal,
+    act: (signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    return names.toSorted().reduceRight(
+      (inner, name) => (signal) => this.#alone(name, store, signal, inner),
+      act,
+    )(caller);
+  }
+
   /**
    * Removes the data from `store`: either a copy, or an unfinished transfer. A copy that `isLast`
    * is set aside instead.
@@ -345,8 +413,11 @@ export class ReceivedData {
   async aside(signal: AbortSignal): Promise<ListedAside[]> {
     const limit = AbortSignal.any([signal, AbortSignal.timeout(SIZE_TIMEOUT_MS)]);
     const sized = [];
-    for (const { id, path, kind, until } of this.#leftovers(await this.#own(signal))) {
-      const bytes = await sizeOf(path, limit) ?? 0;
+    for (const { id, path, pieces, kind, until } of this.#leftovers(await this.#own(signal))) {
+      let bytes = 0;
+      for (const tree of pieces ? Object.values(pieces) : [path]) {
+        bytes += await sizeOf(tree, limit) ?? 0;
+      }
       sized.push({ id, bytes, ...(kind ? { kind } : {}), ...(until ? { until } : {}) });
     }
     return sized.sort((a, b) => a.id < b.id ? -1 : 1);
@@ -379,9 +450,8 @@ export class ReceivedData {
   }
 
   async #own(signal: AbortSignal): Promise<string> {
-    const own = await this.#engine.ownFolder(signal);
+    const own = await this.replacer.swaps.recover(signal);
     finishKeeping(own);
-    finishSwaps(own, this.#faults);
     return own;
   }
 

@@ -2,7 +2,7 @@
 import { dirname } from "node:path";
 import type { Ticket } from "./door.ts";
 import { exists, removeTree } from "./folders.ts";
-import { removeCopy, setCopyAside } from "./kept_copies.ts";
+import { landingOf, removeCopy, setCopyAside } from "./kept_copies.ts";
 
 /**
  * Where received data is stored: `incoming` is for moves and restores, and `copies` is for standby
@@ -83,6 +83,6 @@ export async function beginMove(place: string, continues: boolean): Promise<void
   const separate = marker(place, "separate");
   if (continues) return await Deno.remove(separate).catch(() => {});
   if (exists(separate)) return;
-  await removeTree(`${place}/next`);
+  await removeTree(`${landingOf(place)}/next`);
   await Deno.writeTextFile(separate, "");
 }

@@ -1,14 +1,15 @@
 /** Gives a folder another path on its node, for `fleet eject`. */
-import { dirname } from "node:path";
 import { FleetError } from "../../../base/errors.ts";
 import { dataTitle, isFolder } from "../../../model/task_data.ts";
-import { MOVED_KEPT_MS } from "../../../model/volume.ts";
-import { replaceData } from "./aside.ts";
-import { exists } from "./folders.ts";
+import { exists, isEmpty } from "./folders.ts";
+import { landingOf } from "./kept_copies.ts";
+import { movedNote } from "./moved_away.ts";
 import type { NodeVolumes } from "./node_volumes.ts";
 import { keyOf, readNote } from "./own_folder.ts";
+import { checkReplaceable } from "./replace/areas.ts";
+import { diskOf } from "./replace/places.ts";
+import { treeSource } from "./replace/tree_source.ts";
 import { checkSpace } from "./space.ts";
-import { checkReplaceable, stage } from "./swap.ts";
 
 /** Data of this size comes to the node under `name`, and ends under `to`. */
 interface Coming {
@@ -21,31 +22,27 @@ const receiptOf = (own: string, name: string): string => `${own}/renamed/${keyOf
 
 /** @throws FleetError invalid for a path that fleet must not replace; unavailable without room */
 export async function checkRoom(
-  { engine, data }: NodeVolumes,
+  { engine, received }: NodeVolumes,
   parts: readonly Coming[],
   signal: AbortSignal,
 ): Promise<void> {
   const own = await engine.ownFolder(signal);
-  const disks = new Map<number, { folder: string; parts: Set<Coming> }>();
+  const disks = new Map<string, { folder: string; parts: Set<Coming> }>();
   for (const part of parts) {
-    const paths = [own];
     for (const name of [part.name, part.to]) {
-      const { folder } = await data.locate(name, signal) ?? {};
-      if (folder === undefined) continue;
+      const folder = await received.replacer.pathOf(name, signal);
       checkReplaceable(folder);
-      paths.push(folder);
-    }
-    for (let folder of part.bytes > 0 ? paths : []) {
-      while (!exists(folder)) folder = dirname(folder);
-      const { dev } = Deno.statSync(folder);
-      disks.set(dev, { folder, parts: (disks.get(dev)?.parts ?? new Set()).add(part) });
+      const all = disks.get(diskOf(folder))?.parts ?? new Set();
+      if (part.bytes > 0) disks.set(diskOf(folder), { folder, parts: all.add(part) });
     }
   }
   for (const { folder, parts: [...all] } of disks.values()) {
     await checkSpace(all.map(({ name }) => name).join(" with "), {
       folder,
       bytes: all.reduce((sum, { bytes }) => sum + bytes, 0),
-      held: all.map(({ name }) => `${own}/incoming/${keyOf(own, name)}/next`),
+      held: all.map(({ name }) => keyOf(own, name)).flatMap((
+        key,
+      ) => [`${landingOf(`${own}/incoming/${key}`)}/next`, `${own}/copies/${key}/current`]),
     });
   }
 }
@@ -58,7 +55,7 @@ export async function isRenamed(
   signal: AbortSignal,
 ): Promise<boolean> {
   const own = await engine.ownFolder(signal);
-  return !exists(name) && exists(to) && readNote(receiptOf(own, name)) === to;
+  return isEmpty(name) && exists(to) && readNote(receiptOf(own, name)) === to;
 }
 
 /**
@@ -82,12 +79,23 @@ export async function renameFolder(
   const [source, target] = [await data.find(name, signal), (await data.locate(to, signal))!];
   // One path can be a link to the other.
   if (source.folder === target.folder) return;
-  for (const each of [source, target]) await data.checkUnused(each, signal);
-  const staged = await stage(source.folder, target.folder, "renamed");
+  const check = () => data.checkUnused(source, signal);
+  await check();
   const at = new Date().toISOString();
-  const receipt = { path: receiptOf(own, name), value: to };
-  await replaceData(own, { name: to, at, note: {}, path: target.folder, staged, receipt });
-  if (staged === source.folder) return;
-  const until = new Date(Date.now() + MOVED_KEPT_MS).toISOString();
-  await replaceData(own, { name, at, note: { kind: "moved", until }, path: source.folder });
+  const origins = new Map([[to, { from: source.folder }]]);
+  const lacks = () => new FleetError("not-found", `this node has no ${dataTitle(name)}`);
+  await received.replace("replace", {
+    ...{ at, names: [to], receipts: [{ path: receiptOf(own, name), value: to }] },
+    source: () => treeSource({ origins, isMovable: true, lacks }),
+  }, signal);
+  if (!exists(source.folder)) return;
+  await received.replacer.swaps.setAside({
+    name,
+    path: source.folder,
+    at,
+    note: movedNote(),
+    check,
+  }, signal);
+  // A mount point stays.
+  await Deno.remove(source.folder).catch(() => {});
 }

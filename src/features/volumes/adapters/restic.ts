@@ -40,6 +40,10 @@ interface Run {
    * arbitrarily long. If `onBytes` is set, `onLine` is not called.
    */
   readonly onBytes?: (count: number) => void;
+  /** Receives each line of its standard error. */
+  readonly onError?: (line: string) => void;
+  /** Receives the output instead of the callbacks. */
+  readonly output?: WritableStream<Uint8Array>;
 }
 
 class LockedError extends FleetError {}
@@ -74,7 +78,7 @@ export class Restic {
   }
 
   async #once(args: readonly string[], run: Run): Promise<string[]> {
-    const { cwd, signal, input, onLine, onBytes } = run;
+    const { cwd, signal, input, onLine, onBytes, output } = run;
     signal.throwIfAborted();
     const { url, password, key = "", env } = this.#access;
     const child = new Deno.Command("restic", {
@@ -97,8 +101,9 @@ export class Restic {
     if (input) new Blob([input.slice()]).stream().pipeTo(child.stdin).catch(() => {});
     const giveUp = new AbortController();
     const ended = stopWith(AbortSignal.any([signal, giveUp.signal]), child);
-    const wrong = readErrors(child.stderr, giveUp);
-    if (onBytes) {
+    const wrong = readErrors(child.stderr, giveUp, run.onError);
+    if (output) await child.stdout.pipeTo(output).catch(() => giveUp.abort());
+    else if (onBytes) {
       for await (const bytes of child.stdout) onBytes(bytes.length);
     } else {
       for await (const line of readLines(child.stdout, LINE_LIMIT)) onLine?.(line);
@@ -244,10 +249,12 @@ function unreadable(text: string): string[] {
 async function readErrors(
   stream: ReadableStream<Uint8Array>,
   giveUp: AbortController,
+  onError: Run["onError"],
 ): Promise<ResticErrors> {
   const errors = new ResticErrors();
   const beganMs = performance.now();
   for await (const line of readLines(stream, LINE_LIMIT)) {
+    onError?.(line);
     errors.add(line, performance.now() - beganMs);
     if (errors.hopeless !== undefined) giveUp.abort();
   }

@@ -1,11 +1,9 @@
 import { FleetError, messageOf } from "../../../base/errors.ts";
-import { gigabytes } from "../../../base/quantities.ts";
 import { dataTitle } from "../../../model/task_data.ts";
-import { disk } from "../../../adapters/health/machine.ts";
 import { discardTree, sizeOf } from "./folders.ts";
+import { diskOf, roomAt } from "./replace/places.ts";
+import { roomText } from "../model/replacement.ts";
 
-/** Disk space that must remain free after a transfer. */
-export const SPARE_BYTES = 256 * 1024 * 1024;
 /**
  * Before a transfer, this node may measure how much of the volume's data it already has. This is
  * the timeout for measuring. It is short, because the transfer's ticket expires soon.
@@ -23,15 +21,19 @@ export async function checkSpace(
   name: string,
   { folder, bytes, held = [] }: { folder: string; bytes: number; held?: readonly string[] },
 ): Promise<void> {
-  const { free } = disk(folder);
-  if (bytes + SPARE_BYTES <= free) return;
+  const { free, usable } = roomAt(folder);
+  if (bytes <= usable) return;
   const limit = AbortSignal.timeout(HELD_TIMEOUT_MS);
   let has = 0;
-  for (const tree of held) has = Math.max(has, await sizeOf(tree, limit) ?? 0);
-  if (bytes - has + SPARE_BYTES <= free) return;
+  for (const tree of held.filter((tree) => diskOf(tree) === diskOf(folder))) {
+    has = Math.max(has, await sizeOf(tree, limit) ?? 0);
+  }
+  if (bytes - has <= usable) return;
   throw new FleetError(
     "unavailable",
-    `${dataTitle(name)} has ${gigabytes(bytes)}, and this node has only ${gigabytes(free)} free`,
+    `${dataTitle(name)} ${
+      roomText({ needed: bytes - has + free - usable, free })
+    } on this node: make room on it`,
   );
 }
 

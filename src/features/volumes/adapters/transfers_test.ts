@@ -92,10 +92,12 @@ for (const [type, work] of ["the disk", "tmpfs"].flatMap((t) => [[t, "copy"], [t
       await output.cancel();
       const [now, old] = work === "copy"
         ? [`${place(data)}/current`, `${place(data)}/previous`]
-        : [`${own}/incoming/${keyOf(own, data)}/next`, `${place(data)}/current`];
+        : [`${landingOf(`${own}/incoming/${keyOf(own, data)}`)}/next`, `${place(data)}/current`];
       const texts = (tree: string) => ["mapped", "#same", "x/f"].map((f) => read(`${tree}/${f}`));
       assert.deepEqual([texts(now), texts(old)], [["3rd", "new", "two"], ["1st", "old", "one"]]);
       assert.notEqual(Deno.statSync(`${old}/mode`).mode, Deno.statSync(`${now}/mode`).mode);
+      // Moving data lands on its own disk, and no hard link leads there from the copy.
+      if (type === "tmpfs" && work === "move") return;
       assert.equal(Deno.statSync(`${old}/still`).ino, Deno.statSync(`${now}/still`).ino);
     }));
 }
@@ -106,6 +108,7 @@ import fcntl, struct, sys
 request = struct.pack("QQIIII", 0, 4096, 0, 0, 1, 0) + bytes(56)
 answer = fcntl.ioctl(open(sys.argv[1]), 0xC020660B, request)
 assert not struct.unpack_from("I", answer, 72)[0] & 4, "the data is only in memory"`;
+import { landingOf } from "./kept_copies.ts";
 
 withMounts.test("moved data is on the disk when the target confirms it, and so is a copy", () =>
   withNodes(async ({ data, target, pass, place }) => {

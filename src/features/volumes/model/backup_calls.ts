@@ -12,10 +12,11 @@ import {
 import type { Sendable } from "../../../model/node_call.ts";
 import { KeepRules } from "../../../model/volume_backup.ts";
 import { checkRepository } from "./backup_repository.ts";
-import { DataName } from "./data_calls.ts";
+import { DataName, Time } from "./data_calls.ts";
 import { NodesKey } from "./recovery.ts";
 import { isSnapshotId } from "./snapshot.ts";
 import { StackBackup } from "./stack_backup.ts";
+import { PartResult, REPLACE_LEVEL, REPLACE_STEPS, ReplaceRequest } from "./replacement.ts";
 
 /** Some addresses and variables make restic run other programs, as root on the node. */
 const access = withCheck(
@@ -23,6 +24,8 @@ const access = withCheck(
   ({ url, env }) => checkRepository(url, env),
 );
 const snapshot = textThat(isSnapshotId, "is not a snapshot");
+/** It becomes a part of a path, or an argument of restic. */
+const version = textThat((text) => /^\w[\w:.-]*$/.test(text), "is neither a snapshot nor a time");
 const flag = maybe(bool, false);
 const texts = maybe(list(str), []);
 const quiet = maybe(oneOf(["freeze", "unused"]), "freeze");
@@ -72,6 +75,20 @@ const long = { isPacked: true, timeoutMs: UNLIMITED } as const;
 const minutes = (count: number) => ({ isPacked: true, timeoutMs: count * 60_000 } as const);
 
 export const BACKUP_CALLS = callTable("volumes", {
+  "data-replace": {
+    level: REPLACE_LEVEL,
+    timeoutMs: UNLIMITED,
+    args: obj({
+      step: oneOf(REPLACE_STEPS),
+      request: obj({
+        ...ReplaceRequest.entries,
+        at: Time,
+        parts: list(obj({ name: DataName, version: opt(version), labels: opt(labels) })),
+        access: opt(access),
+      }),
+    }),
+    answer: list(PartResult),
+  },
   /** `oldFormat` is that of restic before 0.14. Nodes before 0.3.0 ignore it. */
   "backup-open": {
     level: 1,

@@ -16,7 +16,7 @@ import { CHECKPOINT_STEPS, CheckpointRequest } from "./checkpoint.ts";
 
 export const DataName = textThat(isDataName, "is neither a volume name nor a folder for data");
 /** It becomes a part of a path. */
-const Time = textThat((text) => /^[\d:.TZ-]{24}$/.test(text), "is no time");
+export const Time = textThat((text) => /^[\d:.TZ-]{24}$/.test(text), "is no time");
 
 const name = DataName;
 const names = maybe(list(DataName), []);

@@ -1,6 +1,6 @@
 import type { Infer } from "../../../model/json.ts";
 import { countingBytes, serveCalls } from "../../../roles/exchange/node_calls.ts";
-import { checkReplaceable } from "../adapters/swap.ts";
+import { checkReplaceable } from "../adapters/replace/areas.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
 import { Moments } from "../adapters/moments.ts";
 import { isStackName } from "../../../core/stack/naming.ts";
@@ -15,6 +15,10 @@ import type { BackupSubject } from "../model/backup_calls.ts";
 import type { DataGuard } from "../node/data_guard.ts";
 import type { NodeCalls } from "../../../roles/exchange/node_calls.ts";
 import type { Faults } from "../../../base/faults.ts";
+import type { Checkpoints } from "../adapters/checkpoints.ts";
+import { replaceStep } from "../adapters/replacements.ts";
+import { Restic } from "../adapters/restic.ts";
+import type { RepositoryAccess } from "../model/backup_repository.ts";
 
 /** Returns the reason why this node cannot back up volumes, if there is one. */
 export function backupSupport(): Pick<VolumeSupport, "BackupProblem"> {
@@ -29,6 +33,7 @@ export class OwnBackups {
   readonly #backups: NodeBackups;
   readonly #volumes: NodeVolumes;
   readonly #guard: DataGuard;
+  readonly #restic: (access: RepositoryAccess) => Restic;
   readonly #moments = new Moments();
 
   constructor(
@@ -39,6 +44,7 @@ export class OwnBackups {
     faults?: Faults,
   ) {
     this.#guard = guard;
+    this.#restic = (access) => new Restic(access, `${dataDir}/backups/cache`, faults);
     this.#volumes = volumes;
     this.#backups = new NodeBackups(engine, volumes, dataDir, faults);
   }
@@ -47,9 +53,20 @@ export class OwnBackups {
     await this.#backups.start();
   }
 
-  calls(): NodeCalls {
+  calls(checkpoints: Checkpoints): NodeCalls {
     const backups = this.#backups;
     return serveCalls(BACKUP_CALLS, {
+      "data-replace": ({ step, request }, { signal }) => {
+        if (step === "complete" || step === "replace") {
+          this.#guard.checkUnused(request.parts.map(({ name }) => name));
+        }
+        return replaceStep(
+          { volumes: this.#volumes, checkpoints, restic: this.#restic },
+          step,
+          request,
+          signal,
+        );
+      },
       "backup-unused": ({ name }, { signal }) => this.#checkUnused(name, signal),
       "backup-aside": async ({ name, id }, { signal }) => {
         await this.#checkRestorable(name, signal);
@@ -99,8 +116,7 @@ export class OwnBackups {
   /** Fails before tasks are stopped for a restore that could not put its data in place. */
   async #checkRestorable(name: string, signal: AbortSignal): Promise<void> {
     await this.#volumes.refuseStrangers(name, signal);
-    const data = await this.#volumes.data.locate(name, signal);
-    if (data) checkReplaceable(data.folder);
+    checkReplaceable(await this.#volumes.received.replacer.pathOf(name, signal));
   }
 
   /** @throws FleetError conflict while a container uses the data */

@@ -89,7 +89,11 @@ export class OwnVolumes {
   }
 
   calls(): NodeCalls {
-    return { ...this.#backups.calls(), ...this.state.calls(), ...this.#dataCalls() };
+    return {
+      ...this.#backups.calls(this.#checkpoints),
+      ...this.state.calls(),
+      ...this.#dataCalls(),
+    };
   }
 
   #dataCalls(): NodeCalls {

@@ -1,0 +1,153 @@
+/** The record of a swap, and its steps. After a kill or a power cut, the next agent repeats them. */
+import { basename, dirname } from "node:path";
+import { syncDirectory } from "../../../../adapters/host/replace_file.ts";
+import { FleetError } from "../../../../base/errors.ts";
+import { exists, flush, namesIn, removeTree } from "../folders.ts";
+import { readNote, writeNote } from "../own_folder.ts";
+import type { Area } from "./areas.ts";
+import type { Folders } from "./entries.ts";
+import { HashSet } from "./hash_set.ts";
+import { OpenFolder } from "./open_folder.ts";
+import { isDirectory, makeParents, makeWorkFolder } from "./places.ts";
+import { toRaw } from "./raw_path.ts";
+import { moveIn, moveOut } from "./swap_entries.ts";
+
+export interface Swap extends Pick<Area, "path" | "holes"> {
+  /** A work folder in the area's zone. If it is missing, the disk is not mounted. */
+  readonly work: string;
+  /** The new data. */
+  readonly staged?: string | undefined;
+  /** A tree that is first renamed to `staged`, so that no list shows it half used. */
+  readonly taken?: string | undefined;
+  /** Where the old data ends. Without it, the old files are deleted. */
+  readonly aside?: string | undefined;
+  /** The area's folders before and after the swap. */
+  readonly before: Folders;
+  readonly after: Folders;
+}
+
+/** A note that is written once the new data is on the disk. */
+export interface Receipt {
+  readonly path: string;
+  readonly value: unknown;
+}
+
+export interface Journal {
+  readonly names: readonly string[];
+  readonly swaps: readonly Swap[];
+  /** The links to make, each with its target. */
+  readonly links: Readonly<Record<string, string>>;
+  readonly receipts: readonly Receipt[];
+  /** Further work folders to delete afterwards. */
+  readonly spent?: readonly string[];
+  /** The entries of set-aside data that the swaps fill. */
+  readonly asides: readonly string[];
+}
+
+/** The folders of the replacements on this node. Each has a list of work folders, and later a journal. */
+export const recordsIn = (own: string): string[] =>
+  namesIn(`${own}/replacing`).map((name) => `${own}/replacing/${name}`);
+
+export const newRecord = (own: string): string => `${own}/replacing/${crypto.randomUUID()}`;
+
+export const hasJournal = (record: string): boolean => exists(`${record}/journal`);
+
+export const readJournal = (record: string): Journal =>
+  JSON.parse(Deno.readTextFileSync(`${record}/journal`));
+
+/** Lists a work folder before it exists, so that no crash leaves it behind. */
+export function addWork(record: string, work: string): string {
+  writeNote(`${record}/work`, [...readNote<string[]>(`${record}/work`) ?? [], work]);
+  makeWorkFolder(work);
+  return work;
+}
+
+/** Deletes a record and its work folders, unless a swap still needs them. */
+export async function removeRecord(record: string): Promise<void> {
+  if (hasJournal(record)) return;
+  for (const work of readNote<string[]>(`${record}/work`) ?? []) await removeTree(work);
+  await removeTree(record);
+}
+
+/** From here on, the swap always finishes. `staying` has the files that each swap leaves in place. */
+export async function writeJournal(
+  record: string,
+  journal: Journal,
+  staying: readonly HashSet[],
+): Promise<void> {
+  for (const [i, { bytes }] of staying.entries()) {
+    if (bytes.length === 0) continue;
+    await Deno.writeFile(`${record}/staying-${i}`, bytes);
+    await flush(record);
+  }
+  await flushAll(journal);
+  syncDirectory(dirname(record));
+  writeNote(`${record}/journal`, journal);
+}
+
+async function flushAll({ swaps }: Journal): Promise<void> {
+  for (const work of new Set(swaps.map(({ work }) => work))) await flush(work);
+}
+
+/** @throws FleetError unavailable; the journal then stays for the next attempt */
+export async function runJournal(record: string, journal: Journal): Promise<void> {
+  const { swaps, links, receipts } = journal;
+  const absent = swaps.find(({ work }) => !exists(work));
+  if (absent) {
+    throw new FleetError(
+      "unavailable",
+      `the new data of ${absent.path} is missing: mount its disk`,
+    );
+  }
+  if (!exists(`${record}/cleared`)) {
+    for (const { taken, staged } of swaps) {
+      if (taken && !exists(staged!)) await rename(taken, staged!);
+    }
+    for (const [i, swap] of swaps.entries()) {
+      const file = `${record}/staying-${i}`;
+      const old = swap.aside === undefined
+        ? undefined
+        : { path: `${swap.work}/old-${i}`, folders: swap.before };
+      await moveOut(swap, new HashSet(exists(file) ? await Deno.readFile(file) : undefined), old);
+    }
+    await flushAll(journal);
+    writeNote(`${record}/cleared`, true);
+  }
+  for (const [i, swap] of swaps.entries()) {
+    await moveIn(swap, swap.staged, swap.after);
+    if (swap.aside === undefined || !exists(`${swap.work}/old-${i}`)) continue;
+    makeWorkFolder(dirname(swap.aside));
+    await rename(`${swap.work}/old-${i}`, swap.aside);
+  }
+  for (const [link, target] of Object.entries(links)) ensureLink(link, target);
+  await flushAll(journal);
+  for (const { path, value } of receipts) writeNote(path, value);
+  Deno.removeSync(`${record}/journal`);
+  syncDirectory(record);
+}
+
+async function rename(from: string, to: string): Promise<void> {
+  // A tree that is gone must fail the swap before it takes the old data away.
+  Deno.lstatSync(from);
+  using source = OpenFolder.at(dirname(from)), target = OpenFolder.at(dirname(to));
+  await source.move(toRaw(basename(from)), target, toRaw(basename(to)));
+}
+
+function ensureLink(link: string, target: string): void {
+  if (exists(link)) {
+    const leadsThere = exists(`${link}/.`) && Deno.realPathSync(link) === target;
+    if (leadsThere || !isDirectory(target) || !Deno.lstatSync(link).isSymlink) return;
+    Deno.removeSync(link);
+  }
+  makeParents(link);
+  Deno.symlinkSync(target, link);
+}
+
+/** Work folders inside an area have changed its time. */
+export function resetTimes({ swaps }: Journal): void {
+  for (const { path, after: { "": facts } } of swaps) {
+    if (!facts) continue;
+    using folder = OpenFolder.at(path);
+    folder.setFacts(facts);
+  }
+}

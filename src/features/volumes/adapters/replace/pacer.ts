@@ -1,0 +1,13 @@
+import { giveTurn } from "../../../../base/abortable.ts";
+
+const MAX_BUSY_MS = 20;
+
+/** A long loop awaits the returned function at each step, so that the agent keeps answering. */
+export function pacer(onTurn: () => void = () => {}): () => Promise<void> | void {
+  let sinceMs = performance.now();
+  return () => {
+    if (performance.now() - sinceMs < MAX_BUSY_MS) return;
+    onTurn();
+    return giveTurn().then(() => void (sinceMs = performance.now()));
+  };
+}

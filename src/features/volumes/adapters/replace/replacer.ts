@@ -1,0 +1,247 @@
+/** The one way in which a node replaces data. `DESIGN.md` beside this file has its steps and rules. */
+import { FleetError } from "../../../../base/errors.ts";
+import { overlaps } from "../../../../model/task_data.ts";
+import { roomText } from "../../model/replacement.ts";
+import type { PartResult, ReplaceStep } from "../../model/replacement.ts";
+import type { EngineVolumes, LocalVolume } from "../engine_volumes.ts";
+import type { LocalData } from "../local_data.ts";
+import { forgetSent } from "../moved_away.ts";
+import { keyOf, readNote, writeNote } from "../own_folder.ts";
+import { areasOf } from "./areas.ts";
+import type { Area } from "./areas.ts";
+import type { Receipt } from "./journal.ts";
+import { makeParents, realPath } from "./places.ts";
+import { planAreas, resultsOf, titlesOf } from "./plan.ts";
+import type { Source } from "./source.ts";
+import { Staging } from "./staging.ts";
+import { moveOut } from "./swap_entries.ts";
+import type { Swaps } from "./swaps.ts";
+import { findTargets } from "./targets.ts";
+import type { Targets } from "./targets.ts";
+import { areUntouched } from "./unchanged.ts";
+
+/** Staged data that no leader has asked for in this time is deleted. */
+const MAX_IDLE_MS = 24 * 3_600_000;
+
+export interface Replacement {
+  /** The job's start. It names the old data. */
+  readonly at: string;
+  readonly names: readonly string[];
+  readonly mayOverwrite?: boolean | undefined;
+  source(signal: AbortSignal): Source | Promise<Source>;
+  /** The labels for a volume that the engine lacks. */
+  labelsOf?(name: string): LocalVolume["labels"] | undefined;
+  readonly receipts?: readonly Receipt[];
+  /** The work folders of the source, which are deleted after the swap. */
+  readonly spent?: readonly string[];
+  /** Runs when the replacement is certain to begin. */
+  beforeSwap?(): Promise<void>;
+}
+
+/** The note of a name's last replacement. It is written early if old files are deleted. */
+interface Outcome {
+  readonly at: string;
+  readonly result: PartResult;
+  readonly isDone: boolean;
+}
+
+interface Layout extends Targets {
+  readonly areas: readonly Area[];
+}
+
+interface Begun extends Pick<Replacement, "at" | "names"> {
+  readonly layout: Layout;
+  readonly staging: Staging;
+  /** Infinite while a step runs. */
+  idleSinceMs: number;
+}
+
+const outcomePath = (own: string, name: string): string => `${own}/replaced/${keyOf(own, name)}`;
+
+function outcomeOf(own: string, name: string, at: string): Outcome | undefined {
+  const outcome = readNote<Outcome>(outcomePath(own, name));
+  return outcome?.at === at ? outcome : undefined;
+}
+
+/** The result for data that is in place already. An older agent has set all old data aside. */
+export const earlierResult = (own: string, name: string, at: string): PartResult =>
+  outcomeOf(own, name, at)?.result ?? { name, bytes: 0, kept: "whole" };
+
+/** Callers run one step at a time for each name. Only `plan` may run beside others. */
+export class Replacer {
+  readonly swaps: Swaps;
+  readonly #engine: EngineVolumes;
+  readonly #data: LocalData;
+  /** At most one for each name. */
+  readonly #begun = new Set<Begun>();
+
+  constructor(engine: EngineVolumes, data: LocalData, swaps: Swaps) {
+    [this.#engine, this.#data, this.swaps] = [engine, data, swaps];
+  }
+
+  /** @throws FleetError invalid without room or consent; conflict while the data is in use; not-found */
+  async run(
+    step: Exclude<ReplaceStep, "drop">,
+    job: Replacement,
+    signal: AbortSignal,
+  ): Promise<PartResult[]> {
+    const { at, names, mayOverwrite = false } = job;
+    const own = await this.swaps.recover(signal);
+    this.swaps.checkWhole(names);
+    const outcomes = names.map((name) => outcomeOf(own, name, at));
+    if (outcomes.every((outcome) => outcome?.isDone)) return outcomes.map((one) => one!.result);
+    if (step === "plan") {
+      const source = await job.source(signal);
+      const layout = await this.#layout(names, source, signal);
+      return resultsOf(
+        names,
+        layout,
+        await planAreas(layout.areas, { source, reads: false, mayOverwrite, signal }),
+      );
+    }
+    if (step !== "stage") await this.#checkUnused(names, signal);
+    const begun = await this.#begin(own, job, signal);
+    // An earlier attempt may have deleted the old files, and so made room.
+    const results = resultsOf(names, begun.layout, begun.staging.plans)
+      .map((result, i) => outcomes[i]?.result.kept === "nothing" ? outcomes[i].result : result);
+    let continues = false;
+    try {
+      await begun.staging.fetch(step === "stage" ? "running" : "stopped", signal);
+      if (step === "replace") await this.#replace(own, job, begun, results, signal);
+      else continues = true;
+      return results;
+    } finally {
+      begun.idleSinceMs = Date.now();
+      if (!continues) await this.#end((each) => each === begun);
+    }
+  }
+
+  /** Deletes a job's staged data. A step that still runs deletes it when it is cancelled. */
+  drop({ at, names }: Pick<Replacement, "at" | "names">): Promise<void> {
+    return this.#end((each) =>
+      each.at === at && each.idleSinceMs !== Infinity && shareData(each.names, names)
+    );
+  }
+
+  expire(nowMs: number): Promise<void> {
+    return this.#end(({ idleSinceMs }) => nowMs - idleSinceMs > MAX_IDLE_MS);
+  }
+
+  async #end(isOver: (begun: Begun) => boolean): Promise<void> {
+    const over = [...this.#begun].filter(isOver);
+    for (const begun of over) this.#begun.delete(begun);
+    for (const { staging } of over) await this.swaps.close(staging.record);
+  }
+
+  /** Continues the job's earlier steps if the disks are as they were, and else plans anew. */
+  async #begin(own: string, job: Replacement, signal: AbortSignal): Promise<Begun> {
+    const { at, names, mayOverwrite = false } = job;
+    const known = [...this.#begun].find((each) => each.at === at && `${each.names}` === `${names}`);
+    const source = known?.staging.source ?? await job.source(signal);
+    const layout = await this.#layout(names, source, signal);
+    if (known && await isCurrent(known, layout, signal) && this.#begun.has(known)) {
+      known.idleSinceMs = Infinity;
+      return known;
+    }
+    await this.#end((each) => each.idleSinceMs !== Infinity && shareData(each.names, names));
+    const plans = await planAreas(layout.areas, { source, reads: true, mayOverwrite, signal });
+    const lost = plans.find(({ kept }) => kept === "nothing");
+    if (lost && !mayOverwrite) {
+      throw new FleetError(
+        "invalid",
+        `keeping the present files of ${titlesOf([lost])} aside ${
+          roomText(lost.room!)
+        }: make room on it, or restore with --overwrite`,
+      );
+    }
+    const staging = new Staging(this.swaps.open(own), plans, source);
+    const begun = { at, names, layout, staging, idleSinceMs: Infinity };
+    this.#begun.add(begun);
+    return begun;
+  }
+
+  async #layout(names: readonly string[], source: Source, signal: AbortSignal): Promise<Layout> {
+    const targets = await findTargets(names, source, (name) => this.pathOf(name, signal));
+    return { ...targets, areas: await areasOf(targets) };
+  }
+
+  /** Where the data is or will be, without links. */
+  async pathOf(name: string, signal: AbortSignal): Promise<string> {
+    const data = await this.#data.locate(name, signal);
+    return realPath(
+      data?.folder ?? `${await this.#engine.rootFolder(signal)}/volumes/${name}/_data`,
+    );
+  }
+
+  async #checkUnused(names: readonly string[], signal: AbortSignal): Promise<void> {
+    for (const name of names) {
+      const data = await this.#data.locate(name, signal);
+      if (data) await this.#data.checkUnused(data, signal);
+    }
+    signal.throwIfAborted();
+  }
+
+  async #replace(
+    own: string,
+    job: Replacement,
+    { layout: { targets, newLinks }, staging }: Begun,
+    results: readonly PartResult[],
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { at, names } = job;
+    // Fetching can take long. Meanwhile the job may have been cancelled, and a task started.
+    const check = () => this.#checkUnused([...names, ...Object.values(newLinks)], signal);
+    const outcomes = (isDone: boolean): Receipt[] =>
+      results.map((result) => ({
+        path: outcomePath(own, result.name),
+        value: { at, result, isDone },
+      }));
+    const overwritten = staging.plans.filter(({ kept }) => kept === "nothing");
+    if (overwritten.length > 0) {
+      await check();
+      const note = () => outcomes(false).forEach(({ path, value }) => writeNote(path, value));
+      // On the engine's own disk, only the deletion may give room for the note.
+      await Promise.try(note).catch(() => {});
+      for (const { area, selection } of overwritten) await moveOut(area, selection.staying);
+      note();
+      await staging.fetch("cleared", signal);
+    }
+    const exchanges = await staging.exchanges(signal);
+    await check();
+    const labels = new Map<string, LocalVolume["labels"]>();
+    for (const { name, path, parents } of targets) {
+      const data = await this.#data.locate(name, signal) ??
+        await this.#engine.ensure(name, job.labelsOf?.(name) ?? {}, signal);
+      if (!data.isBound && realPath(data.folder) !== path) {
+        throw new FleetError("unavailable", `volume ${name} has got another folder: try again`);
+      }
+      labels.set(name, data.labels);
+      makeParents(path, parents);
+    }
+    for (const { area } of exchanges) makeParents(area.path);
+    for (const name of names) await forgetSent(own, name);
+    await job.beforeSwap?.();
+    const isWhole = (name: string) => results.find((one) => one.name === name)!.kept === "whole";
+    await this.swaps.swap(staging.record, exchanges, {
+      ...{ at, names, check, links: newLinks, spent: job.spent ?? [] },
+      overwritten: overwritten.map(({ area }) => area),
+      receipts: [...job.receipts ?? [], ...outcomes(true)],
+      noteOf: (name) => ({ labels: labels.get(name)!, ...(!isWhole(name) && { kind: "changes" }) }),
+    });
+  }
+}
+
+const shareData = (a: readonly string[], b: readonly string[]): boolean =>
+  a.some((name) => b.some((other) => overlaps(name, other)));
+
+async function isCurrent(
+  { layout, staging }: Begun,
+  now: Layout,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (JSON.stringify(layout) !== JSON.stringify(now) || !staging.isIntact) return false;
+  for (const { area, selection, stamps } of staging.plans) {
+    if (stamps && !await areUntouched(area, selection.staying, stamps, signal)) return false;
+  }
+  return true;
+}

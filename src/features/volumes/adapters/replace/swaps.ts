@@ -1,0 +1,193 @@
+/** Runs this node's swaps, and finishes those that were interrupted. */
+import { dirname } from "node:path";
+import { abortable } from "../../../../base/abortable.ts";
+import { FleetError } from "../../../../base/errors.ts";
+import type { Faults } from "../../../../base/faults.ts";
+import { dataTitle, isFolder, overlaps } from "../../../../model/task_data.ts";
+import type { AsideNote } from "../aside.ts";
+import type { EngineVolumes } from "../engine_volumes.ts";
+import { removeTree } from "../folders.ts";
+import { notesIn } from "../own_folder.ts";
+import { areasOf } from "./areas.ts";
+import type { Area } from "./areas.ts";
+import { foldersOf } from "./entries.ts";
+import { HashSet } from "./hash_set.ts";
+import {
+  addWork,
+  hasJournal,
+  newRecord,
+  readJournal,
+  recordsIn,
+  removeRecord,
+  resetTimes,
+  runJournal,
+  writeJournal,
+} from "./journal.ts";
+import type { Journal, Swap } from "./journal.ts";
+import { planAside, settleAside } from "./old_data.ts";
+import { finishOldJournal } from "./old_journals.ts";
+import { newWorkPath, placeFor, realPath } from "./places.ts";
+
+/** One area with its new data. Without `after`, only its top folder stays. */
+export interface Exchange extends Pick<Swap, "work" | "staged" | "taken"> {
+  readonly area: Area;
+  readonly after?: Swap["after"] | undefined;
+  readonly staying?: HashSet;
+}
+
+interface Swapping extends Pick<Journal, "names" | "links" | "receipts" | "spent"> {
+  /** The old data is set aside as `NAME@at`, with its name's note. */
+  readonly at: string;
+  readonly noteOf: (name: string) => AsideNote;
+  /** The areas whose old files are deleted instead. */
+  readonly overwritten?: readonly Area[];
+  /** The last chance to refuse. */
+  readonly check: () => Promise<void>;
+}
+
+export class Swaps {
+  readonly #engine: EngineVolumes;
+  readonly #faults: Faults | undefined;
+  /** The records that this agent works on. It finishes or deletes all others. */
+  readonly #open = new Set<string>();
+  /** The names in each record that has a journal, and why the journal has not finished. */
+  readonly #unfinished = new Map<string, { names: readonly string[]; error?: unknown }>();
+  #recovering: Promise<void> | undefined;
+
+  constructor(engine: EngineVolumes, faults?: Faults) {
+    this.#engine = engine;
+    this.#faults = faults;
+  }
+
+  /** Finishes interrupted swaps, and returns fleet's own folder without links. */
+  async recover(signal: AbortSignal): Promise<string> {
+    const own = realPath(await this.#engine.ownFolder(signal));
+    await abortable(
+      this.#recovering ??= this.#recover(own).finally(() => this.#recovering = undefined),
+      signal,
+    );
+    return own;
+  }
+
+  /** One broken disk must not block all other data, so a failure waits for the next attempt. */
+  async #recover(own: string): Promise<void> {
+    const errors: unknown[] = [];
+    for (const file of notesIn(`${own}/swaps`)) {
+      await finishOldJournal(file).catch((error) => errors.push(error));
+    }
+    for (const record of recordsIn(own).filter((record) => !this.#open.has(record))) {
+      await (hasJournal(record) ? this.#finish(own, record) : this.close(record)).catch((error) =>
+        errors.push(error)
+      );
+    }
+    this.#faults?.end("swap-unfinished");
+    for (const error of errors) this.#faults?.note("swap-unfinished", error);
+  }
+
+  /** @throws FleetError unavailable while some of the data is half replaced */
+  checkWhole(names: readonly string[]): void {
+    for (const { names: swapped, error } of this.#unfinished.values()) {
+      const name = names.find((name) => swapped.some((other) => overlaps(name, other)));
+      if (name) {
+        throw error ??
+          new FleetError("unavailable", `${dataTitle(name)} is being replaced: try again`);
+      }
+    }
+  }
+
+  open(own: string): string {
+    const record = newRecord(own);
+    this.#open.add(record);
+    return record;
+  }
+
+  /** Deletes the record's staged data, unless its journal is unfinished. */
+  async close(record: string): Promise<void> {
+    await removeRecord(record).catch((error) => this.#faults?.note("old-data-stays", error));
+    this.#open.delete(record);
+  }
+
+  async swap(record: string, exchanges: readonly Exchange[], swapping: Swapping): Promise<void> {
+    const { at, noteOf, overwritten = [], check, ...rest } = swapping;
+    const own = dirname(dirname(record));
+    const befores: Swap["before"][] = [];
+    for (const { area } of exchanges) befores.push(await foldersOf(area.path, area));
+    await check();
+    const kept = exchanges.filter(({ area }) => !overwritten.includes(area));
+    const asides = [...Map.groupBy(kept, ({ area }) => area.name)].map(([name, some]) =>
+      planAside(
+        own,
+        { name, at, note: noteOf(name) },
+        new Map(some.map(({ area, work }) => [area, dirname(work)])),
+      )
+    );
+    const trees = new Map(asides.flatMap(({ trees }) => [...trees]));
+    const swaps = exchanges.map(({ area, work, staged, taken, after }, i): Swap => {
+      const [before, top] = [befores[i]!, befores[i]![""]];
+      const folders = { before, after: after ?? (top ? { "": top } : {}) };
+      return {
+        path: area.path,
+        holes: area.holes,
+        work,
+        staged,
+        taken,
+        aside: trees.get(area),
+        ...folders,
+      };
+    });
+    const journal = { ...rest, swaps, asides: asides.map(({ entry }) => entry) };
+    await writeJournal(record, journal, exchanges.map(({ staying }) => staying ?? new HashSet()));
+    await this.#finish(own, record);
+  }
+
+  async #finish(own: string, record: string): Promise<void> {
+    const journal = readJournal(record);
+    const { names, swaps, asides } = journal;
+    const run = () => runJournal(record, journal);
+    this.#unfinished.set(record, { names });
+    await (names.every(isFolder) ? run() : this.#engine.whileInPlace(run)).catch((error) => {
+      this.#unfinished.set(record, { names, error });
+      throw error;
+    });
+    try {
+      await removeRecord(record);
+      for (const tree of journal.spent ?? []) await removeTree(tree);
+      for (const entry of asides) await settleAside(own, entry, swaps.map(({ path }) => path));
+      resetTimes(journal);
+    } catch (error) {
+      // The new data is in place, so the work has succeeded.
+      this.#faults?.note("old-data-stays", error);
+    }
+    this.#unfinished.delete(record);
+  }
+
+  /** Sets data aside without new data. A folder stays behind empty. */
+  async setAside(
+    { name, path, at, note, check }:
+      & Pick<Area, "name" | "path">
+      & Pick<Swapping, "at" | "check">
+      & { note: AsideNote },
+    signal: AbortSignal,
+  ): Promise<void> {
+    const own = await this.recover(signal);
+    this.checkWhole([name]);
+    const [record, top] = [this.open(own), realPath(path)];
+    try {
+      const areas = await areasOf({ targets: [{ name, path: top, from: top }], keptLinks: [] });
+      const exchanges = areas.map((area) => ({
+        area,
+        work: addWork(record, newWorkPath(placeFor(own, area.path, [top]))),
+      }));
+      await this.swap(record, exchanges, {
+        names: [name],
+        at,
+        noteOf: () => note,
+        check,
+        links: {},
+        receipts: [],
+      });
+    } finally {
+      await this.close(record);
+    }
+  }
+}

@@ -1,0 +1,48 @@
+/** Gives each request to replace data its source. */
+import { FleetError } from "../../../base/errors.ts";
+import type { RepositoryAccess } from "../model/backup_repository.ts";
+import type { PartResult, ReplaceRequest, ReplaceStep } from "../model/replacement.ts";
+import type { Checkpoints } from "./checkpoints.ts";
+import { leftoverSource } from "./leftovers.ts";
+import type { NodeVolumes } from "./node_volumes.ts";
+import { snapshotSource } from "./replace/snapshot_source.ts";
+import type { Restic } from "./restic.ts";
+
+interface Sources {
+  readonly volumes: NodeVolumes;
+  readonly checkpoints: Checkpoints;
+  readonly restic: (access: RepositoryAccess) => Restic;
+}
+
+/** @throws FleetError invalid without room or consent; conflict while the data is in use; not-found */
+export async function replaceStep(
+  { volumes, checkpoints, restic }: Sources,
+  step: ReplaceStep,
+  request: ReplaceRequest,
+  caller: AbortSignal,
+): Promise<PartResult[]> {
+  const { at, source: kind, parts, access, mayOverwrite } = request;
+  const [{ received }, names] = [volumes, parts.map(({ name }) => name)];
+  // The cluster cannot stop such a container, so it must not stop the app either.
+  for (const name of step === "plan" || step === "stage" ? names : []) {
+    await volumes.refuseStrangers(name, caller);
+  }
+  if (kind === "checkpoint") return await checkpoints.replace(step, request, caller);
+  if (kind === "incoming" || kind === "copies") {
+    return await received.adoptAll(step, kind, request, caller);
+  }
+  const source = async (signal: AbortSignal) => {
+    if (kind === "aside") {
+      const own = await received.replacer.swaps.recover(signal);
+      return leftoverSource(
+        own,
+        new Map(parts.map(({ name, version }) => [name, `${name}@${version}`])),
+      );
+    }
+    if (!access) throw new FleetError("invalid", "the request names no backup repository");
+    const ids = parts.flatMap(({ name, version }) => version ? [[name, version] as const] : []);
+    return await snapshotSource(restic(access), new Map(ids), signal);
+  };
+  const labelsOf = (name: string) => parts.find((part) => part.name === name)?.labels;
+  return await received.restore(step, { at, names, mayOverwrite, source, labelsOf }, caller);
+}

@@ -1,0 +1,196 @@
+import assert from "node:assert/strict";
+import { needing } from "../../../../tests/support/needs.ts";
+import { replacingNode } from "../../../../tests/support/replacing_node.ts";
+import { addOddities, damageOddities } from "../../../../tests/support/tree_print.ts";
+import type { PartResult } from "../model/replacement.ts";
+import { writeNote } from "./own_folder.ts";
+import { OpenFolder } from "./replace/open_folder.ts";
+
+const { test } = needing("mount rights", "rsync", "restic", "python3", "mkfs.btrfs");
+const { signal } = new AbortController();
+const SOURCES = ["repository", "checkpoint"] as const;
+const keptOf = (results: PartResult[]) => results.map(({ kept }) => kept);
+const random = (mib: number, path: string) => `head -c ${mib}M /dev/urandom >${path}`;
+const WORK = "find . ../engine -name '.fleet-work-*'";
+
+const LAYOUTS = `mkdir -p plain/db mounted outer/child linking fast films btrfs
+  mount -t tmpfs none mounted; mount -t tmpfs none outer/child; ln -s ../fast linking/db; echo rows >file
+  truncate -s 128M ../image; mkfs.btrfs -q ../image; mount -o loop ../image btrfs
+  btrfs -q subvolume create btrfs/sub; mkdir -p btrfs/app/db; chattr +C btrfs/sub btrfs/app/db
+  echo film >plain/film; ln plain/film films/film`;
+const NAMES = [
+  "plain",
+  "plain/db",
+  "mounted",
+  "outer",
+  "linking",
+  "linking/db",
+  "films",
+  "file",
+  "btrfs/sub",
+  "btrfs/app",
+];
+const FILLED = ["plain/db", "mounted", "outer", "outer/child", "fast", "btrfs/sub", "btrfs/app/db"];
+
+for (const source of SOURCES) {
+  test(`a ${source} comes back exactly into the same folders, and so does the data that it sets aside`, async () => {
+    await using node = await replacingNode([LAYOUTS, ...FILLED.map(addOddities)].join("\n"));
+    const print = () => node.print(...NAMES, "fast");
+    const identity = () =>
+      node.sh(`stat -c '%n %d %i' ${FILLED.join(" ")} plain/db/odd/deep/er
+      lsattr -d btrfs/sub btrfs/sub/odd/same-size btrfs/app/db/odd/same-size`);
+    const [saved, folders, request] = [
+      await print(),
+      await identity(),
+      await node[source](...NAMES),
+    ];
+    await node.sh(
+      [...FILLED.map(damageOddities), "echo bad >file; mv films/film films/moved"].join("\n"),
+    );
+    const damaged = await print();
+    await node.step("stage", request);
+    assert.equal(await print(), damaged);
+    const results = await node.step("replace", request);
+    assert.deepEqual([await print(), await identity()], [saved, folders]);
+    assert.equal(await node.sh(`find ${FILLED.join(" ")} -name '.fleet-*'`), "");
+    node.restart();
+    assert.deepEqual(await node.step("replace", request), results);
+    await node.step("replace", node.from("aside", NAMES, request.at));
+    assert.equal(await print(), damaged);
+  });
+
+  test(`a ${source} brings back a lost link, and the data behind it`, async () => {
+    await using node = await replacingNode(
+      "mkdir data fast; echo rows >fast/f; ln -s ../fast data/db",
+    );
+    const [saved, request] = [
+      await node.print("data", "fast"),
+      await node[source]("data", "data/db"),
+    ];
+    await node.sh("rm -r data/db fast; mkdir data/db; echo empty >data/db/f");
+    await node.step("replace", request);
+    assert.equal(await node.print("data", "fast"), saved);
+  });
+
+  test(`on a disk that is 60 % full, a ${source} needs room only for what differs`, async () => {
+    await using node = await replacingNode(`mount -o remount,size=64m ../engine; mkdir library db
+      ${addOddities("library")}; ${
+      random(12, "library/film")
+    }; echo a >library/late; echo rows >db/f`);
+    const [saved, request] = [
+      await node.print("library", "db"),
+      await node[source]("library", "db"),
+    ];
+    await node.sh(`${damageOddities("library")}; echo new >library/photo; echo bad >db/f`);
+    assert.deepEqual(keptOf(await node.step("plan", request)), ["changes", "whole"]);
+    await node.step("stage", request);
+    await node.sh("cd library; touch -r late ../time; echo b >late; touch -r ../time late");
+    assert.deepEqual(keptOf(await node.step("replace", request)), ["changes", "whole"]);
+    assert.equal(await node.print("library", "db"), saved);
+    const { path } = node.aside().find(({ kind }) => kind === "changes")!;
+    assert.equal(await node.sh(`cd ${path}; cat photo late; ls`), "new\nb\nlate\nodd\nphoto\n");
+    await assert.rejects(
+      node.step("plan", node.from("aside", ["library"], request.at)),
+      /has only the files/,
+    );
+  });
+}
+
+test("old files are deleted only with consent, after the stop, and if the backup can be read", async () => {
+  await using node = await replacingNode(`mkdir db; ${random(12, "db/table")}`);
+  const [saved, request] = [await node.print("db"), await node.repository("db")];
+  await node.sh(random(12, "db/table"));
+  const [damaged, consented] = [await node.print("db"), { ...request, mayOverwrite: true }];
+  await assert.rejects(
+    node.step("stage", request),
+    /needs 13 MB, and its disk has 8 MB free: .*--overwrite/,
+  );
+  await node.sh(
+    "cp -r ../repository ../whole; find ../repository/data -size +100k -exec shred -n 1 -x {} +",
+  );
+  await assert.rejects(node.step("replace", consented), { kind: "unavailable" });
+  await node.sh("cp -rT ../whole ../repository");
+  await node.step("complete", consented);
+  assert.equal(await node.print("db"), damaged);
+  assert.deepEqual(keptOf(await node.step("replace", consented)), ["nothing"]);
+  assert.deepEqual([await node.print("db"), node.aside()], [saved, []]);
+  await node.sh(`rm db/table; ${random(12, "other")}`);
+  await assert.rejects(
+    node.step("plan", { ...consented, at: new Date().toISOString() }),
+    /the new data of .* needs 13 MB/,
+  );
+});
+
+test("lost folders come back with the owners and modes of their parents, and staged data goes", async () => {
+  await using node = await replacingNode(`mkdir -p home/apps/data; ${random(9, "home/apps/data/f")}
+    chown -R 1000:1000 home; chmod 700 home`);
+  const owners = () => node.sh("stat -c '%u %g %a' home home/apps home/apps/data/f");
+  const [saved, request] = [await owners(), await node.repository("home/apps/data")];
+  await node.sh("rm -r home");
+  for (
+    const end of [
+      () => node.step("drop", request),
+      () => (node.restart(), node.volumes().received.recover(signal)),
+    ]
+  ) {
+    await node.step("stage", request);
+    assert.notEqual(await node.sh(WORK), "");
+    await end();
+    assert.equal(await node.sh(WORK), "");
+  }
+  await node.step("replace", request);
+  assert.equal(await owners(), saved);
+});
+
+test("a link and a mount that were added after the backup stay", async () => {
+  await using node = await replacingNode("mkdir -p data/db; echo rows >data/db/f");
+  const request = await node.repository("data", "data/db");
+  await node.sh(`mv data/db fast; ln -s ../fast data/db; echo bad >fast/f
+    mkdir data/films; mount -t tmpfs none data/films; echo film >data/films/f`);
+  await node.step("replace", request);
+  assert.equal(await node.sh("readlink data/db; cat fast/f data/films/f"), "../fast\nrows\nfilm\n");
+});
+
+test("the next agent finishes a swap that was interrupted at any rename, and no task starts before", async () => {
+  await using node = await replacingNode(
+    `mkdir -p data/child data/sub; mount -t tmpfs none data/child
+    for f in f child/f sub/f; do echo saved >data/$f; done`,
+  );
+  const [saved, { move }] = [await node.print("data"), OpenFolder.prototype];
+  for (let allowed = 0;; allowed++) {
+    const request = await node.checkpoint("data");
+    await node.sh("echo bad >data/f; echo bad >data/child/g; mv data/sub data/other");
+    let left = allowed;
+    OpenFolder.prototype.move = function (...args) {
+      return left-- > 0 ? move.apply(this, args) : Promise.reject(new Error("power cut"));
+    };
+    await node.step("replace", request).catch(() => {}).finally(() =>
+      OpenFolder.prototype.move = move
+    );
+    if (left >= 0) return assert.ok(allowed > 8);
+    assert.throws(
+      () => node.volumes().received.replacer.swaps.checkWhole([`${node.disk}/data/sub`]),
+      /power cut/,
+    );
+    node.restart();
+    await node.volumes().received.recover(signal);
+    assert.equal(await node.print("data"), saved);
+    const { "": top, "/child": child } = node.aside().at(-1)!.pieces!;
+    assert.equal(
+      await node.sh(`cat '${top}/f' '${top}/other/f' '${child}/g'`),
+      "bad\nsaved\nbad\n",
+    );
+  }
+});
+
+for (const isCleared of [false, true]) {
+  test(`a swap of 0.3.0 in a mount point is finished ${isCleared ? "after" : "before"} the old entries are out`, async () => {
+    await using node = await replacingNode(`mkdir data; mount -t tmpfs none data; cd data
+      mkdir -p .fleet-old/a .fleet-new/d ${isCleared ? ".fleet-old/b c" : "b .fleet-new/c"}`);
+    const path = `${node.disk}/data`;
+    const [staged, parked] = [`${path}/.fleet-new`, `${path}/.fleet-old`];
+    writeNote(`${node.own}/swaps/a`, { path, staged, parked, isMountPoint: true, isCleared });
+    await node.volumes().received.recover(signal);
+    assert.equal(await node.sh("cd data; echo * .fleet*/*"), "c d .fleet-old/a .fleet-old/b\n");
+  });
+}

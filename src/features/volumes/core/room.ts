@@ -1,0 +1,46 @@
+/** Decides how much old data a replacement sets aside, from the room on one disk. */
+import type { Kept } from "../model/replacement.ts";
+
+const MAX_SPARE_BYTES = 256 * 1024 * 1024;
+const SPARE_PART = 0.02;
+
+/** Old data and checkpoints may take this part of the room on a disk that is not their own. */
+export const FOREIGN_PART = 0.5;
+
+/** The room that must stay free on a disk of this size. */
+export const spareBytes = (total: number): number =>
+  Math.min(MAX_SPARE_BYTES, Math.round(total * SPARE_PART));
+
+/** The bytes that one folder's replacement needs. */
+export interface Need {
+  /** To stage all of the new data. */
+  readonly whole: number;
+  /** To stage only the files that differ. */
+  readonly changes: number;
+  /** The room that deleting the differing old files gives. */
+  readonly freed: number;
+  /** Whether files have hard links. Staging only one side of a link would break it. */
+  readonly hasLinks: boolean;
+}
+
+/**
+ * Keeps as much as fits. Small folders stay whole first, so a database beside a large library does.
+ * Returns undefined if the new data does not fit at all.
+ */
+export function chooseKept(needs: readonly Need[], room: number): Kept[] | undefined {
+  const kept = new Map<Need, Kept>();
+  let left = needs.reduce((sum, { changes }) => sum - changes, room);
+  for (const need of needs.toSorted((a, b) => b.freed - a.freed)) {
+    if (left >= 0) break;
+    kept.set(need, "nothing");
+    left += need.freed;
+  }
+  if (left < 0) return undefined;
+  const extra = ({ whole, changes }: Need) => whole - changes;
+  for (const need of needs.toSorted((a, b) => extra(a) - extra(b))) {
+    if (kept.has(need) || need.hasLinks || extra(need) > left) continue;
+    kept.set(need, "whole");
+    left -= extra(need);
+  }
+  return needs.map((need) => kept.get(need) ?? "changes");
+}
