@@ -1,6 +1,6 @@
 /** Divides data into areas. An area is a tree within one zone, so renames can replace its files. */
 import { FleetError } from "../../../../base/errors.ts";
-import { LOST_AND_FOUND } from "../folders.ts";
+import { exists, LOST_AND_FOUND } from "../folders.ts";
 import { mountOf, mountsInside, readMounts } from "../mounts.ts";
 import { foldersOf } from "./entries.ts";
 import { OpenFolder } from "./open_folder.ts";
@@ -28,7 +28,7 @@ export function checkReplaceable(path: string): void {
     ...isMountPoint(path) ? [path] : [],
     ...mountsInside(readMounts(), path).map((m) => m.path),
   ];
-  const file = mounts.find((mount) => !isDirectory(mount));
+  const file = mounts.find((mount) => exists(mount) && !isDirectory(mount));
   if (file) {
     throw new FleetError("invalid", `${path} cannot be replaced: unmount the file ${file} first`);
   }
@@ -82,7 +82,7 @@ export async function areasOf(
 /** The mounts, subvolumes and outermost folders with `+C` below a path. */
 async function zonesBelow(top: string): Promise<string[]> {
   const mounts = readMounts();
-  const inside = mountsInside(mounts, top);
+  const inside = mountsInside(mounts, top).filter(({ path }) => exists(path));
   const found = inside.map(({ path }) => below(top, path)!);
   if (![mountOf(mounts, top), ...inside].some(({ type }) => type === "btrfs")) return found;
   const parents: { dev: number; isNoCow: boolean }[] = [];
