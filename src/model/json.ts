@@ -38,6 +38,8 @@ export function map<S extends v.GenericSchema>(value: S) {
 export const labels = map(str);
 
 export const oneOf = v.picklist;
+/** One of several objects, which differ in the given field. */
+export const variant = v.variant;
 
 export type Infer<S extends v.GenericSchema> = DeepReadonly<v.InferOutput<S>>;
 

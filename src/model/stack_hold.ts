@@ -1,17 +1,13 @@
 /** The refusal of changes during a safe update, whose way back would undo them. */
-import { FleetError } from "../base/errors.ts";
+import type { FleetError } from "../base/errors.ts";
 import type { Service } from "./service.ts";
 import type { View } from "./view.ts";
+import { busyWith } from "./job.ts";
 
 type Labelled = { readonly Labels?: Readonly<Record<string, string>> };
 const stackOf = ({ Labels }: Labelled): string => Labels?.["com.docker.stack.namespace"] ?? "";
 
-/** Its kind makes deployments from Git try again. */
-export const beingUpdated = (stack: string): FleetError =>
-  new FleetError(
-    "unavailable",
-    `the stack ${stack} is being updated: wait for that, or run fleet stack cancel ${stack}`,
-  );
+export const beingUpdated = (Stack: string): FleetError => busyWith({ Kind: "update", Stack });
 
 /** @throws FleetError unavailable */
 export function checkNotHeld({ Hold, Spec }: Service): void {

@@ -100,14 +100,29 @@ export const VolumeJob = obj({
   Phase: oneOf(["wait", "run", "stop"]),
   Bytes: opt(int),
   Total: opt(int),
-  /** Set if this only reserves the volume for the job of a whole stack. Needs level 3. */
+  /** With these three, level 3 stores a {@link StackReservation} as a job. */
   Stack: opt(str),
-  /** All nodes on which a stack's job keeps the tasks stopped, because replicas share a name. */
   Nodes: opt(list(str)),
-  /** Set if a safe update of `Stack` has reserved the volume, and does the work. Needs level 3. */
   OfUpdate: opt(bool),
 });
 export type VolumeJob = Infer<typeof VolumeJob>;
+
+/** Keeps other work away from a volume during the job `ID` of a whole stack. Needs level 4. */
+export const StackReservation = obj({
+  ID: str,
+  Kind: oneOf(["update", "backup", "restore"]),
+  Stack: str,
+  StartedAt: str,
+  /** One of the nodes on which the job works with the data. */
+  NodeID: str,
+  /** Set until the job has its turn. */
+  Waits: opt(bool),
+  /** The nodes on which no task may use the data now. */
+  Stops: opt(list(str)),
+  /** Set if the job restores the data: the slots that use it afterwards. */
+  Slots: opt(list(str)),
+});
+export type StackReservation = Infer<typeof StackReservation>;
 
 /** The result of a backup, a restore, or a check of a backup. */
 export const JobResult = obj({
@@ -159,6 +174,7 @@ export const backupFields = {
   Awaited: opt(list(AwaitedData)),
   BackupPlan: opt(BackupPlan),
   Job: opt(VolumeJob),
+  Reserved: opt(StackReservation),
   LastBackup: opt(JobResult),
   /** The last successful backup, if a later one has failed. */
   GoodBackup: opt(JobResult),

@@ -10,14 +10,16 @@ import { dataOf, nextTaskOf } from "../data/task_data.ts";
 import { withPlace } from "../data/uses.ts";
 import { canonical } from "../../model/json.ts";
 import { Volume } from "../../model/volume.ts";
+import { reservationOf } from "../data/reservation.ts";
 
 /** Stores a volume's record if it has changed, and removes a record with nothing left in it. */
 export function saveVolume(tx: Transaction, changed: Volume): void {
   const volume = withoutRemovedNodes(tx, withoutFound(tx, changed));
   const stored = tx.get("volume", volume.ID);
-  const { Places, CopyPlan, Move, Copies, BackupPlan, Job, Awaited } = volume;
+  const { Places, CopyPlan, Copies, BackupPlan, Awaited } = volume;
   if (
-    Places.length === 0 && !CopyPlan && !Move && !Copies?.length && !BackupPlan && !Job && !Awaited
+    Places.length === 0 && !CopyPlan && !Copies?.length && !BackupPlan && !reservationOf(volume) &&
+    !Awaited
   ) {
     if (stored) tx.remove("volume", volume.ID);
   } else if (!stored) tx.create("volume", volume);

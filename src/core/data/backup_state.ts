@@ -6,7 +6,7 @@ import type { Volume, VolumePlace } from "../../model/volume.ts";
 import { kinship } from "../../model/volume_backup.ts";
 import type { JobResult } from "../../model/volume_backup.ts";
 import { homeOf, slotsAtHome } from "./home.ts";
-import { serviceOfSlot } from "./task_data.ts";
+import { isBeingRestored, reservationOf } from "./reservation.ts";
 
 /** How late a scheduled backup may be before users are warned. */
 const LATE_MS = 60 * 60_000;
@@ -57,11 +57,12 @@ export const failedBackup = ({ LastBackup, Places }: Volume): JobResult | undefi
 
 /** Why the volume's backup has failed or is overdue; undefined if there is no problem. */
 export function backupTrouble(volume: Volume, nowMs: number): string | undefined {
-  const { BackupPlan: plan, LastBackup, Job } = volume;
+  const { BackupPlan: plan, LastBackup } = volume;
+  const job = reservationOf(volume);
   if (LastBackup?.Problem !== undefined) return `the last backup failed: ${LastBackup.Problem}`;
   const failed = failedBackup(volume);
   if (failed) return `the last backup of one node's data failed: ${failed.Problem}`;
-  if (!plan || (Job?.Kind === "backup" && Job.Phase !== "wait")) return undefined;
+  if (!plan || (job?.Kind === "backup" && !job.Waits)) return undefined;
   return lateness(nextBackupMs(volume, timeMs(goodBackup(volume)?.At ?? plan.Since)), nowMs);
 }
 
@@ -72,31 +73,16 @@ export function lateness(due: number | undefined, nowMs: number): string | undef
   return `a backup is overdue since ${since} UTC`;
 }
 
-/** Whether the task must stay stopped because the volume is being backed up or restored. */
+/** Whether the task must stay stopped because the volume is being moved, backed up or restored. */
 export function isStopped(volume: Volume, task: Task): boolean {
-  const { Job } = volume;
-  if (Job?.Phase !== "stop") return false;
+  const { Stops, Slots = [] } = reservationOf(volume) ?? {};
+  if (!Stops) return false;
   const slot = slotName(task);
   // The scheduler asks again when it has chosen a node for a task without data.
   const nodeId = task.NodeID ?? homeOf(volume, slot)?.NodeID ?? "";
-  if ((Job.Nodes ?? [Job.NodeID]).includes(nodeId)) return true;
+  if (Stops.includes(nodeId)) return true;
   // A restore also stops those tasks on other nodes that will use the restored data afterwards.
-  return Job.Kind === "restore" && restoredSlots(volume).includes(slot);
-}
-
-/**
- * Returns the slots that will use the data of the volume's running restore. The job of an older
- * version does not name them. A slot is then included if its data is on the job's node, or if no
- * other slot of its service has used the volume.
- */
-export function restoredSlots(volume: Volume): readonly string[] {
-  const { Slots, NodeID } = volume.Job!;
-  if (Slots) return Slots;
-  const slots = [...new Set(volume.Places.flatMap(({ Users = [] }) => Users.map((u) => u.Slot)))];
-  return slots.filter((slot) =>
-    homeOf(volume, slot)?.NodeID === NodeID ||
-    slots.every((other) => other === slot || serviceOfSlot(other) !== serviceOfSlot(slot))
-  ).sort();
+  return Slots.includes(slot);
 }
 
 /**
@@ -105,11 +91,11 @@ export function restoredSlots(volume: Volume): readonly string[] {
  * volume too, because running with only part of its data restored could damage the rest.
  */
 export function restoredNext(volumes: readonly Volume[]): Volume | undefined {
-  return volumes.find(({ ID, Job }) =>
-    Job?.Kind === "restore" &&
+  return volumes.find((volume) =>
+    isBeingRestored(volume) &&
     volumes.some(({ ID: other, LastRestore: done }) =>
-      other !== ID && done !== undefined && done.Problem === undefined &&
-      timeMs(done.At) >= timeMs(Job.StartedAt)
+      other !== volume.ID && done !== undefined && done.Problem === undefined &&
+      timeMs(done.At) >= timeMs(reservationOf(volume)!.StartedAt)
     )
   );
 }

@@ -22,6 +22,7 @@ import { waysOut } from "./ways_out.ts";
 import type { WayOut } from "./ways_out.ts";
 import { siblingsOf } from "./whereabouts.ts";
 import type { Whereabouts } from "./whereabouts.ts";
+import { reservationOf } from "./reservation.ts";
 
 const DAY_MS = 24 * 60 * 60_000;
 
@@ -41,8 +42,11 @@ export const nameOfPlace = (view: View, { NodeID, NodeName }: VolumePlace): stri
   NodeName ?? nameOfNode(view, NodeID);
 
 /** Explains why a task waits for data that is being moved, backed up or restored, or fails over. */
-export function waitsForWork(view: View, { ID, Move, Job, Places }: Volume): Wait {
-  const work = Places.some(({ Adopting }) => Adopting) ? "copy" : Job?.Kind ?? "move";
+export function waitsForWork(view: View, volume: Volume): Wait {
+  const { ID, Move, Places } = volume;
+  const work = Places.some(({ Adopting }) => Adopting)
+    ? "copy"
+    : reservationOf(volume)?.Kind ?? "move";
   const Problem = Move?.Phase === "switch"
     ? `waits for ${dataTitle(ID)}, which is being moved to ${nameOfNode(view, Move.To)}`
     : `waits for the ${work} of ${dataTitle(ID)}`;

@@ -21,13 +21,11 @@ export function switching(view: View, task: Task): Volume | undefined {
 }
 
 /**
- * Whether a move or a failover is replacing the task's data. Replicas on other nodes have their
+ * Whether a failover is replacing the task's data. Replicas on other nodes have their
  * own data and keep running.
  */
 function isReplaced(view: View, volume: Volume, task: Task): boolean {
   const nodeId = task.NodeID ?? homeOf(volume, slotName(task))?.NodeID ?? "";
-  const { Move } = volume;
-  if (Move?.Phase === "switch" && (nodeId === Move.From || nodeId === Move.To)) return true;
   // A lost node cannot finish a failover. Its tasks then wait as for any other lost data.
   const isThere = task.NodeID !== undefined || view.get("node", nodeId)?.Status.State === "ready";
   return isThere && placeOn(volume, nodeId)?.Adopting === true;

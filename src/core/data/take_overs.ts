@@ -10,6 +10,7 @@ import { MIN_TAKE_OVER_MS } from "./lease.ts";
 import { hasLeft, hasStopped } from "./lease_terms.ts";
 import { hasDataLevel } from "./looks.ts";
 import { obstacle, usersOn } from "./obstacles.ts";
+import { mayBeReplaced } from "./reservation.ts";
 
 /** A machine that has just joined again has this long to report the data that it kept. */
 const REJOIN_MS = 2 * 60_000;
@@ -73,9 +74,7 @@ export function dueTakeOvers(
 export function isLostForGood(view: View, set: CopiedSet, nowMs: number, lapse?: Lapse): boolean {
   const { names, from, plan } = set;
   const volumes = names.map((name) => view.get("volume", name)!);
-  if (volumes.some(({ Move, Job }) => Move || Job?.OfUpdate || Job?.Kind === "restore")) {
-    return false;
-  }
+  if (volumes.some(mayBeReplaced)) return false;
   const node = view.get("node", from);
   if (!node) {
     const name = placeOn(volumes[0], from)?.NodeName ?? "";

@@ -14,12 +14,14 @@ import { forgetHistory } from "./core/history_config.ts";
 import { longCall } from "../../roles/exchange/node_calls.ts";
 import type { Host } from "../node_part.ts";
 import { findProjects } from "./adapters/compose_projects.ts";
+import { deploymentJobs } from "./core/running_jobs.ts";
 
 export const stacks: Feature<Pick<Host, "engine">> = {
   name: "stacks",
   level: 3,
   tables: { stack: Stack, version: Version, deployment: Deployment, edit: Edit },
   methods,
+  jobs: deploymentJobs,
   audited: { stack: "name" },
   afterEdit: noteEdit,
   stackRestorer,

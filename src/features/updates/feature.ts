@@ -1,7 +1,7 @@
 import type { NodeCalls } from "../../roles/exchange/node_calls.ts";
 import type { Feature } from "../feature.ts";
 import { registriesOf } from "./adapters/registries.ts";
-import { begin, cancel, forgetJobs } from "./core/job.ts";
+import { begin, forgetJobs } from "./core/job.ts";
 import { methods } from "./core/methods.ts";
 import { planIfSafe } from "./core/plan.ts";
 import { forgetResults, keepsFile, refuseDuringUpdate } from "./core/records.ts";
@@ -17,6 +17,7 @@ import { outdatedRoutes } from "./routes/outdated.ts";
 import { updateRoutes } from "./routes/updates.ts";
 import { updateCalls } from "./wiring/node_calls.ts";
 import { updateNews } from "./core/news.ts";
+import { updateJobs } from "./core/running_jobs.ts";
 
 export const updates: Feature<{ readonly registries: Registries; readonly calls: NodeCalls }> = {
   name: "updates",
@@ -24,7 +25,8 @@ export const updates: Feature<{ readonly registries: Registries; readonly calls:
   tables: { tag: Tag, update: StackUpdates },
   methods: { ...methods, ...updateMethods },
   audited: { outdated: "cluster", update: "name" },
-  safeUpdates: { plan: planIfSafe, begin, cancel },
+  safeUpdates: { plan: planIfSafe, begin },
+  jobs: updateJobs,
   settle: refuseDuringUpdate,
   keeps: keepsFile,
   afterConfigRemoval: forgetResults,

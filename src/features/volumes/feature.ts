@@ -28,6 +28,7 @@ import { doubtLeases } from "./core/control/volume_leases.ts";
 import { leftTimes } from "./leader/left_times.ts";
 import { checkpoints } from "./core/control/checkpoints.ts";
 import { checkOwnData } from "./routes/stack_rehearsal.ts";
+import { dataJobs } from "./core/control/running_jobs.ts";
 
 export const volumes: Feature<OwnVolumes> = {
   name: "volumes",
@@ -36,6 +37,7 @@ export const volumes: Feature<OwnVolumes> = {
   figures: [...figures, ...stackFigures],
   tables: { volume: Volume, backup: StackBackups },
   methods,
+  jobs: dataJobs,
   nodesData,
   reconcilers: () => [leftTimes],
   checkpoints,

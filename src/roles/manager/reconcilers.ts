@@ -26,6 +26,7 @@ import { homeOf } from "../../core/data/home.ts";
 import { holdOf } from "../../model/task.ts";
 import type { Volume, VolumePlace } from "../../model/volume.ts";
 import { switchSubnet } from "../../core/orchestrator/next_subnet.ts";
+import { reservationOf } from "../../core/data/reservation.ts";
 
 /** The tables that {@link serviceKeys} looks at. */
 const SERVICE_TABLES = ["service", "task", "node", "cluster"] as const;
@@ -112,13 +113,9 @@ export function enforcerReconciler(random: Random): Reconciler {
     tables: ["volume", "task", "node"],
     allKeys: (view) => [...view.all("node")].map(({ ID }) => ID).sort(),
     *keysOf(change, view) {
-      if (change.table === "volume" && change.object.Move?.Phase === "switch") {
-        yield change.object.Move.From;
-        yield change.object.Move.To;
-      }
-      if (change.table === "volume" && change.object.Job?.Phase === "stop") {
-        for (const { ID } of view.all("node")) yield ID;
-      }
+      const job = change.table === "volume" ? reservationOf(change.object) : undefined;
+      // A restore also stops its slots' tasks on other nodes.
+      if (job?.Stops) yield* job.Slots ? [...view.all("node")].map(({ ID }) => ID) : job.Stops;
       if (change.table === "volume" && concernsItsTasks(change.object, change.previous)) {
         for (const { NodeID } of change.object.Places) yield NodeID;
       }

@@ -23,6 +23,7 @@ import { servicesOf } from "./data_list.ts";
 import { lastImages } from "./older_images.ts";
 import { currentVersion } from "./history.ts";
 import { stackOf } from "./old_versions.ts";
+import { isBeingRestored, reservationOf } from "../../../core/data/reservation.ts";
 
 export interface Leaving {
   readonly stack: string;
@@ -179,15 +180,17 @@ function checkWay(view: View, { stack, nodeId, request }: Leaving, one: Homecomi
   const { Name, To, Node, NodeID } = one;
   const refuse = (why: string) => refuseEject(stack, `${dataTitle(Name)} ${why}`);
   const volume = view.get("volume", Name)!;
-  const { Move, Job } = volume;
+  const [{ Move }, job] = [volume, reservationOf(volume)];
   if (view.get("node", NodeID)?.Status.State !== "ready") {
     refuse(`is on ${Node}, which does not answer: bring it back, or see "fleet doctor"`);
   }
-  if (Move && Move.To !== nodeId || Job?.Kind === "restore" || placeOn(volume, NodeID)?.Adopting) {
+  if (Move && Move.To !== nodeId || isBeingRestored(volume) || placeOn(volume, NodeID)?.Adopting) {
     refuse("is being moved or restored: wait for that");
   }
   if (NodeID === nodeId && Name === To) return;
-  if (Job) refuse(`has a ${Job.Kind} under way: wait for that`);
+  if (job && !Move) {
+    refuse(`has ${job.Kind === "update" ? "an" : "a"} ${job.Kind} under way: wait for that`);
+  }
   const stranger = [...view.all("service")].find((service) =>
     stackOf(service) !== stack && !service.Spec.Mode?.Global &&
     commonMounts(service.Spec.TaskTemplate).some(({ name }) =>

@@ -8,6 +8,7 @@ import type { View } from "../../../model/view.ts";
 import type { LostData } from "../model/lost_data.ts";
 import { withMounts } from "./mounts.ts";
 import type { Need } from "./needed_data.ts";
+import { isBeingRestored } from "../../../core/data/reservation.ts";
 
 const READ_ONLY = 'if a build replaces the folder and the service only reads it, add ":ro" to it';
 
@@ -19,9 +20,9 @@ export interface Loss extends LostData {
 /** One entry for each volume or folder and node. A move or a restore brings its data by itself. */
 export function lostData(view: View, needs: readonly Need[], nowMs: number): Loss[] {
   const lost = needs.filter(({ name, task, places }) => {
-    const { Move, Job } = view.get("volume", name) ?? {};
+    const volume = view.get("volume", name);
     return places.length > 0 && places.every(({ GoneAt, Adopting }) => GoneAt && !Adopting) &&
-      !Move && Job?.Kind !== "restore" && !isLabelledAnywhere(view, task);
+      !volume?.Move && !isBeingRestored(volume) && !isLabelledAnywhere(view, task);
   }).flatMap((need) => need.places.map((place) => ({ ...need, place })));
   return [...Map.groupBy(lost, ({ name, place }) => `${place.NodeID} ${name}`).values()].map(
     (same) => {

@@ -12,11 +12,9 @@ import { DEFAULT_TIMEOUT_MS, recordId } from "../model/stack.ts";
 import type { Deployment, Progress, StackData } from "../model/stack.ts";
 import { noteOneOffVolumes, storeStack, withOneOffs } from "./data_list.ts";
 import { settleEdits } from "./edits.ts";
-import type { FileEdits } from "./edits.ts";
 import { currentVersion, findVersion, historyOf } from "./history.ts";
 import { advance } from "./job.ts";
 import { keepVersion, MAX_SENTENCE_CHARS } from "./keep_version.ts";
-import type { NewVersion } from "./keep_version.ts";
 import { handBack } from "./handed_back.ts";
 import type { HandedBack } from "./handed_back.ts";
 import { withCurrentIds } from "./writes.ts";
@@ -29,6 +27,9 @@ import { checkNotHeld } from "../../../model/stack_hold.ts";
 import { isRepeated } from "./repeats.ts";
 import { safeUpdatesOf } from "./safe_updates.ts";
 import { currentDeployment } from "../model/revival.ts";
+import { cancelling } from "../../../core/control/jobs.ts";
+import type { CancelMethod } from "../../../core/control/jobs.ts";
+import type { DeploymentOrder } from "../model/order.ts";
 
 /** Time for the tasks to stop, in addition to their grace period. */
 const STOP_MARGIN_MS = 120_000;
@@ -40,38 +41,16 @@ export interface FreedSubnet {
   readonly subnet: string;
 }
 
-interface Writes {
-  readonly name: string;
-  readonly writes?: readonly Write[];
-  readonly freed?: readonly FreedSubnet[];
-  /** The newest version that has run, as the plan has seen it. */
-  readonly basedOn?: number;
-}
+type Writes = Pick<DeploymentOrder, "name" | "writes" | "freed" | "basedOn">;
 
 interface Methods {
   /** Makes the writes, stores the version and starts its deployment: all of that, or nothing. */
   "stack.deploy": {
-    args: Writes & {
-      author: string;
-      version: NewVersion;
-      /** The services to wait for. */
-      services: readonly Pick<Progress, "Name" | "Changed" | "Held">[];
-      /** The services of the file that the deployment leaves out. */
-      others?: readonly string[];
-      /** The services whose tasks all begin anew, although no write may change them. */
-      restarted?: readonly string[];
-      /** The number of the version whose checkpoint is back. */
-      undoesAfter?: number;
-      job?: Partial<Pick<Deployment, "Goal" | "TimeoutMs" | "FailsFast">>;
-      data?: readonly StackData[];
-      edits?: FileEdits;
-      /** The lost data that the person gives up. */
-      givenUp?: readonly DataOnNode[];
-    };
+    args: DeploymentOrder;
     result: { number: number; deployment: Deployment };
   };
   /** Begins a safe update, which makes this deployment once its checkpoint exists. */
-  "stack.deploy-safely": { args: Methods["stack.deploy"]["args"]; result: { id: string } };
+  "stack.deploy-safely": { args: DeploymentOrder; result: { id: string } };
   /** Makes the writes of a deployment that do not fit in its entry of the log. */
   "stack.write": { args: Writes; result: null };
   /** Makes the writes for the one-off container `service`, and begins its client's lease. */
@@ -92,8 +71,7 @@ interface Methods {
   };
   /** Records where the folders of a stack are after its way back to Docker Compose. */
   "stack.eject": { args: HandedBack; result: null };
-  /** Stops the updates that the current deployment has begun. */
-  "stack.cancel": { args: { name: string }; result: null };
+  "stack.cancel": CancelMethod;
   /** Stores the verdict of a client of 0.2.0. */
   "stack.conclude": {
     args: { name: string; number: number; result: "converged" | "failed"; reason: string };
@@ -190,26 +168,15 @@ export const methods: Handlers<keyof Methods> = {
     handBack(tx, folders);
     return null;
   },
-  "stack.cancel"(context, { name }) {
-    const { tx } = context;
-    if (safeUpdatesOf(tx)?.cancel(context, name)) return null;
-    const open = currentDeployment(tx, name);
-    if (open?.Step !== "judge") {
-      throw new FleetError(
+  "stack.cancel": cancelling(
+    "stack",
+    ["update", "rollback", "deployment", "removal"],
+    (name) =>
+      new FleetError(
         "conflict",
         `no deployment of ${name} is under way: "fleet stack rollback ${name}" undoes the last one`,
-      );
-    }
-    for (const { ID, Changed } of open.Services) {
-      const service = tx.get("service", ID);
-      if (!Changed || service?.UpdateStatus?.State !== "updating") continue;
-      const { Order: _, ...status } = service.UpdateStatus;
-      const paused = { State: "paused", Message: "the deployment was cancelled" } as const;
-      tx.update("service", { ...service, UpdateStatus: { ...status, ...paused } });
-    }
-    tx.update("deployment", { ...open, Step: "done", Result: "cancelled" });
-    return null;
-  },
+      ),
+  ),
   "stack.conclude"({ tx }, { name, number, result: Result, reason }) {
     const record = tx.get("deployment", findVersion(tx, name, number).version.ID);
     // The wait for a replaced version has watched the tasks of a newer one.

@@ -19,6 +19,7 @@ import type { Task } from "../../../model/task.ts";
 import { dataNames } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
 import { sentenceOf } from "../../../model/wait.ts";
+import { reservationOf } from "../../../core/data/reservation.ts";
 
 /** Further replicas count as placed. */
 const MAX_TRIED = 1_000;
@@ -116,8 +117,8 @@ function allocated(view: View, task: Task): Task {
 function hasSettledData(view: View, task: Task): boolean {
   const names = dataNames(task);
   return names.length > 0 && names.every((name) => {
-    const { Move, Job, Copies = [] } = view.get("volume", name) ?? {};
-    return !Move && !Job &&
+    const { Copies = [] } = view.get("volume", name) ?? {};
+    return !reservationOf(view.get("volume", name)) &&
       Copies.every(({ From }) => view.get("node", From)?.Status.State === "ready");
   });
 }

@@ -18,8 +18,6 @@ interface SafeUpdates {
     isWanted: boolean | undefined,
   ): UpdatePlan | undefined;
   begin(context: ControlContext, wish: ControlArgs<"stack.deploy">): { id: string };
-  /** Returns false if the stack is not being updated safely. */
-  cancel(context: ControlContext, stack: string): boolean;
 }
 
 declare module "../../../core/control/feature.ts" {

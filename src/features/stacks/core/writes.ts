@@ -1,5 +1,4 @@
 /** Turns a plan into control calls, and makes them in one transaction. */
-import type { ControlArgs } from "../../../core/control/methods.ts";
 import type { FileRequest } from "../../../core/stack/convert_files.ts";
 import { STACK_LABEL } from "../../../core/stack/naming.ts";
 import type { FileStep, StackPlan } from "../../../core/stack/plan.ts";
@@ -8,14 +7,9 @@ import { referencesOf, withIds } from "../../../core/stack/references.ts";
 import type { NetworkSpec } from "../../../model/network.ts";
 import type { View } from "../../../model/view.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
+import type { Write } from "../model/order.ts";
 
-type Method =
-  | `service.${"create" | "update" | "remove"}`
-  | `network.${"create" | "remove"}`
-  | `${"secret" | "config"}.${"create" | "update" | "rotate"}`;
-
-/** One change of a deployment. Services name their networks, secrets and configs, without ids. */
-export type Write = { [M in Method]: { method: M; args: ControlArgs<M> } }[Method];
+export type { Write };
 
 /** A secret or config in a compose file, and what a deployment does with it. */
 export interface PlannedFile extends FileRequest {

@@ -25,10 +25,6 @@ export const currentDeployment = (view: View, stack: string): Deployment | undef
 export const storedVersion = (view: View, stack: string, number: number): Version | undefined =>
   view.get("version", recordId(stack, number));
 
-/** Whether a deployment of the stack waits for its verdict. */
-export const isDeploying = (view: View, stack: string): boolean =>
-  currentDeployment(view, stack)?.Step === "judge";
-
 /** When the stack's last `fleet down` began, or 0. */
 export function takenDownMs(view: View, stack: string): number {
   const down = view.get("deployment", recordId(stack, "down"));

@@ -46,7 +46,7 @@ const KeptPath = obj({
 });
 
 /** What the person has written. An edit or a rollback reads it again. */
-const sourceFields = {
+export const sourceFields = {
   File: str,
   Project: opt(StackProject),
   /** The project's files that are merged over `File`. */

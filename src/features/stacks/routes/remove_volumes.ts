@@ -14,6 +14,7 @@ import { outsideUser, wasUsedBy } from "../core/own_data.ts";
 import type { UsersByNode } from "../../../model/plain_user.ts";
 import type { Removal } from "../model/request.ts";
 import { IN_PROCESS } from "./deploy.ts";
+import { reservationOf } from "../../../core/data/reservation.ts";
 
 export interface OwnVolume {
   readonly name: string;
@@ -110,7 +111,7 @@ function removalsOf(
   { name, isBound }: OwnVolume,
   { present, users, person }: Answers,
 ): (Removal & { readonly nodeId: string; readonly exists: boolean })[] {
-  const { Places = [], Move, Job } = view.get("volume", name) ?? {};
+  const { Places = [] } = view.get("volume", name) ?? {};
   const dataOn = (id: string) => present.get(id)?.find((data) => data.name === name);
   const ids = [...Places.map(({ NodeID }) => NodeID), ...[...present.keys()].filter(dataOn)];
   const user = outsideUser(view, stack, name) ?? servicesMounting(view, name)[0]?.Spec.Name;
@@ -118,7 +119,8 @@ function removalsOf(
   const silent = Places.find(({ NodeID }) => view.get("node", NodeID) && !present.has(NodeID));
   const failure = silent
     ? `${nameOfPlace(view, silent)} has data of it and does not answer: try again when it is back`
-    : (Move || Job) && "it is being moved, backed up or restored: try again afterwards";
+    : reservationOf(view.get("volume", name)) &&
+      "it is being moved, backed up or restored: try again afterwards";
   return [...new Set(ids)].map((nodeId) => {
     const [place, data] = [Places.find(({ NodeID }) => NodeID === nodeId), dataOn(nodeId)];
     const Node = place ? nameOfPlace(view, place) : nameOfNode(view, nodeId);

@@ -6,7 +6,6 @@ import { FleetError } from "../../../base/errors.ts";
 import { printableSentence } from "../../../base/printable.ts";
 import type { Asker, ControlContext } from "../../../core/control/context.ts";
 import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
-import type { ControlArgs } from "../../../core/control/methods.ts";
 import { perform } from "../../../core/control/perform.ts";
 import { Transaction } from "../../../core/store/transaction.ts";
 import { awaitedServices } from "../../../model/dependencies.ts";
@@ -15,7 +14,6 @@ import type { Service } from "../../../model/service.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import { takenMeanwhile } from "../../../model/shared_names.ts";
 import { isSameSpec } from "../../../model/significant_spec.ts";
-import { beingUpdated } from "../../../model/stack_hold.ts";
 import type { Task } from "../../../model/task.ts";
 import { isUp } from "../../../model/task_restarts.ts";
 import { isTerminal } from "../../../model/task_state.ts";
@@ -37,14 +35,16 @@ import {
   withOneOffs,
 } from "./records.ts";
 import { usableCheckpoint } from "./rollback_plan.ts";
-import { runningJob } from "../../volumes/model/stack_backup.ts";
+import { checkStackFree } from "../../../core/control/jobs.ts";
+import { decode } from "../../../model/json.ts";
+import { maybeJson } from "../../../base/parse_json.ts";
+import { DeploymentOrder } from "../../stacks/model/order.ts";
 
-export type Wish = ControlArgs<"stack.deploy">;
+export type Wish = DeploymentOrder;
 
 /** The app is closed meanwhile. */
 const MAX_TRIAL_MS = 6 * 3_600_000;
 const MAX_REASON_CHARS = 1_000;
-const CANCELLED: Failure = { Reason: "it was cancelled" };
 
 export const specsOf = ({ writes = [] }: Pick<Wish, "writes">): ServiceSpec[] =>
   writes.flatMap((one) =>
@@ -52,7 +52,8 @@ export const specsOf = ({ writes = [] }: Pick<Wish, "writes">): ServiceSpec[] =>
   );
 export const imageOf = (spec: ServiceSpec | undefined): string =>
   spec?.TaskTemplate?.ContainerSpec?.Image ?? "";
-export const wishOf = ({ Wish }: Job): Wish => JSON.parse(Wish!) as Wish;
+export const wishOf = ({ Wish }: Job): Wish =>
+  decode(DeploymentOrder, maybeJson(Wish ?? ""), "the update's deployment");
 
 /** The tasks that may still write. A node that is down stops its own when it is back. */
 export const liveTasks = (view: View, { ID }: Service): Task[] =>
@@ -63,9 +64,7 @@ export const liveTasks = (view: View, { ID }: Service): Task[] =>
 /** @throws FleetError unavailable */
 function checkFree(view: View, stack: string): void {
   checkManagersKnow(view, "updates", "safe updates", 3);
-  if (view.get("update", stack)?.Job) throw beingUpdated(stack);
-  const Kind = runningJob(view, stack);
-  if (Kind) throw new FleetError("unavailable", `a ${Kind} of ${stack} runs: update afterwards`);
+  checkStackFree(view, stack, "update");
   const oneOff = withOneOffs(view, stack).find((one) => one.OneOff && liveTasks(view, one)[0]);
   if (!oneOff) return;
   throw new FleetError(
@@ -288,26 +287,6 @@ export function end(
 
 export const sentence = (text: string): string =>
   printableSentence(text).slice(0, MAX_REASON_CHARS);
-
-/** @throws FleetError conflict while the way back makes progress */
-export function cancel(context: ControlContext, stack: string): boolean {
-  const { tx } = context;
-  const job = tx.get("update", stack)?.Job;
-  if (!job) return false;
-  if (job.Step === "judge") beginUndo(context, stack, { ...job, Cancelled: true }, CANCELLED);
-  else if (job.Step !== "undo") {
-    end(context, stack, job, { Outcome: "unchanged", Failure: CANCELLED, Cancelled: true });
-  } else if (job.Problem === undefined) {
-    throw new FleetError("conflict", `${stack} is going back to its checkpoint: let that finish`);
-  } else {
-    // No version may start by itself on data that is restored in part.
-    const Reason = `its way back was given up (${job.Problem}), and its services were removed`;
-    end(context, stack, job, { Outcome: "failed", Failure: { Reason } });
-    const services = servicesOf(tx, stack).map(({ ID }) => ID);
-    perform(context, "stack.down", { name: stack, services, networks: [] });
-  }
-  return true;
-}
 
 /** A job in a backup of the cluster has ended since, and visitors may have written. */
 export function forgetJobs(tx: Transaction): void {

@@ -5,12 +5,11 @@ import { Transaction } from "../../../core/store/transaction.ts";
 import { cronRule } from "../../../model/cron_rule.ts";
 import { timeMs, timeText } from "../../../model/meta.ts";
 import type { View } from "../../../model/view.ts";
-import { isDeploying } from "../../stacks/model/revival.ts";
 import type { StackUpdates } from "../model/update.ts";
 import { begin, sentence } from "./job.ts";
 import { newImages } from "./new_images.ts";
 import { put, servicesOf } from "./records.ts";
-import { runningJob } from "../../volumes/model/stack_backup.ts";
+import { jobInTheWay } from "../../../core/control/jobs.ts";
 
 /** A turn that comes later would close the app at a time that nobody has chosen. */
 const MAX_LATE_MS = 3 * 3_600_000;
@@ -26,8 +25,9 @@ function isDue({ Settings: { Schedule, Zone = "UTC" }, DueAfter }: StackUpdates,
 export function dueStacks(view: View, nowMs: number): string[] {
   const all = [...view.all("update")];
   if (all.some(({ Job }) => Job?.Author === SCHEDULE && Job.Problem === undefined)) return [];
-  const isBusy = (stack: string) => isDeploying(view, stack) || runningJob(view, stack);
-  return all.filter((one) => !one.Job && isDue(one, nowMs) && !isBusy(one.ID))
+  return all.filter((one) =>
+    !one.Job && isDue(one, nowMs) && !jobInTheWay(view, one.ID, "scheduled")
+  )
     .map(({ ID }) => ID).sort();
 }
 

@@ -15,6 +15,7 @@ import { slotsAtHome } from "../../../core/data/home.ts";
 import { tasksWith } from "./listing.ts";
 import { hasDataLevel } from "../../../core/data/looks.ts";
 import { nameOfNode } from "../../../core/data/reasons.ts";
+import { reservationOf } from "../../../core/data/reservation.ts";
 
 /** How long after a failure a scheduled backup is tried again. */
 export const RETRY_MS = 60 * 60_000;
@@ -75,8 +76,8 @@ export function dueBackups(view: View, nowMs: number): string[] {
 }
 
 export function isBackupDue(view: View, volume: Volume, nowMs: number): boolean {
-  const { BackupPlan: plan, LastBackup, Job } = volume;
-  if (plan?.Schedule === undefined || Job) return false;
+  const { BackupPlan: plan, LastBackup } = volume;
+  if (plan?.Schedule === undefined || reservationOf(volume)) return false;
   if (nextInRound(view, volume, nowMs) !== undefined) return true;
   const isRound = plan.RoundAt !== undefined && hasOwnHistories(view, volume);
   const failedMs = isRound || LastBackup?.Problem === undefined ? undefined : timeMs(LastBackup.At);

@@ -7,6 +7,7 @@ import { copiedSets, copiesOn, hasOtherData, momentOf } from "../../../core/data
 import type { CopiedSet } from "../../../core/data/copied_sets.ts";
 import { placeOn } from "../../../core/data/home.ts";
 import { obstacle, usersOn } from "../../../core/data/obstacles.ts";
+import { reservationOf } from "../../../core/data/reservation.ts";
 
 /** A copy to make now, of all these volumes and folders at one moment. */
 export interface DueCopy {
@@ -53,7 +54,7 @@ function isReadable(view: View, { names, from }: CopiedSet): boolean {
   return source !== undefined && canCopy(source) && names.every((name) => {
     const volume = view.get("volume", name)!;
     const { GoneAt, Adopting } = placeOn(volume, from)!;
-    return !volume.Move && !volume.Job && !GoneAt && !Adopting;
+    return !reservationOf(volume) && !GoneAt && !Adopting;
   });
 }
 

@@ -15,14 +15,13 @@ import type { NodesKey } from "../model/recovery.ts";
 import type { RestorePart } from "../model/snapshot.ts";
 import type { StackJob, StackMoveAnswer, StackPart, StackResult } from "../model/stack_backup.ts";
 import {
-  cancelStackJob,
   endStackJob,
   planStackBackups,
   progressStackJob,
   startStackBackup,
   startStackRestore,
 } from "./control/stack_jobs.ts";
-import { cancelStackMove, moveStack } from "./control/stack_moves.ts";
+import { moveStack } from "./control/stack_moves.ts";
 import {
   planBackups,
   recordKey,
@@ -31,14 +30,20 @@ import {
   setRepository,
 } from "./control/volume_backups.ts";
 import { recordAside } from "./control/volume_aside.ts";
-import { cancelJob, endJob, progressJob } from "./control/volume_job_ends.ts";
+import { endJob, progressJob } from "./control/volume_job_ends.ts";
 import { startJob } from "./control/volume_jobs.ts";
 import { endTakeOver, planCopies, recordCopy, takeOver } from "./control/volume_copies.ts";
 import { endLoss, recordDoubt, recordLease, releaseWitness } from "./control/volume_leases.ts";
-import { cancelMove, endMove, moveVolume, progressMove } from "./control/volume_moves.ts";
+import { endMove, moveVolume, progressMove } from "./control/volume_moves.ts";
 import { recallData } from "./control/volume_recall.ts";
 import { recordLooks, reportVolumes } from "./control/volume_reports.ts";
-import { forgetVolume, resetVolume } from "./control/volumes.ts";
+import { findVolume, forgetVolume, resetVolume } from "./control/volumes.ts";
+import { cancelling } from "../../../core/control/jobs.ts";
+import type { CancelMethod } from "../../../core/control/jobs.ts";
+import { FleetError } from "../../../base/errors.ts";
+import { dataTitle } from "../../../model/task_data.ts";
+import { reservationOf } from "../../../core/data/reservation.ts";
+import { busyWith } from "../../../model/job.ts";
 
 interface Methods {
   /** Records which volumes and folders a node has. */
@@ -74,7 +79,7 @@ interface Methods {
     args: { name: string; from?: string; to?: string };
     result: { id: string; to: string };
   };
-  "volume.cancel": { args: { name: string }; result: null };
+  "volume.cancel": CancelMethod;
   /** Records the progress of a move. The result is false if the move was aborted. */
   "volume.progress": {
     args: {
@@ -179,7 +184,7 @@ interface Methods {
     };
     result: null;
   };
-  "volume.cancel-job": { args: { name: string }; result: null };
+  "volume.cancel-job": CancelMethod;
   /** Changes the schedule of a stack or of `ALL_STACKS`, and the data that backups leave out. */
   "stack.plan-backups": {
     args: {
@@ -222,15 +227,17 @@ interface Methods {
     };
     result: null;
   };
-  "stack.cancel-job": { args: { name: string }; result: null };
+  "stack.cancel-job": CancelMethod;
   /** Starts moving all of a stack's data to the node `to`. */
   "stack.move": { args: { name: string; to: string }; result: StackMoveAnswer };
-  "stack.cancel-move": { args: { name: string }; result: null };
+  "stack.cancel-move": CancelMethod;
 }
 
 declare module "../../../core/control/methods.ts" {
   interface ControlMethods extends Methods {}
 }
+
+const none = (text: string): FleetError => new FleetError("not-found", text);
 
 export const methods: Handlers<keyof Methods> = {
   "volume.report": reportVolumes,
@@ -239,7 +246,11 @@ export const methods: Handlers<keyof Methods> = {
   "volume.aside": recordAside,
   "volume.forget": forgetVolume,
   "volume.move": moveVolume,
-  "volume.cancel": cancelMove,
+  "volume.cancel": cancelling(
+    "volume",
+    ["move"],
+    (name, view) => none(`${dataTitle(findVolume(view, name).ID)} is not being moved`),
+  ),
   "volume.progress": progressMove,
   "volume.moved": endMove,
   "volume.reset": resetVolume,
@@ -259,13 +270,26 @@ export const methods: Handlers<keyof Methods> = {
   "volume.start-job": startJob,
   "volume.job-progress": progressJob,
   "volume.job-ended": endJob,
-  "volume.cancel-job": cancelJob,
+  "volume.cancel-job": cancelling("volume", ["backup", "restore", "check"], (name, view) => {
+    const job = reservationOf(findVolume(view, name));
+    return job?.Kind === "update"
+      ? busyWith(job)
+      : none(`no backup, restore or check of ${dataTitle(name)} is running`);
+  }),
   "stack.plan-backups": planStackBackups,
   "stack.backup": startStackBackup,
   "stack.restore": startStackRestore,
   "stack.job-progress": progressStackJob,
   "stack.job-ended": endStackJob,
-  "stack.cancel-job": cancelStackJob,
+  "stack.cancel-job": cancelling(
+    "stack",
+    ["backup", "restore"],
+    (name) => none(`no backup or restore of ${name} is running`),
+  ),
   "stack.move": moveStack,
-  "stack.cancel-move": cancelStackMove,
+  "stack.cancel-move": cancelling(
+    "stack",
+    ["move"],
+    (name) => none(`the stack ${name} is not being moved`),
+  ),
 };

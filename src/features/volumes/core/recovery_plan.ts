@@ -16,6 +16,7 @@ import type { RecoveryPlan } from "../model/recovery.ts";
 import type { PlannedRestore, Snapshot } from "../model/snapshot.ts";
 import type { StackBackup } from "../model/stack_backup.ts";
 import { planRestores } from "./restore_plan.ts";
+import { isBeingRestored, reservationOf } from "../../../core/data/reservation.ts";
 
 /** Plans the restores of awaited data. Data that is back is never restored again. */
 export function planRecovery(
@@ -25,7 +26,9 @@ export function planRecovery(
 ): RecoveryPlan {
   const volumes = [...view.all("volume")].filter(({ Awaited }) => Awaited)
     .sort((a, b) => a.ID < b.ID ? -1 : 1);
-  const idle = new Map(volumes.filter(({ Job }) => !Job).map((each) => [each.ID, each.Awaited!]));
+  const idle = new Map(
+    volumes.filter((each) => !reservationOf(each)).map((each) => [each.ID, each.Awaited!]),
+  );
   // The data that is back stays in the plan, so that a repetition chooses the same moment of a stack.
   const usable = snapshots.filter(({ Foreign }) => !Foreign);
   const Restores = planRestores(view, usable, {}).restores.flatMap((restore): PlannedRestore[] => {
@@ -43,7 +46,7 @@ export function planRecovery(
     ).map((data) => ({ name, data }))
   );
   const jobs = new Map(
-    volumes.flatMap(({ ID, Job }) => Job?.Kind === "restore" ? [[Job.ID, ID]] : []),
+    volumes.filter(isBeingRestored).map((each) => [reservationOf(each)!.ID, each.ID]),
   );
   const named = left.flatMap(({ data }) => data.Slots.map(serviceOfSlot));
   return {

@@ -16,6 +16,7 @@ import { obstacle } from "../../../core/data/obstacles.ts";
 import { ownerText } from "./restore_sources.ts";
 import type { Source } from "./restore_sources.ts";
 import { dataOf, nextTaskOf } from "../../../core/data/task_data.ts";
+import { reservationOf } from "../../../core/data/reservation.ts";
 
 /** Sources that one job restores. Never empty. */
 export type Group = readonly Source[];
@@ -71,7 +72,8 @@ function presentNode(view: View, group: Group): string | undefined {
     const task = nextTaskOf(view, slot);
     return (task ? dataOf(view, task) : []).filter(({ counts }) => counts).flatMap(({ name }) => {
       const volume = view.get("volume", name);
-      if (volume?.Job?.Slots?.includes(slot)) return [volume.Job.NodeID];
+      const job = reservationOf(volume);
+      if (job?.Slots?.includes(slot)) return [job.NodeID];
       const home = homeOf(volume, slot);
       return home && !home.GoneAt && !home.Shared ? [home.NodeID] : [];
     });

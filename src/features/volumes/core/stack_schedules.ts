@@ -9,11 +9,11 @@ import type { Check, Problem } from "../../../model/problem.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { Applied, ChangeEvent, View } from "../../../model/view.ts";
 import type { BackupPlan } from "../../../model/volume_backup.ts";
-import { isDeploying } from "../../stacks/model/revival.ts";
 import { ALL_STACKS, NEVER } from "../model/stack_backup.ts";
 import type { StackDataStatus } from "../model/stack_backup.ts";
 import { RETRY_MS } from "./backups.ts";
 import { servicesOf, stackHoldings, stackOf } from "./stack_data.ts";
+import { jobInTheWay } from "../../../core/control/jobs.ts";
 
 /** Limit for the number of stacks with their own time series. */
 const MAX_SERIES = 2_000;
@@ -44,7 +44,7 @@ function hasDataToSave(view: View, stack: string): boolean {
   return stackHoldings(view, stack).some(({ name }) => !Exclude.includes(name));
 }
 
-/** The stacks whose backup should start now. A deployment under way puts it off. */
+/** The stacks whose backup should start now. Another job puts it off. */
 export function dueStacks(view: View, nowMs: number): string[] {
   if (!clusterOf(view)?.BackupRepository || view.count("backup") === 0) return [];
   return runningStacks(view).filter((stack) => {
@@ -53,7 +53,7 @@ export function dueStacks(view: View, nowMs: number): string[] {
     if (Job || dueMs === Infinity) return false;
     const retryMs = LastBackup?.Problem === undefined ? Infinity : timeMs(LastBackup.At) + RETRY_MS;
     return Math.min(dueMs, retryMs) <= nowMs && hasDataToSave(view, stack) &&
-      !isDeploying(view, stack);
+      !jobInTheWay(view, stack, "scheduled");
   });
 }
 

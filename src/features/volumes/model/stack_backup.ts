@@ -10,7 +10,6 @@ import { ServiceSpec } from "../../../model/service_spec.ts";
 import { BackupPlan } from "../../../model/volume_backup.ts";
 import type { BackupRepository } from "../../../model/volume_backup.ts";
 import { Stack, Version } from "../../stacks/model/stack.ts";
-import type { View } from "../../../model/view.ts";
 
 /** The level of the feature that all managers and the nodes with the data need. */
 export const STACK_LEVEL = 3;
@@ -23,7 +22,7 @@ export const NEVER = "never";
 export const StackPart = obj({ Name: str, NodeID: str, Slots: list(str), Snapshot: opt(str) });
 export type StackPart = Infer<typeof StackPart>;
 
-/** A backup or a restore of a stack. Its volumes have a job with the same id meanwhile. */
+/** A backup or a restore of a stack. Its volumes are reserved meanwhile. */
 export const StackJob = obj({
   ID: str,
   Kind: oneOf(["backup", "restore"]),
@@ -97,9 +96,6 @@ declare module "../../../model/objects.ts" {
     backup: StackBackups;
   }
 }
-
-export const runningJob = (view: View, stack: string): StackJob["Kind"] | undefined =>
-  view.get("backup", stack)?.Job?.Kind;
 
 /** What a stack runs. Services name their networks, because ids do not outlast `fleet down`. */
 export const StackState = obj({

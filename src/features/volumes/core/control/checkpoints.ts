@@ -1,21 +1,20 @@
 /** The records of volumes during a safe update. The feature `updates` does the work. */
-import { FleetError } from "../../../../base/errors.ts";
 import type { ControlContext } from "../../../../core/control/context.ts";
-import { saveVolume } from "../../../../core/control/volume_places.ts";
 import { serviceOfSlot } from "../../../../core/data/task_data.ts";
 import { nodeLevel } from "../../../../model/levels.ts";
 import { timeText } from "../../../../model/meta.ts";
 import type { ServiceSpec } from "../../../../model/service_spec.ts";
 import { commonMounts, overlaps } from "../../../../model/task_data.ts";
 import type { View } from "../../../../model/view.ts";
-import type { VolumeJob } from "../../../../model/volume_backup.ts";
 import { STACK_LEVEL } from "../../model/stack_backup.ts";
 import type { StackPart } from "../../model/stack_backup.ts";
 import { tooOld } from "../backups.ts";
 import { folderAround, meantName, namesOf, stackHoldings, stackOf } from "../stack_data.ts";
-import { endJob } from "./volume_job_ends.ts";
-import { checkIdle, checkPresent, workingNode } from "./volume_jobs.ts";
+import { withRestoreResult } from "./volume_job_ends.ts";
+import { checkPresent, workingNode } from "./volume_jobs.ts";
 import { findVolume } from "./volumes.ts";
+import { checkIdle } from "../../../../core/data/reservation.ts";
+import { release, reserve } from "./reservations.ts";
 
 interface Reservation {
   readonly stack: string;
@@ -83,42 +82,25 @@ export const checkpoints: Checkpoints = {
       const [volume, node] = [findVolume(tx, Name), workingNode(tx, NodeID, false)];
       if (nodeLevel(node, "volumes") < STACK_LEVEL) throw tooOld(node, "update stacks safely");
       checkPresent(tx, volume, NodeID);
-      try {
-        checkIdle(volume);
-      } catch (error) {
-        throw new FleetError("unavailable", `${(error as Error).message}: update afterwards`);
-      }
+      checkIdle(volume, "update");
     }
-    mark(context, wish, () => ({ Kind: "backup", Phase: "run" }));
+    mark(context, wish, false);
   },
-  beginRestore: (context, wish) =>
-    mark(context, wish, (parts) => ({
-      ...{ Kind: "restore", Phase: "stop", Replacing: true },
-      Nodes: parts.map(({ NodeID }) => NodeID),
-      Slots: parts.flatMap(({ Slots }) => Slots),
-    })),
-  release(context, { stack, id, parts }, isRestored) {
-    const { tx, nowMs } = context;
+  beginRestore: (context, wish) => mark(context, wish, true),
+  release({ tx, nowMs }, { stack: Stack, id: ID, parts }, isRestored) {
     for (const { Name, NodeID, Slots } of isRestored ? parts : []) {
-      const started = { ID: id, StartedAt: timeText(nowMs), Phase: "run" } as const;
-      const Job = { ...started, Kind: "restore", NodeID, Slots } as const;
-      tx.update("volume", { ...findVolume(tx, Name), Job });
-      endJob(context, { name: Name, id, result: { Stack: stack } });
+      const result = { ID, NodeID, At: timeText(nowMs), Stack };
+      tx.update("volume", withRestoreResult(tx, findVolume(tx, Name), result, Slots));
     }
-    for (const { Job, ...volume } of [...tx.all("volume")]) {
-      if (Job?.ID === id) saveVolume(tx, volume);
-    }
+    release(tx, ID);
   },
 };
 
 function mark(
   { tx, nowMs }: ControlContext,
-  { stack: Stack, id: ID, parts: all }: Reservation,
-  fields: (parts: readonly StackPart[]) => Pick<VolumeJob, "Kind" | "Phase">,
+  { stack, id, parts }: Reservation,
+  restores: boolean,
 ): void {
-  for (const [name, parts] of Map.groupBy(all, ({ Name }) => Name)) {
-    const own = { ID, Stack, StartedAt: timeText(nowMs), NodeID: parts[0]!.NodeID, OfUpdate: true };
-    const volume = tx.get("volume", name);
-    if (volume) tx.update("volume", { ...volume, Job: { ...own, ...fields(parts) } });
-  }
+  const job = { ID: id, Kind: "update", Stack: stack, StartedAt: timeText(nowMs) } as const;
+  reserve(tx, job, { parts, stopped: restores ? parts : [], restores });
 }

@@ -6,7 +6,6 @@ import type { Settled } from "../../../../core/control/feature.ts";
 import { findCluster } from "../../../../core/control/lookup.ts";
 import { checkManagersKnow } from "../../../../core/control/manager_versions.ts";
 import type { ControlArgs } from "../../../../core/control/methods.ts";
-import { saveVolume } from "../../../../core/control/volume_places.ts";
 import { placeOn } from "../../../../core/data/home.ts";
 import type { Transaction } from "../../../../core/store/transaction.ts";
 import { nodeLevel } from "../../../../model/levels.ts";
@@ -15,7 +14,6 @@ import type { ServiceSpec } from "../../../../model/service_spec.ts";
 import { dataTitle } from "../../../../model/task_data.ts";
 import type { View } from "../../../../model/view.ts";
 import type { Volume } from "../../../../model/volume.ts";
-import type { VolumeJob } from "../../../../model/volume_backup.ts";
 import { ALL_STACKS, NEVER, STACK_LEVEL } from "../../model/stack_backup.ts";
 import type { StackBackups, StackJob, StackPart, StackResult } from "../../model/stack_backup.ts";
 import { tooOld } from "../backups.ts";
@@ -25,14 +23,12 @@ import {
   folderAround,
   meantName,
   namesOf,
-  servicesOf,
   stackHoldings,
   stackOf,
 } from "../stack_data.ts";
 import { mergedPlan, noRepository } from "./volume_backups.ts";
-import { endJob, sentence, withBackupResult } from "./volume_job_ends.ts";
+import { sentence, withBackupResult, withRestoreResult } from "./volume_job_ends.ts";
 import {
-  checkIdle,
   checkNoFailover,
   checkPresent,
   checkSameData,
@@ -40,7 +36,9 @@ import {
   workingNode,
 } from "./volume_jobs.ts";
 import { findVolume } from "./volumes.ts";
-import { checkNotHeld } from "../../../../model/stack_hold.ts";
+import { checkIdle, reservationOf } from "../../../../core/data/reservation.ts";
+import { checkStackFree, jobInTheWay } from "../../../../core/control/jobs.ts";
+import { release, reserve } from "./reservations.ts";
 
 /** The maximum number of parts in one job. */
 const MAX_PARTS = 500;
@@ -105,19 +103,21 @@ export function startStackBackup(
   checkManagersKnowStacks(tx);
   checkStackExists(tx, name);
   const [ID, StartedAt] = [context.newId(), timeText(nowMs)];
-  const { Exclude = [], Job: open } = tx.get("backup", name) ?? {};
+  const { Exclude = [] } = tx.get("backup", name) ?? {};
   const all = stackHoldings(tx, name);
   const included = all.map((one) => one.name).filter((one) => !Exclude.includes(one));
   const isSaved = (one: string) => included.includes(one) || !!folderAround(one, included);
   const holdings = all.filter((one) => isSaved(one.name));
   const volumes = holdings.map((one) => findVolume(tx, one.name));
   // The backup stays due, and starts after the other work.
-  if (scheduled && (open || volumes.some(({ Job, Move }) => Job ?? Move))) return { id: ID };
+  if (scheduled && (jobInTheWay(tx, name, "scheduled") || volumes.some(reservationOf))) {
+    return { id: ID };
+  }
   const Parts = holdings.map(({ name: Name, slots: Slots, place }) => (
     { Name, NodeID: place.NodeID, Slots }
   ));
   try {
-    if (open) throw busy(name, open);
+    checkStackFree(tx, name, "backup");
     if (!findCluster(tx).BackupRepository) throw noRepository();
     if (holdings.length === 0) {
       throw new FleetError("not-found", `the stack ${name} has no data to back up on any node`);
@@ -160,12 +160,6 @@ function checkNoNewStart(view: View, stack: string, { ID, BackupOf }: Volume): v
   );
 }
 
-const busy = (stack: string, { Kind }: StackJob): FleetError =>
-  new FleetError(
-    "conflict",
-    `a ${Kind} of ${stack} runs already: wait for it, or run fleet stack ${Kind} --cancel ${stack}`,
-  );
-
 function checkParts(view: View, stack: string, parts: readonly StackPart[], what: string): void {
   for (const id of new Set(parts.map(({ NodeID }) => NodeID))) {
     const node = workingNode(view, id);
@@ -189,10 +183,12 @@ export function startStackRestore(
 ): { id: string } {
   const { tx, nowMs } = context;
   checkManagersKnowStacks(tx);
-  servicesOf(tx, name).forEach(checkNotHeld);
   const open = tx.get("backup", name)?.Job;
-  if (open && open.Problem === undefined) throw busy(name, open);
-  if (open) dropJob(tx, name);
+  if (open?.Problem !== undefined) {
+    release(tx, open.ID);
+    put(tx, name, { Job: undefined });
+  }
+  checkStackFree(tx, name, "restore");
   checkParts(tx, name, Parts, "restore stacks");
   for (const each of namesOf(Parts)) {
     const volume = volumeToFill(context, each);
@@ -208,7 +204,7 @@ export function startStackRestore(
   return { id: job.ID };
 }
 
-/** Stores the job, and marks its volumes. No task may use the data of the parts `stopped`. */
+/** Stores the job, and reserves its volumes. No task may use the data of the parts `stopped`. */
 function storeJob(
   { tx }: ControlContext,
   Stack: string,
@@ -217,22 +213,8 @@ function storeJob(
 ): void {
   put(tx, Stack, { Job: job });
   const { ID, Kind, StartedAt, Phase } = job;
-  for (const [name, parts] of Map.groupBy(job.Parts, ({ Name }) => Name)) {
-    const Nodes = stopped.filter(({ Name }) => Name === name).map(({ NodeID }) => NodeID);
-    const Job: VolumeJob = {
-      ...{ ID, Kind, StartedAt, Stack, NodeID: Nodes[0] ?? parts[0]!.NodeID },
-      ...(Kind === "restore" && { Slots: parts.flatMap(({ Slots }) => Slots) }),
-      ...Nodes.length > 0 ? { Phase: "stop", Nodes } : { Phase: Phase === "wait" ? Phase : "run" },
-    };
-    tx.update("volume", { ...findVolume(tx, name), Job });
-  }
-}
-
-function dropJob(tx: Transaction, stack: string): void {
-  for (const { Job, ...volume } of [...tx.all("volume")]) {
-    if (Job?.Stack === stack && !Job.OfUpdate) saveVolume(tx, volume);
-  }
-  put(tx, stack, { Job: undefined });
+  const claim = { parts: job.Parts, stopped, restores: Kind === "restore" };
+  reserve(tx, { ID, Kind, Stack, StartedAt, ...(Phase === "wait" && { Waits: true }) }, claim);
 }
 
 const jobOf = (view: View, stack: string, id: string): StackJob | undefined => {
@@ -294,15 +276,16 @@ export function endStackJob(
     ...(result.Note !== undefined && { Note: sentence(result.Note) }),
   };
   const done = job.Phase === "start" ? job.Parts : Problem === undefined ? saved : [];
-  // Each part ends as the job of a single volume does.
   for (const { Name, NodeID, Slots, Snapshot = "" } of done) {
-    const { Kind, StartedAt } = job;
-    const Job = { ID: id, Kind, StartedAt, NodeID, Slots, Snapshot, Phase: "run" } as const;
-    tx.update("volume", { ...volumeToFill(context, Name), Job });
-    endJob(context, { name: Name, id, result: { Stack: name, At: whole.At } });
-    if (Kind === "restore") recallBackup(tx, name, Name, NodeID);
+    const volume = volumeToFill(context, Name);
+    const own = { ID: id, NodeID, At: whole.At, Snapshot, Stack: name };
+    if (job.Kind === "backup") tx.update("volume", withBackupResult(tx, volume, own));
+    else {
+      tx.update("volume", withRestoreResult(tx, volume, own, Slots));
+      recallBackup(tx, name, Name, NodeID);
+    }
   }
-  dropJob(tx, name);
+  release(tx, id);
   if (job.Kind === "restore") put(tx, name, { LastRestore: whole });
   else {
     const Filled = namesOf(
@@ -330,25 +313,6 @@ function hasVanished(volume: Volume | undefined, part: StackPart, job: StackJob)
 
 const restorerOf = (view: View) =>
   controlFeatures(view).find(({ stackRestorer }) => stackRestorer)!.stackRestorer!;
-
-/** @throws FleetError not-found; conflict if a restore has begun to replace the data */
-export function cancelStackJob(
-  context: ControlContext,
-  { name }: ControlArgs<"stack.cancel-job">,
-): null {
-  const { tx } = context;
-  const job = tx.get("backup", name)?.Job;
-  if (!job) throw new FleetError("not-found", `no backup or restore of ${name} is running`);
-  const isHopeless = job.Parts.some(({ NodeID }) => !tx.get("node", NodeID));
-  if (job.Replacing && job.Phase !== "start" && !isHopeless) {
-    const other = job.Problem === undefined ? "" : `, or run fleet stack restore ${name} again`;
-    throw new FleetError(
-      "conflict",
-      `the restore of ${name} has begun to replace the data, and services must not start with a part of it: let it finish${other}`,
-    );
-  }
-  return endStackJob(context, { name, id: job.ID, result: { Problem: "it was cancelled" } });
-}
 
 /** The jobs in a backup of the cluster may have ended since. */
 export function dropStackJobs(tx: Transaction): void {

@@ -10,12 +10,13 @@ import { Transaction } from "../../../../core/store/transaction.ts";
 import { nodeName } from "../../../../model/node.ts";
 import { dataTitle } from "../../../../model/task_data.ts";
 import { isReplica } from "../../../../model/volume_backup.ts";
-import { isDeploying } from "../../../stacks/model/revival.ts";
 import type { StackMoveAnswer } from "../../model/stack_backup.ts";
 import { slotsOn } from "../holdings.ts";
 import { checkStackExists, servicesOf, stackHoldings } from "../stack_data.ts";
 import { checkManagersKnowStacks } from "./stack_jobs.ts";
-import { endMove, moveVolume } from "./volume_moves.ts";
+import { moveVolume } from "./volume_moves.ts";
+import { jobInTheWay } from "../../../../core/control/jobs.ts";
+import { busyWith } from "../../../../model/job.ts";
 
 /**
  * Starts one move for each node that has data, unless any of them is refused. Data that belongs to
@@ -46,8 +47,8 @@ export function tryStackMove(
   if (availability !== "active") {
     Problems.add(`${there} takes no tasks: fleet node update --availability active ${there}`);
   }
-  // The update would count a task that stops for the move as a failure.
-  if (isDeploying(tx, stack)) Problems.add(`${stack} is being deployed: move it afterwards`);
+  const other = jobInTheWay(tx, stack, "move");
+  if (other) Problems.add(busyWith(other).message);
   const busy = new Set([...tx.all("volume")].filter(({ Move }) => Move).map(({ ID }) => ID));
   const tie = (name: string, nodeId: string): string | undefined =>
     holdings.filter((other) => other.name === name).length > 1
@@ -107,17 +108,4 @@ export function tryStackMove(
   }
   if (Moves.length > 0) Lines.push(...free.map((name) => `service ${name}: has no data to follow`));
   return { Moves, Lines, Warnings: [...Warnings], Problems: [...Problems] };
-}
-
-/** @throws FleetError not-found */
-export function cancelStackMove(
-  context: ControlContext,
-  { name }: ControlArgs<"stack.cancel-move">,
-): null {
-  const ids = [...context.tx.all("volume")].flatMap(({ Move }) =>
-    Move?.Stack === name ? [Move.ID] : []
-  );
-  if (ids.length === 0) throw new FleetError("not-found", `the stack ${name} is not being moved`);
-  for (const id of ids) endMove(context, { id, result: { Problem: "it was cancelled" } });
-  return null;
 }

@@ -124,7 +124,7 @@ export function mergedPlan(
  * the source node.
  */
 export function doubtVolumes(tx: Transaction): void {
-  for (const { Job: _, Move: __, ...volume } of [...tx.all("volume")]) {
+  for (const { Job: _, Move: __, Reserved: _reserved, ...volume } of [...tx.all("volume")]) {
     const Places = volume.Places.map(({ Backup: ___, Saved: ____, ...place }) => place);
     tx.update("volume", { ...volume, Places, ...(volume.BackupPlan ? { BackupOf: "" } : {}) });
   }

@@ -1,6 +1,5 @@
 import { FleetError } from "../../../../base/errors.ts";
 import { timeMs, timeText } from "../../../../model/meta.ts";
-import { dataTitle } from "../../../../model/task_data.ts";
 import type { CopyPlan, VolumePlace } from "../../../../model/volume.ts";
 import { copiedSetOf, copiesOn, hasOtherData } from "../../../../core/data/copied_sets.ts";
 import { placeOn, slotsAtHome, timeOfUse } from "../../../../core/data/home.ts";
@@ -12,7 +11,7 @@ import type { ControlContext } from "../../../../core/control/context.ts";
 import type { ControlArgs } from "../../../../core/control/methods.ts";
 import { saveVolume, withoutPlace } from "../../../../core/control/volume_places.ts";
 import { backupsFollow, findVolume, isAway, runningUsers, storedSentence } from "./volumes.ts";
-import { beingUpdated } from "../../../../model/stack_hold.ts";
+import { checkIdle, mayBeReplaced } from "../../../../core/data/reservation.ts";
 
 const MAX_COPIES = 5;
 /**
@@ -115,10 +114,7 @@ export function takeOver(
   const mayRun = isUsed || (set.from !== "" && isAway(tx, set.from) && !isStopped);
   for (const [i, each] of set.names.entries()) {
     const volume = findVolume(tx, each);
-    if (volume.Job?.OfUpdate) throw beingUpdated(volume.Job.Stack!);
-    if (volume.Move || volume.Job?.Kind === "restore") {
-      throw new FleetError("conflict", `${dataTitle(each)} is being moved or restored`);
-    }
+    if (mayBeReplaced(volume)) checkIdle(volume);
     const At = timeOfUse(volume, nowMs);
     const slots = slotsAtHome(volume, set.from);
     const Users = (placeOn(volume, set.from)?.Users ?? [])

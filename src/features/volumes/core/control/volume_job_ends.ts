@@ -1,16 +1,13 @@
 /** Records the progress and the results of the jobs that back up, restore and check data. */
-import { FleetError } from "../../../../base/errors.ts";
 import { printableSentence } from "../../../../base/printable.ts";
-import { shellWord } from "../../../../base/shell_words.ts";
 import { timeText } from "../../../../model/meta.ts";
 import { replicasOf } from "../../../../model/service.ts";
-import { dataTitle } from "../../../../model/task_data.ts";
 import type { View } from "../../../../model/view.ts";
 import type { Volume, VolumeUser } from "../../../../model/volume.ts";
 import { isReplica } from "../../../../model/volume_backup.ts";
 import type { JobResult } from "../../../../model/volume_backup.ts";
 import { isFilledBy, withoutAwaited } from "../../../../core/data/awaited.ts";
-import { goodBackup, restoredSlots } from "../../../../core/data/backup_state.ts";
+import { goodBackup } from "../../../../core/data/backup_state.ts";
 import { nodesInUse } from "../backups.ts";
 import { reasonField } from "../job_reasons.ts";
 import { homeOf, placeOn, slotsAtHome, timeOfUse } from "../../../../core/data/home.ts";
@@ -21,10 +18,9 @@ import { withPlace } from "../../../../core/data/uses.ts";
 import type { ControlContext } from "../../../../core/control/context.ts";
 import { find } from "../../../../core/control/lookup.ts";
 import type { ControlArgs } from "../../../../core/control/methods.ts";
-import { perform } from "../../../../core/control/perform.ts";
 import { saveVolume, withoutOrigin, withoutPlace } from "../../../../core/control/volume_places.ts";
-import { findVolume } from "./volumes.ts";
-import { beingUpdated } from "../../../../model/stack_hold.ts";
+import { reservationOf } from "../../../../core/data/reservation.ts";
+import type { Transaction } from "../../../../core/store/transaction.ts";
 
 /** The maximum length of a stored message from a node, in characters. */
 const MAX_SENTENCE = 1_000;
@@ -83,7 +79,7 @@ export function endJob(
     if (Kind === "backup") tx.update("volume", withBackupResult(tx, rest, whole));
     else if (Kind === "check") tx.update("volume", { ...rest, LastCheck: whole });
     else if (problem !== undefined) tx.update("volume", { ...rest, LastRestore: whole });
-    else saveVolume(tx, { ...restored(tx, volume, nowMs), LastRestore: whole });
+    else saveVolume(tx, withRestoreResult(tx, rest, whole, reservationOf(volume)!.Slots!));
   }
   return null;
 }
@@ -135,13 +131,18 @@ function withPlaceBackup(view: View, volume: Volume, result: JobResult): Volume 
   return { ...volume, Places };
 }
 
-/** Returns the volume after its restore, which makes the job's node the home of the job's slots. */
-function restored(view: View, before: Volume, nowMs: number): Volume {
-  const { Job, CopyProblem: _, ...rest } = before;
-  const { NodeID } = Job!;
-  const At = timeOfUse(before, nowMs);
+/** Records a successful restore, which makes its node the home of the slots `restored`. */
+export function withRestoreResult(
+  view: Transaction,
+  before: Volume,
+  result: JobResult,
+  restored: readonly string[],
+): Volume {
+  const { CopyProblem: _, ...rest } = before;
+  const { NodeID } = result;
+  const At = timeOfUse(before, view.nowMs);
   const globals = slotsAtHome(before, NodeID).filter((slot) => !isReplica(slot));
-  const slots = [...new Set([...restoredSlots(before), ...globals])];
+  const slots = [...new Set([...restored, ...globals])];
   const Users = slots.map((slot) => ({ ...userOf(view, before, slot), At }));
   const left = before.Places.filter((place) => {
     const homes = slotsAtHome(before, place.NodeID);
@@ -160,7 +161,7 @@ function restored(view: View, before: Volume, nowMs: number): Volume {
   }
   const place = { NodeID, UsedAt: At, Saved: true, ...(Users.length > 0 ? { Users } : {}) };
   volume = withoutAwaited(volume, (data) => isFilledBy(data, slots, nameOfNode(view, NodeID)));
-  return { ...withPlace(volume, place), BackupOf: NodeID };
+  return { ...withPlace(volume, place), BackupOf: NodeID, LastRestore: result };
 }
 
 function withoutNote(volume: Volume, nodeId: string): Volume {
@@ -175,38 +176,6 @@ function userOf(view: View, volume: Volume, Slot: string): Omit<VolumeUser, "At"
   const Stack = spec?.Labels?.[STACK_LABEL];
   return known ??
     { Slot, ...(Stack ? { Stack } : {}), ...(spec ? { Replicas: replicasOf(spec) } : {}) };
-}
-
-/**
- * Cancels a backup, a restore or a check, for all its data.
- * @throws FleetError not-found; conflict if a restore has begun to replace the data
- */
-export function cancelJob(
-  context: ControlContext,
-  { name }: ControlArgs<"volume.cancel-job">,
-): null {
-  const { tx } = context;
-  const { Job } = findVolume(tx, name);
-  const title = dataTitle(name);
-  if (!Job) throw new FleetError("not-found", `no backup, restore or check of ${title} is running`);
-  if (Job.OfUpdate) throw beingUpdated(Job.Stack!);
-  if (Job.Stack !== undefined) return perform(context, "stack.cancel-job", { name: Job.Stack });
-  if (Job.Replacing && tx.get("node", Job.NodeID)) {
-    const other = `, or restore on another node: fleet volume restore --node NODE ${
-      shellWord(name)
-    }`;
-    throw new FleetError(
-      "conflict",
-      `the restore of ${title} has begun to replace the data, and tasks must not start with a part of it: let it finish${
-        Job.Problem === undefined ? "" : other
-      }`,
-    );
-  }
-  // An old node's volumes are backed up one by one, under the same id.
-  for (const { ID } of [...tx.all("volume")].filter((volume) => volume.Job?.ID === Job.ID)) {
-    endJob(context, { name: ID, id: Job.ID, result: { Problem: "it was cancelled" } });
-  }
-  return null;
 }
 
 /** Sanitizes and truncates a message from a node for storage and display. */

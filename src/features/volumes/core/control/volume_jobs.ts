@@ -35,7 +35,7 @@ import type { ControlArgs } from "../../../../core/control/methods.ts";
 import { noRepository } from "./volume_backups.ts";
 import { savedSlotsOn, withBackupResult } from "./volume_job_ends.ts";
 import { findVolume } from "./volumes.ts";
-import { beingUpdated } from "../../../../model/stack_hold.ts";
+import { checkIdle, reservationOf } from "../../../../core/data/reservation.ts";
 
 /** The maximum number of volumes and folders in one job. */
 const MAX_NAMES = 100;
@@ -86,7 +86,7 @@ function startBackup(context: ControlContext, wish: Wish, job: NewJob): void {
       findVolume(tx, each)
     );
     // The backup stays due, and starts after the other job.
-    if (scheduled && volumes.some(({ Job }) => Job)) return;
+    if (scheduled && volumes.some(reservationOf)) return;
     for (const each of volumes) {
       checkIdle(each);
       checkPresent(tx, each, NodeID);
@@ -121,12 +121,6 @@ function namesField(names: readonly string[]): Pick<VolumeJob, "Names"> {
       names[0]
     } belongs to more than ${MAX_NAMES} volumes and folders: let its services share fewer`,
   );
-}
-
-export function checkIdle({ ID, Job, Move }: Volume): void {
-  if (Job?.OfUpdate) throw beingUpdated(Job.Stack!);
-  if (Job) throw new FleetError("conflict", `a ${Job.Kind} of ${Job.Stack ?? ID} runs already`);
-  if (Move) throw new FleetError("conflict", `${dataTitle(ID)} is being moved`);
 }
 
 export function checkNoFailover(view: View, { ID, Places }: Volume): void {

@@ -32,6 +32,7 @@ import {
   storedSentence,
 } from "./volumes.ts";
 import { isOneOff } from "../../../../model/one_off.ts";
+import { checkIdle } from "../../../../core/data/reservation.ts";
 
 /**
  * Starts moving a volume's data to another node, together with the other volumes that the same
@@ -149,13 +150,7 @@ function checkMove(
       `${dataTitle(name)}, which the same tasks use, is being moved`,
     );
   }
-  const { Job } = findVolume(view, name);
-  if (Job) {
-    throw new FleetError(
-      "conflict",
-      `a ${Job.Kind} of ${dataTitle(name)} runs: move it afterwards`,
-    );
-  }
+  checkIdle(findVolume(view, name));
   const fixed = runningUsers(view, from).get(name)?.find(({ Slot }) => Slot === undefined);
   if (fixed) {
     throw new FleetError(
@@ -320,15 +315,4 @@ export function endMove(
     if (other) endMove(context, { id: other.Move!.ID, result: { Problem } });
   }
   return volumes.length > 0;
-}
-
-/** Cancels a move. The data stays where it is. @throws FleetError not-found */
-export function cancelMove(
-  context: ControlContext,
-  { name }: ControlArgs<"volume.cancel">,
-): null {
-  const { Move } = findVolume(context.tx, name);
-  if (!Move) throw new FleetError("not-found", `${dataTitle(name)} is not being moved`);
-  endMove(context, { id: Move.ID, result: { Problem: "it was cancelled" } });
-  return null;
 }

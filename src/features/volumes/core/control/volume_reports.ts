@@ -22,6 +22,7 @@ import type { ControlArgs } from "../../../../core/control/methods.ts";
 import { reunited, saveVolume, withoutPlace } from "../../../../core/control/volume_places.ts";
 import { CHECK_LEVEL } from "../data_assignment.ts";
 import { withOtherData } from "./volumes.ts";
+import { reservationOf } from "../../../../core/data/reservation.ts";
 
 /** The maximum number of volumes and folders recorded for one node. */
 const MAX_PER_NODE = 1_000;
@@ -91,9 +92,7 @@ export function isOvertaken(
   asked: ControlArgs<"volume.report">["asked"],
 ): boolean {
   const place = placeOn(volume, nodeId);
-  if (volume.Job?.Phase === "stop" || volume.Move?.Phase === "switch" || place?.Adopting) {
-    return true;
-  }
+  if (reservationOf(volume)?.Stops || place?.Adopting) return true;
   if (!asked) return false;
   const before = Object.hasOwn(asked.usedAt, volume.ID) ? asked.usedAt[volume.ID] : undefined;
   return before !== (place && (place.UsedAt ?? ""));
@@ -194,7 +193,8 @@ function isIdle(volume: Volume, { view, nodeId, isInUse }: Sighting): boolean {
     other.ID !== volume.ID && placeOn(other, nodeId)?.Filled &&
     slots.some((slot) => homeOf(other, slot)?.NodeID === nodeId);
   // A safe update has only stopped the tasks, and they must come back to its checkpoint.
-  return !isInUse && !volume.Job?.OfUpdate && ![...view.all("volume")].some(hasMore);
+  return !isInUse && reservationOf(volume)?.Kind !== "update" &&
+    ![...view.all("volume")].some(hasMore);
 }
 
 /** Handles data that the node does not have, or has only as a new, empty folder. */

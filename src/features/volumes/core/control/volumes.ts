@@ -15,7 +15,7 @@ import { withPlace } from "../../../../core/data/uses.ts";
 import type { ControlContext } from "../../../../core/control/context.ts";
 import type { ControlArgs } from "../../../../core/control/methods.ts";
 import { saveVolume, withoutOrigin, withoutPlace } from "../../../../core/control/volume_places.ts";
-import { beingUpdated } from "../../../../model/stack_hold.ts";
+import { checkIdle, mayBeReplaced } from "../../../../core/data/reservation.ts";
 
 const MAX_SENTENCE = 500;
 
@@ -52,13 +52,7 @@ export function resetVolume(
   { name, nodeId }: ControlArgs<"volume.reset">,
 ): null {
   let found = findVolume(tx, name);
-  if (found.Job?.OfUpdate) throw beingUpdated(found.Job.Stack!);
-  if (found.Move || found.Job?.Kind === "restore") {
-    throw new FleetError(
-      "conflict",
-      `${dataTitle(name)} is being moved or restored: wait for that`,
-    );
-  }
+  if (mayBeReplaced(found)) checkIdle(found);
   if (nodeId !== undefined) {
     const { GoneAt, Other } = placeOn(found, nodeId) ?? {};
     const rest = withoutAwaited(found, ({ Node }) => Node === nameOfNode(tx, nodeId));
