@@ -108,7 +108,7 @@ const STACK: Entries = {
     load: () => import("./stack/edit.ts"),
   },
   cancel: {
-    summary: "Stop the deployment that is under way",
+    summary: "Stop the work that is under way on a stack",
     load: () => import("./stack/cancel.ts"),
   },
   rollback: {

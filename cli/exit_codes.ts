@@ -14,6 +14,7 @@ export const EXIT = {
   usage: 2,
   /** The cluster accepted the change but did not reach the desired state. */
   notConverged: 3,
+  interrupted: 130,
 } as const;
 
 export const EXIT_CODES_HELP = `Exit codes:
@@ -26,6 +27,11 @@ A command that you interrupt (Ctrl-C) can end with 130.`;
 /** The cluster accepted a change but did not reach the desired state: exit code 3. */
 export class NotConvergedError extends Error {
   override readonly name = "NotConvergedError";
+}
+
+/** Ctrl-C has ended the wait for a job, and the person has been told what goes on. */
+export class InterruptedError extends Error {
+  override readonly name = "InterruptedError";
 }
 
 /** The exit code for an error. An `invalid` error raised by the CLI itself is a usage error. */

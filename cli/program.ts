@@ -4,7 +4,7 @@ import { ApiError, connect, DEFAULT_HOST, sshDestination } from "../src/client/c
 import { COMMANDS } from "./commands.ts";
 import { chosenContext } from "./context/store.ts";
 import type { CliEnvironment } from "./environment.ts";
-import { EXIT, EXIT_CODES_HELP, exitCodeOf } from "./exit_codes.ts";
+import { EXIT, EXIT_CODES_HELP, exitCodeOf, InterruptedError } from "./exit_codes.ts";
 import { FleetCommand } from "./fleet_command.ts";
 import { clientTls } from "../src/client/client_tls.ts";
 import type { Entry, Verb, VerbContext } from "./verb.ts";
@@ -73,6 +73,9 @@ export async function runProgram(argv: readonly string[], env: CliEnvironment): 
     };
     try {
       exitCode = await verb.run(context, command.args, command.opts() as never) ?? EXIT.ok;
+    } catch (error) {
+      if (!(error instanceof InterruptedError)) throw error;
+      exitCode = EXIT.interrupted;
     } finally {
       client.close();
       tunnel?.close();

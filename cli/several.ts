@@ -1,5 +1,5 @@
 import { FleetError, messageOf } from "../src/base/errors.ts";
-import { EXIT } from "./exit_codes.ts";
+import { EXIT, InterruptedError } from "./exit_codes.ts";
 import { ApiError, ConnectError } from "../src/client/client.ts";
 import type { InspectFlags } from "./list_flags.ts";
 import type { VerbContext } from "./verb.ts";
@@ -69,4 +69,10 @@ export function errorLine(error: unknown): string {
   return error instanceof ApiError
     ? `Error response from daemon: ${error.message}`
     : `error: ${messageOf(error)}`;
+}
+
+/** Prints the failure of one of several jobs. After Ctrl-C, it throws, so that no other starts. */
+export function warnOfFailure({ warn }: Pick<VerbContext, "warn">, error: unknown): void {
+  if (error instanceof InterruptedError) throw error;
+  warn(errorLine(error));
 }

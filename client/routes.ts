@@ -136,11 +136,11 @@ export interface FleetRoutes {
   /** Forget the backup repository. */
   "DELETE /fleet/repository": { input: object; answer: undefined };
   /** List snapshots. */
-  "GET /fleet/repository/snapshots": { input: { query?: { volume?: string } }; answer: ReadonlyArray<{ Bytes?: number; Foreign?: boolean; ID: string; Moment?: string; Node?: string; Slots?: ReadonlyArray<string>; Stack?: string; Time: string; Volume: string; With?: ReadonlyArray<string> }> };
+  "GET /fleet/repository/snapshots": { input: { query?: { volume?: string } }; answer: ReadonlyArray<{ Bytes?: number; Foreign?: boolean; ID: string; LastGoodOf?: ReadonlyArray<string>; Lost?: ReadonlyArray<{ Good: string; GoodAt: string; IsTold?: boolean; IsUsual?: boolean; Kind: "emptied" | "replaced" | "shrunk"; Name: string }>; Moment?: string; Node?: string; Slots?: ReadonlyArray<string>; Stack?: string; Time: string; Volume: string; With?: ReadonlyArray<string> }> };
   /** Back up a volume. */
   "POST /fleet/volumes/{name}/backup": { input: { params: { name: string }; body: { Node?: string; Snapshot?: string } }; answer: { ID: string; Names: ReadonlyArray<string> } };
   /** Check a snapshot. */
-  "POST /fleet/volumes/{name}/check": { input: { params: { name: string }; body: { Node?: string; Snapshot?: string } }; answer: { ID: string; Snapshot: { Bytes?: number; Foreign?: boolean; ID: string; Moment?: string; Node?: string; Slots?: ReadonlyArray<string>; Stack?: string; Time: string; Volume: string; With?: ReadonlyArray<string> } } };
+  "POST /fleet/volumes/{name}/check": { input: { params: { name: string }; body: { Node?: string; Snapshot?: string } }; answer: { ID: string; Snapshot: { Bytes?: number; Foreign?: boolean; ID: string; LastGoodOf?: ReadonlyArray<string>; Lost?: ReadonlyArray<{ Good: string; GoodAt: string; IsTold?: boolean; IsUsual?: boolean; Kind: "emptied" | "replaced" | "shrunk"; Name: string }>; Moment?: string; Node?: string; Slots?: ReadonlyArray<string>; Stack?: string; Time: string; Volume: string; With?: ReadonlyArray<string> } } };
   /** Cancel a backup, check or restore. */
   "POST /fleet/volumes/{name}/cancel-job": { input: { params: { name: string } }; answer: undefined };
   /** Schedule a volume's backups. */
@@ -148,7 +148,7 @@ export interface FleetRoutes {
   /** Plan restores. */
   "GET /fleet/repository/restore-plan": { input: { query?: { volumes?: string; node?: string; snapshot?: string } }; answer: { Problems: ReadonlyArray<string>; Restores: ReadonlyArray<{ Node: string; NodeID: string; Parts: ReadonlyArray<{ Name: string; Slots: ReadonlyArray<string>; Snapshot?: string; Time: string }>; Warnings: ReadonlyArray<string> }> } };
   /** Restore a volume. */
-  "POST /fleet/volumes/{name}/restore": { input: { params: { name: string }; body: { Node?: string; Parts?: ReadonlyArray<{ Name: string; Slots: ReadonlyArray<string>; Snapshot?: string; Time: string }>; Snapshot?: string } }; answer: { ID: string; Restore?: { Node: string; NodeID: string; Parts: ReadonlyArray<{ Name: string; Slots: ReadonlyArray<string>; Snapshot?: string; Time: string }>; Warnings: ReadonlyArray<string> }; Snapshot?: { Bytes?: number; Foreign?: boolean; ID: string; Moment?: string; Node?: string; Slots?: ReadonlyArray<string>; Stack?: string; Time: string; Volume: string; With?: ReadonlyArray<string> } } };
+  "POST /fleet/volumes/{name}/restore": { input: { params: { name: string }; body: { Node?: string; Parts?: ReadonlyArray<{ Name: string; Slots: ReadonlyArray<string>; Snapshot?: string; Time: string }>; Snapshot?: string } }; answer: { ID: string; Restore?: { Node: string; NodeID: string; Parts: ReadonlyArray<{ Name: string; Slots: ReadonlyArray<string>; Snapshot?: string; Time: string }>; Warnings: ReadonlyArray<string> }; Snapshot?: { Bytes?: number; Foreign?: boolean; ID: string; LastGoodOf?: ReadonlyArray<string>; Lost?: ReadonlyArray<{ Good: string; GoodAt: string; IsTold?: boolean; IsUsual?: boolean; Kind: "emptied" | "replaced" | "shrunk"; Name: string }>; Moment?: string; Node?: string; Slots?: ReadonlyArray<string>; Stack?: string; Time: string; Volume: string; With?: ReadonlyArray<string> } } };
   /** Describe the cluster's state in a backup repository. */
   "POST /fleet/repository/state": { input: { body: { Env?: Record<string, string>; Password: string; Snapshot?: string; URL: string } }; answer: { Facts: { AdvertiseAddr: string; Autolock: boolean; ClusterID: string; Configs: number; CreatedAt: string; Index: number; Managers: number; Networks: number; NodeID: string; Nodes: number; Secrets: number; Services: number; Tasks: number; Version: string }; Snapshot: { Cluster: string; ID: string; Images: ReadonlyArray<string>; Node: string; Time: string }; Warnings: ReadonlyArray<string> } };
   /** Restore a cluster from a backup repository. */
@@ -311,6 +311,10 @@ export interface FleetRoutes {
   "POST /fleet/stacks/{stack}/update/settings": { input: { params: { stack: string }; body: { Always?: boolean; Exclude?: ReadonlyArray<string>; Include?: ReadonlyArray<string>; MinAgeMs?: number; Schedule?: string; Zone?: string } }; answer: undefined };
   /** Bring back the version and data before an update. */
   "POST /fleet/stacks/{stack}/update/undo": { input: { params: { stack: string }; body: { DryRun?: boolean } }; answer: { Changes: boolean; Data: ReadonlyArray<string>; ID?: string; Lines: ReadonlyArray<string>; Warnings: ReadonlyArray<string> } };
+  /** List the deployments, updates, moves, backups, restores and checks under way. */
+  "GET /fleet/jobs": { input: object; answer: ReadonlyArray<{ Cancel: { Effect?: string; Refusal?: string }; ID: string; Kind: "backup" | "check" | "deployment" | "move" | "removal" | "restore" | "rollback" | "update"; Names?: ReadonlyArray<string>; Problem?: string; Stack?: string; Stacks: ReadonlyArray<string>; Stall?: { Sentence: string; WayOut: string }; Step: string; Waits?: boolean }> };
+  /** Cancel the jobs of a stack and of its volumes. */
+  "POST /fleet/stacks/{stack}/jobs/cancel": { input: { params: { stack: string }; body: { IDs?: ReadonlyArray<string> } }; answer: ReadonlyArray<{ ID: string; Outcome: "cancelled" | "ended" | "refused"; Sentence: string }> };
   /** List the channels of notifications. */
   "GET /fleet/channels": { input: object; answer: ReadonlyArray<{ ID: string; Kind: "discord" | "email" | "gotify" | "ntfy" | "ping" | "slack" | "telegram" | "webhook"; Name: string; Problem?: string; SentAt?: string; State: "fails" | "testing" | "works"; Waiting: number }> };
   /** Add a channel, and send it a test message. */

@@ -99,7 +99,10 @@ Deno.test("a project that Docker Compose runs is not reported as stopped", async
     assert.match(err, /work still belongs to Docker Compose/);
   }
   assert.equal((await typing(cluster)("down")).code, 0);
-  const containers = [{ id: "c", restart: { Name: "no" }, runs: false, networks: {} }];
+  const containers = [{
+    ...{ id: "c", name: "c", service: "work_db", folder: "", image: { name: "db", id: "i" } },
+    ...{ restart: { Name: "no" }, runs: false, isOneOff: false, mounts: [], networks: {} },
+  }];
   const Data = btoa(JSON.stringify({ containers, networks: [], volumes: {} }));
   const Spec = { Name: "takeover.1", Labels: { [TAKEOVER_LABEL]: "work" }, Data };
   cluster.api.write((tx) => tx.create("config", { ID: "t", Spec }));

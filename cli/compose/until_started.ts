@@ -8,6 +8,7 @@ import type { VerbContext } from "../verb.ts";
 import { crashLines, haveStarted, startFailure } from "./started.ts";
 import { look, watch } from "./watch.ts";
 import type { Look } from "./watch.ts";
+import { goesOn, leavable } from "../jobs/follow.ts";
 
 /**
  * Follows a deployment as long as Docker Compose would. The leader gives a container that crashes or
@@ -17,9 +18,18 @@ import type { Look } from "./watch.ts";
 export async function untilStarted(
   context: VerbContext,
   deployment: Deployment,
-  { wait, quiet }: { readonly wait?: boolean; readonly quiet?: boolean },
-  interrupted: AbortSignal = new AbortController().signal,
+  flags: { readonly wait?: boolean; readonly quiet?: boolean },
+  interrupted?: AbortSignal,
 ): Promise<number> {
+  const { wait, quiet } = flags;
+  if (!interrupted) {
+    const farewell = () => [goesOn({ Kind: "deployment", Stack: deployment.Stack })];
+    return await leavable(
+      context,
+      farewell,
+      (left) => untilStarted(context, deployment, flags, left),
+    );
+  }
   const { Stack: name, Services, UpdatedAt } = deployment;
   const query = { filters: filtersText([], stackFilter(name)) };
   const services = (await context.client.get<ApiService[]>("/services", { query }))
@@ -39,10 +49,10 @@ export async function untilStarted(
   const decided = new AbortController();
   const signal = AbortSignal.any([decided.signal, interrupted]);
   const lines: string[] = [];
-  const held = { ...context, warn: (line: string) => void lines.push(line) };
+  const warn = (line: string) => void lines.push(line);
   const waits = [
     watch(context, { name, services }, judge, { isCurrent: true, signal }),
-    followDeployment(held, deployment, { quiet, signal }).then(async (code) => {
+    followDeployment(context, deployment, { quiet, signal, warn }).then(async (code) => {
       const last = code ? judge(await look(context, { name, services }, true)) : undefined;
       return last ?? { code, lines };
     }),

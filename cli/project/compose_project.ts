@@ -4,43 +4,48 @@ import type { ApiNetwork } from "../../src/client/api_types.ts";
 import { ApiError } from "../../src/client/client.ts";
 import type { ApiClient } from "../../src/client/client.ts";
 import { filtersText } from "../../src/client/query.ts";
+import { bool, labels, list, map, obj, openObj, opt, str } from "../../src/model/json.ts";
+import type { Infer } from "../../src/model/json.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
-interface OldMount {
-  readonly Type: string;
-  readonly Name?: string;
-  readonly Source: string;
-  readonly Destination: string;
-  readonly RW: boolean;
-}
-
-interface Endpoint {
-  readonly Aliases?: unknown;
-  readonly DriverOpts?: unknown;
-  readonly IPAMConfig?: unknown;
-  readonly Links?: unknown;
-}
+const Endpoint = obj({
+  Aliases: opt(list(str)),
+  DriverOpts: opt(labels),
+  IPAMConfig: opt(openObj({})),
+  Links: opt(list(str)),
+});
 
 /** A container of Compose. It has no environment, because viewers can read a takeover's record. */
-export interface OldContainer {
-  readonly id: string;
-  readonly name: string;
+export const OldContainer = obj({
+  id: str,
+  name: str,
   /** The name that its service has in the cluster. */
-  readonly service: string;
-  readonly folder: string;
-  readonly image: { readonly name: string; readonly id: string };
-  readonly runs: boolean;
+  service: str,
+  folder: str,
+  image: obj({ name: str, id: str }),
+  runs: bool,
   /** Set for `docker compose run`. */
-  readonly isOneOff: boolean;
-  readonly restart: { readonly Name: string };
-  readonly mounts: readonly OldMount[];
-  readonly networks: Readonly<Record<string, Endpoint>>;
-}
+  isOneOff: bool,
+  restart: openObj({ Name: str }),
+  mounts: list(obj({ Type: str, Name: opt(str), Source: str, Destination: str, RW: bool })),
+  networks: map(Endpoint),
+});
+export type OldContainer = Infer<typeof OldContainer>;
 
-export interface OldNetwork extends ApiNetwork {
-  readonly Containers?: Readonly<Record<string, { readonly Name: string }>> | null;
-}
+export const OldNetwork = obj({
+  Id: str,
+  Name: str,
+  Driver: opt(str),
+  EnableIPv6: opt(bool),
+  Internal: opt(bool),
+  Attachable: opt(bool),
+  IPAM: opt(openObj({ Config: opt(list(openObj({ Subnet: opt(str) }))) })),
+  Options: opt(labels),
+  Labels: opt(labels),
+  Containers: opt(map(obj({ Name: str }))),
+});
+export type OldNetwork = Infer<typeof OldNetwork>;
 
 interface Inspected {
   readonly Id: string;
@@ -49,7 +54,7 @@ interface Inspected {
   readonly Config: { readonly Image: string; readonly Labels: Labels };
   readonly State: { readonly Running: boolean; readonly StartedAt: string };
   readonly HostConfig: { readonly RestartPolicy: OldContainer["restart"] };
-  readonly Mounts: readonly OldMount[] | null;
+  readonly Mounts: OldContainer["mounts"] | null;
   readonly NetworkSettings: { readonly Networks: OldContainer["networks"] | null };
 }
 

@@ -23,6 +23,7 @@ import { advanceTags } from "./engine_tags.ts";
 import { addProjectFlags, composeFlags } from "./project_flags.ts";
 import { removeServices } from "./remove_services.ts";
 import { readTakeover } from "./takeover_record.ts";
+import { InterruptedError } from "../exit_codes.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -91,12 +92,13 @@ export const verb = defineVerb({
       await client.post(`${stackPath(stack)}/eject`, { body });
       await placePlaceholders(context, input, plan.Anonymous);
     } catch (error) {
-      throw new FleetError(
-        "unavailable",
-        `${
-          messageOf(error)
-        }; ${stack} may be down: "fleet eject" continues, and "fleet up" starts it under fleet`,
-      );
+      const state =
+        `${stack} may be down: "fleet eject" continues, and "fleet up" starts it under fleet`;
+      if (!(error instanceof InterruptedError)) {
+        throw new FleetError("unavailable", `${messageOf(error)}; ${state}`);
+      }
+      context.warn(state);
+      throw error;
     }
     if (!await startProject(context, compose, input)) {
       throw new FleetError(

@@ -2,11 +2,13 @@ import { FleetError } from "../../src/base/errors.ts";
 import type { ApiNetwork, ApiService } from "../../src/client/api_types.ts";
 import { filtersText } from "../../src/client/query.ts";
 import { STACK_LABEL } from "../../src/core/stack/naming.ts";
-import { follow, stackPath } from "../../src/features/stacks/client/deployments.ts";
+import { stackPath } from "../../src/features/stacks/client/deployments.ts";
 import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
 import type { DownAnswer, DownRequest } from "../../src/features/stacks/model/request.ts";
 import type { VerbContext } from "../verb.ts";
 import { labelled } from "./compose_project.ts";
+import { followJob, leavable } from "../jobs/follow.ts";
+import { deploymentJob } from "../stack/follow.ts";
 
 const POLL_MS = 100;
 /** Time for this node's containers to stop, if the leader no longer knows their tasks. */
@@ -18,10 +20,12 @@ const STOP_MS = 120_000;
  * @throws FleetError timeout
  */
 export async function removeServices(
-  { client, env, print, warn }: VerbContext,
+  context: VerbContext,
   stack: string,
   body: DownRequest = {},
+  follow: typeof followJob = followJob,
 ): Promise<DownAnswer & { readonly services: ApiService[] }> {
+  const { client, env, print, warn } = context;
   const { Services: names = [] } = body;
   const query = { filters: filtersText([], stackFilter(stack)) };
   const [all, networks] = await Promise.all([
@@ -29,13 +33,19 @@ export async function removeServices(
     client.get<ApiNetwork[]>("/networks", { query }),
   ]);
   const path = `${stackPath(stack)}/down`;
-  const begun = await client.post<DownAnswer>(path, { body });
+  const ask = () => client.post<DownAnswer>(path, { body });
+  const farewell = () => [
+    `The removal of ${stack} and its volumes may continue in the background: see fleet volume ls`,
+  ];
+  // With volumes, the answer comes only when they are gone.
+  const begun = await (body.Volumes ? leavable(context, farewell, ask) : ask());
   const ids = begun.Deployment?.Services.map(({ ID }) => ID) ?? [];
   if (begun.Deployment) {
     for (const { Name } of begun.Deployment.Services) print(`Removing service ${Name}`);
-    const { Result, Reason, Networks = [], Warnings = [] } = await follow(begun.Deployment, {
-      ...{ client, env, signal: new AbortController().signal },
-    });
+    const { Result, Reason, Networks = [], Warnings = [] } = await follow(
+      context,
+      deploymentJob(context, begun.Deployment),
+    );
     if (Result !== "converged") {
       throw new FleetError(
         "timeout",

@@ -12,6 +12,8 @@ import { spareVolumes } from "./spare_volumes.ts";
 import { takeoverOf } from "./takeover_plan.ts";
 import { NO_TAKEOVER, readTakeover, writeTakeover } from "./takeover_record.ts";
 import type { Takeover } from "./takeover_record.ts";
+import { awaitJob } from "../jobs/follow.ts";
+import type { followJob } from "../jobs/follow.ts";
 
 /** The node releases a removed stack's ports and networks within this time. */
 const RELEASE_MS = 30_000;
@@ -106,6 +108,10 @@ async function stopProject(
   }
 }
 
+/** The app is down until the takeover is undone. */
+const despiteInterrupts: typeof followJob = (context, job) =>
+  awaitJob(context, job, new AbortController().signal);
+
 /** Removes the stack's services, and returns the containers to their recorded state. */
 export async function giveBack(
   context: VerbContext,
@@ -115,7 +121,7 @@ export async function giveBack(
   const { client } = context;
   try {
     // Print nothing before the end, because the terminal may be gone.
-    await removeServices({ ...context, print: () => {} }, stack);
+    await removeServices({ ...context, print: () => {} }, stack, {}, despiteInterrupts);
     await persist(context, () => restoreNetworks(context, stack, takeover));
     for (const { id, restart } of takeover.containers) {
       await client.post(`/containers/${id}/update`, { body: { RestartPolicy: restart } });

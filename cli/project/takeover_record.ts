@@ -2,21 +2,24 @@
  * A takeover is recorded in a config before it changes anything, so that a later command can finish
  * or undo it. The config is no part of the stack: it must outlive `stack rm`, as volumes do.
  */
-import type { VolumesByPath } from "../../src/core/stack/unnamed_volumes.ts";
 import { TAKEOVER_LABEL } from "../../src/model/compose_labels.ts";
 import type { ApiConfig } from "../../src/client/api_types.ts";
 import type { ApiClient } from "../../src/client/client.ts";
-import { labelled } from "./compose_project.ts";
-import type { OldContainer, OldNetwork } from "./compose_project.ts";
+import { labelled, OldContainer, OldNetwork } from "./compose_project.ts";
+import { decode, list, map, obj, str } from "../../src/model/json.ts";
+import type { Infer } from "../../src/model/json.ts";
+import { maybeJson } from "../../src/base/parse_json.ts";
+import { FleetError, messageOf } from "../../src/base/errors.ts";
 
 /** A project as Compose had left it. A finished takeover has only `volumes`. */
-export interface Takeover {
-  readonly containers: readonly OldContainer[];
+const Takeover = obj({
+  containers: list(OldContainer),
   /** The networks whose names the stack needs. */
-  readonly networks: readonly OldNetwork[];
-  /** The anonymous volumes of each service. */
-  readonly volumes: Readonly<Record<string, VolumesByPath>>;
-}
+  networks: list(OldNetwork),
+  /** The anonymous volumes of each service, by their paths. */
+  volumes: map(map(str)),
+});
+export type Takeover = Infer<typeof Takeover>;
 
 export const NO_TAKEOVER: Takeover = { containers: [], networks: [], volumes: {} };
 
@@ -26,12 +29,24 @@ async function records(client: ApiClient, stack: string): Promise<ApiConfig[]> {
     .sort((a, b) => b.Version.Index - a.Version.Index);
 }
 
+/** @throws FleetError corrupt */
 export async function readTakeover(client: ApiClient, stack: string): Promise<Takeover> {
-  const data = (await records(client, stack))[0]?.Spec.Data;
-  if (!data) return NO_TAKEOVER;
-  return JSON.parse(
-    new TextDecoder().decode(Uint8Array.from(atob(data), (sign) => sign.charCodeAt(0))),
-  );
+  const { Data, Name } = (await records(client, stack))[0]?.Spec ?? {};
+  if (!Data) return NO_TAKEOVER;
+  try {
+    return decode(
+      Takeover,
+      maybeJson(new TextDecoder().decode(Uint8Array.fromBase64(Data))),
+      "record",
+    );
+  } catch (error) {
+    throw new FleetError(
+      "corrupt",
+      `the record of the takeover of ${stack} is damaged (${
+        messageOf(error)
+      }): note the volumes in "fleet config inspect --pretty ${Name}", then remove that config`,
+    );
+  }
 }
 
 /** Replaces the record. An empty one is not stored. */
@@ -40,6 +55,8 @@ export async function writeTakeover(
   stack: string,
   takeover: Takeover,
 ): Promise<void> {
+  // A record that cannot be read must fail before the takeover changes anything.
+  decode(Takeover, takeover, "the project");
   const earlier = await records(client, stack);
   if (takeover.containers.length > 0 || Object.keys(takeover.volumes).length > 0) {
     await client.post("/configs/create", {

@@ -81,7 +81,7 @@ Deno.test("a takeover keeps the container's image, and leaves no running contain
           Image: "old",
           Config: { Image: "postgres", Labels },
           State: { Running: true },
-          HostConfig: {},
+          HostConfig: { RestartPolicy: { Name: "no" } },
           NetworkSettings: {},
         }],
       ])),

@@ -8,12 +8,12 @@ import { confirm } from "../confirm.ts";
 import { ensureAgent } from "../ensure_agent.ts";
 import { settledNodes } from "../node/settled.ts";
 import { firstLine } from "../read_text.ts";
-import { errorLine } from "../several.ts";
+import { warnOfFailure } from "../several.ts";
 import type { VerbContext } from "../verb.ts";
-import { followJob } from "../volume/follow_job.ts";
-import { restoreAll } from "../volume/restore.ts";
+import { addRestore, restoreAll } from "../volume/restore.ts";
 import { storageKeys } from "../volume/storage_keys.ts";
 import { factsText } from "./facts.ts";
+import { followRestores, leavable } from "../jobs/follow.ts";
 
 interface Flags {
   readonly passwordFile?: string;
@@ -67,12 +67,19 @@ export async function restoreFromRepository(
       : `\nThis machine takes the place of ${Node}, all other nodes are removed, and all data comes from its backups. Are all the old machines gone or stopped?`,
     flags.yes,
   );
-  const { Removed, Address, Warnings } = await client.post<Recovered>("/fleet/repository/recover", {
-    body: {
-      ...{ ...body, Snapshot: ID, StateOnly: flags.stateOnly, ListenAddr: flags.listenAddr },
-      ...{ AdvertiseAddr: flags.advertiseAddr, DataPathAddr: flags.dataPathAddr },
-    },
-  });
+  const recover = (signal: AbortSignal) =>
+    client.post<Recovered>("/fleet/repository/recover", {
+      signal,
+      body: {
+        ...{ ...body, Snapshot: ID, StateOnly: flags.stateOnly, ListenAddr: flags.listenAddr },
+        ...{ AdvertiseAddr: flags.advertiseAddr, DataPathAddr: flags.dataPathAddr },
+      },
+    });
+  const next = flags.stateOnly
+    ? '"fleet node ls" shows whether it is back'
+    : `the data waits for: ${commandFor(url)}`;
+  const farewell = () => [`The restore of the cluster may continue in the background; ${next}`];
+  const { Removed, Address, Warnings } = await leavable(context, farewell, recover);
   for (const warning of Warnings) warn(`warning: ${warning}`);
   print(
     `\nRestored the cluster: this machine is its only manager, with the name and labels of ${Node}.`,
@@ -109,27 +116,31 @@ async function passwordOf({ env }: VerbContext, { passwordFile }: Flags): Promis
   throw new FleetError("invalid", "the repository needs its password: give --password-file FILE");
 }
 
+const commandFor = (url: string): string => `fleet restore ${shellWord(shownUrl(url))}`;
+
 /** Restores the awaited data on the nodes that are there, and names what is left. */
 async function restoreData(context: VerbContext, url: string, ifDone?: string): Promise<number> {
   const { client, print, warn } = context;
-  // This node needs a moment for its first session.
-  await settledNodes({ ...context, warn: () => {} });
+  const again = commandFor(url);
   const planNow = () => client.get<RecoveryPlan>("/fleet/repository/recovery");
-  let plan = await planNow();
+  const farewell =
+    () => [`The cluster is back. To restore the data that it still awaits: ${again}`];
+  // This node needs a moment for its first session.
+  let plan = await leavable(
+    context,
+    farewell,
+    () => settledNodes({ ...context, warn: () => {} }).then(planNow),
+  );
   const isIdle = plan.Restores.length + plan.Running.length === 0;
-  let failures = 0;
-  if (plan.Running.length > 0) {
-    for (const { ID, Name } of plan.Running) {
-      await followJob(context, Name, ID, "restore").catch((error) => warn(errorLine(error)));
+  const failures = await followRestores(context, async (jobs) => {
+    const earlier = plan.Running.map(({ ID, Name }) => addRestore(context, jobs, Name, ID));
+    for (const ended of earlier) await ended().catch((error) => warnOfFailure(context, error));
+    if (earlier.length > 0) plan = await planNow();
+    for (const warning of new Set(plan.Restores.flatMap(({ Warnings }) => Warnings))) {
+      warn(`warning: ${warning}`);
     }
-    plan = await planNow();
-    failures += plan.Running.length;
-  }
-  for (const warning of new Set(plan.Restores.flatMap(({ Warnings }) => Warnings))) {
-    warn(`warning: ${warning}`);
-  }
-  failures += await restoreAll(context, plan.Restores, {});
-  const again = `fleet restore ${shellWord(shownUrl(url))}`;
+    return plan.Running.length + await restoreAll(context, jobs, plan.Restores, {});
+  });
   const list = (title: string, lines: readonly string[]) =>
     lines.length > 0 && print([`\n${title}`, ...lines].join("\n  "));
   list("Not in the backups:", plan.Lost);

@@ -9,6 +9,7 @@ import { confirm } from "../confirm.ts";
 import { factsText, inspectBackup } from "./facts.ts";
 import type { BackupFacts } from "../../src/model/backup.ts";
 import { addPassphraseFlag, passphrase, passphraseHeader } from "./passphrase.ts";
+import { leavable } from "../jobs/follow.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -79,7 +80,7 @@ export const verb = defineVerb({
       "\nMake this node the only manager of that cluster? All of its old managers must be stopped.",
       flags.yes,
     );
-    const facts = await client.post<BackupFacts>("/fleet/backup/restore", {
+    const restoring = client.post<BackupFacts>("/fleet/backup/restore", {
       bytes,
       headers: passphraseHeader(word),
       query: {
@@ -88,6 +89,13 @@ export const verb = defineVerb({
         dataPathAddr: flags.dataPathAddr,
       },
     });
+    const facts = await leavable(
+      context,
+      () => [
+        'The restore of the cluster may continue in the background; "fleet node ls" shows whether it is back',
+      ],
+      () => restoring,
+    );
     print(`\nRestored: this node (${facts.NodeID}) is the cluster's only manager.`);
     const others = facts.Managers - 1;
     if (others > 0) {

@@ -3,8 +3,10 @@ import type { ListedRepo } from "../../src/features/repos/model/repo_state.ts";
 import { segment } from "../../src/client/query.ts";
 import type { VerbContext } from "../verb.ts";
 import { printWarnings } from "./warnings.ts";
+import { awaitJob, followJob } from "../jobs/follow.ts";
+import type { Followed } from "../jobs/follow.ts";
+import type { JobName } from "../../src/model/job.ts";
 
-const LOOK_MS = 300;
 /** Long enough to deploy three stacks, each of which may take 10 minutes before it times out. */
 const TIMEOUT_MS = 30 * 60_000;
 
@@ -14,17 +16,21 @@ const TIMEOUT_MS = 30 * 60_000;
  * @returns the exit code
  */
 export async function followRepo(
-  { client, env, print, warn }: VerbContext,
+  context: VerbContext,
   name: string,
   signal?: AbortSignal,
 ): Promise<number> {
+  const { client, env, print, warn } = context;
+  let jobs: JobName[] = [];
   const told = new Map<string, string>();
   const until = env.now() + TIMEOUT_MS;
-  for (;;) {
-    const repo = await client.get<ListedRepo>(`/fleet/repos/${segment(name)}`);
+  const poll: Followed<number>["poll"] = async (signal) => {
+    const repo = await client.get<ListedRepo>(`/fleet/repos/${segment(name)}`, { signal });
+    jobs = [];
     const isOver = !repo.Wish;
     for (const stack of repo.Stacks) {
       const line = stackState(repo, stack.Name);
+      if (line === "is being deployed") jobs.push({ Kind: "deployment", Stack: stack.Name });
       if (line === "is being deployed" || told.get(stack.Name) === line) continue;
       if (!isOver && stack.Commit !== repo.Commit) continue;
       told.set(stack.Name, line);
@@ -35,12 +41,14 @@ export async function followRepo(
       if (repo.Problem !== undefined) warn(repo.Problem);
       for (const { text, unreported } of repo.Troubles) if (unreported) warn(text);
       const isBad = repo.Problem !== undefined || repo.Stacks.some(({ Problem }) => Problem);
-      return isBad ? 1 : 0;
+      return { result: isBad ? 1 : 0 };
     }
     if (env.now() > until) {
       warn(`The deployment takes long, and continues in the background: fleet repo ls`);
-      return 1;
+      return { result: 1 };
     }
-    await env.sleep(LOOK_MS, signal);
-  }
+    return "runs";
+  };
+  const job = { title: `deployment from ${name}`, poll, jobs: () => jobs };
+  return await (signal ? awaitJob(context, job, signal) : followJob(context, job));
 }

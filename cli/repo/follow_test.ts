@@ -9,7 +9,7 @@ Deno.test("a stack's temporary failure is printed, even if other stacks end late
   const lines: string[] = [];
   const context = {
     client: { get: async () => answers.shift() },
-    env: { now: () => 0, sleep: async () => {} },
+    env: { now: () => 0, sleep: async () => {}, onInterrupt: () => () => {} },
     print: (line: string) => lines.push(line),
   };
   assert.equal(await followRepo(context as unknown as VerbContext, "home"), 1);

@@ -4,10 +4,12 @@ import { dataTitle, isFolder } from "../../src/model/task_data.ts";
 import { NEVER } from "../../src/features/volumes/model/stack_backup.ts";
 import type { StackDataStatus } from "../../src/features/volumes/model/stack_backup.ts";
 import { bytesText } from "../render/text.ts";
-import { errorLine, forEachReference } from "../several.ts";
+import { forEachReference, warnOfFailure } from "../several.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { addKeepFlags, backupPlan } from "../volume/backup_flags.ts";
-import { dataStatus, followStackJob, stackPath } from "./follow_data.ts";
+import { dataStatus, stackPath } from "./follow_data.ts";
+import { followJob } from "../jobs/follow.ts";
+import { stackJob } from "../jobs/data_jobs.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -36,7 +38,7 @@ export const verb = defineVerb({
         "fleet stack backup --all --schedule '0 3 * * *' --keep-daily 7 --keep-weekly 5",
       ),
   async run(context, args, flags) {
-    const { client, print, warn } = context;
+    const { client, print } = context;
     const { all, exclude: Exclude = [], include: Include = [], schedule, cancel, detach } = flags;
     const selects = Exclude.length + Include.length > 0;
     if (all ? args.length > 0 : args.length === 0) {
@@ -71,7 +73,7 @@ export const verb = defineVerb({
         if (detach) print(stack);
         else await report(context, stack, ID);
       } catch (error) {
-        warn(errorLine(error));
+        warnOfFailure(context, error);
         failures++;
       }
     }
@@ -104,7 +106,7 @@ async function stacksWithData(context: VerbContext): Promise<string[]> {
 }
 
 async function report(context: VerbContext, stack: string, id: string): Promise<void> {
-  const done = await followStackJob(context, stack, id, "backup");
+  const done = await followJob(context, stackJob(context, stack, id, "backup"));
   const { Backup, StackVersion, Names = [], LeftOut = [], Elsewhere = [], Note } = done;
   const { Bytes = 0, Added = 0, PauseMs = 0 } = done;
   context.print(

@@ -1,14 +1,25 @@
 /** Prints the progress and the verdict of a deployment. The leader judges it. */
 import { ApiError, ConnectError } from "../../src/client/client.ts";
 import type { ApiTask } from "../../src/client/api_types.ts";
-import { follow, hasSucceeded } from "../../src/features/stacks/client/deployments.ts";
+import { deploymentSource, hasSucceeded } from "../../src/features/stacks/client/deployments.ts";
 import type { Deployment } from "../../src/features/stacks/model/stack.ts";
 import { EXIT } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
 import { lastLogLines } from "./last_lines.ts";
+import { awaitJob, followJob, ignoreInterrupt } from "../jobs/follow.ts";
+import type { Followed } from "../jobs/follow.ts";
 
 /** Number of log lines to show for a failed task. */
 const LOG_LINES = 10;
+
+export const deploymentJob = (
+  context: VerbContext,
+  first: Deployment,
+  show?: (record: Deployment) => void,
+): Followed<Deployment> => ({
+  ...deploymentSource(context, first, show),
+  jobs: () => [{ Kind: first.Step === "stop" ? "removal" : "deployment", Stack: first.Stack }],
+});
 
 /**
  * Ctrl-C ends the wait, not the deployment.
@@ -18,9 +29,13 @@ const LOG_LINES = 10;
 export async function followDeployment(
   context: VerbContext,
   first: Deployment,
-  { quiet, signal }: { readonly quiet?: boolean | undefined; readonly signal?: AbortSignal },
+  { quiet, signal, warn = context.warn }: {
+    readonly quiet?: boolean | undefined;
+    readonly signal?: AbortSignal;
+    /** Gets the verdict. */
+    readonly warn?: VerbContext["warn"];
+  },
 ): Promise<number> {
-  const { client, env, warn } = context;
   const { Stack: stack } = first;
   const print = quiet ? () => {} : context.print;
   const said = new Map<string, string>();
@@ -32,18 +47,11 @@ export async function followDeployment(
       print(`${Name}: ${text}`);
     }
   };
-  const interrupt = new AbortController();
-  const stopListening = signal ? () => {} : env.onInterrupt(() => interrupt.abort());
-  let record: Deployment;
-  try {
-    record = await follow(first, { client, env, show, signal: signal ?? interrupt.signal });
-  } catch (error) {
-    if (!interrupt.signal.aborted) throw error;
-    print(`Deployment continues in the background: fleet stack ps ${stack}`);
-    return EXIT.ok;
-  } finally {
-    stopListening();
-  }
+  const job = deploymentJob(context, first, show);
+  const record = signal
+    ? await awaitJob(context, job, signal)
+    : await followJob(context, job).catch(ignoreInterrupt);
+  if (!record) return EXIT.ok;
   if (hasSucceeded(record, first.Goal)) {
     for (const warning of record.Warnings ?? []) warn(warning);
     print(`Stack ${stack} converged`);

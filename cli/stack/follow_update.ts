@@ -1,52 +1,86 @@
 /** Prints the steps and the result of a safe update. */
 import { printableLine } from "../../src/base/printable.ts";
-import { stackPath } from "../../src/features/stacks/client/deployments.ts";
-import { followUpdate } from "../../src/features/stacks/client/safe_update.ts";
+import { stackPath, updateSource } from "../../src/features/stacks/client/deployments.ts";
 import type { Deployment } from "../../src/features/stacks/model/stack.ts";
 import { KEPT_DAYS, resultText, stepText } from "../../src/features/updates/model/update.ts";
-import type { UpdateResult, UpdateStatus } from "../../src/features/updates/model/update.ts";
+import type { UpdateResult } from "../../src/features/updates/model/update.ts";
 import { EXIT } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
 import { followDeployment } from "./follow.ts";
+import { followJob, followRestores, ignoreInterrupt, onChange } from "../jobs/follow.ts";
+import type { Followed } from "../jobs/follow.ts";
+import { jobTitle } from "../../src/model/job.ts";
+import type { JobName } from "../../src/model/job.ts";
 
 export const SAFE = [
   "--safe",
   "Make a checkpoint of the data first, and go back to it if the new version fails (default the stack's setting)",
 ] as const;
 
+interface Flags {
+  readonly quiet?: boolean | undefined;
+  readonly detach?: boolean | undefined;
+}
+
+function updateJob(
+  { client, print, warn }: VerbContext,
+  job: JobName & { readonly Stack: string },
+  id: string,
+  { quiet }: Flags,
+): Followed<UpdateResult> {
+  const [step, problem] = [onChange(quiet ? () => {} : print), onChange(warn)];
+  const source = updateSource(
+    client,
+    { stack: job.Stack, id },
+    (now) =>
+      now.Problem
+        ? problem(printableLine(`The way back waits: ${now.Problem}`))
+        : step(stepText(now)),
+  );
+  return { ...source, title: jobTitle(job), jobs: () => [job] };
+}
+
 /** Returns the exit code. */
 export async function showUpdate(
   context: VerbContext,
-  stack: string,
+  Stack: string,
   id: string,
-  { quiet, detach }: {
-    readonly quiet?: boolean | undefined;
-    readonly detach?: boolean | undefined;
-  },
+  flags: Flags,
 ): Promise<number> {
-  const { client, env, warn } = context;
-  const print = quiet ? () => {} : context.print;
-  const inBackground = () => {
-    print(`The update continues in the background: fleet stack update --status ${stack}`);
+  if (flags.detach) {
+    if (!flags.quiet) {
+      context.print(`The update continues in the background: fleet stack update --status ${Stack}`);
+    }
     return EXIT.ok;
-  };
-  if (detach) return inBackground();
-  let said = "";
-  const show = (job: NonNullable<UpdateStatus["Job"]>) => {
-    const text = job.Problem ? `The way back waits: ${job.Problem}` : stepText(job);
-    if (text !== said) (job.Problem ? warn : print)(printableLine(said = text));
-  };
-  const interrupt = new AbortController();
-  const stopListening = env.onInterrupt(() => interrupt.abort());
-  let result: UpdateResult;
-  try {
-    result = await followUpdate(stack, id, { client, env, show, signal: interrupt.signal });
-  } catch (error) {
-    if (interrupt.signal.aborted) return inBackground();
-    throw error;
-  } finally {
-    stopListening();
   }
+  const job = updateJob(context, { Kind: "update", Stack }, id, flags);
+  const result = await followJob(context, job).catch(ignoreInterrupt);
+  return result ? await showResult(context, Stack, result, flags) : EXIT.ok;
+}
+
+/** Brings a checkpoint back. `start` returns the job's id. Returns the exit code. */
+export async function showRollback(
+  context: VerbContext,
+  Stack: string,
+  start: () => Promise<string>,
+  flags: Flags,
+): Promise<number> {
+  if (flags.detach) return await showUpdate(context, Stack, await start(), flags);
+  const result = await followRestores(context, async ({ add }) => {
+    const job = updateJob(context, { Kind: "rollback", Stack }, await start(), flags);
+    return await add(job, `${stackPath(Stack)}/cancel`)();
+  }).catch(ignoreInterrupt);
+  return result ? await showResult(context, Stack, result, flags) : EXIT.ok;
+}
+
+async function showResult(
+  context: VerbContext,
+  stack: string,
+  result: UpdateResult,
+  { quiet }: Flags,
+): Promise<number> {
+  const { client, warn } = context;
+  const print = quiet ? () => {} : context.print;
   const { Outcome, Failure, HadData, StackVersion } = result;
   const isGood = Outcome === "updated" || Outcome === "rolled-back";
   (isGood ? print : warn)(printableLine(`${stack}: ${resultText(result)}`));

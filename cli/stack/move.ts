@@ -2,10 +2,11 @@ import { FleetError } from "../../src/base/errors.ts";
 import { nodeReference } from "../../src/client/nodes.ts";
 import type { StackMoveAnswer } from "../../src/features/volumes/model/stack_backup.ts";
 import { confirm } from "../confirm.ts";
-import { errorLine } from "../several.ts";
+import { warnOfFailure } from "../several.ts";
 import { defineVerb } from "../verb.ts";
-import { followMove } from "../volume/follow_move.ts";
 import { showPlan, stackPath } from "./follow_data.ts";
+import { followJob } from "../jobs/follow.ts";
+import { movedText, moveJob } from "../jobs/data_jobs.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -22,7 +23,7 @@ export const verb = defineVerb({
       )
       .examples("fleet stack move shop h2", "fleet stack move --dry-run shop h2"),
   async run(context, [stack = "", node], { dryRun, detach, cancel, yes }) {
-    const { client, env, print, warn } = context;
+    const { client, env, print } = context;
     if (cancel) {
       await client.post(`${stackPath(stack)}/cancel-move`);
       return print(stack);
@@ -42,11 +43,15 @@ export const verb = defineVerb({
     if (stays) await confirm(env, `Move the other data of ${stack}?`, yes);
     const { Moves } = await ask(false);
     if (detach) return;
-    const ends = await Promise.allSettled(
-      Moves.map(({ ID, Names }) => followMove(context, Names[0]!, ID, node, Names.join(", "))),
-    );
-    const failures = ends.filter((end) => end.status === "rejected");
-    for (const { reason } of failures) warn(errorLine(reason));
-    return failures.length > 0 ? 1 : 0;
+    let code = 0;
+    for (const { ID, Names } of Moves) {
+      try {
+        print(movedText(Names, node, await followJob(context, moveJob(context, Names, ID, stack))));
+      } catch (error) {
+        warnOfFailure(context, error);
+        code = 1;
+      }
+    }
+    return code;
   },
 });

@@ -4,7 +4,9 @@ import { confirm } from "../confirm.ts";
 import { bytesText, timeText } from "../render/text.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { followDeployment } from "./follow.ts";
-import { followStackJob, showPlan, stackPath } from "./follow_data.ts";
+import { showPlan, stackPath } from "./follow_data.ts";
+import { followRestores } from "../jobs/follow.ts";
+import { stackJob } from "../jobs/data_jobs.ts";
 
 interface Flags {
   readonly backup?: string | undefined;
@@ -25,7 +27,7 @@ export const verb = defineVerb({
         "after",
         "\nBrings back the data and the version of a backup. The data arrives while the services run. Then they are\n" +
           "removed, and the services of the backup start with its data. Data that was there before is set aside:\n" +
-          "fleet volume ls shows it, fleet volume prune removes it.",
+          "fleet volume ls shows it, fleet volume prune removes it. Ctrl-C cancels the restore.",
       )
       .examples("fleet stack restore shop", "fleet stack restore --backup 4f2a91c0 shop"),
   async run(context, [stack = ""], flags) {
@@ -42,8 +44,11 @@ async function restoreStack(
   flags: Flags,
 ): Promise<number> {
   const { client, env, print } = context;
-  const ask = (body: object) =>
-    client.post<StackRestoreAnswer>(`${stackPath(stack)}/restore`, { body });
+  const ask = (body: object, signal?: AbortSignal) =>
+    client.post<StackRestoreAnswer>(`${stackPath(stack)}/restore`, {
+      body,
+      ...(signal && { signal }),
+    });
   const plan = await ask({ Backup: flags.backup ?? "", DryRun: true });
   const { ID: Backup, Time, Version, Foreign } = plan.Backup;
   const about = [Version ? `version ${Version}` : [], Foreign ? "from another cluster" : []].flat();
@@ -51,9 +56,11 @@ async function restoreStack(
   showPlan(context, plan);
   if (flags.dryRun) return 0;
   await confirm(env, `Replace the data and the services of ${stack}?`, flags.yes);
-  const { ID } = await ask({ Backup });
-  if (flags.detach) return 0;
-  const { Bytes = 0, StackVersion } = await followStackJob(context, stack, ID!, "restore");
+  if (flags.detach) return await ask({ Backup }).then(() => 0);
+  const { Bytes = 0, StackVersion } = await followRestores(context, async ({ add, signal }) => {
+    const { ID } = await ask({ Backup }, signal);
+    return await add(stackJob(context, stack, ID!, "restore"), `${stackPath(stack)}/cancel-job`)();
+  });
   print(
     `Restored ${stack}${StackVersion ? ` as version ${StackVersion}` : ""}: ${
       bytesText(Bytes)

@@ -8,7 +8,7 @@ import { stackPath } from "../../src/features/stacks/client/deployments.ts";
 import type { UpdateAnswer } from "../../src/features/updates/model/update.ts";
 import { confirm } from "../confirm.ts";
 import type { VerbContext } from "../verb.ts";
-import { showUpdate } from "./follow_update.ts";
+import { showRollback } from "./follow_update.ts";
 import type { KeptFlags } from "./kept_file.ts";
 
 export const verb = defineVerb({
@@ -49,6 +49,6 @@ async function withData(context: VerbContext, stack: string, flags: KeptFlags): 
   for (const line of plan.Lines) print(printableLine(line));
   for (const line of plan.Warnings) warn(printableLine(line));
   await confirm(env, "Give up these writes?", flags.yes);
-  const { ID = "" } = await client.post<UpdateAnswer>(path, { body: {} });
-  return await showUpdate(context, stack, ID, flags);
+  const start = async () => (await client.post<UpdateAnswer>(path, { body: {} })).ID!;
+  return await showRollback(context, stack, start, flags);
 }

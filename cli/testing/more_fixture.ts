@@ -304,7 +304,10 @@ const ROUTES: Readonly<Record<string, unknown>> = {
     Missing: [],
   },
   "POST /fleet/stacks/shop/deploy": { Version: 3, Services: [], Warnings: [] },
-  "POST /fleet/stacks/shop/cancel": {},
+  "POST /fleet/stacks/shop/jobs/cancel": [{
+    Outcome: "cancelled",
+    Sentence: "Cancelled the backup of shop: the data stays as it is",
+  }],
   "POST /fleet/outdated/check": {},
   "GET /fleet/updates": [{
     ...{ Stack: "shop", Settings: { Schedule: "0 4 * * 0", Exclude: ["shop_media"] } },

@@ -1,9 +1,10 @@
 import { nodeReference } from "../../src/client/nodes.ts";
 import { segment } from "../../src/client/query.ts";
 import { bytesText } from "../render/text.ts";
-import { errorLine, forEachReference } from "../several.ts";
+import { forEachReference, warnOfFailure } from "../several.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
-import { followJob } from "./follow_job.ts";
+import { followJob } from "../jobs/follow.ts";
+import { volumeJob } from "../jobs/data_jobs.ts";
 
 interface Started {
   readonly ID: string;
@@ -26,7 +27,7 @@ export const verb = defineVerb({
       )
       .examples("fleet volume backup db_data", "fleet volume backup --cancel db_data"),
   async run(context, args, { node, detach, cancel }) {
-    const { client, print, warn } = context;
+    const { client, print } = context;
     const path = (name: string) => `/fleet/volumes/${segment(name)}`;
     if (cancel) {
       return await forEachReference(
@@ -50,7 +51,7 @@ export const verb = defineVerb({
         if (detach) print(names.join("\n"));
         else await report(context, ID, names);
       } catch (error) {
-        warn(errorLine(error));
+        warnOfFailure(context, error);
         failures++;
       }
     }
@@ -61,7 +62,7 @@ export const verb = defineVerb({
 /** Prints a line for each snapshot of a backup. An old node makes a snapshot of each volume. */
 async function report(context: VerbContext, id: string, names: readonly string[]): Promise<void> {
   for (const name of names) {
-    const done = await followJob(context, name, id, "backup");
+    const done = await followJob(context, volumeJob(context, name, id, "backup"));
     const { Snapshot = "", Bytes = 0, Added = 0, PauseMs = 0, Note, Names } = done;
     context.print(
       `Backed up ${Names?.join(", ") ?? name} as ${Snapshot}: ${bytesText(Bytes)}, of which ${

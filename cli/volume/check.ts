@@ -1,10 +1,11 @@
 import type { Snapshot } from "../../src/features/volumes/model/snapshot.ts";
 import { segment } from "../../src/client/query.ts";
 import { bytesText, timeText } from "../render/text.ts";
-import { errorLine } from "../several.ts";
+import { warnOfFailure } from "../several.ts";
 import { defineVerb } from "../verb.ts";
-import { followJob } from "./follow_job.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
+import { followJob } from "../jobs/follow.ts";
+import { volumeJob } from "../jobs/data_jobs.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -16,7 +17,7 @@ export const verb = defineVerb({
       )
       .examples("fleet volume check db_data"),
   async run(context, args, { snapshot, format }) {
-    const { client, print, warn } = context;
+    const { client, print } = context;
     const body = snapshot === undefined ? {} : { Snapshot: snapshot };
     let failures = 0;
     for (const name of new Set(args)) {
@@ -25,7 +26,7 @@ export const verb = defineVerb({
           `/fleet/volumes/${segment(name)}/check`,
           { body },
         );
-        const { Bytes = 0 } = await followJob(context, name, ID, "check");
+        const { Bytes = 0 } = await followJob(context, volumeJob(context, name, ID, "check"));
         if (format === "json") {
           printJson(context, { Volume: name, Snapshot, Bytes });
           continue;
@@ -36,7 +37,7 @@ export const verb = defineVerb({
           } is whole: read ${bytesText(Bytes)}`,
         );
       } catch (error) {
-        warn(errorLine(error));
+        warnOfFailure(context, error);
         failures++;
       }
     }

@@ -4,7 +4,8 @@ import { dataTitle } from "../../src/model/task_data.ts";
 import { segment } from "../../src/client/query.ts";
 import { nodeReference } from "../../src/client/nodes.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
-import { followMove } from "./follow_move.ts";
+import { followJob } from "../jobs/follow.ts";
+import { movedText, moveJob } from "../jobs/data_jobs.ts";
 
 interface Begun {
   readonly ID: string;
@@ -72,7 +73,8 @@ export async function moveTo(
     context.warn(`${name} moves together with ${With.map(dataTitle).join(", ")}`);
   }
   if (detach) return context.print(name);
-  await followMove(context, name, ID, to ?? To ?? "another node");
+  const result = await followJob(context, moveJob(context, [name], ID));
+  context.print(movedText([name], to ?? To ?? "another node", result));
   if (!Kept) return;
   context.warn(
     `${Kept.Node} keeps the old data aside for ${Kept.ForMs / DAY_MS} days; ` +

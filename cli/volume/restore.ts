@@ -3,11 +3,12 @@ import { isReplica } from "../../src/model/volume_backup.ts";
 import type { PlannedRestore, Snapshot } from "../../src/features/volumes/model/snapshot.ts";
 import { confirmOnTerminal } from "../confirm.ts";
 import { nodeReference } from "../../src/client/nodes.ts";
-import { segment } from "../../src/client/query.ts";
 import { bytesText, timeText } from "../render/text.ts";
 import { errorLine } from "../several.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
-import { followJob } from "./follow_job.ts";
+import { followRestores } from "../jobs/follow.ts";
+import type { Restores } from "../jobs/follow.ts";
+import { volumeJob, volumePath } from "../jobs/data_jobs.ts";
 
 const MAX_NAMED_SLOTS = 4;
 
@@ -75,7 +76,10 @@ export const verb = defineVerb({
     if (Restores.length === 0) return 1;
     const names = [...new Set(Restores.flatMap(namesOf))];
     await confirmOnTerminal(env, `Replace the data of ${names.join(", ")}?`, yes);
-    const failures = await restoreAll(context, Restores, wish);
+    const failures = await followRestores(
+      context,
+      (jobs) => restoreAll(context, jobs, Restores, wish),
+    );
     return failures + Problems.length > 0 ? 1 : 0;
   },
 });
@@ -133,13 +137,15 @@ async function planOf(
  */
 export async function restoreAll(
   context: VerbContext,
+  jobs: Restores,
   restores: readonly PlannedRestore[],
   wish: Wish,
 ): Promise<number> {
-  const { client, print, warn } = context;
+  const { client, print } = context;
   let failures = 0;
   const failed = (error: unknown) => {
-    warn(errorLine(error));
+    jobs.signal.throwIfAborted();
+    context.warn(errorLine(error));
     failures++;
   };
   for (let open = restores; open.length > 0;) {
@@ -147,27 +153,23 @@ export async function restoreAll(
       !open.slice(0, i).flatMap(namesOf).some((name) => namesOf(restore).includes(name))
     );
     open = open.filter((restore) => !now.includes(restore));
-    const started = new Map<PlannedRestore, Started>();
-    let isGivenUp = false;
-    const cancel = ({ Parts }: PlannedRestore) =>
-      client.post(`/fleet/volumes/${segment(Parts[0]!.Name)}/cancel-job`).catch((error) => {
-        if (kindOf(error) !== "not-found") warn(errorLine(error));
-      });
-    // Otherwise the data would be replaced after the person has left. A second Ctrl-C ends the wait.
-    const stopListening = context.env.onInterrupt(() => {
-      stopListening();
-      isGivenUp = true;
-      for (const restore of started.keys()) void cancel(restore);
-    });
+    const started = [];
     for (const restore of now) {
-      if (isGivenUp) break;
+      if (jobs.isGivenUp()) {
+        failures++;
+        continue;
+      }
       const { NodeID, Parts } = restore;
-      const body = NodeID === "" ? wish : { Node: NodeID, Parts };
-      await client.post<Started>(`/fleet/volumes/${segment(Parts[0]!.Name)}/restore`, { body })
-        .then((answer) => started.set(restore, answer), failed);
-      if (isGivenUp && started.has(restore)) await cancel(restore);
+      const [name, body] = [Parts[0]!.Name, NodeID === "" ? wish : { Node: NodeID, Parts }];
+      const answer = await client.post<Started>(`${volumePath(name)}/restore`, {
+        body,
+        signal: jobs.signal,
+      }).catch(failed);
+      if (answer) {
+        started.push({ ...answer, restore, ended: addRestore(context, jobs, name, answer.ID) });
+      }
     }
-    for (const [restore, { ID, Snapshot }] of started) {
+    for (const { restore, Snapshot, ended } of started) {
       const moments = Map.groupBy(
         restore.Parts,
         ({ Time }) => timeText(Time || Snapshot?.Time || ""),
@@ -175,14 +177,15 @@ export async function restoreAll(
       const times = [...moments].map(([time, parts]) =>
         moments.size > 1 ? `${time} (${parts.map(({ Name }) => Name).join(", ")})` : time
       ).join(" and ");
-      await followJob(context, restore.Parts[0]!.Name, ID, "restore").then(
+      await ended().then(
         ({ Bytes = 0 }) =>
           print(`Restored ${titleOf(restore)}: ${bytesText(Bytes)}, as of ${times}`),
         failed,
       );
     }
-    stopListening();
-    if (isGivenUp) return failures + open.length + now.length - started.size;
   }
   return failures;
 }
+
+export const addRestore = (context: VerbContext, jobs: Restores, name: string, id: string) =>
+  jobs.add(volumeJob(context, name, id, "restore"), `${volumePath(name)}/cancel-job`);

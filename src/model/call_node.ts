@@ -9,11 +9,20 @@ import { decodeFromNode } from "./from_agent.ts";
 import { decode } from "./json.ts";
 import { CallProgress, encodeCall, UNLIMITED } from "./node_call.ts";
 import type { AnswerOf, ArgsOf, NodeCall } from "./node_call.ts";
+import { isTemporary } from "../base/retry.ts";
+
+/** A transfer that hangs still exchanges a few bytes to keep its connection. */
+const LEAST_BYTES = 4096;
+
+/** Is told when a call begins, advances and ends. A refusal is an answer too. */
+export type CallWatch = (nodeId: string) => { advanced(): void; ended(isAnswered: boolean): void };
 
 /** A way to the nodes. The `Leader` is one, and routes get theirs from `nodeLink`. */
 export interface NodeLink {
   ask(nodeId: string, path: string, signal: AbortSignal): Promise<HttpAnswer>;
   readonly clock: Pick<Clock, "after">;
+  /** Set for the calls of a job. */
+  readonly watch?: CallWatch | undefined;
 }
 
 export interface NodeCallOptions {
@@ -34,6 +43,8 @@ export async function callNode<C extends NodeCall>(
   const limit = (ms = UNLIMITED) => ms === UNLIMITED ? () => {} : link.clock.after(ms, giveUp);
   const cancelTimeout = limit(call.timeoutMs);
   let cancelSilence = limit(call.silenceMs);
+  const watch = link.watch?.(nodeId);
+  let [bytes, isAnswered] = [0, true];
   try {
     const either = AbortSignal.any([signal, late.signal]);
     const answer = await link.ask(nodeId, encodeCall(call, args), either);
@@ -43,10 +54,20 @@ export async function callNode<C extends NodeCall>(
       : await resultOf(answer, (line) => {
         cancelSilence();
         cancelSilence = limit(call.silenceMs);
-        onProgress?.(decodeFromNode(CallProgress, line, "progress"));
+        const progress = decodeFromNode(CallProgress, line, "progress");
+        const { Advanced, Reached, Bytes = bytes } = progress;
+        if (Advanced || Reached || Bytes - bytes >= LEAST_BYTES) {
+          bytes = Bytes;
+          watch?.advanced();
+        }
+        if (!Advanced) onProgress?.(progress);
       });
     return (call.isVerbatim ? decode : decodeFromNode)(call.answer, raw, call.name) as AnswerOf<C>;
+  } catch (error) {
+    isAnswered = !isTemporary(error);
+    throw error;
   } finally {
+    watch?.ended(isAnswered);
     cancelTimeout();
     cancelSilence();
   }

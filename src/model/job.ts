@@ -4,6 +4,17 @@ import { shellWord } from "../base/shell_words.ts";
 
 export const CANCELLED = "it was cancelled";
 
+/** A job that has not advanced for this long is a problem. */
+export const STALL_MS = 3 * 60_000;
+/** The level of the feature `jobs` from which a node reports the progress of all long work. */
+export const PROGRESS_LEVEL = 4;
+
+/** The nodes that a job waits for, and when one of them last advanced. */
+export interface Silence {
+  readonly NodeIDs: readonly string[];
+  readonly Since: string;
+}
+
 export interface JobName {
   /** A `removal` is `fleet down`. A `rollback` brings a checkpoint back. */
   readonly Kind:

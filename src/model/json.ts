@@ -18,6 +18,8 @@ export const uint = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 
 /** An object with these fields, encoded in this order. Decoding drops all other fields. */
 export const obj = v.object;
+/** Keeps the other fields, for an object that goes back to its source. */
+export const openObj = v.looseObject;
 export const list = v.array;
 /** An optional field. The key may be missing, but its value must not be an explicit `undefined`. */
 export const opt = v.exactOptional;

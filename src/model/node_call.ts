@@ -3,7 +3,7 @@ import * as v from "valibot";
 import { FleetError } from "../base/errors.ts";
 import { maybeJson } from "../base/parse_json.ts";
 import type { Infer } from "./json.ts";
-import { decode, obj, opt, str, uint } from "./json.ts";
+import {bool, decode, obj, opt, str, uint} from "./json.ts";
 import { nodeLevel } from "./levels.ts";
 import type { Node } from "./node.ts";
 
@@ -55,8 +55,11 @@ export type ResultOf<C extends NodeCall> = C["answer"] extends v.GenericSchema
   ? Sendable<C["answer"]>
   : AsyncIterable<Uint8Array>;
 
-/** A line of progress. `Bytes` rises with the work, and `Reached` names a step. */
-export const CallProgress = obj({ Bytes: opt(uint), Reached: opt(str) });
+/**
+ * A line of progress. `Bytes` rises with the work, and `Reached` names a step. `Advanced` stands
+ * alone, and says that the node has measured some work since the last such line.
+ */
+export const CallProgress = obj({ Bytes: opt(uint), Reached: opt(str), Advanced: opt(bool) });
 export type CallProgress = Infer<typeof CallProgress>;
 
 /** For work that grows with the data. The caller's signal ends it. */

@@ -65,7 +65,7 @@ export const BackupPlan = obj({
 });
 export type BackupPlan = Infer<typeof BackupPlan>;
 
-const JOB_KINDS = ["backup", "restore", "check"] as const;
+export const JOB_KINDS = ["backup", "restore", "check"] as const;
 export type JobKind = typeof JOB_KINDS[number];
 
 /**

@@ -46,6 +46,7 @@ import { FEATURES } from "./features.ts";
 import { assert } from "../base/assert.ts";
 import { ClusterUi } from "./cluster_ui.ts";
 import type { FeatureParts } from "../api/routes/parts.ts";
+import { measured } from "../adapters/host/progress.ts";
 
 /**
  * The time limit for shutting down. After this time, the process exits even if some components are
@@ -137,7 +138,7 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
     view: () => node.running?.manager?.store,
     ownUrl: ui?.url,
   });
-  const calls = answering([ownCalls, clusterUi.calls, ...features.nodeCalls]);
+  const calls = answering([ownCalls, clusterUi.calls, ...features.nodeCalls], measured);
   const metrics = figures.serve(node);
   const dialEngine = () => engine.dial();
   const askEngine: EngineFetch = (target, init) => engine.raw(target, init);

@@ -4,6 +4,7 @@ import { domains } from "../features/domains/feature.ts";
 import { floating } from "../features/floating/feature.ts";
 import { history } from "../features/history/feature.ts";
 import { images } from "../features/images/feature.ts";
+import { jobs } from "../features/jobs/feature.ts";
 import { notifications } from "../features/notifications/feature.ts";
 import { repos } from "../features/repos/feature.ts";
 import { schedules } from "../features/schedules/feature.ts";
@@ -22,6 +23,7 @@ export const FEATURES: readonly Feature[] = [
   floating,
   schedules,
   updates,
+  jobs,
   notifications,
   history,
 ];

@@ -3,6 +3,7 @@ import { StackRecord } from "../../src/features/volumes/model/stack_backup.ts";
 import { withKernel } from "../../src/model/levels.ts";
 import { FEATURES } from "../../src/wiring/features.ts";
 import { fromRoot } from "./source_files.ts";
+import { DeploymentOrder } from "../../src/features/stacks/model/order.ts";
 
 interface Stored {
   readonly name: string;
@@ -26,8 +27,16 @@ const STACK_RECORD: Stored = {
   file: "src/features/volumes/record_levels.txt",
 };
 
+/** A safe update stores its deployment as a text, so the table's digest does not cover it. */
+const UPDATE_ORDER: Stored = {
+  name: "update_order",
+  level: STACK_RECORD.level,
+  schemas: { order: DeploymentOrder },
+  file: "src/features/updates/order_levels.txt",
+};
+
 /** All stored schemas by their owner, with the lines of the owner's file. */
-export const RECORDED_LEVELS = [...TABLES, STACK_RECORD].map((stored) => ({
+export const RECORDED_LEVELS = [...TABLES, STACK_RECORD, UPDATE_ORDER].map((stored) => ({
   ...stored,
   lines: Deno.readTextFileSync(fromRoot(stored.file)).trim().split("\n"),
 }));

@@ -1,7 +1,7 @@
 import { shellCommands } from "./shell_commands.ts";
 
 /** Functions whose first argument names the program to start. */
-const COMMANDS = new Set(["Deno.Command", "spawn", "execFile", "mountTool"]);
+const COMMANDS = new Set(["Deno.Command", "MeasuredCommand", "spawn", "execFile", "mountTool"]);
 /** Functions whose first argument is a list that begins with the program. */
 const WITH_LISTS = new Set([
   ...["runTool", "run", "capture", "must", "exec", "#inside", "#enter", "#show", "#run"],

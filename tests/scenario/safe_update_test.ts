@@ -7,6 +7,7 @@ import { removeFileObject } from "../../src/core/control/file_objects.ts";
 import { perform } from "../../src/core/control/perform.ts";
 import { versionsOf } from "../../src/features/stacks/core/history.ts";
 import { advance } from "../../src/features/stacks/core/job.ts";
+import { reservationOf } from "../../src/core/data/reservation.ts";
 
 const SHOP = "/fleet/stacks/shop";
 const DAY = 24 * 3_600_000;
@@ -40,7 +41,7 @@ for (
       await update(world, version);
       assert.equal(await world.ended(), outcome, `cut ${cut}`);
       isWhole(world, runs);
-      assert.equal([...world.store.all("volume")].some(({ Job }) => Job), false);
+      assert.equal([...world.store.all("volume")].some(reservationOf), false);
       if (cut === 0) calls = count;
     }
   });

@@ -14,6 +14,7 @@ import type { Person } from "../../src/model/person.ts";
 import { plainVolumes } from "../../src/model/plain_volumes.ts";
 import { makeTask } from "../support/make_task.ts";
 import { SHOP, shopFile, stackDataWorld } from "./stack_data_world.ts";
+import { reservationOf } from "../../src/core/data/reservation.ts";
 
 const HOUR_MS = 3_600_000;
 const DORA: Person = { id: "dora", name: "dora", role: "deployer", stacks: ["shop"] };
@@ -32,8 +33,8 @@ Deno.test("no node freezes before all are ready, or thaws before all are frozen"
   const { Backup, Names, StackVersion } = world.state().GoodBackup!;
   assert.deepEqual([Backup, StackVersion], [world.backups[0]!.ID, 1]);
   assert.deepEqual(Names, ["shop_db", "shop_files", "shop_media"]);
-  const { Job, LastBackup } = world.store.get("volume", "shop_db")!;
-  assert.deepEqual([Job, LastBackup?.Stack], [undefined, "shop"]);
+  const { Reserved, LastBackup } = world.store.get("volume", "shop_db")!;
+  assert.deepEqual([Reserved, LastBackup?.Stack], [undefined, "shop"]);
 });
 
 Deno.test("a backup has the time of its moment, however late its job ends", async () => {
@@ -67,7 +68,7 @@ Deno.test("a failure or a cancellation thaws all nodes, runs their commands, and
       assert(world.seen.includes(step), step);
     }
     assert.deepEqual(world.backups, []);
-    assert([...world.store.all("volume")].every(({ Job, LastBackup }) => !Job && !LastBackup));
+    assert([...world.store.all("volume")].every((one) => !reservationOf(one) && !one.LastBackup));
   }
 });
 

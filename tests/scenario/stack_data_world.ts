@@ -19,6 +19,8 @@ import type { BackupRequest } from "../support/backup_request.ts";
 import { ManualClock } from "../support/manual_clock.ts";
 import { api } from "./cluster_api.ts";
 import { fakeSeal } from "../support/fake_seal.ts";
+import { JobWatch } from "../../src/roles/manager/job_watch.ts";
+import { recordStalls } from "../../src/features/jobs/leader/record_stalls.ts";
 
 export const SHOP = "/fleet/stacks/shop";
 
@@ -43,7 +45,7 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
   /** Each call as `NODE WHAT`, and each step of a freeze. */
   const seen: string[] = [];
   /** Runs before the call or step `NODE WHAT`. It may wait or throw. */
-  const before = new Map<string, () => Promise<unknown>>();
+  const before = new Map<string, (say: (progress: object) => void) => Promise<unknown>>();
   const backups: (StackBackup & { text: string })[] = [];
   const requests = new Map<string, BackupRequest>();
   const moments = new Map(["h1", "h2", "h3"].map((name) => [name, new Moments()]));
@@ -60,7 +62,7 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
         const aborted = new Promise((_, reject) =>
           signal.addEventListener("abort", () => reject(signal.reason))
         );
-        await Promise.race([before.get(`${node} ${name}`)?.(), aborted]);
+        await Promise.race([before.get(`${node} ${name}`)?.(say), aborted]);
         seen.push(`${node} ${name}`);
       };
       requests.set(what, request);
@@ -155,11 +157,13 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
   const lead = async () => {
     leading.abort();
     leading = new AbortController();
+    const jobWatch = new JobWatch({ store, clock });
     const work = new VolumeWork({
-      ...{ store, clock, logger: silentLogger, seal: fakeSeal },
+      ...{ store, clock, logger: silentLogger, seal: fakeSeal, jobWatch },
       ask: (nodeId, path, signal) => Promise.resolve(answer(nodeId, path, signal)),
       perform: (method, args) => backend.call(method, args),
     });
+    recordStalls({ ...work.options, jobWatch }, leading.signal).catch(() => {});
     for (const Part of [VolumeBackups, VolumeMoves]) new Part(work).start(leading.signal);
     await clock.settle();
   };

@@ -18,6 +18,8 @@ import { DATA_LEVEL } from "../../src/model/volume.ts";
 import { FEATURES } from "../../src/wiring/features.ts";
 import { ManualClock } from "../support/manual_clock.ts";
 import { api } from "./cluster_api.ts";
+import { JobWatch } from "../../src/roles/manager/job_watch.ts";
+import { recordStalls } from "../../src/features/jobs/leader/record_stalls.ts";
 
 /** Each version of the app is a digit. 2 and 3 work, 7 answers 500, and 8 and 9 crash. */
 export const digest = (version: number): string => `sha256:${String(version).repeat(64)}`;
@@ -110,6 +112,7 @@ async function updateWorld() {
     const what = query.get("step") ?? call;
     world.seen.push(what);
     world.before(what);
+    if (what === world.hangsAt) return new Promise(() => {});
     if (call === "update-image") return query.get("image")!.endsWith("6") ? ["/new"] : [];
     if (call === "update-log") return "cannot start";
     if (call === "update-probe") {
@@ -133,6 +136,8 @@ async function updateWorld() {
     data: { schema: 1, rows: 0 },
     acknowledged: 0,
     pushed: 1,
+    /** The call that the node never answers. */
+    hangsAt: "",
     checkpoints: new Map<string, { schema: number; rows: number }>(),
     names: [] as string[],
     seen: [] as string[],
@@ -146,8 +151,16 @@ async function updateWorld() {
     lead(): void {
       leading.abort();
       const { signal } = leading = new AbortController();
+      const parts = {
+        store,
+        clock,
+        logger: silentLogger,
+        jobWatch: new JobWatch({ store, clock }),
+      };
+      recordStalls({ ...parts, perform: (method, args) => backend.call(method, args) }, signal)
+        .catch(() => {});
       runUpdates({
-        ...{ store, clock, logger: silentLogger },
+        ...parts,
         ask: async (_, path) => resultLines(async () => (signal.throwIfAborted(), answer(path))),
         async perform(method, args) {
           world.before("write");

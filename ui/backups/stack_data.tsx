@@ -41,7 +41,6 @@ export function StackData({ name, asked }: { name: string; asked: string }) {
       {(status.Data.length > 0 || status.GoodBackup || status.Job) && <Card status={status} />}
       {asked === "backup" && mayDeploy(name) && <BackUp {...props} />}
       {asked === "restore" && mayDeploy(name) && <Restore {...props} />}
-      {asked === "cancel-job" && mayDeploy(name) && <Cancel {...props} />}
       {asked === "move" && isOperator() && <Move {...props} />}
       {asked === "schedule" && isOperator() && <Schedule {...props} />}
     </>
@@ -85,7 +84,7 @@ function Card({ status }: Pick<Props, "status">) {
         }}
       />
       <div class="buttons">
-        {mayStop && link("cancel-job", `Stop the ${Job?.Kind ?? "move"}`)}
+        {mayStop && link("cancel", `Stop the ${Job?.Kind ?? "move"}`)}
         {mayDeploy(name) && <>{link("backup", "Back up")}{link("restore", "Restore")}</>}
         {isOperator() && <>{link("schedule", "Schedule")}{link("move", "Move")}</>}
       </div>
@@ -252,22 +251,5 @@ function Schedule({ status: { Name: name, Plan, IsCommon }, onClose }: Props) {
         For all stacks without a schedule of their own, also future ones
       </label>
     </PlanBackups>
-  );
-}
-
-function Cancel({ status: { Name: name, Job }, onClose }: Props) {
-  return (
-    <Dialog
-      title={`Stop the ${Job?.Kind ?? "move"} of ${name}`}
-      confirm="Stop"
-      onClose={onClose}
-      onConfirm={() => send("POST", `${pathOf(name)}/${Job ? "cancel-job" : "cancel-move"}`)}
-    >
-      <p class="plan">
-        {Job?.Replacing
-          ? "The services stay removed until you deploy or restore the stack."
-          : "The data and the earlier backups stay as they are."}
-      </p>
-    </Dialog>
   );
 }

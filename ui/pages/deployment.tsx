@@ -1,8 +1,8 @@
 import type { DeploymentRecord, StackVersion } from "../../src/features/stacks/model/request.ts";
 import type { Deployment as Job, Progress } from "../../src/features/stacks/model/stack.ts";
-import { getJson, mayDeploy, send } from "../api.ts";
-import { backTo, useLoaded, useStore } from "../hooks.ts";
-import { Badge, Dialog, Name, Table, WhenLoaded } from "../parts/basics.tsx";
+import { getJson, mayDeploy } from "../api.ts";
+import { useLoaded, useStore } from "../hooks.ts";
+import { Badge, Name, Table, WhenLoaded } from "../parts/basics.tsx";
 
 const TONES = { waiting: "busy", ready: "ok", failed: "bad", "rolled-back": "bad" } as const;
 
@@ -81,22 +81,5 @@ function Record({ of, isExplained }: { of: DeploymentRecord; isExplained: boolea
         </details>
       )}
     </>
-  );
-}
-
-export function CancelDeployment({ stack }: { stack: string }) {
-  return (
-    <Dialog
-      title={`Cancel the deployment of ${stack}`}
-      confirm="Stop deploying"
-      danger
-      onClose={() => backTo(`#/stack/${stack}`)}
-      onConfirm={() => send("POST", `/api/fleet/stacks/${stack}/cancel`)}
-    >
-      <p class="plan">
-        Updates that are under way are paused. What has changed already stays, until you deploy
-        again or roll back.
-      </p>
-    </Dialog>
   );
 }

@@ -13,9 +13,10 @@ import { RecentHistory } from "./history.tsx";
 import { StackChange } from "./stack_changes.tsx";
 import { ServiceCells } from "./services.tsx";
 import { StackEditor } from "./stack_editor.tsx";
-import { CancelDeployment, Deployment } from "./deployment.tsx";
+import { Deployment } from "./deployment.tsx";
 import { ComposeProjects } from "../parts/compose_projects.tsx";
 import { SafeUpdates, UpdateBanner, useUpdateStatus } from "../parts/safe_update.tsx";
+import { StackJobs } from "../parts/stack_jobs.tsx";
 
 /**
  * The page that lists all stacks. If the `asked` prop is `new`, the page shows the editor for a new
@@ -119,6 +120,7 @@ export function Stack(
       </div>
       <Problems of={stack.problems} />
       {update?.Job && <UpdateBanner job={update.Job} />}
+      <StackJobs name={name} asked={asked} />
       {Differences.length > 0 && (
         <p class="banner" data-differences>
           <strong>This stack differs from its file:</strong>{" "}
@@ -172,7 +174,6 @@ export function Stack(
       {(asked === "stop" || asked === "start" || asked === "restart") && mayMaintain(name) && (
         <StackChange key={asked} stack={stack} action={asked} />
       )}
-      {asked === "cancel" && !update?.Job && mayDeploy(name) && <CancelDeployment stack={name} />}
       {asked === "remove" && mayDeploy(name) && <Remove stack={stack} />}
     </>
   );

@@ -60,9 +60,6 @@ export function SafeUpdates(
         <>
           {asked === "update" && <Update {...props} isMajor={isMajor} />}
           {asked === "undo-update" && <Undo {...props} />}
-          {(asked === "cancel-update" || (asked === "cancel" && status.Job)) && (
-            <Cancel {...props} />
-          )}
           {asked === "update-settings" && <Settings {...props} />}
         </>
       )}
@@ -97,7 +94,7 @@ function Card({ status, updates }: { status: UpdateStatus; updates: readonly Ser
       />
       {mayDeploy(name) && (
         <div class="buttons">
-          {Job && (Job.Step !== "undo" || Job.Problem) && link("cancel-update", "Stop the update")}
+          {Job && (Job.Step !== "undo" || Job.Problem) && link("cancel", "Stop the update")}
           {!Job && hasNewImage(updates) && link("update", "Update")}
           {!Job && isKept && link("undo-update", "Go back with the data")}
           {link("update-settings", "Settings")}
@@ -171,23 +168,6 @@ function Undo({ status: { Stack: name }, onClose }: Props) {
       onConfirm={() => send("POST", `${pathOf(name)}/undo`, {})}
     >
       {shown}
-    </Dialog>
-  );
-}
-
-function Cancel({ status: { Stack: name, Job }, onClose }: Props) {
-  return (
-    <Dialog
-      title={`Stop the update of ${name}`}
-      confirm="Stop"
-      onClose={onClose}
-      onConfirm={() => send("POST", `/api/fleet/stacks/${name}/cancel`)}
-    >
-      <p class="plan">
-        {Job?.Problem
-          ? "The services are removed, because only a part of the data may be restored."
-          : "The app goes on with its old version and data."}
-      </p>
     </Dialog>
   );
 }

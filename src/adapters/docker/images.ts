@@ -1,7 +1,6 @@
 import { abortable } from "../../base/abortable.ts";
 import { usualArchitecture } from "../../model/architecture.ts";
 import { messageOf } from "../../base/errors.ts";
-import { pullSentence } from "../../model/pull_progress.ts";
 import { registryOf } from "../../model/registry_login.ts";
 import { taggedImage } from "../../model/tagged_image.ts";
 import { limiter } from "./limiter.ts";
@@ -23,6 +22,8 @@ import {
 } from "../../model/cluster_image.ts";
 import type { ContainerSettings } from "../../model/container_settings.ts";
 import { StartError } from "../../core/task/controller.ts";
+import { sampling } from "../host/progress.ts";
+import { PullProgress, REPORT_MS } from "./pull_progress.ts";
 
 /**
  * After a pull, the image is not pulled again for this long, because a service's replicas tend to
@@ -87,12 +88,6 @@ interface PullLine {
   readonly errorDetail?: { readonly message?: string };
 }
 
-/**
- * Interval between progress reports during a pull. Reports are infrequent because every manager
- * stores each report.
- */
-const REPORT_MS = 10_000;
-
 type Report = (sentence: string) => void;
 
 type PullSettings = Pick<ContainerSettings, "platform" | "pull_policy">;
@@ -123,6 +118,8 @@ export interface ImageSources {
    * can then pull the image from the cluster. Without a digest, asks for a pushed image.
    */
   share(image: string, auth: string | undefined, signal: AbortSignal): Promise<boolean>;
+  /** A number that changes while the cluster fetches layers. The engine gets only whole ones. */
+  fetched?(signal: AbortSignal): Promise<number>;
   /** Called with the names and the id of an image that only fleet has brought to this node. */
   pulled?(name: string): void;
   /** Whether `pulled` was called with this name, and no person has pulled it since. */
@@ -149,6 +146,8 @@ export class Images {
   readonly #sources: ImageSources;
   readonly #tagging = limiter(1);
   readonly #attempts = new Map<string, Attempt>();
+  /** Rises while any pull advances, because the engine makes pulls wait for each other. */
+  #advances = 0;
 
   /**
    * `now` is a monotonic clock in milliseconds; `machine` returns the architecture of the engine's
@@ -185,8 +184,10 @@ export class Images {
     const attempt = this.#attempt(image, registryAuth, settings);
     attempt.waiters++;
     attempt.reports.add(report);
+    let seen = this.#advances;
+    const hasWorked = () => Promise.resolve(seen !== (seen = this.#advances));
     try {
-      return await abortable(attempt.done, signal);
+      return await sampling(hasWorked, abortable(attempt.done, signal));
     } finally {
       attempt.reports.delete(report);
       // Cancel the pull if no task is waiting for it any more, as when the service was removed.
@@ -396,25 +397,28 @@ export class Images {
       signal,
     });
     const source = clusterImage(image) ? "the cluster" : registryOf(image);
-    const layers = new Map<string, { current: number; total: number }>();
-    let dueMs = this.#now() + REPORT_MS;
-    for await (const line of jsonLines(response, this.#engine.socket)) {
-      // Newer engines may omit `error`, and give the reason only in `errorDetail`.
-      const { error, errorDetail, id, status, progressDetail } = line as PullLine;
-      const { current = 0, total = 0 } = progressDetail ?? {};
-      // A layer of unknown size has no `total`. Cap `current` at `total`, so that the overall
-      // progress cannot exceed 100%.
-      if (id && status === "Downloading") {
-        layers.set(id, { current: Math.min(current, total), total });
+    const progress = new PullProgress(source, this.#now, report);
+    let fetched = 0;
+    const askCluster = async () => {
+      const now = await this.#sources.fetched?.(
+        AbortSignal.any([signal, AbortSignal.timeout(REPORT_MS)]),
+      );
+      if (!now || now === fetched) return;
+      fetched = now;
+      this.#advances++;
+      progress.advance();
+    };
+    const timer = clusterImage(image) && setInterval(() => askCluster().catch(() => {}), REPORT_MS);
+    try {
+      for await (const line of jsonLines(response, this.#engine.socket)) {
+        // Newer engines may omit `error`, and give the reason only in `errorDetail`.
+        const { error, errorDetail } = line as PullLine;
+        if (progress.take(line as PullLine)) this.#advances++;
+        const failure = errorDetail?.message || error;
+        if (failure) throw new EngineError(500, failure);
       }
-      if (this.#now() >= dueMs) {
-        dueMs = this.#now() + REPORT_MS;
-        const sum = (key: "current" | "total") =>
-          [...layers.values()].reduce((all, layer) => all + layer[key], 0);
-        report(pullSentence(source, sum("current"), sum("total")));
-      }
-      const failure = errorDetail?.message || error;
-      if (failure) throw new EngineError(500, failure);
+    } finally {
+      clearInterval(timer);
     }
     if (!isOwn) return;
     this.#sources.pulled?.(reference);

@@ -187,7 +187,7 @@ Deno.test("a layer of unknown size does not count in the progress of a pull", as
   let nowMs = 0;
   await new Images(engine, () => nowMs += 60_000)
     .ensure("busybox", undefined, never, (sentence) => void reports.push(sentence));
-  assert.match(reports.at(-1)!, /: 50%$/);
+  assert.match(reports.at(-1)!, /: 50% after/);
 });
 
 Deno.test("a failed pull of the cluster's copy is reported, also in the task's error", async () => {

@@ -5,6 +5,8 @@ import type { EngineApi } from "./engine.ts";
 import type { Hook } from "../../model/container_settings.ts";
 import { textFrom } from "./container_text.ts";
 import type { Inspection } from "./inspection.ts";
+import { sampling } from "../host/progress.ts";
+import { workSampler } from "../host/process_work.ts";
 
 const MAX_OUTPUT_CHARS = 8_192;
 const MAX_SHOWN_CHARS = 300;
@@ -59,7 +61,17 @@ export async function runInContainer(
     signal,
   });
   const start = { body: { Detach: false, Tty: false }, signal };
-  const output = await lastWords(await engine.request("POST", `/exec/${Id}/start`, start));
+  let sampler: (() => Promise<boolean>) | undefined;
+  const hasWorked = async () => {
+    sampler ??= await engineGet<{ Pid: number }>(engine, `/exec/${Id}/json`, signal).then((
+      { Pid },
+    ) => Pid > 0 ? workSampler(Pid) : undefined);
+    return await sampler?.() ?? false;
+  };
+  const output = await sampling(
+    hasWorked,
+    lastWords(await engine.request("POST", `/exec/${Id}/start`, start)),
+  );
   return { code: await exitCode(engine, Id, signal), output };
 }
 

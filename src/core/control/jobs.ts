@@ -2,7 +2,7 @@
 import { compareText } from "../../base/compare_text.ts";
 import { FleetError } from "../../base/errors.ts";
 import { busyWith, jobTitle } from "../../model/job.ts";
-import type { Job } from "../../model/job.ts";
+import type { Job, Silence } from "../../model/job.ts";
 import type { View } from "../../model/view.ts";
 import type { ControlContext } from "./context.ts";
 import { controlFeatures } from "./feature.ts";
@@ -12,6 +12,8 @@ export interface RunningJob extends Job {
   readonly includes?: string | undefined;
   /** The released method that cancels the job. Older leaders know it too. */
   readonly method: CancelMethodName;
+  /** For a job that tasks carry out. The leader watches the calls of all others. */
+  readonly silence?: (() => Silence | undefined) | undefined;
   /** Has the effect that `Cancel` names. */
   end(context: ControlContext): void;
 }
@@ -34,9 +36,11 @@ declare module "./feature.ts" {
 export function runningJobs(view: View): RunningJob[] {
   const all = controlFeatures(view).flatMap((feature) => [...feature.jobs?.(view) ?? []]);
   const steps = new Set(all.map(({ includes }) => includes));
-  return all.filter(({ ID }) => !steps.has(ID)).sort((a, b) =>
-    compareText(jobTitle(a), jobTitle(b))
-  );
+  return all.filter(({ ID }) => !steps.has(ID))
+    .map((job) =>
+      job.includes ? { ...job, silence: all.find(({ ID }) => ID === job.includes)?.silence } : job
+    )
+    .sort((a, b) => compareText(jobTitle(a), jobTitle(b)));
 }
 
 /**

@@ -375,7 +375,7 @@ Deno.test("moves choose no node with another replica's data, and respect backups
   world.apply({ op: "update", table: "volume", object: { ...volume, Job } });
   assert.throws(
     () => world.call("volume.move", { name: "data", from: first }),
-    /a backup of volume data runs/,
+    /a backup of data runs/,
   );
 });
 

@@ -10,7 +10,13 @@ import { assert } from "../../base/assert.ts";
 type Call<Result> = (query: URLSearchParams, signal: AbortSignal) => Result;
 
 /** A request that managers, or clients of the node's own socket, can send to a node. */
-type Served = Call<HttpAnswer | Promise<HttpAnswer>>;
+type Served = (
+  query: URLSearchParams,
+  signal: AbortSignal,
+  measure?: Measure,
+) => HttpAnswer | Promise<HttpAnswer>;
+/** Runs `work`, and calls `tell` from time to time while it advances. */
+type Measure = <T>(work: () => Promise<T>, tell: () => void) => Promise<T>;
 export type NodeCalls = Readonly<Record<string, Served>>;
 
 /** A short call, which answers with JSON. */
@@ -50,10 +56,15 @@ export function serveCalls<Table extends Readonly<Record<string, NodeCall>>>(
 }
 
 function served<C extends NodeCall>(call: C, handler: Handler<C>): Served {
-  return async (query, signal) => {
+  return async (query, signal, measure = (work) => work()) => {
     const run = async (context: CallContext) => await handler(decodeArgs(call, query), context);
     if (call.answer !== "bytes" && call.jsonBytes === undefined) {
-      return resultLines((say, gone) => run({ say, signal: AbortSignal.any([signal, gone]) }));
+      return resultLines((say, gone) =>
+        measure(
+          () => run({ say, signal: AbortSignal.any([signal, gone]) }),
+          () => say({ Advanced: true }),
+        )
+      );
     }
     const result = await run({ signal, say: () => {} });
     if (call.answer === "bytes") {
@@ -79,7 +90,7 @@ export async function countingBytes<T>(
   }
 }
 
-export function answering(tables: readonly NodeCalls[]): OwnAnswers {
+export function answering(tables: readonly NodeCalls[], measure?: Measure): OwnAnswers {
   const entries = tables.flatMap((table) => Object.entries(table));
   const calls = new Map(entries);
   assert(calls.size === entries.length, "two node calls have the same name");
@@ -87,7 +98,7 @@ export function answering(tables: readonly NodeCalls[]): OwnAnswers {
     async answer(path, signal) {
       const [name = "", query = ""] = path.split("?", 2);
       const call = calls.get(name);
-      if (call) return await call(new URLSearchParams(query), signal);
+      if (call) return await call(new URLSearchParams(query), signal, measure);
       throw new FleetError("forbidden", `"${name}" is not a request that a node answers`);
     },
   };

@@ -8,6 +8,7 @@ import { DispatcherServer } from "./dispatcher_server.ts";
 import type { DispatcherOptions, HeartbeatListener } from "./dispatcher_server.ts";
 import type { HttpAnswer } from "../../base/http/answer.ts";
 import type { ControlArgs, ControlMethod, ControlResult } from "../../core/control/methods.ts";
+import { JobWatch } from "./job_watch.ts";
 
 type ClusterWorkOptions = ControlLoopsOptions & DispatcherOptions;
 type Ask = (id: string, path: string, signal: AbortSignal) => Promise<HttpAnswer>;
@@ -25,6 +26,7 @@ export interface Leader extends
   readonly ask: Ask;
   /** Asks the engine about the container of the task with this id. */
   readonly askTask: Ask;
+  readonly jobWatch: JobWatch;
   perform<M extends ControlMethod>(method: M, args: ControlArgs<M>): Promise<ControlResult<M>>;
   onHeartbeat(listener: HeartbeatListener): void;
 }
@@ -54,6 +56,7 @@ export function startClusterWork(
     group,
     nodeId: features.nodeId,
     perform: features.perform,
+    jobWatch: new JobWatch(options),
     ask: (nodeId, path, signal) => request({ taskId: "", nodeId }, path, signal),
     askTask: (taskId, path, signal) => request({ taskId }, path, signal),
     onHeartbeat: (listener) => dispatcher.onHeartbeat(listener),

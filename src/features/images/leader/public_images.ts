@@ -64,6 +64,8 @@ interface Coming {
  * pull it from the cluster. Nodes can begin to pull as soon as the leader has the manifest.
  */
 export class PublicImages {
+  /** All bytes of layers so far. It shows a node that its pull advances. */
+  fetchedBytes = 0;
   readonly #options: PublicImagesOptions;
   #fetching = 0;
   readonly #opening = new Map<string, Promise<boolean>>();
@@ -286,7 +288,9 @@ export class PublicImages {
       for (let next = waiting.shift(); next; next = waiting.shift()) {
         const [digest, { resolve, reject }] = next;
         try {
-          if (await files.size(digest) === undefined) await files.put(digest, opened.blob(digest));
+          if (await files.size(digest) === undefined) {
+            await files.put(digest, this.#counted(opened.blob(digest)));
+          }
           resolve();
         } catch (error) {
           reject(error);
@@ -298,5 +302,12 @@ export class PublicImages {
       throw error;
     });
     for (const part of parts) await put(part);
+  }
+
+  async *#counted(blob: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    for await (const bytes of blob) {
+      this.fetchedBytes += bytes.length;
+      yield bytes;
+    }
   }
 }

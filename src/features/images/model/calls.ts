@@ -17,6 +17,7 @@ export const ImageCall = obj({
     "held",
     "login",
     "share",
+    "fetched",
     "look-up",
     "needed",
     "lost",

@@ -71,6 +71,11 @@ export class NodeImages {
     return await this.#ask(call, signal) === true;
   }
 
+  /** A number that changes while the leader fetches layers. Leaders before 0.4.0 refuse this. */
+  async fetched(signal: AbortSignal): Promise<number> {
+    return Number(await this.#ask({ ask: "fetched" }, signal));
+  }
+
   /** Makes the leader ask an image's registry for the tag's digest. Undefined on a worker. */
   async lookUp(
     image: string,

@@ -13,11 +13,17 @@ import { fileReader } from "../../../wiring/file_reader.ts";
 import type { Host } from "../../node_part.ts";
 import type { readRepoStack } from "./repo_stack.ts";
 import { BuildLog } from "../../../core/stack/build_log.ts";
-import { follow, recordAborted, stackDetails, submit } from "../../stacks/client/deployments.ts";
+import {
+  deploymentSource,
+  recordAborted,
+  stackDetails,
+  submit,
+  updateSource,
+} from "../../stacks/client/deployments.ts";
 import type { DeployAnswer } from "../../stacks/model/request.ts";
 import { stackService } from "../../../model/compose_labels.ts";
-import { followUpdate } from "../../stacks/client/safe_update.ts";
 import { resultText } from "../../updates/model/update.ts";
+import { untilEnded } from "../../../client/until_ended.ts";
 
 declare module "../../../wiring/file_reader.ts" {
   interface ReaderJobs {
@@ -83,11 +89,15 @@ export class OwnRepos implements RepoTools {
       const env = { now: Date.now, sleep: this.#env.sleep };
       if (answer.Update !== undefined) {
         // A newer commit must wait, because the stack takes no deployment meanwhile.
-        const following = { client, env, signal: job.leading };
-        const result = await followUpdate(job.stack.name, answer.Update, following);
+        const source = updateSource(client, { stack: job.stack.name, id: answer.Update });
+        const result = await untilEnded(source, env, job.leading);
         return result.Outcome === "updated" ? undefined : resultText(result);
       }
-      const { Result, Reason } = await follow(answer.Deployment!, { client, env, signal: enough });
+      const { Result, Reason } = await untilEnded(
+        deploymentSource({ client, env }, answer.Deployment!),
+        env,
+        enough,
+      );
       if (Result === "cancelled") return "its deployment was cancelled";
       return Result === "failed"
         ? Reason?.replaceAll("\n", "; ") || "it did not converge"

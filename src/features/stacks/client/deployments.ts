@@ -1,15 +1,14 @@
 /** Submits a deployment to the cluster and follows it, for the command line and for Git. */
 import { FleetError, messageOf } from "../../../base/errors.ts";
-import { ApiError, ConnectError } from "../../../client/client.ts";
+import { ApiError } from "../../../client/client.ts";
 import type { ApiClient } from "../../../client/client.ts";
 import { segment } from "../../../client/query.ts";
 import type { DeployAnswer, DeployRequest, StackDetails } from "../model/request.ts";
 import type { Deployment } from "../model/stack.ts";
 import { BuildError } from "../../../core/stack/build_error.ts";
+import type { JobSource } from "../../../client/until_ended.ts";
+import type { UpdateResult, UpdateStatus } from "../../updates/model/update.ts";
 
-const RETRY_MS = 300;
-/** Requests in a row that may fail, as during a change of leader or a restart of the agent. */
-export const MAX_FAILURES = 200;
 /** A verdict that is this late will not come, because the cluster has no leader. */
 const MAX_LATE_MS = 120_000;
 
@@ -56,41 +55,47 @@ export const hasSucceeded = ({ Result, ReachedAt, Goal }: Deployment, goal = Goa
   ReachedAt !== undefined && GOALS.indexOf(Goal) >= GOALS.indexOf(goal) &&
     (Result === "deploying" || goal === "started");
 
-export interface Following<State = Deployment> {
-  readonly client: ApiClient;
-  readonly env: { now(): number; sleep(ms: number, signal?: AbortSignal): Promise<void> };
-  readonly signal: AbortSignal;
-  /** Gets each state of the record, the first one too. */
-  readonly show?: (record: State) => void;
-}
-
-export const mayPass = (error: unknown): boolean =>
-  error instanceof ConnectError || error instanceof ApiError && error.status >= 500;
-
 /**
- * Returns the record once the deployment has met its goal or has ended.
- * @throws the signal's reason; FleetError timeout
+ * Ends once the deployment has met its goal or has its verdict.
+ * @param show gets each state of the record, the first one too
  */
-export async function follow(
+export function deploymentSource(
+  { client, env }: { readonly client: ApiClient; readonly env: { now(): number } },
   first: Deployment,
-  { client, env, signal, show }: Following,
-): Promise<Deployment> {
+  show?: (record: Deployment) => void,
+): JobSource<Deployment> {
   const path = `${stackPath(first.Stack)}/deployments/${first.ID.slice(first.Stack.length + 1)}`;
-  let [record, failures, changedMs] = [first, 0, env.now()];
-  for (;;) {
-    show?.(record);
-    if (record.Result !== "deploying" || hasSucceeded(record, first.Goal)) return record;
-    if (env.now() > changedMs + record.TimeoutMs + MAX_LATE_MS) {
-      throw new FleetError("timeout", `no leader has judged ${first.Stack}: see "fleet doctor"`);
-    }
-    try {
+  let [record, changedMs] = [first, env.now()];
+  return {
+    title: `deployment of ${first.Stack}`,
+    async poll(signal) {
+      show?.(record);
+      if (record.Result !== "deploying" || hasSucceeded(record, first.Goal)) {
+        return { result: record };
+      }
+      if (env.now() > changedMs + record.TimeoutMs + MAX_LATE_MS) {
+        throw new FleetError("timeout", `no leader has judged ${first.Stack}: see "fleet doctor"`);
+      }
       const after = record.Version.Index;
       const next = await client.get<Deployment>(path, { query: { after }, signal });
       if (next.Version.Index > after) [record, changedMs] = [next, env.now()];
-      failures = 0;
-    } catch (error) {
-      if (!mayPass(error) || ++failures > MAX_FAILURES) throw error;
-      await env.sleep(RETRY_MS, signal);
-    }
-  }
+      return "waited";
+    },
+  };
 }
+
+export const updateSource = (
+  client: ApiClient,
+  { stack, id }: { readonly stack: string; readonly id: string },
+  show?: (job: NonNullable<UpdateStatus["Job"]>) => void,
+): JobSource<UpdateResult> => ({
+  title: `update of ${stack}`,
+  async poll(signal) {
+    const all = await client.get<UpdateStatus[]>("/fleet/updates", { signal });
+    const { Job, Last } = all.find(({ Stack }) => Stack === stack) ?? {};
+    if (Last?.ID === id) return { result: Last };
+    if (Job?.ID !== id) return "unknown";
+    show?.(Job);
+    return "runs";
+  },
+});

@@ -4,6 +4,7 @@ import type { Transaction } from "../../../core/store/transaction.ts";
 import type { View } from "../../../model/view.ts";
 import { currentDeployment } from "../model/revival.ts";
 import type { Deployment } from "../model/stack.ts";
+import { silenceOf } from "./silence.ts";
 
 export function* deploymentJobs(view: View): Iterable<RunningJob> {
   for (const { ID: Stack } of view.all("stack")) {
@@ -13,6 +14,7 @@ export function* deploymentJobs(view: View): Iterable<RunningJob> {
     const names = awaited.map(({ Name }) => Name).join(", ");
     yield {
       ...{ ID: open.ID, Stack, method: "stack.cancel" },
+      silence: () => silenceOf(view, open),
       end: ({ tx }) => pause(tx, open),
       ...open.Step === "stop"
         ? {

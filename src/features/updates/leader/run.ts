@@ -2,7 +2,7 @@
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import { isTemporary, retry } from "../../../base/retry.ts";
 import { nameOfNode } from "../../../core/data/reasons.ts";
-import type { NodeCallOptions } from "../../../model/call_node.ts";
+import type { NodeCallOptions, NodeLink } from "../../../model/call_node.ts";
 import { callNode } from "../../../model/call_node.ts";
 import type { Leader } from "../../../roles/manager/cluster_work.ts";
 import type { CheckpointStep } from "../../volumes/model/checkpoint.ts";
@@ -13,9 +13,9 @@ import type { Job } from "../model/update.ts";
 /** Nodes need this long to find a new leader. */
 const [ATTEMPTS, RETRY_MS] = [12, 2_500];
 
-export type Parts = Pick<Leader, "store" | "clock" | "logger" | "ask" | "perform">;
+export type Parts = Pick<Leader, "store" | "clock" | "logger" | "ask" | "perform" | "jobWatch">;
 
-export interface Run extends Parts {
+export interface Run extends Parts, Pick<NodeLink, "watch"> {
   readonly stack: string;
   readonly job: Job;
   /** Aborts when the job has left its step, or this manager no longer leads. */

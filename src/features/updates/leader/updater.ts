@@ -39,7 +39,14 @@ export function runUpdates(parts: Parts, leading: AbortSignal): void {
       if (!job || running.has(stack)) continue;
       const stop = new AbortController();
       running.set(stack, { job, stop });
-      void untilNextStep({ ...parts, stack, job, signal: AbortSignal.any([leading, stop.signal]) });
+      const watch = parts.jobWatch.of({ ID: job.ID, Kind: "update" });
+      void untilNextStep({
+        ...parts,
+        watch,
+        stack,
+        job,
+        signal: AbortSignal.any([leading, stop.signal]),
+      });
     }
   };
   const startDue = async () => {

@@ -41,6 +41,8 @@ import { restoreStack } from "./stack_restores.ts";
 import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
 import { untilOneOffsEnd } from "./one_offs.ts";
+import { reservationOf } from "../../../core/data/reservation.ts";
+import { JOB_KINDS } from "../../../model/volume_backup.ts";
 
 const LOOK_EVERY_MS = 10_000;
 /**
@@ -65,6 +67,13 @@ function oneByOneNotes(view: View, name: string, { NodeID, Names }: VolumeJob): 
   ];
 }
 
+/** The backup, restore or check that has reserved the volume. */
+function queuedJob(volume: Volume | undefined) {
+  const job = reservationOf(volume);
+  const Kind = JOB_KINDS.find((kind) => kind === job?.Kind);
+  return job && Kind && { ...job, Kind };
+}
+
 interface Running {
   readonly kind: JobKind;
   readonly control: AbortController;
@@ -76,7 +85,6 @@ interface Running {
  */
 export class VolumeBackups {
   readonly #work: VolumeWork;
-  readonly #requests: BackupRequests;
   readonly #running = new Map<string, Running>();
   #leading: AbortSignal = AbortSignal.abort();
   /**
@@ -91,7 +99,12 @@ export class VolumeBackups {
   constructor(work: VolumeWork, saveState: () => Promise<void> | undefined = () => undefined) {
     this.#saveState = saveState;
     this.#work = work;
-    this.#requests = new BackupRequests(work, () => this.#running.size === 1);
+  }
+
+  /** The job's way to the nodes. */
+  #linkOf(job: Pick<VolumeJob, "ID" | "Kind">): { work: VolumeWork; requests: BackupRequests } {
+    const work = this.#work.of(job);
+    return { work, requests: new BackupRequests(work, () => this.#running.size === 1) };
   }
 
   start(signal: AbortSignal): void {
@@ -99,7 +112,8 @@ export class VolumeBackups {
     const { store, clock } = this.#work.options;
     const unsubscribe = store.onApply((changes) => {
       const isOurs = changes.some((change) =>
-        change.table === "volume" && (change.object.Job ?? change.previous?.Job) !== undefined
+        change.table === "volume" &&
+        (queuedJob(change.object) ?? queuedJob(change.previous)) !== undefined
       );
       if (isOurs) this.#next(signal);
     }, ["volume"]);
@@ -138,19 +152,18 @@ export class VolumeBackups {
   /** Aborts cancelled jobs, and starts waiting jobs, oldest first. */
   #next(signal: AbortSignal): void {
     if (signal.aborted) return;
-    const volumes = [...this.#work.options.store.all("volume")]
-      .filter(({ Job }) => Job && !Job.OfUpdate);
-    const ids = new Set(volumes.map(({ Job }) => Job!.ID));
+    const volumes = [...this.#work.options.store.all("volume")].flatMap((volume) => {
+      const job = queuedJob(volume);
+      return job ? [{ volume, job, order: `${job.StartedAt} ${job.ID} ${volume.ID}` }] : [];
+    }).sort((a, b) => a.order < b.order ? -1 : 1);
+    const ids = new Set(volumes.map(({ job }) => job.ID));
     for (const [id, { control }] of this.#running) if (!ids.has(id)) control.abort();
-    const order = ({ Job, ID }: Volume) => `${Job!.StartedAt} ${Job!.ID} ${ID}`;
-    for (const { ID: name, Job } of volumes.sort((a, b) => order(a) < order(b) ? -1 : 1)) {
-      const { ID: id, Kind: kind } = Job!;
+    for (const { volume: { ID: name, Job }, job: { ID: id, Kind: kind, Stack } } of volumes) {
       const same = [...this.#running.values()].filter((other) => other.kind === kind);
       if (this.#running.has(id) || same.length >= MAX_AT_ONCE[kind]) continue;
       const control = new AbortController();
       this.#running.set(id, { kind, control });
       this.#tidying?.abort();
-      const { Stack } = Job!;
       const done = Stack === undefined
         ? this.#do(name, Job!, control.signal)
         : this.#doStack(Stack, id, control.signal);
@@ -175,7 +188,7 @@ export class VolumeBackups {
         if (!await perform("volume.job-progress", { name, id, job: { Phase: "run" } })) return;
       }
       if (kind === "restore") {
-        return await restore({ work: this.#work, requests: this.#requests, name, job, signal });
+        return await restore({ ...this.#linkOf(job), name, job, signal });
       }
       const repository = clusterOf(store)?.BackupRepository;
       if (!repository) throw new FleetError("conflict", "the cluster has no backup repository");
@@ -198,11 +211,11 @@ export class VolumeBackups {
       }
       const job = store.get("backup", name)?.Job;
       if (job?.ID !== id) throw new FleetError("canceled", "the job has ended");
-      const run = { work: this.#work, requests: this.#requests, name, job, signal };
+      const run = { ...this.#linkOf(job), name, job, signal };
       if (job.Kind === "restore") return await restoreStack(run);
       await backUpStack(run, {
         leading: this.#leading,
-        tidy: (nodeId, request) => this.#tidy(nodeId, request, signal),
+        tidy: (nodeId, request) => this.#tidy(run.requests, nodeId, request, signal),
       });
     } catch (error) {
       if (signal.aborted) return;
@@ -217,11 +230,12 @@ export class VolumeBackups {
   async #backUp(name: string, job: VolumeJob, repository: BackupRepository, signal: AbortSignal) {
     const { perform, store, clock } = this.#work.options;
     const { ID: id, NodeID: nodeId } = job;
+    const { work, requests } = this.#linkOf(job);
     const names = job.Names ?? [name];
     const volumes = () => names.flatMap((each) => store.get("volume", each) ?? []);
     const isStopped = job.Phase === "stop";
     const stops = isStopped || hasToStop(store, names, nodeId);
-    if (stops && !isStopped) await refuseOtherNames(this.#work, { nodeId, names }, signal);
+    if (stops && !isStopped) await refuseOtherNames(work, { nodeId, names }, signal);
     const request: BackupSubject = {
       access: accessOf(repository, clusterOf(store)?.ID),
       name,
@@ -243,37 +257,35 @@ export class VolumeBackups {
     const afterwards = async (): Promise<string[]> => {
       if (this.#leading.aborted) return [];
       const after = { ...request, isSaved: saved !== undefined };
-      return await this.#requests.ask(nodeId, BACKUP_CALLS["backup-after"], after, {
+      return await requests.ask(nodeId, BACKUP_CALLS["backup-after"], after, {
         signal: this.#leading,
       })
         .then(() => [], (error: unknown) => [messageOf(error)]);
     };
     try {
-      const parent = isStopped
-        ? ""
-        : await this.#requests.ask(nodeId, BACKUP_CALLS["backup-read"], {
-          ...request,
-          ...(stops && { quiet: "unused" }),
-        }, { signal });
+      const parent = isStopped ? "" : await requests.ask(nodeId, BACKUP_CALLS["backup-read"], {
+        ...request,
+        ...(stops && { quiet: "unused" }),
+      }, { signal });
       At = timeText(clock.now());
       if (stops) {
         const data = names.map((Name) => ({ Name, NodeID: nodeId }));
         if (!isStopped) await untilOneOffsEnd(this.#work.options, data, signal);
-        const tasks = this.#requests.runningWith(names, nodeId);
+        const tasks = requests.runningWith(names, nodeId);
         if (!isStopped) await perform("volume.job-progress", { name, id, job: { Phase: "stop" } });
         const beganMs = this.#work.pauseBeganMs(name);
-        saved = await this.#requests.whenUnused(
+        saved = await requests.whenUnused(
           job,
           name,
-          () => this.#saveStopped({ ...request, quiet: "unused", parent }, nodeId, signal),
+          () => this.#saveStopped(work, { ...request, quiet: "unused", parent }, nodeId, signal),
           signal,
         );
         // Stopped tasks have written nothing since the snapshot.
         At = timeText(clock.now());
         saved = { ...saved, pauseMs: Math.max(0, clock.now() - beganMs) };
         await perform("volume.job-progress", { name, id, job: { Phase: "run" } });
-        await this.#requests.whenBack(names, nodeId, tasks, signal);
-      } else {saved = await this.#requests.ask(nodeId, BACKUP_CALLS["backup-save"], {
+        await requests.whenBack(names, nodeId, tasks, signal);
+      } else {saved = await requests.ask(nodeId, BACKUP_CALLS["backup-save"], {
           ...request,
           quiet: "freeze",
           parent,
@@ -285,7 +297,7 @@ export class VolumeBackups {
     notes.push(...await afterwards());
     const ownHistory = volumes().some((volume) => isCountedApart(store, volume));
     const wish = { ...request, keep: keepRulesOf(store, names), ownHistory };
-    const stays = await this.#tidy(nodeId, wish, signal);
+    const stays = await this.#tidy(requests, nodeId, wish, signal);
     const reason = stays !== undefined && notes.length === 0 ? "snapshots-stay" : undefined;
     if (stays !== undefined) notes.push(stays);
     signal.throwIfAborted();
@@ -306,6 +318,7 @@ export class VolumeBackups {
    * service's downtime short.
    */
   async #saveStopped(
+    work: VolumeWork,
     request: ArgsOf<typeof BACKUP_CALLS["backup-save"]>,
     nodeId: string,
     signal: AbortSignal,
@@ -313,7 +326,7 @@ export class VolumeBackups {
     const limit = AbortSignal.timeout(MAX_STOPPED_MS);
     try {
       const either = AbortSignal.any([signal, limit]);
-      return await callNode(this.#work.options, nodeId, BACKUP_CALLS["backup-save"], request, {
+      return await callNode(work.options, nodeId, BACKUP_CALLS["backup-save"], request, {
         signal: either,
       });
     } catch (error) {
@@ -330,6 +343,7 @@ export class VolumeBackups {
 
   /** Saves the state, and removes old snapshots if no other job runs. Returns why they stay. */
   async #tidy(
+    requests: BackupRequests,
     nodeId: string,
     request: ArgsOf<typeof BACKUP_CALLS["backup-tidy"]>,
     job: AbortSignal,
@@ -344,7 +358,7 @@ export class VolumeBackups {
       clock.now() - timeMs(repository.PrunedAt ?? repository.CreatedAt) > PRUNE_EVERY_MS;
     const hosts = hostsOf(store);
     try {
-      await this.#requests.ask(nodeId, BACKUP_CALLS["backup-tidy"], { ...request, prune, hosts }, {
+      await requests.ask(nodeId, BACKUP_CALLS["backup-tidy"], { ...request, prune, hosts }, {
         signal,
       });
       if (prune) await perform("repository.pruned", {});
@@ -366,8 +380,9 @@ export class VolumeBackups {
       reportedMs = clock.monotonic();
       perform("volume.job-progress", { name, id, job: { Bytes } }).catch(() => {});
     };
+    const { requests } = this.#linkOf({ ID: id, Kind: "check" });
     const request = { access, name, snapshot };
-    const Bytes = await this.#requests.ask(nodeId, BACKUP_CALLS["backup-check"], request, {
+    const Bytes = await requests.ask(nodeId, BACKUP_CALLS["backup-check"], request, {
       signal,
       onProgress,
     });

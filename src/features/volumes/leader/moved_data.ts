@@ -7,6 +7,7 @@ import type { Volume } from "../../../model/volume.ts";
 import { DATA_CALLS } from "../model/data_calls.ts";
 import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
+import { reservationOf } from "../../../core/data/reservation.ts";
 
 const LOOK_EVERY_MS = 60_000;
 
@@ -14,8 +15,10 @@ const LOOK_EVERY_MS = 60_000;
  * Whether the data on the source of the last move is obsolete: the volume has not been moved again,
  * and no task or job has used it on the source.
  */
-export function isMovedAway({ LastMove: last, Move, Job, Places }: Volume): boolean {
-  return last !== undefined && last.Problem === undefined && !Move && Job?.NodeID !== last.From &&
+export function isMovedAway(volume: Volume): boolean {
+  const { LastMove: last, Move, Places } = volume;
+  return last !== undefined && last.Problem === undefined && !Move &&
+    reservationOf(volume)?.NodeID !== last.From &&
     !Places.some(({ NodeID, UsedAt = "" }) => NodeID === last.From && UsedAt > last.At);
 }
 

@@ -13,6 +13,7 @@ import { isMovedAway, MovedData } from "./moved_data.ts";
 import { refuseOtherNames } from "./other_names.ts";
 import { noteFailure } from "./work.ts";
 import type { Passed, Transferred, VolumeWork } from "./work.ts";
+import { jobOfMove } from "../model/job_progress.ts";
 
 /**
  * Maximum number of concurrent moves in the cluster. Further moves wait in the store, without a
@@ -40,6 +41,8 @@ const MAX_IMAGES = 10;
 const IMAGE_TIMEOUT_MS = 10 * 60_000;
 
 interface Running {
+  /** Its calls count as the progress of the move. */
+  readonly work: VolumeWork;
   readonly move: VolumeMove;
   /** The volumes that move together. */
   readonly names: readonly string[];
@@ -141,7 +144,8 @@ export class VolumeMoves {
     const running = new AbortController();
     const over = () => void this.#running.set(id, new AbortController());
     this.#running.set(id, running);
-    this.#move({ move, names, signal: running.signal, group, over })
+    const work = this.#work.of({ ID: jobOfMove(move), Kind: "move" });
+    this.#move({ work, move, names, signal: running.signal, group, over })
       .catch((error: unknown) => this.#giveUp(id, error, running.signal))
       .catch(async (error: unknown) => {
         noteFailure(this.#work.options, "the end of a move was not stored", error);
@@ -176,7 +180,7 @@ export class VolumeMoves {
     let sent = 0;
     if (move.Phase === "copy") {
       for (const nodeId of [from, to]) {
-        await refuseOtherNames(this.#work, { nodeId, names }, running.signal);
+        await refuseOtherNames(running.work, { nodeId, names }, running.signal);
       }
       sent = await this.#copy(running);
       await this.#fetchImages(running);
@@ -251,7 +255,7 @@ export class VolumeMoves {
     const whenUnused = <T>(act: () => Promise<T>) =>
       this.#patiently(signal, () => this.#whenUnused(signal, giveUpMs, act));
     const ask = <C extends NodeCall>(nodeId: string, call: C, args: ArgsOf<C>) =>
-      whenUnused(() => callNode(this.#work.options, nodeId, call, args, { signal }));
+      whenUnused(() => callNode(running.work.options, nodeId, call, args, { signal }));
     const isOldTarget = this.#work.oldNode(to) !== undefined;
     const names: string[] = [];
     for (const name of running.names) {
@@ -275,7 +279,7 @@ export class VolumeMoves {
   }
 
   async #pass(
-    { move: { From: from, To: to, StartedAt: at }, signal }: Running,
+    { move: { From: from, To: to, StartedAt: at }, signal, work }: Running,
     names: readonly string[],
     quiet: "use" | "unused",
     report?: (bytes: number, total: number) => void,
@@ -283,7 +287,7 @@ export class VolumeMoves {
     const both = { from, to, store: "incoming", quiet } as const;
     const isLast = quiet === "unused";
     if (this.#work.oldNode(from, to) === undefined) {
-      return await this.#work.pass({ ...both, names, ...(isLast ? { at } : {}) }, signal, report);
+      return await work.pass({ ...both, names, ...(isLast ? { at } : {}) }, signal, report);
     }
     const done: Transferred[] = [];
     const sum = () => done.reduce((bytes, each) => bytes + each.bytes, 0);
@@ -291,15 +295,15 @@ export class VolumeMoves {
     const anew = isLast && this.#work.oldNode(to) !== undefined;
     for (const name of names) {
       if (anew) {
-        await callNode(this.#work.options, to, DATA_CALLS["volume-drop"], {
+        await callNode(work.options, to, DATA_CALLS["volume-drop"], {
           name,
           store: "incoming",
         }, { signal });
       }
       const each = { ...both, name, anew };
       const onBytes = (bytes: number, total: number) => report?.(sum() + bytes, sum() + total);
-      done.push(await this.#work.transfer({ ...each, checksum: isLast }, signal, onBytes));
-      if (isLast) await this.#work.transfer({ ...each, compare: true }, signal);
+      done.push(await work.transfer({ ...each, checksum: isLast }, signal, onBytes));
+      if (isLast) await work.transfer({ ...each, compare: true }, signal);
     }
     const strangers = done.flatMap((each) => each.strangers);
     return { bytes: sum(), labels: done.map(({ labels }) => labels), strangers };
@@ -327,7 +331,7 @@ export class VolumeMoves {
    * Makes the target node pull the images of all tasks that use the moving volumes. The tasks can
    * then start on the target as soon as the move is done.
    */
-  async #fetchImages({ names, move: { From, To }, signal }: Running): Promise<void> {
+  async #fetchImages({ names, move: { From, To }, signal, work }: Running): Promise<void> {
     const specs = names.flatMap((name) => this.#tasksWith(name, From))
       .map(({ Spec }) => Spec.ContainerSpec);
     const limit = AbortSignal.any([signal, AbortSignal.timeout(IMAGE_TIMEOUT_MS)]);
@@ -335,7 +339,7 @@ export class VolumeMoves {
       const auth = spec?.PullOptions?.RegistryAuth;
       const query = { image: spec?.Image ?? "", ...(auth === undefined ? {} : { auth }) };
       // Only log the failure: the task itself will report why its image is missing.
-      await callNode(this.#work.options, To, DATA_CALLS["volume-image"], query, { signal: limit })
+      await callNode(work.options, To, DATA_CALLS["volume-image"], query, { signal: limit })
         .catch((error: unknown) =>
           noteFailure(this.#work.options, "the target of a move cannot get an image", error)
         );

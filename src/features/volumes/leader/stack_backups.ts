@@ -25,6 +25,7 @@ import { atOneMoment } from "./moment.ts";
 import { refuseOtherNames } from "./other_names.ts";
 import type { VolumeWork } from "./work.ts";
 import { untilOneOffsEnd } from "./one_offs.ts";
+import { reservationOf } from "../../../core/data/reservation.ts";
 
 export interface StackRun {
   readonly work: VolumeWork;
@@ -154,7 +155,7 @@ async function saveData(run: StackRun, shares: readonly Share[]): Promise<Outcom
   const wasStopped = job.Phase === "stop";
   const stopped = job.Parts.filter(({ Name, NodeID }) =>
     wasStopped
-      ? store.get("volume", Name)?.Job?.Nodes?.includes(NodeID)
+      ? reservationOf(store.get("volume", Name))?.Stops?.includes(NodeID)
       : hasToStop(store, [Name], NodeID)
   );
   const parents = wasStopped ? [] : await onAllNodes(run, shares, async (share, signal) => {

@@ -19,6 +19,8 @@ import { accessOf } from "../model/backup_repository.ts";
 import { imageId } from "../model/recovery.ts";
 import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
+import { reservationOf } from "../../../core/data/reservation.ts";
+import type { Volume } from "../../../model/volume.ts";
 
 /** The time from a change to its backup. A deployment's changes go into one backup. */
 const DELAY_MS = { soon: 10_000, later: 60 * 60_000 };
@@ -89,7 +91,7 @@ export class StateBackups {
   }
 
   #note(change: Applied): void {
-    if (change.table === "volume" && change.object.Job) this.#tidying?.abort();
+    if (change.table === "volume" && mayUseRepository(change.object)) this.#tidying?.abort();
     if (change.table === "node" && change.op === "remove") this.#failedMs.delete(change.object.ID);
     if (
       change.table === "cluster" &&
@@ -176,7 +178,7 @@ export class StateBackups {
     const { store, clock, perform } = this.#work.options;
     const repository = this.#repository();
     if (!repository || clock.monotonic() < this.#tidyAtMs) return;
-    if ([...store.all("volume")].some(({ Job }) => Job)) return;
+    if ([...store.all("volume")].some(mayUseRepository)) return;
     this.#tidyAtMs = clock.monotonic() + TIDY_EVERY_MS;
     const { signal } = this.#tidying = new AbortController();
     const prune =
@@ -223,3 +225,5 @@ export class StateBackups {
     );
   }
 }
+
+const mayUseRepository = (volume: Volume): boolean => !volume.Move && !!reservationOf(volume);

@@ -7,9 +7,14 @@ import { tunnelAddressOf } from "../../../model/tunnel_plan.ts";
 import type { Leader } from "../../../roles/manager/cluster_work.ts";
 import { DATA_CALLS } from "../model/data_calls.ts";
 import type { RecordSeal } from "../model/stack_backup.ts";
+import type { Job } from "../../../model/job.ts";
+import type { NodeLink } from "../../../model/call_node.ts";
 
 export interface LeaderVolumesOptions
-  extends Pick<Leader, "store" | "clock" | "logger" | "ask" | "perform"> {
+  extends
+    Pick<Leader, "store" | "clock" | "logger" | "ask" | "perform">,
+    Partial<Pick<Leader, "jobWatch">>,
+    Pick<NodeLink, "watch"> {
   /** Only the backups and restores of stacks need it. */
   readonly seal?: RecordSeal | undefined;
 }
@@ -20,6 +25,11 @@ export class VolumeWork {
 
   constructor(options: LeaderVolumesOptions) {
     this.options = options;
+  }
+
+  /** The same helpers, whose calls count as the progress of this job. */
+  of(job: Pick<Job, "ID" | "Kind">): VolumeWork {
+    return new VolumeWork({ ...this.options, watch: this.options.jobWatch?.of(job) });
   }
 
   /**

@@ -8,6 +8,7 @@ import type { Volume } from "../../../model/volume.ts";
 import { placeOn } from "../../../core/data/home.ts";
 import { boundVolumes, isTasksName } from "../core/aliases.ts";
 import { DATA_CALLS } from "../model/data_calls.ts";
+import { reservationOf } from "../../../core/data/reservation.ts";
 
 /** A question names this many characters of folders at most. */
 const MAX_FOLDERS_CHARS = 4_000;
@@ -21,7 +22,7 @@ export async function dataNameOf(
   backend: Backend,
   given: string,
   signal: AbortSignal,
-  isMeant: (volume: Volume) => unknown = ({ Job, Move }) => Job ?? Move,
+  isMeant: (volume: Volume) => unknown = reservationOf,
 ): Promise<string> {
   const name = isFolder(given) ? cleanPath(given) : given;
   if (!isDataName(name)) return given;

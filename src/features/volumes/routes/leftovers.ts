@@ -13,6 +13,7 @@ import type { AsideVolume } from "../model/volume_list.ts";
 import type { Backend } from "../../../api/backend.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
+import { isBeingRestored, mayBeReplaced, reservationOf } from "../../../core/data/reservation.ts";
 
 /** `Named` says that a person has named the id, and so allows the deletion of a last copy. */
 const Chosen = obj({ Aside: list(obj({ ID: str, Node: str, Named: opt(bool) })) });
@@ -28,17 +29,9 @@ export function asideRows(
   const copying = dueCopies(view, Date.now()).filter(({ to }) => to === node.id);
   return Aside.map(({ id: ID, bytes: Bytes, kind, until }) => {
     const name = nameOfAside(ID);
-    const { Move, Job } = view.get("volume", name) ?? {};
+    const volume = view.get("volume", name);
     const isCopied = ID.endsWith("@unfinished") && copying.some((due) => due.names.includes(name));
-    const work = Move
-      ? "move"
-      : Job?.OfUpdate
-      ? "update"
-      : Job?.Kind === "restore"
-      ? "restore"
-      : isCopied
-      ? "copy"
-      : "";
+    const work = mayBeReplaced(volume) ? reservationOf(volume)!.Kind : isCopied ? "copy" : "";
     const loss = kind === "copy" ? "its source has lost data since" : lossOf(view, name);
     return {
       ...{ ID, Node: node.name, Bytes },
@@ -85,8 +78,8 @@ async function prune(
     const { value: { rows, isNew, isBusy } } = await backend.read((view) => ({
       rows: asideRows(view, node, answer),
       isNew: hasDataLevel(view.get("node", node.id)),
-      isBusy: [...view.all("volume")].some(({ Move, Job }) =>
-        Move?.To === node.id || Job?.Kind === "restore"
+      isBusy: [...view.all("volume")].some((volume) =>
+        volume.Move?.To === node.id || isBeingRestored(volume)
       ),
     }));
     const chosen = rows.filter((row) => isChosen(row) && !row.NeededBy);

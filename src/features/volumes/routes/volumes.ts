@@ -28,6 +28,7 @@ import { learnOf } from "./learn.ts";
 import { asideRows } from "./leftovers.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
+import { inLevel3Form } from "../../../core/data/reservation.ts";
 
 /** How long a request to list volumes waits for the nodes to measure the volumes' sizes. */
 const SIZES_TIMEOUT_MS = 15_000;
@@ -111,8 +112,13 @@ export const volumeRoutes: readonly Route[] = [
         With: othersWith(view, foundVolume(view, name)),
         ...takeOverNotes(view, foundVolume(view, name)),
       }), c.req.raw.signal);
-      const { volume, ...rest } = value;
-      return c.json({ ...volume, Name: name, ...rest });
+      const { volume: { Reserved, ...volume }, ...rest } = value;
+      return c.json({
+        ...volume,
+        ...(Reserved && { Job: inLevel3Form(Reserved) }),
+        Name: name,
+        ...rest,
+      });
     },
   }),
   route("POST /fleet/volumes/:name/move", "Move a volume", {

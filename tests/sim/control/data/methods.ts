@@ -78,6 +78,7 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
     "stack.cancel",
     "stack.conclude",
   ],
+  "changes only the list of problems": ["job.stalls"],
   "changes only what is known about newer images": ["outdated.check"],
   "creates a service whose node checks its data; tests/scenario/one_off_test.ts has the rules": [
     "stack.run",

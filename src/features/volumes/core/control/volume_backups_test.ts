@@ -7,10 +7,11 @@ import { backupTrouble } from "../../../../core/data/backup_state.ts";
 import { dueBackups } from "../backups.ts";
 import type { ControlContext } from "../../../../core/control/context.ts";
 import { doubtVolumes, planBackups, setRepository } from "./volume_backups.ts";
-import { cancelJob, endJob, progressJob } from "./volume_job_ends.ts";
+import { endJob, progressJob } from "./volume_job_ends.ts";
 import { startJob } from "./volume_jobs.ts";
 import { endMove } from "./volume_moves.ts";
 import { reportVolumes } from "./volume_reports.ts";
+import { methods } from "../methods.ts";
 
 const REPOSITORY = { url: "/backup", password: "a long password", env: {} };
 const HOUR_MS = 3_600_000;
@@ -249,7 +250,10 @@ Deno.test("invalid input is refused with the fix", () => {
     () => startJob(context, { name, kind: "restore", snapshot: "latest" }),
     /not a snapshot/,
   );
-  assert.throws(() => cancelJob(context, { name }), /no backup, restore or check/);
+  assert.throws(
+    () => methods["volume.cancel-job"](context, { name }),
+    /no backup, restore or check/,
+  );
   const set = (url: string, env = {}) => () => setRepository(context, { ...REPOSITORY, url, env });
   for (const url of ["backup", "sftp:-oProxyCommand=x:/a", "rclone::sftp,ssh=x:/", "s3:", "/a b"]) {
     assert.throws(set(url), /is not a backup repository/, url);

@@ -1,0 +1,104 @@
+/** Where the follower finds moves, backups, restores and checks. Older managers have these routes. */
+import { FleetError } from "../../src/base/errors.ts";
+import { segment } from "../../src/client/query.ts";
+import {
+  moveProgress,
+  stackProgress,
+  volumeProgress,
+} from "../../src/features/volumes/model/job_progress.ts";
+import type {
+  StackDataStatus,
+  StackJob,
+  StackResult,
+} from "../../src/features/volumes/model/stack_backup.ts";
+import { jobTitle } from "../../src/model/job.ts";
+import type { JobName, JobProgress } from "../../src/model/job.ts";
+import { dataTitle } from "../../src/model/task_data.ts";
+import type { MoveResult, Volume } from "../../src/model/volume.ts";
+import type { JobKind, JobResult } from "../../src/model/volume_backup.ts";
+import { bytesText } from "../render/text.ts";
+import type { VerbContext } from "../verb.ts";
+import { onChange } from "./follow.ts";
+import type { Followed } from "./follow.ts";
+
+const LAST = { backup: "LastBackup", restore: "LastRestore", check: "LastCheck" } as const;
+
+export const volumePath = (name: string): string => `/fleet/volumes/${segment(name)}`;
+
+interface Reading<Answer, Result> {
+  readonly job: JobName;
+  readonly id: string;
+  readonly path: string;
+  /** The job's progress while it runs, and the last result of its kind. */
+  read(answer: Answer): readonly [JobProgress | false, Result | undefined];
+  readonly failure?: string;
+}
+
+/** Its poll throws FleetError unavailable if the job has failed or is stuck. */
+function dataJob<Answer, Result extends Pick<JobResult, "ID" | "Problem">>(
+  { client, warn }: VerbContext,
+  { job, id, path, read, failure = `the ${jobTitle(job)} failed` }: Reading<Answer, Result>,
+): Followed<Result> {
+  const [title, show] = [jobTitle(job), onChange(warn)];
+  const held = job.Stack ? "services stay removed" : "tasks stay stopped";
+  return {
+    title,
+    jobs: () => [job],
+    async poll(signal) {
+      const [progress, result] = read(await client.get<Answer>(path, { signal }));
+      if (!progress) {
+        if (result?.ID !== id) return "unknown";
+        if (result.Problem === undefined) return { result };
+        throw new FleetError("unavailable", `${failure}: ${result.Problem}`);
+      }
+      if (progress.Problem !== undefined) {
+        throw new FleetError(
+          "unavailable",
+          `the ${title} is stuck, so its ${held} while fleet keeps trying: ${progress.Problem}`,
+        );
+      }
+      show(`${job.Names?.join(", ") ?? job.Stack}: ${progress.Step}`);
+      return "runs";
+    },
+  };
+}
+
+export const volumeJob = (context: VerbContext, name: string, id: string, Kind: JobKind) =>
+  dataJob<Volume, JobResult>(context, {
+    ...{ job: { Kind, Names: [name] }, id, path: volumePath(name) },
+    read({ Job, ...volume }) {
+      if (Job?.ID !== id) return [false, volume[LAST[Kind]]];
+      const { Step, ...rest } = volumeProgress({ ...Job, Kind });
+      const bytes = Kind === "check" && context.env.stdout.isTTY && Job.Bytes;
+      return [{ ...rest, Step: bytes ? `${Step} (${bytesText(bytes)})` : Step }, undefined];
+    },
+  });
+
+export const stackJob = (context: VerbContext, Stack: string, id: string, Kind: StackJob["Kind"]) =>
+  dataJob<StackDataStatus, StackResult>(context, {
+    ...{ job: { Kind, Stack }, id, path: `/fleet/stacks/${segment(Stack)}/data` },
+    read: (
+      { Job, ...last },
+    ) => [Job?.ID === id && stackProgress({ ...Job, Kind }), last[LAST[Kind]]],
+  });
+
+export const moveJob = (
+  context: VerbContext,
+  Names: readonly string[],
+  id: string,
+  Stack?: string,
+) =>
+  dataJob<Volume, MoveResult>(context, {
+    ...{ job: { Kind: "move", Names, ...(Stack && { Stack }) }, id, path: volumePath(Names[0]!) },
+    read: ({ Move, LastMove }) => [Move?.ID === id && moveProgress(Move), LastMove],
+    failure: `${
+      Names.length > 1 ? Names.join(", ") : dataTitle(Names[0]!)
+    } was not moved, its data stays where it was`,
+  });
+
+export function movedText(names: readonly string[], to: string, result: MoveResult): string {
+  const { PauseMs = 0, Bytes = 0, LastBytes = 0 } = result;
+  return `Moved ${names.join(", ")} to ${to}: sent ${bytesText(Bytes)}, of which ${
+    bytesText(LastBytes)
+  } during a pause of ${(PauseMs / 1000).toFixed(1)} s`;
+}

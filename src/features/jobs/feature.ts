@@ -1,0 +1,16 @@
+import type { Feature } from "../feature.ts";
+import { stalledJobs } from "./core/listing.ts";
+import { methods } from "./core/methods.ts";
+import { recordStalls } from "./leader/record_stalls.ts";
+import { Stall } from "./model/stall.ts";
+import { jobRoutes } from "./routes/jobs.ts";
+
+export const jobs: Feature = {
+  name: "jobs",
+  level: 4,
+  tables: { stall: Stall },
+  methods,
+  problems: stalledJobs,
+  routes: jobRoutes,
+  lead: (leader) => leader.group.go("stalled jobs", (signal) => recordStalls(leader, signal)),
+};

@@ -1,0 +1,39 @@
+import { sleep, untilBeat } from "../../../base/clock.ts";
+import { messageOf } from "../../../base/errors.ts";
+import { runningJobs } from "../../../core/control/jobs.ts";
+import { PROGRESS_LEVEL } from "../../../model/job.ts";
+import { managerBelow } from "../../../model/levels.ts";
+import type { Leader } from "../../../roles/manager/cluster_work.ts";
+
+const POLL_MS = 10_000;
+
+/** Stores what the watch has found, so that every manager lists it. Progress itself costs no write. */
+export async function recordStalls(
+  { store, clock, logger, perform, jobWatch }: Pick<
+    Leader,
+    "store" | "clock" | "logger" | "perform" | "jobWatch"
+  >,
+  signal: AbortSignal,
+): Promise<void> {
+  for (;;) {
+    await sleep(clock, untilBeat(clock, POLL_MS), signal);
+    const found = jobWatch.stalls();
+    if (found.length + store.count("stall") === 0) continue;
+    if (managerBelow(store, "jobs", PROGRESS_LEVEL)) continue;
+    const jobs = runningJobs(store);
+    // The last calls of a cancelled job keep its turn, so the jobs that wait for it get the problem.
+    const left = found.filter(({ job }) => !jobs.some(({ ID }) => ID === job.ID));
+    const stalls = jobs.flatMap(({ ID, Kind, Waits }) => {
+      const stall = Waits
+        ? left.find(({ job }) => job.Kind === Kind)
+        : found.find(({ job }) => job.ID === ID);
+      return stall ? [{ ID, ...stall.silence }] : [];
+    });
+    const isStored = stalls.length === store.count("stall") &&
+      stalls.every(({ ID, NodeIDs }) => store.get("stall", ID)?.NodeIDs.join() === NodeIDs.join());
+    if (isStored) continue;
+    await perform("job.stalls", { stalls }).catch((error: unknown) =>
+      logger.log("debug", "the stalled jobs were not stored", { error: messageOf(error) })
+    );
+  }
+}
