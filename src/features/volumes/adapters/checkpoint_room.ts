@@ -18,6 +18,7 @@ import {
   zoneOf,
 } from "./replace/places.ts";
 import { WORK_PATTERNS } from "./work_names.ts";
+import { MeasuredCommand } from "../../../adapters/host/progress.ts";
 
 interface Placing {
   /** For each name, the folder that takes its checkpoint, and whether that is a clone. */
@@ -97,7 +98,7 @@ async function totalSize(paths: readonly string[], signal: AbortSignal): Promise
     "--",
     ...paths,
   ];
-  const { stdout } = await new Deno.Command("du", { args, stderr: "null", signal }).output();
+  const { stdout } = await new MeasuredCommand("du", { args, stderr: "null", signal }).output();
   return parseInt(new TextDecoder().decode(stdout).trim().split("\n").at(-1)!) || 0;
 }
 
@@ -113,7 +114,7 @@ async function canClone(data: readonly LocalVolume[], place: string): Promise<bo
     makeWorkFolder(trial);
     await Deno.writeFile(`${trial}/a`, new Uint8Array(8_192).fill(1));
     const args = ["--reflink=always", "--", `${trial}/a`, `${trial}/b`];
-    return (await new Deno.Command("cp", { args, stderr: "null" }).output()).success;
+    return (await new MeasuredCommand("cp", { args, stderr: "null" }).output()).success;
   } catch {
     return false;
   } finally {

@@ -4,6 +4,7 @@ import type { Content } from "../model/losses.ts";
 import { LOST_AND_FOUND } from "./folders.ts";
 import { birthOf } from "./local_data.ts";
 import { isWorkName, WORK_PATTERNS } from "./work_names.ts";
+import { MeasuredCommand } from "../../../adapters/host/progress.ts";
 
 /** A folder with more entries at its top is not examined for their births. */
 const MAX_TOP_ENTRIES = 200;
@@ -12,7 +13,7 @@ const MAX_WRAPPERS = 4;
 const SKIPS = WORK_PATTERNS.flatMap((pattern) => ["-name", pattern, "-prune", "-o"]);
 
 export async function contentOf(path: string, signal: AbortSignal): Promise<Content> {
-  const find = new Deno.Command("find", {
+  const find = new MeasuredCommand("find", {
     args: [path, ...SKIPS, "-type", "f", "-printf", "%s\n"],
     ...{ stdout: "piped", stderr: "null", signal } as const,
   }).spawn();

@@ -8,6 +8,7 @@ import { FleetError } from "../../../base/errors.ts";
 import { keyOf, readNote, writeNote } from "./own_folder.ts";
 import type { Swaps } from "./replace/swaps.ts";
 import { WORK_PATTERNS } from "./work_names.ts";
+import { MeasuredCommand } from "../../../adapters/host/progress.ts";
 
 const noteOf = (own: string, name: string): string => `${own}/sent/${keyOf(own, name)}`;
 
@@ -66,6 +67,6 @@ async function hasChanged(path: string, mark: string): Promise<boolean> {
     ],
     ...["(", "-type", "d", "-o", "-links", "1", "-o", "-newer", mark, ")", "-print", "-quit"],
   ];
-  const { success, stdout } = await new Deno.Command("find", { args, stderr: "null" }).output();
+  const { success, stdout } = await new MeasuredCommand("find", { args, stderr: "null" }).output();
   return !success || stdout.length > 0;
 }

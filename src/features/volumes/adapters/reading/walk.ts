@@ -3,6 +3,7 @@ import { basename } from "node:path";
 import { isWorkName, WORK_PATTERNS } from "../work_names.ts";
 import { packed } from "./byte_paths.ts";
 import type { BytePath } from "./byte_paths.ts";
+import { MeasuredCommand } from "../../../../adapters/host/progress.ts";
 
 export interface Entry {
   readonly path: BytePath;
@@ -79,7 +80,7 @@ export async function find(
   if (paths.length === 0) return 0;
   const words = expression.map((word) => `'${word.replaceAll("'", "'\\''")}'`).join(" ");
   // Only standard input can carry paths that are not UTF-8.
-  const child = new Deno.Command("xargs", {
+  const child = new MeasuredCommand("xargs", {
     args: ["-0", "sh", "-c", `exec find "$@" ${words}`, "sh"],
     env: { LC_ALL: "C" },
     stdin: "piped",

@@ -4,6 +4,7 @@ import { FleetError } from "../../../../base/errors.ts";
 import { exists } from "../folders.ts";
 import { WORK_PATTERNS } from "../work_names.ts";
 import type { FolderFacts } from "./open_folder.ts";
+import { MeasuredCommand } from "../../../../adapters/host/progress.ts";
 
 export interface Entry extends FolderFacts {
   /** A raw path below the tree, such as `/a/b`. It is empty for the tree itself. */
@@ -49,7 +50,7 @@ export async function listTree(
       "%y %s %b %U %G %m %n %D:%i %T@ %C@ /%P\\0",
     ],
   ];
-  const find = new Deno.Command("find", {
+  const find = new MeasuredCommand("find", {
     ...{ args, env: { LC_ALL: "C" }, stdout: "piped", stderr: "null" },
     ...(signal && { signal }),
   }).spawn();

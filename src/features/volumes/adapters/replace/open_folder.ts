@@ -5,6 +5,7 @@
 import { Buffer } from "node:buffer";
 import { FleetError } from "../../../../base/errors.ts";
 import { fromRaw, toRaw } from "./raw_path.ts";
+import { MeasuredCommand } from "../../../../adapters/host/progress.ts";
 
 /** O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC */
 const OPEN_FLAGS = (Deno.build.arch === "aarch64" ? 0o140000 : 0o600000) | 0o2000000;
@@ -131,7 +132,7 @@ export class OpenFolder {
     if (this.#check(result, name, [ENOENT, EXDEV]) || errno[0] === ENOENT) return;
     // Quotas, encrypted folders and pools such as mergerfs can refuse a rename within one mount.
     const args = ["-0", "mv", "-fT", "--"];
-    const mv = new Deno.Command("xargs", { args, stdin: "piped", stderr: "piped" }).spawn();
+    const mv = new MeasuredCommand("xargs", { args, stdin: "piped", stderr: "piped" }).spawn();
     const fds = `/proc/${Deno.readLinkSync("/proc/self")}/fd`;
     const paths = cText(`${fds}/${this.#fd}/${name}\0${fds}/${to.#fd}/${newName}`);
     await ReadableStream.from([paths]).pipeTo(mv.stdin);

@@ -1,4 +1,5 @@
 import { giveTurn } from "../../../../base/abortable.ts";
+import { advanced } from "../../../../adapters/host/progress.ts";
 
 const MAX_BUSY_MS = 20;
 
@@ -7,6 +8,7 @@ export function pacer(onTurn: () => void = () => {}): () => Promise<void> | void
   let sinceMs = performance.now();
   return () => {
     if (performance.now() - sinceMs < MAX_BUSY_MS) return;
+    advanced();
     onTurn();
     return giveTurn().then(() => void (sinceMs = performance.now()));
   };

@@ -8,6 +8,7 @@ import { pacer } from "./pacer.ts";
 import { firstLink, isDirectory } from "./places.ts";
 import { fromRaw } from "./raw_path.ts";
 import type { Source } from "./source.ts";
+import { MeasuredCommand } from "../../../../adapters/host/progress.ts";
 
 export function treeSource(trees: Pick<Source, "origins" | "isMovable" | "lacks">): Source {
   return {
@@ -24,7 +25,7 @@ export function treeSource(trees: Pick<Source, "origins" | "isMovable" | "lacks"
     async archive(from, to, signal) {
       if (!Deno.lstatSync(from).isDirectory) return await to.close();
       const args = ["-cf", "-", "--hard-dereference", "-C", from, "."];
-      const tar = new Deno.Command("tar", { args, stdout: "piped", stderr: "null", signal })
+      const tar = new MeasuredCommand("tar", { args, stdout: "piped", stderr: "null", signal })
         .spawn();
       const [{ success }] = await Promise.all([tar.status, tar.stdout.pipeTo(to)]);
       if (!success) throw new FleetError("unavailable", `${from} cannot be read: check its disk`);
@@ -37,7 +38,7 @@ export function treeSource(trees: Pick<Source, "origins" | "isMovable" | "lacks"
 async function write(paths: readonly string[], root: string, signal: AbortSignal): Promise<void> {
   // `timeout` passes a cancellation on to `cp`, which `xargs` does not.
   const args = ["0", "xargs", "-0", "cp", "-a", "--parents", "--reflink=auto", "-t", root, "--"];
-  const cp = new Deno.Command("timeout", {
+  const cp = new MeasuredCommand("timeout", {
     ...{ args, cwd: "/", env: { LC_ALL: "C" }, stdin: "piped", stderr: "piped", signal },
   }).spawn();
   const input = paths.map((path) => Buffer.from(`${path.slice(1)}\0`, "latin1"));

@@ -9,6 +9,7 @@ import type { Entry } from "./entries.ts";
 import { HashSet } from "./hash_set.ts";
 import { isDirectory } from "./places.ts";
 import type { Source } from "./source.ts";
+import { MeasuredCommand } from "../../../../adapters/host/progress.ts";
 
 /** Timestamps are coarse. A write after this time certainly changes a file's stamp. */
 const SETTLE_MS = 2_000;
@@ -105,7 +106,7 @@ async function equalFiles(
     ],
     ...["--show-transformed-names", `--strip-components=${source.archiveDepth(from)}`],
   ];
-  const tar = new Deno.Command("sh", {
+  const tar = new MeasuredCommand("sh", {
     args,
     cwd: path,
     env: { LC_ALL: "C" },
