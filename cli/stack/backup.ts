@@ -1,10 +1,10 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { STACK_LABEL } from "../../src/core/stack/naming.ts";
-import { dataTitle, isFolder } from "../../src/model/task_data.ts";
 import { NEVER } from "../../src/features/volumes/model/stack_backup.ts";
 import type { StackDataStatus } from "../../src/features/volumes/model/stack_backup.ts";
 import { bytesText } from "../render/text.ts";
 import { forEachReference, warnOfFailure } from "../several.ts";
+import { gapWarnings } from "../volume/backup_gaps.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { addKeepFlags, backupPlan } from "../volume/backup_flags.ts";
 import { dataStatus, stackPath } from "./follow_data.ts";
@@ -107,7 +107,9 @@ async function stacksWithData(context: VerbContext): Promise<string[]> {
 
 async function report(context: VerbContext, stack: string, id: string): Promise<void> {
   const done = await followJob(context, stackJob(context, stack, id, "backup"));
-  const { Backup, StackVersion, Names = [], LeftOut = [], Elsewhere = [], Note } = done;
+  const { Backup, StackVersion, Names = [], Uncovered, Note } = done;
+  const LeftOut = Uncovered?.flatMap(({ Name, Reason }) => Reason === "excluded" ? Name : []) ??
+    done.LeftOut ?? [];
   const { Bytes = 0, Added = 0, PauseMs = 0 } = done;
   context.print(
     `Backed up ${stack}${StackVersion ? `, version ${StackVersion},` : ""} as ${Backup}: ${
@@ -117,13 +119,6 @@ async function report(context: VerbContext, stack: string, id: string): Promise<
     } s`,
   );
   if (LeftOut.length > 0) context.print(`Left out: ${LeftOut.join(", ")}`);
-  for (const name of Elsewhere) context.warn(unsavedWarning(name));
+  for (const text of gapWarnings(done)) context.warn(text);
   if (Note !== undefined) context.warn(`warning: ${Note}`);
-}
-
-export function unsavedWarning(name: string): string {
-  const why = isFolder(name)
-    ? "it is shared between nodes, or a global service mounts it"
-    : "it has a driver or a file system of its own";
-  return `warning: ${dataTitle(name)} is not in the backup: ${why}`;
 }

@@ -1,10 +1,12 @@
+import { lossNote } from "../../src/features/volumes/model/losses.ts";
 import type { StackBackup } from "../../src/features/volumes/model/stack_backup.ts";
 import { addFormatFlags } from "../list_flags.ts";
 import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
 import { ago, timeText } from "../render/text.ts";
+import { gapWarnings, withNotes } from "../volume/backup_gaps.ts";
 import { defineVerb } from "../verb.ts";
-import { planText, unsavedWarning } from "./backup.ts";
+import { planText } from "./backup.ts";
 import { dataStatus, stackPath } from "./follow_data.ts";
 
 const SHAPE: ListShape = {
@@ -16,6 +18,7 @@ const SHAPE: ListShape = {
     Version: "VERSION",
     Nodes: "NODES",
     Data: "DATA",
+    Note: "NOTE",
   },
   id: "ID",
 };
@@ -29,16 +32,17 @@ export const verb = defineVerb({
     const found = await client.get<StackBackup[]>(
       stack === undefined ? "/fleet/repository/stacks" : `${stackPath(stack)}/backups`,
     );
-    const rows = found.map(({ ID, Stack, Time, Version = "", Nodes, Names, Foreign }) => ({
+    const rows = found.map(({ ID, Stack, Time, Version = "", Nodes, Names, Foreign, ...rest }) => ({
       ...{ ID, Stack, Time: timeText(Time), Age: ago(Time, env.now()), Version: String(Version) },
       Nodes: Nodes.join(", ") + (Foreign ? " (another cluster)" : ""),
       Data: Names.join(", "),
+      Note: lossNote(rest),
     }));
-    env.stdout.write(renderList(SHAPE, rows, flags));
+    env.stdout.write(renderList(withNotes(SHAPE, rows), rows, flags));
     if (stack === undefined || flags.quiet || flags.format !== undefined) return;
     const status = await dataStatus(context, stack);
     warn(planText(status));
-    for (const name of status.LastBackup?.Elsewhere ?? []) warn(unsavedWarning(name));
+    for (const text of gapWarnings(status.GoodBackup ?? status.LastBackup ?? {})) warn(text);
     if (status.Problem !== undefined) warn(`warning: ${status.Problem}`);
   },
 });

@@ -87,7 +87,9 @@ async function showResult(
   if (Failure?.Log) warn(printableLine(`    | ${Failure.Log}`));
   if (Outcome === "updated" && HadData) {
     print(
-      `For ${KEPT_DAYS} days, this brings back the version and data before: fleet stack rollback --data ${stack}`,
+      `For ${KEPT_DAYS} days, this brings back the version and ${
+        result.Uncovered?.length ? "the other " : ""
+      }data before: fleet stack rollback --data ${stack}`,
     );
   }
   if (Outcome === "undone" && HadData) {

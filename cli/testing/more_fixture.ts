@@ -313,6 +313,7 @@ const ROUTES: Readonly<Record<string, unknown>> = {
     ...{ Stack: "shop", Settings: { Schedule: "0 4 * * 0", Exclude: ["shop_media"] } },
     Last: {
       ...{ ID: "u1", At: "2026-11-15T04:01:00Z", Outcome: "undone", HadData: true },
+      Uncovered: [],
       Failure: { Reason: "shop_web answers with status 500 at port 80", Log: "no table notes" },
     },
   }],

@@ -2,6 +2,7 @@ import { nodeReference } from "../../src/client/nodes.ts";
 import { segment } from "../../src/client/query.ts";
 import { bytesText } from "../render/text.ts";
 import { forEachReference, warnOfFailure } from "../several.ts";
+import { gapWarnings } from "./backup_gaps.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { followJob } from "../jobs/follow.ts";
 import { volumeJob } from "../jobs/data_jobs.ts";
@@ -69,6 +70,7 @@ async function report(context: VerbContext, id: string, names: readonly string[]
         bytesText(Added)
       } were new; pause of ${(PauseMs / 1000).toFixed(1)} s`,
     );
+    for (const text of gapWarnings(done)) context.warn(text);
     if (Note !== undefined) context.warn(`warning: ${Note}`);
     if (Names) return;
   }

@@ -1,9 +1,11 @@
+import { lossNote } from "../../src/features/volumes/model/losses.ts";
 import { isReplica } from "../../src/model/volume_backup.ts";
 import type { Snapshot } from "../../src/features/volumes/model/snapshot.ts";
 import { addFormatFlags } from "../list_flags.ts";
 import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
 import { ago, bytesText, timeText } from "../render/text.ts";
+import { withNotes } from "./backup_gaps.ts";
 import { defineVerb } from "../verb.ts";
 
 const SHAPE: ListShape = {
@@ -16,8 +18,9 @@ const SHAPE: ListShape = {
     Slots: "USED BY",
     With: "WITH",
     Size: "SIZE",
+    Note: "NOTE",
   },
-  columns: ["ID", "Volume", "Time", "Age", "Node", "Slots", "With"],
+  columns: ["ID", "Volume", "Time", "Age", "Node", "Slots", "With", "Note"],
   id: "ID",
 };
 
@@ -29,7 +32,9 @@ export const verb = defineVerb({
     const found = await client.get<Snapshot[]>("/fleet/repository/snapshots", {
       query: volume === undefined ? {} : { volume },
     });
-    const rows = found.map(({ ID, Volume, Node = "", Time, Bytes, Slots = [], With = [] }) => ({
+    const rows = found.map((
+      { ID, Volume, Node = "", Time, Bytes, Slots = [], With = [], ...rest },
+    ) => ({
       ID,
       Volume,
       Time: timeText(Time),
@@ -37,8 +42,9 @@ export const verb = defineVerb({
       Node,
       Slots: Slots.filter(isReplica).join(", "),
       With: With.join(", "),
+      Note: lossNote(rest),
       Size: Bytes === undefined ? "?" : bytesText(Bytes),
     }));
-    env.stdout.write(renderList(SHAPE, rows, flags));
+    env.stdout.write(renderList(withNotes(SHAPE, rows), rows, flags));
   },
 });

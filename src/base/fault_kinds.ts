@@ -102,6 +102,11 @@ export const FAULT_KINDS = {
     sentence: "a disk is nearly full",
     wayOut: "free space there now, before databases fail; to see what fills it: fleet doctor",
   },
+  "mount-silent": {
+    ...LASTING,
+    sentence: "a mount does not answer, so the apps, updates and backups that use it cannot work",
+    wayOut: "check the server of that mount, and the network to it",
+  },
   "disk-damage": {
     ...EVENT,
     sentence: "a file of an image was damaged on its disk",

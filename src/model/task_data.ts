@@ -84,7 +84,7 @@ export function cleanPath(path: string): string {
 export const dataTitle = (name: string): string =>
   `${isFolder(name) ? "folder" : "volume"} ${name}`;
 
-const isInside = (inner: string, outer: string): boolean => inner.startsWith(`${outer}/`);
+export const isInside = (inner: string, outer: string): boolean => inner.startsWith(`${outer}/`);
 
 /** Whether two names are the same, or one is a folder inside the other. */
 export const overlaps = (a: string, b: string): boolean =>
@@ -123,6 +123,18 @@ export function commonMounts(spec: TaskSpec | undefined): DataMount[] {
   const mounts = spec?.ContainerSpec?.Mounts;
   return mounts?.length ? [...withoutTemplates(mounts)] : [];
 }
+
+/** The written folders that {@link commonMounts} takes for parts of others. A link can lead out. */
+export function innerMounts(spec: TaskSpec | undefined): readonly DataMount[] {
+  const mounts = spec?.ContainerSpec?.Mounts;
+  return mounts && mounts.length > 1 ? innerOf(mounts) : [];
+}
+
+const innerOf = perObject((mounts: readonly Mount[]) => {
+  const outer = new Set(withoutTemplates(mounts).map(({ name }) => name));
+  return mounts.flatMap((mount) => withoutTemplates([mount]))
+    .filter(({ name, writes }) => writes && !outer.has(name));
+});
 
 const hasTemplates = perObject((mounts: readonly Mount[]) =>
   mounts.some((mount) => localSource(mount).includes("{{"))

@@ -40,6 +40,9 @@ export const VolumePlace = obj({
   Filled: opt(bool),
   /** The `birth` of the {@link NodeData}. It also identifies the data after its node has rejoined. */
   Birth: opt(str),
+  /** The `path` and `hasLog` of the {@link NodeData}. They need level 4. */
+  Path: opt(str),
+  HasLog: opt(bool),
   /** The project of Docker Compose that has made the volume. Needs level 3. */
   Project: opt(str),
   /** Set if the data is not on the node itself, so that it ties no task to this node. */
@@ -222,6 +225,8 @@ export const NodeData = obj({
   project: opt(v.pipe(str, v.maxLength(256))),
   /** Where the folder is, if a symbolic link leads there. */
   path: opt(v.pipe(str, v.maxLength(4_096))),
+  /** Set for a single file of SQLite, whose newest writes are in a log beside it. */
+  hasLog: opt(bool),
   /** The result of the node's own check, which holds only for this generation of the data. */
   flaw: opt(obj({ kind: DataFlaw, generation: str })),
 });

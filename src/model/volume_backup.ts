@@ -1,4 +1,6 @@
 import { bool, int, labels, list, obj, oneOf, opt, str } from "./json.ts";
+import { DataLoss } from "./data_loss.ts";
+import { Uncovered } from "./uncovered.ts";
 import type { Infer } from "./json.ts";
 
 /**
@@ -77,6 +79,8 @@ export const VolumeJob = obj({
   Kind: oneOf(JOB_KINDS),
   /** The node whose data is saved or replaced; for a check, the node that reads the repository. */
   NodeID: str,
+  /** Set if a person has started the backup. Needs level 4. */
+  ByHand: opt(bool),
   /** The snapshot to restore or to check. */
   Snapshot: opt(str),
   /** Set instead of `Snapshot` to restore the data that the node set aside at this time. */
@@ -124,8 +128,13 @@ export const StackReservation = obj({
 });
 export type StackReservation = Infer<typeof StackReservation>;
 
+/** What a backup lacks. Needs level 4. */
+export const BackupGaps = obj({ Uncovered: opt(list(Uncovered)), Lost: opt(list(DataLoss)) });
+export type BackupGaps = Infer<typeof BackupGaps>;
+
 /** The result of a backup, a restore, or a check of a backup. */
 export const JobResult = obj({
+  ...BackupGaps.entries,
   ID: str,
   NodeID: str,
   /** When the job ended; for a backup that has saved data, the time of that data. */

@@ -225,9 +225,13 @@ Deno.test("a schedule does not back up data that was made anew", async () => {
   assert.match(world.state().LastBackup!.Problem!, /may not be what was backed up before/);
 });
 
-Deno.test("a schedule does not back up a new start after the data was given up", async () => {
+Deno.test("with a node of 0.3.0, a schedule does not back up a new start", async () => {
   for (const wasFilled of [true, false]) {
     using world = await stackDataWorld();
+    world.change(
+      "node3",
+      ({ Description }) => ({ Description: { ...Description, Levels: { volumes: 3 } } }),
+    );
     world.write((tx) => {
       const volume = tx.get("volume", "shop_db")!;
       tx.update("volume", { ...volume, Places: [{ ...volume.Places[0]!, Filled: wasFilled }] });

@@ -110,6 +110,7 @@ async function updateWorld() {
     const [call = "", text] = path.split("?");
     const query = new URLSearchParams(text);
     const what = query.get("step") ?? call;
+    if (call === "data-mounts") return world.before(call) ?? null;
     world.seen.push(what);
     world.before(what);
     if (what === world.hangsAt) return new Promise(() => {});

@@ -1,6 +1,7 @@
 import type { ListedVolume } from "../../src/features/volumes/model/volume_list.ts";
 import type { Volume } from "../../src/model/volume.ts";
 import type { JobResult, VolumeJob } from "../../src/model/volume_backup.ts";
+import { lossNote } from "../../src/features/volumes/model/losses.ts";
 import type { Snapshot } from "../../src/features/volumes/model/snapshot.ts";
 import { ApiFailure, getJson } from "../api.ts";
 import { bytes, dateTime } from "../format.ts";
@@ -135,16 +136,25 @@ function Snapshots({ name, newest }: { name: string; newest: string | undefined 
             ? <Empty title="No backups yet">Make the first one now, and set a schedule.</Empty>
             : (
               <Table caption="Backups" head={["Made", "From", "Together with", "Size", ""]}>
-                {all.map(({ ID, Time, Node, Slots = [], With, Bytes, Foreign }) => (
+                {all.map(({ ID, Time, Node, Slots = [], With, Bytes, Foreign, ...rest }) => (
                   <tr key={ID}>
-                    <td>{dateTime(Date.parse(Time))}</td>
+                    <td>
+                      {dateTime(Date.parse(Time))}
+                      {lossNote(rest) && (
+                        <div class={rest.Lost ? "wrong" : "soft"}>{lossNote(rest)}</div>
+                      )}
+                    </td>
                     <td>
                       {[...Slots, Node, Foreign && "another cluster"].filter(Boolean).join(", ")}
                     </td>
                     <td>{With?.join(", ")}</td>
                     <td>{Bytes !== undefined && bytes(Bytes)}</td>
                     <td class="actions">
-                      <button type="button" onClick={() => choose(ID)}>
+                      <button
+                        type="button"
+                        onClick={() =>
+                          choose(ID)}
+                      >
                         Restore… <span class="hidden-text">{ID}</span>
                       </button>
                     </td>

@@ -1,5 +1,7 @@
 /** A stack's data on its page: the last backup, the schedule, and the dialogs that act on all of it. */
 import { useState } from "preact/hooks";
+import { lossNote, unusual } from "../../src/features/volumes/model/losses.ts";
+import { unaccepted, uncoveredText } from "../../src/features/volumes/model/uncovered.ts";
 import { NEVER } from "../../src/features/volumes/model/stack_backup.ts";
 import type {
   StackBackup,
@@ -38,7 +40,9 @@ export function StackData({ name, asked }: { name: string; asked: string }) {
   const props = { status, onClose: () => backTo(`#/stack/${name}`) };
   return (
     <>
-      {(status.Data.length > 0 || status.GoodBackup || status.Job) && <Card status={status} />}
+      {(status.Data.length > 0 || status.Uncovered?.[0] || status.GoodBackup || status.Job) && (
+        <Card status={status} />
+      )}
       {asked === "backup" && mayDeploy(name) && <BackUp {...props} />}
       {asked === "restore" && mayDeploy(name) && <Restore {...props} />}
       {asked === "move" && isOperator() && <Move {...props} />}
@@ -53,6 +57,7 @@ function Card({ status }: Pick<Props, "status">) {
     <a class="button" href={`#/stack/${name}/${page}`}>{label}…</a>
   );
   const { Schedule = NEVER, Zone = "UTC" } = Plan ?? {};
+  const lacked = status.Uncovered ?? [];
   const mayStop = Job
     ? mayDeploy(name) && (!Job.Replacing || Job.Problem)
     : MovingTo && isOperator();
@@ -72,7 +77,14 @@ function Card({ status }: Pick<Props, "status">) {
               ))}
             </span>
           ),
-          "Whole backup": GoodBackup && `${ago(Date.parse(GoodBackup.At))} ago`,
+          ...(lacked.length > 0 &&
+            {
+              "Not in backups": (
+                <span class={unaccepted(lacked)[0] ? "wrong" : ""}>{uncoveredText(lacked)}</span>
+              ),
+            }),
+          [lacked.length > 0 ? "Last backup" : "Whole backup"]: GoodBackup &&
+            `${ago(Date.parse(GoodBackup.At))} ago`,
           Schedule: Schedule === NEVER
             ? ""
             : `${Schedule} (${Zone})${IsCommon ? ", as for all stacks" : ""}`,
@@ -170,6 +182,7 @@ function Restore({ status: { Name: name }, onClose }: Props) {
     name,
     (signal) => getJson<StackBackup[]>(`${pathOf(name)}/backups`, signal),
   );
+  const mustChoose = all.kind === "there" && unusual(all.value[0]?.Lost).length > 0;
   const [plan, shown] = usePlan<StackRestoreAnswer>(`${pathOf(name)}/restore`, { Backup });
   return (
     <Dialog
@@ -185,14 +198,16 @@ function Restore({ status: { Name: name }, onClose }: Props) {
         <label class="field">
           Backup
           <select
-            value={Backup || all.value[0]!.ID}
+            value={Backup || (mustChoose ? "" : all.value[0]!.ID)}
             onChange={(event) => setBackup(event.currentTarget.value)}
           >
-            {all.value.map(({ ID, Time, Version, Foreign }) => (
+            {mustChoose && <option value="" disabled>Choose: the newest backup lacks data</option>}
+            {all.value.map(({ ID, Time, Version, Foreign, ...rest }) => (
               <option key={ID} value={ID}>
                 {dateTime(Date.parse(Time))}
                 {Version && `, version ${Version}`}
                 {Foreign && ", from another cluster"}
+                {lossNote(rest) && `: ${lossNote(rest)}`}
               </option>
             ))}
           </select>

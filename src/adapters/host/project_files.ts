@@ -16,6 +16,17 @@ const SQLITE = "SQLite format 3";
 
 type Listed = { readonly path: string; readonly info: Deno.FileInfo };
 
+/** The disks of a NAS can take 15 s to wake up. */
+const STAT_MS = 20_000;
+
+/** @throws FleetError timeout if the path is on a mount that hangs; what `Deno.stat` throws */
+async function statInTime(path: string): Promise<Deno.FileInfo> {
+  const { promise: late, reject } = Promise.withResolvers<never>();
+  const text = `the mount with ${path} does not answer: check its server`;
+  const timer = setTimeout(() => reject(new FleetError("timeout", text)), STAT_MS);
+  return await Promise.race([Deno.stat(path), late]).finally(() => clearTimeout(timer));
+}
+
 /**
  * Examines a file or folder, and packs it with `read` if that is given. Links inside a folder stay
  * links, as in a bind mount, so nothing outside the folder is read.
@@ -28,7 +39,7 @@ export async function examinePath(
   const stuck = (obstacle: string): FoundPath => ({ state: "filled", obstacle });
   const listed: Listed[] = [];
   try {
-    const info = await Deno.stat(root);
+    const info = await statInTime(root);
     if (!read) return { state: "filled" };
     let size = 0;
     for (const one of walk(root, { path: "", info })) {

@@ -7,6 +7,8 @@ import { firstSlot, groupOf } from "../../model/sharing_group.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import { isLeft, placeOn, slotsAtHome } from "./home.ts";
+import { isOutsideReader } from "./readers.ts";
+import { linkedOut } from "./real_paths.ts";
 import { dataOf, nextTaskOf, serviceOfSlot } from "./task_data.ts";
 
 /**
@@ -16,10 +18,22 @@ import { dataOf, nextTaskOf, serviceOfSlot } from "./task_data.ts";
  * on this node. The names are sorted.
  */
 export function companions(view: View, name: string, nodeId: string): string[] {
+  return connected(view, name, nodeId, false);
+}
+
+/**
+ * The {@link companions} for a backup or a restore. A tool that reads the data of several apps must
+ * move with all of it, but does not make it one app's data.
+ */
+export function savedTogether(view: View, name: string, nodeId: string): string[] {
+  return connected(view, name, nodeId, true);
+}
+
+function connected(view: View, name: string, nodeId: string, isBackup: boolean): string[] {
   const volume = view.get("volume", name);
   const sets = volume && isLeft(volume, nodeId)
     ? setsLeftBehind(view, nodeId)
-    : setsInUse(view, name, nodeId);
+    : setsInUse(view, name, nodeId, isBackup);
   const found = new Set([name]);
   for (let before = 0; before < found.size;) {
     before = found.size;
@@ -30,17 +44,20 @@ export function companions(view: View, name: string, nodeId: string): string[] {
   return [...found].sort();
 }
 
-function setsInUse(view: View, name: string, nodeId: string): string[][] {
+function setsInUse(view: View, name: string, nodeId: string, isBackup: boolean): string[][] {
   const isThere = (each: string) => {
     const place = placeOn(view.get("volume", each), nodeId);
     return place !== undefined && !place.Shared && !place.Dismissed;
   };
+  const namesOf = (task: Task): string[] => {
+    const all = dataOf(view, task).filter((data) => data.counts || data.name === name);
+    const own = all.filter((data) =>
+      !isBackup || data.writes || !isOutsideReader(view, task, data.name, nodeId)
+    );
+    return [...own.map((data) => data.name), ...isBackup ? linkedOut(view, task.Spec, nodeId) : []];
+  };
   return [
-    ...tasksOn(view, nodeId).map((task) =>
-      [task, ...matesTasks(view, task)].flatMap((each) => dataOf(view, each)).filter((data) =>
-        data.counts || data.name === name
-      ).map((data) => data.name)
-    ),
+    ...tasksOn(view, nodeId).map((task) => [task, ...matesTasks(view, task)].flatMap(namesOf)),
     ...setsOfRemovedServices(view, nodeId),
   ].map((set) => set.filter(isThere));
 }

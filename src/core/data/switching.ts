@@ -5,6 +5,8 @@ import type { View } from "../../model/view.ts";
 import type { Volume } from "../../model/volume.ts";
 import { isStopped } from "./backup_state.ts";
 import { homeOf, placeOn } from "./home.ts";
+import { isOutsideReader } from "./readers.ts";
+import { reservationOf } from "./reservation.ts";
 import { dataOf } from "./task_data.ts";
 import { isLeftBehind } from "./whereabouts.ts";
 
@@ -15,9 +17,19 @@ import { isLeftBehind } from "./whereabouts.ts";
 export function switching(view: View, task: Task): Volume | undefined {
   for (const name of dataNames(task)) {
     const volume = view.get("volume", name);
-    if (volume && (isReplaced(view, volume, task) || isStopped(volume, task))) return volume;
+    if (!volume) continue;
+    if (isReplaced(view, volume, task)) return volume;
+    if (isStopped(volume, task) && !mayReadOn(view, volume, task)) return volume;
   }
   return undefined;
+}
+
+/** A reader stops only to follow its data to another node. */
+function mayReadOn(view: View, volume: Volume, task: Task): boolean {
+  const { Kind, Stops = [] } = reservationOf(volume)!;
+  const { NodeID = "", Slot } = task;
+  const stays = Kind === "move" ? Slot === undefined : Stops.includes(NodeID);
+  return stays && isOutsideReader(view, task, volume.ID, NodeID);
 }
 
 /**

@@ -10,6 +10,7 @@ import { serveState } from "./wiring/state_backups.ts";
 import { OwnVolumes } from "./wiring/volumes.ts";
 import { leadVolumes } from "./leader/leader_volumes.ts";
 import { figures, problems } from "./core/problems.ts";
+import { gapProblems } from "./core/gap_problems.ts";
 import { backupEvent } from "./core/backup_event.ts";
 import { dataEvent } from "./core/data_event.ts";
 import { performNoted } from "../../core/control/audit.ts";
@@ -33,7 +34,10 @@ import { dataJobs } from "./core/control/running_jobs.ts";
 export const volumes: Feature<OwnVolumes> = {
   name: "volumes",
   level: 4,
-  problems: (view, nowMs) => [...problems(view, nowMs), ...stackProblems(view, nowMs)],
+  problems: (
+    view,
+    nowMs,
+  ) => [...problems(view, nowMs), ...stackProblems(view, nowMs), ...gapProblems(view)],
   figures: [...figures, ...stackFigures],
   tables: { volume: Volume, backup: StackBackups },
   methods,

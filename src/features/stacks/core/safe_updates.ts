@@ -17,6 +17,8 @@ interface SafeUpdates {
     specs: readonly ServiceSpec[],
     isWanted: boolean | undefined,
   ): UpdatePlan | undefined;
+  /** @throws FleetError conflict if the update needs a person, because it cannot cover all data */
+  checkUnattended(view: View, stack: string, specs: readonly ServiceSpec[]): void;
   begin(context: ControlContext, wish: ControlArgs<"stack.deploy">): { id: string };
 }
 

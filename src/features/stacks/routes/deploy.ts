@@ -223,6 +223,9 @@ async function planner(
         specs,
         undone.length > 0 ? isWanted ?? true : isWanted,
       );
+      if (safe && request.Repo && !request.DryRun) {
+        safeUpdatesOf(view)!.checkUnattended(view, stack, specs);
+      }
       checkOwnData(view, person, stack, safe?.Data ?? []);
       return [safe, [...undone, ...olderImages(view, stack, specs)]] as const;
     });

@@ -23,7 +23,7 @@ import { DEFAULT_TIMEOUT_MS } from "../../stacks/model/stack.ts";
 import type { Version } from "../../stacks/model/stack.ts";
 import { KEPT_DAYS } from "../model/update.ts";
 import type { Checkpoint, Failure, Job, Probe, UpdateResult } from "../model/update.ts";
-import { checkCovered, coverOf } from "./plan.ts";
+import { checkCovered, coverOf, uncoveredField } from "./plan.ts";
 import {
   checkpointsOf,
   hasData,
@@ -91,9 +91,11 @@ export function begin(
     throw new FleetError("out-of-sequence", `${name} was changed meanwhile: try again`);
   }
   const [services, specs] = [servicesOf(tx, name), specsOf(wish)];
+  const { parts, uncovered } = coverOf(tx, name, specs);
   const Before: Checkpoint = {
     ...{ At: timeText(nowMs), Until: timeText(nowMs + KEPT_DAYS * 24 * 3_600_000) },
-    Parts: coverOf(tx, name, specs).parts,
+    Parts: parts,
+    ...uncoveredField(tx, uncovered),
     Services: services.map(({ Spec }) => withNetworkNames(tx, Spec)),
     Data: storedStack(tx, name)?.Data ?? [],
     ...(StackVersion && { StackVersion }),
@@ -273,6 +275,7 @@ export function end(
   const Last: UpdateResult = {
     ...{ ID: job.ID, At: timeText(nowMs), Outcome, HadData: hasData(job) },
     ...(Failure && { Failure: { ...Failure, Reason: sentence(Failure.Reason) } }),
+    ...uncoveredField(tx, job.Before.Uncovered),
     ...(Cancelled && { Cancelled }),
     ...(job.Before.Services.length === 0 && { WasDown: true }),
     ...(StackVersion && { StackVersion }),

@@ -3,19 +3,18 @@ import { STACK_LABEL } from "../../../core/stack/naming.ts";
 import { isOnHost } from "../../../model/service_domains.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import { makesSameTasks } from "../../../model/significant_spec.ts";
-import { commonMounts, dataTitle } from "../../../model/task_data.ts";
+import { dataTitle } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
 import type { StackPart } from "../../volumes/model/stack_backup.ts";
+import { liesIn } from "../../../core/data/real_paths.ts";
+import { managerBelow } from "../../../model/levels.ts";
+import { COVER_LEVEL } from "../../../model/uncovered.ts";
+import type { Uncovered } from "../../../model/uncovered.ts";
+import { excludeFlags, unaccepted, uncoveredText } from "../../volumes/model/uncovered.ts";
 import { KEPT_DAYS } from "../model/update.ts";
 import type { UpdatePlan } from "../model/update.ts";
 import { checkpointsOf, servicesOf, withNetworkIds } from "./records.ts";
 import { FleetError } from "../../../base/errors.ts";
-
-interface Cover {
-  readonly parts: readonly StackPart[];
-  readonly leftOut: readonly string[];
-  readonly elsewhere: readonly string[];
-}
 
 const namesOf = (parts: readonly StackPart[]): string[] => [...new Set(parts.map((p) => p.Name))];
 export const titlesOf = (parts: readonly StackPart[]): string =>
@@ -27,14 +26,38 @@ const withCurrent = (view: View, stack: string, specs: readonly ServiceSpec[]): 
 ];
 
 /** The data that the stack's services write to now, or with `specs`. */
-export function coverOf(view: View, stack: string, specs: readonly ServiceSpec[]): Cover {
-  const all = checkpointsOf(view).dataOf(view, stack, withCurrent(view, stack, specs));
+export function coverOf(
+  view: View,
+  stack: string,
+  specs: readonly ServiceSpec[],
+): { readonly parts: readonly StackPart[]; readonly uncovered: readonly Uncovered[] } {
   const excluded = view.get("update", stack)?.Settings.Exclude ?? [];
-  const included = namesOf(all.parts).filter((name) => !excluded.includes(name));
-  const isIn = ({ Name }: StackPart) =>
-    included.some((outer) => `${Name}/`.startsWith(`${outer}/`));
-  const leftOut = namesOf(all.parts.filter((part) => !isIn(part)));
-  return { parts: all.parts.filter(isIn), leftOut, elsewhere: all.elsewhere };
+  return checkpointsOf(view).coverOf(view, stack, withCurrent(view, stack, specs), excluded);
+}
+
+/** The field of a checkpoint or a result. It is empty while an older manager would drop it. */
+export const uncoveredField = (
+  view: View,
+  Uncovered: readonly Uncovered[] | undefined,
+): { Uncovered?: readonly Uncovered[] } =>
+  Uncovered && !managerBelow(view, "updates", COVER_LEVEL) ? { Uncovered } : {};
+
+/**
+ * Nobody reads the plan of a schedule or of Git, so nobody has accepted its warnings.
+ * @throws FleetError conflict if the way back would lack data that the person has not excluded
+ */
+export function checkUnattended(view: View, stack: string, specs: readonly ServiceSpec[]): void {
+  const lacked = unaccepted(coverOf(view, stack, specs).uncovered);
+  if (lacked.length === 0) return;
+  // Only data that a service mounts already can be excluded.
+  const present = coverOf(view, stack, []).uncovered.map(({ Name }) => Name);
+  const way = lacked.every(({ Name }) => present.includes(Name))
+    ? `accept that with fleet stack update ${excludeFlags(lacked)} ${stack}`
+    : "deploy this version once by hand";
+  throw new FleetError(
+    "conflict",
+    `the update was skipped, because it has no way back for ${uncoveredText(lacked)}: ${way}`,
+  );
 }
 
 /**
@@ -49,7 +72,7 @@ export function checkCovered(
   planned: readonly StackPart[],
 ): void {
   const added = coverOf(view, stack, specs).parts.filter(({ Name, NodeID }) =>
-    !planned.some((one) => one.NodeID === NodeID && `${Name}/`.startsWith(`${one.Name}/`))
+    !planned.some((one) => one.NodeID === NodeID && liesIn(view, Name, one.Name, NodeID))
   );
   if (added.length === 0) return;
   throw new FleetError(
@@ -91,32 +114,20 @@ function checkImageStays(view: View, { Name = "", TaskTemplate: next }: ServiceS
 }
 
 export function planUpdate(view: View, stack: string, specs: readonly ServiceSpec[]): UpdatePlan {
-  const { parts, leftOut, elsewhere } = coverOf(view, stack, specs);
+  const { parts, uncovered } = coverOf(view, stack, specs);
   const unpinned = servicesOf(view, stack).map(({ Spec }) =>
     Spec.TaskTemplate?.ContainerSpec?.Image ?? ""
   )
     .filter((image) => !image.includes("@"));
-  const stays = "the way back leaves it as it is";
-  const known = [...namesOf(parts), ...leftOut, ...elsewhere];
-  const empty = specs.flatMap(({ TaskTemplate }) => commonMounts(TaskTemplate))
-    .filter(({ name, writes }) => writes && !known.some((one) => `${name}/`.startsWith(`${one}/`)));
   const isDown = servicesOf(view, stack).length === 0;
   const Warnings = [
     ...isDown
       ? [`${stack} is down: its ports cannot be compared, and the way back leaves it down`]
       : [],
-    ...leftOut.map((name) => `${dataTitle(name)} is left out: ${stays}`),
+    ...uncovered.map(warningOf),
     ...[...new Set(unpinned)].map((image) =>
       `${image} has no digest: the way back starts what this tag names then`
     ),
-    ...new Set(
-      empty.map(({ name }) =>
-        `${
-          dataTitle(name)
-        } has no known data to save: the way back leaves what the new version writes there`
-      ),
-    ),
-    ...elsewhere.map((name) => `${dataTitle(name)} is shared with others: ${stays}`),
   ];
   if (parts.length === 0) {
     const line = "The tasks are replaced without a pause. If the new version fails, the old one " +
@@ -139,6 +150,14 @@ export function planUpdate(view: View, stack: string, specs: readonly ServiceSpe
       ),
     ],
   };
+}
+
+function warningOf(data: Uncovered): string {
+  const [title, stays] = [dataTitle(data.Name), "the way back leaves it as it is"];
+  if (data.Reason === "excluded") return `${title} is left out: ${stays}`;
+  return data.Reason === "new"
+    ? `${title} has no known data to save: the way back leaves what the new version writes there`
+    : `${uncoveredText([data])} is not in the checkpoint: ${stays}`;
 }
 
 function openEntrances(view: View, stack: string, specs: readonly ServiceSpec[]): string[] {

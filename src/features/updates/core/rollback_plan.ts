@@ -4,11 +4,13 @@ import { FleetError } from "../../../base/errors.ts";
 import { shellWord } from "../../../base/shell_words.ts";
 import { nameOfNode } from "../../../core/data/reasons.ts";
 import { timeMs } from "../../../model/meta.ts";
-import { dataTitle } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
 import { KEPT_DAYS, minuteText } from "../model/update.ts";
 import type { Checkpoint, UpdatePlan } from "../model/update.ts";
-import { titlesOf } from "./plan.ts";
+import { liesIn } from "../../../core/data/real_paths.ts";
+import type { Uncovered } from "../../../model/uncovered.ts";
+import { uncoveredText } from "../../volumes/model/uncovered.ts";
+import { coverOf, titlesOf, uncoveredField } from "./plan.ts";
 import { checkpointsOf, servicesOf } from "./records.ts";
 
 /** @throws FleetError not-found, conflict */
@@ -23,14 +25,12 @@ export function usableCheckpoint(view: View, stack: string, nowMs: number): Chec
   if (servicesOf(view, stack).length === 0) {
     throw new FleetError("conflict", `the stack ${stack} is down: run fleet up first`);
   }
-  const { parts } = checkpointsOf(view).dataOf(view, stack, [
-    ...kept.Services,
-    ...servicesOf(view, stack).map(({ Spec }) => Spec),
-  ]);
+  const specs = [...kept.Services, ...servicesOf(view, stack).map(({ Spec }) => Spec)];
+  const { parts } = checkpointsOf(view).coverOf(view, stack, specs, []);
   const isThere = ({ Name, NodeID }: Checkpoint["Parts"][number]) =>
     parts.some((one) => one.Name === Name && one.NodeID === NodeID);
   const moved = kept.Parts.find((part) => !isThere(part));
-  if (!moved) return kept;
+  if (!moved) return { ...kept, ...uncoveredField(view, lackedBy(view, stack, kept)) };
   if (parts.some(({ Name }) => Name === moved.Name) && view.get("node", moved.NodeID)) {
     const node = nameOfNode(view, moved.NodeID);
     throw new FleetError(
@@ -46,6 +46,16 @@ export function usableCheckpoint(view: View, stack: string, nowMs: number): Chec
   );
 }
 
+/** The stack's present data that the checkpoint lacks, with the reason of then if there was one. */
+function lackedBy(view: View, stack: string, { Parts, Uncovered: then }: Checkpoint): Uncovered[] {
+  const { parts, uncovered } = coverOf(view, stack, []);
+  const added = parts.filter(({ Name, NodeID }) =>
+    !Parts.some((one) => one.NodeID === NodeID && liesIn(view, Name, one.Name, NodeID))
+  ).map(({ Name }): Uncovered => ({ Name, Reason: "new" }));
+  const others = uncovered.filter(({ Name }) => !Parts.some((one) => one.Name === Name));
+  return [...new Map([...added, ...others, ...then ?? []].map((one) => [one.Name, one])).values()];
+}
+
 export function planRollback(
   view: View,
   stack: string,
@@ -53,10 +63,6 @@ export function planRollback(
 ): UpdatePlan & { checkpoint: Checkpoint } {
   const checkpoint = usableCheckpoint(view, stack, nowMs);
   const { Parts, StackVersion, At, StoppedAt = At } = checkpoint;
-  const specs = servicesOf(view, stack).map(({ Spec }) => Spec);
-  const { parts, elsewhere } = checkpointsOf(view).dataOf(view, stack, specs);
-  const others = new Set([...parts.map(({ Name }) => Name), ...elsewhere])
-    .difference(new Set(Parts.map(({ Name }) => Name)));
   const age = humanDuration(nowMs - timeMs(StoppedAt)).toLowerCase();
   return {
     checkpoint,
@@ -69,8 +75,8 @@ export function planRollback(
       "The present data is set aside: fleet volume ls lists it.",
       ...checkpoint.Services.length === 0 ? [`${stack} was down then, and so goes down.`] : [],
     ],
-    Warnings: [...others].map((name) =>
-      `${dataTitle(name)} is not in the checkpoint, and stays as it is`
+    Warnings: lackedBy(view, stack, checkpoint).map((one) =>
+      `${uncoveredText([one])} is not in the checkpoint, and stays as it is`
     ),
   };
 }

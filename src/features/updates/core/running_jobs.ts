@@ -31,7 +31,7 @@ function ending(stack: string, job: Job): Pick<RunningJob, "Cancel" | "end"> {
     return {
       Cancel: {
         Effect: `the stack goes back to the old version${
-          hasData(job) ? " and its data" : ""
+          hasData(job) ? " and its checkpoint" : ""
         }, as fleet stack update --status ${stack} shows`,
       },
       end: (context) => beginUndo(context, stack, { ...job, Cancelled: true }, Failure),

@@ -6,8 +6,10 @@ import { cronRule } from "../../../model/cron_rule.ts";
 import { timeMs, timeText } from "../../../model/meta.ts";
 import type { View } from "../../../model/view.ts";
 import type { StackUpdates } from "../model/update.ts";
-import { begin, sentence } from "./job.ts";
+import { begin, sentence, specsOf } from "./job.ts";
 import { newImages } from "./new_images.ts";
+import { versionInUse } from "../../stacks/model/revival.ts";
+import { checkUnattended } from "./plan.ts";
 import { put, servicesOf } from "./records.ts";
 import { jobInTheWay } from "../../../core/control/jobs.ts";
 
@@ -39,6 +41,7 @@ export function beginScheduled(context: ControlContext, stack: string): null {
   if (servicesOf(tx, stack).length === 0) return null;
   try {
     const { wish } = newImages(tx, stack, { author: SCHEDULE, nowMs, isUnattended: true });
+    if (wish) checkUnattended(tx, stack, specsOf(wish));
     const attempt = new Transaction(tx, nowMs);
     if (wish) begin({ ...context, tx: attempt }, wish, true);
     tx.absorb(attempt);
@@ -46,7 +49,10 @@ export function beginScheduled(context: ControlContext, stack: string): null {
     if (!(error instanceof FleetError)) throw error;
     const Failure = { Reason: sentence(error.message) };
     const result = { ID: context.newId(), At: timeText(nowMs), HadData: false, Failure };
-    put(tx, stack, { Last: { ...result, Outcome: "unchanged" } });
+    const StackVersion = versionInUse(tx, stack)?.Number;
+    put(tx, stack, {
+      Last: { ...result, ...(StackVersion && { StackVersion }), Outcome: "unchanged" },
+    });
   }
   return null;
 }

@@ -78,20 +78,9 @@ export const updateMethods: Handlers<keyof Methods> = {
       throw new FleetError("not-found", `there is no stack ${name}: see fleet stack ls`);
     }
     const old = tx.get("update", name)?.Settings ?? {};
-    const { dataOf, meantName } = checkpointsOf(tx);
-    const known = [...dataOf(tx, name, specs).parts.map(({ Name }) => Name), ...old.Exclude ?? []];
-    const meant = (given: string) => meantName(tx, name, given, known);
-    const Exclude = [...new Set([...old.Exclude ?? [], ...settings.Exclude?.map(meant) ?? []])]
-      .filter((one) => !include.map(meant).includes(one)).sort();
-    const isAround = (inner: string) => (outer: string) =>
-      inner.startsWith(`${outer}/`) && !Exclude.includes(outer);
-    const inner = Exclude.find((one) => known.some(isAround(one)));
-    if (inner !== undefined) {
-      throw new FleetError(
-        "invalid",
-        `${inner} is a part of ${known.find(isAround(inner))}: leave out both, or neither`,
-      );
-    }
+    const { coverOf, changedExclusions } = checkpointsOf(tx);
+    const change = { old: old.Exclude ?? [], exclude: settings.Exclude ?? [], include };
+    const Exclude = changedExclusions(tx, name, coverOf(tx, name, specs, []), change);
     const { Always, Schedule, Zone, MinAgeMs } = { ...old, ...settings };
     if (cronRule(Schedule || "@daily", Zone || "UTC").next(nowMs) === undefined) {
       throw new FleetError("invalid", `schedule "${Schedule}" is never due`);

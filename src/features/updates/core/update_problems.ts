@@ -2,6 +2,7 @@ import type { Problem } from "../../../model/problem.ts";
 import { timeMs } from "../../../model/meta.ts";
 import type { View } from "../../../model/view.ts";
 import { takenDownMs, versionInUse } from "../../stacks/model/revival.ts";
+import { excludeFlags, unaccepted } from "../../volumes/model/uncovered.ts";
 import { KEPT_DAYS, resultText } from "../model/update.ts";
 import { servicesOf } from "./records.ts";
 
@@ -9,14 +10,14 @@ const RESULTS = {
   unchanged: ["An update did not begin", "mend that, and deploy again or run fleet stack update"],
   undone: [
     "An update was undone",
-    "nothing is lost, and no schedule tries these images again; to try again, deploy a mended file or run fleet stack update",
+    "no schedule tries these images again; to try again, deploy a mended file or run fleet stack update",
   ],
   failed: ["An update has failed", "deploy a version that works, or run fleet stack restore"],
 } as const;
 
 /** A bad result is listed until the stack's next version or `fleet down`, or for a week. */
 export function* updateProblems(view: View, nowMs: number): Iterable<Problem> {
-  for (const { ID: stack, Job, Last } of view.all("update")) {
+  for (const { ID: stack, Job, Last, Settings } of view.all("update")) {
     const about = { Subject: `stack ${stack}`, Page: `#/stack/${stack}` };
     if (Job?.Problem) {
       yield {
@@ -26,12 +27,22 @@ export function* updateProblems(view: View, nowMs: number): Iterable<Problem> {
       };
     }
     const { Outcome = "updated", Failure } = Last ?? {};
-    if (Job || !Last || Last.Cancelled || Outcome === "updated" || Outcome === "rolled-back") {
-      continue;
-    }
+    if (Job || !Last) continue;
     const isOld = timeMs(Last.At) + KEPT_DAYS * 24 * 3_600_000 < nowMs;
     if (isOld || versionInUse(view, stack)?.Number !== Last.StackVersion) continue;
     if (takenDownMs(view, stack) > timeMs(Last.At) && servicesOf(view, stack).length === 0) {
+      continue;
+    }
+    if (Last.Cancelled || Outcome === "updated" || Outcome === "rolled-back") {
+      const lacked = unaccepted(Last.Uncovered).filter(({ Name }) =>
+        !Settings.Exclude?.includes(Name)
+      );
+      if (lacked.length === 0 || Outcome === "unchanged") continue;
+      yield {
+        ...{ ...about, Kind: "update-uncovered", Title: "An update did not cover all data" },
+        ...{ Severity: Outcome === "updated" ? "notice" : "warning", Sentence: resultText(Last) },
+        WayOut: `to accept that: fleet stack update ${excludeFlags(lacked)} ${stack}`,
+      };
       continue;
     }
     const [Title, way] = RESULTS[Outcome];

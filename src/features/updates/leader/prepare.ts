@@ -12,6 +12,7 @@ import type { Probe } from "../model/update.ts";
 import { UPDATE_CALLS } from "../model/update_calls.ts";
 import { onCheckpoints, onNode, patiently } from "./run.ts";
 import type { Run } from "./run.ts";
+import { checkMounts } from "./mounts.ts";
 import { statusAt } from "./verdict.ts";
 
 const PULL_MS = 30 * 60_000;
@@ -19,10 +20,10 @@ const PULL_MS = 30 * 60_000;
 /** Returns the ports that the new version must answer at. */
 export async function prepare(run: Run): Promise<Probe[]> {
   const { job, store, stack } = run;
-  for (const spec of job.IsRollback ? job.Before.Services : specsOf(wishOf(job))) {
-    await pull(run, spec);
-  }
+  const specs = job.IsRollback ? job.Before.Services : specsOf(wishOf(job));
+  for (const spec of specs) await pull(run, spec);
   await patiently(run, () => onCheckpoints(run, job.IsRollback ? "check" : "copy"));
+  await checkMounts(run, specs);
   const answering = await Promise.all(
     (job.IsRollback ? [] : probesOf(store, stack)).map(async (probe): Promise<Probe[]> => {
       const status = await patiently(run, () => statusAt(run, probe));

@@ -5,6 +5,8 @@ import { metaFields } from "../../../model/meta.ts";
 import { ServiceSpec } from "../../../model/service_spec.ts";
 import { Stack } from "../../stacks/model/stack.ts";
 import { StackPart } from "../../volumes/model/stack_backup.ts";
+import { Uncovered } from "../../../model/uncovered.ts";
+import { uncoveredText } from "../../volumes/model/uncovered.ts";
 import type { View } from "../../../model/view.ts";
 
 export const KEPT_DAYS = 7;
@@ -34,6 +36,8 @@ const Checkpoint = obj({
   StoppedAt: opt(str),
   /** Empty for a stack without data. */
   Parts: list(StackPart),
+  /** Needs level 4. */
+  Uncovered: opt(list(Uncovered)),
   Services: list(ServiceSpec),
   Data: Stack.entries.Data,
   StackVersion: opt(int),
@@ -95,6 +99,8 @@ const UpdateResult = obj({
   /** Set if a person has ended it. */
   Cancelled: opt(bool),
   HadData: bool,
+  /** The data that the checkpoint lacks. It is unknown while a manager lacks level 4. */
+  Uncovered: opt(list(Uncovered)),
   /** Set if the stack was down before the update, and so is down after a way back. */
   WasDown: opt(bool),
   /** The stack's version afterwards. */
@@ -163,17 +169,23 @@ export function stepText({ Step, HasData, IsRollback }: NonNullable<UpdateStatus
     prepare: HasData ? "Pulling images and copying data, while the app serves" : "Pulling images",
     stop: "Closed to visitors: stopping the app for its checkpoint",
     judge: "Trying the new version",
-    undo: `Going back to the old version${HasData ? " and its data" : ""}`,
+    undo: `Going back to the old version${HasData ? " and its checkpoint" : ""}`,
   }[Step];
 }
 
-export function resultText({ Outcome, Failure, HadData, WasDown, ClosedMs }: UpdateResult): string {
+export function resultText(result: UpdateResult): string {
+  const { Outcome, Failure, HadData, WasDown, ClosedMs, Uncovered } = result;
   const closed = ClosedMs === undefined ? "" : `, after ${Math.round(ClosedMs / 1000)} s closed`;
-  const back = WasDown
-    ? "the stack is down as before, with its old data"
-    : `the old version${HadData ? " and its data are" : " is"} back`;
+  const lacked = uncoveredText(Uncovered ?? []);
+  const isWhole = Uncovered?.length === 0;
+  const version = WasDown
+    ? `the stack is down as before, with its ${isWhole ? "old data" : "checkpoint"}`
+    : `the old version${HadData ? ` and its ${isWhole ? "data" : "checkpoint"} are` : " is"} back`;
+  const back = `${version}${lacked && `, but not the old data of ${lacked}`}`;
   return {
-    "updated": `the new version works and serves${closed}`,
+    "updated": `the new version works and serves${closed}${
+      lacked && `; there is no way back for ${lacked}`
+    }`,
     "unchanged": `nothing was changed: ${Failure?.Reason}`,
     "undone": `the update was undone, and ${back}: ${Failure?.Reason}`,
     "failed": `the update has failed, and was not undone: ${Failure?.Reason}`,

@@ -2,6 +2,7 @@ import { basename } from "node:path";
 import { FleetError } from "../../../base/errors.ts";
 import { exists, namesIn, removeTree } from "./folders.ts";
 import { contentOf, keyOf, nameOfKey, readNote, writeNote } from "./own_folder.ts";
+import { silentMounts } from "./silent_mounts.ts";
 import { withHolder } from "./replace/places.ts";
 
 /** Of the copies that were set aside because their source lost data, these stay for each name. */
@@ -60,6 +61,14 @@ function isReachable(tree: string): boolean {
   }
 }
 
+/** Finds out which mounts with set-aside data are silent, so that {@link listAside} skips them. */
+export async function checkAsideMounts(own: string): Promise<void> {
+  const trees = namesIn(`${own}/aside`).flatMap((entry) =>
+    Object.values(piecesOf(`${own}/aside/${entry}`))
+  );
+  await silentMounts.check(trees).catch(() => {});
+}
+
 /** Lists the data that was set aside, oldest first for each name. */
 export function listAside(own: string): Aside[] {
   return namesIn(`${own}/aside`).sort().flatMap((entry) => {
@@ -94,6 +103,7 @@ export async function removeAside({ trees }: Pick<Aside, "trees">): Promise<void
 
 /** Deletes the leftovers of moves whose time is over, and surplus copies. */
 export async function expireAside(own: string, nowMs: number): Promise<void> {
+  await checkAsideMounts(own);
   const all = listAside(own);
   const copies = Map.groupBy(all.filter(({ kind }) => kind === "copy"), ({ name }) => name);
   const surplus = [...copies.values()].flatMap((each) => each.slice(OLDEST_KEPT, -NEWEST_KEPT));

@@ -1,3 +1,4 @@
+import { checkAsideMounts } from "./aside.ts";
 import { listLeftovers } from "./leftovers.ts";
 import type { Leftover } from "./leftovers.ts";
 import { readLines } from "../../../base/lines.ts";
@@ -19,6 +20,7 @@ export class AsideTimes {
     names: readonly string[],
     signal: AbortSignal,
   ): Promise<{ id: string; kind?: string; writtenAt?: string }[]> {
+    await checkAsideMounts(own);
     const found = [];
     for (const leftover of listLeftovers(own, () => false)) {
       const { id, name, kind } = leftover;

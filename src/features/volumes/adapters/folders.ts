@@ -1,4 +1,5 @@
 import { FleetError } from "../../../base/errors.ts";
+import { silentMounts } from "./silent_mounts.ts";
 import { LineSplitter } from "../../../base/lines.ts";
 import { isWorkName, WORK_PATTERNS } from "./work_names.ts";
 
@@ -7,6 +8,10 @@ const MAX_LINE_CHARS = 64;
 
 /** @throws if the disk cannot tell, because callers delete or replace data that seems absent */
 export function exists(path: string): boolean {
+  // The call would stop the whole agent.
+  if (silentMounts.holds(path)) {
+    throw new FleetError("timeout", `the file system of ${path} does not answer`);
+  }
   try {
     Deno.lstatSync(path);
     return true;

@@ -17,24 +17,15 @@ import {
 import { linkParts } from "./mirror.ts";
 import { notesIn, readNote, writeNote } from "./own_folder.ts";
 import type { Parent } from "./reading/parents.ts";
-
-/** Data counts as lost if less than this part of its bytes or files is left. */
-const LEAST_PART = 0.5;
-/** Smaller numbers of bytes and files change by half in everyday use. */
-const [FEW_BYTES, FEW_FILES] = [16 * 1024, 4];
+import { lossBetween } from "../core/losses.ts";
+import type { Content } from "../model/losses.ts";
 
 /** What the source said about its data at the moment of a copy. */
-export interface CopyFacts {
+export interface CopyFacts extends Content {
   readonly at?: string;
   /** The id of the source node. Births of different nodes cannot be compared. */
   readonly from?: string;
   readonly labels?: Readonly<Record<string, string>>;
-  readonly bytes?: number;
-  readonly files?: number;
-  readonly birth?: string;
-  /** The first and the last birth among the entries at the top of the folder. */
-  readonly firstBirth?: string;
-  readonly lastBirth?: string;
   readonly parents?: readonly Parent[];
 }
 
@@ -59,19 +50,8 @@ export const landingOf = (place: string): string => readNote(`${place}/landing`)
 export const currentCopy = (place: string): string | undefined =>
   firstFolder(`${place}/current`, `${place}/old`);
 
-/** Whether the data was made anew, was emptied, or has lost most of its bytes or files. */
-function hasLostData(old: CopyFacts, now: CopyFacts): boolean {
-  const shrank = (before = 0, after = before, few: number) =>
-    before >= few && after < before * LEAST_PART;
-  if (shrank(old.bytes, now.bytes, FEW_BYTES) || shrank(old.files, now.files, FEW_FILES)) {
-    return true;
-  }
-  if (old.bytes && now.bytes === 0) return true;
-  if (old.from !== now.from) return false;
-  if (old.birth && now.birth && old.birth !== now.birth) return true;
-  // No entry has survived. A program that replaces its few files by renames looks the same.
-  return (old.files ?? 0) >= FEW_FILES && !!old.lastBirth && (now.firstBirth ?? "") > old.lastBirth;
-}
+const hasLostData = (old: CopyFacts, now: CopyFacts): boolean =>
+  !!lossBetween({ ...old, generation: old.from ?? "" }, { ...now, generation: now.from ?? "" });
 
 /**
  * Makes the trees `next` the current copies: all of them, or after a crash none. If one name has

@@ -11,8 +11,16 @@ import type { NodeData } from "../../../model/volume.ts";
 import { checkFolder } from "./engine_volumes.ts";
 import type { EngineVolumes, LocalVolume } from "./engine_volumes.ts";
 import { exists, isDataEntry } from "./folders.ts";
-import { isNetworkType, mountsInside, readMounts, resolvePath, touching } from "./mounts.ts";
+import {
+  hasServer,
+  isNetworkType,
+  mountsInside,
+  readMounts,
+  resolvePath,
+  touching,
+} from "./mounts.ts";
 import type { ListedContainer } from "../../../adapters/docker/inspection.ts";
+import { silentMounts } from "./silent_mounts.ts";
 import { writesBelow } from "./open_files.ts";
 import { PROJECT_LABEL } from "../../../model/compose_labels.ts";
 
@@ -81,6 +89,7 @@ export class LocalData {
       : await this.#engine.find(name, signal);
     if (!data?.isBound) return data;
     const refuse = (why: string) => new FleetError("invalid", `${dataTitle(name)} ${why}`);
+    await silentMounts.check([data.folder]);
     const mounts = readMounts();
     const { path, isNetwork } = await resolvePath(data.folder, mounts);
     if (isNetwork) throw refuse("is on a network file system, so every node has it");
@@ -93,6 +102,7 @@ export class LocalData {
     }
     const remote = mountsInside(mounts, path).find(({ type }) => isNetworkType(type));
     if (remote) throw refuse(`contains the network mount ${remote.path}: mount that elsewhere`);
+    await silentMounts.check(mountsInside(mounts, path).map((mount) => mount.path));
     const info = await touching(path, () => Deno.lstat(path).catch(() => undefined));
     if (info && !info.isFile && !info.isDirectory) throw refuse("is neither a folder nor a file");
     return { ...data, folder: path };
@@ -135,6 +145,15 @@ export class LocalData {
       signal,
       (reaches) => reaches.some(({ writes, within }) => writes || !within),
     );
+  }
+
+  /** The paths that running containers have mounted, if any mount can fall silent. */
+  async watchedPaths(signal: AbortSignal): Promise<string[]> {
+    const served = readMounts().filter(({ type }) => hasServer(type));
+    if (served.length === 0) return [];
+    return (await this.#engine.containers(false, signal)).flatMap(({ Mounts }) => Mounts ?? [])
+      .map(({ Source = "" }) => Source).filter(isDataName)
+      .flatMap((source) => [source, ...mountsInside(served, source).map(({ path }) => path)]);
   }
 
   /** Mounts of system paths such as `/` do not count. */
@@ -247,7 +266,10 @@ async function stateOf(
       const info = await Deno.stat(path);
       if (!info.isFile && !info.isDirectory) return SHARED;
       // A program can replace a single file by a rename, so a file's birth says nothing.
-      if (info.isFile) return { ...link, isShared: false, isEmpty: info.size === 0 };
+      if (info.isFile) {
+        const log = await hasLogBeside(path) && { hasLog: true };
+        return { ...link, ...log, isShared: false, isEmpty: info.size === 0 };
+      }
       const birth = isBuildFolder(given) ? undefined : birthOf(info);
       return {
         ...link,
@@ -262,6 +284,16 @@ async function stateOf(
     // Data that cannot be examined counts as present, so that its tasks start nowhere else.
     return { isShared: false, isEmpty: false };
   }
+}
+
+/** The start of an SQLite file, with the offset and the value that mean a write-ahead log. */
+const SQLITE = { start: "SQLite format 3\0", offset: 18, withLog: 2 };
+
+async function hasLogBeside(path: string): Promise<boolean> {
+  using file = await Deno.open(path);
+  const head = new Uint8Array(SQLITE.offset + 1);
+  await file.read(head);
+  return String.fromCharCode(...head).startsWith(SQLITE.start) && head.at(-1) === SQLITE.withLog;
 }
 
 async function hasEntries(folder: string): Promise<boolean> {

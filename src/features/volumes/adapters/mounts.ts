@@ -3,6 +3,7 @@ import { FleetError } from "../../../base/errors.ts";
 
 /** A line of `/proc/self/mountinfo`. */
 export interface MountPoint {
+  readonly id?: string;
   readonly path: string;
   readonly type: string;
 }
@@ -15,11 +16,15 @@ const NETWORK = new RegExp(
 /** The kernel's limit for symbolic links in one path. */
 const MAX_LINKS = 40;
 const TOUCH_TIMEOUT_MS = 3_000;
-/** Paths whose file system has not answered yet. Each holds a thread, so none is asked twice. */
-const hanging = new Set<string>();
+/** Paths that have not answered yet, with their mounts. Each holds a thread, so none is asked twice. */
+const hanging = new Map<string, MountPoint>();
+/** For each local disk. A server that leaves one path unanswered answers no other either. */
 const MAX_HANGING = 8;
 
 export const isNetworkType = (type: string): boolean => NETWORK.test(type);
+
+/** Whether another machine or a program answers for the file system, and so can fall silent. */
+export const hasServer = (type: string): boolean => isNetworkType(type) || /^fuse($|\.)/.test(type);
 
 const isWithin = (path: string, folder: string): boolean =>
   path === folder || folder === "/" || path.startsWith(`${folder}/`);
@@ -28,7 +33,7 @@ function parseMounts(text: string): MountPoint[] {
   return text.split("\n").filter((line) => line !== "").map((line) => {
     const fields = line.split(" ");
     const path = fields[4]!.replace(/\\([0-7]{3})/g, (_, n) => String.fromCharCode(parseInt(n, 8)));
-    return { path, type: fields[fields.indexOf("-", 6) + 1] ?? "" };
+    return { id: fields[0]!, path, type: fields[fields.indexOf("-", 6) + 1] ?? "" };
   });
 }
 
@@ -45,16 +50,23 @@ export function mountOf(mounts: readonly MountPoint[], path: string): MountPoint
 export const mountsInside = (mounts: readonly MountPoint[], folder: string): MountPoint[] =>
   mounts.filter(({ path }) => path !== folder && isWithin(path, folder));
 
+function isHanging(path: string): boolean {
+  if (hanging.size === 0) return false;
+  const { id, type } = mountOf(readMounts(), path);
+  const waiting = [...hanging.values()].filter((mount) => mount.id === id).length;
+  return hanging.get(path)?.id === id || waiting >= (hasServer(type) ? 1 : MAX_HANGING);
+}
+
 /**
  * Runs a file operation that a broken mount can block for ever.
  * @throws FleetError timeout
  */
 export async function touching<T>(path: string, act: () => Promise<T>): Promise<T> {
   const late = () => new FleetError("timeout", `the file system of ${path} does not answer`);
-  if (hanging.has(path) || hanging.size >= MAX_HANGING) throw late();
+  if (isHanging(path)) throw late();
   const { promise, reject } = Promise.withResolvers<never>();
   const timer = setTimeout(() => {
-    hanging.add(path);
+    hanging.set(path, mountOf(readMounts(), path));
     reject(late());
   }, TOUCH_TIMEOUT_MS);
   const acting = act().finally(() => {
@@ -71,10 +83,14 @@ export interface Resolved {
 }
 
 /**
- * Follows a path's symbolic links, but never touches a network file system.
+ * Follows a path's symbolic links, but never touches a network file system, or one that `isAvoided`.
  * @throws FleetError timeout if a file system hangs; invalid for a loop of links
  */
-export async function resolvePath(given: string, known = readMounts()): Promise<Resolved> {
+export async function resolvePath(
+  given: string,
+  known = readMounts(),
+  isAvoided: (type: string) => boolean = isNetworkType,
+): Promise<Resolved> {
   let mounts = known;
   let path = "/";
   const rest = given.split("/");
@@ -87,7 +103,7 @@ export async function resolvePath(given: string, known = readMounts()): Promise<
       await touching(next, () => Deno.lstat(`${next}/.`).catch(() => {}));
       mounts = readMounts();
     }
-    const link = isNetworkType(mountOf(mounts, next).type)
+    const link = isAvoided(mountOf(mounts, next).type)
       ? undefined
       : await touching(next, () => Deno.readLink(next).catch(() => undefined));
     if (link === undefined) path = next;

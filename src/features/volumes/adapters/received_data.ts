@@ -3,7 +3,7 @@ import { close } from "../../../base/duplex.ts";
 import { FleetError } from "../../../base/errors.ts";
 import { NewestWins } from "../../../base/newest_wins.ts";
 import { dataTitle } from "../../../model/task_data.ts";
-import { expireAside } from "./aside.ts";
+import { checkAsideMounts, expireAside } from "./aside.ts";
 import { Channel } from "./channel.ts";
 import { connectWithTicket } from "./door.ts";
 import type { EngineVolumes, LocalVolume } from "./engine_volumes.ts";
@@ -413,7 +413,9 @@ export class ReceivedData {
   async aside(signal: AbortSignal): Promise<ListedAside[]> {
     const limit = AbortSignal.any([signal, AbortSignal.timeout(SIZE_TIMEOUT_MS)]);
     const sized = [];
-    for (const { id, path, pieces, kind, until } of this.#leftovers(await this.#own(signal))) {
+    for (
+      const { id, path, pieces, kind, until } of await this.#leftovers(await this.#own(signal))
+    ) {
       let bytes = 0;
       for (const tree of pieces ? Object.values(pieces) : [path]) {
         bytes += await sizeOf(tree, limit) ?? 0;
@@ -426,13 +428,13 @@ export class ReceivedData {
   /** Deletes the leftovers with these ids, or all except earlier copies. Returns their ids. */
   async removeAside(signal: AbortSignal, ids?: readonly string[]): Promise<string[]> {
     const own = await this.#own(signal);
-    const all = this.#leftovers(own).filter(({ kind }) =>
+    const all = (await this.#leftovers(own)).filter(({ kind }) =>
       ids || (kind !== "previous" && kind !== "copy" && kind !== "checkpoint")
     );
     const removed = [];
     for (const id of ids ?? all.map(({ id }) => id)) {
       // Look again each time, because a transfer may have begun meanwhile.
-      const found = this.#leftovers(own).find((each) => each.id === id);
+      const found = (await this.#leftovers(own)).find((each) => each.id === id);
       if (!found || this.#receiving.isRunning(`incoming ${found.name}`)) continue;
       await removeLeftover(found);
       removed.push(id);
@@ -440,7 +442,8 @@ export class ReceivedData {
     return removed;
   }
 
-  #leftovers(own: string): Leftover[] {
+  async #leftovers(own: string): Promise<Leftover[]> {
+    await checkAsideMounts(own);
     return listLeftovers(own, (key) => this.#receiving.isRunning(key));
   }
 

@@ -1,4 +1,5 @@
 /** Gives each request to replace data its source. */
+import { checkAsideMounts } from "./aside.ts";
 import { FleetError } from "../../../base/errors.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import type { PartResult, ReplaceRequest, ReplaceStep } from "../model/replacement.ts";
@@ -34,6 +35,7 @@ export async function replaceStep(
   const source = async (signal: AbortSignal) => {
     if (kind === "aside") {
       const own = await received.replacer.swaps.recover(signal);
+      await checkAsideMounts(own);
       return leftoverSource(
         own,
         new Map(parts.map(({ name, version }) => [name, `${name}@${version}`])),

@@ -5,6 +5,7 @@ import { isOlder } from "../../../base/versions.ts";
 import { NEWER_RESTIC, RESTIC, shownUrl } from "../model/backup_repository.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import { exposeToOomKiller } from "../../../adapters/host/oom_score.ts";
+import { silentMounts } from "./silent_mounts.ts";
 import { ResticErrors } from "./restic_errors.ts";
 import type { Faults } from "../../../base/faults.ts";
 import { maybeJson } from "../../../base/parse_json.ts";
@@ -66,7 +67,16 @@ export class Restic {
    * @throws FleetError not-found if the repository does not exist; unauthorized; or unavailable,
    * with restic's message
    */
-  async command(args: readonly string[], run: Run): Promise<string[]> {
+  command(args: readonly string[], run: Run): Promise<string[]> {
+    const folders = [this.#access.url.replace(/^local:/, "")].filter((url) => url.startsWith("/"));
+    return silentMounts.during(
+      folders,
+      run.signal,
+      (signal) => this.#unlocking(args, { ...run, signal }),
+    );
+  }
+
+  async #unlocking(args: readonly string[], run: Run): Promise<string[]> {
     try {
       return await this.#once(args, run);
     } catch (error) {

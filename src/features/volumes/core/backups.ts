@@ -12,6 +12,8 @@ import type { KeepRules } from "../../../model/volume_backup.ts";
 import { nextBackupMs } from "../../../core/data/backup_state.ts";
 import { isWanted, ownPlaces } from "./holdings.ts";
 import { slotsAtHome } from "../../../core/data/home.ts";
+import { isOutsideReader } from "../../../core/data/readers.ts";
+import type { Task } from "../../../model/task.ts";
 import { tasksWith } from "./listing.ts";
 import { hasDataLevel } from "../../../core/data/looks.ts";
 import { nameOfNode } from "../../../core/data/reasons.ts";
@@ -158,6 +160,12 @@ export function nodesForBackups(view: View): Node[] {
   ).sort((a, b) => nodeLevel(b, "volumes") - nodeLevel(a, "volumes") || (a.ID < b.ID ? -1 : 1));
 }
 
+/** The running tasks with the data, without the readers of other stacks. */
+const appTasks = (view: View, names: readonly string[], nodeId: string): Task[] =>
+  names.flatMap((name) =>
+    tasksWith(view, nodeId, name).filter((task) => !isOutsideReader(view, task, name, nodeId))
+  );
+
 /**
  * The backup-related labels of each service whose tasks use the data on this node, by service name.
  */
@@ -167,7 +175,7 @@ export function serviceLabels(
   nodeId: string,
 ): Record<string, Record<string, string>> {
   const found: Record<string, Record<string, string>> = {};
-  for (const task of names.flatMap((name) => tasksWith(view, nodeId, name))) {
+  for (const task of appTasks(view, names, nodeId)) {
     const service = view.get("service", task.ServiceID ?? "");
     if (!service) continue;
     found[service.Spec.Name ?? service.ID] = {

@@ -1,3 +1,4 @@
+import { startAnew } from "./control/new_start.ts";
 import type { Handlers } from "../../../core/control/feature.ts";
 import type { DataRecord } from "../../../model/data_records.ts";
 import type { Revival } from "../../stacks/model/revival.ts";
@@ -37,7 +38,7 @@ import { endLoss, recordDoubt, recordLease, releaseWitness } from "./control/vol
 import { endMove, moveVolume, progressMove } from "./control/volume_moves.ts";
 import { recallData } from "./control/volume_recall.ts";
 import { recordLooks, reportVolumes } from "./control/volume_reports.ts";
-import { findVolume, forgetVolume, resetVolume } from "./control/volumes.ts";
+import { findVolume, forgetVolume } from "./control/volumes.ts";
 import { cancelling } from "../../../core/control/jobs.ts";
 import type { CancelMethod } from "../../../core/control/jobs.ts";
 import { FleetError } from "../../../base/errors.ts";
@@ -253,7 +254,7 @@ export const methods: Handlers<keyof Methods> = {
   ),
   "volume.progress": progressMove,
   "volume.moved": endMove,
-  "volume.reset": resetVolume,
+  "volume.reset": startAnew,
   "volume.update": planCopies,
   "volume.copied": recordCopy,
   "volume.take-over": takeOver,

@@ -7,7 +7,8 @@ import type { View } from "../../../model/view.ts";
 import { isReplica, kinship } from "../../../model/volume_backup.ts";
 import type { PlannedRestore, Snapshot } from "../model/snapshot.ts";
 import { managerWithoutSets, nodeWithoutSets, tooOld } from "./backups.ts";
-import { companions } from "../../../core/data/companions.ts";
+import { savedTogether } from "../../../core/data/companions.ts";
+import { choiceText, lossText, unusual } from "../model/losses.ts";
 import { holdingsOf } from "./holdings.ts";
 import type { Holding } from "./holdings.ts";
 import { homeOf } from "../../../core/data/home.ts";
@@ -55,7 +56,14 @@ export function planRestores(
     const node = wish.nodeId ?? nodes!.get(group)!;
     const isSet = group.some(({ snapshot }) => snapshot.ID !== "" && snapshot.With);
     const old = isSet && typeof node === "string" ? nodeWithoutSets(view, node) : undefined;
-    if (node instanceof FleetError) problems.push(node);
+    // A restore of everything brings back the last state, and only warns.
+    const lacking = wish.names && !wish.snapshot &&
+      group.find(({ snapshot }) => unusual(snapshot.Lost).length > 0)?.snapshot;
+    if (lacking) {
+      problems.push(
+        new FleetError("conflict", choiceText(unusual(lacking.Lost), "--snapshot", lacking.ID)),
+      );
+    } else if (node instanceof FleetError) problems.push(node);
     else if (old) problems.push(tooOld(old, "restore a snapshot of several volumes"));
     else restores.push(plannedOn(view, group, node, wish.names ? [] : all));
   }
@@ -94,7 +102,7 @@ interface Aside {
 /** Plans to put set-aside data back in use on its node, with its companions of the same time. */
 export function planAsideRestore(view: View, { name, time, nodeId, names }: Aside): RestorePlan {
   const places = view.get("volume", name)?.Places ?? [];
-  const related = new Set(places.flatMap(({ NodeID }) => companions(view, name, NodeID)));
+  const related = new Set(places.flatMap(({ NodeID }) => savedTogether(view, name, NodeID)));
   const together = names.filter((each) =>
     each === name || related.has(each) || !view.get("volume", each)
   );
@@ -220,10 +228,14 @@ function warningsOf(view: View, group: Group): string[] {
   const names = group.map(({ holding }) => holding.name);
   const left = new Set(
     group.flatMap(({ holding: { name, place } }) =>
-      place ? companions(view, name, place.NodeID) : []
+      place ? savedTogether(view, name, place.NodeID) : []
     ).filter((name) => !names.includes(name)),
   );
-  const warnings: string[] = [];
+  const warnings = group.flatMap(({ snapshot }) => snapshot.Lost ?? []).map((loss) =>
+    `${lossText(loss)}: fleet volume restore --snapshot ${loss.Good} ${
+      shellWord(loss.Name)
+    } brings that back`
+  );
   const danger = "a database that is spread over them may not start";
   if (left.size > 0) {
     const others = [...left].sort().map(dataTitle).join(", ");

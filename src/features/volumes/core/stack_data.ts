@@ -5,14 +5,14 @@ import { tasksOn } from "../../../core/data/companions.ts";
 import { dataOf, serviceOfSlot, STACK_LABEL } from "../../../core/data/task_data.ts";
 import { servicesMounting } from "../../../model/relations.ts";
 import type { Service } from "../../../model/service.ts";
-import { isListedAsShared } from "../../../model/shared_data.ts";
 import { slotName } from "../../../model/task.ts";
 import type { Task } from "../../../model/task.ts";
-import { cleanPath, commonMounts, isFolder, writtenSources } from "../../../model/task_data.ts";
+import { cleanPath, commonMounts, isFolder } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
-import { isVolumeName } from "../../../model/volume.ts";
 import type { VolumePlace } from "../../../model/volume.ts";
 import { storedStack } from "../../stacks/model/revival.ts";
+import { placeOn } from "../../../core/data/home.ts";
+import { linkedOut } from "../../../core/data/real_paths.ts";
 import { boundVolumes } from "./aliases.ts";
 import { holdingsOf, isReady, isWanted } from "./holdings.ts";
 import type { Holding } from "./holdings.ts";
@@ -57,36 +57,31 @@ export function stackHoldings(view: View, stack: string): PlacedHolding[] {
         .some((task) => dataByName(task).get(name)?.some(({ writes }) => writes || !isShared));
   };
   const mounted = new Set(mountedNames(servicesOf(view, stack).map(({ Spec }) => Spec)));
-  return [...view.all("volume")]
+  const named = [...view.all("volume")]
     .filter(({ ID, Places }) => mounted.has(ID) || Places.some((one) => usedBy(one).length > 0))
-    .flatMap(({ ID }) => holdingsOf(view, ID) as PlacedHolding[]).filter(isOwn)
+    .flatMap(({ ID }) => holdingsOf(view, ID) as PlacedHolding[]).filter(isOwn);
+  return [...named, ...linkedHoldings(view, named)]
     .sort((a, b) => `${a.name} ${a.host}` < `${b.name} ${b.host}` ? -1 : 1);
+}
+
+/** The data behind the links in `named` that their services mount too. */
+function linkedHoldings(view: View, named: readonly PlacedHolding[]): PlacedHolding[] {
+  const keyOf = ({ name, place }: PlacedHolding) => `${name} ${place.NodeID}`;
+  const linked = named.flatMap((outer) => {
+    const { NodeID } = outer.place;
+    return servicesMounting(view, outer.name)
+      .flatMap(({ Spec }) => linkedOut(view, Spec.TaskTemplate, NodeID))
+      .filter((name) => name.startsWith(`${outer.name}/`))
+      .map((name) => ({ ...outer, name, place: placeOn(view.get("volume", name), NodeID)! }));
+  });
+  const found = new Map(linked.map((one) => [keyOf(one), one]));
+  for (const one of named) found.delete(keyOf(one));
+  return [...found.values()];
 }
 
 const mountedNames = (specs: readonly Service["Spec"][]): string[] => [
   ...new Set(specs.flatMap(({ TaskTemplate }) => commonMounts(TaskTemplate).map((m) => m.name))),
 ];
-
-/** The services' mounts that no backup takes, because they tie no task to a node. */
-export function unfollowedNames(
-  view: View,
-  specs: readonly Service["Spec"][],
-  saved: readonly string[],
-): string[] {
-  const names = specs.flatMap(({ TaskTemplate, Mode, Labels }) => {
-    const mounts = commonMounts(TaskTemplate);
-    const local = new Set(mounts.map(({ name }) => name));
-    const loose = mounts.filter((mount) =>
-      view.get("volume", mount.name)?.Places.some(({ Shared }) => Shared) ||
-      mount.writes && isFolder(mount.name) && (Mode?.Global || isListedAsShared(Labels, mount))
-    );
-    const ofDrivers = writtenSources(TaskTemplate)
-      .filter((name) => isVolumeName(name) && !local.has(name));
-    return [...loose.map(({ name }) => name), ...ofDrivers];
-  });
-  return [...new Set(names)].filter((name) => !saved.includes(name) && !folderAround(name, saved))
-    .sort();
-}
 
 export const namesOf = (parts: readonly { readonly Name: string }[]): string[] =>
   [...new Set(parts.map(({ Name }) => Name))].sort();

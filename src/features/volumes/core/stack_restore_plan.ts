@@ -8,7 +8,10 @@ import { nameOfNode } from "../../../core/data/reasons.ts";
 import { PACKED_LABEL } from "../../../model/packed_files.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import { isStopped } from "../../../model/stopped.ts";
-import { dataTitle } from "../../../model/task_data.ts";
+import { liesIn } from "../../../core/data/real_paths.ts";
+import { uncoveredText } from "../model/uncovered.ts";
+import { backupCover } from "./cover.ts";
+import { dataTitle, writtenSources } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
 import { isReplica } from "../../../model/volume_backup.ts";
 import { linkedBySlots } from "../model/snapshot.ts";
@@ -17,7 +20,7 @@ import { holdingsOf, isReady } from "./holdings.ts";
 import { restoreNodes } from "./restore_nodes.ts";
 import type { Group } from "./restore_nodes.ts";
 import { ownerText } from "./restore_sources.ts";
-import { folderAround, namesOf, othersMounting, stackHoldings } from "./stack_data.ts";
+import { namesOf, othersMounting, stackHoldings } from "./stack_data.ts";
 import { stateOf } from "./stack_state.ts";
 
 export interface StackRestorePlan extends StackDataPlan {
@@ -134,8 +137,10 @@ function untouched(
       : `${dataTitle(name)} was left out of the backup, and stays as it is`;
   });
   const newer = [...stackHoldings(now, stack), ...stackHoldings(after, stack)]
-    .filter(({ name, slots, isGlobal, host }) =>
-      !LeftOut.includes(name) && !folderAround(name, restored) &&
+    .filter(({ name, slots, isGlobal, host, place }) =>
+      !LeftOut.includes(name) && !restored.some((outer) =>
+        outer !== name && liesIn(now, name, outer, place.NodeID)
+      ) &&
       !Parts.some(({ Name, Slots, Node }) =>
         Name === name && (isGlobal ? Node === host : Slots.some((slot) => slots.includes(slot)))
       )
@@ -144,12 +149,16 @@ function untouched(
     );
   const shared = restored.flatMap((name) =>
     othersMounting(now, stack, name).map(({ Spec }) =>
-      `${Spec.Name}, which is not in the stack, uses ${
-        dataTitle(name)
-      } too: it stops, and gets the restored data`
+      `${Spec.Name}, which is not in the stack, uses ${dataTitle(name)} too: it ${
+        writtenSources(Spec.TaskTemplate).includes(name) ? "stops, and " : ""
+      }gets the restored data`
     )
   );
-  return [...left, ...new Set(newer), ...shared];
+  const lacked = backupCover(after, stack, []).uncovered.filter(({ Name }) =>
+    !restored.includes(Name)
+  )
+    .map((one) => `${uncoveredText([one])} is not in the backup, and stays as it is`);
+  return [...left, ...new Set(newer), ...lacked, ...shared];
 }
 
 const imageOf = (spec: ServiceSpec): string =>

@@ -11,6 +11,7 @@ import type { Applied, ChangeEvent, View } from "../../../model/view.ts";
 import type { BackupPlan } from "../../../model/volume_backup.ts";
 import { ALL_STACKS, NEVER } from "../model/stack_backup.ts";
 import type { StackDataStatus } from "../model/stack_backup.ts";
+import { backupCover } from "./cover.ts";
 import { RETRY_MS } from "./backups.ts";
 import { servicesOf, stackHoldings, stackOf } from "./stack_data.ts";
 import { jobInTheWay } from "../../../core/control/jobs.ts";
@@ -26,7 +27,7 @@ export function planOf(view: View, stack: string): BackupPlan | undefined {
 }
 
 /** The stacks that have services, sorted. Those that are down have no new data. */
-const runningStacks = (view: View): string[] =>
+export const runningStacks = (view: View): string[] =>
   [...new Set([...view.all("service")].map(stackOf))].filter((name) => name !== "").sort();
 
 /** When the first backup after `time` is due. It is never before the stack or its plan existed. */
@@ -146,6 +147,7 @@ export function stackStatus(view: View, stack: string, nowMs: number): StackData
     Name: stack,
     Data: stackHoldings(view, stack)
       .map(({ name: Name, host: Node }) => ({ Name, Node, Excluded: Exclude.includes(Name) })),
+    Uncovered: backupCover(view, stack).uncovered,
     HasRepository: clusterOf(view)?.BackupRepository !== undefined,
     ...(Plan && { Plan }),
     IsCommon: Plan?.Schedule !== undefined && own?.Schedule === undefined,

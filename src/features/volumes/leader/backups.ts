@@ -12,6 +12,9 @@ import {
   serviceLabels,
 } from "../core/backups.ts";
 import { companions } from "../../../core/data/companions.ts";
+import { lackedByVolumes } from "../core/cover.ts";
+import { lineagesOf } from "../core/lineage.ts";
+import { gapsOf } from "./backup_gaps.ts";
 import { slotsOn } from "../core/holdings.ts";
 import { dueStacks } from "../core/stack_schedules.ts";
 import { hasDataLevel } from "../../../core/data/looks.ts";
@@ -245,6 +248,8 @@ export class VolumeBackups {
       ),
       node: nameOfNode(store, nodeId),
       services: serviceLabels(store, names, nodeId),
+      isByHand: job.ByHand,
+      lineages: lineagesOf(store, names, nodeId),
       execLabel: volumes().find(({ BackupPlan }) => BackupPlan?.ExecLabel)?.BackupPlan?.ExecLabel,
     };
 
@@ -296,13 +301,20 @@ export class VolumeBackups {
     }
     notes.push(...await afterwards());
     const ownHistory = volumes().some((volume) => isCountedApart(store, volume));
-    const wish = { ...request, keep: keepRulesOf(store, names), ownHistory };
+    const waitsForSchedule = job.ByHand && volumes().some(({ BackupPlan }) => BackupPlan?.Schedule);
+    const wish = {
+      ...request,
+      keep: waitsForSchedule ? {} : keepRulesOf(store, names),
+      ownHistory,
+    };
     const stays = await this.#tidy(requests, nodeId, wish, signal);
     const reason = stays !== undefined && notes.length === 0 ? "snapshots-stay" : undefined;
     if (stays !== undefined) notes.push(stays);
     signal.throwIfAborted();
     const { snapshot, bytes, added, pauseMs } = saved;
+    const uncovered = lackedByVolumes(store, names, nodeId);
     const result = {
+      ...await gapsOf(work, { id: snapshot, nodeId, request, uncovered }, signal),
       At,
       Snapshot: snapshot.slice(0, 8),
       Bytes: bytes,

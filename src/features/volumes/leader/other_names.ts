@@ -4,7 +4,10 @@ import { serviceOfSlot, STACK_LABEL } from "../../../core/data/task_data.ts";
 import { callNode } from "../../../model/call_node.ts";
 import { knowsCall } from "../../../model/node_call.ts";
 import { slotName } from "../../../model/task.ts";
-import { dataNames, dataTitle } from "../../../model/task_data.ts";
+import type { Task } from "../../../model/task.ts";
+import { isOutsider, overlooksReaders } from "../../../core/data/readers.ts";
+import { liesIn } from "../../../core/data/real_paths.ts";
+import { dataMounts, dataNames, dataTitle } from "../../../model/task_data.ts";
 import { DATA_CALLS } from "../model/data_calls.ts";
 import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
@@ -33,10 +36,20 @@ export async function refuseOtherNames(
       noteFailure(work.options, "a node did not name the users of its data", error);
       return [];
     });
+  // The node itself refuses while such a task writes to a file of the data.
+  const isFileManager = (task: Task): boolean => {
+    const written = dataMounts(task).filter(({ writes }) => writes).map(({ name }) => name);
+    return overlooksReaders(store, nodeId) &&
+      names.some((name) => written.some((own) => liesIn(store, name, own, nodeId))) &&
+      names.every((name) =>
+        (stack !== undefined || isOutsider(store, task, name)) &&
+        !written.some((own) => liesIn(store, own, name, nodeId))
+      );
+  };
   const other = ids.flatMap((id) => store.get("task", id) ?? []).find((task) =>
     task.DesiredState === "running" &&
     (stack === undefined || task.ServiceAnnotations?.Labels?.[STACK_LABEL] !== stack) &&
-    !dataNames(task).some((name) => names.includes(name))
+    !dataNames(task).some((name) => names.includes(name)) && !isFileManager(task)
   );
   if (!other) return;
   const slot = slotName(other);

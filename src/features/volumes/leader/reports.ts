@@ -8,7 +8,7 @@ import { placeOn } from "../../../core/data/home.ts";
 import { hasDataLevel, nodesToAsk } from "../../../core/data/looks.ts";
 import { dataOf } from "../../../core/data/task_data.ts";
 import type { Task } from "../../../model/task.ts";
-import { dataNames, inParts, isUnlisted } from "../../../model/task_data.ts";
+import { dataNames, innerMounts, inParts, isUnlisted } from "../../../model/task_data.ts";
 import { isTerminal } from "../../../model/task_state.ts";
 import { managerBelow } from "../../../model/levels.ts";
 import type { Applied } from "../../../model/view.ts";
@@ -252,7 +252,9 @@ export class VolumeReports {
     }
     const tasks = [...store.tasksOfNode(nodeId), ...this.#pending()]
       .filter(({ Slot, Status }) => Slot !== undefined && !isTerminal(Status.State));
-    const names = tasks.flatMap((task) => dataOf(store, task)).map(({ name }) => name);
+    const names = tasks.flatMap((task) => [...dataOf(store, task), ...innerMounts(task.Spec)]).map((
+      { name },
+    ) => name);
     const folders = [...new Set([...stored.map(({ ID }) => ID), ...names])].filter(isUnlisted)
       .sort();
     const data: NodeData[] = [];

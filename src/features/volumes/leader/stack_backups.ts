@@ -10,7 +10,10 @@ import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
 import { hasToStop, serviceLabels } from "../core/backups.ts";
 import { noRepository } from "../core/control/volume_backups.ts";
-import { namesOf, stackHoldings, unfollowedNames } from "../core/stack_data.ts";
+import { namesOf, stackHoldings } from "../core/stack_data.ts";
+import { backupCover } from "../core/cover.ts";
+import { lineagesOf } from "../core/lineage.ts";
+import { gapsOf } from "./backup_gaps.ts";
 import { planOf } from "../core/stack_schedules.ts";
 import { codeOf, stateOf } from "../core/stack_state.ts";
 import { BACKUP_CALLS } from "../model/backup_calls.ts";
@@ -81,7 +84,7 @@ export async function onAllNodes<S extends { readonly nodeId: string }, T>(
   return results as T[];
 }
 
-function sharesOf(view: View, stack: string, { Parts }: StackJob): Share[] {
+function sharesOf(view: View, stack: string, { Parts, Scheduled }: StackJob): Share[] {
   return [...Map.groupBy(Parts, ({ NodeID }) => NodeID)].map(([nodeId, parts]) => {
     const names = namesOf(parts);
     const request: BackupSubject = {
@@ -91,6 +94,8 @@ function sharesOf(view: View, stack: string, { Parts }: StackJob): Share[] {
       ),
       node: nameOfNode(view, nodeId),
       services: serviceLabels(view, names, nodeId),
+      isByHand: !Scheduled,
+      lineages: lineagesOf(view, names, nodeId),
       execLabel: planOf(view, stack)?.ExecLabel,
     };
     return { nodeId, names, request };
@@ -127,10 +132,18 @@ export async function backUpStack(run: StackRun, { leading, tidy }: Surroundings
   const { Schedule = NEVER, Keep = {} } = planOf(store, name) ?? {};
   const keep = job.Scheduled || Schedule === NEVER ? Keep : {};
   const stays = await tidy(nodeId, { ...request, keep });
-  const elsewhere = unfollowedNames(store, state.Services, namesOf(saved));
+  // A person can change the exclusions while the backup runs.
+  const excluded = [...job.LeftOut ?? [], ...store.get("backup", name)?.Exclude ?? []].filter((
+    one,
+  ) => !namesOf(saved).includes(one));
+  const { uncovered } = backupCover(store, name, excluded);
+  const elsewhere = namesOf(uncovered).filter((one) =>
+    !job.LeftOut?.includes(one) && !namesOf(saved).includes(one)
+  );
+  const gaps = await gapsOf(work, { id: Backup, nodeId, request, uncovered }, signal);
   signal.throwIfAborted();
   const result = {
-    ...{ ...sizes, Backup, ...(state.Version && { StackVersion: state.Version.Number }) },
+    ...{ ...sizes, ...gaps, Backup, ...(state.Version && { StackVersion: state.Version.Number }) },
     ...(stays !== undefined && notes.length === 0 && { BackupsStay: true }),
     ...((stays !== undefined || notes.length > 0) &&
       { Note: notes.concat(stays ?? []).join("; ") }),

@@ -13,6 +13,7 @@ import type { Sendable } from "../../../model/node_call.ts";
 import { KeepRules } from "../../../model/volume_backup.ts";
 import { checkRepository } from "./backup_repository.ts";
 import { DataName, Time } from "./data_calls.ts";
+import { Lineage } from "./losses.ts";
 import { NodesKey } from "./recovery.ts";
 import { isSnapshotId } from "./snapshot.ts";
 import { StackBackup } from "./stack_backup.ts";
@@ -50,6 +51,9 @@ export const BackupSubject = obj({
   execLabel: opt(str),
   /** Set for the backup of a whole stack. Needs `STACK_LEVEL`. */
   stack: opt(str),
+  /** For the snapshot's tags. Nodes below `LOSS_LEVEL` ignore them. */
+  isByHand: opt(bool),
+  lineages: opt(map(Lineage)),
 });
 export type BackupSubject = Sendable<typeof BackupSubject>;
 const subject = BackupSubject.entries;
@@ -68,6 +72,8 @@ const ListedSnapshot = obj({
   Moment: opt(str),
   Time: str,
   Bytes: opt(int),
+  Lost: StackBackup.entries.Lost,
+  LastGoodOf: StackBackup.entries.LastGoodOf,
 });
 
 /** Backing up a large volume takes hours. */

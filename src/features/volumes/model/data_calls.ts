@@ -128,6 +128,8 @@ export const DATA_CALLS = callTable("volumes", {
     args: obj({ name, folders: texts }),
     answer: list(str),
   },
+  /** Fails if the server of one of these volumes and folders does not answer. */
+  "data-mounts": { level: 4, timeoutMs, args: obj({ names }), answer: noAnswer },
   "data-tasks": { level: 3, timeoutMs, args: obj({ names }), answer: list(str) },
   "data-room": {
     level: 3,

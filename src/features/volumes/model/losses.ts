@@ -42,6 +42,12 @@ export const lossText = ({ Name, Kind, Good, GoodAt }: DataLoss): string =>
 export const unusual = (losses: readonly DataLoss[] = []): DataLoss[] =>
   losses.filter(({ IsUsual }) => !IsUsual);
 
+/** Only a person knows whether a loss was an accident, so a restore must name its backup. */
+export const choiceText = (lost: readonly DataLoss[], flag: string, newest: string): string =>
+  `${lost.map(lossText).join("; ")}: choose the last good backup with ${flag} ${
+    lost.at(-1)!.Good
+  }, or the newest with ${flag} ${newest}`;
+
 /** The remark on a backup in lists; empty for most. */
 export function lossNote(
   { Lost, LastGoodOf = [] }: { Lost?: readonly DataLoss[]; LastGoodOf?: readonly string[] },

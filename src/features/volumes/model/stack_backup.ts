@@ -3,11 +3,13 @@ import { FleetError } from "../../../base/errors.ts";
 import { maybeJson } from "../../../base/parse_json.ts";
 import { bool, decode, int, list, map, obj, oneOf, opt, str } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
+import { DataLoss } from "../../../model/data_loss.ts";
 import { metaFields } from "../../../model/meta.ts";
 import { NetworkSpec } from "../../../model/network.ts";
 import { SecretSpec } from "../../../model/secret.ts";
 import { ServiceSpec } from "../../../model/service_spec.ts";
-import { BackupPlan } from "../../../model/volume_backup.ts";
+import type { Uncovered } from "../../../model/uncovered.ts";
+import { BackupGaps, BackupPlan } from "../../../model/volume_backup.ts";
 import type { BackupRepository } from "../../../model/volume_backup.ts";
 import { Stack, Version } from "../../stacks/model/stack.ts";
 
@@ -51,6 +53,7 @@ export const StackJob = obj({
 export type StackJob = Infer<typeof StackJob>;
 
 export const StackResult = obj({
+  ...BackupGaps.entries,
   /** The job's id. */
   ID: str,
   /** When the job ended; for a backup that has saved data, the time of that data. */
@@ -134,6 +137,9 @@ export const StackBackup = obj({
   Nodes: list(str),
   /** Whether another cluster made the backup. */
   Foreign: opt(bool),
+  Lost: opt(list(DataLoss)),
+  /** The names for which this is the last backup before a loss. No keep rule removes it. */
+  LastGoodOf: opt(list(str)),
 });
 export type StackBackup = Infer<typeof StackBackup>;
 
@@ -144,6 +150,8 @@ export interface StackDataStatus {
     readonly Node: string;
     readonly Excluded: boolean;
   }[];
+  /** What the next backup will lack. */
+  readonly Uncovered?: readonly Uncovered[];
   readonly HasRepository: boolean;
   /** The plan that applies. `IsCommon` says that its schedule is the one of all stacks. */
   readonly Plan?: BackupPlan;

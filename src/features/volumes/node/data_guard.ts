@@ -51,6 +51,8 @@ export interface DataPorts extends Runtime {
   look(names: readonly string[], signal: AbortSignal): Promise<NodeData[]>;
   /** Those of the folders that are on a network file system now. */
   onNetwork(folders: readonly string[]): Promise<string[]>;
+  /** @throws FleetError if the server of a folder does not answer */
+  checkMounts?(folders: readonly string[]): Promise<void>;
   secondWriters(tasks: readonly Task[], signal: AbortSignal): Promise<SecondWriter[]>;
 }
 
@@ -166,6 +168,8 @@ export class DataGuard implements AgentData {
     const isOfThePast = compareStates(task.Status.State, step) > 0;
     let wait: Wait | undefined;
     try {
+      // The engine would hang with the mount, and keep its turn from other tasks.
+      await this.#ports.checkMounts?.(dataNames(task).filter(isFolder));
       wait = await this.#lacking(task, signal) ?? await this.#unmounted(task, signal) ??
         (step === "starting" ? await this.#shared(task, signal) : undefined);
       if (!wait && !isOfThePast) return;

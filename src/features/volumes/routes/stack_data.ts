@@ -20,9 +20,11 @@ import { ALL_STACKS, recordFrom } from "../model/stack_backup.ts";
 import type {
   RecordSeal,
   StackBackup,
+  StackDataPlan,
   StackMoveAnswer,
   StackRestoreAnswer,
 } from "../model/stack_backup.ts";
+import { choiceText, lossText, unusual } from "../model/losses.ts";
 import { PlanBody } from "./backups.ts";
 import { askAnyNode } from "./repository.ts";
 import { isRestricted, rehearsal, rehearseRestore } from "./stack_rehearsal.ts";
@@ -82,6 +84,16 @@ function chosenBackup(all: readonly StackBackup[], stack: string, wanted: string
   );
 }
 
+function withLosses<P extends StackDataPlan>(
+  plan: P,
+  { ID, Lost = [] }: StackBackup,
+  isChosen: boolean,
+): P {
+  return isChosen || unusual(Lost).length === 0
+    ? { ...plan, Warnings: [...Lost.map(lossText), ...plan.Warnings] }
+    : { ...plan, Problems: [choiceText(unusual(Lost), "--backup", ID), ...plan.Problems] };
+}
+
 /** The guard has checked the person's rights to the stack for all routes that change it. */
 export const stackDataRoutes: readonly Route[] = [
   route("GET /fleet/stacks/:stack/data", "Show a stack's data, its schedule and its last backup", {
@@ -132,10 +144,11 @@ export const stackDataRoutes: readonly Route[] = [
         recordSeal,
         keys,
       );
-      const { value: { args, plan }, stale } = await own.read(
+      const { value: { args, plan: rehearsed }, stale } = await own.read(
         (view) => rehearseRestore(view, { name, backup: Backup.ID, record, person }),
         signal,
       );
+      const plan = withLosses(rehearsed, Backup, wanted !== "");
       const answer: StackRestoreAnswer = { Backup, ...plan };
       if (DryRun) return c.json(answer);
       if (stale) throw new FleetError("unavailable", "no majority of managers answers: try again");

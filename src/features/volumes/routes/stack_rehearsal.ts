@@ -12,7 +12,9 @@ import { clusterImage } from "../../../model/cluster_image.ts";
 import { coversStack } from "../../../model/person.ts";
 import type { Person } from "../../../model/person.ts";
 import { isOfOtherProject, plainVolumes } from "../../../model/plain_volumes.ts";
-import { dataTitle, isDataName, isFolder } from "../../../model/task_data.ts";
+import { dataTitle, isDataName, isFolder, writtenSources } from "../../../model/task_data.ts";
+import { serviceOfSlot } from "../../../core/data/task_data.ts";
+import type { Service } from "../../../model/service.ts";
 import type { View } from "../../../model/view.ts";
 import { othersMounting, servicesOf, stackOf } from "../core/stack_data.ts";
 import { planStackRestore } from "../core/stack_restore_plan.ts";
@@ -74,9 +76,15 @@ export function rehearseRestore(
 /** A deployer must not replace what another stack uses or has used, nor a folder of the host. */
 export function checkOwnData(view: View, person: Person, stack: string, name: string): void {
   const places = view.get("volume", name)?.Places ?? [];
+  // Readers see whatever the stack writes anyway.
+  const writes = ({ Spec }: Service) => writtenSources(Spec.TaskTemplate).includes(name);
+  const others = othersMounting(view, stack, name);
+  const readers = servicesOf(view, stack).some(writes) ? others.filter((one) => !writes(one)) : [];
   const owners = [
-    ...othersMounting(view, stack, name).map(stackOf),
-    ...places.flatMap(({ Users = [] }) => Users).map(({ Stack = stack }) => Stack),
+    ...others.filter((one) => !readers.includes(one)).map(stackOf),
+    ...places.flatMap(({ Users = [] }) => Users)
+      .filter(({ Slot }) => !readers.some(({ Spec }) => Spec.Name === serviceOfSlot(Slot)))
+      .map(({ Stack = stack }) => Stack),
   ];
   if (
     owners.some((owner) => !coversStack(person, owner)) ||

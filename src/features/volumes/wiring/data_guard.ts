@@ -8,6 +8,7 @@ import { readNote } from "../adapters/own_folder.ts";
 import { secondWriters } from "../adapters/second_writers.ts";
 import { DataGuard } from "../node/data_guard.ts";
 import type { Entries } from "../node/ledger.ts";
+import { silentMounts } from "../adapters/silent_mounts.ts";
 import { onNetwork } from "../adapters/mounts.ts";
 
 const LOOK_TIMEOUT_MS = 10_000;
@@ -41,6 +42,7 @@ export function openDataGuard(engine: EngineApi, volumes: NodeVolumes, logger: L
       return await volumes.data.describe(names, limited(signal), true);
     },
     onNetwork,
+    checkMounts: (folders) => silentMounts.check(folders),
     secondWriters: (tasks, signal) => secondWriters(engine, tasks, limited(signal)),
   });
 }

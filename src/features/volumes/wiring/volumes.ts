@@ -3,6 +3,7 @@ import { installCommand, programsOf } from "../../../base/programs.ts";
 import { countingBytes, serveCalls } from "../../../roles/exchange/node_calls.ts";
 import { AsideTimes } from "../adapters/aside_times.ts";
 import { NodeVolumes } from "../adapters/node_volumes.ts";
+import { silentMounts } from "../adapters/silent_mounts.ts";
 import { plainUsers } from "../adapters/plain_users.ts";
 import { checkRoom, isRenamed, renameFolder } from "../adapters/renamed_folders.ts";
 import { TcpWitnessDoor } from "../adapters/witness_door.ts";
@@ -31,6 +32,7 @@ export class OwnVolumes {
   readonly #backups: OwnBackups;
   readonly #checkpoints: Checkpoints;
   readonly #asideTimes = new AsideTimes();
+  #endWatch = (): void => {};
   #expiry: ReturnType<typeof setInterval> | undefined;
 
   constructor({ engine, options: { dataDir }, logger, node, tasks }: Host) {
@@ -53,6 +55,8 @@ export class OwnVolumes {
     await this.#volumes.start();
     await this.#backups.start();
     const { faults } = this.#logger;
+    const mounted = () => this.#volumes.data.watchedPaths(AbortSignal.timeout(LIST_TIMEOUT_MS));
+    this.#endWatch = silentMounts.watch(mounted, faults);
     const expire = () =>
       this.#expire(Date.now(), AbortSignal.timeout(LIST_TIMEOUT_MS)).then(
         () => faults?.end("old-data-stays"),
@@ -68,6 +72,7 @@ export class OwnVolumes {
 
   async close(): Promise<void> {
     clearInterval(this.#expiry);
+    this.#endWatch();
     await this.#volumes.close();
   }
 
@@ -118,6 +123,12 @@ export class OwnVolumes {
       },
       "data-aliases": ({ name, folders }, { signal }) =>
         volumes.data.aliases(name, folders, signal),
+      "data-mounts": async ({ names }, { signal }) => {
+        const root = await volumes.engine.rootFolder(signal);
+        await silentMounts.check(
+          names.map((one) => one.startsWith("/") ? one : `${root}/volumes/${one}/_data`),
+        );
+      },
       "data-tasks": ({ names }, { signal }) => volumes.data.taskIds(names, signal),
       "volume-offer": ({ name, quiet }, { signal }) => volumes.offer(name, quiet, signal),
       "volume-fetch": async ({ port, ticket, certificate, spare, ...rest }, { signal, say }) => {

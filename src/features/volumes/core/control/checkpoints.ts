@@ -1,15 +1,11 @@
 /** The records of volumes during a safe update. The feature `updates` does the work. */
 import type { ControlContext } from "../../../../core/control/context.ts";
-import { serviceOfSlot } from "../../../../core/data/task_data.ts";
 import { nodeLevel } from "../../../../model/levels.ts";
 import { timeText } from "../../../../model/meta.ts";
-import type { ServiceSpec } from "../../../../model/service_spec.ts";
-import { commonMounts, overlaps } from "../../../../model/task_data.ts";
-import type { View } from "../../../../model/view.ts";
 import { STACK_LEVEL } from "../../model/stack_backup.ts";
 import type { StackPart } from "../../model/stack_backup.ts";
+import { changedExclusions, checkpointCover } from "../cover.ts";
 import { tooOld } from "../backups.ts";
-import { folderAround, meantName, namesOf, stackHoldings, stackOf } from "../stack_data.ts";
 import { withRestoreResult } from "./volume_job_ends.ts";
 import { checkPresent, workingNode } from "./volume_jobs.ts";
 import { findVolume } from "./volumes.ts";
@@ -23,16 +19,8 @@ interface Reservation {
 }
 
 interface Checkpoints {
-  /**
-   * The data that `specs` write to. `elsewhere` names what no checkpoint can have, because other
-   * services mount it or it is on a network file system.
-   */
-  dataOf(
-    view: View,
-    stack: string,
-    specs: readonly ServiceSpec[],
-  ): { parts: StackPart[]; elsewhere: string[] };
-  meantName: typeof meantName;
+  coverOf: typeof checkpointCover;
+  changedExclusions: typeof changedExclusions;
   /** Keeps moves, copies, backups and restores away. @throws FleetError conflict, unavailable */
   reserve(context: ControlContext, wish: Reservation): void;
   /** From now on no task may use the data, and nodes may report other data in its place. */
@@ -48,34 +36,8 @@ declare module "../../../../core/control/feature.ts" {
 }
 
 export const checkpoints: Checkpoints = {
-  meantName,
-  dataOf(view, stack, specs) {
-    const mounts = specs.flatMap(({ TaskTemplate }) => commonMounts(TaskTemplate));
-    const written = new Set(mounts.filter(({ writes }) => writes).map(({ name }) => name));
-    const onlyRead = new Set(mounts.map(({ name }) => name)).difference(written);
-    const services = new Set(specs.map(({ Name }) => Name));
-    // The nodes overlook a global service that only reads, such as a collector of logs.
-    const foreign = [...view.all("service")].filter((one) => stackOf(one) !== stack)
-      .flatMap(({ Spec }) =>
-        commonMounts(Spec.TaskTemplate).filter(({ writes }) => writes || !Spec.Mode?.Global)
-      )
-      .map(({ name }) => name);
-    const elsewhere = [...written].filter((name) =>
-      foreign.some((other) => other === name || overlaps(other, name)) ||
-      view.get("volume", name)?.Places.some(({ Shared }) => Shared)
-    ).sort();
-    const parts = stackHoldings(view, stack)
-      .filter(({ name, slots }) =>
-        written.has(name) || slots.some((slot) => services.has(serviceOfSlot(slot)))
-      )
-      .filter(({ name }) => !elsewhere.includes(name))
-      .map(({ name: Name, slots: Slots, place: { NodeID } }) => ({ Name, NodeID, Slots }));
-    const outer = namesOf(parts).filter((name) => !onlyRead.has(name));
-    return {
-      parts: parts.filter(({ Name }) => !onlyRead.has(Name) || folderAround(Name, outer)),
-      elsewhere,
-    };
-  },
+  coverOf: checkpointCover,
+  changedExclusions,
   reserve(context, wish) {
     const { tx } = context;
     for (const { Name, NodeID } of wish.parts) {

@@ -17,15 +17,10 @@ import type { Volume } from "../../../../model/volume.ts";
 import { ALL_STACKS, NEVER, STACK_LEVEL } from "../../model/stack_backup.ts";
 import type { StackBackups, StackJob, StackPart, StackResult } from "../../model/stack_backup.ts";
 import { tooOld } from "../backups.ts";
+import { backupCover, changedExclusions } from "../cover.ts";
+import { keepsLastGood } from "../lineage.ts";
 import { isReady } from "../holdings.ts";
-import {
-  checkStackExists,
-  folderAround,
-  meantName,
-  namesOf,
-  stackHoldings,
-  stackOf,
-} from "../stack_data.ts";
+import { checkStackExists, namesOf, stackHoldings, stackOf } from "../stack_data.ts";
 import { mergedPlan, noRepository } from "./volume_backups.ts";
 import { sentence, withBackupResult, withRestoreResult } from "./volume_job_ends.ts";
 import {
@@ -66,18 +61,10 @@ export function planStackBackups(
   checkManagersKnowStacks(tx);
   if (name !== ALL_STACKS) checkStackExists(tx, name);
   const old = tx.get("backup", name);
-  const names = [...new Set(stackHoldings(tx, name).map((one) => one.name))];
-  const meant = (given: string) => meantName(tx, name, given, [...names, ...old?.Exclude ?? []]);
-  const [added, dropped] = [exclude.map(meant), include.map(meant)];
-  const Exclude = [...new Set([...old?.Exclude ?? [], ...added])]
-    .filter((one) => !dropped.includes(one)).sort();
-  const included = names.filter((one) => !Exclude.includes(one));
-  for (const inner of added) {
-    const outer = folderAround(inner, included);
-    if (outer === undefined) continue;
-    throw new FleetError("invalid", `${inner} is a part of ${outer}: leave out both, or neither`);
-  }
-  if (added.length > 0 && included.length === 0) {
+  const cover = backupCover(tx, name, []);
+  const Exclude = changedExclusions(tx, name, cover, { old: old?.Exclude ?? [], exclude, include });
+  const names = namesOf(cover.parts);
+  if (exclude.length > 0 && names.length > 0 && names.every((one) => Exclude.includes(one))) {
     throw new FleetError("invalid", `that would leave out all data of ${name}: keep some in`);
   }
   const isNever = (plan?.Schedule ?? old?.Plan?.Schedule) === NEVER;
@@ -103,10 +90,9 @@ export function startStackBackup(
   checkManagersKnowStacks(tx);
   checkStackExists(tx, name);
   const [ID, StartedAt] = [context.newId(), timeText(nowMs)];
-  const { Exclude = [] } = tx.get("backup", name) ?? {};
   const all = stackHoldings(tx, name);
-  const included = all.map((one) => one.name).filter((one) => !Exclude.includes(one));
-  const isSaved = (one: string) => included.includes(one) || !!folderAround(one, included);
+  const included = namesOf(backupCover(tx, name).parts);
+  const isSaved = (one: string) => included.includes(one);
   const holdings = all.filter((one) => isSaved(one.name));
   const volumes = holdings.map((one) => findVolume(tx, one.name));
   // The backup stays due, and starts after the other work.
@@ -133,7 +119,7 @@ export function startStackBackup(
       checkPresent(tx, volumes[i]!, NodeID);
       if (!scheduled) continue;
       checkSameData(tx, volumes[i]!, NodeID);
-      checkNoNewStart(tx, name, volumes[i]!);
+      if (!keepsLastGood(tx)) checkNoNewStart(tx, name, volumes[i]!);
     }
     checkParts(tx, name, Parts, "back up stacks");
   } catch (error) {
@@ -149,7 +135,7 @@ export function startStackBackup(
   return { id: ID };
 }
 
-/** Backups of a new start would push those of the data that was given up out of the repository. */
+/** On older nodes, backups of a new start would push those of the data that was given up out of the repository. */
 function checkNoNewStart(view: View, stack: string, { ID, BackupOf }: Volume): void {
   if (BackupOf !== undefined || !view.get("backup", stack)?.Filled?.includes(ID)) return;
   throw new FleetError(

@@ -20,7 +20,10 @@ import {
   nodeWithoutSets,
   tooOld,
 } from "../backups.ts";
-import { companions } from "../../../../core/data/companions.ts";
+import { savedTogether } from "../../../../core/data/companions.ts";
+import { managerBelow } from "../../../../model/levels.ts";
+import { LOSS_LEVEL } from "../../model/losses.ts";
+import { keepsLastGood } from "../lineage.ts";
 import { isReady } from "../holdings.ts";
 import { placeOn } from "../../../../core/data/home.ts";
 import { hasDataLevel } from "../../../../core/data/looks.ts";
@@ -93,7 +96,8 @@ function startBackup(context: ControlContext, wish: Wish, job: NewJob): void {
       if (scheduled) checkSameData(tx, each, NodeID);
     }
     const names = isSet ? namesField(volumes.map(({ ID }) => ID)) : {};
-    const Job = { ...job, NodeID, ...names };
+    const isMarked = !scheduled && !managerBelow(tx, "volumes", LOSS_LEVEL);
+    const Job = { ...job, NodeID, ...names, ...(isMarked && { ByHand: true }) };
     for (const each of volumes) tx.update("volume", { ...begun(each), Job });
   } catch (error) {
     if (!scheduled) throw error;
@@ -110,7 +114,7 @@ function startBackup(context: ControlContext, wish: Wish, job: NewJob): void {
 /** All data of the volume's tasks that the node can back up. */
 function namesToSave(view: View, name: string, node: Node): string[] {
   if (isFolder(name) && !hasDataLevel(node)) throw tooOld(node, "back up folders");
-  return companions(view, name, node.ID).filter((each) => hasDataLevel(node) || !isFolder(each));
+  return savedTogether(view, name, node.ID).filter((each) => hasDataLevel(node) || !isFolder(each));
 }
 
 function namesField(names: readonly string[]): Pick<VolumeJob, "Names"> {
@@ -152,7 +156,8 @@ export function checkSameData(view: View, volume: Volume, nodeId: string): void 
     ? savedSlotsOn(view, volume, nodeId).some((slot) => SavedSlots?.includes(slot))
     // Older versions recorded only `Backup` while several nodes had data of their own.
     : BackupOf !== undefined && BackupOf !== nodeId && (SavedSlots || !Backup);
-  if (AnewAt ? !goodBackup(volume) : Saved || !isOther) return;
+  const isAccepted = !Saved && !isOther && BackupOf !== nodeId && keepsLastGood(view);
+  if (AnewAt ? isAccepted || !goodBackup(volume) : Saved || !isOther) return;
   const node = nameOfNode(view, nodeId);
   const words = `${isApart ? `--node ${shellWord(node)} ` : ""}${shellWord(name)}`;
   throw new FleetError(

@@ -31,6 +31,8 @@ import {
   runningUsers,
   storedSentence,
 } from "./volumes.ts";
+import { isOutsideReader } from "../../../../core/data/readers.ts";
+import { linkedOut } from "../../../../core/data/real_paths.ts";
 import { isOneOff } from "../../../../model/one_off.ts";
 import { checkIdle } from "../../../../core/data/reservation.ts";
 
@@ -123,8 +125,11 @@ function checkSource(view: View, name: string, from: string): void {
     );
   }
   for (const task of view.tasksOfNode(from)) {
-    const part = dataNames(task).find((other) => other !== name && overlaps(other, name));
-    if (part === undefined || isTerminal(task.Status.State)) continue;
+    if (isTerminal(task.Status.State) || isOutsideReader(view, task, name, from)) continue;
+    // A link would arrive without its target, so the spelling counts here too.
+    const part = [...dataNames(task), ...linkedOut(view, task.Spec, from)]
+      .find((other) => other !== name && overlaps(other, name));
+    if (part === undefined) continue;
     throw new FleetError(
       "conflict",
       `${dataTitle(name)} overlaps ${part}, which ${
@@ -151,7 +156,9 @@ function checkMove(
     );
   }
   checkIdle(findVolume(view, name));
-  const fixed = runningUsers(view, from).get(name)?.find(({ Slot }) => Slot === undefined);
+  const fixed = runningUsers(view, from).get(name)?.find((task) =>
+    task.Slot === undefined && !isOutsideReader(view, task, name, from)
+  );
   if (fixed) {
     throw new FleetError(
       "conflict",

@@ -5,7 +5,13 @@ import { nodeName } from "../../../../model/node.ts";
 import { servicesMounting } from "../../../../model/relations.ts";
 import { slotName } from "../../../../model/task.ts";
 import type { Task } from "../../../../model/task.ts";
-import { dataNames, isDataName, isFolder, isUnlisted } from "../../../../model/task_data.ts";
+import {
+  dataNames,
+  innerMounts,
+  isDataName,
+  isFolder,
+  isUnlisted,
+} from "../../../../model/task_data.ts";
 import { isTerminal } from "../../../../model/task_state.ts";
 import { isOnNode } from "../../../../model/task_transitions.ts";
 import { clusterOf } from "../../../../model/view.ts";
@@ -20,6 +26,7 @@ import type { ControlContext } from "../../../../core/control/context.ts";
 import { checkManagersKnow } from "../../../../core/control/manager_versions.ts";
 import type { ControlArgs } from "../../../../core/control/methods.ts";
 import { reunited, saveVolume, withoutPlace } from "../../../../core/control/volume_places.ts";
+import { COVER_LEVEL } from "../../../../model/uncovered.ts";
 import { CHECK_LEVEL } from "../data_assignment.ts";
 import { withOtherData } from "./volumes.ts";
 import { reservationOf } from "../../../../core/data/reservation.ts";
@@ -141,7 +148,9 @@ function rejoined(volume: Volume, formerIds: readonly string[], sighting: Sighti
 function sighted(volume: Volume, sighting: Sighting): Volume {
   const { view, nodeId, data, isExact, isInUse, nowMs } = sighting;
   const place = placeOn(volume, nodeId);
-  const isMounted = isInUse || servicesMounting(view, volume.ID).length > 0;
+  const isNamed = isInUse || servicesMounting(view, volume.ID).length > 0;
+  const isLinked = !isNamed && isLinkedOut(volume, sighting);
+  const isMounted = isNamed || isLinked;
   if (data?.isShared) {
     return isMounted
       ? withPlace(volume, { NodeID: nodeId, Shared: true })
@@ -156,23 +165,40 @@ function sighted(volume: Volume, sighting: Sighting): Volume {
   if (place && isOther && (place.Filled || flaw) && mustAsk(view, volume, place)) {
     return withPlace(volume, { ...place, GoneAt: place.GoneAt ?? timeText(nowMs), Other: true });
   }
-  if (!place && data.isEmpty && !isInUse) return volume;
+  if (!place && data.isEmpty && !isInUse && !isLinked) return volume;
   const isUnused = !place?.Users?.length && !volume.CopyPlan && !volume.BackupPlan;
   if (isFolder(volume.ID) && isUnused && !isMounted) return withoutPlace(volume, nodeId);
   const { GoneAt: _, Shared: __, Other: ___, Project: ____, AnewAt, ...rest } = place ??
     { NodeID: nodeId } as VolumePlace;
-  if (data.isEmpty && !rest.Filled && isIdle(volume, sighting)) {
+  if (data.isEmpty && !rest.Filled && !isLinked && isIdle(volume, sighting)) {
     return withoutPlace(volume, nodeId);
   }
   const Project = isExact ? data.project : place?.Project;
   const next = withPlace(volume, {
-    ...rest,
+    ...isExact ? withPath(view, rest, data) : rest,
     ...(isExact && !data.isEmpty ? { Filled: true } : {}),
     ...(data.birth ? { Birth: data.birth } : {}),
     ...(Project && !managerBelow(view, "volumes", CHECK_LEVEL) ? { Project } : {}),
     ...(AnewAt && nowMs - timeMs(AnewAt) < ANEW_TOLD_MS ? { AnewAt } : {}),
   });
   return isOther && (rest.Filled || flaw) ? withOtherData(next, nodeId, nowMs) : next;
+}
+
+function withPath(view: View, place: VolumePlace, { name, path, hasLog }: NodeData): VolumePlace {
+  const { Path: _, HasLog: __, ...rest } = place;
+  if (!(path || hasLog) || managerBelow(view, "volumes", COVER_LEVEL)) return rest;
+  return {
+    ...rest,
+    ...(path && isFolder(name) && { Path: path }),
+    ...(hasLog && { HasLog: true }),
+  };
+}
+
+/** A folder below another of its service's folders has a record only if it may be elsewhere. */
+function isLinkedOut({ ID }: Volume, { view, data }: Sighting): boolean {
+  if (!(data?.path || data?.isShared) || !isFolder(ID)) return false;
+  return [...ID.matchAll(/\//g)].flatMap(({ index }) => servicesMounting(view, ID.slice(0, index)))
+    .some(({ Spec }) => innerMounts(Spec.TaskTemplate).some(({ name }) => name === ID));
 }
 
 /** The node's own verdict, unless the data has got a new generation since the node's check. */

@@ -1,0 +1,31 @@
+import { lossText } from "../../src/features/volumes/model/losses.ts";
+import { unaccepted, uncoveredText } from "../../src/features/volumes/model/uncovered.ts";
+import { dataTitle, isFolder } from "../../src/model/task_data.ts";
+import type { BackupGaps } from "../../src/model/volume_backup.ts";
+import type { ListShape } from "../render/list.ts";
+
+/** A list of backups has the column `Note` only after a loss. */
+export function withNotes(shape: ListShape, rows: readonly { readonly Note: string }[]): ListShape {
+  const { columns = Object.keys(shape.headers) } = shape;
+  return rows.some(({ Note }) => Note)
+    ? shape
+    : { ...shape, columns: columns.filter((one) => one !== "Note") };
+}
+
+/** The warnings about a backup's result. Managers of 0.3.0 give only the names `Elsewhere`. */
+export function gapWarnings(
+  { Uncovered, Lost = [], Elsewhere = [] }: BackupGaps & { readonly Elsewhere?: readonly string[] },
+): string[] {
+  const lacked = Uncovered
+    ? unaccepted(Uncovered).map((one) => `${uncoveredText([one])} is not in the backup`)
+    : Elsewhere.map(withLikelyReason);
+  return [...lacked, ...Lost.map((loss) => `${lossText(loss)}, which stays as the last good one`)]
+    .map((text) => `warning: ${text}`);
+}
+
+function withLikelyReason(name: string): string {
+  const why = isFolder(name)
+    ? "it is shared between nodes, or a global service mounts it"
+    : "it has a driver or a file system of its own";
+  return `${dataTitle(name)} is not in the backup: ${why}`;
+}

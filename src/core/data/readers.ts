@@ -1,0 +1,32 @@
+/** Tasks that look at other apps' data, such as backup tools and file managers. */
+import { nodeLevel } from "../../model/levels.ts";
+import { servicesMounting } from "../../model/relations.ts";
+import type { Task } from "../../model/task.ts";
+import { commonMounts, dataMounts, overlaps } from "../../model/task_data.ts";
+import { COVER_LEVEL } from "../../model/uncovered.ts";
+import type { View } from "../../model/view.ts";
+import { STACK_LABEL } from "./task_data.ts";
+
+/** An older node gives restored data a new folder, and waits for its readers to stop. */
+export function overlooksReaders(view: View, nodeId: string): boolean {
+  const node = view.get("node", nodeId);
+  return node !== undefined && nodeLevel(node, "volumes") >= COVER_LEVEL;
+}
+
+/** Whether the data belongs to other stacks than the task's: to its writers, or else to its users. */
+export function isOutsider(view: View, task: Task, name: string): boolean {
+  const own = task.ServiceAnnotations?.Labels?.[STACK_LABEL];
+  const writers = servicesMounting(view, name).filter(({ Spec }) =>
+    commonMounts(Spec.TaskTemplate).some((mount) => mount.name === name && mount.writes)
+  );
+  // A restore removes the services that write.
+  return writers.length > 0
+    ? writers.every(({ Spec }) => Spec.Labels?.[STACK_LABEL] !== own)
+    : (view.get("volume", name)?.Places ?? []).flatMap(({ Users = [] }) => Users)
+      .some(({ Stack }) => Stack !== own);
+}
+
+/** Whether the task only reads another stack's data, and so takes no part in the work on it. */
+export const isOutsideReader = (view: View, task: Task, name: string, nodeId: string): boolean =>
+  !dataMounts(task).some((mount) => mount.writes && overlaps(mount.name, name)) &&
+  overlooksReaders(view, nodeId) && isOutsider(view, task, name);

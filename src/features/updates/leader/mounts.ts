@@ -1,0 +1,44 @@
+import { callNode } from "../../../model/call_node.ts";
+import { knowsCall } from "../../../model/node_call.ts";
+import type { ServiceSpec } from "../../../model/service_spec.ts";
+import { commonMounts, inParts, isDataName } from "../../../model/task_data.ts";
+import { DATA_CALLS } from "../../volumes/model/data_calls.ts";
+import { liveTasks } from "../core/job.ts";
+import { servicesOf } from "../core/records.ts";
+import { onNode, patiently } from "./run.ts";
+import type { Run } from "./run.ts";
+
+const CHECK_MS = 60_000;
+
+const sourcesOf = ({ TaskTemplate }: ServiceSpec): string[] => [
+  ...commonMounts(TaskTemplate).map(({ name }) => name),
+  ...(TaskTemplate?.ContainerSpec?.Mounts ?? []).map(({ Source = "" }) => Source).filter(
+    isDataName,
+  ),
+];
+
+/**
+ * With a mount that hangs, neither the new version nor the old one could start again.
+ * @throws FleetError that names the node and the mount
+ */
+export async function checkMounts(run: Run, specs: readonly ServiceSpec[]): Promise<void> {
+  const call = DATA_CALLS["data-mounts"];
+  const uses = servicesOf(run.store, run.stack).flatMap((service) => {
+    const next = specs.filter(({ Name }) => Name === service.Spec.Name);
+    const names = [service.Spec, ...next].flatMap(sourcesOf);
+    return liveTasks(run.store, service).map(({ NodeID = "" }) => ({ NodeID, names }));
+  }).filter(({ NodeID, names }) => names[0] && knowsCall(run.store.get("node", NodeID), call));
+  await Promise.all([...Map.groupBy(uses, ({ NodeID }) => NodeID)].map(async ([nodeId, own]) => {
+    for (const names of inParts([...new Set(own.flatMap(({ names }) => names))])) {
+      await patiently(
+        run,
+        () =>
+          onNode(
+            run,
+            { nodeId, limitMs: CHECK_MS },
+            (how) => callNode(run, nodeId, call, { names }, how),
+          ),
+      );
+    }
+  }));
+}

@@ -1,0 +1,32 @@
+import type { ControlContext } from "../../../../core/control/context.ts";
+import type { ControlArgs } from "../../../../core/control/methods.ts";
+import { saveVolume } from "../../../../core/control/volume_places.ts";
+import { placeOn } from "../../../../core/data/home.ts";
+import type { VolumePlace } from "../../../../model/volume.ts";
+import { keepsLastGood } from "../lineage.ts";
+import { savedSlotsOn } from "./volume_job_ends.ts";
+import { resetVolume } from "./volumes.ts";
+
+/** A reset is a person's consent to the new data, so the schedule goes on with that. */
+export function startAnew(context: ControlContext, args: ControlArgs<"volume.reset">): null {
+  const { tx } = context;
+  const before = tx.get("volume", args.name);
+  resetVolume(context, args);
+  const after = tx.get("volume", args.name);
+  if (!after || !keepsLastGood(tx)) return null;
+  const isAnew = ({ NodeID, AnewAt }: VolumePlace) =>
+    NodeID === (args.nodeId ?? NodeID) && (AnewAt ?? placeOn(before, NodeID)?.AnewAt);
+  const Places = after.Places.map((place): VolumePlace => {
+    const { Saved: _, ...unsaved } = place;
+    return isAnew(place) ? unsaved : place;
+  });
+  const saved = Places.filter(({ Saved }) => Saved).map(({ NodeID }) => NodeID)
+    .filter((id) => savedSlotsOn(tx, after, id).length > 0);
+  const slots = saved.flatMap((id) => savedSlotsOn(tx, after, id));
+  const { BackupOf = "", SavedSlots, ...rest } = after;
+  saveVolume(tx, {
+    ...{ ...rest, Places, ...(saved.includes(BackupOf) && { BackupOf }) },
+    ...(SavedSlots && { SavedSlots: SavedSlots.filter((slot) => slots.includes(slot)) }),
+  });
+  return null;
+}
