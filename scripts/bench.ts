@@ -25,6 +25,7 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
     return { run: () => run("containerd") };
   },
   volumes: () => import("../tests/bench/volumes.ts"),
+  pause: () => import("../tests/bench/pause.ts"),
   raft: () => import("../tests/bench/raft.ts"),
   restart: () => import("../tests/bench/restart.ts"),
   failover: () => import("../tests/bench/failover.ts"),

@@ -6,131 +6,231 @@
  * flushes the file system, and only then reads. The flush makes all mapped pages read-only, and the
  * next write to one of them changes the ctime. A file with the same entry in a later listing
  * therefore still has the content that the pass has read. Every other file is in doubt.
+ *
+ * A listing of many files takes too long for a pause. So a live pass over such data also starts a
+ * watch, and the last pass asks that watch.
  */
-import { Buffer } from "node:buffer";
 import { hash as digest } from "node:crypto";
 import { basename } from "node:path";
 import { MAX_FRAME_BYTES } from "./channel.ts";
-import { flush } from "./folders.ts";
-import { mountOf, mountsInside, readMounts } from "./mounts.ts";
-import { isWorkName } from "./work_names.ts";
+import { bytePath, isWithin } from "./reading/byte_paths.ts";
+import type { BytePath } from "./reading/byte_paths.ts";
+import { flushAll, MARGIN_MS, notifies, provesByTime } from "./reading/file_systems.ts";
+import { LinkedFiles } from "./reading/hard_links.ts";
+import type { Link } from "./reading/hard_links.ts";
+import { walk } from "./reading/walk.ts";
+import type { Entry } from "./reading/walk.ts";
+import { Watch } from "./reading/watch.ts";
+import type { Changes } from "./reading/watch.ts";
 
-/** File systems on which the proof holds. On tmpfs, for example, a mapped write changes no time. */
-const PROVING = /^(ext[234]|xfs|btrfs|f2fs)$/;
-/** A newer ctime proves nothing: timestamps are coarse, and a write sets them before its data. */
-const MARGIN_MS = 2_000;
 /** Bounds of the listings in memory. A file takes 8 bytes. Without its listing, a pass reads all. */
 const [MAX_LISTINGS, MAX_FILES, MAX_PER_FOLDER] = [1_000, 4_000_000, 16];
 
+/** Paths begin with `./`. Otherwise rsync would take a name with `#` or `;` for a comment. */
 export interface Look {
-  /** The paths in doubt, each ended by a zero byte. Undefined if all files are in doubt. */
-  readonly doubts: Uint8Array | undefined;
+  /** The paths in doubt. Undefined if all files are in doubt. */
+  readonly doubts: readonly BytePath[] | undefined;
+  /**
+   * Set if a watch has answered. The copy is exact once these paths are deleted and the doubts are
+   * copied. The doubts then have `.` if anything has changed.
+   */
+  readonly removed?: readonly BytePath[] | undefined;
+  readonly links: readonly Link[];
   /** Names this listing for a later look. Empty if it proves nothing. */
   readonly listing: string;
-  /** Absent if not all files could be listed. */
+  /** Set if this live pass must leave the copy exact, apart from the changes during the pass. */
+  readonly isWatched: boolean;
+  /** Absent if not all files were listed. `diskBytes` leaves out the files of earlier parts. */
   readonly totals?: { readonly files: number; readonly bytes: number; readonly diskBytes: number };
   readonly holes: boolean;
 }
 
-export class Listings {
-  /** Sorted hashes of entries by the listing's name, least recently used first. */
-  readonly #kept = new Map<string, { readonly path: string; readonly hashes: Float64Array }>();
+export interface Looked {
+  readonly looks: readonly Look[];
+  /** Whether the watched parts are still as they were at the last look. */
+  readonly isStill: () => Promise<boolean>;
+}
 
-  /**
-   * Finds the files at `path` that may differ from the listing `base`. A look that `isLive`, while
-   * programs write, makes a new listing. The last look of a transfer needs none, and does not flush.
-   */
-  async look(path: string, base: string, isLive: boolean, signal: AbortSignal): Promise<Look> {
-    const known = this.#use(base, path);
-    const settledMs = Date.now() - MARGIN_MS;
-    const hashes: number[] = [];
-    const doubts: string[] = [];
+/** A folder or file, and the listing that its copy was last compared with. */
+interface Listed {
+  readonly path: string;
+  readonly base: string;
+}
+
+interface Looking {
+  /** Whether programs keep writing. Only such a look makes new listings, and flushes. */
+  readonly isLive: boolean;
+  readonly mayWatch: boolean;
+  readonly signal: AbortSignal;
+}
+
+interface Kept {
+  readonly path: string;
+  /** Sorted hashes of the entries. */
+  readonly hashes: Float64Array;
+  readonly watch: Watch | undefined;
+}
+
+/** A look before the hard links of all parts are known. */
+type Draft = Omit<Look, "doubts" | "links"> & { readonly doubts: Set<BytePath> | undefined };
+/** Notes a name of a file, and returns whether the file has an earlier name. */
+type AddName = (entry: Entry, path: BytePath) => boolean;
+
+export class Listings {
+  /** By the listing's name, least recently used first. */
+  readonly #kept = new Map<string, Kept>();
+
+  /** Finds what may differ from the copies. Call {@link release} after a last or a failed pass. */
+  async look(parts: readonly Listed[], looking: Looking): Promise<Looked> {
+    const { isLive, mayWatch, signal } = looking;
+    const bases = parts.map((part) => this.#use(part));
+    const earlier = bases.find((base) => base?.watch)?.watch;
+    const changes = mayWatch ? await earlier?.changes(signal) : undefined;
+    if (isLive) this.release(parts.map(({ base }) => base));
+    const folders = parts.map(({ path }) => path)
+      .filter((path) => Deno.statSync(path).isDirectory && notifies(path));
+    const watch = isLive && mayWatch ? await Watch.maybeStart(folders, signal) : undefined;
+    const [files, drafts] = [new LinkedFiles(), [] as Draft[]];
+    try {
+      for (const [part, { path }] of parts.entries()) {
+        const addName: AddName = (entry, path) => files.add(entry, { part, path });
+        const [base, own] = [bases[part], watch?.paths.includes(path) ? watch : undefined];
+        const isKnown = changes && !isLive && base?.watch === earlier;
+        drafts.push(
+          isKnown && changesIn(path, changes, addName) ||
+            await this.#list(path, { base, changes, watch: own, addName }, looking),
+        );
+      }
+    } catch (error) {
+      watch?.close();
+      throw error;
+    }
+    const isStill = async () =>
+      !changes || textOf(await earlier!.changes(signal)) === textOf(changes);
+    return { looks: withLinks(drafts, files, isLive), isStill };
+  }
+
+  /** Ends the watches of these listings. The listings stay valid. */
+  release(listings: readonly string[]): void {
+    for (const listing of listings) this.#kept.get(listing)?.watch?.close();
+  }
+
+  async #list(
+    path: string,
+    { base, changes, watch, addName }: {
+      base: Kept | undefined;
+      changes: Changes | undefined;
+      watch: Watch | undefined;
+      addName: AddName;
+    },
+    { isLive, signal }: Looking,
+  ): Promise<Draft> {
+    const [root, proves, settledMs] = [bytePath(path), provesByTime(path), Date.now() - MARGIN_MS];
+    const known = proves ? base?.hashes : undefined;
+    const makesProof = isLive && proves;
+    const [hashes, doubts] = [[] as number[], new Set<BytePath>()];
     const totals = { files: 0, bytes: 0, diskBytes: 0 };
     let [holes, doubtBytes] = [false, 0];
-    const single = new TextEncoder().encode(basename(path));
-    const isWhole = await eachFile(path, signal, (line) => {
-      const [ctime, size, blocks, type] = line.split(" ", 4);
-      const name = line.slice(line.indexOf("/") + 1) || String.fromCharCode(...single);
-      if (name.split("/").some(isWorkName)) return;
-      totals.files++;
-      totals.bytes += Number(size);
-      totals.diskBytes += 512 * Number(blocks);
-      holes ||= type === "f" && 512 * Number(blocks) < Number(size);
-      // The number of blocks changes when the file system writes the file out.
-      const hash = hashOf(`${ctime} ${size} ${line.slice(line.indexOf(":"))}`);
-      if (isLive && 1_000 * Number(ctime) < settledMs) hashes.push(hash);
-      if (known && has(known, hash)) return;
-      doubtBytes += name.length + 3;
-      // Without the leading `./`, rsync would take a name with `#` or `;` for a comment.
-      if (known && doubtBytes <= MAX_FRAME_BYTES) doubts.push(`./${name}\0`);
+    const isWhole = await walk([root], { signal }, (entry) => {
+      const { type, ctime, size, id } = entry;
+      if (entry.path === root && type === "d") return;
+      const name = `./${entry.path.slice(root.length + 1) || basename(root)}`;
+      if (type !== "d") {
+        totals.files++;
+        totals.bytes += size;
+        if (!addName(entry, name)) totals.diskBytes += entry.diskBytes;
+      }
+      holes ||= hasHoles(entry);
+      const hash = hashOf(`${ctime} ${size} ${id} ${name}`);
+      if (makesProof && 1_000 * Number(ctime) < settledMs) hashes.push(hash);
+      // A file keeps its entry if its folder was renamed and is back, but the pass has missed it.
+      if (known && has(known, hash) && !changes?.entries.has(entry.path)) return;
+      doubtBytes += name.length + 1;
+      if (known && doubtBytes <= MAX_FRAME_BYTES) doubts.add(name);
     });
     const isListed = known && doubtBytes <= MAX_FRAME_BYTES && (isWhole || isLive);
-    const makesProof = isLive && proves(path);
-    if (makesProof && doubtBytes > 0) await flush(path);
+    if (!isWhole) watch?.close();
+    if (makesProof && doubtBytes > 0) await flushAll([path]);
+    const kept = { path, hashes: Float64Array.from(hashes).sort(), watch };
     return {
-      doubts: isListed ? Buffer.from(doubts.join(""), "latin1") : undefined,
-      listing: makesProof ? this.#keep(path, Float64Array.from(hashes).sort()) : "",
+      doubts: isListed ? doubts : undefined,
+      listing: makesProof || watch ? this.#keep(kept) : "",
+      isWatched: watch !== undefined,
       ...(isWhole ? { totals } : {}),
       holes: holes || !isWhole,
     };
   }
 
-  #use(listing: string, path: string): Float64Array | undefined {
-    const found = this.#kept.get(listing);
-    if (found?.path !== path || !proves(path)) return undefined;
-    this.#kept.delete(listing);
-    this.#kept.set(listing, found);
-    return found.hashes;
+  #use({ path, base }: Listed): Kept | undefined {
+    const found = this.#kept.get(base);
+    if (found?.path !== path) return undefined;
+    this.#kept.delete(base);
+    this.#kept.set(base, found);
+    return found;
   }
 
-  #keep(path: string, hashes: Float64Array): string {
-    const same = [...this.#kept].filter(([, kept]) => kept.path === path);
-    if (same.length >= MAX_PER_FOLDER) this.#kept.delete(same[0]![0]);
+  #keep(added: Kept): string {
+    const same = [...this.#kept].filter(([, kept]) => kept.path === added.path);
+    if (same.length >= MAX_PER_FOLDER) this.#forget(same[0]![0]);
     let files = [...this.#kept.values()].reduce((sum, kept) => sum + kept.hashes.length, 0);
     for (const [listing, kept] of this.#kept) {
       if (files <= MAX_FILES && this.#kept.size < MAX_LISTINGS) break;
       // The newest listing of another folder may be needed for a freeze that is about to begin.
-      if (kept.path !== path && this.#kept.size <= MAX_PER_FOLDER) continue;
+      if (kept.path !== added.path && this.#kept.size <= MAX_PER_FOLDER) continue;
       files -= kept.hashes.length;
-      this.#kept.delete(listing);
+      this.#forget(listing);
     }
     const listing = crypto.randomUUID();
-    this.#kept.set(listing, { path, hashes });
+    this.#kept.set(listing, added);
     return listing;
   }
-}
 
-function proves(path: string): boolean {
-  const mounts = readMounts();
-  return PROVING.test(mountOf(mounts, path).type) && mountsInside(mounts, path).length === 0;
-}
-
-/**
- * Calls `take` with `CTIME SIZE BLOCKS TYPE :DEVICE:INODE/PATH` for all but folders. Each character
- * is one byte, because names need not be UTF-8. Returns false if files were left out.
- */
-async function eachFile(
-  path: string,
-  signal: AbortSignal,
-  take: (line: string) => void,
-): Promise<boolean> {
-  const format = "%C@ %s %b %y :%D:%i/%P\\0";
-  const find = new Deno.Command("find", {
-    args: [path, "-ignore_readdir_race", "!", "-type", "d", "-printf", format],
-    env: { LC_ALL: "C" },
-    stdout: "piped",
-    stderr: "null",
-    signal,
-  }).spawn();
-  let rest = "";
-  for await (const bytes of find.stdout) {
-    const lines = (rest + Buffer.from(bytes).toString("latin1")).split("\0");
-    rest = lines.pop()!;
-    lines.forEach(take);
+  #forget(listing: string): void {
+    this.release([listing]);
+    this.#kept.delete(listing);
   }
-  const { success } = await find.status;
-  signal.throwIfAborted();
-  return success;
+}
+
+const hasHoles = ({ type, diskBytes, size }: Entry): boolean => type === "f" && diskBytes < size;
+
+const fitsFrame = (paths: ReadonlySet<BytePath>): boolean =>
+  paths.values().reduce((bytes, path) => bytes + path.length + 1, 0) <= MAX_FRAME_BYTES;
+
+const textOf = (changes: Changes | undefined): string | undefined =>
+  changes &&
+  changes.entries.values().map(({ path, id, ctime, size }) => `${id} ${ctime} ${size} ${path}`)
+    .toArray().concat(changes.tops).sort().join("\0");
+
+/** Returns undefined if the part as a whole, or too much of it, has changed. */
+function changesIn(
+  path: string,
+  { tops, entries, folders }: Changes,
+  addName: AddName,
+): Draft | undefined {
+  const root = bytePath(path);
+  const nameOf = (path: BytePath) => `.${path.slice(root.length)}`;
+  const namesOf = (paths: readonly BytePath[]) =>
+    paths.filter((path) => isWithin(path, root)).map(nameOf);
+  const doubts = new Set(namesOf([...folders, ...entries.keys()]));
+  if (tops.some((top) => isWithin(root, top)) || !fitsFrame(doubts)) return undefined;
+  const own = [...entries.values()].filter(({ path }) => isWithin(path, root));
+  for (const entry of own) addName(entry, nameOf(entry.path));
+  // A plain file stays until it is replaced, so that rsync can send only its changed blocks.
+  const removed = namesOf(tops.filter((top) => entries.get(top)?.type !== "f"));
+  return { doubts, removed, listing: "", isWatched: false, holes: own.some(hasHoles) };
+}
+
+function withLinks(drafts: readonly Draft[], files: LinkedFiles, isLive: boolean): Look[] {
+  // To replace only some names of a file would split it.
+  for (const names of files.all()) {
+    if (!names.some(({ part, path }) => drafts[part]!.doubts?.has(path) ?? true)) continue;
+    for (const { part, path } of names) drafts[part]!.doubts?.add(path);
+  }
+  return drafts.map(({ doubts, ...draft }, part) => ({
+    ...draft,
+    doubts: doubts && fitsFrame(doubts) ? [...doubts] : undefined,
+    links: files.linksOf(part).filter(({ path }) => isLive || (doubts?.has(path) ?? true)),
+  }));
 }
 
 /** 48 bits of SHA-1. A changed file among a million looks unchanged once in 280 million times. */

@@ -1,14 +1,25 @@
 /** Exact copies of folders on the same node. */
 import { exists } from "./folders.ts";
 import { Listings } from "./listings.ts";
-import { bytePath, packed, unpacked } from "./reading/byte_paths.ts";
+import type { Look } from "./listings.ts";
+import { bytePath } from "./reading/byte_paths.ts";
+import { cloneAll, cloneFiles } from "./reading/clones.ts";
 import { ensureLinks, LinkedFiles } from "./reading/hard_links.ts";
+import { updateTree } from "./reading/update_tree.ts";
 import { walk } from "./reading/walk.ts";
 import { copyFolder } from "./rsync.ts";
+import type { Selection } from "./rsync.ts";
 
 interface Mirrored {
   readonly from: string;
   readonly to: string;
+  /** Set if the file system can clone the files, so that the copy needs no room for them. */
+  readonly clones?: boolean;
+}
+
+interface Passing {
+  readonly isLive: boolean;
+  readonly signal: AbortSignal;
 }
 
 export class Mirrors {
@@ -21,31 +32,68 @@ export class Mirrors {
    * nothing may write. Every pass must name the same folders in the same order.
    * @throws FleetError unavailable, with `DISK_FULL` in the message if the disk is full
    */
-  async pass(
-    parts: readonly Mirrored[],
-    { isLive, signal }: { readonly isLive: boolean; readonly signal: AbortSignal },
-  ): Promise<void> {
-    const files = await linkedFiles(parts, signal);
-    for (const [i, { from, to }] of parts.entries()) {
-      const [isNew, base] = [!exists(to), this.#bases.get(to) ?? ""];
-      if (isLive && !isNew && base === "") continue;
-      const { doubts, listing, holes } = await this.#listings
-        .look(from, isNew ? "" : base, isLive, signal);
-      this.#bases.delete(to);
-      const linked = await ensureLinks(to, parts.map(({ to }) => to), files.linksOf(i), signal);
-      const only = doubts && packed(unpacked(doubts).filter((path) => !linked.has(path)));
-      if (only?.length) await copyFolder(from, to, { only, holes, signal });
-      if (!doubts || !isLive) {
-        await copyFolder(from, to, { checksum: !doubts && !isNew, holes, signal });
+  async pass(parts: readonly Mirrored[], passing: Passing): Promise<void> {
+    const listed = parts.map(({ from, to }) => ({
+      path: from,
+      base: exists(to) && this.#bases.get(to) || "",
+    }));
+    // A second clone would take as long as the first.
+    if (passing.isLive && parts.every(({ clones }, i) => clones && listed[i]!.base !== "")) return;
+    const { looks } = await this.#listings.look(listed, { ...passing, mayWatch: true });
+    for (const { to } of parts) this.forget(to);
+    try {
+      for (const [i, part] of parts.entries()) {
+        await mirror(part, looks[i]!, {
+          ...passing,
+          earlier: parts.slice(0, i).map(({ to }) => to),
+        });
       }
-      if (listing !== "") this.#bases.set(to, listing);
+    } catch (error) {
+      this.#listings.release(looks.map(({ listing }) => listing));
+      throw error;
+    }
+    const hasNewClones = parts.some(({ clones }, i) => clones && !looks[i]!.removed);
+    if (!passing.isLive && hasNewClones) await linkParts(parts, passing.signal);
+    for (const [i, { listing }] of looks.entries()) {
+      if (listing !== "") this.#bases.set(parts[i]!.to, listing);
     }
   }
 
   /** Must be called when a copy is finished, changed or deleted. */
   forget(to: string): void {
+    this.#listings.release([this.#bases.get(to) ?? ""]);
     this.#bases.delete(to);
   }
+}
+
+async function mirror(
+  part: Mirrored,
+  look: Look,
+  { isLive, earlier, signal }: Passing & { readonly earlier: readonly string[] },
+): Promise<void> {
+  const { from, to, clones } = part;
+  const run = async (selection: Selection) => {
+    const isCloned = !!clones && !!selection.only && await cloneFiles(part, selection.only, signal);
+    await copyFolder(from, to, { ...selection, isCloned, holes: look.holes, signal });
+  };
+  const update = {
+    tree: to,
+    earlier,
+    isNew: !exists(to),
+    sharesFiles: false,
+    isLast: !isLive,
+    run,
+    signal,
+  };
+  if (clones && !look.removed) {
+    // cp is not confined, and a running container could lead it out of the folder by a link. A
+    // watch reports that, and the last pass replaces those files. Without a watch it replaces all.
+    if (isLive && !look.isWatched) return await Deno.mkdir(to, { recursive: true, mode: 0o700 });
+    await cloneAll(part, signal);
+    return await updateTree({ ...look, doubts: undefined }, { ...update, isNew: true });
+  }
+  // Without a proof of what has changed, a second pass would only repeat the last one's work.
+  if (!isLive || update.isNew || look.listing !== "") await updateTree(look, update);
 }
 
 /** Restores the hard links between copies that were made one by one. Nothing may write meanwhile. */

@@ -1,10 +1,17 @@
 import assert from "node:assert/strict";
 import { needing } from "../../../../tests/support/needs.ts";
-import { describeTree, withFolder } from "../../../../tests/support/changing_trees.ts";
+import {
+  CHANGE_LIBRARY,
+  describeTree,
+  FILL_LIBRARY,
+  mapLibrary,
+  withFolder,
+} from "../../../../tests/support/changing_trees.ts";
+import { disk } from "../../../adapters/health/machine.ts";
 import { linkParts, Mirrors } from "./mirror.ts";
 import { DISK_FULL } from "./space.ts";
 
-const { test } = needing("mount rights", "rsync", "python3");
+const { test } = needing("mount rights", "rsync", "python3", "mkfs.xfs");
 const { signal } = new AbortController();
 
 const partsIn = (root: string) =>
@@ -42,4 +49,43 @@ test("a copy leaves out work folders, and can lie in one inside the data", () =>
     const [mirrors, parts] = [new Mirrors(), [{ from: root, to: `${root}/.fleet-work-1/copy` }]];
     for (const isLive of [true, true, false]) await mirrors.pass(parts, { isLive, signal });
     assert.equal((await sh("cd .fleet-work-1/copy; find . | xargs")).trim(), ". ./x ./x/f");
+  }));
+
+const DISKS = {
+  "the disk": "",
+  tmpfs: "mount -t tmpfs none disk",
+  "XFS with clones": "truncate -s 400M image; mkfs.xfs -q image; mount -o loop image disk",
+};
+
+for (const [title, mount] of Object.entries(DISKS)) {
+  test(`on ${title}, the last pass over many files copies all changes and visits nothing else`, () =>
+    withFolder(async (outer, sh) => {
+      const [root, clones] = [`${outer}/disk`, title.endsWith("clones")];
+      await sh(`mkdir disk\n${mount}\ncd disk; mkdir data copy; cd data; ${FILL_LIBRARY}
+        head -c 30M /dev/urandom >b/db/large; sync -f .`);
+      const { free } = disk(root);
+      await using mapper = mapLibrary(`${root}/data`);
+      const [mirrors, parts] = [new Mirrors(), partsIn(root).map((part) => ({ ...part, clones }))];
+      await mapper.write("1st");
+      await mirrors.pass(parts, { isLive: true, signal });
+      await sh("cd disk/data/a/still; rm 2 3; mkdir 3");
+      if (!clones) await mirrors.pass(parts, { isLive: true, signal });
+      await mapper.write("end");
+      await sh(`cd disk/data; ${CHANGE_LIBRARY}; echo 1<>b/db/large; chown 9 ../copy/a/still/1`);
+      await mirrors.pass(parts, { isLive: false, signal });
+      assert.equal(Deno.statSync(`${root}/copy/a/still/1`).uid, 9);
+      await sh("chown 0 disk/copy/a/still/1");
+      await assertExact(root);
+      if (clones) assert.ok(free - disk(root).free < 20e6);
+    }));
+}
+
+test("a mount that appears in many files is copied, although no watch reports it", () =>
+  withFolder(async (root, sh) => {
+    await sh(`mkdir data copy; mount -t tmpfs none copy; cd data; ${FILL_LIBRARY}`);
+    const mirrors = new Mirrors();
+    await mirrors.pass(partsIn(root), { isLive: true, signal });
+    await sh(`cd data; ${CHANGE_LIBRARY}; mount -t tmpfs none b/db; echo new >b/db/f`);
+    await mirrors.pass(partsIn(root), { isLive: false, signal });
+    await assertExact(root);
   }));

@@ -6,10 +6,15 @@ import type { Infer } from "../../../model/json.ts";
 import type { Channel } from "./channel.ts";
 import { connectWithTicket } from "./door.ts";
 import { exists, removeTree } from "./folders.ts";
+import type { Look } from "./listings.ts";
 import { SINGLE_FILE } from "./own_folder.ts";
+import { bytePath, unpacked } from "./reading/byte_paths.ts";
+import { MAX_NAMES } from "./reading/hard_links.ts";
+import { updateTree } from "./reading/update_tree.ts";
+import { walk } from "./reading/walk.ts";
 import { receiveFolder } from "./rsync.ts";
 import type { Receiving } from "./rsync.ts";
-import { Offered, Part, Verdict } from "./transfer_messages.ts";
+import { Batch, BATCH_ENTRIES, Offered, Part, Verdict } from "./transfer_messages.ts";
 
 /** How long the target waits for the source's reason after rsync has failed. */
 const VERDICT_MS = 1_000;
@@ -42,50 +47,79 @@ export interface Pulling {
  * @throws FleetError timeout if the containers were frozen for too long; unavailable
  */
 export async function pullData(pulling: Pulling, landings: readonly Landing[]): Promise<Part[]> {
-  const { channel, signal } = pulling;
-  await channel.send({ bases: landings.map(({ base }) => base) });
-  const parts: Part[] = [];
+  const { channel, isLast, verifies, signal } = pulling;
+  const mayWatch = !isLast || landings.every(({ place }) => exists(`${place}/next`));
+  await channel.send({ bases: landings.map(({ base }) => base), mayWatch, verifies });
+  const [parts, trees] = [[] as Part[], [] as string[]];
   for (const landing of landings) {
     const part = await expect(channel, Part, signal);
-    const doubts = part.doubts === "listed" ? await channel.receiveBytes(signal) : undefined;
-    if (!pulling.isLast) await landing.checkSpace(part.diskBytes);
-    await pullPart(pulling, landing, part, doubts);
+    const look = await receiveLook(pulling, part);
+    if (!isLast) await landing.checkSpace(part.diskBytes);
+    trees.push(await pullPart(pulling, landing, { look, isFile: part.isFile, earlier: trees }));
     await channel.send({ want: "next" });
     parts.push(part);
   }
   await expect(channel, Verdict, signal);
+  // The source has not counted watched files. A copy needs the counts, and its source has thawed.
+  for (const [i, part] of verifies ? [] : parts.entries()) {
+    if (part.facts.files !== undefined) continue;
+    parts[i] = { ...part, facts: { ...part.facts, ...await countsOf(trees[i]!, signal) } };
+  }
   return parts;
 }
 
+async function receiveLook({ channel, signal }: Pulling, part: Part): Promise<Look> {
+  const { listing, holes, isWatched = false, batches = 0 } = part;
+  const isListed = part.doubts === "listed" || part.doubts === "changes";
+  const doubts = isListed ? unpacked(await channel.receiveBytes(signal)) : [];
+  const received = [];
+  while (received.length < Math.min(batches, MAX_NAMES / BATCH_ENTRIES)) {
+    received.push(await expect(channel, Batch, signal));
+  }
+  const isExact = part.doubts === "changes" || part.doubts === "unchanged";
+  return {
+    ...{ listing, holes, isWatched },
+    doubts: part.doubts === "all" ? undefined : doubts,
+    removed: isExact ? received.flatMap(({ removed }) => removed) : undefined,
+    links: received.flatMap(({ links }) => links),
+  };
+}
+
+/** Returns the tree with the part's files. */
 async function pullPart(
   pulling: Pulling,
   { place, like }: Landing,
-  part: Part,
-  doubts: Uint8Array | undefined,
-): Promise<void> {
-  const { isLast, verifies } = pulling;
-  const inner = (tree: string) => part.isFile ? `${tree}/${SINGLE_FILE}` : tree;
+  { look, isFile, earlier }: { look: Look; isFile: boolean; earlier: readonly string[] },
+): Promise<string> {
+  const { isLast, verifies, signal } = pulling;
+  const inner = (tree: string) => isFile ? `${tree}/${SINGLE_FILE}` : tree;
   const [next, before] = [`${place}/next`, `${place}/before`];
-  const run = (options: Partial<Receiving>, likes: readonly string[] = []) =>
-    rsync(pulling, { folder: inner(next), like: likes.map(inner), holes: part.holes, ...options });
-  const isNew = !exists(next);
-  const likes = like === undefined ? [] : [like];
-  if (part.doubts === "all") {
-    // rsync sets the mode and the times of an equal file in place, which would change the copy that
-    // shares the file. It never does that to a file that it links into a new tree.
-    if (!isNew && like !== undefined) {
-      await removeTree(before);
-      await Deno.rename(next, before);
-      likes.unshift(before);
-    }
-    const mustProve = isLast || part.listing !== "";
-    await run({ checksum: mustProve && (!isNew || likes.length > 0) }, likes);
-  } else {
-    if (doubts) await run({ only: doubts }, isNew ? likes : []);
-    // Every file in doubt is now a file of its own, so the rest needs no comparison of contents.
-    if (isNew || isLast) await run({ onlyMissing: !isLast }, isNew ? likes : []);
+  const [tree, isNew, sharesFiles] = [inner(next), !exists(next), like !== undefined];
+  const likes = sharesFiles && (isNew || !look.doubts) ? [like!] : [];
+  // rsync sets the mode and the times of an equal file in place, which would change the copy that
+  // shares the file. It never does that to a file that it links into a new tree.
+  if (!look.doubts && !isNew && sharesFiles) {
+    await removeTree(before);
+    await Deno.rename(next, before);
+    likes.unshift(before);
   }
-  if (verifies && !part.isFile) await run({ compare: true });
+  const run = (options: Partial<Receiving>) =>
+    rsync(pulling, { folder: tree, like: likes.map(inner), holes: look.holes, ...options });
+  await updateTree(look, { tree, earlier, isNew, sharesFiles, isLast, run, signal });
+  if (verifies && !isFile && !look.removed) await run({ compare: true, like: [] });
+  return tree;
+}
+
+async function countsOf(
+  tree: string,
+  signal: AbortSignal,
+): Promise<{ files: number; bytes: number }> {
+  const counts = { files: 0, bytes: 0 };
+  await walk([bytePath(tree)], { only: ["!", "-type", "d"], signal }, ({ size }) => {
+    counts.files++;
+    counts.bytes += size;
+  });
+  return counts;
 }
 
 async function rsync(

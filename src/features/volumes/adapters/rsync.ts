@@ -2,7 +2,10 @@ import { basename, dirname } from "node:path";
 import { close, writeAll } from "../../../base/duplex.ts";
 import type { Duplex } from "../../../base/duplex.ts";
 import { connectedUser } from "../../../base/connected_user.ts";
+import { MeasuredCommand } from "../../../adapters/host/progress.ts";
 import { FleetError } from "../../../base/errors.ts";
+import { packed } from "./reading/byte_paths.ts";
+import type { BytePath } from "./reading/byte_paths.ts";
 import { relay, relayStream } from "./relay.ts";
 import { WORK_PATTERNS } from "./work_names.ts";
 
@@ -25,26 +28,41 @@ const OPTIONS = [
   "--partial",
   "--modify-window=-1",
 ];
-/** Replaces the files that are listed on standard input, whatever their size and time. */
+/** Copies the entries that are listed on standard input. */
 const ONLY_LISTED = [
   "--files-from=-",
   "--from0",
-  "--ignore-times",
   "--ignore-missing-args",
   "--force",
 ];
 
-export interface Receiving {
+/** What one run of rsync copies. By default it copies all that differs in size or time. */
+export interface Selection {
+  /** Compares the contents of files, not only their size and time. */
+  readonly checksum?: boolean;
+  /** Replaces only these paths, whatever their size and time, and deletes nothing. */
+  readonly only?: readonly BytePath[];
+  /** Set if the files of `only` have their contents already. */
+  readonly isCloned?: boolean;
+  /** Leaves the files alone that exist in the folder. */
+  readonly onlyMissing?: boolean;
+  /** Copies only the metadata of the folder itself. */
+  readonly onlyTop?: boolean;
+}
+
+const optionsOf = ({ checksum, only, isCloned, onlyMissing, onlyTop }: Selection): string[] => [
+  ...OPTIONS,
+  ...(only ? ONLY_LISTED : onlyTop ? ["--exclude=*"] : ["--delete"]),
+  ...(only && !isCloned ? ["--ignore-times"] : []),
+  ...(checksum ? ["--checksum"] : []),
+  ...(onlyMissing ? ["--ignore-existing"] : []),
+];
+
+export interface Receiving extends Selection {
   /** The destination folder, which becomes an exact copy of the sender's folder. */
   readonly folder: string;
   /** Reference folders on this node. Identical files in them are hard-linked, not transferred. */
   readonly like?: readonly string[];
-  /** Compares the contents of files, not only their size and time. */
-  readonly checksum?: boolean;
-  /** Replaces only these paths, each ended by a zero byte, and deletes nothing. */
-  readonly only?: Uint8Array;
-  /** Leaves the files alone that exist in the folder. */
-  readonly onlyMissing?: boolean;
   /** Set if the caller notices a lost sender. rsync may then be silent while it reads large files. */
   readonly isWatched?: boolean;
   /** Only compares the folders. The first difference is thrown as an error. */
@@ -67,15 +85,12 @@ export interface Receiving {
  */
 export async function receiveFolder(connection: Duplex, receiving: Receiving): Promise<void> {
   const { folder, like = [], only, compare = false, holes = true, onBytes, signal } = receiving;
-  const { checksum, onlyMissing, isWatched } = receiving;
+  const { checksum, isWatched } = receiving;
   await Deno.mkdir(folder, { recursive: true });
   const listener = Deno.listen({ hostname: LOOPBACK, port: 0 });
   const { port } = listener.addr as Deno.NetAddr;
   const child = start([
-    ...OPTIONS,
-    ...(only ? ONLY_LISTED : ["--delete"]),
-    ...(checksum ? ["--checksum"] : []),
-    ...(onlyMissing ? ["--ignore-existing"] : []),
+    ...optionsOf(receiving),
     ...(isWatched ? [] : [`--timeout=${checksum ? CHECKSUM_SILENCE_S : SILENCE_S}`]),
     ...(holes ? ["--sparse"] : []),
     ...(compare ? ["--dry-run", "--itemize-changes"] : []),
@@ -83,7 +98,7 @@ export async function receiveFolder(connection: Duplex, receiving: Receiving): P
     `rsync://${LOOPBACK}:${port}/data/`,
     `${folder}/`,
   ], signal);
-  if (only) ReadableStream.from([only]).pipeTo(child.stdin).catch(() => {});
+  if (only) ReadableStream.from([packed(only)]).pipeTo(child.stdin).catch(() => {});
   const [said, wrong] = [firstText(child.stdout), firstText(child.stderr)];
   // Ignore errors from `join`: rsync then fails too, and reports the reason.
   const joined = join(listener, connection, onBytes).catch(() => {});
@@ -183,21 +198,21 @@ export async function sendFolder(
 export async function copyFolder(
   from: string,
   to: string,
-  { only, checksum, holes, signal }: Pick<Receiving, "only" | "checksum" | "holes" | "signal">,
+  copying: Selection & Pick<Receiving, "holes" | "signal">,
 ): Promise<void> {
+  const { only, holes, signal } = copying;
   const settings = await Deno.makeTempFile({ prefix: "fleet-rsync-" });
   try {
     await Deno.writeTextFile(settings, settingsFor(false));
     const args = [
-      ...[...OPTIONS, "--whole-file", ...(only ? ONLY_LISTED : ["--delete"])],
-      ...[...(checksum ? ["--checksum"] : []), ...(holes ? ["--sparse"] : [])],
+      ...[...optionsOf(copying), "--whole-file", ...(holes ? ["--sparse"] : [])],
       ...["rsync://here/data/", `${to}/`],
     ];
     const child = start(args, signal, from, {
       RSYNC_CONNECT_PROG: 'exec rsync --server --daemon --config="$SETTINGS" .',
       SETTINGS: settings,
     });
-    if (only) ReadableStream.from([only]).pipeTo(child.stdin).catch(() => {});
+    if (only) ReadableStream.from([packed(only)]).pipeTo(child.stdin).catch(() => {});
     const [wrong] = await Promise.all([firstText(child.stderr), firstText(child.stdout)]);
     const { code } = await child.status;
     signal.throwIfAborted();
@@ -227,7 +242,7 @@ function start(
   cwd = "/",
   env: Readonly<Record<string, string>> = {},
 ): Deno.ChildProcess {
-  return new Deno.Command("rsync", {
+  return new MeasuredCommand("rsync", {
     args: [...args],
     cwd,
     clearEnv: true,

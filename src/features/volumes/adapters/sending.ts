@@ -1,20 +1,17 @@
 import { close } from "../../../base/duplex.ts";
 import type { Duplex } from "../../../base/duplex.ts";
-import { messageOf } from "../../../base/errors.ts";
+import { FleetError, messageOf } from "../../../base/errors.ts";
 import { decode } from "../../../model/json.ts";
 import { Channel } from "./channel.ts";
+import { birthsIn } from "./contents.ts";
 import type { VolumeDoor } from "./door.ts";
 import type { LocalVolume } from "./engine_volumes.ts";
-import { LOST_AND_FOUND } from "./folders.ts";
-import type { Listings } from "./listings.ts";
-import { birthOf } from "./local_data.ts";
+import type { Listings, Look } from "./listings.ts";
+import { packed } from "./reading/byte_paths.ts";
 import { parentsOf } from "./reading/parents.ts";
 import { sendFolder } from "./rsync.ts";
-import { Hello, Want } from "./transfer_messages.ts";
+import { BATCH_ENTRIES, Hello, Want } from "./transfer_messages.ts";
 import type { Part } from "./transfer_messages.ts";
-
-/** A folder with more entries at its top is not examined for their births. */
-const MAX_TOP_ENTRIES = 200;
 
 export interface Sending {
   readonly door: VolumeDoor;
@@ -33,47 +30,77 @@ export interface Sending {
 export async function sendData(connection: Duplex, sending: Sending): Promise<void> {
   const channel = new Channel(connection);
   let limit = channel.signal;
+  const { data, listings, isLive } = sending;
+  /** The listings whose watches no later pass needs. */
+  let spent: readonly string[] = [];
   try {
-    const { bases } = decode(Hello, await channel.receive(), "hello");
+    const { bases, mayWatch, verifies } = decode(Hello, await channel.receive(), "hello");
     await sending.quietly(async (signal) => {
       limit = signal;
-      for (const [i, data] of sending.data.entries()) {
-        await sendPart(channel, sending, { data, base: bases[i] ?? "" }, signal);
+      const parts = data.map(({ folder }, i) => ({ path: folder, base: bases[i] ?? "" }));
+      const { looks, isStill } = await listings.look(parts, {
+        isLive,
+        mayWatch: !!mayWatch,
+        signal,
+      });
+      spent = isLive ? looks.map(({ listing }) => listing) : bases;
+      for (const [i, found] of looks.entries()) {
+        const look = mayWatch === undefined ? { ...found, links: [] } : found;
+        await sendPart(channel, sending, { data: data[i]!, look }, signal);
+      }
+      if (verifies && !await isStill()) {
+        throw new FleetError(
+          "unavailable",
+          "the data has changed while it was copied: stop the program that writes to it",
+        );
       }
     }, channel.signal);
+    if (isLive) spent = [];
     await channel.send({ problem: "", isTooLong: false });
   } catch (error) {
     const isTooLong = limit.aborted && limit.reason?.name === "TimeoutError";
     await channel.send({ problem: messageOf(error), isTooLong });
   } finally {
+    listings.release(spent);
     // The target closes first. Otherwise a reset could discard the verdict.
     while (await channel.receiveBytes().then(() => true, () => false));
     channel.close();
   }
 }
 
+function kindOfDoubts({ doubts, removed }: Look): Part["doubts"] {
+  if (doubts === undefined) return "all";
+  if (removed) return doubts.length > 0 ? "changes" : "unchanged";
+  return doubts.length > 0 ? "listed" : "none";
+}
+
 async function sendPart(
   channel: Channel,
-  { door, listings, isLive }: Sending,
-  { data: { folder, labels }, base }: { data: LocalVolume; base: string },
+  { door, isLive }: Sending,
+  { data: { folder, labels }, look }: { data: LocalVolume; look: Look },
   signal: AbortSignal,
 ): Promise<void> {
-  const { doubts, listing, totals, holes } = await listings.look(folder, base, isLive, signal);
+  const { doubts, removed = [], links, listing, isWatched, totals, holes } = look;
+  const batches = Math.ceil(Math.max(links.length, removed.length) / BATCH_ENTRIES);
   const { diskBytes = 0, ...counts } = totals ?? {};
   const { isFile } = await Deno.stat(folder);
   const part: Part = {
-    doubts: doubts === undefined ? "all" : doubts.length > 0 ? "listed" : "none",
-    ...{ listing, isFile, holes, diskBytes },
+    doubts: kindOfDoubts(look),
+    ...{ listing, isWatched, batches, isFile, holes, diskBytes },
     facts: {
       labels,
       parents: parentsOf(folder),
       ...counts,
-      ...(isLive || isFile ? {} : birthsIn(folder)),
+      ...(isLive ? {} : await birthsIn(folder)),
     },
   };
   // Nothing waits for these writes, so that a target that does not read cannot prolong the freeze.
   void channel.send(part);
-  if (doubts?.length) void channel.sendBytes(doubts);
+  if (doubts?.length) void channel.sendBytes(packed(doubts));
+  for (let at = 0; at < batches * BATCH_ENTRIES; at += BATCH_ENTRIES) {
+    const end = at + BATCH_ENTRIES;
+    void channel.send({ links: links.slice(at, end), removed: removed.slice(at, end) });
+  }
   let wish = channel.receive(signal);
   while (decode(Want, await wish, "want").want === "rsync") {
     const ticket = door.admit((connection) =>
@@ -87,22 +114,4 @@ async function sendPart(
     void channel.send(ticket);
   }
   signal.throwIfAborted();
-}
-
-function birthsIn(folder: string): Pick<Part["facts"], "birth" | "firstBirth" | "lastBirth"> {
-  const birth = birthOf(Deno.statSync(folder));
-  if (birth === undefined) return {};
-  const births: string[] = [];
-  for (const { name } of Deno.readDirSync(folder)) {
-    if (name === LOST_AND_FOUND) continue;
-    if (births.length >= MAX_TOP_ENTRIES) return { birth };
-    try {
-      births.push(birthOf(Deno.lstatSync(`${folder}/${name}`)) ?? "");
-    } catch {
-      // The name is not UTF-8.
-      return { birth };
-    }
-  }
-  births.sort();
-  return births[0] ? { birth, firstBirth: births[0], lastBirth: births.at(-1)! } : { birth };
 }

@@ -1,4 +1,3 @@
-import { FleetError } from "../../../base/errors.ts";
 import { timeMs } from "../../../model/meta.ts";
 import { kinship } from "../../../model/volume_backup.ts";
 import type { KeepRules } from "../../../model/volume_backup.ts";
@@ -290,14 +289,6 @@ export class Snapshots {
         ...lossFields(losses, shortId(id)),
       };
     });
-  }
-
-  /** The volumes and folders in a snapshot. @throws FleetError not-found */
-  async parts(id: string, signal: AbortSignal): Promise<Part[]> {
-    const args = ["snapshots", "--no-lock", id];
-    const [found] = await this.#restic.json<Listed[] | null>(args, { signal }) ?? [];
-    if (found) return partsOf(found);
-    throw new FleetError("not-found", `the repository has no snapshot ${id}`);
   }
 
   /** The snapshots that have any of the tags. */

@@ -3,7 +3,7 @@
  *
  *     target: Hello                source: freezes the containers, if the pass is the last one
  *     for each name:
- *       source: Part, and then the paths in doubt if there are any
+ *       source: Part, and then the paths in doubt if there are any, and then `batches` times Batch
  *       target: Want "rsync"       source: Offered, with a ticket (any number of times)
  *       target: Want "next"
  *     source: thaws, and sends Verdict. It can also send a Verdict in place of any other message.
@@ -12,11 +12,20 @@ import { bool, int, labels, list, obj, oneOf, opt, str } from "../../../model/js
 import type { Infer } from "../../../model/json.ts";
 import { Parent } from "./reading/parents.ts";
 
-/** `bases` has, for each name, the listing that the target's data was last compared with. */
-export const Hello = obj({ bases: list(str) });
+export const Hello = obj({
+  /** For each name, the listing that the target's data was last compared with. */
+  bases: list(str),
+  /** Absent from a target of 0.3.0, which gets no batches and no answers of a watch. */
+  mayWatch: opt(bool),
+  /** Asks the source to fail the pass if watched parts change during it. */
+  verifies: opt(bool),
+});
 
+/** `unchanged` and `changes` are like `none` and `listed`, and come from a watch; see `Look`. */
 export const Part = obj({
-  doubts: oneOf(["none", "listed", "all"]),
+  doubts: oneOf(["none", "listed", "all", "unchanged", "changes"]),
+  isWatched: opt(bool),
+  batches: opt(int),
   listing: str,
   isFile: bool,
   holes: bool,
@@ -32,6 +41,14 @@ export const Part = obj({
   }),
 });
 export type Part = Infer<typeof Part>;
+
+/** Paths have one character for each byte. */
+export const Batch = obj({
+  links: list(obj({ path: str, part: int, first: str })),
+  removed: list(str),
+});
+/** This many of the longest paths fit into a frame. */
+export const BATCH_ENTRIES = 200;
 
 export const Want = obj({ want: oneOf(["rsync", "next"]) });
 export const Offered = obj({ port: int, ticket: str, certificate: str });

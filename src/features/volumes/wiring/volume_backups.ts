@@ -17,8 +17,6 @@ import type { NodeCalls } from "../../../roles/exchange/node_calls.ts";
 import type { Faults } from "../../../base/faults.ts";
 import type { Checkpoints } from "../adapters/checkpoints.ts";
 import { replaceStep } from "../adapters/replacements.ts";
-import { Restic } from "../adapters/restic.ts";
-import type { RepositoryAccess } from "../model/backup_repository.ts";
 
 /** Returns the reason why this node cannot back up volumes, if there is one. */
 export function backupSupport(): Pick<VolumeSupport, "BackupProblem"> {
@@ -33,7 +31,6 @@ export class OwnBackups {
   readonly #backups: NodeBackups;
   readonly #volumes: NodeVolumes;
   readonly #guard: DataGuard;
-  readonly #restic: (access: RepositoryAccess) => Restic;
   readonly #moments = new Moments();
 
   constructor(
@@ -44,7 +41,6 @@ export class OwnBackups {
     faults?: Faults,
   ) {
     this.#guard = guard;
-    this.#restic = (access) => new Restic(access, `${dataDir}/backups/cache`, faults);
     this.#volumes = volumes;
     this.#backups = new NodeBackups(engine, volumes, dataDir, faults);
   }
@@ -61,7 +57,7 @@ export class OwnBackups {
           this.#guard.checkUnused(request.parts.map(({ name }) => name));
         }
         return replaceStep(
-          { volumes: this.#volumes, checkpoints, restic: this.#restic },
+          { volumes: this.#volumes, checkpoints, restic: (access) => backups.restic(access) },
           step,
           request,
           signal,

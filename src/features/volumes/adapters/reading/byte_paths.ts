@@ -20,3 +20,6 @@ export function foldersAbove(path: BytePath): BytePath[] {
   }
   return folders;
 }
+
+export const isWithin = (path: BytePath, folder: BytePath): boolean =>
+  path === folder || path.startsWith(`${folder}/`);

@@ -1,12 +1,13 @@
 /** Hard links between parts, such as downloads and films. rsync only keeps those within one part. */
 import { dirname } from "node:path";
-import { bytePath, foldersAbove } from "./byte_paths.ts";
+import { advanced } from "../../../../adapters/host/progress.ts";
 import type { BytePath } from "./byte_paths.ts";
 import { FileCalls } from "./file_calls.ts";
+import { InsidePaths } from "./inside_paths.ts";
 import type { Entry } from "./walk.ts";
 
 /** A name takes about 300 bytes of memory. Further files are copied once for each part. */
-const MAX_NAMES = 500_000;
+export const MAX_NAMES = 500_000;
 
 /** The file at `path` is the file at `first` of an earlier part. Both paths begin with `./`. */
 export interface Link {
@@ -34,6 +35,11 @@ export class LinkedFiles {
     return known !== undefined;
   }
 
+  /** The names of each file. */
+  all(): Iterable<readonly Name[]> {
+    return this.#names.values();
+  }
+
   linksOf(part: number): Link[] {
     return this.#names.values().filter(([first]) => first!.part < part).flatMap((names) =>
       names.filter((name) => name.part === part)
@@ -56,12 +62,14 @@ export async function ensureLinks(
   if (links.length === 0) return made;
   await Deno.mkdir(tree, { recursive: true });
   using calls = new FileCalls();
+  const inside = new InsidePaths(calls);
   const spare = `.fleet-link-${crypto.randomUUID()}`;
   for (const { path, part, first } of links) {
     signal.throwIfAborted();
-    const from = earlier[part] && await pathInside(calls, earlier[part], first);
+    advanced();
+    const from = earlier[part] && await inside.join(earlier[part], first);
     const file = from && await calls.status(from);
-    const to = file && await pathInside(calls, tree, path, { makesFolders: true });
+    const to = file && await inside.join(tree, path, { makesFolders: true });
     if (!to) continue;
     if ((await calls.status(to))?.id === file.id) {
       made.add(path);
@@ -74,24 +82,4 @@ export async function ensureLinks(
     await calls.setMtime(dirname(to), folder.mtime);
   }
   return made;
-}
-
-/**
- * Joins a tree and a path that begins with `./`. The path and the tree's symbolic links can come
- * from another node, so the result is undefined unless only real folders lead to it.
- */
-export async function pathInside(
-  calls: FileCalls,
-  tree: string,
-  path: BytePath,
-  { makesFolders = false } = {},
-): Promise<BytePath | undefined> {
-  const [dot, ...names] = path.split("/");
-  if (dot !== "." || names.length === 0 || names.some((name) => /^\.{0,2}$/.test(name))) return;
-  const root = bytePath(tree);
-  for (const folder of foldersAbove(names.join("/")).reverse()) {
-    const found = await calls.status(`${root}/${folder}`);
-    if (!(found ? found.isFolder : makesFolders && await calls.mkdir(`${root}/${folder}`))) return;
-  }
-  return root + path.slice(1);
 }

@@ -26,8 +26,8 @@ interface Walking {
   readonly signal: AbortSignal;
 }
 
-/** The first test rules most names out. */
-const IS_WORK = ["-name", ".*", "(", "-false"]
+/** find's tests for a work folder. The first rules most names out. */
+export const IS_WORK: readonly string[] = ["-name", ".*", "(", "-false"]
   .concat(WORK_PATTERNS.flatMap((pattern) => ["-o", "-name", pattern]), ")");
 
 /**

@@ -1,0 +1,334 @@
+import { MeasuredCommand } from "../../../adapters/host/progress.ts";
+import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
+import type { Faults } from "../../../base/faults.ts";
+import { lossBetween } from "../core/losses.ts";
+import type { Content } from "../model/losses.ts";
+import type { CommandLabels } from "./container_commands.ts";
+import { contentOf } from "./contents.ts";
+import { Gate } from "./gate.ts";
+import type { Meet } from "./moments.ts";
+import type { NodeVolumes } from "./node_volumes.ts";
+import { isWithin } from "./reading/byte_paths.ts";
+import { flushAll } from "./reading/file_systems.ts";
+import { LivePasses } from "./reading/live_passes.ts";
+import { parentsOf } from "./reading/parents.ts";
+import { Patch } from "./reading/patch.ts";
+import { resticBackup, sourceOf, targetsOf } from "./reading/restic_backup.ts";
+import type { Outcome, Source } from "./reading/restic_backup.ts";
+import { IS_WORK } from "./reading/walk.ts";
+import { Restic } from "./restic.ts";
+import { taggedNode, tagsOf } from "./snapshot_tags.ts";
+import type { Origin } from "./snapshot_tags.ts";
+import { Snapshots } from "./snapshots.ts";
+
+/**
+ * Maximum number of preliminary backup passes, which run while tasks still use the data. No further
+ * preliminary pass starts once a pass takes less than {@link SHORT_PASS_MS}. Little data is then
+ * left for the final pass, during which the containers are frozen.
+ */
+const MAX_PASSES = 4;
+const SHORT_PASS_MS = 10_000;
+const NAMED_FILES = 3;
+
+export interface Backup extends Origin {
+  readonly name: string;
+  /** The other volumes and folders that go into the same snapshot. */
+  readonly others?: readonly string[];
+  /** The slots that use the data, by the data's name. */
+  readonly slots?: Readonly<Record<string, readonly string[]>>;
+  /** This node's name in the cluster, which can differ from its host name. */
+  readonly node?: string | undefined;
+  readonly labels: CommandLabels;
+  /** Set if the snapshot is one part of this stack's backup. */
+  readonly stack?: string | undefined;
+  /** Set if the containers must be frozen together with those of other nodes. */
+  readonly meet?: Meet;
+}
+
+export const dataOf = (
+  { name, others = [], slots = {} }: Backup,
+): { name: string; slots: readonly string[] }[] =>
+  [name, ...others].map((name) => ({
+    name,
+    slots: Object.hasOwn(slots, name) ? slots[name]! : [],
+  }));
+
+export const namesOf = ({ name, others = [] }: Backup): string[] => [name, ...others];
+
+/** One run of `restic backup`. */
+interface Run {
+  readonly source: Source;
+  readonly tags: readonly string[];
+  readonly parent: string;
+  readonly gate?: string;
+  readonly onError?: (line: string) => void;
+}
+
+/** The work on a final snapshot. */
+interface Final {
+  readonly backup: Backup;
+  readonly parent: string;
+  readonly signal: AbortSignal;
+  /** Set once a snapshot is being written to the repository. */
+  saving?: Promise<Outcome>;
+}
+
+export interface Saved {
+  readonly snapshot: string;
+  readonly bytes: number;
+  readonly added: number;
+  readonly pauseMs: number;
+}
+
+/**
+ * Forces restic to re-read all files that were modified after the file `mark` was created. File
+ * timestamps have a resolution of a few milliseconds, so a file that was written just after restic
+ * read it can look unchanged. `chmod u+` updates only the file's ctime, which is enough to make
+ * restic read it again.
+ */
+async function readAgain(folders: readonly string[], mark: string): Promise<void> {
+  const changed = ["-type", "f", "-cnewer", mark, "-exec", "chmod", "u+", "{}", "+"];
+  const args = [...folders, ...IS_WORK, "-prune", "-o", ...changed];
+  await new MeasuredCommand("find", { args, stderr: "null" }).output();
+}
+
+/** Makes the snapshots of this node's data. */
+export class Saver {
+  readonly #volumes: NodeVolumes;
+  readonly #folder: string;
+  readonly #cache: string;
+  readonly #faults: Faults | undefined;
+  /** Of each running backup, by its first name. */
+  readonly #passes = new Map<string, LivePasses>();
+
+  constructor(volumes: NodeVolumes, own: { folder: string; cache: string }, faults?: Faults) {
+    this.#volumes = volumes;
+    this.#folder = own.folder;
+    this.#cache = own.cache;
+    this.#faults = faults;
+  }
+
+  /** Takes preliminary snapshots, and returns the id of the last one. */
+  async readAhead(backup: Backup, signal: AbortSignal): Promise<string> {
+    const passes = this.#passes.get(backup.name) ?? new LivePasses();
+    this.#passes.set(backup.name, passes);
+    passes.parent = "";
+    for (let pass = 1; pass <= MAX_PASSES; pass++) {
+      const beganMs = performance.now();
+      await this.#whileInUse(backup, (source) => {
+        const run = { source, tags: tagsOf(backup, [], true), parent: passes.parent };
+        return passes.run(
+          source,
+          (onError) => this.#run(backup, { ...run, onError }, signal),
+          signal,
+        );
+      }, signal);
+      if (performance.now() - beganMs < SHORT_PASS_MS || await passes.isLittleLeft(signal)) break;
+    }
+    return passes.parent;
+  }
+
+  /** Forgets a backup that is saved, or has failed for good. */
+  end({ name }: Backup): void {
+    this.#passes.get(name)?.close();
+    this.#passes.delete(name);
+  }
+
+  /**
+   * Runs `work` on data that tasks use, and has the next restic run read all files again that
+   * changed meanwhile. A write to a memory-mapped file sets the file's time only if its page has
+   * been flushed since the last write, so the data is flushed first.
+   */
+  #whileInUse<T>(
+    backup: Backup,
+    work: (source: Source) => Promise<T>,
+    signal: AbortSignal,
+  ): Promise<T> {
+    return this.#volumes.readAll(namesOf(backup), "use", async (folders) => {
+      const mark = await Deno.makeTempFile({ dir: this.#folder, prefix: "pass-" });
+      try {
+        await flushAll(folders);
+        return await work(sourceOf(folders, backup.stack !== undefined));
+      } finally {
+        await readAgain(folders, mark);
+        await Deno.remove(mark).catch(() => {});
+      }
+    }, signal);
+  }
+
+  /** See `NodeBackups.save`. */
+  async save(
+    backup: Backup,
+    quiet: "freeze" | "unused",
+    parent: string,
+    signal: AbortSignal,
+  ): Promise<Saved> {
+    const final: Final = { backup, parent, signal };
+    try {
+      const pauseMs = quiet === "freeze"
+        ? await this.#saveFrozen(final)
+        : await this.#saveStopped(final);
+      const { saved, unread } = await final.saving!;
+      checkRead(unread);
+      // restic also counts its own lists of files, and a file that changed in each pass.
+      const added = saved.added + (this.#passes.get(backup.name)?.added ?? 0);
+      return { ...saved, added: Math.min(saved.bytes, added), pauseMs };
+    } catch (error) {
+      // Remove a snapshot that is incomplete or not of one moment. Otherwise the next restore would
+      // mistake it for the newest good snapshot.
+      const wrong = await final.saving?.catch(() => undefined);
+      // A part of a stack's backup is never offered without its record.
+      if (!wrong || backup.stack !== undefined) throw error;
+      const id = wrong.saved.snapshot.slice(0, 8);
+      const snapshots = new Snapshots(this.#restic(backup), backup.access);
+      await snapshots.discard(id, this.#folder).catch((cause) => {
+        this.#faults?.note("backup-unsound", id);
+        const wayOut = `its snapshot must not be restored, so remove it: restic forget ${id}`;
+        throw new FleetError(kindOf(error), `${messageOf(error)}; ${wayOut}`, { cause });
+      });
+      throw error;
+    }
+  }
+
+  #saveStopped(final: Final): Promise<number> {
+    const { backup, parent, signal } = final;
+    return this.#volumes.readAll(namesOf(backup), "unused", async (folders) => {
+      const source = sourceOf(folders, backup.stack !== undefined);
+      const { tags } = await describe(backup, source, signal);
+      await (final.saving = this.#run(backup, { source, tags, parent }, signal));
+      return 0;
+    }, signal);
+  }
+
+  /** Saves the data while the containers are frozen, and returns the length of the pause. */
+  async #saveFrozen(final: Final): Promise<number> {
+    const { backup, parent, signal } = final;
+    try {
+      return await this.#whileInUse(backup, async (source) => {
+        const watch = this.#passes.get(backup.name)?.takeWatch(parent, source.folders);
+        const own = { access: backup.access, cache: this.#cache, folder: this.#folder };
+        await using patch = watch &&
+          await Patch.prepare({ ...own, source, parent, watch }, signal).catch(() => undefined);
+        return await (patch
+          ? this.#saveChanges(final, source, patch)
+          : this.#saveAll(final, source));
+      }, signal);
+    } catch (error) {
+      if (signal.aborted || kindOf(error) !== "timeout") throw error;
+      throw new FleetError(
+        "conflict",
+        `its containers were frozen for the longest time allowed, but the backup was not finished; label the service io.fleet.backup.stop=true to have its tasks stopped instead`,
+      );
+    }
+  }
+
+  async #saveChanges(final: Final, source: Source, patch: Patch): Promise<number> {
+    const { backup, parent, signal } = final;
+    const { result: captured, pauseMs } = await this.#inFreeze(
+      final,
+      (frozen) =>
+        patch.capture(frozen).catch(async () => {
+          const { tags } = await describe(backup, source, frozen);
+          await (final.saving = this.#run(backup, { source, tags, parent }, frozen));
+        }),
+    );
+    if (!captured) return pauseMs;
+    checkRead(captured.unread);
+    const { tags } = await describe(backup, source, signal);
+    const { saved, isSound } = await patch.store(captured, tags, signal);
+    final.saving = Promise.resolve({ saved, unread: [] });
+    if (isSound) return pauseMs;
+    throw new FleetError(
+      "conflict",
+      "a snapshot that the backup builds on was removed meanwhile: back up again",
+    );
+  }
+
+  /** restic can take seconds to open the repository, so the freeze begins only after that. */
+  async #saveAll(final: Final, source: Source): Promise<number> {
+    const { backup, parent } = final;
+    const { tags, total } = await describe(backup, source, final.signal);
+    const [stop, gate] = [new AbortController(), await Gate.make(this.#folder)];
+    try {
+      const signal = AbortSignal.any([final.signal, stop.signal]);
+      const saving = final.saving = this.#run(
+        backup,
+        { source, tags, parent, gate: gate.path },
+        signal,
+      );
+      await Promise.race([gate.reached, saving]);
+      const { pauseMs } = await this.#inFreeze(final, (frozen) => {
+        frozen.addEventListener("abort", () => stop.abort(frozen.reason), { once: true });
+        return Promise.all([gate.open(), saving]);
+      });
+      const { saved: { bytes }, files = 0, unread } = await saving;
+      if (unread.length > 0 || !lossBetween(total, { bytes, files })) return pauseMs;
+      // The tags would call an emptied snapshot good.
+      throw new FleetError("unavailable", "most of the data was deleted meanwhile: try again");
+    } catch (error) {
+      stop.abort(error);
+      throw error;
+    } finally {
+      await gate.open();
+    }
+  }
+
+  /** Runs `read` at the moment of all nodes. */
+  async #inFreeze<T>(
+    { backup, signal }: Final,
+    read: (frozen: AbortSignal) => Promise<T>,
+  ): Promise<{ result: T; pauseMs: number }> {
+    await backup.meet?.("ready", signal);
+    const beganMs = performance.now();
+    return await this.#volumes.readAll(namesOf(backup), "freeze", async (_, frozen) => {
+      const [result] = await Promise.all([read(frozen), backup.meet?.("frozen", frozen)]);
+      // If there is no container to freeze, `readAll` passes `signal` through as `frozen`.
+      // Nothing was paused in that case.
+      return { result, pauseMs: frozen === signal ? 0 : Math.round(performance.now() - beganMs) };
+    }, signal);
+  }
+
+  #run(
+    backup: Backup,
+    { source, tags, parent, gate, ...more }: Run,
+    signal: AbortSignal,
+  ): Promise<Outcome> {
+    const { name, stack, node } = backup;
+    // Older versions take the host for a volume's name, so a part's host must not be one.
+    const host = stack === undefined ? name : `${stack}@${taggedNode(node)}`;
+    const args = ["--host", host, ...tags.flatMap((tag) => ["--tag", tag])];
+    if (parent !== "") args.push("--parent", parent);
+    if (gate !== undefined) args.push("--exclude-file", gate);
+    args.push("--", ...targetsOf(source));
+    return resticBackup(this.#restic(backup), source, { ...more, args, signal });
+  }
+
+  #restic({ access }: Backup): Restic {
+    return new Restic(access, this.#cache, this.#faults);
+  }
+}
+
+/** The tags of a final snapshot, and the sum of the files that they count. */
+async function describe(
+  backup: Backup,
+  { folders }: Source,
+  signal: AbortSignal,
+): Promise<{ tags: string[]; total: Content }> {
+  const parts = [];
+  const total = { bytes: 0, files: 0 };
+  for (const [i, data] of dataOf(backup).entries()) {
+    const path = folders[i]!;
+    const content = await contentOf(path, signal);
+    parts.push({ ...data, path, parents: parentsOf(path), content });
+    if (folders.some((other, k) => other === path ? k < i : isWithin(path, other))) continue;
+    total.bytes += content.bytes ?? 0;
+    total.files += content.files ?? 0;
+  }
+  return { tags: tagsOf(backup, parts, false), total };
+}
+
+function checkRead(unread: readonly string[]): void {
+  if (unread.length === 0) return;
+  const named = unread.slice(0, NAMED_FILES).join(", ");
+  throw new FleetError("invalid", `these files could not be read: ${named}`);
+}
