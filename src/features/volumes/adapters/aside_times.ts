@@ -2,6 +2,7 @@ import { checkAsideMounts } from "./aside.ts";
 import { listLeftovers } from "./leftovers.ts";
 import type { Leftover } from "./leftovers.ts";
 import { readLines } from "../../../base/lines.ts";
+import { MeasuredCommand } from "../../../adapters/host/progress.ts";
 
 const MAX_CACHED = 1_000;
 const TIME_LINE = {
@@ -35,7 +36,7 @@ export class AsideTimes {
     const known = this.#written.get(id);
     if (known !== undefined) return known;
     const args = [path, "-type", "f", "-printf", "%T@\\n"];
-    const find = new Deno.Command("find", { args, stdout: "piped", stderr: "null", signal })
+    const find = new MeasuredCommand("find", { args, stdout: "piped", stderr: "null", signal })
       .spawn();
     let newestMs = 0;
     for await (const line of readLines(find.stdout, TIME_LINE)) {

@@ -2,6 +2,7 @@ import { FleetError } from "../../../base/errors.ts";
 import { silentMounts } from "./silent_mounts.ts";
 import { LineSplitter } from "../../../base/lines.ts";
 import { isWorkName, WORK_PATTERNS } from "./work_names.ts";
+import { MeasuredCommand } from "../../../adapters/host/progress.ts";
 
 /** Maximum length of a line that {@link hasHoles} reads. Each line holds only two numbers. */
 const MAX_LINE_CHARS = 64;
@@ -50,7 +51,7 @@ export const namesIn = (folder: string): string[] =>
 
 /** Writes everything on a folder's file system to the disk. */
 export async function flush(folder: string): Promise<void> {
-  const { success } = await new Deno.Command("sync", { args: ["-f", folder], stderr: "null" })
+  const { success } = await new MeasuredCommand("sync", { args: ["-f", folder], stderr: "null" })
     .output();
   if (!success) throw new FleetError("unavailable", `the data in ${folder} is not on the disk`);
 }
@@ -59,7 +60,7 @@ export const firstFolder = (...paths: readonly string[]): string | undefined => 
 
 /** @throws FleetError unavailable if anything stays */
 export async function removeTree(path: string): Promise<void> {
-  checkDeleted(path, await new Deno.Command("rm", { args: ["-rf", "--", path] }).output());
+  checkDeleted(path, await new MeasuredCommand("rm", { args: ["-rf", "--", path] }).output());
 }
 
 /** Removes a tree only to free its space, so a failure does not fail the caller's work. */
@@ -68,7 +69,7 @@ export const discardTree = (path: string): Promise<void> => removeTree(path).cat
 /** @throws FleetError unavailable if anything stays */
 export async function emptyFolder(path: string): Promise<void> {
   const args = [path, "-mindepth", "1", "-delete"];
-  if (exists(path)) checkDeleted(path, await new Deno.Command("find", { args }).output());
+  if (exists(path)) checkDeleted(path, await new MeasuredCommand("find", { args }).output());
 }
 
 function checkDeleted(path: string, { success, stderr }: Deno.CommandOutput): void {
@@ -81,7 +82,7 @@ function checkDeleted(path: string, { success, stderr }: Deno.CommandOutput): vo
 /** Replaces `to` with a copy of a folder or file. A copy that fails is removed. */
 export async function copyTree(from: string, to: string): Promise<void> {
   await removeTree(to);
-  const { success, stderr } = await new Deno.Command("cp", {
+  const { success, stderr } = await new MeasuredCommand("cp", {
     args: ["-a", "-T", "--reflink=auto", "--", from, to],
     env: { LC_ALL: "C" },
   }).output();
@@ -97,7 +98,7 @@ export async function copyTree(from: string, to: string): Promise<void> {
 export async function hasHoles(folder: string, signal: AbortSignal): Promise<boolean> {
   const ended = new AbortController();
   try {
-    const find = new Deno.Command("find", {
+    const find = new MeasuredCommand("find", {
       // For each file, print the number of 512-byte blocks it occupies, and its size in bytes.
       args: [folder, "-type", "f", "-size", "+0", "-printf", "%b %s\n"],
       stdout: "piped",
@@ -129,7 +130,7 @@ export async function sizeOf(folder: string, signal: AbortSignal): Promise<numbe
     const { isDirectory } = await Deno.lstat(folder);
     // The patterns would also match a work folder in the given path, so du runs in the folder.
     const skipped = WORK_PATTERNS.map((pattern) => `--exclude=${pattern}`);
-    const { stdout } = await new Deno.Command("du", {
+    const { stdout } = await new MeasuredCommand("du", {
       args: ["-s", "-B1", ...isDirectory ? [...skipped, "."] : ["--", folder]],
       cwd: isDirectory ? folder : "/",
       stderr: "null",

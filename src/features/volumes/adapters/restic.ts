@@ -9,6 +9,7 @@ import { silentMounts } from "./silent_mounts.ts";
 import { ResticErrors } from "./restic_errors.ts";
 import type { Faults } from "../../../base/faults.ts";
 import { maybeJson } from "../../../base/parse_json.ts";
+import { advanced, MeasuredCommand } from "../../../adapters/host/progress.ts";
 
 /** restic's exit code when some files could not be read. */
 const INCOMPLETE = 3;
@@ -28,6 +29,7 @@ const IS_ABSENT =
   /no such file|does not exist(?! in our records)|NoSuchKey|NoSuchBucket|\b404\b|not found/i;
 /** restic leaves such a snapshot out of a list, and still succeeds. */
 const UNREAD_SNAPSHOT = /(?:could not|failed to) load snapshot ([0-9a-f]{8})/;
+const STATUS_COUNTS = /"(?:total_files|(?:files|bytes)_(?:done|restored))":\d+/g;
 
 interface Run {
   readonly cwd?: string;
@@ -91,7 +93,7 @@ export class Restic {
     const { cwd, signal, input, onLine, onBytes, output } = run;
     signal.throwIfAborted();
     const { url, password, key = "", env } = this.#access;
-    const child = new Deno.Command("restic", {
+    const child = new MeasuredCommand("restic", {
       args: ["--cache-dir", this.#cache, "--cleanup-cache", ...args],
       env: {
         ...env,
@@ -116,7 +118,14 @@ export class Restic {
     else if (onBytes) {
       for await (const bytes of child.stdout) onBytes(bytes.length);
     } else {
-      for await (const line of readLines(child.stdout, LINE_LIMIT)) onLine?.(line);
+      let counts = "";
+      for await (const line of readLines(child.stdout, LINE_LIMIT)) {
+        // Unchanged files on a slow share cost restic neither bytes nor processor time.
+        const now = line.match(STATUS_COUNTS)?.join() ?? counts;
+        if (now !== counts) advanced();
+        counts = now;
+        onLine?.(line);
+      }
     }
     const { code } = await child.status;
     ended();
