@@ -83,7 +83,7 @@ function Card({ status }: Pick<Props, "status">) {
                 <span class={unaccepted(lacked)[0] ? "wrong" : ""}>{uncoveredText(lacked)}</span>
               ),
             }),
-          [lacked.length > 0 ? "Last backup" : "Whole backup"]: GoodBackup &&
+          [unaccepted(lacked)[0] ? "Last backup" : "Whole backup"]: GoodBackup &&
             `${ago(Date.parse(GoodBackup.At))} ago`,
           Schedule: Schedule === NEVER
             ? ""
