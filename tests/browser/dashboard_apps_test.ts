@@ -120,8 +120,29 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
       await see("[data-record]:has-text('3: deploying') tr:has-text('non-zero exit')");
       await see("[data-record] p:has-text('this deployment undoes that')");
       assert.deepEqual(await violations(page), []);
+      const Job = {
+        ID: "j",
+        Kind: "restore",
+        Phase: "stop",
+        NodeID: "node1",
+        StartedAt: "",
+        Replacing: true,
+      } as const;
+      const Places = [{
+        NodeID: "node1",
+        Users: [{ Slot: "notes_old.1", At: "", Stack: "notes" }],
+      }];
+      world.write((tx) => tx.create("volume", { ID: "notes_old", Places, Job }));
+      await see("[data-job]:has-text('restore of notes_old')");
       await page.click("text=Cancel the deployment…");
+      await see("dialog[open]:has-text('The deployment of notes ends')");
       await confirm();
+      await see(
+        "dialog[open]:has-text('Cancelled the deployment'):has-text('notes_old continues')",
+      );
+      await page.keyboard.press("Escape");
+      await closed();
+      world.write((tx) => tx.remove("volume", "notes_old"));
       await see("[data-record] h2:has-text('3: cancelled')");
     });
 

@@ -63,7 +63,8 @@ export async function replacingNode(setUp: string) {
       const parts = names.map((name) => `${disk}/${name}`).map((name) => ({
         name,
         path: Deno.realPathSync(name),
-        slots: [], parents: [],
+        slots: [],
+        parents: [],
       }));
       const tags = tagsOf({ access, stack: "shop" }, parts, false).map((tag) => `--tag=${tag}`);
       const { snapshot_id } = await agent.restic(access)

@@ -1,12 +1,15 @@
 import { close, writeAll } from "../../../base/duplex.ts";
 import type { Duplex } from "../../../base/duplex.ts";
 import { FleetError } from "../../../base/errors.ts";
+import { advanced } from "../../../adapters/host/progress.ts";
 
 export const MAX_FRAME_BYTES = 16 * 1024 * 1024;
 /** Each side waits for an answer after a few frames, so more unread frames are a fault. */
 const MAX_UNREAD = 8;
 const KEEP_ALIVE_MS = 5_000;
 const SILENCE_MS = 60_000;
+/** In place of a length, this says that the work on the other node advances. */
+const ADVANCED = 0xffff_ffff;
 
 /**
  * The connection over which two nodes direct a transfer. A frame is a length and that many bytes.
@@ -44,6 +47,15 @@ export class Channel {
     const frame = new Uint8Array(4 + bytes.length);
     new DataView(frame.buffer).setUint32(0, bytes.length);
     frame.set(bytes, 4);
+    return this.#write(frame);
+  }
+
+  /** Counts as progress of the other node's call. A node of 0.3.0 would hang up. */
+  sendProgress(): void {
+    void this.#write(new Uint8Array(Uint32Array.of(ADVANCED).buffer));
+  }
+
+  #write(frame: Uint8Array): Promise<void> {
     return this.#writing = this.#writing.then(() => writeAll(this.#connection, frame))
       .catch(() => this.close());
   }
@@ -75,8 +87,9 @@ export class Channel {
   async #read(): Promise<void> {
     while (this.#unread.length <= MAX_UNREAD) {
       const length = new DataView((await this.#readExactly(4)).buffer).getUint32(0);
+      if (length === ADVANCED) advanced();
+      if (length === 0 || length === ADVANCED) continue;
       if (length > MAX_FRAME_BYTES) break;
-      if (length === 0) continue;
       this.#unread.push(await this.#readExactly(length));
       this.#wake();
     }

@@ -12,6 +12,7 @@ import { parentsOf } from "./reading/parents.ts";
 import { sendFolder } from "./rsync.ts";
 import { BATCH_ENTRIES, Hello, Want } from "./transfer_messages.ts";
 import type { Part } from "./transfer_messages.ts";
+import { measured } from "../../../adapters/host/progress.ts";
 
 export interface Sending {
   readonly door: VolumeDoor;
@@ -35,18 +36,18 @@ export async function sendData(connection: Duplex, sending: Sending): Promise<vo
   let spent: readonly string[] = [];
   try {
     const { bases, mayWatch, verifies } = decode(Hello, await channel.receive(), "hello");
+    const tell = () => void (mayWatch !== undefined && channel.sendProgress());
     await sending.quietly(async (signal) => {
       limit = signal;
       const parts = data.map(({ folder }, i) => ({ path: folder, base: bases[i] ?? "" }));
-      const { looks, isStill } = await listings.look(parts, {
-        isLive,
-        mayWatch: !!mayWatch,
-        signal,
-      });
+      const { looks, isStill } = await measured(
+        () => listings.look(parts, { isLive, mayWatch: !!mayWatch, signal }),
+        tell,
+      );
       spent = isLive ? looks.map(({ listing }) => listing) : bases;
       for (const [i, found] of looks.entries()) {
         const look = mayWatch === undefined ? { ...found, links: [] } : found;
-        await sendPart(channel, sending, { data: data[i]!, look }, signal);
+        await sendPart(channel, sending, { data: data[i]!, look, tell }, signal);
       }
       if (verifies && !await isStill()) {
         throw new FleetError(
@@ -77,7 +78,7 @@ function kindOfDoubts({ doubts, removed }: Look): Part["doubts"] {
 async function sendPart(
   channel: Channel,
   { door, isLive }: Sending,
-  { data: { folder, labels }, look }: { data: LocalVolume; look: Look },
+  { data: { folder, labels }, look, tell }: { data: LocalVolume; look: Look; tell: () => void },
   signal: AbortSignal,
 ): Promise<void> {
   const { doubts, removed = [], links, listing, isWatched, totals, holes } = look;
@@ -104,7 +105,7 @@ async function sendPart(
   let wish = channel.receive(signal);
   while (decode(Want, await wish, "want").want === "rsync") {
     const ticket = door.admit((connection) =>
-      sendFolder(connection, folder, signal).catch(async (error: unknown) => {
+      measured(() => sendFolder(connection, folder, signal), tell).catch(async (error: unknown) => {
         close(connection);
         // A target that has all data can hang up before this rsync ends. It continues only then.
         await next.catch(() => Promise.reject(error));

@@ -15,7 +15,7 @@ import { Parent } from "./reading/parents.ts";
 export const Hello = obj({
   /** For each name, the listing that the target's data was last compared with. */
   bases: list(str),
-  /** Absent from a target of 0.3.0, which gets no batches and no answers of a watch. */
+  /** Absent from a target of 0.3.0, which gets no batches, no progress and no answers of a watch. */
   mayWatch: opt(bool),
   /** Asks the source to fail the pass if watched parts change during it. */
   verifies: opt(bool),

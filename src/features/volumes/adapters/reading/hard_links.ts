@@ -65,6 +65,7 @@ export async function ensureLinks(
   const inside = new InsidePaths(calls);
   const spare = `.fleet-link-${crypto.randomUUID()}`;
   for (const { path, part, first } of links) {
+    advanced();
     signal.throwIfAborted();
     advanced();
     const from = earlier[part] && await inside.join(earlier[part], first);

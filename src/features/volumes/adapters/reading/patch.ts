@@ -23,6 +23,7 @@ import { fieldsOf, withSubtree } from "./restic_format.ts";
 import type { Key, Tree } from "./restic_format.ts";
 import { ScratchRepository, unusable } from "./scratch_repository.ts";
 import type { Changes, Watch } from "./watch.ts";
+import { advanced } from "../../../../adapters/host/progress.ts";
 
 /** The first version with `copy --from-repo`. */
 const OLDEST_RESTIC = "0.14.0";
@@ -115,6 +116,7 @@ export class Patch implements AsyncDisposable {
     const visit = async (folder: BytePath, id: string) => {
       const tree = await this.#scratch.tree(id);
       for (const path of children.get(folder) ?? []) {
+        advanced();
         const node = tree.get(basename(path));
         if (!node) continue;
         const { subtree, content } = fieldsOf(node);
