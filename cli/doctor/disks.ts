@@ -1,21 +1,9 @@
 import { gigabytes } from "../../src/base/quantities.ts";
 import { FULL_DISK, LOW_DISK } from "../../src/model/disk_limits.ts";
 import type { DiskUse, UsedDisk, UseKind } from "../../src/model/disk_use.ts";
+import type { Disk, DiskReport } from "../../src/model/node_health.ts";
 import { ok, trouble, warning } from "./findings.ts";
 import type { Finding } from "./findings.ts";
-
-interface Disk {
-  readonly path: string;
-  readonly free: number;
-  readonly total: number;
-}
-
-/** The part of a node's report that is about its disks. */
-export interface DiskReport {
-  readonly Disks: readonly Disk[];
-  /** `ImageDisk` holds containerd's image store. */
-  readonly Engine: { readonly Disk?: Disk; readonly ImageDisk?: Disk };
-}
 
 /** No advice may remove a volume, or an image that a person has tagged. */
 const USES: Readonly<Record<UseKind, { readonly title: string; readonly way: string }>> = {

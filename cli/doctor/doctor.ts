@@ -1,19 +1,20 @@
 import { jsonText } from "../../src/base/printable.ts";
 import { FleetError, messageOf } from "../../src/base/errors.ts";
 import type { ApiInfo, ApiNode } from "../../src/client/api_types.ts";
+import { callMachine } from "../../src/client/call_machine.ts";
 import { ConnectError } from "../../src/client/client.ts";
+import { MACHINE_CALLS } from "../../src/model/kernel_calls.ts";
+import type { Health } from "../../src/model/node_health.ts";
 import { EXIT } from "../exit_codes.ts";
 import { settledNodes } from "../node/settled.ts";
 import { choice } from "../spec/values.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { findingOf, listedFindings, versions } from "./cluster.ts";
 import { isFilling } from "./disks.ts";
-import type { UsedDisk } from "../../src/model/disk_use.ts";
 import { findingsText, ok, trouble, warning } from "./findings.ts";
 import type { Finding } from "./findings.ts";
 import { doctorIngress } from "./ingress.ts";
 import { examine } from "./health.ts";
-import type { Health } from "./health.ts";
 import { paths } from "./paths.ts";
 import { managerContact } from "./worker.ts";
 import { quorumCheck, WITHOUT_STATE } from "../../src/model/tolerance.ts";
@@ -74,7 +75,7 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
   }
   if (state === "locked") found.push(trouble(here, "this manager is locked", "fleet unlock"));
   if (local || !Swarm?.ControlAvailable) {
-    const { findings, health } = ask(context, here, "self");
+    const { findings, health } = ask(context, here);
     found.push(...await findings);
     if (["active", "pending"].includes(state) && !Swarm?.ControlAvailable) {
       const managers = (Swarm?.RemoteManagers ?? []).map(({ Addr }) => Addr);
@@ -96,7 +97,7 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
     return [
       ...found,
       members,
-      ...await ask(context, here, "self").findings,
+      ...await ask(context, here).findings,
       ...others.map((node) =>
         warning(hostname(node), "not checked: the quorum is lost", "fleet recover --dry-run")
       ),
@@ -107,10 +108,10 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
   const asked = nodes.flatMap((node) => {
     const isReady = node.Status.State === "ready";
     if (!isReady && node.ID !== Swarm.NodeID) return [];
-    const who = isReady ? `nodes/${node.ID}` : "self";
+    const nodeId = isReady ? node.ID : undefined;
     return [{
       node,
-      ...ask(context, hostname(node), who),
+      ...ask(context, hostname(node), nodeId),
     }];
   });
   const seen = new Map<string, string>();
@@ -127,11 +128,11 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
   return found;
 }
 
-function ask({ client, env }: VerbContext, name: string, who: string) {
+function ask({ client, env }: VerbContext, name: string, nodeId?: string) {
   const started = env.now();
   // An older node, or a person without the right, gets the finding without the figures.
-  const measure = () => client.get<UsedDisk[]>(`/fleet/${who}/disks`).catch(() => []);
-  const answer = client.get<Health>(`/fleet/${who}/health`).then((health) => ({
+  const measure = () => callMachine(client, nodeId, MACHINE_CALLS.disks, {}).catch(() => []);
+  const answer = callMachine(client, nodeId, MACHINE_CALLS.health, {}).then((health) => ({
     health,
     atMs: (started + env.now()) / 2,
   }));

@@ -1,11 +1,11 @@
 /** Turns the test of the path between two nodes into its state, its cause and the cure. */
 import { isIP, isIPv4, parseHostPort } from "../../src/base/addresses.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
+import type { Health } from "../../src/model/node_health.ts";
 import { saysChanged } from "../../src/model/old_sentences.ts";
 import type { NetworkPath, OverlayPath } from "../../src/model/overlay_path.ts";
 import { ok, trouble, warning } from "./findings.ts";
 import type { Finding } from "./findings.ts";
-import type { Health } from "./health.ts";
 
 export interface End extends Partial<Pick<Health, "Mtu" | "DataPath" | "Tunnel" | "Networks">> {
   readonly id: string;

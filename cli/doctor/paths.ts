@@ -1,13 +1,14 @@
 import type { ApiNode } from "../../src/client/api_types.ts";
+import { callMachine } from "../../src/client/call_machine.ts";
 import { ignoreMissing } from "../../src/client/client.ts";
 import type { ApiClient } from "../../src/client/client.ts";
 import { formatHostPort } from "../../src/base/addresses.ts";
 import { messageOf } from "../../src/base/errors.ts";
+import { MACHINE_CALLS } from "../../src/model/kernel_calls.ts";
+import type { Health } from "../../src/model/node_health.ts";
 import type { Finding } from "./findings.ts";
 import { ok, warning } from "./findings.ts";
 import { compareText } from "../../src/base/compare_text.ts";
-import type { OverlayPath, Reached } from "../../src/model/overlay_path.ts";
-import type { Health } from "./health.ts";
 import {
   datagramVerdict,
   hubVerdict,
@@ -15,7 +16,7 @@ import {
   overlayVerdict,
   tunnelVerdict,
 } from "./path_causes.ts";
-import type { End, Pair, Probed, Tested } from "./path_causes.ts";
+import type { End, Pair, Tested } from "./path_causes.ts";
 import { hostname } from "../../src/client/nodes.ts";
 
 /**
@@ -46,7 +47,7 @@ export async function paths(
   const reached = await eachPair(ready, managers, async (from, to) => {
     const address = to.ManagerStatus!.Addr!;
     const reach = (address: string) =>
-      client.get<Reached>(`/fleet/nodes/${from.ID}/reach`, { query: { address } });
+      callMachine(client, from.ID, MACHINE_CALLS.reach, { address });
     // A manager behind NAT answers only through WireGuard.
     const inner = facts.reports.get(to.ID)?.Tunnel?.Addr;
     if (inner && (await reach(`${inner}:${address.split(":").at(-1)}`)).ok) return undefined;
@@ -112,7 +113,7 @@ async function testPair(client: ApiClient, pair: Pair): Promise<Tested> {
   // An older agent cannot run the test, but its kernel answers the other node's packets.
   const [asker, peer] = from.DataPath ? [from, to] : [to, from];
   const path = asker.DataPath &&
-    await client.get<OverlayPath>(`/fleet/nodes/${asker.id}/overlay`, { query: { peer: peer.id } })
+    await callMachine(client, asker.id, MACHINE_CALLS.overlay, { peer: peer.id })
       // An older manager lacks the route.
       .catch(ignoreMissing);
   // A network that the peer could not create has its own finding, and says nothing about the path.
@@ -131,11 +132,14 @@ async function testDatagrams(client: ApiClient, pair: Pair): Promise<Finding> {
   const at = ({ DataPath }: End) => DataPath ? { local: DataPath.Addr } : {};
   const tryAt = async (host: string) => {
     // An idle echo server closes within seconds, so each test asks for one.
-    const { Port: port } = await client.get<{ Port: number }>(`/fleet/nodes/${to.id}/echo`, {
-      query: { port: dataPort, ...at(to) },
+    const { Port: port } = await callMachine(client, to.id, MACHINE_CALLS.echo, {
+      port: dataPort,
+      ...at(to),
     });
-    const results = await client.get<Probed[]>(`/fleet/nodes/${from.id}/probe`, {
-      query: { address: formatHostPort({ host, port }), mtu, ...at(from) },
+    const results = await callMachine(client, from.id, MACHINE_CALLS.probe, {
+      address: formatHostPort({ host, port }),
+      mtu,
+      ...at(from),
     });
     return datagramVerdict(pair, { port, mtu }, results);
   };

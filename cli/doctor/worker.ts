@@ -1,9 +1,10 @@
 import { messageOf } from "../../src/base/errors.ts";
-import type { Reached } from "../../src/model/overlay_path.ts";
+import { callMachine } from "../../src/client/call_machine.ts";
 import type { ApiClient } from "../../src/client/client.ts";
+import { MACHINE_CALLS } from "../../src/model/kernel_calls.ts";
+import type { Health } from "../../src/model/node_health.ts";
 import { ok, trouble, warning } from "./findings.ts";
 import type { Finding } from "./findings.ts";
-import type { Health } from "./health.ts";
 
 /** Checks from a worker's side that it reaches the managers at `addresses`, and has a session. */
 export async function managerContact(
@@ -13,9 +14,7 @@ export async function managerContact(
   health: Health | undefined,
 ): Promise<Finding> {
   const failureAt = async (address: string) => {
-    const reached = await client.get<Reached>("/fleet/self/reach", {
-      query: { address },
-    });
+    const reached = await callMachine(client, undefined, MACHINE_CALLS.reach, { address });
     return reached.ok ? [] : [`${address}: ${reached.why}`];
   };
   let failures: string[];

@@ -1,5 +1,7 @@
 import { FleetError } from "../../src/base/errors.ts";
 import type { ApiInfo, ApiNode, FleetInfo } from "../../src/client/api_types.ts";
+import { callMachine } from "../../src/client/call_machine.ts";
+import { MACHINE_CALLS } from "../../src/model/kernel_calls.ts";
 import { confirm } from "../confirm.ts";
 import { defineVerb } from "../verb.ts";
 import { managerAddress } from "./join_command.ts";
@@ -37,8 +39,11 @@ export const verb = defineVerb({
     const isOnlyManager = !manager && Swarm.ControlAvailable &&
       ((await client.get<FleetInfo & { Managers?: number }>("/fleet/info")).Managers ?? 1) === 1;
     if (!isOnlyManager) {
-      const { Address } = await client.post<{ Address: string }>("/fleet/self/address", {
-        query: { address, listenAddr, dataPathAddr, manager: String(manager) },
+      const { Address } = await callMachine(client, undefined, MACHINE_CALLS.address, {
+        address,
+        listenAddr,
+        dataPathAddr,
+        manager,
       });
       return print(`This node now ${manager ? "reaches a manager at" : "advertises"} ${Address}.`);
     }

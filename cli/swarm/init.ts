@@ -1,5 +1,7 @@
 import { FleetError } from "../../src/base/errors.ts";
 import type { ApiSwarm } from "../../src/client/api_types.ts";
+import { callMachine } from "../../src/client/call_machine.ts";
+import { MACHINE_CALLS } from "../../src/model/kernel_calls.ts";
 import { confirm } from "../confirm.ts";
 import { ensureAgent } from "../ensure_agent.ts";
 import { choice, parseUint } from "../spec/values.ts";
@@ -8,7 +10,6 @@ import { joinInstructions, managerAddress, unlockInstructions } from "./join_com
 import { addExternalCaFlag, addSettingsFlags, changedSettings, withCaFiles } from "./settings.ts";
 import { turnWireguardOn } from "../network/wireguard/turn_on.ts";
 import { routeInTheWay } from "../../src/model/hidden_routes.ts";
-import type { OwnRoutes } from "../../src/model/hidden_routes.ts";
 
 export const verb = defineVerb({
   define: (command) => {
@@ -91,7 +92,7 @@ export const verb = defineVerb({
 
 /** The agent cannot tell the outer address of NAT from a mistyped address. */
 async function noteNat({ client, warn }: VerbContext, address: string): Promise<void> {
-  const about = await client.get<{ InnerAddr?: string }>("/fleet/self/about").catch(() =>
+  const about = await callMachine(client, undefined, MACHINE_CALLS.about, {}).catch(() =>
     undefined
   );
   if (!about?.InnerAddr) return;
@@ -102,7 +103,7 @@ async function noteNat({ client, warn }: VerbContext, address: string): Promise<
 
 /** The pools cannot be changed later, so this is the moment to choose others. */
 async function notePools({ client, warn }: VerbContext, pools: readonly string[]): Promise<void> {
-  const own = await client.get<OwnRoutes>("/fleet/self/health").catch(() => ({}));
+  const own = await callMachine(client, undefined, MACHINE_CALLS.health, {}).catch(() => ({}));
   for (const pool of pools) {
     const what = routeInTheWay(pool, own);
     if (!what) continue;

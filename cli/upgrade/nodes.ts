@@ -1,27 +1,24 @@
 import type { ApiNode } from "../../src/client/api_types.ts";
-import type { ApiClient, Query } from "../../src/client/client.ts";
+import { callMachine } from "../../src/client/call_machine.ts";
+import type { ApiClient } from "../../src/client/client.ts";
 import { hostname } from "../../src/client/nodes.ts";
+import { MACHINE_CALLS } from "../../src/model/kernel_calls.ts";
+import type { AnswerOf, ArgsOf } from "../../src/model/node_call.ts";
 
 /** Version information that a node reports about itself. */
-export interface About {
-  readonly Version: string;
-  readonly Commit: string;
-  readonly TimeMs: number;
-  readonly Trial: boolean;
-  readonly RolledBack: string;
-}
+export type About = AnswerOf<typeof MACHINE_CALLS.about>;
+export type UpgradeArgs = ArgsOf<typeof MACHINE_CALLS.upgrade>;
 
 /** The requests that the upgrade sends to one node. */
 export type Ask = {
   about(): Promise<About>;
-  upgrade(query: Query): Promise<{ From: string; To: string; Warning?: string }>;
+  upgrade(query: UpgradeArgs): Promise<AnswerOf<typeof MACHINE_CALLS.upgrade>>;
 };
 
 export function askNode(client: ApiClient, id: string | undefined): Ask {
-  const base = id === undefined ? "/fleet/self" : `/fleet/nodes/${id}`;
   return {
-    about: () => client.get(`${base}/about`),
-    upgrade: (query) => client.post(`${base}/upgrade`, { query }),
+    about: () => callMachine(client, id, MACHINE_CALLS.about, {}),
+    upgrade: (args) => callMachine(client, id, MACHINE_CALLS.upgrade, args),
   };
 }
 

@@ -3,7 +3,6 @@ import { FleetError, messageOf } from "../../src/base/errors.ts";
 import { absolutePath } from "../../src/core/stack/paths.ts";
 import type { ApiInfo, ApiNode } from "../../src/client/api_types.ts";
 import { ApiError, ConnectError } from "../../src/client/client.ts";
-import type { Query } from "../../src/client/client.ts";
 import { confirm } from "../confirm.ts";
 import type { CliEnvironment } from "../environment.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
@@ -13,7 +12,7 @@ import { parseNonNegativeDuration } from "../spec/values.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { askNode, upgradeOrder } from "./nodes.ts";
 import { hostname } from "../../src/client/nodes.ts";
-import type { About, Ask } from "./nodes.ts";
+import type { About, Ask, UpgradeArgs } from "./nodes.ts";
 import { upgraded } from "./wait.ts";
 
 type Flags = FlagsOf<typeof define>;
@@ -83,7 +82,7 @@ async function warnOfAutolock({ client, warn }: VerbContext): Promise<void> {
   );
 }
 
-async function upgradeHere(context: VerbContext, flags: Flags, query: Query) {
+async function upgradeHere(context: VerbContext, flags: Flags, query: UpgradeArgs) {
   const { client, env, print, warn } = context;
   const here = askNode(client, undefined);
   const plan = await here.upgrade({ ...query, check: true });
@@ -102,7 +101,7 @@ async function upgradeHere(context: VerbContext, flags: Flags, query: Query) {
   print(`Upgraded: ${from} -> ${to}`);
 }
 
-async function upgradeAll(context: VerbContext, flags: Flags, query: Query) {
+async function upgradeAll(context: VerbContext, flags: Flags, query: UpgradeArgs) {
   const { client, env, print, warn } = context;
   const nodes = upgradeOrder(await settledNodes(context));
   const { To: target } = await askNode(client, undefined).upgrade({ ...query, check: true });
@@ -199,7 +198,7 @@ async function answers(env: CliEnvironment, ask: Ask): Promise<About | undefined
  * interrupted run or a lost response.
  * @throws the agent's error if it refuses the upgrade
  */
-async function begin(env: CliEnvironment, ask: Ask, query: Query, target: string) {
+async function begin(env: CliEnvironment, ask: Ask, query: UpgradeArgs, target: string) {
   const before = await ask.about().catch(noAnswer);
   if (target !== "" && before?.Version === target) return { from: target, to: target };
   try {

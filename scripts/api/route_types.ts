@@ -125,7 +125,8 @@ export function routeTypes(): Map<string, RouteTypes> {
     const symbol = type?.getNonNullableType().getProperty(name);
     return symbol && checker.getTypeOfSymbol(symbol);
   };
-  const nodeCalls = callsOf("jsonCall", files);
+  const nodeCalls = callsOf("serveCalls", files)
+    .find((call) => call.arguments[0]!.getText() === "MACHINE_CALLS")!;
 
   function answerOf(
     request: string,
@@ -133,11 +134,9 @@ export function routeTypes(): Map<string, RouteTypes> {
   ): Omit<RouteTypes, "query" | "required" | "body"> {
     // These routes pass on the answer of the node call with the same name.
     const [, what] = /\/fleet\/(?:self|nodes\/:id)\/(\w+)$/.exec(request) ?? [];
-    const call = nodeCalls.find(({ parent }) =>
-      ts.isPropertyAssignment(parent) && parent.name.getText() === what
-    );
-    if (call) {
-      return { status: 200, format: "json", answer: schemaOf(checker, result(argument(call, 0))) };
+    const handler = what && field(argument(nodeCalls, 1), what);
+    if (handler) {
+      return { status: 200, format: "json", answer: schemaOf(checker, result(handler)) };
     }
     const data = field(response, "_data");
     if (!data) {

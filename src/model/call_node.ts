@@ -36,7 +36,7 @@ export async function callNode<C extends NodeCall>(
   nodeId: string,
   call: C,
   args: ArgsOf<C>,
-  { signal, onProgress }: NodeCallOptions,
+  { signal, onProgress }: Partial<NodeCallOptions>,
 ): Promise<AnswerOf<C>> {
   const late = new AbortController();
   const giveUp = () => late.abort(new FleetError("timeout", "the node does not answer"));
@@ -46,7 +46,7 @@ export async function callNode<C extends NodeCall>(
   const watch = link.watch?.(nodeId);
   let [bytes, isAnswered] = [0, true];
   try {
-    const either = AbortSignal.any([signal, late.signal]);
+    const either = signal ? AbortSignal.any([signal, late.signal]) : late.signal;
     const answer = await link.ask(nodeId, encodeCall(call, args), either);
     if (call.answer === "bytes") return answer.body as AnswerOf<C>;
     const raw = call.jsonBytes !== undefined

@@ -20,6 +20,8 @@ interface Row {
   readonly jsonBytes?: number;
   /** Set if the answer keeps its control characters, so that the caller must not print it. */
   readonly isVerbatim?: true;
+  /** Set if the call's route of the API is no `GET`. */
+  readonly method?: "POST";
   /** The time limit of the whole call; for `bytes`, until the stream begins. */
   readonly timeoutMs: number;
   /** The time limit between two lines of progress. */
@@ -69,6 +71,9 @@ export const noArgs = obj({});
 export const noAnswer = v.pipe(v.unknown(), v.transform((): void => {}));
 /** A value that may be null or missing, and then becomes the default. */
 export const maybe = v.nullish;
+
+/** A report for people, which has other fields in each version. Its fields are not checked. */
+export const reportOf = <T extends object>() => v.custom<T>((value) => typeof value === "object");
 
 /** Adds a check that throws its own sentence. */
 export function withCheck<S extends v.GenericSchema>(

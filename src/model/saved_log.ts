@@ -17,5 +17,3 @@ export type SavedLog = Infer<typeof SavedLog>;
 /** A node saves this much of a container's log. */
 export const MAX_SAVED_LINES = 1_000;
 export const MAX_SAVED_BYTES = 256 * 1024;
-/** The kernel's level from which nodes save logs. */
-export const SAVED_LOGS_LEVEL = 3;

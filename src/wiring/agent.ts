@@ -138,7 +138,9 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
     view: () => node.running?.manager?.store,
     ownUrl: ui?.url,
   });
-  const calls = answering([ownCalls, clusterUi.calls, ...features.nodeCalls], measured);
+  const calls = answering([ownCalls, clusterUi.calls, ...features.nodeCalls], {
+    measure: measured,
+  });
   const metrics = figures.serve(node);
   const dialEngine = () => engine.dial();
   const askEngine: EngineFetch = (target, init) => engine.raw(target, init);

@@ -6,9 +6,10 @@ import { formatHostPort } from "../base/addresses.ts";
 import { FleetError, messageOf } from "../base/errors.ts";
 import { dashboardOf, dashboardUrl } from "../model/dashboard.ts";
 import type { ServedDashboard } from "../model/dashboard.ts";
+import { DASHBOARD_CALLS } from "../model/kernel_calls.ts";
 import type { View } from "../model/view.ts";
-import { jsonCall } from "../roles/exchange/node_calls.ts";
 import type { NodeCalls } from "../roles/exchange/node_calls.ts";
+import { serveCalls } from "../roles/exchange/node_calls.ts";
 import type { openUi } from "./ui.ts";
 import type { Backend } from "../api/backend.ts";
 import type { Runtime } from "../roles/runtime.ts";
@@ -62,20 +63,20 @@ export class ClusterUi {
     return { url, domain, create: (...login) => `${url}/#link=${sessions.createLink(...login)}` };
   }
 
-  readonly calls: NodeCalls = {
-    "dashboard-state": jsonCall(async (): Promise<ServedDashboard> => {
+  readonly calls: NodeCalls = serveCalls(DASHBOARD_CALLS, {
+    "dashboard-state": async (): Promise<ServedDashboard> => {
       await this.sync();
       return {
         ...(this.#listener ? { Fingerprint: fingerprintOf(this.#listener.chain) } : {}),
         ...(this.#problem ? { Problem: this.#problem } : {}),
         ...(this.#parts.ownUrl ? { OwnURL: this.#parts.ownUrl } : {}),
       };
-    }),
-    "dashboard-link": jsonCall((query) => {
+    },
+    "dashboard-link": ({ secret }) => {
       if (!this.#ui) throw new FleetError("unavailable", "this node serves no dashboard");
-      return this.#ui.sessions.takeLink(query.get("secret") ?? "");
-    }),
-  };
+      return this.#ui.sessions.takeLink(secret);
+    },
+  });
 
   /** Makes the listener match the settings. One run is active, and at most one waits. Never throws. */
   sync(): Promise<void> {

@@ -1,5 +1,7 @@
 import type { AgentOptions } from "../model/agent_options.ts";
 import type { BuildInfo } from "../../cli/environment.ts";
+import type { Infer } from "../model/json.ts";
+import { KERNEL_CALLS, MACHINE_CALLS } from "../model/kernel_calls.ts";
 import { unfitEngine } from "../model/unfit_engines.ts";
 import { parseHostPort } from "../base/addresses.ts";
 import { factsOf, FleetError, messageOf } from "../base/errors.ts";
@@ -38,9 +40,9 @@ import type { ImageSupport, OverlaySupport } from "../model/node.ts";
 import type { WaitingTask } from "../roles/agent/resumption.ts";
 import type { NetworkState } from "../roles/agent/network_sync.ts";
 
-import { jsonCall } from "../roles/exchange/node_calls.ts";
 import type { NodeCalls } from "../roles/exchange/node_calls.ts";
 import type { UiLinks } from "../api/routes/parts.ts";
+import { serveCalls } from "../roles/exchange/node_calls.ts";
 import type { AddressChange } from "../roles/node/address_change.ts";
 import type { Reached } from "../model/overlay_path.ts";
 import type { TunnelState } from "../model/tunnel.ts";
@@ -81,29 +83,22 @@ interface Parts {
 export function kernelCalls(parts: Parts): NodeCalls {
   const { options, build, engine, upgrader, localState, overlaySupport, networks, day } = parts;
   const address = () => localState().innerAddr ?? localState().nodeAddr;
-  const local = (query: URLSearchParams) => {
-    const wanted = query.get("local");
+  const local = (wanted: string) => {
     if (!wanted || hasAddress(wanted)) return wanted || address();
     throw new FleetError("invalid", `${wanted} is not an address of this machine`);
   };
   const earlier = () => day.lastLook;
   const usage = new UsageMeter({ engine, clock: realClock, folder: options.dataDir, earlier });
-  return {
-    about: jsonCall(() => ({
+  const machine = serveCalls(MACHINE_CALLS, {
+    about: () => ({
       Version: build.version,
       Commit: build.commit,
       InnerAddr: localState().innerAddr,
       TimeMs: Date.now(),
       Trial: upgrader.state().trial,
       RolledBack: upgrader.state().rolledBack,
-    })),
-    "has-container": jsonCall(async (query, signal) => {
-      const name = query.get("name") ?? "";
-      const path = `/containers/${encodeURIComponent(name)}/json`;
-      // The engine also takes the name for the start of an id.
-      return (await engineFind<{ Name?: string }>(engine, path, signal))?.Name === `/${name}`;
     }),
-    health: jsonCall(async (_, signal) => {
+    health: async (_, { signal }) => {
       const support = await overlaySupport()?.(signal)
         .catch((error): OverlaySupport => ({ Problem: messageOf(error) }));
       const dataAddr = support?.Addr ?? address();
@@ -140,53 +135,41 @@ export function kernelCalls(parts: Parts): NodeCalls {
         Trial: upgrader.state().trial,
         RolledBack: upgrader.state().rolledBack,
       };
+    },
+    disks: (_, { signal }) => diskUses(engine, options.dataDir, signal),
+    address: async ({ manager, ...change }) => ({
+      Address: await parts.changeAddress({ ...change, isManagers: manager }),
     }),
-    disks: jsonCall((_, signal) => diskUses(engine, options.dataDir, signal)),
-    address: jsonCall(async (query) => ({
-      Address: await parts.changeAddress({
-        address: query.get("address") ?? "",
-        isManagers: query.get("manager") === "true",
-        listenAddr: query.get("listenAddr") ?? "",
-        dataPathAddr: query.get("dataPathAddr") ?? "",
-      }),
-    })),
-    wireguard: jsonCall(() => parts.tunnel() ?? {}),
-    day: jsonCall((query) => day.of(query.get("service") ?? undefined)),
-    usage: jsonCall((query) => usage.now(query.get("quick") === "1")),
-    "saved-logs": jsonCall((query) => parts.savedLogs.list(query.get("name") ?? "")),
-    "saved-log": async (query) => ({
-      status: 200,
-      contentType: "application/octet-stream",
-      body: ReadableStream.from([await parts.savedLogs.read(query.get("task") ?? "")]),
-    }),
-    dashboard: jsonCall((query) => ({ URL: dashboardLink(parts.uiLinks(), query) })),
-    reach: jsonCall((query) => reachAsDialled(query.get("address") ?? "", localState())),
-    echo: jsonCall((query) => ({ Port: echo(local(query), Number(query.get("port") ?? 0)).port })),
-    probe: jsonCall(async (query) => {
-      const { host, port } = parseHostPort(query.get("address") ?? "", 4789);
-      const mtu = Math.min(mtuOf(local(query)), Number(query.get("mtu")) || 1500);
-      return await probe(local(query), host, port, mtu);
-    }),
-    overlay: jsonCall((query, signal) =>
-      testOverlayPath(parts.sharedWith(query.get("peer") ?? ""), signal)
-    ),
-    upgrade: jsonCall(async (query) => {
-      const request = {
-        source: query.get("source") ?? "",
-        version: query.get("version") || undefined,
-        channel: query.get("channel") || undefined,
-        force: query.get("force") === "true",
-        unsigned: query.get("unsigned") === "true",
-        allowDowngrade: query.get("allowDowngrade") === "true",
-        // Sent together with `check`, so that older nodes install nothing either.
-        rehearse: query.get("rehearse") === "true",
-      };
-      const { from, to, warning } = query.get("check") === "true" && !request.rehearse
+    wireguard: () => parts.tunnel() ?? {},
+    reach: ({ address }) => reachAsDialled(address, localState()),
+    echo: (args) => ({ Port: echo(local(args.local), args.port).port }),
+    probe: async (args) => {
+      const { host, port } = parseHostPort(args.address, 4789);
+      const from = local(args.local);
+      return await probe(from, host, port, Math.min(mtuOf(from), args.mtu || 1500));
+    },
+    overlay: ({ peer }, { signal }) => testOverlayPath(parts.sharedWith(peer), signal),
+    upgrade: async ({ check, version, channel, ...rest }) => {
+      const request = { ...rest, version: version || undefined, channel: channel || undefined };
+      const { from, to, warning } = check && !request.rehearse
         ? await upgrader.check(request)
         : await upgrader.upgrade(request);
       return { From: from, To: to, Warning: warning };
-    }),
-  };
+    },
+  });
+  const others = serveCalls(KERNEL_CALLS, {
+    "day": ({ service }) => day.of(service),
+    "dashboard": (login) => ({ URL: dashboardLink(parts.uiLinks(), login) }),
+    "usage": ({ quick }) => usage.now(quick === 1),
+    "has-container": async ({ name }, { signal }) => {
+      const path = `/containers/${encodeURIComponent(name)}/json`;
+      // The engine also takes the name for the start of an id.
+      return (await engineFind<{ Name?: string }>(engine, path, signal))?.Name === `/${name}`;
+    },
+    "saved-logs": ({ name }) => parts.savedLogs.list(name),
+    "saved-log": async ({ task }) => ReadableStream.from([await parts.savedLogs.read(task)]),
+  });
+  return { ...machine, ...others };
 }
 
 /** Tests an address. A manager is tried on every way that this node's agent takes. */
@@ -209,17 +192,14 @@ async function reachAsDialled(address: string, state: LocalState): Promise<Reach
  * dashboard. The link grants the role given in the request.
  * @throws FleetError unavailable
  */
-function dashboardLink(links: UiLinks | undefined, query: URLSearchParams): string {
+function dashboardLink(
+  links: UiLinks | undefined,
+  { role, user, account: id, session, ...continued }: Infer<typeof KERNEL_CALLS.dashboard.args>,
+): string {
   if (!links) throw new FleetError("unavailable", "this node serves no dashboard");
-  const role = query.get("role");
-  const text = (name: string) => query.get(name) ?? "";
-  const continued = { key: text("key"), untilMs: Number(query.get("untilMs")) };
-  if (role === "account") {
-    const account = { id: text("account"), session: text("session") };
-    return links.create("read-only", text("user"), continued, account);
-  }
+  if (role === "account") return links.create("read-only", user, continued, { id, session });
   if (role !== "operator" && role !== "read-only") return links.url;
-  return links.create(role, text("user"), continued);
+  return links.create(role, user, continued);
 }
 
 const isUnspecified = (address: string) => ["", "0.0.0.0", "::"].includes(address);

@@ -14,6 +14,7 @@ import { MemoryTaskStore } from "../../src/roles/agent/task_store.ts";
 import { Worker } from "../../src/roles/agent/worker.ts";
 import { TakeOvers } from "../../src/features/volumes/leader/take_overs.ts";
 import { VolumeWork } from "../../src/features/volumes/leader/work.ts";
+import { answering } from "../../src/roles/exchange/node_calls.ts";
 import { AsyncTime } from "../sim/control/async_time.ts";
 import { FakeExecutor } from "./fake_executor.ts";
 import { MemoryWitnessDoors } from "./memory_witness_doors.ts";
@@ -116,7 +117,8 @@ export class LeaseWorld {
       ask: async (id, path) => {
         if (!this.#hasSession(id)) throw new FleetError("unavailable", "no session");
         const { leases } = this.machines.get(id)!.agent!;
-        return leases.answer(path) ?? resultLines(() => Promise.resolve(null));
+        const others = { answer: () => Promise.resolve(resultLines(() => Promise.resolve(null))) };
+        return answering([leases.calls()], { others }).answer(path, new AbortController().signal);
       },
       perform: async (method, args) => {
         signal.throwIfAborted();

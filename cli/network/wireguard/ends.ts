@@ -1,4 +1,6 @@
 import { messageOf } from "../../../src/base/errors.ts";
+import { callMachine } from "../../../src/client/call_machine.ts";
+import { MACHINE_CALLS } from "../../../src/model/kernel_calls.ts";
 import type { TunnelSettings, TunnelState } from "../../../src/model/tunnel.ts";
 import type { ApiNode } from "../../../src/client/api_types.ts";
 import type { ApiClient } from "../../../src/client/client.ts";
@@ -26,7 +28,7 @@ export async function tunnelEnds(client: ApiClient): Promise<End[]> {
   await Promise.all(Array.from({ length: AT_ONCE }, async () => {
     for (const node of waiting) {
       const state = node.Status.State === "ready"
-        ? await client.get<Partial<TunnelState>>(`/fleet/nodes/${node.ID}/wireguard`)
+        ? await callMachine(client, node.ID, MACHINE_CALLS.wireguard, {})
           .catch((error: unknown) => ({ silence: messageOf(error) }))
         : { silence: `the node is ${node.Status.State}` };
       ends.push({ ...state, id: node.ID, name: hostname(node) });

@@ -1,7 +1,8 @@
 import { FleetError } from "../../../src/base/errors.ts";
-import type { Reached } from "../../../src/model/overlay_path.ts";
 import type { ApiNode } from "../../../src/client/api_types.ts";
+import { callMachine } from "../../../src/client/call_machine.ts";
 import type { ApiClient } from "../../../src/client/client.ts";
+import { MACHINE_CALLS } from "../../../src/model/kernel_calls.ts";
 import { confirm } from "../../confirm.ts";
 import { hostname } from "../../../src/client/nodes.ts";
 import { defineVerb } from "../../verb.ts";
@@ -32,8 +33,8 @@ async function checkManagersMeet(client: ApiClient): Promise<void> {
   for (const to of ready.filter(({ ManagerStatus }) => ManagerStatus?.Addr)) {
     const { Addr: address = "", Leader } = to.ManagerStatus!;
     for (const from of ready.filter((one) => one !== to && (one.ManagerStatus || Leader))) {
-      const { ok, tunnelled } = await client.get<Reached>(`/fleet/nodes/${from.ID}/reach`, {
-        query: { address },
+      const { ok, tunnelled } = await callMachine(client, from.ID, MACHINE_CALLS.reach, {
+        address,
       });
       if (ok && !tunnelled) continue;
       const [name, manager] = [hostname(from), hostname(to)];

@@ -2,33 +2,24 @@
 import { compareText } from "../../base/compare_text.ts";
 import { concatBytes } from "../../base/concat_bytes.ts";
 import { messageOf } from "../../base/errors.ts";
-import { textOf } from "../../base/http/answer.ts";
-import { decodeFromNode } from "../../model/from_agent.ts";
-import { list } from "../../model/json.ts";
-import { nodeLevel } from "../../model/levels.ts";
-import { MAX_SAVED_BYTES, SAVED_LOGS_LEVEL, SavedLog } from "../../model/saved_log.ts";
+import { callNode } from "../../model/call_node.ts";
+import { KERNEL_CALLS } from "../../model/kernel_calls.ts";
+import { knowsCall } from "../../model/node_call.ts";
+import { MAX_SAVED_BYTES } from "../../model/saved_log.ts";
 import type { Task } from "../../model/task.ts";
 import type { Backend } from "../backend.ts";
-import { answerOfNode } from "../node_answer.ts";
+import { nodeLink } from "../node_answer.ts";
 import { readFrames, STDOUT } from "./frames.ts";
 import { lineOf } from "./lines.ts";
 import type { LineSource, LogLine } from "./lines.ts";
 import type { FoundLog, Gathering } from "./task_log.ts";
 import { readTerminalLines } from "./terminal_lines.ts";
 
-/** Any node may have a saved log, so a silent one delays all logs by this much. */
-const LIST_MS = 2_000;
 const READ_MS = 10_000;
-const MAX_LIST_BYTES = 1024 * 1024;
 /** One request reads the newest of the saved logs, and holds their lines in memory. */
 const MAX_LOGS = 40;
 /** This many logs are read at once. */
 const BATCH = 4;
-
-function ask(backend: Backend, nodeId: string, path: string, ms: number, caller: AbortSignal) {
-  const signal = AbortSignal.any([caller, AbortSignal.timeout(ms)]);
-  return answerOfNode(backend, { taskId: "", nodeId, path }, signal);
-}
 
 /** The saved logs of the service or the stack with this name, on the nodes that answer. */
 export async function findSaved(
@@ -38,13 +29,14 @@ export async function findSaved(
 ): Promise<FoundLog[]> {
   const { value: nodes } = await backend.read((view) =>
     [...view.all("node")].filter((node) =>
-      node.Status.State === "ready" && nodeLevel(node, "kernel") >= SAVED_LOGS_LEVEL
+      node.Status.State === "ready" && knowsCall(node, KERNEL_CALLS["saved-logs"])
     )
   );
   const answers = await Promise.allSettled(nodes.map(async ({ ID: NodeID }) => {
-    const path = `saved-logs?name=${encodeURIComponent(name)}`;
-    const text = await textOf(await ask(backend, NodeID, path, LIST_MS, signal), MAX_LIST_BYTES);
-    return decodeFromNode(list(SavedLog), JSON.parse(text), "saved logs")
+    const logs = await callNode(nodeLink(backend), NodeID, KERNEL_CALLS["saved-logs"], { name }, {
+      signal,
+    });
+    return logs
       .map((log) => ({ ...log, NodeID }));
   }));
   return answers.flatMap((answer) => answer.status === "fulfilled" ? answer.value : []);
@@ -81,13 +73,9 @@ export async function* savedLines(
 
 async function linesIn(backend: Backend, log: FoundLog, signal: AbortSignal): Promise<LogLine[]> {
   const { Task: ID, NodeID, ServiceID } = log;
-  const { body } = await ask(
-    backend,
-    NodeID,
-    `saved-log?task=${encodeURIComponent(ID)}`,
-    READ_MS,
-    signal,
-  );
+  const body = await callNode(nodeLink(backend), NodeID, KERNEL_CALLS["saved-log"], { task: ID }, {
+    signal: AbortSignal.any([signal, AbortSignal.timeout(READ_MS)]),
+  });
   const chunks: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of body) {

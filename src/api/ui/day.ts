@@ -1,11 +1,10 @@
-import { textOf } from "../../base/http/answer.ts";
-import { DayFigures, sumOfDays } from "../../model/day_figures.ts";
-import { decodeFromNode } from "../../model/from_agent.ts";
+import { callNode } from "../../model/call_node.ts";
+import { sumOfDays } from "../../model/day_figures.ts";
+import type { DayFigures } from "../../model/day_figures.ts";
+import { KERNEL_CALLS } from "../../model/kernel_calls.ts";
 import type { Backend } from "../backend.ts";
-import { answerOfNode } from "../node_answer.ts";
+import { nodeLink } from "../node_answer.ts";
 
-const TIMEOUT_MS = 8_000;
-const MAX_ANSWER_BYTES = 256 * 1024;
 /** The maximum number of nodes to query for one service. */
 const MAX_NODES = 64;
 
@@ -14,7 +13,7 @@ const MAX_NODES = 64;
  * @throws FleetError if the node does not answer
  */
 export function dayOfNode(backend: Backend, nodeId: string, signal: AbortSignal) {
-  return ask(backend, nodeId, "day", signal);
+  return callNode(nodeLink(backend), nodeId, KERNEL_CALLS.day, {}, { signal });
 }
 
 /**
@@ -29,20 +28,10 @@ export async function dayOfService(
   const { value: nodes } = await backend.read((view) =>
     new Set([...view.tasksOfService(serviceId)].flatMap(({ NodeID }) => NodeID ?? []))
   );
-  const path = `day?service=${encodeURIComponent(serviceId)}`;
   const answers = await Promise.allSettled(
-    [...nodes].sort().slice(0, MAX_NODES).map((id) => ask(backend, id, path, signal)),
+    [...nodes].sort().slice(0, MAX_NODES).map((id) =>
+      callNode(nodeLink(backend), id, KERNEL_CALLS.day, { service: serviceId }, { signal })
+    ),
   );
   return sumOfDays(answers.flatMap((one) => one.status === "fulfilled" ? [one.value] : []));
-}
-
-async function ask(
-  backend: Backend,
-  nodeId: string,
-  path: string,
-  caller: AbortSignal,
-): Promise<DayFigures> {
-  const signal = AbortSignal.any([caller, AbortSignal.timeout(TIMEOUT_MS)]);
-  const answer = await answerOfNode(backend, { taskId: "", nodeId, path }, signal);
-  return decodeFromNode(DayFigures, JSON.parse(await textOf(answer, MAX_ANSWER_BYTES)), "day");
 }

@@ -1,10 +1,9 @@
 import type { Clock } from "../../base/clock.ts";
-import { textOf } from "../../base/http/answer.ts";
-import { parseJson } from "../../base/parse_json.ts";
+import { callNode } from "../../model/call_node.ts";
+import { KERNEL_CALLS } from "../../model/kernel_calls.ts";
 import type { Backend } from "../backend.ts";
-import { answerOfNode } from "../node_answer.ts";
+import { nodeLink } from "../node_answer.ts";
 import type { Continued, UiRole } from "./sessions.ts";
-import { FleetError } from "../../base/errors.ts";
 import { nameOfNode } from "../../core/data/reasons.ts";
 
 /** Another manager's dashboard. `url` is either a login link or the dashboard's plain address. */
@@ -25,8 +24,6 @@ type Login =
     | { readonly role: "account"; readonly account: string; readonly session: string }
   );
 
-const TIMEOUT_MS = 2_000;
-const MAX_ANSWER_BYTES = 4_096;
 /** How long the addresses of the other dashboards are cached. */
 const KNOWN_MS = 60_000;
 /**
@@ -77,11 +74,14 @@ export class OtherDashboards {
   async #ask(login: Login | undefined, signal: AbortSignal): Promise<readonly OtherDashboard[]> {
     this.#askedAtMs = this.#clock.monotonic();
     const others = await this.#others(signal).catch(() => []);
-    const fields = Object.entries(login ?? {}).map(([name, value]) => [name, String(value)]);
-    const query = new URLSearchParams(fields).toString();
     const answers = await Promise.allSettled(others.map(async ({ id, name }) => {
-      const path = `dashboard${query && `?${query}`}`;
-      const { URL: url } = await askDashboard<{ URL?: unknown }>(this.#backend, id, path, signal);
+      const { URL: url } = await callNode(
+        nodeLink(this.#backend),
+        id,
+        KERNEL_CALLS.dashboard,
+        login ?? {},
+        { signal },
+      );
       return { name, url: webAddress(url) };
     }));
     // Leave out managers without a dashboard, and managers of older versions: both refuse the
@@ -110,24 +110,7 @@ export class OtherDashboards {
 }
 
 /** The URL if browsers can open it as a page, otherwise an empty string. */
-function webAddress(text: unknown): string {
-  const url = URL.parse(String(text));
+function webAddress(text: string): string {
+  const url = URL.parse(text);
   return url && (url.protocol === "https:" || url.protocol === "http:") ? url.href : "";
-}
-
-/** Sends a node call about the dashboard to a manager. @throws FleetError */
-export async function askDashboard<T>(
-  backend: Backend,
-  nodeId: string,
-  path: string,
-  signal: AbortSignal,
-): Promise<T> {
-  const within = AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]);
-  const answer = nodeId === backend.localState().nodeId
-    ? await backend.answerSelf(path, within)
-    : await answerOfNode(backend, { taskId: "", nodeId, path }, within);
-  if (answer.status !== 200) {
-    throw new FleetError("unavailable", await textOf(answer, MAX_ANSWER_BYTES));
-  }
-  return parseJson(await textOf(answer, MAX_ANSWER_BYTES)) as T;
 }

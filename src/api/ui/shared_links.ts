@@ -1,6 +1,7 @@
+import { callNode } from "../../model/call_node.ts";
+import { DASHBOARD_CALLS } from "../../model/kernel_calls.ts";
+import { nodeLink } from "../node_answer.ts";
 import type { LoginParts } from "./logins.ts";
-import { askDashboard } from "./other_dashboards.ts";
-import type { Link } from "./sessions.ts";
 
 /** A link under the dashboard's domain: the secret, then the id of the manager that has it. */
 const SHARED = /^([\w-]{43})-([0-9a-z]{25})$/;
@@ -21,12 +22,9 @@ export function linkFetcher({ backend, sessions }: Pick<LoginParts, "backend" | 
     const isManager = backend.managerState().managers.some((one) => one.nodeId === nodeId);
     if (!isManager || asking >= MAX_ASKING) return link;
     asking++;
-    const found = await askDashboard<Link>(
-      backend,
-      nodeId,
-      `dashboard-link?secret=${secret}`,
-      signal,
-    )
+    const found = await callNode(nodeLink(backend), nodeId, DASHBOARD_CALLS["dashboard-link"], {
+      secret,
+    }, { signal })
       .catch(() => undefined).finally(() => asking--);
     return found
       ? sessions.createLink(found.role, found.user, found.continued, found.account)

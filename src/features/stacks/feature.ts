@@ -1,3 +1,4 @@
+import { serveCalls } from "../../roles/exchange/node_calls.ts";
 import type { Feature } from "../feature.ts";
 import { noteEdit } from "./core/edits.ts";
 import { methods } from "./core/methods.ts";
@@ -8,10 +9,10 @@ import { stackRestorer } from "./core/revival.ts";
 import { stackReconcilers } from "./leader/loops.ts";
 import { keptParts } from "./model/parts.ts";
 import { Deployment, Edit, Stack, Version } from "./model/stack.ts";
+import { STACK_CALLS } from "./model/stack_calls.ts";
 import { stackRoutes } from "./routes/stacks.ts";
 import { PACKED_LABEL } from "../../model/packed_files.ts";
 import { forgetHistory } from "./core/history_config.ts";
-import { longCall } from "../../roles/exchange/node_calls.ts";
 import type { Host } from "../node_part.ts";
 import { findProjects } from "./adapters/compose_projects.ts";
 import { deploymentJobs } from "./core/running_jobs.ts";
@@ -37,8 +38,9 @@ export const stacks: Feature<Pick<Host, "engine">> = {
   reconcilers: stackReconcilers,
   routes: stackRoutes,
   open: ({ engine }) => ({ engine }),
-  nodeCalls: ({ engine }) => ({
-    "compose-projects": longCall((_, signal) => findProjects(engine, signal)),
-  }),
+  nodeCalls: ({ engine }) =>
+    serveCalls(STACK_CALLS, {
+      "compose-projects": (_, { signal }) => findProjects(engine, signal),
+    }),
   liveTables: ["deployment", "edit"],
 };

@@ -10,6 +10,7 @@ import type { BulkStream } from "../bulk_streams.ts";
 import type { DialEngine } from "../exchange/engine_request.ts";
 import { NodeExchanges } from "../exchange/node.ts";
 import type { OwnAnswers } from "../exchange/node.ts";
+import { answering } from "../exchange/node_calls.ts";
 import { DescriptionNews } from "./description_news.ts";
 import type { OwnCertificate } from "./description_news.ts";
 import { Draining } from "./draining.ts";
@@ -191,10 +192,7 @@ export class Agent {
     if (dialEngine) {
       this.#exchanges = new NodeExchanges({
         dialEngine,
-        answers: answers && {
-          answer: async (path, signal) =>
-            leases?.answer(path) ?? await answers.answer(path, signal),
-        },
+        answers: answers && answering([leases?.calls() ?? {}], { others: answers }),
         containerOf: (id) => this.worker.containerOf(id),
         clock,
         logger,

@@ -1,16 +1,15 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
-import type { HttpAnswer } from "../../base/http/answer.ts";
-import { resultLines } from "../../base/http/result_lines.ts";
 import { newId } from "../../base/ids.ts";
 import type { Random } from "../../base/random.ts";
 import type { Executor } from "../../core/task/controller.ts";
 import { renewEveryMs } from "../../core/data/lease.ts";
-import { decode } from "../../model/json.ts";
-import { LeaseTerms } from "../../model/lease.ts";
-import type { LeaseState } from "../../model/lease.ts";
+import type { LeaseState, LeaseTerms } from "../../model/lease.ts";
+import { LEASE_CALLS } from "../../model/lease_calls.ts";
 import { saysRemoved } from "../../model/old_sentences.ts";
 import type { Task } from "../../model/task.ts";
 import { dataNames, dataTitle, overlaps } from "../../model/task_data.ts";
+import type { NodeCalls } from "../exchange/node_calls.ts";
+import { serveCalls } from "../exchange/node_calls.ts";
 import { HeldLease } from "./held_lease.ts";
 import type { LeasePorts } from "./lease_ports.ts";
 import { LeasedTasks } from "./leased_tasks.ts";
@@ -119,28 +118,18 @@ export class NodeLeases {
     this.#tasks.enforce();
   }
 
-  /** Answers a request of the leader. Returns undefined if the request is not about leases. */
-  answer(request: string): HttpAnswer | undefined {
-    const [path, text = ""] = request.split("?", 2);
-    const given = (name: string) => new URLSearchParams(text).get(name) ?? "";
-    const result = (work: () => unknown) =>
-      resultLines(async () => {
-        this.#stop.signal.throwIfAborted();
-        return await work();
-      });
-    switch (path) {
-      case "lease":
-        return result(() => this.#state());
-      case "lease-hold":
-        return result(() => this.#hold(given("turn"), given("terms")));
-      case "witness":
-        return result(() => this.#duties.add(given("holder"), given("secret")));
-      case "witness-release":
-        return result(() => this.#duties.release(given("holders").split(",")));
-      case "witness-quiet":
-        return result(() => this.#duties.quietMs(given("holder")));
-    }
-    return undefined;
+  calls(): NodeCalls {
+    const whileOpen = <T>(work: () => T): T => {
+      this.#stop.signal.throwIfAborted();
+      return work();
+    };
+    return serveCalls(LEASE_CALLS, {
+      "lease": () => whileOpen(() => this.#state()),
+      "lease-hold": ({ turn, terms }) => whileOpen(() => this.#hold(turn, terms)),
+      "witness": ({ holder, secret }) => whileOpen(() => this.#duties.add(holder, secret)),
+      "witness-release": ({ holders }) => whileOpen(() => this.#duties.release(holders.split(","))),
+      "witness-quiet": ({ holder }) => whileOpen(() => this.#duties.quietMs(holder)),
+    });
   }
 
   #state(): LeaseState {
@@ -149,8 +138,7 @@ export class NodeLeases {
   }
 
   /** Refuses terms that would stop the tasks when the cluster only loses its managers. */
-  async #hold(turn: string, text: string): Promise<void> {
-    const terms = decode(LeaseTerms, JSON.parse(text), "the lease");
+  async #hold(turn: string, terms: LeaseTerms): Promise<void> {
     const problem = await this.#held.problemOf(terms);
     if (turn !== this.#turn) throw new FleetError("conflict", "a newer request has come first");
     this.#turn = undefined;

@@ -7,8 +7,6 @@ import { decodeArgs } from "../../model/node_call.ts";
 import type { OwnAnswers } from "./node.ts";
 import { assert } from "../../base/assert.ts";
 
-type Call<Result> = (query: URLSearchParams, signal: AbortSignal) => Result;
-
 /** A request that managers, or clients of the node's own socket, can send to a node. */
 type Served = (
   query: URLSearchParams,
@@ -18,19 +16,6 @@ type Served = (
 /** Runs `work`, and calls `tell` from time to time while it advances. */
 type Measure = <T>(work: () => Promise<T>, tell: () => void) => Promise<T>;
 export type NodeCalls = Readonly<Record<string, Served>>;
-
-/** A short call, which answers with JSON. */
-export const jsonCall = (call: Call<unknown>): Served => async (query, signal) => {
-  const bytes = new TextEncoder().encode(JSON.stringify(await call(query, signal)));
-  const body = (async function* () {
-    yield bytes;
-  })();
-  return { status: 200, contentType: "application/json", body };
-};
-
-/** A call that may take long. Its answer begins at once, and ends with the result. */
-export const longCall = (call: Call<Promise<unknown>>): Served => (query, signal) =>
-  resultLines(() => call(query, signal));
 
 const PROGRESS_MS = 1_000;
 
@@ -90,7 +75,11 @@ export async function countingBytes<T>(
   }
 }
 
-export function answering(tables: readonly NodeCalls[], measure?: Measure): OwnAnswers {
+export function answering(tables: readonly NodeCalls[], { measure, others }: {
+  readonly measure?: Measure;
+  /** Gets the calls that no table has. */
+  readonly others?: OwnAnswers;
+} = {}): OwnAnswers {
   const entries = tables.flatMap((table) => Object.entries(table));
   const calls = new Map(entries);
   assert(calls.size === entries.length, "two node calls have the same name");
@@ -99,6 +88,7 @@ export function answering(tables: readonly NodeCalls[], measure?: Measure): OwnA
       const [name = "", query = ""] = path.split("?", 2);
       const call = calls.get(name);
       if (call) return await call(new URLSearchParams(query), signal, measure);
+      if (others) return await others.answer(path, signal);
       throw new FleetError("forbidden", `"${name}" is not a request that a node answers`);
     },
   };

@@ -1,17 +1,18 @@
 import type { Hono } from "hono";
 import { FleetError } from "../../../base/errors.ts";
-import { textOf } from "../../../base/http/answer.ts";
 import { createExec } from "../../../base/http/exec.ts";
 import type { OpenRequest } from "../../../base/http/exec.ts";
 import { parseJson } from "../../../base/parse_json.ts";
 import { controlFeatures } from "../../../core/control/feature.ts";
+import { callNode } from "../../../model/call_node.ts";
 import { CONTAINER_NAME_LABEL } from "../../../model/compose_labels.ts";
+import { KERNEL_CALLS } from "../../../model/kernel_calls.ts";
 import { nodeName } from "../../../model/node.ts";
 import { taskName } from "../../../model/task.ts";
 import type { Task } from "../../../model/task.ts";
 import type { View } from "../../../model/view.ts";
 import type { Backend } from "../../backend.ts";
-import { answerOfNode } from "../../node_answer.ts";
+import { answerOfNode, nodeLink } from "../../node_answer.ts";
 import { withReason } from "../../logs/frames.ts";
 import { readerOf } from "../../streamed.ts";
 import { targetOf } from "../../engine_fetch.ts";
@@ -21,7 +22,6 @@ import { STREAM_HEADER } from "../../front/front.ts";
 const ENGINE_TIMEOUT_MS = 5_000;
 const NODES_TIMEOUT_MS = 2_000;
 const MAX_ASKED = 16;
-const MAX_ANSWER_BYTES = 1_024;
 const NAMED_TASKS = 3;
 /**
  * Matches a container id of at least 12 hex digits, the length that clients print. Shorter ids are
@@ -82,12 +82,12 @@ async function checkNoNamesake(backend: Backend, task: Task, name: string): Prom
   );
   if (open.length === 0) return;
   const signal = AbortSignal.timeout(NODES_TIMEOUT_MS);
-  const path = `has-container?${new URLSearchParams({ name })}`;
   await Promise.all(Array.from({ length: MAX_ASKED }, async () => {
     for (let node = open.pop(); node && !signal.aborted; node = open.pop()) {
-      const said = await answerOfNode(backend, { taskId: "", nodeId: node.ID, path }, signal)
-        .then((answer) => textOf(answer, MAX_ANSWER_BYTES)).catch(() => "");
-      if (said !== "true") continue;
+      const isThere = await callNode(nodeLink(backend), node.ID, KERNEL_CALLS["has-container"], {
+        name,
+      }, { signal }).catch(() => false);
+      if (!isThere) continue;
       throw new FleetError(
         "conflict",
         `${name} is a container on ${

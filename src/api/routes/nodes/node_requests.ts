@@ -1,6 +1,8 @@
 import type { Context } from "hono";
 import { FleetError } from "../../../base/errors.ts";
 import type { HttpAnswer } from "../../../base/http/answer.ts";
+import { MACHINE_CALLS } from "../../../model/kernel_calls.ts";
+import type { NodeCall } from "../../../model/node_call.ts";
 import type { Backend } from "../../backend.ts";
 import { targetOf } from "../../engine_fetch.ts";
 import { answerOfNode } from "../../node_answer.ts";
@@ -18,32 +20,34 @@ const MAX_ANSWER_BYTES = 1024 * 1024;
 export const nodeRequestRoutes = (who: "self" | "nodes/:id"): readonly Route[] => [
   route(`GET /fleet/${who}/about`, "Show a node's version", {
     ...(who === "self" ? {} : { right: "see" } as const),
-    serve: ask("about"),
+    serve: relay(MACHINE_CALLS.about),
   }),
   route(`GET /fleet/${who}/health`, "Check a node's machine", {
     ...(who === "self" ? {} : { right: "see", dashboard: "read-only" } as const),
-    serve: ask("health"),
+    serve: relay(MACHINE_CALLS.health),
   }),
-  route(`GET /fleet/${who}/disks`, "Measure what fills a node's disks", { serve: ask("disks") }),
+  route(`GET /fleet/${who}/disks`, "Measure what fills a node's disks", {
+    serve: relay(MACHINE_CALLS.disks),
+  }),
   route(`GET /fleet/${who}/wireguard`, "Show a node's paths through WireGuard", {
     ...(who === "self" ? {} : { right: "see" } as const),
-    serve: ask("wireguard"),
+    serve: relay(MACHINE_CALLS.wireguard),
   }),
   route(`GET /fleet/${who}/reach`, "Test a TCP connection from a node", {
     query: { address: plainText },
-    serve: ask("reach"),
+    serve: relay(MACHINE_CALLS.reach),
   }),
   route(`GET /fleet/${who}/echo`, "Let a node answer UDP probes", {
     query: { port: plainText, local: plainText },
-    serve: ask("echo"),
+    serve: relay(MACHINE_CALLS.echo),
   }),
   route(`GET /fleet/${who}/probe`, "Send UDP probes from a node", {
     query: { address: plainText, mtu: plainText, local: plainText },
-    serve: ask("probe"),
+    serve: relay(MACHINE_CALLS.probe),
   }),
   route(`GET /fleet/${who}/overlay`, "Test the overlay networks from a node to another", {
     query: { peer: plainText },
-    serve: ask("overlay"),
+    serve: relay(MACHINE_CALLS.overlay),
   }),
   route(`POST /fleet/${who}/upgrade`, "Upgrade a node", {
     query: {
@@ -56,7 +60,7 @@ export const nodeRequestRoutes = (who: "self" | "nodes/:id"): readonly Route[] =
       rehearse: plainText,
       check: plainText,
     },
-    serve: ask("upgrade"),
+    serve: relay(MACHINE_CALLS.upgrade),
   }),
 ];
 
@@ -70,14 +74,14 @@ export const addressRoute: Route = route(
       listenAddr: plainText,
       dataPathAddr: plainText,
     },
-    serve: ask("address"),
+    serve: relay(MACHINE_CALLS.address),
   },
 );
 
 /** Passes the query on as it is, because the node may have another version. */
-function ask(what: string) {
+function relay({ name }: NodeCall) {
   return async (c: Context, { backend }: { readonly backend: Backend }) => {
-    const [reference, path] = [c.req.param("id"), `${what}${queryOf(c)}`];
+    const [reference, path] = [c.req.param("id"), `${name}${queryOf(c)}`];
     if (reference === undefined) return whole(await backend.answerSelf(path, c.req.raw.signal));
     const { value: id } = await backend.read((view) => lookUp(view, "node", reference).ID);
     const request = { taskId: "", nodeId: id, method: c.req.method, path };

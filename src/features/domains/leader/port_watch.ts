@@ -1,8 +1,6 @@
 import { sleep } from "../../../base/clock.ts";
 import { messageOf } from "../../../base/errors.ts";
-import { textOf } from "../../../base/http/answer.ts";
-import { parseJson } from "../../../base/parse_json.ts";
-import { decode } from "../../../model/json.ts";
+import { callNode } from "../../../model/call_node.ts";
 import { managerBelow, nodeLevel } from "../../../model/levels.ts";
 import { timeMs } from "../../../model/meta.ts";
 import type { Task } from "../../../model/task.ts";
@@ -10,16 +8,14 @@ import { clusterOf } from "../../../model/view.ts";
 import type { Leader } from "../../../roles/manager/cluster_work.ts";
 import { withSeenPorts } from "../core/seen_ports.ts";
 import type { SeenTask } from "../core/seen_ports.ts";
-import { TaskPorts } from "../model/task_ports.ts";
 import { isUp } from "../../../model/task_restarts.ts";
+import { PROXY_CALLS } from "../model/proxy_calls.ts";
 
 /** The pause between looks at a service grows with its newest task's age, within these bounds. */
 const MIN_PAUSE_MS = 1_000;
 const CLOSED_PAUSE_MS = 5_000;
 const MAX_PAUSE_MS = 60_000;
-const TIMEOUT_MS = 5_000;
 const MAX_PER_ROUND = 16;
-const MAX_ANSWER_BYTES = 128 * 1024;
 
 type Options = Pick<Leader, "store" | "clock" | "logger" | "ask" | "perform">;
 
@@ -109,14 +105,15 @@ export class PortWatch {
   }
 
   async #ask(task: Task, signal: AbortSignal): Promise<SeenTask> {
-    const { store, clock, ask } = this.#options;
-    const limited = AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]);
-    const answer = await ask(task.NodeID!, `task-ports?task=${task.ID}`, limited);
+    const { store, clock } = this.#options;
+    const ports = await callNode(this.#options, task.NodeID!, PROXY_CALLS["task-ports"], {
+      task: task.ID,
+    }, { signal });
     const mesh = task.NetworksAttachments?.find(({ NetworkID }) =>
       store.get("network", NetworkID)?.Spec.Ingress
     );
     return {
-      ...decode(TaskPorts, parseJson(await textOf(answer, MAX_ANSWER_BYTES)), "ports of a task"),
+      ...ports,
       address: mesh?.Addresses?.[0]?.split("/")[0] ?? "",
       ageMs: clock.now() - startMs(task),
     };

@@ -1,11 +1,13 @@
 import type { Backend } from "../../../api/backend.ts";
-import { askDashboard } from "../../../api/ui/other_dashboards.ts";
+import { nodeLink, SELF } from "../../../api/node_answer.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
 import { compareText } from "../../../base/compare_text.ts";
+import { callNode } from "../../../model/call_node.ts";
 import { dashboardOf, dashboardUrl, managerHost } from "../../../model/dashboard.ts";
-import type { DashboardStatus, ServedDashboard } from "../../../model/dashboard.ts";
+import type { DashboardStatus } from "../../../model/dashboard.ts";
 import { int, obj, opt, str } from "../../../model/json.ts";
+import { DASHBOARD_CALLS } from "../../../model/kernel_calls.ts";
 import { nodeName } from "../../../model/node.ts";
 import { dashboardDomain } from "../model/listed_domain.ts";
 
@@ -38,7 +40,13 @@ async function statusOf(backend: Backend, signal: AbortSignal): Promise<Dashboar
   const Managers = await Promise.all(managers.map(async (node) => ({
     Name: nodeName(node),
     ...(port ? { URL: dashboardUrl(managerHost(node), port) } : {}),
-    ...await askDashboard<ServedDashboard>(backend, node.ID, "dashboard-state", signal)
+    ...await callNode(
+      nodeLink(backend),
+      node.ID === backend.localState().nodeId ? SELF : node.ID,
+      DASHBOARD_CALLS["dashboard-state"],
+      {},
+      { signal },
+    )
       .catch(() => ({ Problem: "it does not answer, or its fleet is older: see fleet doctor" })),
   })));
   return {

@@ -1,6 +1,7 @@
 import type { Context } from "hono";
+import { nodeLink } from "../../../api/node_answer.ts";
 import { FleetError } from "../../../base/errors.ts";
-import { textOf } from "../../../base/http/answer.ts";
+import { callNode } from "../../../model/call_node.ts";
 import { authorityOf } from "../model/certificate.ts";
 import { hostName } from "../../../model/domain.ts";
 import { list, obj, opt, str } from "../../../model/json.ts";
@@ -8,10 +9,10 @@ import { listDomains } from "../model/listed_domain.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
 import type { Backend } from "../../../api/backend.ts";
-import { answerOfNode } from "../../../api/node_answer.ts";
 import { read } from "../../../api/routes/read.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
+import { PROXY_CALLS } from "../model/proxy_calls.ts";
 
 const SettingsBody = obj({
   Email: opt(str),
@@ -21,7 +22,6 @@ const SettingsBody = obj({
   Config: opt(str),
   TrustedProxies: opt(list(str)),
 });
-const MAX_ANSWER_BYTES = 16 * 1024;
 const CertificateBody = obj({ Chain: str, Key: str });
 
 const hostOf = (c: Context) => hostName(c.req.param("host") ?? "");
@@ -106,8 +106,8 @@ async function checkConfig(backend: Backend, config: string, signal: AbortSignal
       "no proxy runs that could check this addition: give a service a domain first",
     );
   }
-  const path = `proxy-check?${new URLSearchParams({ config })}`;
-  const answer = await answerOfNode(backend, { taskId: "", nodeId, path }, signal);
-  const { Problem } = JSON.parse(await textOf(answer, MAX_ANSWER_BYTES)) as { Problem?: string };
+  const { Problem } = await callNode(nodeLink(backend), nodeId, PROXY_CALLS["proxy-check"], {
+    config,
+  }, { signal });
   if (Problem) throw new FleetError("invalid", `the proxy refuses this addition: ${Problem}`);
 }

@@ -1,11 +1,12 @@
 import type { Engine } from "../../../adapters/docker/engine.ts";
 import type { TaskFolders } from "../../../adapters/docker/task_files.ts";
+import { serveCalls } from "../../../roles/exchange/node_calls.ts";
 import { Haproxy } from "../adapters/haproxy.ts";
 import { readTaskPorts } from "../adapters/task_ports.ts";
 import { PROXY_FOLDER, readsProxyFolder } from "../../../model/proxy_folder.ts";
+import { PROXY_CALLS } from "../model/proxy_calls.ts";
 import { WebProxy } from "../node/web_proxy.ts";
 import type { Host } from "../../node_part.ts";
-import { jsonCall } from "../../../roles/exchange/node_calls.ts";
 import type { NodeCalls } from "../../../roles/exchange/node_calls.ts";
 import { realClock } from "../../../adapters/host/real_clock.ts";
 import { FleetError } from "../../../base/errors.ts";
@@ -59,18 +60,18 @@ export class OwnProxy {
   }
 
   calls(): NodeCalls {
-    return {
-      "proxy-requests": jsonCall(async () => await this.#proxy?.requests() ?? {}),
-      "task-ports": jsonCall((query, signal) => {
+    return serveCalls(PROXY_CALLS, {
+      "proxy-requests": async () => await this.#proxy?.requests() ?? {},
+      "task-ports": ({ task }, { signal }) => {
         const { containerId } = this.#host.tasks()?.worker.localTasks()
-          .find(({ taskId }) => taskId === query.get("task")) ?? {};
+          .find(({ taskId }) => taskId === task) ?? {};
         if (!containerId) throw new FleetError("not-found", "the task does not run on this node");
         return readTaskPorts(this.#host.engine, containerId, signal);
-      }),
-      "proxy-check": jsonCall(async (query, signal) => {
+      },
+      "proxy-check": async ({ config }, { signal }) => {
         if (!this.#proxy) throw new FleetError("not-found", "no proxy runs on this node");
-        return { Problem: await this.#proxy.check(query.get("config") ?? "", signal) ?? "" };
-      }),
-    };
+        return { Problem: await this.#proxy.check(config, signal) ?? "" };
+      },
+    });
   }
 }

@@ -1,17 +1,16 @@
 import { sleep } from "../../../base/clock.ts";
 import { messageOf } from "../../../base/errors.ts";
-import { textOf } from "../../../base/http/answer.ts";
 import { isSameJson } from "../../../base/same_json.ts";
+import { callNode } from "../../../model/call_node.ts";
 import type { Leader } from "../../../roles/manager/cluster_work.ts";
 import { chooseMembers } from "../core/members.ts";
-import { decodeSight, MAX_SIGHT_BYTES } from "../core/sight.ts";
 import type { Floating, Member } from "../model/floating.ts";
+import { FLOATING_CALLS } from "../model/floating_calls.ts";
 
 /** After a change of an address or a node, this many rounds follow each other quickly. */
 const QUICK_ROUNDS = 6;
 const QUICK_MS = 1_000;
 const SLOW_MS = 4_000;
-const TIMEOUT_MS = 2_000;
 
 type Options = Pick<Leader, "store" | "clock" | "logger" | "ask" | "perform">;
 
@@ -42,18 +41,22 @@ export async function watchHolders(options: Options, signal: AbortSignal): Promi
   }
 }
 
-async function look({ store, ask, perform, logger }: Options, floating: Floating): Promise<void> {
+async function look(
+  { store, ask, clock, perform, logger }: Options,
+  floating: Floating,
+): Promise<void> {
   const name = floating.ID;
   const members = await Promise.all(
     chooseMembers(store, floating).map(async ({ ID: NodeID, Status }): Promise<Member> => {
       if (Status.State === "down") return { NodeID };
       try {
-        const answer = await ask(
+        const { Cloud: _, ...sight } = await callNode(
+          { ask, clock },
           NodeID,
-          `floating?address=${name}`,
-          AbortSignal.timeout(TIMEOUT_MS),
+          FLOATING_CALLS.floating,
+          { address: name },
+          {},
         );
-        const { Cloud: _, ...sight } = decodeSight(await textOf(answer, MAX_SIGHT_BYTES));
         return { NodeID, ...sight };
       } catch {
         // A silent node counts neither as the holder nor as ready to take over.

@@ -1,19 +1,18 @@
 import type { Backend } from "../../../api/backend.ts";
-import { answerOfNode } from "../../../api/node_answer.ts";
+import { nodeLink } from "../../../api/node_answer.ts";
 import { lookUp } from "../../../api/routes/lookup.ts";
 import { read } from "../../../api/routes/read.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
 import { messageOf } from "../../../base/errors.ts";
-import { textOf } from "../../../base/http/answer.ts";
+import { callNode } from "../../../model/call_node.ts";
 import { bool, list, obj, opt, str } from "../../../model/json.ts";
 import { nodeName } from "../../../model/node.ts";
 import type { Node } from "../../../model/node.ts";
 import { checkSights, checkWanted } from "../core/methods.ts";
 import { listFloating } from "../core/problems.ts";
-import { decodeSight, MAX_SIGHT_BYTES } from "../core/sight.ts";
+import { FLOATING_CALLS } from "../model/floating_calls.ts";
 
-const CHECK_TIMEOUT_MS = 10_000;
 const AddBody = obj({ Address: str, Nodes: opt(list(str)), Force: opt(bool) });
 
 export const floatingRoutes: readonly Route[] = [
@@ -52,10 +51,11 @@ export const floatingRoutes: readonly Route[] = [
 ];
 
 async function check(backend: Backend, node: Node, address: string) {
-  const request = { taskId: "", nodeId: node.ID, path: `floating-check?address=${address}` };
   try {
-    const answer = await answerOfNode(backend, request, AbortSignal.timeout(CHECK_TIMEOUT_MS));
-    return { node: nodeName(node), ...decodeSight(await textOf(answer, MAX_SIGHT_BYTES)) };
+    const sight = await callNode(nodeLink(backend), node.ID, FLOATING_CALLS["floating-check"], {
+      address,
+    }, {});
+    return { node: nodeName(node), ...sight };
   } catch (error) {
     return { node: nodeName(node), Problem: messageOf(error) };
   }

@@ -2,11 +2,12 @@ import { engineCall } from "../../../adapters/docker/engine.ts";
 import { realClock } from "../../../adapters/host/real_clock.ts";
 import { sleep } from "../../../base/clock.ts";
 import { messageOf } from "../../../base/errors.ts";
-import { jsonCall } from "../../../roles/exchange/node_calls.ts";
 import type { NodeCalls } from "../../../roles/exchange/node_calls.ts";
+import { serveCalls } from "../../../roles/exchange/node_calls.ts";
 import type { Host } from "../../node_part.ts";
 import { LanCard } from "../adapters/lan_card.ts";
 import type { Sight } from "../model/floating.ts";
+import { FLOATING_CALLS } from "../model/floating_calls.ts";
 import { NodeAddresses } from "../node/node_addresses.ts";
 import { takesTraffic } from "../../../model/task_restarts.ts";
 
@@ -32,10 +33,11 @@ export function openAddresses({ engine, logger, tasks }: Host): NodeAddresses {
   });
 }
 
-export const addressCalls = (own: NodeAddresses): NodeCalls => ({
-  "floating": jsonCall((query) => own.sight(query.get("address") ?? "")),
-  "floating-check": jsonCall((query, signal) => check(query.get("address") ?? "", signal)),
-});
+export const addressCalls = (own: NodeAddresses): NodeCalls =>
+  serveCalls(FLOATING_CALLS, {
+    "floating": ({ address }) => own.sight(address),
+    "floating-check": ({ address }, { signal }) => check(address, signal),
+  });
 
 /** Whether this node could hold a new address, and whether a device has it already. */
 async function check(address: string, signal: AbortSignal): Promise<Sight> {

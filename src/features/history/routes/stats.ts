@@ -1,23 +1,22 @@
 import type { Backend } from "../../../api/backend.ts";
-import { answerOfNode } from "../../../api/node_answer.ts";
+import { nodeLink } from "../../../api/node_answer.ts";
 import { looseBoolean } from "../../../api/routes/query.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
 import { compareText } from "../../../base/compare_text.ts";
 import { messageOf } from "../../../base/errors.ts";
-import { textOf } from "../../../base/http/answer.ts";
-import { decodeFromNode } from "../../../model/from_agent.ts";
+import { callNode } from "../../../model/call_node.ts";
+import { KERNEL_CALLS } from "../../../model/kernel_calls.ts";
 import { nodeLevel } from "../../../model/levels.ts";
 import { nodeName } from "../../../model/node.ts";
 import type { Node } from "../../../model/node.ts";
-import { NodeUsage } from "../../../model/node_usage.ts";
+import type { NodeUsage } from "../../../model/node_usage.ts";
 import { appOf } from "../model/apps.ts";
 import { HISTORY_LEVEL } from "../model/happening.ts";
 import type { NodeStats, Stats } from "../model/stats.ts";
 
 const TIMEOUT_MS = 8_000;
 const QUICK_TIMEOUT_MS = 2_500;
-const MAX_ANSWER_BYTES = 256 * 1024;
 
 /** With `quick`, CPU is an average over up to five minutes, and nodes get less time to answer. */
 export const statsRoute: Route = route("GET /fleet/stats", "Measure what services and nodes use", {
@@ -72,9 +71,9 @@ async function ask(
     return without("its fleet is too old: run fleet upgrade --all");
   }
   try {
-    const request = { taskId: "", nodeId: node.ID, path: `usage?quick=${Number(isQuick)}` };
-    const text = await textOf(await answerOfNode(backend, request, signal), MAX_ANSWER_BYTES);
-    const { Services, ...Used } = decodeFromNode(NodeUsage, JSON.parse(text), "usage");
+    const { Services, ...Used } = await callNode(nodeLink(backend), node.ID, KERNEL_CALLS.usage, {
+      quick: Number(isQuick),
+    }, { signal });
     return { node: { ...own, Used }, services: Services };
   } catch (error) {
     return without(signal.aborted ? "it does not answer in time" : messageOf(error));

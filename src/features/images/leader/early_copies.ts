@@ -1,8 +1,9 @@
 import { FleetError, messageOf } from "../../../base/errors.ts";
-import { resultOf } from "../../../base/http/result_lines.ts";
+import { callNode } from "../../../model/call_node.ts";
 import type { EarlyUpload } from "../model/image.ts";
 import type { StoredFiles } from "../model/calls.ts";
 import type { Leader } from "../../../roles/manager/cluster_work.ts";
+import { IMAGE_CALLS } from "../model/image_calls.ts";
 
 /**
  * Maximum number of uploads that are copied while they are still arriving. Any others are copied
@@ -54,7 +55,7 @@ export class EarlyCopies {
    */
   async begin(from: string, early: EarlyUpload, signal: AbortSignal): Promise<void> {
     const { name, upload } = early;
-    const { ask, placesFor, logger } = this.#options;
+    const { placesFor, logger } = this.#options;
     if (this.#running.size >= MAX_EARLY || this.#running.has(upload)) return;
     const to = new Map<string, Transfer>(
       placesFor(early, from).map((
@@ -64,7 +65,7 @@ export class EarlyCopies {
     this.#running.set(upload, { from, name, to });
     await Promise.all([...to].map(async ([node, { end }]) => {
       try {
-        await resultOf(await ask(node, `image-follow?upload=${upload}`, signal));
+        await callNode(this.#options, node, IMAGE_CALLS["image-follow"], { upload }, { signal });
       } catch (error) {
         const reason = messageOf(error);
         logger.log("debug", "a layer was not copied during its push", { node, error: reason });
@@ -102,7 +103,7 @@ export class EarlyCopies {
    * @throws FleetError forbidden unless {@link begin} chose that node to copy the upload
    */
   async *read(nodeId: string, upload: string, signal: AbortSignal): AsyncGenerator<Uint8Array> {
-    const { ask, files, nodeId: own } = this.#options;
+    const { files, nodeId: own } = this.#options;
     const copy = this.#running.get(upload);
     const transfer = copy?.to.get(nodeId);
     if (!copy || !transfer) {
@@ -110,7 +111,9 @@ export class EarlyCopies {
     }
     const pieces = copy.from === own
       ? files.follow(upload)
-      : (await ask(copy.from, `image-upload?upload=${upload}`, signal)).body;
+      : await callNode(this.#options, copy.from, IMAGE_CALLS["image-upload"], { upload }, {
+        signal,
+      });
     for await (const piece of pieces) {
       transfer.bytes += piece.length;
       yield piece;

@@ -1,6 +1,6 @@
 import { factsOf, FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import type { Group } from "../../../base/group.ts";
-import { resultOf } from "../../../base/http/result_lines.ts";
+import { callNode } from "../../../model/call_node.ts";
 import {
   earlyPlaces,
   filesOf,
@@ -15,6 +15,7 @@ import type { FoundImage, Image, PushedImage } from "../model/image.ts";
 import { nodeName } from "../../../model/node.ts";
 import type { Node } from "../../../model/node.ts";
 import { clusterOf } from "../../../model/view.ts";
+import { IMAGE_CALLS } from "../model/image_calls.ts";
 import { helperProgram, helpersLogin } from "../model/logins.ts";
 import {
   loginInHeader,
@@ -196,7 +197,7 @@ export class LeaderImages {
     offset: number,
     signal: AbortSignal,
   ): AsyncGenerator<Uint8Array> {
-    const { files, ask } = this.#options;
+    const { files } = this.#options;
     if (!isDigest(digest)) throw new FleetError("invalid", `"${digest}" is not a digest`);
     if (!this.#allows(nodeId, digest)) throw notAllowed(digest);
     const holders = this.#holders(digest, nodeId);
@@ -208,7 +209,10 @@ export class LeaderImages {
     let at = offset;
     for (const node of holders) {
       try {
-        const { body } = await ask(node.ID, `image-file?digest=${digest}&offset=${at}`, signal);
+        const body = await callNode(this.#options, node.ID, IMAGE_CALLS["image-file"], {
+          digest,
+          offset: at,
+        }, { signal });
         for await (const piece of body) {
           at += piece.length;
           yield piece;
@@ -348,12 +352,13 @@ export class LeaderImages {
   async #copy({ image, node }: Copy, signal: AbortSignal): Promise<void> {
     await this.#early.arrived(node.ID, image.Name, signal);
     const digests = [image.Digest, ...image.Blobs.map(({ Digest }) => Digest)];
-    const answer = await this.#options.ask(
+    await callNode(
+      this.#options,
       node.ID,
-      `image-keep?files=${digests.join(",")}`,
-      signal,
+      IMAGE_CALLS["image-keep"],
+      { files: digests.join(",") },
+      { signal },
     );
-    await resultOf(answer);
     await this.#options.perform("image.place", { id: image.ID, nodeId: node.ID, isThere: true });
   }
 

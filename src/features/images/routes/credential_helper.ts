@@ -1,12 +1,10 @@
+import { nodeLink } from "../../../api/node_answer.ts";
 import { FleetError } from "../../../base/errors.ts";
-import { textOf } from "../../../base/http/answer.ts";
+import { callNode } from "../../../model/call_node.ts";
 import { nodeName } from "../../../model/node.ts";
+import { IMAGE_CALLS } from "../model/image_calls.ts";
 import { helperProgram, isHelperName } from "../model/logins.ts";
 import type { Backend } from "../../../api/backend.ts";
-import { answerOfNode } from "../../../api/node_answer.ts";
-
-const ANSWER_TIMEOUT_MS = 5_000;
-const MAX_ANSWER_BYTES = 1_000;
 
 /**
  * Checks that the credential helper is installed on every manager, because any manager can become
@@ -17,7 +15,7 @@ const MAX_ANSWER_BYTES = 1_000;
 export async function checkHelper(
   backend: Backend,
   helper: string,
-  caller: AbortSignal,
+  signal: AbortSignal,
 ): Promise<void> {
   if (!isHelperName(helper)) return;
   const { value: managers } = await backend.read((view) =>
@@ -25,11 +23,15 @@ export async function checkHelper(
       Role === "manager" && Status.State !== "down"
     )
   );
-  const signal = AbortSignal.any([caller, AbortSignal.timeout(ANSWER_TIMEOUT_MS)]);
   const lacks = async (nodeId: string) => {
-    const request = { taskId: "", nodeId, path: `credential-helper?name=${helper}` };
-    const text = await textOf(await answerOfNode(backend, request, signal), MAX_ANSWER_BYTES);
-    return (JSON.parse(text) as { Installed?: unknown }).Installed === false;
+    const { Installed } = await callNode(
+      nodeLink(backend),
+      nodeId,
+      IMAGE_CALLS["credential-helper"],
+      { name: helper },
+      { signal },
+    );
+    return !Installed;
   };
   const answers = await Promise.all(managers.map(({ ID }) => lacks(ID).catch(() => false)));
   const names = managers.filter((_, i) => answers[i]).map(nodeName).sort().join(", ");

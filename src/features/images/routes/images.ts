@@ -1,15 +1,16 @@
+import { nodeLink } from "../../../api/node_answer.ts";
 import { kindOf, messageOf } from "../../../base/errors.ts";
-import { resultOf } from "../../../base/http/result_lines.ts";
+import { callNode } from "../../../model/call_node.ts";
 import { listImages, lookUpImage, unneededImages } from "../core/listing.ts";
 import type { ListedImage } from "../model/image.ts";
 import { nodeName } from "../../../model/node.ts";
 import type { Node } from "../../../model/node.ts";
 import type { Backend } from "../../../api/backend.ts";
-import { answerOfNode } from "../../../api/node_answer.ts";
 import { looseBoolean } from "../../../api/routes/query.ts";
 import { read } from "../../../api/routes/read.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
+import { IMAGE_CALLS } from "../model/image_calls.ts";
 
 /**
  * Images younger than this are not pruned. A deployment stores its images before it creates its
@@ -80,10 +81,10 @@ async function sweep(backend: Backend, caller: AbortSignal) {
   let freed = 0;
   await Promise.all(nodes.map(async (node: Node) => {
     try {
-      const request = { taskId: "", nodeId: node.ID, path: "image-sweep" };
-      const answer = await answerOfNode(backend, request, signal);
-      const bytes = await resultOf<number | null>(answer);
-      freed += bytes ?? 0;
+      const bytes = await callNode(nodeLink(backend), node.ID, IMAGE_CALLS["image-sweep"], {}, {
+        signal,
+      });
+      freed += bytes;
     } catch (error) {
       problems.push(`${nodeName(node)}: ${messageOf(error)}`);
     }

@@ -1,3 +1,4 @@
+import { serveCalls } from "../../../roles/exchange/node_calls.ts";
 import { BlobStore } from "../adapters/blob_store.ts";
 import { ClassicStore } from "../adapters/classic_store.ts";
 import { openEngineImage } from "../adapters/engine_images.ts";
@@ -5,6 +6,7 @@ import { packInProcess } from "../adapters/pack_process.ts";
 import { serveLoopback } from "../adapters/loopback.ts";
 import type { LoopbackRegistry } from "../adapters/loopback.ts";
 import { disk } from "../../../adapters/health/machine.ts";
+import { IMAGE_CALLS } from "../model/image_calls.ts";
 import type { LocalImages } from "../routes/registry/ports.ts";
 import { registryApp } from "../routes/registry/registry.ts";
 import { parseHostPort } from "../../../base/addresses.ts";
@@ -13,7 +15,6 @@ import { isImageReference } from "../../../model/image_reference.ts";
 import { LOOKUP_MS } from "../../../model/pinned_image.ts";
 import { registryOf } from "../../../model/registry_login.ts";
 import { FleetError } from "../../../base/errors.ts";
-import { resultLines } from "../../../base/http/result_lines.ts";
 import { NodeImages } from "../node/node_images.ts";
 import { ImageCleanup } from "./image_cleanup.ts";
 import { ownCommand } from "../../../wiring/own_command.ts";
@@ -21,7 +22,6 @@ import { clusterImage, IMAGE_REGISTRY, isDigest } from "../../../model/cluster_i
 import type { Host } from "../../node_part.ts";
 import type { Leader } from "../../../roles/manager/cluster_work.ts";
 import type { Manager } from "../../../roles/manager/manager.ts";
-import { jsonCall, longCall } from "../../../roles/exchange/node_calls.ts";
 import type { NodeCalls } from "../../../roles/exchange/node_calls.ts";
 import { LeaderImages } from "../leader/leader_images.ts";
 import { LeaderStreams } from "../../../roles/node/leader_streams.ts";
@@ -186,27 +186,17 @@ export class OwnImages {
   }
 
   calls(): NodeCalls {
-    return {
-      "credential-helper": jsonCall((query) => {
-        const name = query.get("name") ?? "";
-        return { Installed: isHelperName(name) && isOnPath(helperProgram(name)) };
+    return serveCalls(IMAGE_CALLS, {
+      "credential-helper": ({ name }) => ({
+        Installed: isHelperName(name) && isOnPath(helperProgram(name)),
       }),
-      "image-file": (query) => {
-        const offset = Number(query.get("offset") ?? 0);
-        const body = this.files.read(query.get("digest") ?? "", offset);
-        return { status: 200, contentType: "application/octet-stream", body };
-      },
-      "image-upload": (query) => {
-        const body = this.files.follow(query.get("upload") ?? "");
-        return { status: 200, contentType: "application/octet-stream", body };
-      },
-      "image-follow": longCall((query, signal) => this.#follow(query.get("upload") ?? "", signal)),
-      "image-keep": (query, signal) => {
-        const digests = (query.get("files") ?? "").split(",").filter(isDigest);
-        return resultLines(() => this.#keep(digests, signal));
-      },
-      "image-sweep": longCall(() => this.#cleanup.prune()),
-    };
+      "image-file": ({ digest, offset }) => this.files.read(digest, offset),
+      "image-upload": ({ upload }) => this.files.follow(upload),
+      "image-follow": ({ upload }, { signal }) => this.#follow(upload, signal),
+      "image-keep": ({ files }, { signal }) =>
+        this.#keep(files.split(",").filter(isDigest), signal),
+      "image-sweep": () => this.#cleanup.prune(),
+    });
   }
 
   /**

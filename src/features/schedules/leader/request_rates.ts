@@ -1,10 +1,8 @@
-import { textOf } from "../../../base/http/answer.ts";
-import { parseJson } from "../../../base/parse_json.ts";
+import { callNode } from "../../../model/call_node.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { Leader } from "../../../roles/manager/cluster_work.ts";
+import { PROXY_CALLS } from "../../domains/model/proxy_calls.ts";
 
-const TIMEOUT_MS = 5_000;
-const MAX_ANSWER_BYTES = 1024 * 1024;
 /**
  * Maximum number of proxies whose counters are fetched. Any further proxies are left out of the
  * rates.
@@ -39,8 +37,7 @@ export class RequestRates {
     const nodes = [...store.tasksOfService(proxy)].filter(({ Status, NodeID = "" }) =>
       Status.State === "running" && store.get("node", NodeID)?.Status.State !== "down"
     ).flatMap(({ NodeID }) => NodeID ?? []).sort().slice(0, MAX_ASKED);
-    const within = AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]);
-    const found = await Promise.allSettled(nodes.map((id) => this.#ask(id, within)));
+    const found = await Promise.allSettled(nodes.map((id) => this.#ask(id, signal)));
     signal.throwIfAborted();
     const rates = new Map<string, number>();
     const now = new Map<string, Counted>();
@@ -67,10 +64,10 @@ export class RequestRates {
   }
 
   async #ask(nodeId: string, signal: AbortSignal): Promise<Counted> {
-    const answer = await this.#options.ask(nodeId, "proxy-requests", signal);
-    const found = parseJson(await textOf(answer, MAX_ANSWER_BYTES));
-    const totals = Object.entries((found ?? {}) as object)
-      .filter((pair): pair is [string, number] => typeof pair[1] === "number" && pair[1] >= 0);
+    const found = await callNode(this.#options, nodeId, PROXY_CALLS["proxy-requests"], {}, {
+      signal,
+    });
+    const totals = Object.entries(found).filter(([, count]) => count >= 0);
     return { atMs: this.#options.clock.monotonic(), totals: new Map(totals) };
   }
 }

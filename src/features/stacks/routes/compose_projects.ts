@@ -1,13 +1,12 @@
 import type { Backend } from "../../../api/backend.ts";
-import { answerOfNode } from "../../../api/node_answer.ts";
+import { nodeLink } from "../../../api/node_answer.ts";
 import { compareText } from "../../../base/compare_text.ts";
-import { resultOf } from "../../../base/http/result_lines.ts";
-import { decodeFromNode } from "../../../model/from_agent.ts";
-import { list } from "../../../model/json.ts";
+import { callNode } from "../../../model/call_node.ts";
 import { nodeName } from "../../../model/node.ts";
 import { listedProject } from "../core/compose_projects.ts";
-import { FoundProject, MAX_PROJECTS } from "../model/compose_projects.ts";
+import { MAX_PROJECTS } from "../model/compose_projects.ts";
 import type { ComposeProject, ComposeProjects } from "../model/compose_projects.ts";
+import { STACK_CALLS } from "../model/stack_calls.ts";
 
 /** For all nodes together. */
 const ASK_TIMEOUT_MS = 5_000;
@@ -24,9 +23,13 @@ export async function composeProjects(
   const [Projects, silent] = [[] as ComposeProject[], new Set(nodes)];
   await Promise.all(Array.from({ length: MAX_ASKED }, async () => {
     for (let node = open.pop(); node && !signal.aborted; node = open.pop()) {
-      const request = { taskId: "", nodeId: node.ID, path: "compose-projects" };
-      const found = await answerOfNode(backend, request, signal).then(resultOf)
-        .then((answer) => decodeFromNode(list(FoundProject), answer, request.path))
+      const found = await callNode(
+        nodeLink(backend),
+        node.ID,
+        STACK_CALLS["compose-projects"],
+        {},
+        { signal },
+      )
         .catch(() => undefined);
       if (found) silent.delete(node);
       for (const one of found?.slice(0, MAX_PROJECTS) ?? []) {

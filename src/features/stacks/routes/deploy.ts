@@ -2,7 +2,7 @@
 import type { Backend } from "../../../api/backend.ts";
 import type { ComposeReader } from "../../../api/compose_reader.ts";
 import { nodesData } from "../../../api/data_feature.ts";
-import { answerOfNode } from "../../../api/node_answer.ts";
+import { nodeLink } from "../../../api/node_answer.ts";
 import type { RouteParts } from "../../../api/routes/parts.ts";
 import { giveTurn } from "../../../base/abortable.ts";
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
@@ -11,6 +11,8 @@ import type { ControlArgs } from "../../../core/control/methods.ts";
 import { withoutSecretValues } from "../../../core/stack/pasted.ts";
 import { readProject } from "../../../core/stack/pasted_project.ts";
 import { mountsOf } from "../../../core/stack/unnamed_volumes.ts";
+import { callNode } from "../../../model/call_node.ts";
+import { MACHINE_CALLS } from "../../../model/kernel_calls.ts";
 import { NETWORK_LABEL } from "../../../model/network.ts";
 import { hasEntries } from "../../../model/stack_project.ts";
 import type { View } from "../../../model/view.ts";
@@ -319,8 +321,9 @@ async function engineNetworks({ ownEngine }: RouteParts, given: AbortSignal): Pr
 async function isStillOn(backend: Backend, { nodeId, subnet }: SubnetOnNode, given: AbortSignal) {
   const signal = AbortSignal.any([given, AbortSignal.timeout(ASK_TIMEOUT_MS)]);
   try {
-    const answer = await answerOfNode(backend, { taskId: "", nodeId, path: "health" }, signal);
-    const { Subnets } = await new Response(ReadableStream.from(answer.body)).json();
+    const { Subnets } = await callNode(nodeLink(backend), nodeId, MACHINE_CALLS.health, {}, {
+      signal,
+    });
     return Subnets?.includes(subnet) ?? true;
   } catch {
     return true;

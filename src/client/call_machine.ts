@@ -1,0 +1,18 @@
+import { decode } from "../model/json.ts";
+import type { MACHINE_CALLS } from "../model/kernel_calls.ts";
+import type { AnswerOf, ArgsOf } from "../model/node_call.ts";
+import type { ApiClient, Query } from "./client.ts";
+
+type MachineCall = typeof MACHINE_CALLS[keyof typeof MACHINE_CALLS];
+
+/** `callNode` for clients of the API. Without an id, it asks the node of the socket. */
+export async function callMachine<C extends MachineCall>(
+  client: ApiClient,
+  nodeId: string | undefined,
+  call: C,
+  args: ArgsOf<C>,
+): Promise<AnswerOf<C>> {
+  const path = `/fleet/${nodeId === undefined ? "self" : `nodes/${nodeId}`}/${call.name}`;
+  const answer = await client["method" in call ? "post" : "get"](path, { query: args as Query });
+  return decode(call.answer, answer, call.name) as AnswerOf<C>;
+}

@@ -1,0 +1,10 @@
+import { obj, str } from "../../../model/json.ts";
+import { callTable } from "../../../model/node_call.ts";
+import { Sight } from "./floating.ts";
+
+const sight = { level: 2, jsonBytes: 1_024, args: obj({ address: str }), answer: Sight };
+
+export const FLOATING_CALLS = callTable("floating", {
+  "floating": { ...sight, timeoutMs: 2_000 },
+  "floating-check": { ...sight, timeoutMs: 10_000 },
+});

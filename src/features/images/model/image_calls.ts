@@ -1,0 +1,21 @@
+import { bool, num, obj, str, uint } from "../../../model/json.ts";
+import { callTable, maybe, noAnswer, noArgs, UNLIMITED } from "../../../model/node_call.ts";
+
+const long = { level: 1, timeoutMs: UNLIMITED };
+
+export const IMAGE_CALLS = callTable("images", {
+  "credential-helper": {
+    level: 1,
+    timeoutMs: 5_000,
+    jsonBytes: 1_000,
+    args: obj({ name: str }),
+    answer: obj({ Installed: bool }),
+  },
+  "image-file": { ...long, args: obj({ digest: str, offset: maybe(uint, 0) }), answer: "bytes" },
+  "image-upload": { ...long, args: obj({ upload: str }), answer: "bytes" },
+  "image-follow": { ...long, args: obj({ upload: str }), answer: noAnswer },
+  /** Commas separate the digests. */
+  "image-keep": { ...long, args: obj({ files: str }), answer: noAnswer },
+  /** Answers with the freed bytes. */
+  "image-sweep": { ...long, args: noArgs, answer: maybe(num, 0) },
+});
