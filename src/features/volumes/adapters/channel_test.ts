@@ -4,7 +4,7 @@ import { Channel } from "./channel.ts";
 
 Deno.test("the source's work counts as progress of the target's call, and is no message", async () => {
   using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
-  const source = new Channel(await Deno.connect(listener.addr));
+  const source = new Channel(await Deno.connect({ ...listener.addr, transport: "tcp" }));
   source.sendProgress();
   const receive = async () => {
     const target = new Channel(await listener.accept());
