@@ -164,6 +164,8 @@ export class LeaderImages {
         if (!call.name?.includes("@")) return offersPushed(store, nodeId, call.name ?? "");
         return this.#uses(nodeId, ({ ContainerSpec }) => ContainerSpec?.Image === call.name) &&
           await this.#public.ensure(call.name ?? "", call.auth);
+      case "fetched":
+        return this.#public.fetchedBytes;
       case "look-up":
         if (store.get("node", nodeId)?.Role !== "manager") return undefined;
         return await this.#lookUp(call.name ?? "", call.auth, signal);

@@ -142,6 +142,10 @@ export class OwnImages {
     return await this.cluster.share(image, auth, signal);
   }
 
+  fetched(signal: AbortSignal): Promise<number> {
+    return this.cluster.fetched(signal);
+  }
+
   /** The answer to `GET /distribution/IMAGE/json`; undefined if the engine must give it. */
   async lookUp(
     image: string,
