@@ -36,7 +36,7 @@ import {
   realPath,
   roomAt,
 } from "./replace/places.ts";
-import { below } from "./replace/raw_path.ts";
+import { below } from "./reading/byte_paths.ts";
 import { earlierResult } from "./replace/replacer.ts";
 import { treeSource } from "./replace/tree_source.ts";
 import { DISK_FULL } from "./space.ts";

@@ -29,7 +29,7 @@ import { receiveFolder } from "./rsync.ts";
 import { checkSpace, failTransfer } from "./space.ts";
 import { checkReplaceable } from "./replace/areas.ts";
 import { makeWorkFolder, newWorkPath, placeFor } from "./replace/places.ts";
-import { below, toRaw } from "./replace/raw_path.ts";
+import { below, bytePath } from "./reading/byte_paths.ts";
 import { earlierResult, Replacer } from "./replace/replacer.ts";
 import type { Replacement } from "./replace/replacer.ts";
 import type { Origin, Source } from "./replace/source.ts";
@@ -120,7 +120,7 @@ export class ReceivedData {
           landing.checkSpace(Math.min(bytes, await source.leastBytes?.(signal) ?? bytes))
         );
         const root = await Deno.makeTempDir({ dir: landing.place, prefix: "restored-" });
-        await source.write([toRaw(from)], root, signal);
+        await source.write([bytePath(from)], root, signal);
         if (!exists(root + from) || Deno.realPathSync(root + from) !== root + from) {
           throw source.lacks(name);
         }

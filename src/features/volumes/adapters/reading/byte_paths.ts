@@ -4,6 +4,7 @@ import { Buffer } from "node:buffer";
 export type BytePath = string;
 
 export const bytePath = (path: string): BytePath => Buffer.from(path).toString("latin1");
+export const textPath = (path: BytePath): string => Buffer.from(path, "latin1").toString();
 
 /** Ends each path with a zero byte, as programs and libc read them. */
 export const packed = (paths: readonly BytePath[]): Uint8Array<ArrayBuffer> =>
@@ -23,3 +24,7 @@ export function foldersAbove(path: BytePath): BytePath[] {
 
 export const isWithin = (path: BytePath, folder: BytePath): boolean =>
   path === folder || path.startsWith(`${folder}/`);
+
+/** The rest of `path` after `folder`, such as `/a/b`. It is empty for the folder itself. */
+export const below = (folder: string, path: string): string | undefined =>
+  isWithin(path, folder) ? path.slice(folder.length) : undefined;

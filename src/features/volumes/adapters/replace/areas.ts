@@ -5,7 +5,7 @@ import { mountOf, mountsInside, readMounts } from "../mounts.ts";
 import { foldersOf } from "./entries.ts";
 import { OpenFolder } from "./open_folder.ts";
 import { isDirectory, isMountPoint, nearestFolder, zoneOf } from "./places.ts";
-import { below, fromRaw } from "./raw_path.ts";
+import { below, textPath } from "../reading/byte_paths.ts";
 import type { Targets } from "./targets.ts";
 import { pacer } from "./pacer.ts";
 
@@ -87,7 +87,7 @@ async function zonesBelow(top: string): Promise<string[]> {
   if (![mountOf(mounts, top), ...inside].some(({ type }) => type === "btrfs")) return found;
   const parents: { dev: number; isNoCow: boolean }[] = [];
   const pace = pacer();
-  for (const inner of Object.keys(await foldersOf(top, { isLive: true })).map(fromRaw)) {
+  for (const inner of Object.keys(await foldersOf(top, { isLive: true })).map(textPath)) {
     await pace();
     // The folder is gone, or its name is no UTF-8.
     if (!isDirectory(top + inner)) continue;

@@ -1,13 +1,12 @@
 /** Lists the files and folders of a tree on this node. */
-import { Buffer } from "node:buffer";
 import { FleetError } from "../../../../base/errors.ts";
 import { exists } from "../folders.ts";
-import { WORK_PATTERNS } from "../work_names.ts";
+import { bytePath } from "../reading/byte_paths.ts";
+import { find, IS_WORK } from "../reading/walk.ts";
 import type { FolderFacts } from "./open_folder.ts";
-import { MeasuredCommand } from "../../../../adapters/host/progress.ts";
 
 export interface Entry extends FolderFacts {
-  /** A raw path below the tree, such as `/a/b`. It is empty for the tree itself. */
+  /** A byte path below the tree, such as `/a/b`. It is empty for the tree itself. */
   readonly path: string;
   readonly type: "folder" | "file" | "other";
   readonly size: number;
@@ -34,35 +33,18 @@ export const literal = (path: string): string => path.replace(/[\\*?[\]]/g, "\\$
 /** Lists each folder before its entries. A missing tree has none. */
 export async function listTree(
   tree: string,
-  { holes = [], onlyFolders, isLive, signal }: Listing,
+  { holes = [], onlyFolders, isLive, signal = new AbortController().signal }: Listing,
   take: (entry: Entry) => void,
 ): Promise<void> {
   if (!exists(tree)) return;
-  const skipped = [
-    ...WORK_PATTERNS.flatMap((pattern) => ["-o", "-name", pattern]),
-    ...holes.flatMap((hole) => ["-o", "-path", literal(tree + hole)]),
-  ].slice(1);
-  const args = [
-    ...[tree, "(", ...skipped, ")", "!", "-path", literal(tree), "-prune", "-o"],
-    ...[
-      ...onlyFolders ? ["-type", "d"] : [],
-      "-printf",
-      "%y %s %b %U %G %m %n %D:%i %T@ %C@ /%P\\0",
-    ],
+  const skipped = [...IS_WORK, ...holes.flatMap((hole) => ["-o", "-path", literal(tree + hole)])];
+  const expression = [
+    ...["(", ...skipped, ")", "!", "-path", literal(tree), "-prune", "-o"],
+    ...onlyFolders ? ["-type", "d"] : [],
+    ...["-printf", "%y %s %b %U %G %m %n %D:%i %T@ %C@ /%P\\0"],
   ];
-  const find = new MeasuredCommand("find", {
-    ...{ args, env: { LC_ALL: "C" }, stdout: "piped", stderr: "null" },
-    ...(signal && { signal }),
-  }).spawn();
-  let rest = "";
-  for await (const bytes of find.stdout) {
-    const lines = (rest + Buffer.from(bytes).toString("latin1")).split("\0");
-    rest = lines.pop()!;
-    for (const line of lines) take(entryOf(line));
-  }
-  const { success } = await find.status;
-  signal?.throwIfAborted();
-  if (!success && !isLive) {
+  const errors = await find([bytePath(tree)], expression, signal, (line) => take(entryOf(line)));
+  if (errors > 0 && !isLive) {
     throw new FleetError("unavailable", `${tree} cannot be read: check its disk`);
   }
 }
@@ -84,7 +66,7 @@ function entryOf(line: string): Entry {
   };
 }
 
-/** The folders of a tree, by their raw paths below it. */
+/** The folders of a tree, by their byte paths below it. */
 export type Folders = Record<string, FolderFacts>;
 
 export const folderFacts = ({ uid, gid, mode, mtime }: Entry): FolderFacts => ({

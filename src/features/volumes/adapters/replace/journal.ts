@@ -9,7 +9,7 @@ import type { Folders } from "./entries.ts";
 import { HashSet } from "./hash_set.ts";
 import { OpenFolder } from "./open_folder.ts";
 import { isDirectory, makeParents, makeWorkFolder } from "./places.ts";
-import { toRaw } from "./raw_path.ts";
+import { bytePath } from "../reading/byte_paths.ts";
 import { moveIn, moveOut } from "./swap_entries.ts";
 
 export interface Swap extends Pick<Area, "path" | "holes"> {
@@ -130,7 +130,7 @@ async function rename(from: string, to: string): Promise<void> {
   // A tree that is gone must fail the swap before it takes the old data away.
   Deno.lstatSync(from);
   using source = OpenFolder.at(dirname(from)), target = OpenFolder.at(dirname(to));
-  await source.move(toRaw(basename(from)), target, toRaw(basename(to)));
+  await source.move(bytePath(basename(from)), target, bytePath(basename(to)));
 }
 
 function ensureLink(link: string, target: string): void {

@@ -13,7 +13,7 @@ import {
   roomAt,
   withHolder,
 } from "./places.ts";
-import { below } from "./raw_path.ts";
+import { below } from "../reading/byte_paths.ts";
 import { FOREIGN_PART } from "../../core/room.ts";
 
 /**

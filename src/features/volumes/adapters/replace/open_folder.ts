@@ -1,10 +1,10 @@
 /**
  * Changes a folder through its descriptor, so that a link cannot lead a write elsewhere. Deno has no
- * such calls, and none for raw names, extended attributes or nanoseconds.
+ * such calls, and none for names as bytes, extended attributes or nanoseconds.
  */
 import { Buffer } from "node:buffer";
 import { FleetError } from "../../../../base/errors.ts";
-import { fromRaw, toRaw } from "./raw_path.ts";
+import { bytePath, textPath } from "../reading/byte_paths.ts";
 import { MeasuredCommand } from "../../../../adapters/host/progress.ts";
 
 /** O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC */
@@ -66,7 +66,7 @@ export interface FolderFacts extends Owner {
   readonly mtime: string;
 }
 
-/** All names are raw. A failed call throws a FleetError that names the file. */
+/** All names are byte paths. A failed call throws a FleetError that names the file. */
 export class OpenFolder {
   readonly #fd: number;
   readonly #path: string;
@@ -81,7 +81,7 @@ export class OpenFolder {
     errno ??= new Int32Array(Deno.UnsafePointerView.getArrayBuffer(libc.__errno_location()!, 4));
     scratch ??= Buffer.alloc(MAX_ATTRIBUTE_BYTES);
     let folder = new OpenFolder(libc.openat(AT_FDCWD, cText("/"), OPEN_FLAGS), "");
-    for (const name of toRaw(path).split("/").filter((name) => name !== "")) {
+    for (const name of bytePath(path).split("/").filter((name) => name !== "")) {
       using outer = folder;
       folder = outer.#open(name, [])!;
     }
@@ -208,7 +208,7 @@ export class OpenFolder {
   }
 
   #failure(name: string, reason: string): FleetError {
-    const path = fromRaw(`${this.#path}/${name}`);
+    const path = textPath(`${this.#path}/${name}`);
     return new FleetError("unavailable", `${path} cannot be replaced: ${reason.trim()}`);
   }
 }

@@ -7,7 +7,7 @@ import { mountOf, readMounts } from "../mounts.ts";
 import { isWorkName } from "../work_names.ts";
 import { OpenFolder } from "./open_folder.ts";
 import type { Owner } from "./open_folder.ts";
-import { below, toRaw } from "./raw_path.ts";
+import { below, bytePath } from "../reading/byte_paths.ts";
 
 export const isDirectory = (path: string): boolean =>
   exists(path) && Deno.lstatSync(path).isDirectory;
@@ -83,6 +83,6 @@ export function makeParents(path: string, [owner, ...others]: readonly Owner[] =
   if (exists(parent)) return;
   makeParents(parent, others);
   using outer = OpenFolder.at(dirname(parent));
-  using folder = outer.ensure(toRaw(basename(parent)));
+  using folder = outer.ensure(bytePath(basename(parent)));
   folder.setOwner(owner ?? { uid: Deno.uid()!, gid: Deno.gid()!, mode: 0o755 });
 }

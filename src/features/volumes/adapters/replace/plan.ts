@@ -12,7 +12,7 @@ import { listTree } from "./entries.ts";
 import type { Entry } from "./entries.ts";
 import { HashSet } from "./hash_set.ts";
 import { diskOf, isMountPoint, roomAt, zoneOf } from "./places.ts";
-import { below, toRaw } from "./raw_path.ts";
+import { below, bytePath } from "../reading/byte_paths.ts";
 import { isAbsent, select } from "./selection.ts";
 import type { Selection } from "./selection.ts";
 import type { Source } from "./source.ts";
@@ -131,7 +131,7 @@ async function changesOf(
   ) {
     const comparison = await compare(area, source, reads, signal);
     comparisons.set(area, comparison);
-    const holes = area.holes.map(toRaw);
+    const holes = area.holes.map(bytePath);
     await source.list(area.from, (entry) => {
       const isOwn = holes.every((hole) => below(hole, entry.path) === undefined);
       if (isOwn && entry.inode && !comparison.isSame(entry)) fetched.add(entry.inode);

@@ -6,13 +6,13 @@ import { folderFacts } from "./entries.ts";
 import type { Entry, Folders } from "./entries.ts";
 import { HashSet } from "./hash_set.ts";
 import { isMountPoint } from "./places.ts";
-import { below, fromRaw, toRaw } from "./raw_path.ts";
+import { below, bytePath, textPath } from "../reading/byte_paths.ts";
 import type { Source } from "./source.ts";
 
 /** Further hard links of smaller files, or of more files, count as files of their own. */
 const [MIN_LINKED_BYTES, MAX_LINKED_FILES] = [256 * 1024, 100_000];
 
-/** All paths are raw, and below the area. */
+/** All paths are byte paths below the area. */
 export interface Selection {
   /** The files and whole folders to fetch. */
   readonly wanted: readonly string[];
@@ -41,7 +41,7 @@ export async function select(
   { counted, stays, signal }: Selecting,
 ): Promise<Selection> {
   const [wanted, partial, staying]: [string[], Folders, HashSet] = [[], {}, new HashSet()];
-  const [holes, isMounted] = [area.holes.map(toRaw), isMountPoint(area.path)];
+  const [holes, isMounted] = [area.holes.map(bytePath), isMountPoint(area.path)];
   const open: { folder: Entry; firstWanted: number }[] = [];
   const close = () => {
     const { folder: { path }, firstWanted } = open.pop()!;
@@ -68,7 +68,7 @@ export async function select(
   throw new FleetError(
     "invalid",
     `${area.path}${
-      fromRaw(misfit)
+      textPath(misfit)
     } has a mount, but is no folder in the new data: unmount that first`,
   );
 }

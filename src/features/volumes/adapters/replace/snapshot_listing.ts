@@ -5,7 +5,7 @@ import type { Restic } from "../restic.ts";
 import { partsOf } from "../snapshot_tags.ts";
 import type { Part } from "../snapshot_tags.ts";
 import type { Entry } from "./entries.ts";
-import { below, toRaw } from "./raw_path.ts";
+import { below, bytePath } from "../reading/byte_paths.ts";
 
 /** A longer list is read from the repository each time. */
 const MAX_CACHED_ENTRIES = 20_000;
@@ -59,14 +59,14 @@ export class SnapshotListing {
     }
     listing.parts = parts.map((part) => {
       const { path = first! } = part;
-      const parents = folders.filter((folder) => below(folder.path, toRaw(path)));
+      const parents = folders.filter((folder) => below(folder.path, bytePath(path)));
       return { ...part, path, ...(parents.length > 0 && { parents }) };
     });
     return listing;
   }
 
   async list(folder: string, take: (entry: Entry) => void, signal: AbortSignal): Promise<void> {
-    const raw = toRaw(folder);
+    const raw = bytePath(folder);
     const each = (entry: Entry) => {
       const path = below(raw, entry.path);
       if (path !== undefined) take({ ...entry, path });
@@ -93,7 +93,7 @@ function entryOf(
 ): Entry {
   const fraction = /\.(\d+)/.exec(mtime)?.[1] ?? "";
   return {
-    path: toRaw(path),
+    path: bytePath(path),
     type: type === "dir" ? "folder" : type === "file" ? type : "other",
     size,
     bytes: BLOCK_BYTES * (type === "dir" ? 1 : Math.ceil(size / BLOCK_BYTES)),

@@ -7,7 +7,7 @@ import { FleetError, messageOf } from "../../../../base/errors.ts";
 import { cleanPath, dataTitle, isFolder } from "../../../../model/task_data.ts";
 import type { Restic } from "../restic.ts";
 import { literal } from "./entries.ts";
-import { below, fromRaw } from "./raw_path.ts";
+import { below, textPath } from "../reading/byte_paths.ts";
 import { SnapshotListing } from "./snapshot_listing.ts";
 import type { Origin, Source } from "./source.ts";
 
@@ -75,7 +75,7 @@ function* batches(paths: readonly string[]): Iterable<string[]> {
   let [batch, chars]: [string[], number] = [[], 0];
   for (const path of paths) {
     // restic lists a byte that is no UTF-8 as U+FFFD.
-    batch.push(`--include=${literal(fromRaw(path)).replaceAll("\ufffd", "?")}`);
+    batch.push(`--include=${literal(textPath(path)).replaceAll("\ufffd", "?")}`);
     chars += path.length + CHARS_PER_OPTION;
     if (chars < MAX_PATTERN_CHARS) continue;
     yield batch;

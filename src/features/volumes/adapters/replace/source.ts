@@ -26,7 +26,7 @@ export interface Source {
   ): string | undefined;
   /** Lists each folder before its entries. */
   list(from: string, take: (entry: Entry) => void, signal: AbortSignal): Promise<void>;
-  /** Copies each of the raw paths, with all below it, to `root` + path. */
+  /** Copies each of the byte paths, with all below it, to `root` + path. */
   write(paths: readonly string[], root: string, signal: AbortSignal): Promise<void>;
   /** Writes a folder as a tar archive, whose names begin with `archiveDepth` surplus folders. */
   archive(from: string, to: WritableStream<Uint8Array>, signal: AbortSignal): Promise<void>;

@@ -8,7 +8,7 @@ import { addWork } from "./journal.ts";
 import { titlesOf } from "./plan.ts";
 import type { AreaPlan } from "./plan.ts";
 import { newWorkPath, placeFor } from "./places.ts";
-import { below, fromRaw, toRaw } from "./raw_path.ts";
+import { below, bytePath, textPath } from "../reading/byte_paths.ts";
 import { isAbsent } from "./selection.ts";
 import type { Source } from "./source.ts";
 import type { Exchange } from "./swaps.ts";
@@ -57,7 +57,9 @@ export class Staging {
     for (const zone of this.#zones) {
       if (zone.isFetched || MOMENTS.indexOf(zone.earliest) > MOMENTS.indexOf(moment)) continue;
       const paths = zone.plans.filter(({ isMoved }) => !isMoved)
-        .flatMap(({ area, selection }) => selection.wanted.map((path) => toRaw(area.from) + path));
+        .flatMap(({ area, selection }) =>
+          selection.wanted.map((path) => bytePath(area.from) + path)
+        );
       try {
         await Deno.mkdir(`${addWork(this.record, zone.work)}/new`);
         if (paths.length > 0) await this.source.write(paths, `${zone.work}/new`, signal);
@@ -81,7 +83,7 @@ export class Staging {
       const tree = isMoved ? area.from : `${work}/new${area.from}`;
       // Links in the source must not lead out of the fetched files.
       const lacks = (path: string) =>
-        !fromRaw(path).includes("\ufffd") && !exists(tree + fromRaw(path));
+        !textPath(path).includes("\ufffd") && !exists(tree + textPath(path));
       if (wanted.some(lacks) || (exists(tree) && Deno.realPathSync(tree) !== tree)) {
         throw new FleetError(
           "unavailable",

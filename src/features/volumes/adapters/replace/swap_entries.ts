@@ -7,7 +7,7 @@ import type { Folders } from "./entries.ts";
 import type { HashSet } from "./hash_set.ts";
 import { OpenFolder } from "./open_folder.ts";
 import { pacer } from "./pacer.ts";
-import { toRaw } from "./raw_path.ts";
+import { bytePath } from "../reading/byte_paths.ts";
 
 type Tree = Pick<Area, "path" | "holes">;
 
@@ -16,10 +16,10 @@ type Slot = readonly [folder: OpenFolder, name: string];
 
 const slotOf = (folder: OpenFolder | undefined, name: string): Slot | undefined =>
   folder && [folder, name];
-const topName = (path = ""): string => toRaw(basename(path));
+const topName = (path = ""): string => bytePath(basename(path));
 
 function namesOf({ holes }: Tree): (folder: OpenFolder | undefined, path: string) => string[] {
-  const skipped = new Set(holes.map(toRaw));
+  const skipped = new Set(holes.map(bytePath));
   return (folder, path) =>
     folder?.names().filter((name) => !isWorkName(name) && !skipped.has(`${path}/${name}`)) ?? [];
 }

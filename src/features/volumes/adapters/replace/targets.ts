@@ -3,7 +3,7 @@ import { FleetError } from "../../../../base/errors.ts";
 import { dataTitle, isFolder } from "../../../../model/task_data.ts";
 import { exists } from "../folders.ts";
 import { firstLink } from "./places.ts";
-import { below } from "./raw_path.ts";
+import { below } from "../reading/byte_paths.ts";
 import type { Origin, Source } from "./source.ts";
 
 interface Located {

@@ -6,7 +6,7 @@ import { listTree } from "./entries.ts";
 import { OpenFolder } from "./open_folder.ts";
 import { pacer } from "./pacer.ts";
 import { firstLink, isDirectory } from "./places.ts";
-import { fromRaw } from "./raw_path.ts";
+import { textPath } from "../reading/byte_paths.ts";
 import type { Source } from "./source.ts";
 import { MeasuredCommand } from "../../../../adapters/host/progress.ts";
 
@@ -47,7 +47,7 @@ async function write(paths: readonly string[], root: string, signal: AbortSignal
   signal.throwIfAborted();
   if (!success) throw new FleetError("unavailable", Buffer.from(stderr).toString().split("\n")[0]!);
   // `cp` gives the folders on the way no extended attributes.
-  const parents = new Set(paths.map((path) => dirname(fromRaw(path))));
+  const parents = new Set(paths.map((path) => dirname(textPath(path))));
   const pace = pacer();
   for (const parent of parents) {
     parents.add(dirname(parent));
