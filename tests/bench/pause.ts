@@ -10,6 +10,8 @@ import { printTable, timed } from "./figures.ts";
 const FILES = Number(Deno.env.get("FILES") ?? 150_000);
 /** Names some of the rows, such as `backup,move`. */
 const ONLY = Deno.env.get("ONLY")?.split(",");
+/** With more files, a freeze without the watch only runs into its limit. */
+const MAX_COMPARED = 300_000;
 const ALBUMS = Math.ceil(FILES / 200);
 const { signal } = new AbortController();
 
@@ -99,7 +101,11 @@ export function run(): Promise<void> {
         await sh(`rm -rf ${to}; mkdir ${to}`);
         const allMs = await timed(async () => void await (await work())());
         const row = [name, seconds(pauseMs), seconds(allMs)];
-        console.log(...row, `${Math.round(Deno.memoryUsage().rss / 2 ** 20)} MiB`);
+        console.log(...row, /VmHWM.*/.exec(Deno.readTextFileSync("/proc/self/status"))![0]);
+        if (FILES > MAX_COMPARED) {
+          rows.push([...row, ""]);
+          continue;
+        }
         const last = await work();
         await sh("mount --bind disk/library/empty disk/library/empty");
         rows.push([
