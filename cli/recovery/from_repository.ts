@@ -1,5 +1,5 @@
 /** `fleet restore REPOSITORY`: the cluster and all its apps come back from the backup repository. */
-import { FleetError } from "../../src/base/errors.ts";
+import { FleetError, kindOf } from "../../src/base/errors.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
 import type { ApiInfo } from "../../src/client/api_types.ts";
 import { shownUrl } from "../../src/features/volumes/model/backup_repository.ts";
@@ -8,9 +8,9 @@ import { confirm } from "../confirm.ts";
 import { ensureAgent } from "../ensure_agent.ts";
 import { settledNodes } from "../node/settled.ts";
 import { firstLine } from "../read_text.ts";
-import { warnOfFailure } from "../several.ts";
+import { errorLine, warnOfFailure } from "../several.ts";
 import type { VerbContext } from "../verb.ts";
-import { addRestore, restoreAll } from "../volume/restore.ts";
+import { addRestore, restoreAll, withConsent } from "../volume/restore.ts";
 import { storageKeys } from "../volume/storage_keys.ts";
 import { factsText } from "./facts.ts";
 import { followRestores, leavable } from "../jobs/follow.ts";
@@ -24,6 +24,7 @@ interface Flags {
   readonly listenAddr?: string;
   readonly dataPathAddr?: string;
   readonly dryRun?: boolean;
+  readonly overwrite?: boolean;
   readonly yes?: boolean;
 }
 
@@ -44,7 +45,7 @@ export async function restoreFromRepository(
   if (!flags.dryRun && await isRecovering(context, url, flags)) {
     const done =
       'This cluster awaits no data. To replace it with the state in the repository, run "fleet leave --force" first.';
-    return await restoreData(context, url, done);
+    return await restoreData(context, url, flags, done);
   }
   const body = {
     URL: url,
@@ -52,7 +53,9 @@ export async function restoreFromRepository(
     Password: await passwordOf(context, flags),
     Snapshot: flags.snapshot,
   };
-  const found = await client.post<FoundState>("/fleet/repository/state", { body });
+  const found = await client.post<FoundState>("/fleet/repository/state", {
+    body: { ...body, ...(flags.dryRun && !flags.stateOnly && { CheckRoom: true }) },
+  });
   const { Snapshot: { ID, Node }, Facts } = found;
   for (const warning of found.Warnings) warn(`warning: ${warning}`);
   env.stdout.write(factsText(Facts, env.now()));
@@ -91,7 +94,7 @@ export async function restoreFromRepository(
   if (Facts.Autolock) {
     print('After a restart it needs the unlock key: "fleet unlock-key" shows it.');
   }
-  if (!flags.stateOnly) return await restoreData(context, url);
+  if (!flags.stateOnly) return await restoreData(context, url, flags);
   print('"fleet node ls" shows which workers are back; "fleet doctor" shows remaining problems.');
   return 0;
 }
@@ -119,7 +122,12 @@ async function passwordOf({ env }: VerbContext, { passwordFile }: Flags): Promis
 const commandFor = (url: string): string => `fleet restore ${shellWord(shownUrl(url))}`;
 
 /** Restores the awaited data on the nodes that are there, and names what is left. */
-async function restoreData(context: VerbContext, url: string, ifDone?: string): Promise<number> {
+async function restoreData(
+  context: VerbContext,
+  url: string,
+  flags: Flags,
+  ifDone?: string,
+): Promise<number> {
   const { client, print, warn } = context;
   const again = commandFor(url);
   const planNow = () => client.get<RecoveryPlan>("/fleet/repository/recovery");
@@ -139,7 +147,18 @@ async function restoreData(context: VerbContext, url: string, ifDone?: string): 
     for (const warning of new Set(plan.Restores.flatMap(({ Warnings }) => Warnings))) {
       warn(`warning: ${warning}`);
     }
-    return plan.Running.length + await restoreAll(context, jobs, plan.Restores, {});
+    // The other apps must come back, also if one restore lacks consent.
+    const allowed = [];
+    for (const one of plan.Restores) {
+      allowed.push(
+        ...await withConsent(context, [one], flags).catch((error) => {
+          if (kindOf(error) !== "canceled") warn(errorLine(error));
+          return [];
+        }),
+      );
+    }
+    const refused = plan.Restores.length - allowed.length;
+    return plan.Running.length + refused + await restoreAll(context, jobs, allowed, {});
   });
   const list = (title: string, lines: readonly string[]) =>
     lines.length > 0 && print([`\n${title}`, ...lines].join("\n  "));

@@ -1,6 +1,7 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { isRemoteRepository } from "../../src/features/volumes/model/backup_repository.ts";
 import type { CliEnvironment } from "../environment.ts";
+import { OVERWRITE } from "../volume/overwrite.ts";
 import { restoreFromRepository } from "./from_repository.ts";
 import type { ApiInfo } from "../../src/client/api_types.ts";
 import { ensureAgent } from "../ensure_agent.ts";
@@ -27,6 +28,7 @@ export const verb = defineVerb({
       .value("--listen-addr <address>", "Address to listen on (default the backup's)")
       .value("--data-path-addr <address>", "Address for traffic between containers")
       .flag("--dry-run", "Only show the contents of the backup")
+      .flag(...OVERWRITE)
       .flag("-y, --yes", "Do not ask for confirmation")
       .addHelpText(
         "after",

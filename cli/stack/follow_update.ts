@@ -92,7 +92,7 @@ async function showResult(
       }data before: fleet stack rollback --data ${stack}`,
     );
   }
-  if (Outcome === "undone" && HadData) {
+  if (Outcome === "undone" && HadData && !result.Note) {
     warn("The failed version's data is set aside: see fleet volume ls");
   }
   if (Outcome !== "undone" && Outcome !== "rolled-back") {

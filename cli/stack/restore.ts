@@ -3,6 +3,7 @@ import type { StackRestoreAnswer } from "../../src/features/volumes/model/stack_
 import { confirm } from "../confirm.ts";
 import { bytesText, timeText } from "../render/text.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
+import { OVERWRITE, overwriteConsent } from "../volume/overwrite.ts";
 import { followDeployment } from "./follow.ts";
 import { showPlan, stackPath } from "./follow_data.ts";
 import { followRestores } from "../jobs/follow.ts";
@@ -12,6 +13,7 @@ interface Flags {
   readonly backup?: string | undefined;
   readonly dryRun?: boolean | undefined;
   readonly detach?: boolean | undefined;
+  readonly overwrite?: boolean | undefined;
   readonly yes?: boolean | undefined;
 }
 
@@ -22,6 +24,7 @@ export const verb = defineVerb({
       .flag("--dry-run", "Only say what the restore would do")
       .flag("-d, --detach", "Return at once; the restore continues")
       .flag("--cancel", "Cancel the running restore, if it has not begun to replace the data")
+      .flag(...OVERWRITE)
       .flag("-y, --yes", "Do not ask")
       .addHelpText(
         "after",
@@ -54,17 +57,24 @@ async function restoreStack(
   const about = [Version ? `version ${Version}` : [], Foreign ? "from another cluster" : []].flat();
   print([`Backup ${Backup} of ${timeText(Time)}`, ...about].join(", "));
   showPlan(context, plan);
+  const consent = await overwriteConsent(context, plan, flags);
   if (flags.dryRun) return 0;
   await confirm(env, `Replace the data and the services of ${stack}?`, flags.yes);
-  if (flags.detach) return await ask({ Backup }).then(() => 0);
-  const { Bytes = 0, StackVersion } = await followRestores(context, async ({ add, signal }) => {
-    const { ID } = await ask({ Backup }, signal);
-    return await add(stackJob(context, stack, ID!, "restore"), `${stackPath(stack)}/cancel-job`)();
-  });
+  if (flags.detach) return await ask({ Backup, ...consent }).then(() => 0);
+  const { Bytes = 0, StackVersion, Note } = await followRestores(
+    context,
+    async ({ add, signal }) => {
+      const { ID } = await ask({ Backup, ...consent }, signal);
+      return await add(
+        stackJob(context, stack, ID!, "restore"),
+        `${stackPath(stack)}/cancel-job`,
+      )();
+    },
+  );
   print(
     `Restored ${stack}${StackVersion ? ` as version ${StackVersion}` : ""}: ${
       bytesText(Bytes)
-    }, as of ${timeText(Time)}; fleet volume ls shows the data that was set aside`,
+    }, as of ${timeText(Time)}; ${Note ?? "fleet volume ls shows the data that was set aside"}`,
   );
   if (!StackVersion) return 0;
   const path = `${stackPath(stack)}/deployments/${StackVersion}`;

@@ -1,6 +1,7 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { parseUint } from "../spec/values.ts";
 import { defineVerb } from "../verb.ts";
+import { OVERWRITE, overwriteConsent } from "../volume/overwrite.ts";
 import { addKeptFlags, deployKept, keptFile } from "./kept_file.ts";
 import { managersStack } from "./stack_details.ts";
 import { printableLine } from "../../src/base/printable.ts";
@@ -15,6 +16,7 @@ export const verb = defineVerb({
   define: (command) =>
     addKeptFlags(command.argument("<stack>", "Name"))
       .flag("--data", "Go back to the version and the data before the last safe update")
+      .flag(...OVERWRITE)
       .value("--to <version>", "Version in fleet stack history (default the one before)", parseUint)
       .examples(
         "fleet stack rollback shop",
@@ -27,6 +29,7 @@ export const verb = defineVerb({
       throw new FleetError("invalid", "a checkpoint has one version: leave out --to or --data");
     }
     if (flags.data) return await withData(context, stack, flags);
+    if (flags.overwrite) throw new FleetError("invalid", "--overwrite is about data: add --data");
     const version = flags.to ?? details.Versions.find(({ Previous }) => Previous)?.Version;
     if (version === undefined) {
       const others = details.Versions.length > 1
@@ -42,13 +45,18 @@ export const verb = defineVerb({
   },
 });
 
-async function withData(context: VerbContext, stack: string, flags: KeptFlags): Promise<number> {
+async function withData(
+  context: VerbContext,
+  stack: string,
+  flags: KeptFlags & { readonly overwrite?: boolean },
+): Promise<number> {
   const { client, env, print, warn } = context;
   const path = `${stackPath(stack)}/update/undo`;
   const plan = await client.post<UpdateAnswer>(path, { body: { DryRun: true } });
   for (const line of plan.Lines) print(printableLine(line));
   for (const line of plan.Warnings) warn(printableLine(line));
+  const body = await overwriteConsent(context, plan, flags);
   await confirm(env, "Give up these writes?", flags.yes);
-  const start = async () => (await client.post<UpdateAnswer>(path, { body: {} })).ID!;
+  const start = async () => (await client.post<UpdateAnswer>(path, { body })).ID!;
   return await showRollback(context, stack, start, flags);
 }

@@ -9,6 +9,7 @@ import { defineVerb, type VerbContext } from "../verb.ts";
 import { followRestores } from "../jobs/follow.ts";
 import type { Restores } from "../jobs/follow.ts";
 import { volumeJob, volumePath } from "../jobs/data_jobs.ts";
+import { OVERWRITE, overwriteConsent } from "./overwrite.ts";
 
 const MAX_NAMED_SLOTS = 4;
 
@@ -39,6 +40,8 @@ export const verb = defineVerb({
         "--node <node>",
         "Where the data goes (default where it is, or a free node if it is lost)",
       )
+      .flag("--dry-run", "Only say what the restore would do")
+      .flag(...OVERWRITE)
       .flag("-y, --yes", "Do not ask")
       .addHelpText(
         "after",
@@ -52,7 +55,7 @@ export const verb = defineVerb({
         "fleet volume restore db_data@2026-11-20T09:30:00.000Z",
         "fleet volume restore --all",
       ),
-  async run(context, args, { all, snapshot, node, yes }) {
+  async run(context, args, { all, snapshot, node, ...flags }) {
     const { client, env, warn } = context;
     if (all ? args.length > 0 || snapshot !== undefined : args.length === 0) {
       throw new FleetError("invalid", "name volumes, or add --all without names");
@@ -74,15 +77,31 @@ export const verb = defineVerb({
     }
     for (const problem of Problems) warn(`error: ${problem}`);
     if (Restores.length === 0) return 1;
+    const allowed = await withConsent(context, Restores, flags);
+    if (flags.dryRun) return Problems.length > 0 ? 1 : 0;
     const names = [...new Set(Restores.flatMap(namesOf))];
-    await confirmOnTerminal(env, `Replace the data of ${names.join(", ")}?`, yes);
+    await confirmOnTerminal(env, `Replace the data of ${names.join(", ")}?`, flags.yes);
     const failures = await followRestores(
       context,
-      (jobs) => restoreAll(context, jobs, Restores, wish),
+      (jobs) => restoreAll(context, jobs, allowed, wish),
     );
     return failures + Problems.length > 0 ? 1 : 0;
   },
 });
+
+type Allowed = PlannedRestore & { readonly Overwrite?: true };
+
+export async function withConsent(
+  context: VerbContext,
+  restores: readonly PlannedRestore[],
+  flags: Parameters<typeof overwriteConsent>[2],
+): Promise<Allowed[]> {
+  const allowed = [];
+  for (const one of restores) {
+    allowed.push({ ...one, ...await overwriteConsent(context, one, flags) });
+  }
+  return allowed;
+}
 
 const namesOf = ({ Parts }: PlannedRestore) => Parts.map(({ Name }) => Name);
 
@@ -138,7 +157,7 @@ async function planOf(
 export async function restoreAll(
   context: VerbContext,
   jobs: Restores,
-  restores: readonly PlannedRestore[],
+  restores: readonly Allowed[],
   wish: Wish,
 ): Promise<number> {
   const { client, print } = context;
@@ -159,8 +178,11 @@ export async function restoreAll(
         failures++;
         continue;
       }
-      const { NodeID, Parts } = restore;
-      const [name, body] = [Parts[0]!.Name, NodeID === "" ? wish : { Node: NodeID, Parts }];
+      const { NodeID, Parts, Overwrite } = restore;
+      const [name, body] = [
+        Parts[0]!.Name,
+        NodeID === "" ? wish : { Node: NodeID, Parts, Overwrite },
+      ];
       const answer = await client.post<Started>(`${volumePath(name)}/restore`, {
         body,
         signal: jobs.signal,
@@ -178,8 +200,12 @@ export async function restoreAll(
         moments.size > 1 ? `${time} (${parts.map(({ Name }) => Name).join(", ")})` : time
       ).join(" and ");
       await ended().then(
-        ({ Bytes = 0 }) =>
-          print(`Restored ${titleOf(restore)}: ${bytesText(Bytes)}, as of ${times}`),
+        ({ Bytes = 0, Note }) =>
+          print(
+            `Restored ${titleOf(restore)}: ${bytesText(Bytes)}, as of ${times}${
+              Note ? `; ${Note}` : ""
+            }`,
+          ),
         failed,
       );
     }

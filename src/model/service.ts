@@ -122,7 +122,7 @@ export const Service = obj({
   /** Internal: set if the service is a one-off container. */
   OneOff: opt(OneOff),
   /**
-   * Internal: set during a safe update of the service's stack, when nobody else may change it.
+   * Internal: set during a safe update or a restore of its stack, when nobody else may change it.
    * `closed` also closes its published ports and domains, and `stopped` also ends its tasks. Needs
    * level 3.
    */

@@ -1,5 +1,5 @@
-/** The refusal of changes during a safe update, whose way back would undo them. */
-import type { FleetError } from "../base/errors.ts";
+/** The refusal of changes during a safe update or a restore, which would undo them. */
+import { FleetError } from "../base/errors.ts";
 import type { Service } from "./service.ts";
 import type { View } from "./view.ts";
 import { busyWith } from "./job.ts";
@@ -11,7 +11,13 @@ export const beingUpdated = (Stack: string): FleetError => busyWith({ Kind: "upd
 
 /** @throws FleetError unavailable */
 export function checkNotHeld({ Hold, Spec }: Service): void {
-  if (Hold) throw beingUpdated(stackOf(Spec));
+  if (!Hold) return;
+  const stack = stackOf(Spec);
+  if (Hold !== "stopped") throw beingUpdated(stack);
+  throw new FleetError(
+    "unavailable",
+    `the stack ${stack} is stopped for an update or a restore: wait for that, or run fleet stack cancel ${stack}`,
+  );
 }
 
 /** The way back needs the stack's networks, secrets and configs too. @throws FleetError unavailable */

@@ -94,6 +94,8 @@ export const VolumeJob = obj({
    * replaced, and only another restore can take the job's place.
    */
   Replacing: opt(bool),
+  /** Consent to keep nothing aside on a disk without room for it. Needs level 4. */
+  Overwrite: opt(bool),
   /** Why a restore with `Replacing` has not finished. The leader keeps trying. */
   Problem: opt(str),
   StartedAt: str,
@@ -152,7 +154,7 @@ export const JobResult = obj({
   PauseMs: opt(int),
   /**
    * A problem that occurred after the data had been saved, for example while removing old
-   * snapshots.
+   * snapshots. After a restore: the old data that is not set aside whole.
    */
   Note: opt(str),
   /**

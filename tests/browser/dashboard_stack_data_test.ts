@@ -69,9 +69,19 @@ Deno.test("an app's card backs up, restores and moves all of its data", async ()
     await fromCard("Restore");
     await look("apart", "dialog .wrong:has-text('shop_media is on h2')");
     await shop.typed("fleet stack move shop h1");
+    // The lab's disk has room, so the plan gets the words of a full one.
+    const consents: unknown[] = [];
+    await page.route("**/stacks/shop/restore", async (route) => {
+      const { DryRun, Overwrite } = route.request().postDataJSON();
+      if (!DryRun) consents.push(Overwrite);
+      const plan = await (await route.fetch()).json();
+      await route.fulfill({ json: { ...plan, Overwrites: "keeping shop_db needs 3 GB" } });
+    });
     await fromCard("Restore");
     await look("restore", "dialog li:has-text('shop_db: restored on h2')");
+    await page.getByLabel("Delete the present files").check();
     await confirm();
+    assert.deepEqual(consents, [true]);
     await shop.foundMoment("one", counts);
     assert.deepEqual(complaints, []);
   }, { agentArgs: UI_ARGS });

@@ -134,7 +134,7 @@ Deno.test("an update and its deployment are one job, whose way back must finish"
   world.push(2);
   await world.ask(`${SHOP}/update`);
   await world.pass(60, () => world.state()?.Job?.Step === "judge");
-  world.hangsAt = "restore";
+  world.hangsAt = "replace";
   assert.match(await cancel(world), /^Cancelled the update of shop: the stack goes back.*$/);
   await world.pass(240);
   assert.match(await cancel(world), /^The update of shop continues: .* let that finish$/);

@@ -137,7 +137,7 @@ Deno.test("a cancel during the trial goes back, and a stuck way back stays close
   await update(world, 2);
   await atStep(world, "judge");
   await world.pass(3);
-  failAt(world, "restore", "unavailable");
+  failAt(world, "replace", "unavailable");
   await world.ask(`${SHOP}/cancel`);
   await assert.rejects(world.ask(`${SHOP}/cancel`), /let that finish/);
   await world.pass(120);
@@ -149,7 +149,7 @@ Deno.test("a cancel during the trial goes back, and a stuck way back stays close
   isWhole(world, 1);
   assert.deepEqual(world.problems(), []);
 
-  failAt(world, "restore", "invalid");
+  failAt(world, "replace", "invalid");
   await update(world, 9);
   await world.pass(900, () => world.state()!.Job!.Problem);
   await world.ask(`${SHOP}/cancel`);

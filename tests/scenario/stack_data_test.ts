@@ -100,15 +100,16 @@ Deno.test("a restore removes the services before it replaces data, and creates t
   world.write((tx) =>
     tx.create("task", makeTask("t", { ServiceAnnotations, Status: { State: "running" } }))
   );
-  const [fetch, adopt] = [world.hold("h3 backup-fetch"), world.hold("h3 volume-adopt")];
+  const [fetch, adopt] = [world.hold("h3 stage"), world.hold("h3 replace")];
   await world.ask(`${SHOP}/restore`, {});
   assert.equal(world.image(), "app:2");
   await fetch();
-  assert.equal(world.store.count("service"), 0);
-  assert(!world.seen.includes("h2 volume-adopt"), "a task without data still runs");
+  assert([...world.store.all("service")].every(({ Hold }) => Hold === "stopped"));
+  assert(!world.seen.includes("h2 replace"), "a task without data still runs");
   world.write((tx) => tx.remove("task", "t"));
   await world.clock.advance(200);
-  assert(world.seen.includes("h2 volume-adopt"));
+  assert(world.seen.includes("h2 replace"));
+  assert.equal(world.store.count("service"), 0);
   await assert.rejects(world.deploy(shopFile("app:2")), /shop is being restored/);
   await assert.rejects(world.ask(`${SHOP}/cancel-job`, {}), /has begun to replace the data/);
   await world.lead();
@@ -125,7 +126,7 @@ Deno.test("a restore that fails before the replacement changes nothing", async (
   using world = await stackDataWorld();
   await world.ask(`${SHOP}/backup`, {});
   await world.deploy(shopFile("app:2"), "second");
-  world.fail("h3 backup-fetch");
+  world.fail("h3 stage");
   await world.ask(`${SHOP}/restore`, {});
   assert.equal(world.state().LastRestore?.Problem, "h3: the disk is full");
   assert.equal(world.image(), "app:2");
@@ -135,7 +136,7 @@ Deno.test("a restore that fails before the replacement changes nothing", async (
 Deno.test("a restore that loses a node is stuck, until another restore takes its place", async () => {
   using world = await stackDataWorld();
   await world.ask(`${SHOP}/backup`, {});
-  world.fail("h3 volume-adopt", "it is gone");
+  world.fail("h3 replace", "it is gone");
   await world.ask(`${SHOP}/restore`, {});
   world.change("node3", down);
   assert.match(JSON.stringify([...stackProblems(world.store, 0)]), /stack-restore.*h3: it is gone/);
@@ -154,7 +155,7 @@ Deno.test("each replica gets its own data back, also after the stack was taken d
   world.place("shop_logs", { "shop_logs.1": "node2", "shop_logs.2": "node3" });
   await world.ask(`${SHOP}/backup`, {});
   await world.ask(`${SHOP}/down`, {});
-  const adopt = world.hold("h3 volume-adopt");
+  const adopt = world.hold("h3 replace");
   await world.ask(`${SHOP}/restore`, {});
   const parts = world.state().Job!.Parts.filter(({ Name }) => Name === "shop_logs");
   assert.equal(new Set(parts.map(({ Snapshot }) => Snapshot)).size, 2);

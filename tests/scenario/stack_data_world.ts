@@ -16,6 +16,7 @@ import type { Person } from "../../src/model/person.ts";
 import { DATA_LEVEL } from "../../src/model/volume.ts";
 import { FEATURES } from "../../src/wiring/features.ts";
 import type { BackupRequest } from "../support/backup_request.ts";
+import { FakeDisk } from "../support/fake_disk.ts";
 import { ManualClock } from "../support/manual_clock.ts";
 import { api } from "./cluster_api.ts";
 import { fakeSeal } from "../support/fake_seal.ts";
@@ -49,14 +50,16 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
   const backups: (StackBackup & { text: string })[] = [];
   const requests = new Map<string, BackupRequest>();
   const moments = new Map(["h1", "h2", "h3"].map((name) => [name, new Moments()]));
+  const disk = new FakeDisk();
   let [snapshots, text] = [0, ""];
   const newSnapshot = () => String(++snapshots).padStart(8, "a");
   const answer = (nodeId: string, path: string, signal: AbortSignal) =>
     resultLines(async (say) => {
       beforeCall();
       const node = nodeId.replace("node", "h");
-      const [what = "", rest] = path.split("?");
+      const [call = "", rest] = path.split("?");
       const query = new URLSearchParams(rest);
+      const what = call === "data-replace" ? query.get("step")! : call;
       const request = JSON.parse(query.get("request") ?? "{}") as BackupRequest;
       const step = async (name: string) => {
         const aborted = new Promise((_, reject) =>
@@ -73,6 +76,7 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
       if (what === "backup-read") {
         return newSnapshot();
       }
+      if (call === "data-replace") return disk.answer(query);
       if (what === "backup-fetch") return 10;
       if (what === "backup-stacks") return backups.map(({ text: _, ...one }) => one).reverse();
       if (what === "data-offer") {
@@ -94,7 +98,7 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
         return backups.at(-1)!.ID;
       }
       if (what !== "backup-save") return null;
-      const meet = moments.get(node)!.join(request.moment!, say);
+      const meet = request.moment ? moments.get(node)!.join(request.moment, say) : async () => {};
       await meet("ready", signal);
       await step("freezes");
       await meet("frozen", signal).finally(() => seen.push(`${node} thaws`));
@@ -169,7 +173,7 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
   };
   await lead();
   return {
-    ...{ clock, store, write, ask, deploy, place, lead, seen, before, backups, requests },
+    ...{ clock, store, write, ask, deploy, place, lead, seen, before, backups, requests, disk },
     state: () => store.get("backup", "shop")!,
     record: (): StackRecord => JSON.parse(backups.at(-1)!.text),
     image: () => store.byName("service", "shop_app")?.Spec.TaskTemplate?.ContainerSpec?.Image,

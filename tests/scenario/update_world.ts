@@ -1,6 +1,7 @@
 /** The real routes, orchestrator, verdicts and updater, with a node whose data is a list of words. */
 import assert from "node:assert/strict";
 import { FleetError } from "../../src/base/errors.ts";
+import { answerConnection } from "../../src/base/http/answer.ts";
 import { resultLines } from "../../src/base/http/result_lines.ts";
 import { silentLogger } from "../../src/base/log.ts";
 import { orchestrate } from "../../src/core/orchestrator/orchestrate.ts";
@@ -14,8 +15,10 @@ import { timeText } from "../../src/model/meta.ts";
 import type { Person } from "../../src/model/person.ts";
 import { isClosed } from "../../src/model/service.ts";
 import type { Task } from "../../src/model/task.ts";
+import { isTerminal } from "../../src/model/task_state.ts";
 import { DATA_LEVEL } from "../../src/model/volume.ts";
 import { FEATURES } from "../../src/wiring/features.ts";
+import { FakeDisk } from "../support/fake_disk.ts";
 import { ManualClock } from "../support/manual_clock.ts";
 import { api } from "./cluster_api.ts";
 import { JobWatch } from "../../src/roles/manager/job_watch.ts";
@@ -55,6 +58,12 @@ async function updateWorld() {
   const clock = new ManualClock(Date.now());
   const { store, write, backend, appOf } = api({
     leaderNow: () => clock.now(),
+    backend: {
+      exchange: async ({ path }) => {
+        if (!path.startsWith("data-replace")) throw new FleetError("unavailable", "no answer");
+        return answerConnection(resultLines(async () => answer(path)));
+      },
+    },
     answer: (path) =>
       path.includes("/distribution/app")
         ? Response.json({ Descriptor: { digest: digest(world.pushed) } })
@@ -86,6 +95,11 @@ async function updateWorld() {
       };
       tx.update("task", { RunningAt: Timestamp, ...task, NodeID: "node1", Status } as Task);
     };
+    if (name.endsWith("_import") && task.DesiredState !== "remove") {
+      if (isTerminal(task.Status.State) || task.DesiredState === "ready") return;
+      world.seen.push("import");
+      return report("complete");
+    }
     const isApp = name.endsWith("_app");
     if (task.DesiredState === "remove" || task.DesiredState === "shutdown") {
       if (task.Status.State === "running") world.seen.push(`${name} stops`);
@@ -119,6 +133,15 @@ async function updateWorld() {
     if (call === "update-probe") {
       return versionOf(store.get("task", query.get("container")!)!) === 7 ? 500 : 200;
     }
+    if (call === "data-replace") {
+      const results = world.disk.answer(query);
+      if (what !== "complete" && what !== "replace") return results;
+      assert.ok(!serving("shop_db") && !serving("shop_app"));
+      const saved = world.checkpoints.get(JSON.parse(query.get("request")!).parts[0].version);
+      if (!saved) throw new FleetError("not-found", "the checkpoint was deleted");
+      if (what === "replace") world.data = structuredClone(saved);
+      return results;
+    }
     const { at, names } = JSON.parse(query.get("request")!);
     world.names = names;
     if (what === "finish" || what === "restore") {
@@ -136,6 +159,7 @@ async function updateWorld() {
     ...{ clock, store, write },
     data: { schema: 1, rows: 0 },
     acknowledged: 0,
+    disk: new FakeDisk(),
     pushed: 1,
     /** The call that the node never answers. */
     hangsAt: "",

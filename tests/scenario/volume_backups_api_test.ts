@@ -7,7 +7,7 @@ import { answerConnection } from "../../src/base/http/answer.ts";
 import { FleetError } from "../../src/base/errors.ts";
 import { resultLines } from "../../src/base/http/result_lines.ts";
 import type { ExchangeRequest } from "../../src/model/exchange.ts";
-import type { BackupRequest } from "../../src/features/volumes/leader/backup_requests.ts";
+import type { BackupRequest } from "../support/backup_request.ts";
 import { api } from "./cluster_api.ts";
 import { decodeChanges, encodeChanges } from "../support/codec.ts";
 

@@ -8,6 +8,7 @@ import { dateTime } from "../format.ts";
 import { useLoaded, useStore } from "../hooks.ts";
 import { Dialog, Warnings, WhenLoaded } from "../parts/basics.tsx";
 import { Field, useForm } from "../parts/field.tsx";
+import { SET_ASIDE, useOverwrite } from "./overwrite.tsx";
 import { volumePath } from "./paths.ts";
 
 interface Props {
@@ -122,9 +123,14 @@ export function Restore(
   const restores = loaded.kind === "there" && loaded.value.query === query
     ? loaded.value.Restores
     : [];
+  const overwrite = useOverwrite(restores);
   const start = async () => {
-    for (const { NodeID: Node, Parts } of restores) {
-      await send("POST", `${volumePath(Parts[0]!.Name)}/restore`, { Node, Parts });
+    for (const { NodeID: Node, Parts, Overwrites } of restores) {
+      await send("POST", `${volumePath(Parts[0]!.Name)}/restore`, {
+        Node,
+        Parts,
+        ...(Overwrites && overwrite.body),
+      });
     }
     onStart?.();
   };
@@ -133,7 +139,7 @@ export function Restore(
       title={`Restore ${name}`}
       confirm="Replace the data"
       danger
-      missing={restores.length > 0 ? "" : "There is no plan for this restore yet."}
+      missing={restores.length > 0 ? overwrite.missing : "There is no plan for this restore yet."}
       onClose={onClose}
       onConfirm={start}
     >
@@ -163,9 +169,9 @@ export function Restore(
         )}
       </WhenLoaded>
       <p>
-        Its tasks stop, and start again with the restored data. The present data is set aside, and
-        the list of volumes can bring it back.
+        Its tasks stop, and start again with the restored data.
       </p>
+      {overwrite.field || <p>{SET_ASIDE}</p>}
     </Dialog>
   );
 }

@@ -8,12 +8,14 @@ import { useLoaded } from "../hooks.ts";
 import { Dialog, Warnings, WhenLoaded } from "../parts/basics.tsx";
 import { useRecoveries } from "../problems.ts";
 import { givesUp, recoveryLabel, recoveryLoss } from "../recovery_words.ts";
+import { useOverwrite } from "./overwrite.tsx";
 import { volumePath } from "./paths.ts";
 
 /** What a step will do. `requests` are the paths and bodies that do it. */
 interface Planned {
   readonly lines: readonly string[];
   readonly warnings: readonly string[];
+  readonly restores?: readonly PlannedRestore[];
   readonly requests: readonly (readonly [path: string, body?: object])[];
 }
 
@@ -40,6 +42,7 @@ function Confirm(
   const [isBegun, setBegun] = useState(false);
   const loaded = useLoaded(ID, (signal) => Promise.all(Steps.map((way) => plan(way, signal))));
   const steps = loaded.kind === "there" ? loaded.value : [];
+  const overwrite = useOverwrite(steps.flatMap(({ restores = [] }) => restores));
   const start = async () => {
     setBegun(true);
     try {
@@ -61,7 +64,7 @@ function Confirm(
   const missing = !isCurrent && !isBegun
     ? "The ways out have changed. Close this dialog and look again."
     : isPlanned
-    ? ""
+    ? overwrite.missing
     : "There is no plan for this yet.";
   return (
     <Dialog
@@ -85,6 +88,7 @@ function Confirm(
           </>
         )}
       </WhenLoaded>
+      {overwrite.field}
       <p>
         If you can bring back {Nodes.join(" and ")}{" "}
         with the data, do that instead: it loses nothing. Data that comes back later is kept, but is
@@ -128,8 +132,14 @@ async function planRestore(name: string, node: string, signal: AbortSignal): Pro
       } ${dateTime(Date.parse(Parts[0]!.Time))}.`
     ),
     warnings: [...Restores.flatMap(({ Warnings }) => Warnings), ...Problems],
+    restores: Restores,
+    // The dialog sends nothing without the consent.
     requests: Restores.map((
-      { NodeID: Node, Parts },
-    ) => [`${volumePath(Parts[0]!.Name)}/restore`, { Node, Parts }]),
+      { NodeID: Node, Parts, Overwrites },
+    ) => [`${volumePath(Parts[0]!.Name)}/restore`, {
+      Node,
+      Parts,
+      ...(Overwrites && { Overwrite: true }),
+    }]),
   };
 }

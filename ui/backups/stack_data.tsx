@@ -15,6 +15,7 @@ import { ago, dateTime } from "../format.ts";
 import { backTo, useLoaded, useStore } from "../hooks.ts";
 import { Dialog, Facts, Warnings, WhenLoaded } from "../parts/basics.tsx";
 import { PlanBackups } from "./dialogs.tsx";
+import { SET_ASIDE, useOverwrite } from "./overwrite.tsx";
 
 const STATUS_EVERY_MS = 1_500;
 const PHASES = {
@@ -90,7 +91,9 @@ function Card({ status }: Pick<Props, "status">) {
             : `${Schedule} (${Zone})${IsCommon ? ", as for all stacks" : ""}`,
           ...(LastRestore && {
             "Last restore": LastRestore.Problem === undefined
-              ? `${ago(Date.parse(LastRestore.At))} ago, from backup ${LastRestore.Backup}`
+              ? `${ago(Date.parse(LastRestore.At))} ago, from backup ${LastRestore.Backup}${
+                LastRestore.Note ? `; ${LastRestore.Note}` : ""
+              }`
               : <span class="wrong">failed: {LastRestore.Problem}</span>,
           }),
         }}
@@ -184,15 +187,17 @@ function Restore({ status: { Name: name }, onClose }: Props) {
   );
   const mustChoose = all.kind === "there" && unusual(all.value[0]?.Lost).length > 0;
   const [plan, shown] = usePlan<StackRestoreAnswer>(`${pathOf(name)}/restore`, { Backup });
+  const overwrite = useOverwrite([plan]);
   return (
     <Dialog
       title={`Restore ${name}`}
       confirm="Replace data and services"
       danger
       wide
-      missing={plan ? "" : "There is no plan for this restore yet."}
+      missing={plan ? overwrite.missing : "There is no plan for this restore yet."}
       onClose={onClose}
-      onConfirm={() => send("POST", `${pathOf(name)}/restore`, { Backup: plan!.Backup.ID })}
+      onConfirm={() =>
+        send("POST", `${pathOf(name)}/restore`, { Backup: plan!.Backup.ID, ...overwrite.body })}
     >
       {all.kind === "there" && all.value.length > 0 && (
         <label class="field">
@@ -215,9 +220,9 @@ function Restore({ status: { Name: name }, onClose }: Props) {
       )}
       {shown}
       <p>
-        All services of the stack are removed, and those of the backup start with its data. The
-        present data is set aside, and the list of volumes can bring it back.
+        All services of the stack are removed, and those of the backup start with its data.
       </p>
+      {overwrite.field || <p>{SET_ASIDE}</p>}
     </Dialog>
   );
 }

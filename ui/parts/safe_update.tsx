@@ -8,6 +8,7 @@ import {
 } from "../../src/features/updates/model/update.ts";
 import type { UpdateAnswer, UpdateStatus } from "../../src/features/updates/model/update.ts";
 import { getJson, mayDeploy, send } from "../api.ts";
+import { useOverwrite } from "../backups/overwrite.tsx";
 import { ago, dateTime } from "../format.ts";
 import { backTo, useLoaded, useStore } from "../hooks.ts";
 import { Dialog, Facts, Warnings, WhenLoaded } from "./basics.tsx";
@@ -125,6 +126,7 @@ function usePlan(path: string, body: object) {
   return [
     loaded.kind === "there" && loaded.value.key === key && loaded.value.plan.Changes,
     shown,
+    loaded.kind === "there" ? loaded.value.plan : undefined,
   ] as const;
 }
 
@@ -156,18 +158,20 @@ function Update({ status: { Stack: name }, isMajor, onClose }: Props & { isMajor
 }
 
 function Undo({ status: { Stack: name }, onClose }: Props) {
-  const [isReady, shown] = usePlan(`${pathOf(name)}/undo`, {});
+  const [isReady, shown, plan] = usePlan(`${pathOf(name)}/undo`, {});
+  const overwrite = useOverwrite([plan]);
   return (
     <Dialog
       title={`Go back to the checkpoint of ${name}`}
       confirm="Give up these writes"
       danger
       wide
-      missing={isReady ? "" : "There is no plan for this yet."}
+      missing={isReady ? overwrite.missing : "There is no plan for this yet."}
       onClose={onClose}
-      onConfirm={() => send("POST", `${pathOf(name)}/undo`, {})}
+      onConfirm={() => send("POST", `${pathOf(name)}/undo`, overwrite.body)}
     >
       {shown}
+      {overwrite.field}
     </Dialog>
   );
 }

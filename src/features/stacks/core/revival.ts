@@ -1,10 +1,19 @@
-/** The two steps of a stack's restore that change its services. Each shares an entry with the job. */
+/** The steps of a stack's restore that change its services. Each shares an entry with the job. */
 import type { ControlContext } from "../../../core/control/context.ts";
 import { perform } from "../../../core/control/perform.ts";
+import { pastOf, restorePast } from "../../../core/orchestrator/past.ts";
+import type { Transaction } from "../../../core/store/transaction.ts";
+import type { PastTask } from "../../../model/past_task.ts";
+import { failedIn } from "../../../model/past_task.ts";
 import type { Revival } from "../model/revival.ts";
 import { withOneOffs } from "./data_list.ts";
 
 interface StackRestorer {
+  /** Ends all tasks, and returns what they had done. One-off containers cannot start again. */
+  stop(context: ControlContext, name: string): PastTask[];
+  release(tx: Transaction, name: string): void;
+  /** Starts what ran before `stop`. */
+  resume(context: ControlContext, name: string, past: readonly PastTask[]): void;
   /** Removes the services, and keeps the networks. */
   takeDown(context: ControlContext, name: string): void;
   /** Creates the services. Returns the number of the new version, if there is one. */
@@ -22,16 +31,50 @@ declare module "../../../core/control/feature.ts" {
   }
 }
 
+function release(tx: Transaction, name: string): void {
+  for (const { Hold, ...service } of withOneOffs(tx, name)) if (Hold) tx.update("service", service);
+}
+
+function resume(
+  { tx, nowMs, newId }: ControlContext,
+  name: string,
+  past: readonly PastTask[],
+): void {
+  release(tx, name);
+  const changes = restorePast({ view: tx, nowMs, newId }, withOneOffs(tx, name), {
+    past,
+    isRewound: false,
+  });
+  for (const change of changes) tx.perform(change);
+}
+
 export const stackRestorer: StackRestorer = {
+  stop(context, name) {
+    const services = withOneOffs(context.tx, name);
+    for (const service of services) {
+      if (service.OneOff) perform(context, "service.remove", { id: service.ID });
+      else context.tx.update("service", { ...service, Hold: "stopped" });
+    }
+    return pastOf(context.tx, services);
+  },
+  release,
+  resume,
   takeDown(context, name) {
+    release(context.tx, name);
     const services = withOneOffs(context.tx, name).map(({ ID }) => ID);
     if (services.length > 0) perform(context, "stack.down", { name, services, networks: [] });
   },
-  revive(context, name, author, { specs, version, data }) {
+  revive(context, name, author, { specs, version, data, past }) {
     const writes = specs.map((spec) => ({ method: "service.create", args: { spec } } as const));
-    if (!version) return void perform(context, "stack.write", { name, writes });
-    const services = specs.map(({ Name = "" }) => ({ Name, Changed: true }));
-    return perform(context, "stack.deploy", { name, author, version, services, writes, data })
-      .number;
+    const others = [...new Set(failedIn(past))];
+    const services = specs.map(({ Name = "" }) => ({ Name, Changed: true })).filter(({ Name }) =>
+      !others.includes(Name)
+    );
+    const number = version
+      ? perform(context, "stack.deploy", { name, author, version, services, others, writes, data })
+        .number
+      : void perform(context, "stack.write", { name, writes });
+    resume(context, name, past);
+    return number;
   },
 };

@@ -1,5 +1,6 @@
 /** What a backup reads of a stack, and what a restore gives back. */
 import { timeMs } from "../../../model/meta.ts";
+import type { PastTask } from "../../../model/past_task.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import type { View } from "../../../model/view.ts";
 import { recordId } from "./stack.ts";
@@ -8,6 +9,7 @@ import type { Deployment, Source, Stack, Version } from "./stack.ts";
 export interface Revival {
   readonly specs: readonly ServiceSpec[];
   readonly data: Stack["Data"];
+  readonly past: readonly PastTask[];
   /** Becomes the newest version. Without it, the history stays as it is. */
   readonly version?: Source & Pick<Version, "Warnings" | "Output">;
 }

@@ -6,10 +6,12 @@ import { FleetError } from "../../../base/errors.ts";
 import { printableSentence } from "../../../base/printable.ts";
 import type { Asker, ControlContext } from "../../../core/control/context.ts";
 import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
+import type { ControlArgs } from "../../../core/control/methods.ts";
 import { perform } from "../../../core/control/perform.ts";
 import { Transaction } from "../../../core/store/transaction.ts";
 import { awaitedServices } from "../../../model/dependencies.ts";
 import { timeMs, timeText } from "../../../model/meta.ts";
+import { failedIn } from "../../../model/past_task.ts";
 import type { Service } from "../../../model/service.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import { takenMeanwhile } from "../../../model/shared_names.ts";
@@ -21,6 +23,7 @@ import type { View } from "../../../model/view.ts";
 import { storedStack, storedVersion, versionInUse } from "../../stacks/model/revival.ts";
 import { DEFAULT_TIMEOUT_MS } from "../../stacks/model/stack.ts";
 import type { Version } from "../../stacks/model/stack.ts";
+import { REPLACE_LEVEL } from "../../volumes/model/replacement.ts";
 import { KEPT_DAYS } from "../model/update.ts";
 import type { Checkpoint, Failure, Job, Probe, UpdateResult } from "../model/update.ts";
 import { checkCovered, coverOf, uncoveredField } from "./plan.ts";
@@ -39,6 +42,13 @@ import { checkStackFree } from "../../../core/control/jobs.ts";
 import { decode } from "../../../model/json.ts";
 import { maybeJson } from "../../../base/parse_json.ts";
 import { DeploymentOrder } from "../../stacks/model/order.ts";
+import {
+  hasLevel4,
+  pastField,
+  pastOfCheckpoint,
+  resumeServices,
+  withoutNewRun,
+} from "./way_back.ts";
 
 export type Wish = DeploymentOrder;
 
@@ -108,13 +118,31 @@ export function begin(
 
 export function beginRollback(
   context: ControlContext,
-  name: string,
+  { name, overwrite }: ControlArgs<"update.roll-back">,
   asker?: Asker,
 ): { id: string } {
+  const { tx, nowMs } = context;
+  if (overwrite) {
+    checkManagersKnow(tx, "updates", "rollbacks that keep nothing aside", REPLACE_LEVEL);
+  }
+  const consent = overwrite && { Overwrite: true };
+  const open = tx.get("update", name)?.Job;
+  if (consent && open?.IsRollback && open.Problem !== undefined) {
+    const { Problem: _, ...stuck } = open;
+    put(tx, name, { Job: { ...stuck, ...consent } });
+    return { id: open.ID };
+  }
   checkFree(context.tx, name);
   const Before = usableCheckpoint(context.tx, name, context.nowMs);
   const Author = asker?.actor ?? "";
-  const begun = store(context, name, { Author, Before, Working: [], IsRollback: true });
+  const begun = store(context, name, {
+    Author,
+    Before,
+    Working: [],
+    IsRollback: true,
+    ...consent,
+    ...(hasLevel4(tx) && { StartedAt: timeText(nowMs) }),
+  });
   // What refuses the old services must do so before their data is back.
   const trial = new Transaction(context.tx, context.nowMs);
   restoreServices({ ...context, tx: trial }, name, trial.get("update", name)!.Job!);
@@ -143,12 +171,18 @@ const reservation = (stack: string, { ID: id, Before }: Job) => ({
 /** Ends the step `prepare`. @throws FleetError conflict */
 export function close(context: ControlContext, stack: string, job: Job, Probes: readonly Probe[]) {
   const { tx, nowMs } = context;
-  if (job.IsRollback) return beginUndo(context, stack, job);
-  checkCovered(tx, stack, specsOf(wishOf(job)), job.Before.Parts);
+  if (job.IsRollback && !job.StartedAt) return beginUndo(context, stack, job);
+  if (!job.IsRollback) checkCovered(tx, stack, specsOf(wishOf(job)), job.Before.Parts);
   if (!hasData(job)) return deploy(context, stack, { ...job, Probes });
   hold(tx, servicesOf(tx, stack), "closed");
-  const next: Job = { ...job, Step: "stop", Probes, ClosedAt: timeText(nowMs) };
-  put(tx, stack, { Job: next, Checkpoint: undefined });
+  const next: Job = {
+    ...job,
+    ...pastField(tx, stack),
+    Step: "stop",
+    Probes,
+    ClosedAt: timeText(nowMs),
+  };
+  put(tx, stack, { Job: next, ...(!job.IsRollback && { Checkpoint: undefined }) });
   hold(tx, nextToStop(tx, stack), "stopped");
 }
 
@@ -167,8 +201,10 @@ export function nextToStop(view: View, stack: string): Service[] {
 export function deploy(context: ControlContext, stack: string, job: Job): void {
   const { tx, nowMs } = context;
   const [wish, isClosed] = [wishOf(job), hasData(job)];
-  const { Wish: _, ...rest } = job;
+  const { Wish: _, Past = [], ...rest } = job;
+  const past = pastField(tx, stack, Past);
   release(tx, stack, isClosed);
+  resumeServices(context, stack, Past);
   // Nobody could change the specs, but their holds have changed the versions.
   const writes = (wish.writes ?? []).map((one) =>
     one.method === "service.update"
@@ -191,7 +227,7 @@ export function deploy(context: ControlContext, stack: string, job: Job): void {
     job: trial,
   });
   hold(tx, servicesOf(tx, stack), isClosed ? "closed" : "fixed");
-  const Before = { ...job.Before, StoppedAt: timeText(nowMs) };
+  const Before = { ...job.Before, ...past, StoppedAt: timeText(nowMs) };
   const JudgedUntil = timeText(nowMs + deployment.TimeoutMs);
   put(tx, stack, { Job: { ...rest, Step: "judge", Before, JudgedUntil } });
 }
@@ -219,6 +255,7 @@ export function beginUndo(context: ControlContext, stack: string, job: Job, fail
 export function restoreServices(context: ControlContext, stack: string, job: Job): void {
   const { tx } = context;
   const { Services: specs, Data: data, StackVersion } = job.Before;
+  const past = pastOfCheckpoint(tx, job);
   release(tx, stack, hasData(job));
   checkpointsOf(tx).release(context, reservation(stack, job), true);
   const names = specs.map(({ Name = "" }) => Name);
@@ -226,7 +263,7 @@ export function restoreServices(context: ControlContext, stack: string, job: Job
     if (!names.includes(Spec.Name!)) perform(context, "service.remove", { id });
   }
   const own = new Set(servicesOf(tx, stack).map(({ ID }) => ID));
-  for (const spec of specs.map((one) => withNetworkIds(tx, one))) {
+  for (const spec of specs.map((one) => withoutNewRun(tx, withNetworkIds(tx, one)))) {
     const now = tx.byName("service", spec.Name!);
     const taken = now && !own.has(now.ID)
       ? `a service outside ${stack} now has the name`
@@ -237,6 +274,7 @@ export function restoreServices(context: ControlContext, stack: string, job: Job
       perform(context, "service.update", { id: now.ID, version: now.Version.Index, spec });
     }
   }
+  resumeServices(context, stack, past, hasData(job) && job.Before.Past !== undefined);
   const then = storedVersion(tx, stack, StackVersion ?? 0);
   if (!then) return;
   const version = repeated(then, `Version ${then.Number} again, from before the update.\n`);
@@ -249,7 +287,10 @@ export function restoreServices(context: ControlContext, stack: string, job: Job
     others: names,
     undoesAfter: then.Number,
   };
-  perform(context, "stack.deploy", { ...args, restarted: job.IsRollback ? names : job.Working });
+  const restarted = (job.IsRollback ? names : job.Working).filter((name) =>
+    !failedIn(past).includes(name)
+  );
+  perform(context, "stack.deploy", { ...args, restarted });
 }
 
 /** A new version with the files of another. */
@@ -266,10 +307,14 @@ export function end(
   context: ControlContext,
   stack: string,
   job: Job,
-  { Outcome, Failure, Cancelled }: Pick<UpdateResult, "Outcome" | "Failure" | "Cancelled">,
+  { Outcome, Failure, Cancelled, Note }: Pick<
+    UpdateResult,
+    "Note" | "Outcome" | "Failure" | "Cancelled"
+  >,
 ): void {
   const { tx, nowMs } = context;
   release(tx, stack, false);
+  if (job.Step === "stop") resumeServices(context, stack, job.Past ?? []);
   checkpointsOf(tx).release(context, reservation(stack, job), false);
   const StackVersion = versionInUse(tx, stack)?.Number;
   const Last: UpdateResult = {
@@ -277,6 +322,7 @@ export function end(
     ...(Failure && { Failure: { ...Failure, Reason: sentence(Failure.Reason) } }),
     ...uncoveredField(tx, job.Before.Uncovered),
     ...(Cancelled && { Cancelled }),
+    ...(Note && { Note: sentence(Note) }),
     ...(job.Before.Services.length === 0 && { WasDown: true }),
     ...(StackVersion && { StackVersion }),
     ...(job.ClosedAt && { ClosedMs: Math.max(0, nowMs - timeMs(job.ClosedAt)) }),

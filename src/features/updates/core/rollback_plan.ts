@@ -72,7 +72,6 @@ export function planRollback(
         StackVersion ? `version ${StackVersion}` : "its services"
       } and the data of ${minuteText(StoppedAt)}.`,
       `This gives up all that was written since then (${age}) to ${titlesOf(Parts)}.`,
-      "The present data is set aside: fleet volume ls lists it.",
       ...checkpoint.Services.length === 0 ? [`${stack} was down then, and so goes down.`] : [],
     ],
     Warnings: lackedBy(view, stack, checkpoint).map((one) =>

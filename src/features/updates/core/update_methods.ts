@@ -20,11 +20,13 @@ import {
 import type { Wish } from "./job.ts";
 import { checkpointsOf, hold, put, servicesOf } from "./records.ts";
 import { beginScheduled } from "./schedule.ts";
+import { hasLevel4 } from "./way_back.ts";
 
 /** What the leader has done or found. Each belongs to one step of a job. */
 export type Progress =
   | { readonly kind: "prepared"; readonly probes: readonly Probe[] }
-  | { readonly kind: "some-stopped" | "saved" | "passed" | "restored" }
+  | { readonly kind: "some-stopped" | "saved" | "passed" }
+  | { readonly kind: "restored"; readonly Note?: string }
   | { readonly kind: "given-up" | "rejected" | "left"; readonly failure: Failure }
   | { readonly kind: "stuck"; readonly problem: string };
 
@@ -46,7 +48,7 @@ interface Methods {
   /** Gives the stack's schedule its turn. */
   "update.schedule": { args: { name: string }; result: null };
   /** Begins to bring back the checkpoint of the last update. */
-  "update.roll-back": { args: { name: string }; result: { id: string } };
+  "update.roll-back": { args: { name: string; overwrite?: boolean }; result: { id: string } };
   /** Does nothing if the job has left the step. */
   "update.progress": { args: { name: string; id: string; progress: Progress }; result: null };
   /** An empty `Schedule` ends unattended updates. */
@@ -63,7 +65,7 @@ declare module "../../../core/control/methods.ts" {
 export const updateMethods: Handlers<keyof Methods> = {
   "update.begin": (context, wish) => begin(context, wish, true),
   "update.schedule": (context, { name }) => beginScheduled(context, name),
-  "update.roll-back": (context, { name }, asker) => beginRollback(context, name, asker),
+  "update.roll-back": (context, args, asker) => beginRollback(context, args, asker),
   "update.progress"(context, { name, id, progress }) {
     const job = context.tx.get("update", name)?.Job;
     if (job?.ID === id && STEPS[progress.kind].includes(job.Step)) {
@@ -103,7 +105,7 @@ function advance(context: ControlContext, name: string, job: Job, progress: Prog
     case "some-stopped":
       return hold(tx, nextToStop(tx, name), "stopped");
     case "saved":
-      return deploy(context, name, job);
+      return (job.IsRollback ? beginUndo : deploy)(context, name, job);
     case "given-up":
       return end(context, name, job, { Outcome: "unchanged", Failure: progress.failure });
     case "passed":
@@ -118,6 +120,10 @@ function advance(context: ControlContext, name: string, job: Job, progress: Prog
       restoreServices(context, name, job);
       return end(context, name, job, {
         ...job,
+        // Older managers have no field for the note.
+        ...(progress.Note &&
+          (hasLevel4(tx) ? { Note: progress.Note } : job.Failure &&
+            { Failure: { ...job.Failure, Reason: `${progress.Note}; ${job.Failure.Reason}` } })),
         Outcome: job.IsRollback ? "rolled-back" : "undone",
       });
   }

@@ -1,12 +1,12 @@
-import { callNode } from "../../../model/call_node.ts";
 import { knowsCall } from "../../../model/node_call.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import { commonMounts, inParts, isDataName } from "../../../model/task_data.ts";
 import { DATA_CALLS } from "../../volumes/model/data_calls.ts";
+import { onAllNodes } from "../../volumes/model/job_link.ts";
 import { liveTasks } from "../core/job.ts";
 import { servicesOf } from "../core/records.ts";
-import { onNode, patiently } from "./run.ts";
 import type { Run } from "./run.ts";
+import { callWithin } from "./run.ts";
 
 const CHECK_MS = 60_000;
 
@@ -28,17 +28,13 @@ export async function checkMounts(run: Run, specs: readonly ServiceSpec[]): Prom
     const names = [service.Spec, ...next].flatMap(sourcesOf);
     return liveTasks(run.store, service).map(({ NodeID = "" }) => ({ NodeID, names }));
   }).filter(({ NodeID, names }) => names[0] && knowsCall(run.store.get("node", NodeID), call));
-  await Promise.all([...Map.groupBy(uses, ({ NodeID }) => NodeID)].map(async ([nodeId, own]) => {
-    for (const names of inParts([...new Set(own.flatMap(({ names }) => names))])) {
-      await patiently(
-        run,
-        () =>
-          onNode(
-            run,
-            { nodeId, limitMs: CHECK_MS },
-            (how) => callNode(run, nodeId, call, { names }, how),
-          ),
-      );
-    }
+  const nodes = [...Map.groupBy(uses, ({ NodeID }) => NodeID)].map(([nodeId, own]) => ({
+    nodeId,
+    own,
   }));
+  await onAllNodes(run, nodes, async ({ nodeId, own }, link) => {
+    for (const names of inParts([...new Set(own.flatMap(({ names }) => names))])) {
+      await callWithin(link, { nodeId, limitMs: CHECK_MS }, call, { names });
+    }
+  });
 }

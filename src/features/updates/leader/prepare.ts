@@ -1,16 +1,16 @@
 /** The work while the app still serves: images, the copy of its data, and how its ports answer. */
 import { FleetError } from "../../../base/errors.ts";
-import type { NodeCallOptions } from "../../../model/call_node.ts";
-import { callNode } from "../../../model/call_node.ts";
 import { followsCompose } from "../../../model/compose_labels.ts";
 import { settingsOf } from "../../../model/container_settings.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import { cleanPath } from "../../../model/task_data.ts";
+import { onAllNodes, retrying } from "../../volumes/model/job_link.ts";
+import { lacksConsent, roomPlan } from "../../volumes/model/kept_words.ts";
 import { imageOf, liveTasks, specsOf, wishOf } from "../core/job.ts";
-import { probesOf } from "../core/probes.ts";
+import { probesOf, servingTask } from "../core/probes.ts";
 import type { Probe } from "../model/update.ts";
 import { UPDATE_CALLS } from "../model/update_calls.ts";
-import { onCheckpoints, onNode, patiently } from "./run.ts";
+import { callWithin, onCheckpoints, stepBack } from "./run.ts";
 import type { Run } from "./run.ts";
 import { checkMounts } from "./mounts.ts";
 import { statusAt } from "./verdict.ts";
@@ -22,16 +22,27 @@ export async function prepare(run: Run): Promise<Probe[]> {
   const { job, store, stack } = run;
   const specs = job.IsRollback ? job.Before.Services : specsOf(wishOf(job));
   for (const spec of specs) await pull(run, spec);
-  await patiently(run, () => onCheckpoints(run, job.IsRollback ? "check" : "copy"));
+  await onCheckpoints(run, job.IsRollback ? "check" : "copy");
+  if (job.IsRollback) await stageRollback(run);
   await checkMounts(run, specs);
   const answering = await Promise.all(
     (job.IsRollback ? [] : probesOf(store, stack)).map(async (probe): Promise<Probe[]> => {
-      const status = await patiently(run, () => statusAt(run, probe));
+      const status = await retrying(
+        run,
+        servingTask(store, probe.Service)?.NodeID ?? "",
+        () => statusAt(run, probe),
+      );
       const { Service, Port } = probe;
       return status === null ? [] : status > 0 && status < 500 ? [probe] : [{ Service, Port }];
     }),
   );
   return answering.flat();
+}
+
+/** While a manager is older, a rollback can only check the room. */
+async function stageRollback(run: Run): Promise<void> {
+  const { Overwrites } = roomPlan(await stepBack(run, run.job.StartedAt ? "stage" : "plan"));
+  if (Overwrites && !run.job.Overwrite) throw lacksConsent(Overwrites);
 }
 
 /** Has the nodes that run the service pull its new image. */
@@ -43,13 +54,16 @@ async function pull(run: Run, spec: ServiceSpec): Promise<void> {
   if (!service || image === old || !image.includes("@") || settingsOf(container).platform) return;
   const auth = (PullOptions ?? service.Spec.TaskTemplate?.ContainerSpec?.PullOptions)?.RegistryAuth;
   const nodes = new Set(liveTasks(run.store, service).flatMap(({ NodeID }) => NodeID ?? []));
-  await Promise.all([...nodes].map(async (nodeId) => {
+  await onAllNodes(run, [...nodes].map((nodeId) => ({ nodeId })), async ({ nodeId }, link) => {
     const volumesOf = async (image: string) => {
-      const ask = (options: NodeCallOptions) =>
-        callNode(run, nodeId, UPDATE_CALLS["update-image"], { image, auth: auth ?? "" }, options);
-      return (await patiently(run, () => onNode(run, { nodeId, limitMs: PULL_MS }, ask))).map(
-        cleanPath,
+      const args = { image, auth: auth ?? "" };
+      const paths = await callWithin(
+        link,
+        { nodeId, limitMs: PULL_MS },
+        UPDATE_CALLS["update-image"],
+        args,
       );
+      return paths.map(cleanPath);
     };
     const paths = await volumesOf(image);
     if (!run.job.OnlyImages || !followsCompose(spec.Labels) || paths.length === 0) return;
@@ -60,5 +74,5 @@ async function pull(run: Run, spec: ServiceSpec): Promise<void> {
       "conflict",
       `the new image of ${spec.Name} keeps data in ${added}, which has no volume yet: take it with fleet up --safe --pull always`,
     );
-  }));
+  });
 }

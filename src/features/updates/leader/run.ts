@@ -1,32 +1,28 @@
 /** One job on this leader, with its requests to the nodes. */
-import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
-import { isTemporary, retry } from "../../../base/retry.ts";
-import { nameOfNode } from "../../../core/data/reasons.ts";
-import type { NodeCallOptions, NodeLink } from "../../../model/call_node.ts";
-import { callNode } from "../../../model/call_node.ts";
+import { FleetError } from "../../../base/errors.ts";
+import type { AnswerOf, ArgsOf, NodeCall } from "../../../model/node_call.ts";
 import type { Leader } from "../../../roles/manager/cluster_work.ts";
-import type { CheckpointStep } from "../../volumes/model/checkpoint.ts";
 import { DATA_CALLS } from "../../volumes/model/data_calls.ts";
+import type { JobLimits, JobLink } from "../../volumes/model/job_link.ts";
+import { callWithRetries, onAllNodes } from "../../volumes/model/job_link.ts";
+import { namesForNode } from "../../volumes/model/old_nodes.ts";
+import { replaceOnNodes } from "../../volumes/model/replace_steps.ts";
+import type { PartResult, ReplaceStep } from "../../volumes/model/replacement.ts";
 import type { Progress } from "../core/update_methods.ts";
+import { checkpointShares, sharesOfJob } from "../core/way_back.ts";
 import type { Job } from "../model/update.ts";
 
 /** Nodes need this long to find a new leader. */
-const [ATTEMPTS, RETRY_MS] = [12, 2_500];
+export const limits: JobLimits = { attempts: 12, retryMs: 2_500, stopMs: 3 * 60_000 };
 
 export type Parts = Pick<Leader, "store" | "clock" | "logger" | "ask" | "perform" | "jobWatch">;
 
-export interface Run extends Parts, Pick<NodeLink, "watch"> {
+export interface Run extends Parts, Pick<JobLink, "watch" | "limits"> {
   readonly stack: string;
   readonly job: Job;
   /** Aborts when the job has left its step, or this manager no longer leads. */
   readonly signal: AbortSignal;
 }
-
-export const patiently = <T>({ clock, signal }: Run, act: () => Promise<T>): Promise<T> =>
-  retry(act, {
-    ...{ clock, signal, isWorthRetry: isTemporary },
-    ...{ limit: { attempts: ATTEMPTS }, pauseMs: RETRY_MS },
-  });
 
 export async function report(
   { perform, stack: name, job }: Run,
@@ -35,54 +31,56 @@ export async function report(
   await perform("update.progress", { name, id: job.ID, progress });
 }
 
-/** @throws FleetError that names the node; invalid after `limitMs`, so that no retry follows */
-export async function onNode<T>(
-  { store, clock, signal: caller }: Run,
+/** Repeats a call after temporary failures. @throws FleetError invalid after `limitMs` */
+export async function callWithin<C extends NodeCall>(
+  link: JobLink,
   { nodeId, limitMs }: { readonly nodeId: string; readonly limitMs: number },
-  act: (options: NodeCallOptions) => Promise<T>,
-): Promise<T> {
+  call: C,
+  args: ArgsOf<C>,
+): Promise<AnswerOf<C>> {
   const late = new AbortController();
-  const cancel = clock.after(
+  const cancel = link.clock.after(
     limitMs,
     () => late.abort(new FleetError("invalid", "it took too long")),
   );
-  const signal = AbortSignal.any([caller, late.signal]);
-  try {
-    return await act({ signal });
-  } catch (error) {
-    caller.throwIfAborted();
-    const cause = late.signal.aborted ? late.signal.reason : error;
-    throw new FleetError(kindOf(cause), `${nameOfNode(store, nodeId)}: ${messageOf(cause)}`);
-  } finally {
-    cancel();
-  }
+  const signal = AbortSignal.any([link.signal, late.signal]);
+  return await callWithRetries({ ...link, signal }, nodeId, call, args).finally(cancel);
 }
 
 const HOUR_MS = 3_600_000;
 /** `finish` keeps the app stopped, and has only the last changes to copy. */
-const LIMITS: Readonly<Record<CheckpointStep, number>> = {
+const STEP_MS = {
   copy: 24 * HOUR_MS,
   finish: HOUR_MS,
   check: 60_000,
-  restore: 24 * HOUR_MS,
   drop: HOUR_MS,
 };
 
 /** Has all nodes with the stack's data take a step. The first failure is thrown after all have ended. */
-export async function onCheckpoints(run: Run, step: CheckpointStep): Promise<void> {
+export async function onCheckpoints(run: Run, step: keyof typeof STEP_MS): Promise<void> {
   const { Parts, At: at, Until: until } = run.job.Before;
-  const results = await Promise.allSettled(
-    [...Map.groupBy(Parts, ({ NodeID }) => NodeID)].map(([nodeId, parts]) => {
-      const all = parts.map(({ Name }) => Name);
-      // A folder inside another is a part of that.
-      const names = all.filter((name) => !all.some((outer) => name.startsWith(`${outer}/`)));
-      const request = { stack: run.stack, names, at, until };
-      return onNode(
-        run,
-        { nodeId, limitMs: LIMITS[step] },
-        (options) => callNode(run, nodeId, DATA_CALLS.checkpoint, { step, request }, options),
-      );
-    }),
+  await onAllNodes(run, checkpointShares(run.job.Before, at), ({ nodeId }) => {
+    const all = Parts.filter(({ NodeID }) => NodeID === nodeId).map(({ Name }) => Name);
+    const request = {
+      stack: run.stack,
+      names: namesForNode(run.store.get("node", nodeId), all),
+      at,
+      until,
+    };
+    return callWithin(run, { nodeId, limitMs: STEP_MS[step] }, DATA_CALLS.checkpoint, {
+      step,
+      request,
+    });
+  });
+}
+
+/** Has all nodes take a step of the way back to the checkpoint. */
+export function stepBack(run: Run, step: ReplaceStep): Promise<PartResult[]> {
+  // A stuck rollback may have got consent since its step began.
+  const job = run.store.get("update", run.stack)?.Job;
+  return replaceOnNodes(
+    run,
+    step,
+    sharesOfJob(job?.ID === run.job.ID ? job : run.job, run.clock.now()),
   );
-  for (const result of results) if (result.status === "rejected") throw result.reason;
 }

@@ -1,21 +1,21 @@
 /** The leader's loop that takes each safe update through its steps. Any leader continues them. */
 import { sleep, untilBeat } from "../../../base/clock.ts";
-import { NS_PER_MS } from "../../../base/duration.ts";
-import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
-import { slotName } from "../../../model/task.ts";
-import { liveTasks, nextToStop } from "../core/job.ts";
+import { kindOf, messageOf } from "../../../base/errors.ts";
+import { whenStackStopped } from "../../volumes/model/job_link.ts";
+import { keptNote } from "../../volumes/model/kept_words.ts";
+import { dropStaged } from "../../volumes/model/replace_steps.ts";
+import { nextToStop } from "../core/job.ts";
 import { hasData, servicesOf } from "../core/records.ts";
 import { dueStacks } from "../core/schedule.ts";
+import { sharesOfJob } from "../core/way_back.ts";
 import type { Job } from "../model/update.ts";
 import { prepare } from "./prepare.ts";
-import { onCheckpoints, patiently, report } from "./run.ts";
+import { limits, onCheckpoints, report, stepBack } from "./run.ts";
 import type { Parts, Run } from "./run.ts";
 import { verdict } from "./verdict.ts";
 
 const SCHEDULE_LOOK_MS = 60_000;
-const STOP_LOOK_MS = 100;
-/** The time for tasks to stop, in addition to their grace periods. */
-const STOP_MS = 3 * 60_000;
+
 /** The pause before a step begins again. The way back is tried until it works. */
 const RETRY_MS = 5_000;
 
@@ -30,10 +30,12 @@ export function runUpdates(parts: Parts, leading: AbortSignal): void {
       running.delete(stack);
       const isNeeded = now?.ID === job.ID || kept?.At === job.Before.At ||
         Last?.Outcome === "failed";
-      // A node that misses this deletes the checkpoint at the next update, or when it expires.
-      if (!isNeeded) {
-        onCheckpoints({ ...parts, stack, job, signal: leading }, "drop").catch(() => {});
+      const ended = { ...parts, limits, stack, job, signal: leading };
+      if (now?.ID !== job.ID && (job.IsRollback || job.Step === "undo")) {
+        dropStaged(ended, sharesOfJob(job, clock.now()));
       }
+      // A node that misses this deletes the checkpoint at the next update, or when it expires.
+      if (!isNeeded) onCheckpoints(ended, "drop").catch(() => {});
     }
     for (const { ID: stack, Job: job } of store.all("update")) {
       if (!job || running.has(stack)) continue;
@@ -42,6 +44,7 @@ export function runUpdates(parts: Parts, leading: AbortSignal): void {
       const watch = parts.jobWatch.of({ ID: job.ID, Kind: "update" });
       void untilNextStep({
         ...parts,
+        limits,
         watch,
         stack,
         job,
@@ -88,7 +91,7 @@ const STEPS: Readonly<Record<Job["Step"], (run: Run) => Promise<void>>> = {
   prepare: async (run) => await report(run, { kind: "prepared", probes: await prepare(run) }),
   async stop(run) {
     await whenStopped(run);
-    await patiently(run, () => onCheckpoints(run, "finish"));
+    await (run.job.IsRollback ? stepBack(run, "complete") : onCheckpoints(run, "finish"));
     await report(run, { kind: "saved" });
   },
   async judge(run) {
@@ -102,24 +105,12 @@ const STEPS: Readonly<Record<Job["Step"], (run: Run) => Promise<void>>> = {
   },
   async undo(run) {
     if (hasData(run.job)) await whenStopped(run);
-    await patiently(run, () => onCheckpoints(run, "restore"));
-    await report(run, { kind: "restored" });
+    await report(run, { kind: "restored", ...keptNote(await stepBack(run, "replace")) });
   },
 };
 
-/** @throws FleetError timeout */
-async function whenStopped(run: Run): Promise<void> {
-  const { store, clock, stack, signal } = run;
-  const graces = servicesOf(store, stack)
-    .map(({ Spec }) => (Spec.TaskTemplate?.ContainerSpec?.StopGracePeriod ?? 0) / NS_PER_MS);
-  const giveUpMs = graces.reduce((sum, ms) => sum + ms, clock.monotonic() + STOP_MS);
-  for (;; await sleep(clock, STOP_LOOK_MS, signal)) {
-    if (nextToStop(store, stack).length > 0) await report(run, { kind: "some-stopped" });
-    const services = servicesOf(store, stack);
-    const [left] = services.flatMap((service) => liveTasks(store, service));
-    if (!left && services.every(({ Hold }) => Hold === "stopped")) return;
-    if (left && clock.monotonic() > giveUpMs) {
-      throw new FleetError("timeout", `task ${slotName(left)} does not stop: see fleet doctor`);
-    }
-  }
-}
+const whenStopped = (run: Run): Promise<void> =>
+  whenStackStopped(run, async () => {
+    if (nextToStop(run.store, run.stack).length > 0) await report(run, { kind: "some-stopped" });
+    return servicesOf(run.store, run.stack).some(({ Hold }) => Hold !== "stopped");
+  });

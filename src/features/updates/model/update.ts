@@ -2,6 +2,7 @@
 import { bool, int, list, map, obj, oneOf, opt, str } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
 import { metaFields } from "../../../model/meta.ts";
+import { PastTask } from "../../../model/past_task.ts";
 import { ServiceSpec } from "../../../model/service_spec.ts";
 import { Stack } from "../../stacks/model/stack.ts";
 import { StackPart } from "../../volumes/model/stack_backup.ts";
@@ -40,6 +41,8 @@ const Checkpoint = obj({
   Uncovered: opt(list(Uncovered)),
   Services: list(ServiceSpec),
   Data: Stack.entries.Data,
+  /** Needs level 4. */
+  Past: opt(list(PastTask)),
   StackVersion: opt(int),
 });
 export type Checkpoint = Infer<typeof Checkpoint>;
@@ -84,6 +87,12 @@ const Job = obj({
   Cancelled: opt(bool),
   /** Why the step `undo` has not finished. The leader keeps trying. */
   Problem: opt(str),
+  /** What the services had done when the job stopped them. Level 4, as all below. */
+  Past: opt(list(PastTask)),
+  /** Set for a rollback that stages its data, and takes the step `stop` before `undo`. */
+  StartedAt: opt(str),
+  /** A rollback's consent to keep nothing aside on a disk without room for it. */
+  Overwrite: opt(bool),
 });
 export type Job = Infer<typeof Job>;
 
@@ -107,6 +116,8 @@ const UpdateResult = obj({
   StackVersion: opt(int),
   /** How long the entrances were closed. */
   ClosedMs: opt(int),
+  /** After a way back: the replaced data that is not set aside whole. Needs level 4. */
+  Note: opt(str),
 });
 export type UpdateResult = Infer<typeof UpdateResult>;
 
@@ -157,6 +168,8 @@ export interface UpdatePlan {
 export interface UpdateAnswer extends UpdatePlan {
   /** False if there is no newer image to take. */
   readonly Changes: boolean;
+  /** Set if a rollback needs `Overwrite`: what it would delete, and why. */
+  readonly Overwrites?: string;
   /** The job's id; absent after a dry run. */
   readonly ID?: string;
 }
@@ -164,6 +177,7 @@ export interface UpdateAnswer extends UpdatePlan {
 export const minuteText = (time: string): string => `${time.slice(0, 16).replace("T", " ")} UTC`;
 
 export function stepText({ Step, HasData, IsRollback }: NonNullable<UpdateStatus["Job"]>): string {
+  if (IsRollback && Step === "stop") return "Closed to visitors: stopping the app";
   if (IsRollback) return Step === "prepare" ? "Pulling the old images" : "Restoring the checkpoint";
   return {
     prepare: HasData ? "Pulling images and copying data, while the app serves" : "Pulling images",
@@ -174,14 +188,16 @@ export function stepText({ Step, HasData, IsRollback }: NonNullable<UpdateStatus
 }
 
 export function resultText(result: UpdateResult): string {
-  const { Outcome, Failure, HadData, WasDown, ClosedMs, Uncovered } = result;
+  const { Outcome, Failure, HadData, WasDown, ClosedMs, Uncovered, Note } = result;
   const closed = ClosedMs === undefined ? "" : `, after ${Math.round(ClosedMs / 1000)} s closed`;
   const lacked = uncoveredText(Uncovered ?? []);
   const isWhole = Uncovered?.length === 0;
   const version = WasDown
     ? `the stack is down as before, with its ${isWhole ? "old data" : "checkpoint"}`
     : `the old version${HadData ? ` and its ${isWhole ? "data" : "checkpoint"} are` : " is"} back`;
-  const back = `${version}${lacked && `, but not the old data of ${lacked}`}`;
+  const back = `${version}${lacked && `, but not the old data of ${lacked}`}${
+    Note ? ` (${Note})` : ""
+  }`;
   return {
     "updated": `the new version works and serves${closed}${
       lacked && `; there is no way back for ${lacked}`

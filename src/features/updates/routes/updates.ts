@@ -1,6 +1,7 @@
 /** Routes that update a stack safely, and bring its checkpoint back. */
 import type { Context } from "hono";
 import { authorised } from "../../../api/access/changes.ts";
+import { nodeLink } from "../../../api/node_answer.ts";
 import { read } from "../../../api/routes/read.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
@@ -8,14 +9,17 @@ import type { RouteParts } from "../../../api/routes/parts.ts";
 import { FleetError } from "../../../base/errors.ts";
 import { checkStackName } from "../../../core/stack/naming.ts";
 import { bool, list, obj, opt, str, uint } from "../../../model/json.ts";
+import { timeText } from "../../../model/meta.ts";
 import type { Person } from "../../../model/person.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import type { View } from "../../../model/view.ts";
+import { planRoom } from "../../volumes/model/replace_steps.ts";
 import { specsOf } from "../core/job.ts";
 import { newImages } from "../core/new_images.ts";
 import { planUpdate } from "../core/plan.ts";
 import { servicesOf, statusOf, withNetworkIds } from "../core/records.ts";
 import { planRollback } from "../core/rollback_plan.ts";
+import { checkpointShares } from "../core/way_back.ts";
 import { UpdateSettings } from "../model/update.ts";
 import type { UpdateAnswer } from "../model/update.ts";
 import { checkOwnData } from "../../../api/access/feature.ts";
@@ -117,18 +121,44 @@ export const updateRoutes: readonly Route[] = [
     {
       right: "deploy",
       dashboard: "operator",
-      body: [obj({ DryRun: opt(bool) }), "rollback"],
+      body: [obj({ DryRun: opt(bool), Overwrite: opt(bool) }), "rollback"],
       async serve(c, parts) {
         const { own, person, body } = parts;
         const name = stackIn(c);
-        const answer = await confirmed(c, parts, (view): UpdateAnswer => {
-          const { checkpoint: { Services }, ...plan } = planRollback(view, name, Date.now());
-          for (const spec of Services) allowed(view, person, withNetworkIds(view, spec));
+        const { answer, shares } = await confirmed(c, parts, (view) => {
+          const { checkpoint, ...plan } = planRollback(view, name, Date.now());
+          for (const spec of checkpoint.Services) allowed(view, person, withNetworkIds(view, spec));
           checkOwnData(view, person, name, plan.Data);
-          return { ...plan, Changes: true };
+          const answer: UpdateAnswer = { ...plan, Changes: true };
+          // A stuck rollback may have used a part of the checkpoint.
+          const { StartedAt, ClosedAt = timeText(Date.now()) } = view.get("update", name)?.Job ??
+            {};
+          const shares = checkpointShares(checkpoint, StartedAt ?? ClosedAt).map((share) => ({
+            ...share,
+            node: view.get("node", share.nodeId),
+          }));
+          return { answer, shares };
         });
-        if (body.DryRun) return c.json(answer);
-        const { id: ID } = await own.call("update.roll-back", { name }, c.req.raw.signal);
+        if (body.DryRun) {
+          const { Problems, ...room } = await planRoom(nodeLink(own), shares, c.req.raw.signal);
+          if (Problems.length > 0) throw new FleetError("conflict", Problems.join("; "));
+          const isWhole = !room.Overwrites && room.Warnings.length === 0;
+          const Lines = answer.Lines.concat(
+            isWhole ? "The present data is set aside: fleet volume ls lists it." : [],
+          );
+          return c.json(
+            {
+              ...answer,
+              ...room,
+              Lines,
+              Warnings: [...answer.Warnings, ...room.Warnings],
+            } as UpdateAnswer,
+          );
+        }
+        const { id: ID } = await own.call("update.roll-back", {
+          name,
+          ...(body.Overwrite && { overwrite: true }),
+        }, c.req.raw.signal);
         return c.json({ ...answer, ID } as UpdateAnswer);
       },
     },

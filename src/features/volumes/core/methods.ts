@@ -1,3 +1,4 @@
+import type { PastTask } from "../../../model/past_task.ts";
 import { startAnew } from "./control/new_start.ts";
 import type { Handlers } from "../../../core/control/feature.ts";
 import type { DataRecord } from "../../../model/data_records.ts";
@@ -164,6 +165,7 @@ interface Methods {
       scheduled?: boolean;
       /** All that a restore brings back on `nodeId`. Without it, only `name` is restored. */
       parts?: readonly RestorePart[];
+      overwrite?: boolean;
     };
     result: { id: string };
   };
@@ -203,6 +205,8 @@ interface Methods {
       backup: string;
       parts: readonly StackPart[];
       plain?: NonNullable<StackJob["Plain"]>;
+      overwrite?: boolean;
+      guessedPast?: readonly PastTask[];
     };
     result: { id: string };
   };
@@ -211,7 +215,7 @@ interface Methods {
     args: {
       name: string;
       id: string;
-      job: Partial<Pick<StackJob, "Phase" | "Bytes" | "Problem">>;
+      job: Partial<Pick<StackJob, "Phase" | "Bytes" | "Problem" | "Replacing" | "Note">>;
       stopped?: readonly StackPart[];
     };
     result: boolean;

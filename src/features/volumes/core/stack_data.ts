@@ -86,10 +86,6 @@ const mountedNames = (specs: readonly Service["Spec"][]): string[] => [
 export const namesOf = (parts: readonly { readonly Name: string }[]): string[] =>
   [...new Set(parts.map(({ Name }) => Name))].sort();
 
-/** The one of `names` that is a folder around `name`. */
-export const folderAround = (name: string, names: readonly string[]): string | undefined =>
-  names.find((outer) => name.startsWith(`${outer}/`));
-
 /**
  * The one of `names` that a person means: also by a volume's key or a folder's path in the file.
  * @throws FleetError not-found

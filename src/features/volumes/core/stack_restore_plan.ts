@@ -6,7 +6,9 @@ import { obstacle } from "../../../core/data/obstacles.ts";
 import { nextTaskOf } from "../../../core/data/task_data.ts";
 import { nameOfNode } from "../../../core/data/reasons.ts";
 import { PACKED_LABEL } from "../../../model/packed_files.ts";
+import { hadEnded } from "../../../model/past_task.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
+import { ownerNames } from "../../../model/sharing.ts";
 import { isStopped } from "../../../model/stopped.ts";
 import { liesIn } from "../../../core/data/real_paths.ts";
 import { uncoveredText } from "../model/uncovered.ts";
@@ -169,9 +171,14 @@ function changesOf(
   { Stack: stack, State }: StackRecord,
 ): Omit<StackDataPlan, "Problems"> {
   const running = stateOf(view, stack).Services;
+  const owners = State.Services.flatMap(({ TaskTemplate }) => ownerNames(TaskTemplate));
   const services = State.Services.flatMap((spec) => {
     const now = running.find(({ Name }) => Name === spec.Name);
-    const change = !now
+    const ended = State.Past?.filter((one) => one.Service === spec.Name && hadEnded(one)) ?? [];
+    const change = ended.length >= Math.max(1, spec.Mode?.Replicated?.Replicas ?? 1) &&
+        !owners.includes(spec.Name!)
+      ? "had ended, and does not run again"
+      : !now
       ? `comes back, with ${imageOf(spec)}`
       : imageOf(now) !== imageOf(spec)
       ? `gets ${imageOf(spec)} instead of ${imageOf(now)}`

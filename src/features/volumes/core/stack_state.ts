@@ -1,9 +1,12 @@
 /** Notes what a stack runs, and makes it run the same again. */
 import { FleetError } from "../../../base/errors.ts";
 import type { ControlArgs } from "../../../core/control/methods.ts";
+import { pastOf } from "../../../core/orchestrator/past.ts";
 import { referencesOf, withIds } from "../../../core/stack/references.ts";
 import { SUPERSEDED_LABEL } from "../../../model/file_versions.ts";
 import type { FileKind } from "../../../model/file_versions.ts";
+import { hadEnded } from "../../../model/past_task.ts";
+import { workingSchedule } from "../../../model/schedule.ts";
 import type { SecretSpec } from "../../../model/secret.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import type { View } from "../../../model/view.ts";
@@ -48,6 +51,7 @@ export function stateOf(view: View, stack: string): StackState {
     Files,
     ...(version && { Version: { ...version, Warnings: [], Output: "" } }),
     Data: storedStack(view, stack)?.Data ?? [],
+    Past: pastOf(view, servicesOf(view, stack)),
   };
 }
 
@@ -58,9 +62,21 @@ function withNetworkNames(view: View, spec: ServiceSpec): ServiceSpec {
   return Networks ? { ...spec, TaskTemplate: { ...spec.TaskTemplate, Networks } } : spec;
 }
 
-/** Equal for two states whose tasks are the same. The numbers of replicas may differ. */
-export const codeOf = ({ Services }: StackState): string =>
-  JSON.stringify(Services.map(({ Name, TaskTemplate }) => [Name, TaskTemplate]));
+/**
+ * Equal for two states whose tasks are the same. The numbers of replicas may differ. If a program
+ * has ended between them, nobody knows whether the data has all of its work.
+ */
+export const codeOf = ({ Services, Past = [] }: StackState): string =>
+  JSON.stringify(
+    Services.map((
+      spec,
+    ) => [
+      spec.Name,
+      spec.TaskTemplate,
+      !workingSchedule(spec) &&
+      Past.filter((one) => one.Service === spec.Name && hadEnded(one)).length,
+    ]),
+  );
 
 /**
  * The writes that give the stack its networks, secrets and configs of then. Each fits in one entry

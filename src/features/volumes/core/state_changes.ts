@@ -1,12 +1,24 @@
 /** Decides how soon a change of the cluster must reach the backup repository. */
 import { sameValue } from "../../../core/dispatcher/assignments.ts";
 import { slotsAtHome } from "../../../core/data/home.ts";
+import { restartPolicyOf } from "../../../model/defaults.ts";
+import { workingSchedule } from "../../../model/schedule.ts";
+import { mayFinish } from "../../../model/task_endings.ts";
 import type { Applied } from "../../../model/view.ts";
 import type { Volume } from "../../../model/volume.ts";
 
 /** `soon` if a recovery without the change would bring back other apps or other data. */
 export function urgencyOf(change: Applied): "soon" | "later" | "never" {
-  if (change.table === "task") return "never";
+  if (change.table === "task") {
+    // A recovery would run a finished import again. A schedule repeats its service anyway.
+    const { Status, Spec: TaskTemplate, ServiceAnnotations, JobIteration } = change.object;
+    if (change.op !== "update" || Status.State === change.previous?.Status.State) return "never";
+    const spec = { ...ServiceAnnotations, TaskTemplate };
+    const isFinal = Status.State === "complete"
+      ? JobIteration || mayFinish(spec)
+      : Status.State === "failed" && restartPolicyOf(spec).Condition === "none";
+    return isFinal && !workingSchedule(spec) ? "soon" : "never";
+  }
   return change.op !== "update" || isEssential(change) ? "soon" : "later";
 }
 

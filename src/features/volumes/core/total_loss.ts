@@ -5,6 +5,7 @@ import { saveVolume } from "../../../core/control/volume_places.ts";
 import { isLeft, slotsAtHome } from "../../../core/data/home.ts";
 import { nameOfPlace } from "../../../core/data/reasons.ts";
 import { isLabelledAnywhere, nextTaskOf } from "../../../core/data/task_data.ts";
+import { pastOf, restorePast } from "../../../core/orchestrator/past.ts";
 import type { Transaction } from "../../../core/store/transaction.ts";
 import { timeText } from "../../../model/meta.ts";
 import { nodeRemoval } from "../../../model/node_removal.ts";
@@ -42,10 +43,18 @@ export function beginAfterLoss(tx: Transaction, nodeId: string, salvage: Salvage
   const awaited = new Map(
     [...tx.all("volume")].map((each) => [each.ID, lostData(tx, each, byName.get(each.ID) ?? [])]),
   );
+  const services = [...tx.all("service")];
+  const past = pastOf(tx, services);
   // A task that has a node starts there without the scheduler. New tasks ask it first.
-  for (const { ID, Status } of [...tx.all("task")]) {
-    if (!isTerminal(Status.State)) tx.remove("task", ID);
-  }
+  const unfinished = [...tx.all("task")].filter(({ Status }) => !isTerminal(Status.State));
+  for (const { ID } of unfinished) tx.remove("task", ID);
+  let count = 0;
+  const newId = () => `${tx.nowMs.toString(36)}${count++}`.padStart(25, "0");
+  const changes = restorePast({ view: tx, nowMs: tx.nowMs, newId }, services, {
+    past,
+    isRewound: false,
+  });
+  for (const change of changes) tx.perform(change);
   const others = [...tx.all("node")].filter(({ ID }) => ID !== nodeId);
   for (const change of nodeRemoval(tx, others, tx.nowMs)) tx.perform(change);
   const { Lease: _, WitnessOf: __, ...own } = tx.get("node", nodeId)!;

@@ -2,48 +2,23 @@ import { sleep, untilBeat } from "../../../base/clock.ts";
 import { factsOf, FleetError, messageOf } from "../../../base/errors.ts";
 import { callNode } from "../../../model/call_node.ts";
 import type { ArgsOf, CallProgress } from "../../../model/node_call.ts";
-import {
-  dueBackups,
-  hasToStop,
-  isBackupDue,
-  isCountedApart,
-  keepRulesOf,
-  nodeWithoutSets,
-  serviceLabels,
-} from "../core/backups.ts";
-import { companions } from "../../../core/data/companions.ts";
-import { lackedByVolumes } from "../core/cover.ts";
-import { lineagesOf } from "../core/lineage.ts";
-import { gapsOf } from "./backup_gaps.ts";
-import { slotsOn } from "../core/holdings.ts";
+import { dueBackups, isBackupDue } from "../core/backups.ts";
+import { repositoryAccess } from "../core/restore_shares.ts";
 import { dueStacks } from "../core/stack_schedules.ts";
-import { hasDataLevel } from "../../../core/data/looks.ts";
-import { nameOfNode } from "../../../core/data/reasons.ts";
-import { timeMs, timeText } from "../../../model/meta.ts";
-import { nodeName } from "../../../model/node.ts";
-import { isFolder } from "../../../model/task_data.ts";
+import { timeMs } from "../../../model/meta.ts";
 import { clusterOf } from "../../../model/view.ts";
-import type { View } from "../../../model/view.ts";
 import type { Volume } from "../../../model/volume.ts";
-import type { BackupSubject, Saved } from "../model/backup_calls.ts";
 import { BACKUP_CALLS } from "../model/backup_calls.ts";
-import { accessOf } from "../model/backup_repository.ts";
-import type { BackupRepository, JobKind, VolumeJob } from "../../../model/volume_backup.ts";
-import type { RepositoryAccess } from "../model/backup_repository.ts";
-import {
-  BackupRequests,
-  hostsOf,
-  MAX_NAMED_SLOTS,
-  MAX_STOPPED_MS,
-  RETRY_MS,
-} from "./backup_requests.ts";
-import { refuseOtherNames } from "./other_names.ts";
-import { restore } from "./restores.ts";
+import type { JobKind, VolumeJob } from "../../../model/volume_backup.ts";
+import { callWithRetries, retrying } from "../model/job_link.ts";
+import type { JobRun } from "./job_run.ts";
+import { hostsOf, jobRun, RETRY_MS } from "./job_run.ts";
 import { backUpStack } from "./stack_backups.ts";
 import { restoreStack } from "./stack_restores.ts";
+import { backUpVolume } from "./volume_backups.ts";
+import { restoreVolume } from "./volume_restores.ts";
 import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
-import { untilOneOffsEnd } from "./one_offs.ts";
 import { reservationOf } from "../../../core/data/reservation.ts";
 import { JOB_KINDS } from "../../../model/volume_backup.ts";
 
@@ -56,19 +31,6 @@ const MAX_AT_ONCE: Readonly<Record<JobKind, number>> = { backup: 1, restore: 4, 
 const PROGRESS_MS = 2_000;
 /** How often unreferenced data is pruned from the repository. */
 const PRUNE_EVERY_MS = 7 * 24 * 60 * 60_000;
-
-/** Says if the volume is backed up without the other data of its tasks, because a node is old. */
-function oneByOneNotes(view: View, name: string, { NodeID, Names }: VolumeJob): string[] {
-  const old = nodeWithoutSets(view, NodeID);
-  const others = companions(view, name, NodeID).filter((other) => other !== name);
-  if (!old || Names || others.length === 0) return [];
-  const left = hasDataLevel(view.get("node", NodeID)) ? [] : others.filter(isFolder);
-  return [
-    `${name} is not backed up at one moment with ${others.join(", ")}${
-      left.length > 0 ? ", and folders are left out" : ""
-    }: upgrade ${nodeName(old)} (fleet upgrade --all)`,
-  ];
-}
 
 /** The backup, restore or check that has reserved the volume. */
 function queuedJob(volume: Volume | undefined) {
@@ -104,10 +66,9 @@ export class VolumeBackups {
     this.#work = work;
   }
 
-  /** The job's way to the nodes. */
-  #linkOf(job: Pick<VolumeJob, "ID" | "Kind">): { work: VolumeWork; requests: BackupRequests } {
-    const work = this.#work.of(job);
-    return { work, requests: new BackupRequests(work, () => this.#running.size === 1) };
+  #runOf(job: Pick<VolumeJob, "ID" | "Kind">, signal: AbortSignal, stack?: string): JobRun {
+    const own = { signal, stack, leading: this.#leading };
+    return jobRun(this.#work.of(job), own, () => this.#running.size === 1);
   }
 
   start(signal: AbortSignal): void {
@@ -184,19 +145,16 @@ export class VolumeBackups {
   }
 
   async #do(name: string, job: VolumeJob, signal: AbortSignal): Promise<void> {
-    const { perform, store, logger } = this.#work.options;
+    const { perform, logger } = this.#work.options;
     const { ID: id, Kind: kind } = job;
     try {
       if (job.Phase === "wait") {
         if (!await perform("volume.job-progress", { name, id, job: { Phase: "run" } })) return;
       }
-      if (kind === "restore") {
-        return await restore({ ...this.#linkOf(job), name, job, signal });
-      }
-      const repository = clusterOf(store)?.BackupRepository;
-      if (!repository) throw new FleetError("conflict", "the cluster has no backup repository");
-      if (kind === "backup") await this.#backUp(name, job, repository, signal);
-      else await this.#check(name, job, accessOf(repository, clusterOf(store)?.ID), signal);
+      const run = this.#runOf(job, signal);
+      if (kind === "restore") await restoreVolume(run, name, job);
+      else if (kind === "backup") await backUpVolume(run, name, job, this.#tidy.bind(this));
+      else await this.#check(run, name, job);
     } catch (error) {
       if (signal.aborted) return;
       const Problem = messageOf(error);
@@ -214,12 +172,9 @@ export class VolumeBackups {
       }
       const job = store.get("backup", name)?.Job;
       if (job?.ID !== id) throw new FleetError("canceled", "the job has ended");
-      const run = { ...this.#linkOf(job), name, job, signal };
-      if (job.Kind === "restore") return await restoreStack(run);
-      await backUpStack(run, {
-        leading: this.#leading,
-        tidy: (nodeId, request) => this.#tidy(run.requests, nodeId, request, signal),
-      });
+      const run = this.#runOf(job, signal, name);
+      if (job.Kind === "restore") await restoreStack(run, name, job);
+      else await backUpStack(run, name, job, this.#tidy.bind(this));
     } catch (error) {
       if (signal.aborted) return;
       // Only a write can have failed. The job runs again, because its end would release the data.
@@ -230,148 +185,26 @@ export class VolumeBackups {
     }
   }
 
-  async #backUp(name: string, job: VolumeJob, repository: BackupRepository, signal: AbortSignal) {
-    const { perform, store, clock } = this.#work.options;
-    const { ID: id, NodeID: nodeId } = job;
-    const { work, requests } = this.#linkOf(job);
-    const names = job.Names ?? [name];
-    const volumes = () => names.flatMap((each) => store.get("volume", each) ?? []);
-    const isStopped = job.Phase === "stop";
-    const stops = isStopped || hasToStop(store, names, nodeId);
-    if (stops && !isStopped) await refuseOtherNames(work, { nodeId, names }, signal);
-    const request: BackupSubject = {
-      access: accessOf(repository, clusterOf(store)?.ID),
-      name,
-      others: names.filter((other) => other !== name),
-      slots: Object.fromEntries(
-        names.map((each) => [each, slotsOn(store, each, nodeId).slice(0, MAX_NAMED_SLOTS)]),
-      ),
-      node: nameOfNode(store, nodeId),
-      services: serviceLabels(store, names, nodeId),
-      isByHand: job.ByHand,
-      lineages: lineagesOf(store, names, nodeId),
-      execLabel: volumes().find(({ BackupPlan }) => BackupPlan?.ExecLabel)?.BackupPlan?.ExecLabel,
-    };
-
-    const notes = oneByOneNotes(store, name, job);
-    let saved: Saved | undefined;
-    let At: string;
-    // Run the containers' `after` commands, because a `before` command may have paused an
-    // application. If this manager no longer leads, the new leader repeats the backup and runs
-    // these commands.
-    const afterwards = async (): Promise<string[]> => {
-      if (this.#leading.aborted) return [];
-      const after = { ...request, isSaved: saved !== undefined };
-      return await requests.ask(nodeId, BACKUP_CALLS["backup-after"], after, {
-        signal: this.#leading,
-      })
-        .then(() => [], (error: unknown) => [messageOf(error)]);
-    };
-    try {
-      const parent = isStopped ? "" : await requests.ask(nodeId, BACKUP_CALLS["backup-read"], {
-        ...request,
-        ...(stops && { quiet: "unused" }),
-      }, { signal });
-      At = timeText(clock.now());
-      if (stops) {
-        const data = names.map((Name) => ({ Name, NodeID: nodeId }));
-        if (!isStopped) await untilOneOffsEnd(this.#work.options, data, signal);
-        const tasks = requests.runningWith(names, nodeId);
-        if (!isStopped) await perform("volume.job-progress", { name, id, job: { Phase: "stop" } });
-        const beganMs = this.#work.pauseBeganMs(name);
-        saved = await requests.whenUnused(
-          job,
-          name,
-          () => this.#saveStopped(work, { ...request, quiet: "unused", parent }, nodeId, signal),
-          signal,
-        );
-        // Stopped tasks have written nothing since the snapshot.
-        At = timeText(clock.now());
-        saved = { ...saved, pauseMs: Math.max(0, clock.now() - beganMs) };
-        await perform("volume.job-progress", { name, id, job: { Phase: "run" } });
-        await requests.whenBack(names, nodeId, tasks, signal);
-      } else {saved = await requests.ask(nodeId, BACKUP_CALLS["backup-save"], {
-          ...request,
-          quiet: "freeze",
-          parent,
-        }, { signal });}
-    } catch (error) {
-      const reasons = new Set([messageOf(error), ...await afterwards()]);
-      throw new FleetError("unavailable", [...reasons].join("; afterwards, "));
-    }
-    notes.push(...await afterwards());
-    const ownHistory = volumes().some((volume) => isCountedApart(store, volume));
-    const waitsForSchedule = job.ByHand && volumes().some(({ BackupPlan }) => BackupPlan?.Schedule);
-    const wish = {
-      ...request,
-      keep: waitsForSchedule ? {} : keepRulesOf(store, names),
-      ownHistory,
-    };
-    const stays = await this.#tidy(requests, nodeId, wish, signal);
-    const reason = stays !== undefined && notes.length === 0 ? "snapshots-stay" : undefined;
-    if (stays !== undefined) notes.push(stays);
-    signal.throwIfAborted();
-    const { snapshot, bytes, added, pauseMs } = saved;
-    const uncovered = lackedByVolumes(store, names, nodeId);
-    const result = {
-      ...await gapsOf(work, { id: snapshot, nodeId, request, uncovered }, signal),
-      At,
-      Snapshot: snapshot.slice(0, 8),
-      Bytes: bytes,
-      Added: added,
-      PauseMs: pauseMs,
-      ...(notes.length > 0 ? { Note: notes.join("; ") } : {}),
-    };
-    await perform("volume.job-ended", { name, id, result, reason });
-  }
-
-  /**
-   * Backs up the data of a stopped service. Makes a single attempt with a timeout, to keep the
-   * service's downtime short.
-   */
-  async #saveStopped(
-    work: VolumeWork,
-    request: ArgsOf<typeof BACKUP_CALLS["backup-save"]>,
-    nodeId: string,
-    signal: AbortSignal,
-  ): Promise<Saved> {
-    const limit = AbortSignal.timeout(MAX_STOPPED_MS);
-    try {
-      const either = AbortSignal.any([signal, limit]);
-      return await callNode(work.options, nodeId, BACKUP_CALLS["backup-save"], request, {
-        signal: either,
-      });
-    } catch (error) {
-      signal.throwIfAborted();
-      if (!limit.aborted) throw error;
-      throw new FleetError(
-        "unavailable",
-        `the repository took longer than ${
-          MAX_STOPPED_MS / 60_000
-        } minutes, so the tasks start again`,
-      );
-    }
-  }
-
   /** Saves the state, and removes old snapshots if no other job runs. Returns why they stay. */
   async #tidy(
-    requests: BackupRequests,
+    run: JobRun,
     nodeId: string,
     request: ArgsOf<typeof BACKUP_CALLS["backup-tidy"]>,
-    job: AbortSignal,
   ): Promise<string | undefined> {
     const { store, clock, perform } = this.#work.options;
     await this.#saveState();
     const repository = clusterOf(store)?.BackupRepository;
     if (this.#running.size !== 1 || !repository) return undefined;
     const tidying = this.#tidying = new AbortController();
-    const signal = AbortSignal.any([job, tidying.signal]);
+    const signal = AbortSignal.any([run.signal, tidying.signal]);
     const prune =
       clock.now() - timeMs(repository.PrunedAt ?? repository.CreatedAt) > PRUNE_EVERY_MS;
     const hosts = hostsOf(store);
     try {
-      await requests.ask(nodeId, BACKUP_CALLS["backup-tidy"], { ...request, prune, hosts }, {
-        signal,
+      await callWithRetries({ ...run, signal }, nodeId, BACKUP_CALLS["backup-tidy"], {
+        ...request,
+        prune,
+        hosts,
       });
       if (prune) await perform("repository.pruned", {});
     } catch (error) {
@@ -380,10 +213,9 @@ export class VolumeBackups {
   }
 
   async #check(
+    run: JobRun,
     name: string,
     { ID: id, NodeID: nodeId, Snapshot: snapshot = "" }: VolumeJob,
-    access: RepositoryAccess,
-    signal: AbortSignal,
   ): Promise<void> {
     const { perform, clock } = this.#work.options;
     let reportedMs = clock.monotonic();
@@ -392,12 +224,16 @@ export class VolumeBackups {
       reportedMs = clock.monotonic();
       perform("volume.job-progress", { name, id, job: { Bytes } }).catch(() => {});
     };
-    const { requests } = this.#linkOf({ ID: id, Kind: "check" });
-    const request = { access, name, snapshot };
-    const Bytes = await requests.ask(nodeId, BACKUP_CALLS["backup-check"], request, {
-      signal,
-      onProgress,
-    });
+    const request = { access: repositoryAccess(run.store), name, snapshot };
+    const Bytes = await retrying(
+      run,
+      nodeId,
+      () =>
+        callNode(run, nodeId, BACKUP_CALLS["backup-check"], request, {
+          signal: run.signal,
+          onProgress,
+        }),
+    );
     await perform("volume.job-ended", { name, id, result: { Bytes } });
   }
 }

@@ -7,56 +7,37 @@
  * So all containers are frozen when the last node reports `frozen`, and each node reads the data of
  * that instant. What the nodes do with the data is the caller's matter.
  */
-import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
-import { nameOfNode } from "../../../core/data/reasons.ts";
-import type { NodeCallOptions } from "../../../model/call_node.ts";
+import { FleetError } from "../../../base/errors.ts";
 import { callNode } from "../../../model/call_node.ts";
 import type { CallProgress } from "../../../model/node_call.ts";
 import { BACKUP_CALLS } from "../model/backup_calls.ts";
-import type { VolumeWork } from "./work.ts";
-
-/** A node call that joins the moment (`adapters/moments.ts`). */
-export interface MomentCall<T> {
-  readonly nodeId: string;
-  send(options: NodeCallOptions): Promise<T>;
-}
+import type { JobLink } from "../model/job_link.ts";
+import { errorOn, onAllNodes } from "../model/job_link.ts";
 
 /**
- * Makes one call on each node, and returns their answers. The first failure ends all other calls,
- * which thaws their containers. `id` must be new, and be the one in the calls.
- * @throws FleetError that names the node
+ * Has `send` make one call on each node, which joins the moment `id` (`adapters/moments.ts`). The
+ * first failure ends all other calls, which thaws their containers. Without an id, no node waits.
  */
-export async function atOneMoment<T>(
-  work: VolumeWork,
-  id: string,
-  calls: readonly MomentCall<T>[],
-  caller: AbortSignal,
+export function atOneMoment<S extends { readonly nodeId: string }, T>(
+  job: JobLink,
+  id: string | undefined,
+  nodes: readonly S[],
+  send: (node: S, link: JobLink, onProgress?: (line: CallProgress) => void) => Promise<T>,
 ): Promise<T[]> {
+  if (id === undefined) return onAllNodes(job, nodes, send);
   const failed = new AbortController();
-  const signal = AbortSignal.any([caller, failed.signal]);
-  const failOn = (nodeId: string) => (error: unknown) => {
-    const node = nameOfNode(work.options.store, nodeId);
-    failed.abort(new FleetError(kindOf(error), `${node}: ${messageOf(error)}`));
-  };
-  const reached = { ready: new Set<string>(), frozen: new Set<string>() };
-  const note = (nodeId: string, { Reached: step }: CallProgress) => {
-    if (step !== "ready" && step !== "frozen") return;
-    if (reached[step].add(nodeId).size < calls.length) return;
-    for (const { nodeId } of calls) {
-      callNode(work.options, nodeId, BACKUP_CALLS["moment-pass"], { id, step }, { signal }).catch(
-        failOn(nodeId),
-      );
-    }
-  };
-  const answers = await Promise.all(
-    calls.map(({ nodeId, send }) =>
-      send({ signal, onProgress: (progress) => note(nodeId, progress) })
-        .then((answer) => {
-          if (reached.frozen.size === calls.length) return answer;
-          throw new FleetError("unavailable", "it did not wait for the other nodes");
-        }).catch(failOn(nodeId))
-    ),
-  );
-  signal.throwIfAborted();
-  return answers as T[];
+  const signal = AbortSignal.any([job.signal, failed.signal]);
+  const reached = { ready: new Set<S>(), frozen: new Set<S>() };
+  return onAllNodes({ ...job, signal }, nodes, async (node, link) => {
+    const answer = await send(node, link, ({ Reached: step }) => {
+      if (step !== "ready" && step !== "frozen") return;
+      if (reached[step].add(node).size < nodes.length) return;
+      for (const { nodeId } of nodes) {
+        callNode(link, nodeId, BACKUP_CALLS["moment-pass"], { id, step }, link)
+          .catch((error) => failed.abort(errorOn(link, nodeId, error)));
+      }
+    });
+    if (reached.frozen.size === nodes.length) return answer;
+    throw new FleetError("unavailable", "it did not wait for the other nodes");
+  });
 }

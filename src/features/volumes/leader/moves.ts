@@ -1,14 +1,14 @@
 import { sleep } from "../../../base/clock.ts";
 import { compareText } from "../../../base/compare_text.ts";
-import { NS_PER_MS } from "../../../base/duration.ts";
-import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
-import { isTemporary, retry } from "../../../base/retry.ts";
+import { FleetError, messageOf } from "../../../base/errors.ts";
 import { callNode } from "../../../model/call_node.ts";
-import type { ArgsOf, NodeCall } from "../../../model/node_call.ts";
 import type { Task } from "../../../model/task.ts";
 import { dataNames, dataTitle, isFolder } from "../../../model/task_data.ts";
 import type { VolumeMove } from "../../../model/volume.ts";
 import { DATA_CALLS } from "../model/data_calls.ts";
+import type { JobLimits, JobLink } from "../model/job_link.ts";
+import { callWithRetries, POLL_MS, retrying, whenUnused } from "../model/job_link.ts";
+import { replaceOnNodes } from "../model/replace_steps.ts";
 import { isMovedAway, MovedData } from "./moved_data.ts";
 import { refuseOtherNames } from "./other_names.ts";
 import { noteFailure } from "./work.ts";
@@ -26,13 +26,10 @@ const MAX_MOVING = 8;
  */
 const MAX_PASSES = 4;
 const SHORT_PASS_MS = 3_000;
-/** Maximum attempts per step of a move. An interrupted copy pass resumes where it stopped. */
-const MAX_ATTEMPTS = 10;
 const RETRY_MS = 2_000;
+/** An interrupted copy pass resumes where it stopped. */
+const LIMITS: JobLimits = { attempts: 10, retryMs: RETRY_MS, stopMs: 60_000 };
 const PROGRESS_MS = 2_000;
-/** How long tasks may take to stop, in addition to their service's grace period. */
-const STOP_MS = 60_000;
-const STOP_LOOK_MS = 100;
 /**
  * The target node pulls the tasks' images before the tasks are stopped. These constants limit the
  * number of images and the total time for the pulls.
@@ -56,6 +53,12 @@ interface Running {
    */
   readonly over: () => void;
 }
+
+const linkOf = ({ work, signal }: Running): JobLink => ({
+  ...work.options,
+  signal,
+  limits: LIMITS,
+});
 
 /** Sorts moves whose tasks are stopped first, and then the oldest first. */
 function compareTurns(a: VolumeMove, b: VolumeMove): number {
@@ -131,7 +134,7 @@ export class VolumeMoves {
     this.#copied.add(move.ID);
     const isBehind = ({ ID, Phase }: VolumeMove) => Phase === "copy" && !this.#copied.has(ID);
     while (this.#movesOfStack(move).some(isBehind)) {
-      await sleep(this.#work.options.clock, STOP_LOOK_MS, signal);
+      await sleep(this.#work.options.clock, POLL_MS, signal);
     }
   }
 
@@ -214,7 +217,7 @@ export class VolumeMoves {
    * after `MAX_PASSES` passes, or when no task uses the data. Returns the bytes sent.
    */
   async #copy(running: Running): Promise<number> {
-    const { move: { ID: id, From: from }, names, signal } = running;
+    const { move: { ID: id, From: from }, names } = running;
     const { clock, perform } = this.#work.options;
     let sent = 0;
     let reportedMs = 0;
@@ -227,8 +230,9 @@ export class VolumeMoves {
     };
     for (let pass = 1;; pass++) {
       const beganMs = clock.monotonic();
-      const { bytes, strangers: [stranger] } = await this.#patiently(
-        signal,
+      const { bytes, strangers: [stranger] } = await retrying(
+        linkOf(running),
+        from,
         () => this.#pass(running, names, "use", report),
       );
       if (stranger !== undefined) {
@@ -250,31 +254,29 @@ export class VolumeMoves {
    * its disk. Returns the bytes sent.
    */
   async #switch(running: Running): Promise<number> {
-    const { move: { ID: id, From: from, To: to, Phase, StartedAt: at }, signal } = running;
-    const giveUpMs = this.#work.options.clock.monotonic() + STOP_MS + this.#graceMs(running);
-    const whenUnused = <T>(act: () => Promise<T>) =>
-      this.#patiently(signal, () => this.#whenUnused(signal, giveUpMs, act));
-    const ask = <C extends NodeCall>(nodeId: string, call: C, args: ArgsOf<C>) =>
-      whenUnused(() => callNode(running.work.options, nodeId, call, args, { signal }));
-    const isOldTarget = this.#work.oldNode(to) !== undefined;
+    const { move: { ID: id, From: from, To: to, Phase, StartedAt: at }, names: all } = running;
+    const link = linkOf(running);
+    const onSource = <T>(act: () => Promise<T>) =>
+      retrying(link, from, () => whenUnused(link, { nodeId: from, names: all }, act));
     const names: string[] = [];
-    for (const name of running.names) {
+    for (const name of all) {
       // An earlier leader may have got this far. No task has used the data since.
-      const mayBeDone = Phase === "switch" && !isOldTarget;
-      if (!mayBeDone || await ask(to, DATA_CALLS["data-adopted"], { name, at }) !== true) {
-        names.push(name);
-      }
+      const isDone = Phase === "switch" && this.#work.oldNode(to) === undefined &&
+        await callWithRetries(link, to, DATA_CALLS["data-adopted"], { name, at });
+      if (!isDone) names.push(name);
     }
     if (names.length === 0) return 0;
-    const { bytes, labels } = await whenUnused(() => this.#pass(running, names, "unused"));
+    const { bytes, labels } = await onSource(() => this.#pass(running, names, "unused"));
     if (this.#work.oldNode(from) === undefined) {
-      await ask(from, DATA_CALLS["data-sent"], { names, move: id, at });
+      await onSource(() =>
+        callNode(link, from, DATA_CALLS["data-sent"], { names, move: id, at }, link)
+      );
     }
-    for (const [i, name] of names.entries()) {
-      const query = { name, store: "incoming", labels: labels[i] ?? {}, at } as const;
-      await ask(to, DATA_CALLS["volume-adopt"], query);
-      if (isOldTarget) await ask(to, DATA_CALLS["volume-flush"], { name });
-    }
+    const parts = names.map((name, i) => ({ name, labels: labels[i] ?? {} }));
+    await replaceOnNodes(link, "replace", [{
+      nodeId: to,
+      request: { at, source: "incoming", parts },
+    }]);
     return bytes;
   }
 
@@ -315,18 +317,6 @@ export class VolumeMoves {
     );
   }
 
-  /** The longest grace period of the tasks that use the volumes, in milliseconds. */
-  #graceMs({ names, move }: Running): number {
-    const tasks = names.flatMap((name) =>
-      [move.From, move.To].flatMap((id) => [...this.#work.options.store.tasksOfNode(id)])
-        .filter((task) => dataNames(task).includes(name))
-    );
-    return Math.max(
-      0,
-      ...tasks.map(({ Spec }) => (Spec.ContainerSpec?.StopGracePeriod ?? 0) / NS_PER_MS),
-    );
-  }
-
   /**
    * Makes the target node pull the images of all tasks that use the moving volumes. The tasks can
    * then start on the target as soon as the move is done.
@@ -344,32 +334,5 @@ export class VolumeMoves {
           noteFailure(this.#work.options, "the target of a move cannot get an image", error)
         );
     }
-  }
-
-  /**
-   * Retries `act` while it fails with `conflict`, which means that a container still uses the data.
-   * Gives up at `giveUpMs`.
-   */
-  async #whenUnused<T>(signal: AbortSignal, giveUpMs: number, act: () => Promise<T>): Promise<T> {
-    const { clock } = this.#work.options;
-    for (;;) {
-      try {
-        return await act();
-      } catch (error) {
-        if (kindOf(error) !== "conflict" || clock.monotonic() > giveUpMs) throw error;
-      }
-      await sleep(clock, STOP_LOOK_MS, signal);
-    }
-  }
-
-  #patiently<T>(signal: AbortSignal, act: () => Promise<T>): Promise<T> {
-    const { clock } = this.#work.options;
-    return retry(act, {
-      clock,
-      isWorthRetry: isTemporary,
-      limit: { attempts: MAX_ATTEMPTS },
-      pauseMs: RETRY_MS,
-      signal,
-    });
   }
 }

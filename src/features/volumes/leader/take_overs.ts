@@ -2,10 +2,11 @@ import { untilBeat } from "../../../base/clock.ts";
 import { kindOf, messageOf } from "../../../base/errors.ts";
 import type { Random } from "../../../base/random.ts";
 import { dueTakeOvers, endedLosses } from "../../../core/data/take_overs.ts";
-import { callNode } from "../../../model/call_node.ts";
 import type { Lapse } from "../../../model/lease.ts";
+import { timeMs, timeText } from "../../../model/meta.ts";
 import type { MachineAnswers } from "../../../roles/manager/lost_agents.ts";
-import { DATA_CALLS } from "../model/data_calls.ts";
+import type { JobLimits } from "../model/job_link.ts";
+import { replaceOnNodes } from "../model/replace_steps.ts";
 import { Lapses } from "./lapses.ts";
 import { Leases } from "./leases.ts";
 import type { VolumeWork } from "./work.ts";
@@ -13,6 +14,8 @@ import type { VolumeWork } from "./work.ts";
 const LOOK_EVERY_MS = 5_000;
 /** A node that is removed while it runs gets this long to stop its tasks. */
 const REMOVED_MS = 5_000;
+/** The next look tries again. */
+const LIMITS: JobLimits = { attempts: 1, retryMs: 0, stopMs: 0 };
 
 export interface TakeOverOptions {
   readonly random: Random;
@@ -86,22 +89,29 @@ export class TakeOvers {
     const open = [...store.all("volume")].sort((a, b) => a.ID < b.ID ? -1 : 1).flatMap((volume) =>
       volume.Places.filter(({ Adopting, NodeID }) =>
         Adopting && store.get("node", NodeID)?.Status.State === "ready"
-      ).map(({ NodeID, FromCopy }) => ({ name: volume.ID, nodeId: NodeID, at: FromCopy?.LostAt }))
+      ).map(({ NodeID, FromCopy }) => ({
+        name: volume.ID,
+        nodeId: NodeID,
+        at: timeText(timeMs(FromCopy?.LostAt)),
+      }))
     );
     for (const [key, set] of Map.groupBy(open, ({ nodeId, at }) => `${nodeId} ${at}`)) {
-      this.#once(key, () => this.#adopt(set[0]!.nodeId, set.map(({ name }) => name), signal));
+      this.#once(key, () => this.#adopt(set[0]!, set.map(({ name }) => name), signal));
     }
   }
 
-  async #adopt(nodeId: string, names: readonly string[], signal: AbortSignal): Promise<void> {
+  async #adopt(
+    { nodeId, at }: { nodeId: string; at: string },
+    names: readonly string[],
+    signal: AbortSignal,
+  ): Promise<void> {
     const { perform } = this.#work.options;
     try {
-      for (const name of names) {
-        await callNode(this.#work.options, nodeId, DATA_CALLS["volume-adopt"], {
-          name,
-          store: "copies",
-        }, { signal });
-      }
+      const request = { at, source: "copies", parts: names.map((name) => ({ name })) } as const;
+      await replaceOnNodes({ ...this.#work.options, signal, limits: LIMITS }, "replace", [{
+        nodeId,
+        request,
+      }]);
     } catch (error) {
       // After any other failure, the next look tries again.
       if (kindOf(error) !== "not-found") throw error;

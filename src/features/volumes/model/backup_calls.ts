@@ -1,6 +1,5 @@
 /** The requests to a node about the backup repository. */
 import { bool, int, labels, list, map, obj, oneOf, opt, str, uint } from "../../../model/json.ts";
-import type { Infer } from "../../../model/json.ts";
 import {
   callTable,
   maybe,
@@ -59,7 +58,6 @@ export type BackupSubject = Sendable<typeof BackupSubject>;
 const subject = BackupSubject.entries;
 
 const Saved = obj({ snapshot: str, bytes: uint, added: uint, pauseMs: uint });
-export type Saved = Infer<typeof Saved>;
 
 const ListedSnapshot = obj({
   ID: str,

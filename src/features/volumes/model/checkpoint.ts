@@ -7,4 +7,3 @@ export const CheckpointRequest = obj({ stack: str, names: list(str), at: str, un
 export type CheckpointRequest = Infer<typeof CheckpointRequest>;
 
 export const CHECKPOINT_STEPS = ["copy", "finish", "check", "restore", "drop"] as const;
-export type CheckpointStep = typeof CHECKPOINT_STEPS[number];

@@ -24,9 +24,13 @@ export function volumeProgress({ Kind, Phase, Problem }: Pick<VolumeJob, State>)
   return { Step, ...(Problem !== undefined && { Problem }) };
 }
 
-export function stackProgress({ Kind, Phase, Problem }: Pick<StackJob, State>): JobProgress {
+export function stackProgress(
+  { Kind, Phase, Problem, Replacing }: Pick<StackJob, State | "Replacing">,
+): JobProgress {
   if (Phase === "wait") return waiting(Kind);
-  return { Step: STACK_STEPS[Kind][Phase], ...(Problem !== undefined && { Problem }) };
+  const isHeld = Kind === "restore" && Phase === "stop" && !Replacing;
+  const Step = isHeld ? "stopping its services, fetching the rest" : STACK_STEPS[Kind][Phase];
+  return { Step, ...(Problem !== undefined && { Problem }) };
 }
 
 export function moveProgress({ Phase, Bytes = 0, Total = 0 }: VolumeMove): JobProgress {

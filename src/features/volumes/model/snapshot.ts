@@ -50,6 +50,8 @@ export interface PlannedRestore {
   /** Sorted by name. */
   readonly Parts: readonly RestorePart[];
   readonly Warnings: readonly string[];
+  /** Set if the restore needs `Overwrite`: what it would delete, and why. */
+  readonly Overwrites?: string;
 }
 
 const SNAPSHOT = /^[0-9a-f]{8,64}$/;

@@ -6,6 +6,7 @@ import type { Infer } from "../../../model/json.ts";
 import { DataLoss } from "../../../model/data_loss.ts";
 import { metaFields } from "../../../model/meta.ts";
 import { NetworkSpec } from "../../../model/network.ts";
+import { PastTask } from "../../../model/past_task.ts";
 import { SecretSpec } from "../../../model/secret.ts";
 import { ServiceSpec } from "../../../model/service_spec.ts";
 import type { Uncovered } from "../../../model/uncovered.ts";
@@ -49,6 +50,14 @@ export const StackJob = obj({
   Problem: opt(str),
   StoppedAt: opt(str),
   Bytes: opt(int),
+  /** Consent to keep nothing aside on a disk without room for it. Level 4, as all below. */
+  Overwrite: opt(bool),
+  /** What the services had done when a restore stopped them. */
+  Past: opt(list(PastTask)),
+  /** Stands in for the past that a record of 0.3.0 lacks. */
+  GuessedPast: opt(list(PastTask)),
+  /** In the phase `start`: the note of the result. */
+  Note: opt(str),
 });
 export type StackJob = Infer<typeof StackJob>;
 
@@ -111,6 +120,8 @@ export const StackState = obj({
   /** Absent if another client has deployed the stack. */
   Version: opt(Version),
   Data: Stack.entries.Data,
+  /** Absent before level 4. */
+  Past: opt(list(PastTask)),
 });
 export type StackState = Infer<typeof StackState>;
 
@@ -180,6 +191,8 @@ export interface StackDataPlan {
   readonly Lines: readonly string[];
   readonly Warnings: readonly string[];
   readonly Problems: readonly string[];
+  /** Set if a restore needs `Overwrite`: what it would delete, and why. */
+  readonly Overwrites?: string;
 }
 
 export interface StackRestoreAnswer extends StackDataPlan {
@@ -214,17 +227,13 @@ export const sealingPassword = (repository: Passwords): string =>
 
 /** Reads a record piece by piece. @throws FleetError invalid */
 export async function recordFrom(
-  ask: (offset: number) => Promise<unknown>,
+  ask: (offset: number) => Promise<{ readonly Text: string; readonly IsLast: boolean }>,
   seal: RecordSeal,
   repository: Passwords,
 ): Promise<StackRecord> {
   let text = "";
   while (text.length <= MAX_RECORD_CHARS) {
-    const { Text, IsLast } = decode(
-      obj({ Text: str, IsLast: bool }),
-      await ask(text.length),
-      "piece",
-    );
+    const { Text, IsLast } = await ask(text.length);
     text += Text;
     if (IsLast || Text === "") break;
   }

@@ -20,6 +20,7 @@ import type { RepositoryAccess } from "../model/backup_repository.ts";
 import { DATA_CALLS } from "../model/data_calls.ts";
 import type { FoundState, RecoveryPlan, StateSnapshot } from "../model/recovery.ts";
 import { snapshotsOf } from "./repository.ts";
+import { roomForRecovery, withRoom } from "./room.ts";
 import { stackBackups } from "./stack_data.ts";
 
 /** How many of the newest states are tried. Any node can add one that does not open. */
@@ -30,7 +31,7 @@ const MAX_NODES = 20;
 const PATHS_MS = 15_000;
 
 const stateFields = { URL: str, Password: str, Env: opt(labels), Snapshot: opt(str) };
-const StateBody = obj(stateFields);
+const StateBody = obj({ ...stateFields, CheckRoom: opt(bool) });
 const RecoverBody = obj({
   ...stateFields,
   /** Keeps the other nodes and the records of data, as the restore of a file does. */
@@ -44,8 +45,11 @@ export const recoveryRoutes: readonly Route[] = [
   route("POST /fleet/repository/state", "Describe the cluster's state in a backup repository", {
     body: [StateBody, "repository"],
     async serve(c, { backend, body }) {
-      const { found } = await openState(backend, body, c.req.raw.signal);
-      return c.json(found);
+      const { signal } = c.req.raw;
+      const { found, access } = await openState(backend, body, signal);
+      const room = body.CheckRoom ? await roomForRecovery(backend, access, signal) : [];
+      const answer: FoundState = { ...found, Warnings: [...found.Warnings, ...room] };
+      return c.json(answer);
     },
   }),
   route("POST /fleet/repository/recover", "Restore a cluster from a backup repository", {
@@ -83,7 +87,11 @@ export const recoveryRoutes: readonly Route[] = [
         : [];
       const { value } = await backend.read((view) => planRecovery(view, snapshots, backups));
       const Lost = [...value.Lost, ...await missingPaths(backend, signal)];
-      const plan: RecoveryPlan = { ...value, Lost };
+      // A restore without room stays in the plan, so that its failure is counted.
+      const Restores = (await withRoom(backend, value.Restores, signal)).map(({ restore }) =>
+        restore
+      );
+      const plan: RecoveryPlan = { ...value, Restores, Lost };
       return c.json(plan);
     },
   }),

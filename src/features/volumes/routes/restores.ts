@@ -4,7 +4,7 @@ import { callNode } from "../../../model/call_node.ts";
 import { nodesWithVolumes } from "../core/listing.ts";
 import { planAsideRestore, planRestores } from "../core/restore_plan.ts";
 import type { RestorePlan } from "../core/restore_plan.ts";
-import { decode, list, obj, opt, str } from "../../../model/json.ts";
+import { bool, decode, list, obj, opt, str } from "../../../model/json.ts";
 import { DATA_CALLS } from "../model/data_calls.ts";
 import { RestorePart } from "../model/snapshot.ts";
 import type { Snapshot } from "../model/snapshot.ts";
@@ -15,13 +15,19 @@ import { chosenSnapshot, snapshotsOf } from "./repository.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
 import { dataNameOf } from "./data_name.ts";
+import { withRoom } from "./room.ts";
 
 const ASIDE_TIMEOUT_MS = 30_000;
 /** The id of set-aside data. A folder's name can contain `@`, too. */
 const ASIDE = /^(.+)@(\d{4}-\d\d-\d\dT[\d:.]+Z|unfinished)$/;
 
 /** `Parts` and `Node` are those of one restore of a plan. */
-const RestoreBody = obj({ Node: opt(str), Snapshot: opt(str), Parts: opt(list(RestorePart)) });
+const RestoreBody = obj({
+  Node: opt(str),
+  Snapshot: opt(str),
+  Parts: opt(list(RestorePart)),
+  Overwrite: opt(bool),
+});
 
 type Started = { ID: string; Snapshot?: Snapshot; Restore?: RestorePlan["restores"][number] };
 
@@ -54,13 +60,20 @@ export const restoreRoutes: readonly Route[] = [
       const where = await nodeIdOf(backend, query.node || undefined);
       const wish = { names: [...new Set(names)], wanted: query.snapshot ?? "", ...where };
       const { restores, problems } = await planOf(backend, wish, c.req.raw.signal);
-      return c.json({ Restores: restores, Problems: problems.map(({ message }) => message) });
+      const checked = await withRoom(backend, restores, c.req.raw.signal);
+      return c.json({
+        Restores: checked.flatMap(({ restore, problems }) => problems.length > 0 ? [] : restore),
+        Problems: [
+          ...problems.map(({ message }) => message),
+          ...checked.flatMap((one) => one.problems),
+        ],
+      });
     },
   }),
   route("POST /fleet/volumes/:name/restore", "Restore a volume", {
     dashboard: "operator",
     body: [RestoreBody, "restore"],
-    async serve(c, { backend, body: { Node, Snapshot: wanted = "", Parts } }) {
+    async serve(c, { backend, body: { Node, Snapshot: wanted = "", Parts, Overwrite } }) {
       const { signal } = c.req.raw;
       const given = Parts
         ? c.req.param("name")
@@ -68,7 +81,13 @@ export const restoreRoutes: readonly Route[] = [
       const name = ASIDE.exec(given)?.[1] ?? given;
       const where = await nodeIdOf(backend, Node);
       const start = async (nodeId: string, parts: readonly RestorePart[]) => {
-        const args = { name, kind: "restore", nodeId, parts } as const;
+        const args = {
+          name,
+          kind: "restore",
+          nodeId,
+          parts,
+          ...(Overwrite && { overwrite: true }),
+        } as const;
         // A leader of an older version reads only `snapshot`.
         const snapshot = parts.length === 1 ? parts[0]!.Snapshot : undefined;
         const all = { ...args, ...(snapshot === undefined ? {} : { snapshot }) };

@@ -27,6 +27,7 @@ import type {
 import { choiceText, lossText, unusual } from "../model/losses.ts";
 import { PlanBody } from "./backups.ts";
 import { askAnyNode } from "./repository.ts";
+import { roomForMove, roomForRestore } from "./room.ts";
 import { isRestricted, rehearsal, rehearseRestore } from "./stack_rehearsal.ts";
 import { clusterOf } from "../../../model/view.ts";
 
@@ -41,7 +42,7 @@ const StackPlanBody = obj({
   Exclude: opt(list(str)),
   Include: opt(list(str)),
 });
-const RestoreBody = obj({ Backup: opt(str), DryRun: opt(bool) });
+const RestoreBody = obj({ Backup: opt(str), DryRun: opt(bool), Overwrite: opt(bool) });
 const MoveBody = obj({ Node: str, DryRun: opt(bool) });
 
 function stackIn(c: Context): string {
@@ -132,7 +133,7 @@ export const stackDataRoutes: readonly Route[] = [
     right: "deploy",
     dashboard: "operator",
     body: [RestoreBody, "restore"],
-    async serve(c, { own, person, recordSeal, body: { Backup: wanted = "", DryRun } }) {
+    async serve(c, { own, person, recordSeal, body: { Backup: wanted = "", DryRun, Overwrite } }) {
       const [name, { signal }] = [stackIn(c), c.req.raw];
       const Backup = chosenBackup(await backupsOf(own, name, person, signal), name, wanted);
       const { value: keys } = await own.read((view) => clusterOf(view)?.BackupRepository, signal);
@@ -145,17 +146,30 @@ export const stackDataRoutes: readonly Route[] = [
         keys,
       );
       const { value: { args, plan: rehearsed }, stale } = await own.read(
-        (view) => rehearseRestore(view, { name, backup: Backup.ID, record, person }),
+        (view) => rehearseRestore(view, { name, backup: Backup, record, person }),
         signal,
       );
       const plan = withLosses(rehearsed, Backup, wanted !== "");
       const answer: StackRestoreAnswer = { Backup, ...plan };
-      if (DryRun) return c.json(answer);
+      if (DryRun) {
+        if (plan.Problems.length > 0) return c.json(answer);
+        const room = await roomForRestore(own, args.parts, signal);
+        const whole: StackRestoreAnswer = {
+          ...answer,
+          ...room,
+          Warnings: [...plan.Warnings, ...room.Warnings],
+        };
+        return c.json(whole);
+      }
       if (stale) throw new FleetError("unavailable", "no majority of managers answers: try again");
       if (plan.Problems.length > 0) throw new FleetError("conflict", plan.Problems.join("; "));
       const started: StackRestoreAnswer = {
         ...answer,
-        ID: (await own.call("stack.restore", args, signal)).id,
+        ID: (await own.call(
+          "stack.restore",
+          { ...args, ...(Overwrite && { overwrite: true }) },
+          signal,
+        )).id,
       };
       return c.json(started);
     },
@@ -198,13 +212,24 @@ export const stackDataRoutes: readonly Route[] = [
     body: [MoveBody, "move"],
     async serve(c, { backend, body: { Node, DryRun } }) {
       const name = stackIn(c);
-      const { value: { to, plan } } = await backend.read((view) => {
+      const { value: { to, plan, data } } = await backend.read((view) => {
         checkStackExists(view, name);
         const to = lookUp(view, "node", Node).ID;
-        return { to, plan: tryStackMove(rehearsal(view), { name, to }) };
+        const context = rehearsal(view);
+        const plan = tryStackMove(context, { name, to });
+        const data = plan.Moves.flatMap(({ Names }) => Names).map((Name) => ({
+          Name,
+          NodeID: context.tx.get("volume", Name)!.Move!.From,
+        }));
+        return { to, plan, data };
       });
       const answer: StackMoveAnswer = DryRun
-        ? plan
+        ? {
+          ...plan,
+          Problems: plan.Problems.length > 0
+            ? plan.Problems
+            : await roomForMove(backend, data, to, c.req.raw.signal),
+        }
         : await backend.call("stack.move", { name, to }, c.req.raw.signal);
       return c.json(answer);
     },

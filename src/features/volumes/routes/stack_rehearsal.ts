@@ -6,25 +6,30 @@ import { FleetError } from "../../../base/errors.ts";
 import type { ControlContext } from "../../../core/control/context.ts";
 import type { ControlArgs } from "../../../core/control/methods.ts";
 import { perform } from "../../../core/control/perform.ts";
+import { guessedPast } from "../../../core/orchestrator/guessed_past.ts";
 import { Transaction } from "../../../core/store/transaction.ts";
 import { STACKS_FOLDER } from "../../../model/bind_settings.ts";
 import { clusterImage } from "../../../model/cluster_image.ts";
+import { timeMs } from "../../../model/meta.ts";
+import { hadEnded } from "../../../model/past_task.ts";
 import { coversStack } from "../../../model/person.ts";
 import type { Person } from "../../../model/person.ts";
 import { isOfOtherProject, plainVolumes } from "../../../model/plain_volumes.ts";
+import { isStopped } from "../../../model/stopped.ts";
 import { dataTitle, isDataName, isFolder, writtenSources } from "../../../model/task_data.ts";
 import { serviceOfSlot } from "../../../core/data/task_data.ts";
 import type { Service } from "../../../model/service.ts";
+import { mayFinish } from "../../../model/task_endings.ts";
 import type { View } from "../../../model/view.ts";
 import { othersMounting, servicesOf, stackOf } from "../core/stack_data.ts";
 import { planStackRestore } from "../core/stack_restore_plan.ts";
 import { fileWrites, specsToCreate } from "../core/stack_state.ts";
 import type { Write } from "../core/stack_state.ts";
-import type { StackDataPlan, StackRecord } from "../model/stack_backup.ts";
+import type { StackBackup, StackDataPlan, StackRecord } from "../model/stack_backup.ts";
 
 interface Wish {
   readonly name: string;
-  readonly backup: string;
+  readonly backup: Pick<StackBackup, "ID" | "Time">;
   readonly record: StackRecord;
   readonly person: Person | undefined;
 }
@@ -42,7 +47,7 @@ export function rehearsal(view: View): ControlContext {
 /** @throws FleetError forbidden, or what the backup's services would be refused with */
 export function rehearseRestore(
   view: View,
-  { name, backup, record, person }: Wish,
+  { name, backup: { ID: backup, Time }, record, person }: Wish,
 ): { args: ControlArgs<"stack.restore">; plan: StackDataPlan } {
   const { State, Parts } = record;
   const isOwn = record.Stack === name && Parts.every(({ Name }) => isDataName(Name)) &&
@@ -66,11 +71,37 @@ export function rehearseRestore(
   for (const write of fileWrites(tx, name, State)) make(write);
   const specs = specsToCreate(tx, State)
     .map((spec) => make({ method: "service.create", args: { spec } }).spec);
-  const { Parts: parts, Problems, ...plan } = planStackRestore(view, tx, record);
+  const Past = State.Past ??
+    guessedPast(view, specs, timeMs(Time), view.get("backup", name)?.Job?.Past);
+  const { Parts: parts, Problems, ...plan } = planStackRestore(view, tx, {
+    ...record,
+    State: { ...State, Past },
+  });
+  const unknown = State.Past
+    ? []
+    : specs.filter((spec) =>
+      mayFinish(spec) && !isStopped(spec) && !view.byName("service", spec.Name!) &&
+      !Past.some((one) => one.Service === spec.Name && hadEnded(one))
+    );
+  const Warnings = [
+    ...plan.Warnings,
+    ...unknown.map(({ Name }) =>
+      `this older backup does not say whether ${Name} had finished, so it starts: fleet volume restore brings back only the data`
+    ),
+  ];
   const plain = Object.fromEntries(specs.map(({ Name, Labels }) => [Name, plainVolumes(Labels)]));
-  const args = { name, backup, parts, ...(isRestricted(person) && { plain }) };
+  const args = {
+    name,
+    backup,
+    parts,
+    ...(!State.Past && { guessedPast: Past }),
+    ...(isRestricted(person) && { plain }),
+  };
   if (Problems.length === 0) perform(rehearsal(view), "stack.restore", args);
-  return { args, plan: { ...plan, Problems: [...Problems, ...lostImages(view, record)] } };
+  return {
+    args,
+    plan: { ...plan, Warnings, Problems: [...Problems, ...lostImages(view, record)] },
+  };
 }
 
 /** A deployer must not replace what another stack uses or has used, nor a folder of the host. */

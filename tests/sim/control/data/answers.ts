@@ -5,6 +5,9 @@ import { FleetError } from "../../../../src/base/errors.ts";
 import type { HttpAnswer } from "../../../../src/base/http/answer.ts";
 import { resultLines } from "../../../../src/base/http/result_lines.ts";
 import type { SeededRandom } from "../../../../src/base/random.ts";
+import { BACKUP_CALLS } from "../../../../src/features/volumes/model/backup_calls.ts";
+import type { PartResult } from "../../../../src/features/volumes/model/replacement.ts";
+import { decodeArgs } from "../../../../src/model/node_call.ts";
 import type { NodeData } from "../../../../src/model/volume.ts";
 import type { Snapshot } from "../../../../src/features/volumes/model/snapshot.ts";
 import type { BackupRequest } from "../../../support/backup_request.ts";
@@ -61,6 +64,7 @@ const ANSWERS: Readonly<Record<string, (request: Request) => unknown>> = {
     disk.adopted.get(`incoming ${name}`) === query.get("at"),
   "data-leave": leave,
   "volume-adopt": adopt,
+  "data-replace": replace,
   "data-tasks": () => [],
   "data-aside": () => ({ Aside: [] }),
   "volume-sizes": () => ({ Aside: [] }),
@@ -72,6 +76,7 @@ const ANSWERS: Readonly<Record<string, (request: Request) => unknown>> = {
   "backup-fetch": download,
   "backup-check": async (request) => (await transferTime(request), 1),
   "backup-unused": ({ machine, name }) => refuseUsed(machine, name),
+  "backup-list": () => [],
   "backup-after": nothing,
   "backup-tidy": nothing,
   "backup-unlock": nothing,
@@ -203,6 +208,33 @@ function adopt({ machine, query, name }: Request): void {
   disk.received.delete(key);
   disk.sent.delete(name);
   disk.adopted.set(key, query.get("at") ?? "");
+}
+
+/** The simulated disks have room, so the steps are those of the older calls. */
+async function replace(given: Request): Promise<PartResult[]> {
+  const { step, request: { at, source, parts } } = decodeArgs(
+    BACKUP_CALLS["data-replace"],
+    given.query,
+  );
+  const { machine } = given;
+  const store = source === "copies" ? source : "incoming";
+  const withQuery = (name: string, query: Record<string, string>) => ({
+    ...given,
+    name,
+    query: new URLSearchParams(query),
+  });
+  const open = step === "plan" || step === "drop"
+    ? []
+    : parts.filter(({ name }) => machine.disk.adopted.get(`${store} ${name}`) !== at);
+  for (const { name, version: snapshot } of source === "repository" ? open : []) {
+    if (step !== "stage" && machine.disk.received.has(`${store} ${name}`)) continue;
+    await download(withQuery(name, { request: JSON.stringify({ name, snapshot }) }));
+  }
+  for (const { name } of step === "stage" ? [] : open) refuseUsed(machine, name);
+  for (const { name, labels } of step === "replace" ? open : []) {
+    adopt(withQuery(name, { store, at, ...(labels && { labels: "{}" }) }));
+  }
+  return parts.map(({ name }) => ({ name, bytes: 1, kept: "whole" }));
 }
 
 const backupRequest = ({ query }: Request) => JSON.parse(query.get("request")!) as BackupRequest;

@@ -8,12 +8,13 @@ import { checkManagersKnow } from "../../../../core/control/manager_versions.ts"
 import type { ControlArgs } from "../../../../core/control/methods.ts";
 import { placeOn } from "../../../../core/data/home.ts";
 import type { Transaction } from "../../../../core/store/transaction.ts";
-import { nodeLevel } from "../../../../model/levels.ts";
+import { managerBelow, nodeLevel } from "../../../../model/levels.ts";
 import { timeText } from "../../../../model/meta.ts";
 import type { ServiceSpec } from "../../../../model/service_spec.ts";
 import { dataTitle } from "../../../../model/task_data.ts";
 import type { View } from "../../../../model/view.ts";
 import type { Volume } from "../../../../model/volume.ts";
+import { REPLACE_LEVEL } from "../../model/replacement.ts";
 import { ALL_STACKS, NEVER, STACK_LEVEL } from "../../model/stack_backup.ts";
 import type { StackBackups, StackJob, StackPart, StackResult } from "../../model/stack_backup.ts";
 import { tooOld } from "../backups.ts";
@@ -27,6 +28,7 @@ import {
   checkNoFailover,
   checkPresent,
   checkSameData,
+  consentField,
   volumeToFill,
   workingNode,
 } from "./volume_jobs.ts";
@@ -164,7 +166,9 @@ function checkParts(view: View, stack: string, parts: readonly StackPart[], what
  */
 export function startStackRestore(
   context: ControlContext,
-  { name, backup: Backup, parts: Parts, plain }: ControlArgs<"stack.restore">,
+  { name, backup: Backup, parts: Parts, plain, overwrite, guessedPast }: ControlArgs<
+    "stack.restore"
+  >,
   asker?: Asker,
 ): { id: string } {
   const { tx, nowMs } = context;
@@ -184,6 +188,9 @@ export function startStackRestore(
   const job: StackJob = {
     ...{ ID: context.newId(), Kind: "restore", StartedAt: timeText(nowMs), Phase: "wait" },
     ...{ Author: asker?.actor ?? "", Parts, Backup, ...(plain && { Plain: plain }) },
+    ...consentField(tx, overwrite),
+    ...(guessedPast && hasLevel4(tx) && { GuessedPast: guessedPast }),
+    ...(open?.Past && { Past: open.Past }),
     ...(open && { Replacing: true, StoppedAt: open.StoppedAt ?? open.StartedAt }),
   };
   storeJob(context, name, job, open ? Parts : []);
@@ -208,10 +215,18 @@ const jobOf = (view: View, stack: string, id: string): StackJob | undefined => {
   return job?.ID === id ? job : undefined;
 };
 
-/** The phase `stop` of a restore removes the stack's services. Returns false if the job has ended. */
+const hasLevel4 = (view: View): boolean => !managerBelow(view, "volumes", REPLACE_LEVEL);
+
+const stopsServices = (job: StackJob | undefined): boolean =>
+  job?.Replacing ?? (job?.Kind === "restore" && job.Phase === "stop");
+
+/**
+ * The phase `stop` of a restore holds the services, and `Replacing` removes them. Returns false if
+ * the job has ended.
+ */
 export function progressStackJob(
   context: ControlContext,
-  { name, id, job: change, stopped = [] }: ControlArgs<"stack.job-progress">,
+  { name, id, job: { Note, ...change }, stopped = [] }: ControlArgs<"stack.job-progress">,
 ): boolean {
   const { tx, nowMs } = context;
   const old = jobOf(tx, name, id);
@@ -221,10 +236,13 @@ export function progressStackJob(
   const job: StackJob = {
     ...{ ...(stops && { StoppedAt: timeText(nowMs) }), ...rest, ...change },
     ...(change.Problem !== undefined && { Problem: sentence(change.Problem) }),
-    ...(stops && old.Kind === "restore" && { Replacing: true }),
+    ...(Note && hasLevel4(tx) && { Note: sentence(Note) }),
+    // An older leader would never release the services.
+    ...(stops && old.Kind === "restore" && !stopsServices(old) &&
+      (hasLevel4(tx) ? { Past: restorerOf(tx).stop(context, name) } : { Replacing: true })),
   };
   if (job.Replacing) restorerOf(tx).takeDown(context, name);
-  storeJob(context, name, job, job.Replacing ? job.Parts : stopped);
+  storeJob(context, name, job, stopsServices(job) ? job.Parts : stopped);
   return true;
 }
 
@@ -234,7 +252,7 @@ export function refuseDuringRestore(
   Spec: ServiceSpec,
 ): Settled {
   const stack = stackOf({ Spec });
-  if (!tx.get("backup", stack)?.Job?.Replacing) return { stored: {}, warnings: [] };
+  if (!stopsServices(tx.get("backup", stack)?.Job)) return { stored: {}, warnings: [] };
   throw new FleetError("conflict", `the stack ${stack} is being restored: deploy it afterwards`);
 }
 
@@ -250,6 +268,7 @@ export function endStackJob(
   const Problem = result.Problem ??
     (lost && `${dataTitle(lost.Name)} disappeared while it was saved`);
   put(tx, name, { Job: undefined });
+  if (job.Past && !job.Replacing) restorerOf(tx).resume(context, name, job.Past);
   const StackVersion = revival
     ? restorerOf(tx).revive(context, name, job.Author, revival)
     : result.StackVersion;
@@ -302,5 +321,8 @@ const restorerOf = (view: View) =>
 
 /** The jobs in a backup of the cluster may have ended since. */
 export function dropStackJobs(tx: Transaction): void {
-  for (const { ID, Job } of [...tx.all("backup")]) if (Job) put(tx, ID, { Job: undefined });
+  for (const { ID, Job } of [...tx.all("backup")]) {
+    if (Job?.Past) restorerOf(tx).release(tx, ID);
+    if (Job) put(tx, ID, { Job: undefined });
+  }
 }

@@ -7,6 +7,7 @@ import type { Node } from "../../../../model/node.ts";
 import { dataTitle, isDataName, isFolder } from "../../../../model/task_data.ts";
 import type { View } from "../../../../model/view.ts";
 import type { Volume } from "../../../../model/volume.ts";
+import { REPLACE_LEVEL } from "../../model/replacement.ts";
 import { isSnapshotId } from "../../model/snapshot.ts";
 import type { RestorePart } from "../../model/snapshot.ts";
 import type { VolumeJob } from "../../../../model/volume_backup.ts";
@@ -196,6 +197,7 @@ function startRestore(context: ControlContext, wish: Wish, job: NewJob): void {
     const Job: VolumeJob = {
       ...{ ...job, NodeID, Slots, ...namesField(names) },
       ...(isAside ? { Aside: checkedTime(Time) } : { Snapshot: checkedSnapshot(Snapshot) }),
+      ...consentField(tx, wish.overwrite),
       ...(followsOther ? { Phase: "stop", Replacing: true } : {}),
     };
     tx.update("volume", { ...idle, Job });
@@ -272,4 +274,11 @@ function checkedTime(time: string): string {
 export function volumeToFill({ tx }: ControlContext, name: string): Volume {
   if (!tx.get("volume", name)) tx.create("volume", { ID: name, Places: [] });
   return tx.get("volume", name)!;
+}
+
+/** @throws FleetError unavailable */
+export function consentField(view: View, overwrite = false): Pick<VolumeJob, "Overwrite"> {
+  if (!overwrite) return {};
+  checkManagersKnow(view, "volumes", "restores that keep nothing aside", REPLACE_LEVEL);
+  return { Overwrite: true };
 }

@@ -1,0 +1,246 @@
+/** The one way to back up data: one snapshot on each node, all of one moment. A volume is one part. */
+import { sleep } from "../../../base/clock.ts";
+import { FleetError, messageOf } from "../../../base/errors.ts";
+import { nameOfNode } from "../../../core/data/reasons.ts";
+import { callNode } from "../../../model/call_node.ts";
+import { timeText } from "../../../model/meta.ts";
+import type { ArgsOf } from "../../../model/node_call.ts";
+import { knowsCall } from "../../../model/node_call.ts";
+import type { Uncovered } from "../../../model/uncovered.ts";
+import type { JobResult, KeepRules } from "../../../model/volume_backup.ts";
+import { serviceLabels } from "../core/backups.ts";
+import { lineagesOf } from "../core/lineage.ts";
+import { tasksWith } from "../core/listing.ts";
+import { repositoryAccess } from "../core/restore_shares.ts";
+import { namesOf } from "../core/stack_data.ts";
+import type { BackupSubject } from "../model/backup_calls.ts";
+import { BACKUP_CALLS } from "../model/backup_calls.ts";
+import {
+  callWithRetries,
+  errorOn,
+  onAllNodes,
+  POLL_MS,
+  retrying,
+  whenUnused,
+} from "../model/job_link.ts";
+import type { StackPart } from "../model/stack_backup.ts";
+import { gapsOf } from "./backup_gaps.ts";
+import type { JobRun } from "./job_run.ts";
+import { atOneMoment } from "./moment.ts";
+import { untilOneOffsEnd } from "./one_offs.ts";
+import { refuseOtherNames } from "./other_names.ts";
+
+/** Time limit for saving the data of stopped tasks. There is one attempt, to keep the pause short. */
+const MAX_STOPPED_MS = 10 * 60_000;
+/** A task that takes longer to start again fails no backup, because its service reports it. */
+const START_MS = 2 * 60_000;
+/** The maximum number of slots that a snapshot names for each volume or folder. */
+const MAX_NAMED_SLOTS = 20;
+
+/** What differs between the backups of volumes and of stacks. */
+export interface Saving {
+  readonly parts: readonly StackPart[];
+  /** The parts whose tasks stop for the backup. */
+  readonly stopped: readonly StackPart[];
+  /** Set if an earlier leader has stopped them. */
+  readonly wasStopped: boolean;
+  readonly subject: Pick<BackupSubject, "execLabel" | "isByHand">;
+  setPhase(phase: "stop" | "run"): Promise<unknown>;
+  stoppedAtMs(): number;
+  /** Runs before each attempt at the moment. Its result runs afterwards, and may refuse the moment. */
+  watch?(): () => void;
+  /** Makes the snapshots a backup, and returns its id. Without this, the only snapshot is one. */
+  commit?(parts: readonly Required<StackPart>[]): Promise<string>;
+  retention(): { keep: KeepRules; hasSchedule: boolean; ownHistory?: boolean };
+  uncovered(): readonly Uncovered[];
+}
+
+/** Removes old snapshots, and returns why they stay. */
+export type Tidy = (
+  run: JobRun,
+  nodeId: string,
+  request: ArgsOf<typeof BACKUP_CALLS["backup-tidy"]>,
+) => Promise<string | undefined>;
+
+interface NodeBackup {
+  readonly nodeId: string;
+  readonly names: readonly string[];
+  readonly stopped: readonly string[];
+  readonly request: BackupSubject;
+  /** The preliminary snapshot. */
+  readonly parent?: string;
+}
+
+interface Moment extends Required<Pick<JobResult, "At" | "Bytes" | "Added" | "PauseMs">> {
+  readonly parts: readonly Required<StackPart>[];
+}
+
+/** `onlyStays` says that the note is only about old snapshots. @throws FleetError without a whole backup */
+export async function saveParts(
+  run: JobRun,
+  saving: Saving,
+  tidy: Tidy,
+  known: readonly string[] = [],
+) {
+  const nodes = nodeBackups(run, saving);
+  const { id, parts, ...sizes } = await takeSnapshots(run, saving, nodes).then(async (moment) => (
+    { ...moment, id: await saving.commit?.(moment.parts) ?? moment.parts[0]!.Snapshot }
+  )).catch(async (error: unknown) => {
+    const reasons = new Set([messageOf(error), ...await commandsAfter(run, nodes, false)]);
+    throw new FleetError("unavailable", [...reasons].join("; afterwards, "));
+  });
+  const notes = [...known, ...await commandsAfter(run, nodes, true)];
+  const { nodeId, request } = nodes[0]!;
+  const { hasSchedule, ...rules } = saving.retention();
+  // A backup by hand after an accident must not displace the good backup of the same day.
+  const keep = request.isByHand && hasSchedule ? {} : rules.keep;
+  const stays = await tidy(run, nodeId, { ...request, ...rules, keep });
+  const gaps = await gapsOf(
+    run.work,
+    { id, nodeId, request, uncovered: saving.uncovered() },
+    run.signal,
+  );
+  run.signal.throwIfAborted();
+  const Note = notes.concat(stays ?? []).join("; ");
+  const onlyStays = stays !== undefined && notes.length === 0;
+  return { id, parts, onlyStays, result: { ...sizes, ...gaps, ...(Note && { Note }) } };
+}
+
+function nodeBackups({ store, stack }: JobRun, { parts, stopped, subject }: Saving): NodeBackup[] {
+  return [...Map.groupBy(parts, ({ NodeID }) => NodeID)].map(([nodeId, own]) => {
+    const names = namesOf(own);
+    const request: BackupSubject = {
+      ...subject,
+      access: repositoryAccess(store),
+      stack,
+      name: names[0],
+      others: names.slice(1),
+      slots: Object.fromEntries(own.map((one) => [one.Name, one.Slots.slice(0, MAX_NAMED_SLOTS)])),
+      node: nameOfNode(store, nodeId),
+      services: serviceLabels(store, names, nodeId),
+      lineages: lineagesOf(store, names, nodeId),
+    };
+    return {
+      nodeId,
+      names,
+      request,
+      stopped: namesOf(stopped.filter(({ NodeID }) => NodeID === nodeId)),
+    };
+  });
+}
+
+/** A command before the backup may have paused an app. Returns the failures. */
+async function commandsAfter(
+  run: JobRun,
+  nodes: readonly NodeBackup[],
+  isSaved: boolean,
+): Promise<string[]> {
+  // The new leader repeats the backup, and runs these commands.
+  if (run.leading.aborted) return [];
+  const link = { ...run, signal: run.leading };
+  const failures = await Promise.all(nodes.map(({ nodeId, names, request }) => {
+    const services = { ...request.services, ...serviceLabels(run.store, names, nodeId) };
+    return callWithRetries(link, nodeId, BACKUP_CALLS["backup-after"], {
+      ...request,
+      services,
+      isSaved,
+    })
+      .then(() => [], (error: unknown) => [messageOf(errorOn(run, nodeId, error))]);
+  }));
+  return failures.flat();
+}
+
+async function takeSnapshots(
+  run: JobRun,
+  saving: Saving,
+  unread: readonly NodeBackup[],
+): Promise<Moment> {
+  const { store, clock, signal } = run;
+  const { stopped, wasStopped } = saving;
+  const nodes = wasStopped ? unread : await onAllNodes(run, unread, async (node, link) => {
+    const { nodeId, stopped: names } = node;
+    if (names.length > 0) await refuseOtherNames(run.work, { nodeId, names }, link.signal);
+    const request = { ...node.request, ...(names.length > 0 && { quiet: "unused" as const }) };
+    return {
+      ...node,
+      parent: await callWithRetries(link, nodeId, BACKUP_CALLS["backup-read"], request),
+    };
+  });
+  if (stopped.length === 0) {
+    return await retrying(run, nodes[0]!.nodeId, () => saveMoment(run, saving, nodes));
+  }
+  if (!wasStopped) await untilOneOffsEnd(run, stopped, signal);
+  const running = () => stopped.map(({ Name, NodeID }) => tasksWith(store, NodeID, Name).length);
+  const before = running().map((count) => count || +wasStopped);
+  if (!wasStopped) await saving.setPhase("stop");
+  const beganMs = saving.stoppedAtMs();
+  try {
+    return {
+      ...await saveStopped(run, saving, nodes),
+      PauseMs: Math.max(0, clock.now() - beganMs),
+    };
+  } finally {
+    // The commands after the backup need the containers, also after a failure.
+    if (!signal.aborted) await saving.setPhase("run");
+    const giveUpMs = clock.monotonic() + START_MS;
+    while (running().some((count, i) => count < before[i]!) && clock.monotonic() < giveUpMs) {
+      await sleep(clock, POLL_MS, signal);
+    }
+  }
+}
+
+async function saveStopped(
+  run: JobRun,
+  saving: Saving,
+  nodes: readonly NodeBackup[],
+): Promise<Moment> {
+  const unused = BACKUP_CALLS["backup-unused"];
+  await onAllNodes(run, nodes, async (node, link) => {
+    for (const name of knowsCall(run.store.get("node", node.nodeId), unused) ? node.stopped : []) {
+      await whenUnused(link, node, () => callNode(link, node.nodeId, unused, { name }, link));
+    }
+  });
+  const late = new AbortController();
+  const text = `the repository took longer than ${
+    MAX_STOPPED_MS / 60_000
+  } minutes, so the tasks start again`;
+  const cancel = run.clock.after(
+    MAX_STOPPED_MS,
+    () => late.abort(new FleetError("unavailable", text)),
+  );
+  const signal = AbortSignal.any([run.signal, late.signal]);
+  const moment = await saveMoment({ ...run, signal }, saving, nodes).finally(cancel);
+  // Stopped tasks have written nothing since the snapshot.
+  const isAllStopped = saving.stopped.length === saving.parts.length;
+  return isAllStopped ? { ...moment, At: timeText(run.clock.now()) } : moment;
+}
+
+async function saveMoment(
+  run: JobRun,
+  saving: Saving,
+  nodes: readonly NodeBackup[],
+): Promise<Moment> {
+  const [check, At] = [saving.watch?.(), timeText(run.clock.now())];
+  // A single node needs to meet no other, and may be too old for that.
+  const moment = nodes.length > 1 ? `${run.stack}-${At}` : undefined;
+  const saved = await atOneMoment(run, moment, nodes, (node, link, onProgress) => {
+    const { nodeId, request, parent = "" } = node;
+    const quiet = !moment && node.stopped.length === node.names.length ? "unused" : "freeze";
+    const save = () =>
+      callNode(link, nodeId, BACKUP_CALLS["backup-save"], { ...request, quiet, parent, moment }, {
+        signal: link.signal,
+        onProgress,
+      });
+    return quiet === "unused" ? whenUnused(link, node, save) : save();
+  });
+  check?.();
+  const snapshotOn = (id: string) =>
+    saved[nodes.findIndex(({ nodeId }) => nodeId === id)]!.snapshot;
+  return {
+    parts: saving.parts.map((part) => ({ ...part, Snapshot: snapshotOn(part.NodeID).slice(0, 8) })),
+    At,
+    Bytes: saved.reduce((sum, { bytes }) => sum + bytes, 0),
+    Added: saved.reduce((sum, { added }) => sum + added, 0),
+    PauseMs: Math.max(...saved.map(({ pauseMs }) => pauseMs)),
+  };
+}

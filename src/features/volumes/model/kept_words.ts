@@ -1,0 +1,74 @@
+/** What people are told about the old data, before and after it is replaced. */
+import { FleetError } from "../../../base/errors.ts";
+import { dataTitle } from "../../../model/task_data.ts";
+import type { PartResult } from "./replacement.ts";
+import { roomText } from "./replacement.ts";
+
+export interface RoomPlan {
+  readonly Warnings: readonly string[];
+  /** Set if the job needs consent: what it would delete, and why. */
+  readonly Overwrites?: string;
+}
+
+type Fate = PartResult["kept"] | "left";
+
+/** One sentence for each disk with parts of this fate. */
+function about(
+  results: readonly PartResult[],
+  fate: Fate,
+  say: (titles: string, room: string) => string,
+): string[] {
+  const parts = results.filter(({ kept, isLeft }) => (isLeft ? "left" : kept) === fate);
+  return [...Map.groupBy(parts, ({ room }) => room ? roomText(room) : "")].map(([room, same]) =>
+    say([...new Set(same.map(({ name }) => dataTitle(name)))].join(", "), room)
+  );
+}
+
+export function roomPlan(results: readonly PartResult[]): RoomPlan {
+  const Overwrites = about(
+    results,
+    "nothing",
+    (titles, room) => `keeping the present files of ${titles} aside ${room}`,
+  ).join("; ");
+  return {
+    Warnings: [
+      ...about(
+        results,
+        "changes",
+        (titles, room) =>
+          `only the files of ${titles} that differ will be set aside: keeping all ${room}`,
+      ),
+      ...about(
+        results,
+        "left",
+        (titles) => `nothing was saved of ${titles}, which will not be restored`,
+      ),
+    ],
+    ...(Overwrites && { Overwrites }),
+  };
+}
+
+/** Empty if all parts were replaced, and all their old data is set aside. */
+export function keptNote(results: readonly PartResult[]): { readonly Note?: string } {
+  const unusual = [
+    ...about(results, "left", (titles) => `nothing was saved of ${titles}, which was not restored`),
+    ...about(
+      results,
+      "nothing",
+      (titles) => `the replaced files of ${titles} were not kept, for lack of room`,
+    ),
+    ...about(
+      results,
+      "changes",
+      (titles) => `only the files of ${titles} that differed are set aside`,
+    ),
+  ];
+  const rest = about(results, "whole", (titles) => `the old data of ${titles} is set aside`);
+  return unusual.length === 0 ? {} : { Note: [...unusual, ...rest].join("; ") };
+}
+
+export const lacksConsent = (overwrites: string): FleetError =>
+  new FleetError(
+    "invalid",
+    `${overwrites}: make room, or add --overwrite to delete the files that differ`,
+  );

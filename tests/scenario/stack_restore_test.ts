@@ -1,0 +1,200 @@
+import assert from "node:assert/strict";
+import { orchestrate } from "../../src/core/orchestrator/orchestrate.ts";
+import { waitsFor } from "../../src/core/scheduler/dependencies.ts";
+import { urgencyOf } from "../../src/features/volumes/core/state_changes.ts";
+import { timeText } from "../../src/model/meta.ts";
+import { withStop } from "../../src/model/stopped.ts";
+import { isTerminal } from "../../src/model/task_state.ts";
+import { SHOP, shopFile, stackDataWorld } from "./stack_data_world.ts";
+
+const once = (image: string) => ({ image, deploy: { restart_policy: { condition: "none" } } });
+const SERVERS = ["shop_app", "shop_db", "shop_web"];
+
+/** `web` has started after `import`, `job` and `cache`. Since then, `cache` is stopped. */
+async function shopWithJobs() {
+  const world = await stackDataWorld();
+  const { store, write, clock } = world;
+  const done = { condition: "service_completed_successfully" };
+  await world.deploy(shopFile("app:1", {
+    import: once("complete"),
+    broken: once("failed"),
+    job: { image: "complete", deploy: { mode: "replicated-job" } },
+    cache: { image: "cache" },
+    web: {
+      image: "web",
+      depends_on: { import: done, job: done, cache: { condition: "service_started" } },
+    },
+  }));
+  let ids = 0;
+  /** Lets tasks start and end, and returns the services that have started. An image names its fate. */
+  const run = async () => {
+    const started: string[] = [];
+    for (let turn = 0; turn < 8; turn++) {
+      const services = [
+        ...[...store.all("task")].map(({ ServiceID }) => ServiceID!),
+        ...[...store.all("service")].map(({ ID }) => ID),
+      ];
+      for (const id of new Set(services)) {
+        const situation = { view: store, nowMs: clock.now(), newId: () => `task${++ids}` };
+        write((tx) => orchestrate(situation, id).changes.forEach((change) => tx.perform(change)));
+      }
+      for (const task of [...store.all("task")]) {
+        if (task.DesiredState === "remove") write((tx) => tx.remove("task", task.ID));
+        else if (
+          !task.NodeID && !isTerminal(task.Status.State) && !waitsFor(store, task.ServiceID)
+        ) {
+          const State = (["complete", "failed"] as const).find((end) =>
+            task.Spec.ContainerSpec!.Image!.startsWith(end)
+          ) ?? "running";
+          const RunningAt = timeText(clock.now());
+          write((tx) =>
+            tx.update("task", {
+              ...task,
+              NodeID: "node1",
+              RunningAt,
+              Status: { State, Timestamp: RunningAt },
+            })
+          );
+          started.push(task.ServiceAnnotations!.Name!);
+        }
+      }
+      await clock.advance(200);
+    }
+    write((tx) =>
+      [...tx.all("deployment")].forEach((one) => tx.update("deployment", { ...one, Step: "done" }))
+    );
+    return started.sort();
+  };
+  assert.equal((await run()).length, 7);
+  const cache = store.byName("service", "shop_cache")!;
+  write((tx) => tx.update("service", { ...cache, Spec: withStop(cache.Spec) }));
+  await run();
+  await world.ask(`${SHOP}/backup`, {});
+  return { ...world, run };
+}
+
+Deno.test("a restore starts only what ran at the backup, also after an earlier restore", async () => {
+  using world = await shopWithJobs();
+  for (const _ of [1, 2]) {
+    const { Lines, ID } = await world.ask(`${SHOP}/restore`, {});
+    assert(Lines.includes("service shop_import: had ended, and does not run again"));
+    assert.deepEqual(await world.run(), SERVERS);
+    assert.deepEqual([world.state().LastRestore?.ID, world.state().LastRestore?.Problem], [
+      ID,
+      undefined,
+    ]);
+    await world.ask(`${SHOP}/backup`, {});
+  }
+});
+
+Deno.test("a record of 0.3.0 repeats no finished work either, also if the stack is down", async () => {
+  for (const isDown of [false, true]) {
+    using world = await shopWithJobs();
+    const { State: { Past: _, ...State }, ...record } = world.record();
+    world.backups.at(-1)!.text = JSON.stringify({ ...record, State });
+    if (isDown) await world.ask(`${SHOP}/down`, {}).then(world.run);
+    const { Warnings } = await world.ask(`${SHOP}/restore`, {});
+    assert.equal(/whether shop_broken had finished/.test(Warnings.join()), isDown);
+    assert.deepEqual(await world.run(), [...SERVERS, "shop_broken"].sort());
+  }
+});
+
+Deno.test("a restore that has stopped the app and replaced nothing gives it back as it was", async () => {
+  for (const end of ["cancel", "failure"]) {
+    using world = await shopWithJobs();
+    const ids = () => [...world.store.all("service")].map(({ ID }) => ID).sort();
+    const before = ids();
+    world.hold("h3 complete");
+    await world.ask(`${SHOP}/restore`, {});
+    assert.deepEqual(await world.run(), []);
+    assert(world.seen.includes("h2 complete"));
+    await assert.rejects(world.deploy(), /restore/);
+    if (end === "failure") world.fail("h3 complete");
+    await world.lead();
+    if (end === "cancel") await world.ask(`${SHOP}/cancel-job`, {});
+    assert.deepEqual([await world.run(), ids()], [SERVERS, before]);
+    assert.deepEqual(world.seen.filter((what) => /replace|drop/.test(what)).sort(), [
+      "h2 drop",
+      "h3 drop",
+    ]);
+  }
+});
+
+Deno.test("without room, a restore needs consent before anything stops, and says what it kept", async () => {
+  using world = await shopWithJobs();
+  world.disk.kept = "nothing";
+  assert.match(
+    (await world.ask(`${SHOP}/restore`, { DryRun: true })).Overwrites,
+    /shop_db.* needs 3.* 1.* free/,
+  );
+  await world.ask(`${SHOP}/restore`, {});
+  assert.deepEqual(await world.run(), []);
+  assert.match(world.state().LastRestore!.Problem!, /--overwrite/);
+  await world.ask(`${SHOP}/restore`, { Overwrite: true });
+  assert.deepEqual(await world.run(), SERVERS);
+  assert.match(world.state().LastRestore!.Note!, /shop_db.* were not kept/);
+});
+
+Deno.test("a restore that 0.3.0 has left stuck for room is finished by one with consent", async () => {
+  using world = await shopWithJobs();
+  const setLevel = (volumes: number) =>
+    world.change(
+      "node1",
+      ({ Description: old }) => ({ Description: { ...old, Levels: { ...old!.Levels, volumes } } }),
+    );
+  setLevel(3);
+  world.fail("h3 replace");
+  await world.ask(`${SHOP}/restore`, {});
+  await world.run();
+  assert.deepEqual([world.state().Job!.Past, world.store.count("service")], [undefined, 0]);
+  setLevel(4);
+  world.before.clear();
+  world.disk.kept = "nothing";
+  await world.lead();
+  assert.match(world.state().Job!.Problem!, /--overwrite/);
+  await world.ask(`${SHOP}/restore`, { Overwrite: true });
+  assert.deepEqual(await world.run(), SERVERS);
+});
+
+Deno.test("only an older node is not told of a folder inside another", async () => {
+  for (const [volumes, told] of [[3, false], [4, true]] as const) {
+    using world = await stackDataWorld();
+    world.change(
+      "node2",
+      ({ Description }) => ({ Description: { ...Description, Levels: { volumes } } }),
+    );
+    const Parts = ["/srv/data", "/srv/data/db"].map((Name) => ({
+      Name,
+      Snapshot: "11111111",
+      Time: "",
+      Slots: [],
+    }));
+    await world.ask("/fleet/volumes/%2Fsrv%2Fdata/restore", { Node: "h2", Parts });
+    assert.equal(world.store.get("volume", "/srv/data/db")!.LastRestore!.Bytes, told ? 20 : 10);
+    assert.equal(world.seen.includes("h2 volume-adopt"), !told);
+  }
+});
+
+Deno.test("the plan of a move has the target's lack of room", async () => {
+  using world = await stackDataWorld();
+  world.fail("h1 data-room");
+  const { Problems } = await world.ask(`${SHOP}/move`, { Node: "h1", DryRun: true });
+  assert.deepEqual(Problems, ["h1: the disk is full"]);
+});
+
+Deno.test("the end of an import is saved for a recovery soon, unlike a server's", async () => {
+  using world = await shopWithJobs();
+  for (
+    const [name, urgency] of [["shop_import", "soon"], ["shop_job", "soon"], ["shop_db", "never"]]
+  ) {
+    const [task] = world.store.tasksOfService(world.store.byName("service", name!)!.ID);
+    const [previous, object] = (["running", "complete"] as const).map((State) => ({
+      ...task!,
+      Status: { State },
+    }));
+    assert.equal(
+      urgencyOf({ op: "update", table: "task", object: object!, previous: previous! }),
+      urgency,
+    );
+  }
+});

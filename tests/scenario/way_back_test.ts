@@ -1,0 +1,84 @@
+import assert from "node:assert/strict";
+import { FleetError } from "../../src/base/errors.ts";
+import { currentDeployment } from "../../src/features/stacks/model/revival.ts";
+import { resultText } from "../../src/features/updates/model/update.ts";
+import { shopFile, withShop } from "./update_world.ts";
+
+const UNDO = "/fleet/stacks/shop/update/undo";
+
+/** The import has the app's image, so the update runs it a second time. */
+async function updatedTo(version: number, deploy = {}) {
+  const file = JSON.parse(shopFile());
+  file.services.import = { image: "app:latest", deploy };
+  const world = await withShop(JSON.stringify(file));
+  world.push(version);
+  await world.ask("/fleet/stacks/shop/update");
+  return world;
+}
+
+Deno.test("neither an undo nor a rollback repeats an import, also with a checkpoint of 0.3.0", async () => {
+  for (const deploy of [{}, { mode: "replicated-job" }]) {
+    for (const [version, isOld] of [[7, false], [7, true], [2, false], [2, true]] as const) {
+      using world = await updatedTo(version, deploy);
+      await world.pass(60, () => world.state()?.Job?.Step === "judge");
+      const { Before: { Past: _, ...Before }, ...job } = world.state()!.Job!;
+      if (isOld) {
+        world.write((tx) => tx.update("update", { ...world.state()!, Job: { ...job, Before } }));
+      }
+      if (await world.ended() === "updated") await world.ask(UNDO).then(world.ended);
+      assert.deepEqual([world.runs(), world.seen.filter((what) => what === "import").length], [
+        1,
+        2,
+      ]);
+      assert.equal(currentDeployment(world.store, "shop")?.Result, "converged");
+    }
+  }
+});
+
+Deno.test("an undo needs no consent on a full disk, and says that nothing was kept", async () => {
+  using world = await updatedTo(9);
+  world.disk.kept = "nothing";
+  assert.equal(await world.ended(), "undone");
+  assert.match(resultText(world.state()!.Last!), /were not kept/);
+});
+
+Deno.test("a rollback that has replaced nothing leaves the app and its checkpoint", async () => {
+  using world = await updatedTo(2);
+  await world.ended();
+  world.disk.kept = "nothing";
+  world.seen.length = 0;
+  assert.match((await world.ask(UNDO, { DryRun: true })).Overwrites, /needs 3/);
+  await world.ask(UNDO);
+  assert.deepEqual([await world.ended(), world.seen.includes("shop_app stops")], [
+    "unchanged",
+    false,
+  ]);
+  for (const kind of ["invalid", "conflict"] as const) {
+    world.seen.length = 0;
+    world.before = (what) => {
+      if (what === "complete") throw new FleetError(kind, "no");
+    };
+    await world.ask(UNDO, { Overwrite: true });
+    await world.pass(60, () => world.seen.includes("complete"));
+    if (kind === "conflict") await world.ask("/fleet/stacks/shop/cancel");
+    assert.deepEqual([await world.ended(), world.runs(), world.data.rows], [
+      "unchanged",
+      2,
+      world.acknowledged,
+    ]);
+    assert(world.seen.includes("drop") && !world.seen.includes("import"));
+  }
+  world.before = () => {};
+  await world.ask(UNDO, { Overwrite: true });
+  assert.deepEqual([await world.ended(), world.runs()], ["rolled-back", 1]);
+});
+
+Deno.test("a rollback that is stuck for room goes on with consent", async () => {
+  using world = await updatedTo(2);
+  await world.ended();
+  world.before = (what) => void (what === "replace" && (world.disk.kept = "nothing"));
+  await world.ask(UNDO);
+  await world.pass(60, () => world.state()!.Job?.Problem);
+  await world.ask(UNDO, { Overwrite: true });
+  assert.deepEqual([await world.ended(), world.runs()], ["rolled-back", 1]);
+});
