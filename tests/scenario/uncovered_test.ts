@@ -5,6 +5,10 @@ import { companions, savedTogether } from "../../src/core/data/companions.ts";
 import { mustLeaveData } from "../../src/core/data/switching.ts";
 import { reportVolumes } from "../../src/features/volumes/core/control/volume_reports.ts";
 import { backupCover } from "../../src/features/volumes/core/cover.ts";
+import { tryStackMove } from "../../src/features/volumes/core/control/stack_moves.ts";
+import { checkOwnData, rehearsal } from "../../src/features/volumes/routes/stack_rehearsal.ts";
+import { STACKS_FOLDER } from "../../src/model/bind_settings.ts";
+import type { Person } from "../../src/model/person.ts";
 import type { NodeData } from "../../src/model/volume.ts";
 import { shopFile, withShop } from "./update_world.ts";
 
@@ -13,10 +17,17 @@ const DATA = "/srv/apps/shop/data";
 type Facts = Record<string, Partial<NodeData>>;
 
 /** `shop` mounts `own`, and the stack `tool` mounts `others`. The node reports the `facts`. */
-async function withMounts(own: string[], others: string[] = [], facts: Facts = {}) {
+async function withMounts(
+  own: string[],
+  others: string[] = [],
+  facts: Facts = {},
+  mode = "replicated",
+) {
   const file = shopFile("app:latest", { volumes: own.map((path, i) => `${path}:/m${i}`) });
   const world = await withShop(file);
-  const tool = { services: { main: { image: "tool:1", restart: "always", volumes: others } } };
+  const tool = {
+    services: { main: { image: "tool:1", restart: "always", volumes: others, deploy: { mode } } },
+  };
   if (others[0]) await world.deploy(JSON.stringify(tool), {}, "tool");
   await world.pass(8);
   const folders = [...own, ...others.map((text) => text.split(":")[0]!)];
@@ -24,6 +35,7 @@ async function withMounts(own: string[], others: string[] = [], facts: Facts = {
     name,
     isShared: false,
     isEmpty: false,
+    birth: "then",
     ...facts[name],
   }));
   const report = { nodeId: "node1", volumes: [], exact: { data, folders } };
@@ -39,7 +51,7 @@ async function withMounts(own: string[], others: string[] = [], facts: Facts = {
     (await world.ask(`${SHOP}/update`, { DryRun: true })).Data;
   const told = () =>
     world.problems().map(({ Sentence, WayOut }) => `${Sentence} -> ${WayOut}`).join("\n");
-  return Object.assign(world, { file, plan, told });
+  return Object.assign(world, { file, report, plan, told });
 }
 
 for (const mount of ["/srv/apps:/a:ro", `${DATA}:/a:ro`, `${DATA}/db:/a:ro`, "/srv/apps:/a"]) {
@@ -52,6 +64,38 @@ for (const mount of ["/srv/apps:/a:ro", `${DATA}:/a:ro`, `${DATA}/db:/a:ro`, "/s
     await world.pass(90, () => assert.ok(!mustLeaveData(store, tool!)));
     assert.equal(await world.ended(), "undone");
     assert.match(world.told(), /the old version and its data are back:/);
+  });
+}
+
+Deno.test("a reader of a single file starts again, to see the restored file", async () => {
+  using world = await withMounts([DATA], [`${DATA}:/a:ro`], { [DATA]: { birth: "" } });
+  const [tool] = world.store.tasksOfService(world.store.byName("service", "tool_main")!.ID);
+  await world.ask(`${SHOP}/update`);
+  await world.pass(90, () => world.state()!.Job?.Step === "undo");
+  assert.ok(mustLeaveData(world.store, tool!));
+});
+
+Deno.test("a deployer may replace data that others read, but not a link's target on the host", async () => {
+  const [data, link] = [`${STACKS_FOLDER}/shop/data`, `${STACKS_FOLDER}/shop/data/db`];
+  using world = await withMounts([data, link], [`${data}:/a:ro`], { [link]: { path: "/srv/db" } });
+  const person = { name: "dan", role: "deployer", stacks: ["shop"] } as unknown as Person;
+  checkOwnData(world.store, person, "shop", data);
+  assert.throws(() => checkOwnData(world.store, person, "shop", link), /of a host/);
+});
+
+for (const [mode, path] of [["replicated", "/srv/apps"], ["global", DATA]]) {
+  Deno.test(`a ${mode} reader of ${path} does not keep a stack from moving`, async () => {
+    using world = await withMounts([DATA], [`${path}:/a:ro`], {}, mode);
+    world.write((tx) => {
+      const node = tx.get("node", "node1")!;
+      tx.create("node", {
+        ...node,
+        ID: "node2",
+        Description: { ...node.Description, Hostname: "h2" },
+      });
+    });
+    const { Problems, Moves } = tryStackMove(rehearsal(world.store), { name: "shop", to: "node2" });
+    assert.deepEqual([Problems, Moves[0]!.Names], [[], [DATA, "shop_db"]]);
   });
 }
 
@@ -84,6 +128,25 @@ Deno.test("a folder is a part of another only if the node says so", async () => 
   assert.deepEqual(savedTogether(linked.store, DATA, "node1"), [DATA, inner]);
   await linked.ask(`${SHOP}/update/settings`, { Exclude: [inner] });
   assert.deepEqual(await linked.plan(), [DATA, "shop_db"]);
+});
+
+Deno.test("a linked folder stays covered after its restore, and while its stack is down", async () => {
+  const inner = `${DATA}/db`;
+  for (const isDown of [false, true]) {
+    using world = await withMounts([DATA, inner], [], { [inner]: { path: "/ssd/db" } });
+    if (isDown) {
+      world.write((tx) => {
+        for (const table of ["task", "service"] as const) {
+          for (const { ID } of [...tx.all(table)]) tx.remove(table, ID);
+        }
+        reportVolumes({ tx, nowMs: tx.nowMs }, world.report);
+      });
+    } else {
+      await world.ask(`${SHOP}/update`);
+      assert.equal(await world.ended(), "undone");
+    }
+    assert.ok(backupCover(world.store, "shop").parts.some(({ Name }) => Name === inner));
+  }
 });
 
 Deno.test("a schedule and Git skip an update with uncovered data, until that is excluded", async () => {

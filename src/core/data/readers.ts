@@ -2,7 +2,7 @@
 import { nodeLevel } from "../../model/levels.ts";
 import { servicesMounting } from "../../model/relations.ts";
 import type { Task } from "../../model/task.ts";
-import { commonMounts, dataMounts, overlaps } from "../../model/task_data.ts";
+import { commonMounts, dataMounts, isFolder, overlaps } from "../../model/task_data.ts";
 import { COVER_LEVEL } from "../../model/uncovered.ts";
 import type { View } from "../../model/view.ts";
 import { STACK_LABEL } from "./task_data.ts";
@@ -25,6 +25,10 @@ export function isOutsider(view: View, task: Task, name: string): boolean {
     : (view.get("volume", name)?.Places ?? []).flatMap(({ Users = [] }) => Users)
       .some(({ Stack }) => Stack !== own);
 }
+
+/** A global service that reads a folder has a task at both ends of a move. Of a volume, each has its own. */
+export const readsEverywhere = (view: View, task: Task, name: string): boolean =>
+  task.Slot === undefined && isFolder(name) && isOutsideReader(view, task, name, task.NodeID ?? "");
 
 /** Whether the task only reads another stack's data, and so takes no part in the work on it. */
 export const isOutsideReader = (view: View, task: Task, name: string, nodeId: string): boolean =>

@@ -1,6 +1,6 @@
 import { slotName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
-import { dataNames } from "../../model/task_data.ts";
+import { dataNames, isFolder } from "../../model/task_data.ts";
 import type { View } from "../../model/view.ts";
 import type { Volume } from "../../model/volume.ts";
 import { isStopped } from "./backup_state.ts";
@@ -24,12 +24,14 @@ export function switching(view: View, task: Task): Volume | undefined {
   return undefined;
 }
 
-/** A reader stops only to follow its data to another node. */
+/** A reader stops only to follow its data to another node, or to mount a single file anew. */
 function mayReadOn(view: View, volume: Volume, task: Task): boolean {
   const { Kind, Stops = [] } = reservationOf(volume)!;
   const { NodeID = "", Slot } = task;
   const stays = Kind === "move" ? Slot === undefined : Stops.includes(NodeID);
-  return stays && isOutsideReader(view, task, volume.ID, NodeID);
+  const mayBeFile = isFolder(volume.ID) && !placeOn(volume, NodeID)?.Birth;
+  return stays && (Kind === "backup" || !mayBeFile) &&
+    isOutsideReader(view, task, volume.ID, NodeID);
 }
 
 /**

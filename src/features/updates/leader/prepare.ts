@@ -21,9 +21,11 @@ const PULL_MS = 30 * 60_000;
 export async function prepare(run: Run): Promise<Probe[]> {
   const { job, store, stack } = run;
   const specs = job.IsRollback ? job.Before.Services : specsOf(wishOf(job));
+  await checkMounts(run, specs);
   for (const spec of specs) await pull(run, spec);
   await onCheckpoints(run, job.IsRollback ? "check" : "copy");
   if (job.IsRollback) await stageRollback(run);
+  // The copy can have taken hours.
   await checkMounts(run, specs);
   const answering = await Promise.all(
     (job.IsRollback ? [] : probesOf(store, stack)).map(async (probe): Promise<Probe[]> => {

@@ -2,6 +2,7 @@
 import { shellWord } from "../../../base/shell_words.ts";
 import { goodBackup } from "../../../core/data/backup_state.ts";
 import type { DataLoss } from "../../../model/data_loss.ts";
+import { action } from "../../../model/problem.ts";
 import type { Problem } from "../../../model/problem.ts";
 import { dataTitle } from "../../../model/task_data.ts";
 import type { Uncovered } from "../../../model/uncovered.ts";
@@ -51,7 +52,8 @@ function* ofStack(view: View, stack: string): Iterable<Problem> {
   if (lost[0]) {
     const back = `fleet stack restore --backup ${shellWord(lost[0].Good)} ${stack}`;
     const WayOut = waysOut(back, `fleet stack backup ${stack}`);
-    yield { ...about, ...ofLoss(lost), Severity: "warning", WayOut };
+    const Actions = [action("Restore…", `#/stack/${stack}/restore`)];
+    yield { ...about, ...ofLoss(lost), Severity: "warning", WayOut, Actions };
   }
   const { uncovered } = backupCover(view, stack);
   const open = unaccepted(uncovered);
@@ -71,7 +73,7 @@ const untold = (view: View, { Lost = [], At }: Pick<JobResult, "Lost" | "At">): 
   });
 
 const waysOut = (back: string, on: string): string =>
-  `${back} brings it back; ${on} accepts the present data`;
+  `bring it back with ${back}, or accept the present data with ${on}`;
 
 const ofLoss = (lost: readonly DataLoss[]): Text => ({
   Kind: "backup-loss",

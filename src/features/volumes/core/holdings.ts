@@ -6,6 +6,7 @@ import type { Volume, VolumePlace } from "../../../model/volume.ts";
 import { isReplica } from "../../../model/volume_backup.ts";
 import { companions } from "../../../core/data/companions.ts";
 import { homeOf, placeOn, slotsAtHome } from "../../../core/data/home.ts";
+import { readsEverywhere } from "../../../core/data/readers.ts";
 import { tasksWith } from "./listing.ts";
 import { nameOfPlace } from "../../../core/data/reasons.ts";
 import { nextTaskOf, serviceOfSlot } from "../../../core/data/task_data.ts";
@@ -31,7 +32,9 @@ export const ownPlaces = (volume: Volume | undefined): VolumePlace[] =>
 /** The slots that use a volume's data on a node, sorted. */
 export function slotsOn(view: View, name: string, nodeId: string): string[] {
   const volume = view.get("volume", name);
-  const unrecorded = tasksWith(view, nodeId, name).map(slotName)
+  const unrecorded = tasksWith(view, nodeId, name).filter((task) =>
+    !readsEverywhere(view, task, name)
+  ).map(slotName)
     .filter((slot) => !homeOf(volume, slot));
   return [...new Set([...volume ? slotsAtHome(volume, nodeId) : [], ...unrecorded])].sort();
 }

@@ -69,14 +69,27 @@ function linkedHoldings(view: View, named: readonly PlacedHolding[]): PlacedHold
   const keyOf = ({ name, place }: PlacedHolding) => `${name} ${place.NodeID}`;
   const linked = named.flatMap((outer) => {
     const { NodeID } = outer.place;
-    return servicesMounting(view, outer.name)
-      .flatMap(({ Spec }) => linkedOut(view, Spec.TaskTemplate, NodeID))
+    const mounted = servicesMounting(view, outer.name).flatMap(({ Spec }) =>
+      linkedOut(view, Spec.TaskTemplate, NodeID)
+    );
+    return [...mounted, ...linksOfRemoved(view, outer)]
       .filter((name) => name.startsWith(`${outer.name}/`))
       .map((name) => ({ ...outer, name, place: placeOn(view.get("volume", name), NodeID)! }));
   });
   const found = new Map(linked.map((one) => [keyOf(one), one]));
   for (const one of named) found.delete(keyOf(one));
   return [...found.values()];
+}
+
+/** Of a removed service's links, only the records are left. */
+function linksOfRemoved(view: View, { name, slots, place: { NodeID } }: PlacedHolding): string[] {
+  if (!name.startsWith("/") || slots.every((slot) => view.byName("service", serviceOfSlot(slot)))) {
+    return [];
+  }
+  return [...view.all("volume")].filter((volume) => {
+    const { Path, Users } = placeOn(volume, NodeID) ?? {};
+    return Path && !Users && servicesMounting(view, volume.ID).length === 0;
+  }).map(({ ID }) => ID);
 }
 
 const mountedNames = (specs: readonly Service["Spec"][]): string[] => [

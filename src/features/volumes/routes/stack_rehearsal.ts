@@ -123,9 +123,12 @@ export function checkOwnData(view: View, person: Person, stack: string, name: st
   ) {
     throw refusal(person, `restore ${dataTitle(name)}, which others use: ask an administrator`);
   }
-  if (
-    isFolder(name) && !name.startsWith(`${STACKS_FOLDER}/${stack}/`) && !deployersReachHosts(view)
-  ) {
+  const own = `${STACKS_FOLDER}/${stack}/`;
+  // The folder of all stacks can be a link itself.
+  const leadsOut = places.some(({ Path }) =>
+    Path && !Path.startsWith(own) && !Path.endsWith(name.slice(STACKS_FOLDER.length))
+  );
+  if (isFolder(name) && (!name.startsWith(own) || leadsOut) && !deployersReachHosts(view)) {
     throw refusal(person, `restore ${dataTitle(name)} of a host: ask an administrator`);
   }
 }

@@ -159,7 +159,14 @@ export function withRestoreResult(
       ? withoutPlace(volume, id)
       : withoutNote(withoutOrigin(volume, id), id);
   }
-  const place = { NodeID, UsedAt: At, Saved: true, ...(Users.length > 0 ? { Users } : {}) };
+  const { Path } = placeOn(before, NodeID) ?? {};
+  const place = {
+    NodeID,
+    ...(Path && { Path }),
+    UsedAt: At,
+    Saved: true,
+    ...(Users.length > 0 ? { Users } : {}),
+  };
   volume = withoutAwaited(volume, (data) => isFilledBy(data, slots, nameOfNode(view, NodeID)));
   return { ...withPlace(volume, place), BackupOf: NodeID, LastRestore: result };
 }

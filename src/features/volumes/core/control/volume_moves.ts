@@ -31,7 +31,7 @@ import {
   runningUsers,
   storedSentence,
 } from "./volumes.ts";
-import { isOutsideReader } from "../../../../core/data/readers.ts";
+import { isOutsideReader, readsEverywhere } from "../../../../core/data/readers.ts";
 import { linkedOut } from "../../../../core/data/real_paths.ts";
 import { isOneOff } from "../../../../model/one_off.ts";
 import { checkIdle } from "../../../../core/data/reservation.ts";
@@ -157,7 +157,7 @@ function checkMove(
   }
   checkIdle(findVolume(view, name));
   const fixed = runningUsers(view, from).get(name)?.find((task) =>
-    task.Slot === undefined && !isOutsideReader(view, task, name, from)
+    task.Slot === undefined && !readsEverywhere(view, task, name)
   );
   if (fixed) {
     throw new FleetError(
@@ -217,7 +217,9 @@ function siblingOn(view: View, name: string, from: string, to: string): string |
 
 /** The slot that uses a volume's data on a node, or will use it when its next task starts. */
 function ownerOn(view: View, name: string, nodeId: string): string | undefined {
-  const [task] = runningUsers(view, nodeId).get(name) ?? [];
+  const task = runningUsers(view, nodeId).get(name)?.find((one) =>
+    !readsEverywhere(view, one, name)
+  );
   if (task) return slotName(task);
   const volume = findVolume(view, name);
   const wanted = new Set(

@@ -195,10 +195,15 @@ function withPath(view: View, place: VolumePlace, { name, path, hasLog }: NodeDa
 }
 
 /** A folder below another of its service's folders has a record only if it may be elsewhere. */
-function isLinkedOut({ ID }: Volume, { view, data }: Sighting): boolean {
+function isLinkedOut(volume: Volume, { view, data, nodeId }: Sighting): boolean {
+  const { ID } = volume;
   if (!(data?.path || data?.isShared) || !isFolder(ID)) return false;
-  return [...ID.matchAll(/\//g)].flatMap(({ index }) => servicesMounting(view, ID.slice(0, index)))
-    .some(({ Spec }) => innerMounts(Spec.TaskTemplate).some(({ name }) => name === ID));
+  return [...ID.matchAll(/\//g)].map(({ index }) => ID.slice(0, index)).some((outer) => {
+    const { Users = [] } = placeOn(view.get("volume", outer), nodeId) ?? {};
+    const isDown = Users.some(({ Slot }) => !taskOfSlot(view, Slot));
+    return (isDown && placeOn(volume, nodeId)?.Path) || servicesMounting(view, outer)
+      .some(({ Spec }) => innerMounts(Spec.TaskTemplate).some(({ name }) => name === ID));
+  });
 }
 
 /** The node's own verdict, unless the data has got a new generation since the node's check. */
