@@ -9,13 +9,16 @@ import type { View } from "../../model/view.ts";
 import { isLeft, placeOn, slotsAtHome } from "./home.ts";
 import { isOutsideReader } from "./readers.ts";
 import { linkedOut } from "./real_paths.ts";
-import { dataOf, nextTaskOf, serviceOfSlot } from "./task_data.ts";
+import { dataOf, nextTaskOf, serviceOfSlot, STACK_LABEL } from "./task_data.ts";
+import { nodeLevel } from "../../model/levels.ts";
+
+const NESTING_LEVEL = 4;
 
 /**
  * Returns the volumes and folders on a node that are moved, copied, backed up and restored at one
  * moment: `name`, and all data that shares a task with it, directly or indirectly. Stopped and
  * removed services count too. Data that tasks have left belongs with the other data that they left
- * on this node. The names are sorted.
+ * on this node. A stack's folders inside each other belong together. The names are sorted.
  */
 export function companions(view: View, name: string, nodeId: string): string[] {
   return connected(view, name, nodeId, false);
@@ -54,12 +57,35 @@ function setsInUse(view: View, name: string, nodeId: string, isBackup: boolean):
     const own = all.filter((data) =>
       !isBackup || data.writes || !isOutsideReader(view, task, data.name, nodeId)
     );
-    return [...own.map((data) => data.name), ...isBackup ? linkedOut(view, task.Spec, nodeId) : []];
+    return [...own.map((data) => data.name), ...linkedOut(view, task.Spec, nodeId)];
   };
+  const tasks = tasksOn(view, nodeId);
+  const stacks = Map.groupBy(tasks, (task) => task.ServiceAnnotations?.Labels?.[STACK_LABEL]);
+  stacks.delete(undefined);
+  const nested = hasNestingLevel(view, nodeId)
+    ? [...stacks.values()].flatMap((own) => nestedPairs(own.flatMap(namesOf)))
+    : [];
   return [
-    ...tasksOn(view, nodeId).map((task) => [task, ...matesTasks(view, task)].flatMap(namesOf)),
+    ...nested,
+    ...tasks.map((task) => [task, ...matesTasks(view, task)].flatMap(namesOf)),
     ...setsOfRemovedServices(view, nodeId),
   ].map((set) => set.filter(isThere));
+}
+
+/** Whether the node can replace folders together that lie inside each other. */
+export function hasNestingLevel(view: View, nodeId: string): boolean {
+  const node = view.get("node", nodeId);
+  // A removed node's copies were made in such sets.
+  return node === undefined || nodeLevel(node, "volumes") >= NESTING_LEVEL;
+}
+
+/** The inner folder can be a link. It then needs the outer one all the same, which has the link. */
+function nestedPairs(names: readonly string[]): string[][] {
+  const folders = new Set(names.filter(isFolder));
+  return [...folders].flatMap((inner) =>
+    inner.split("/").map((_, i, parts) => parts.slice(0, i).join("/"))
+      .filter((outer) => folders.has(outer)).map((outer) => [outer, inner])
+  );
 }
 
 /** The next task of each service that shares namespaces or volumes with the task. */

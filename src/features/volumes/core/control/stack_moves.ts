@@ -50,6 +50,7 @@ export function tryStackMove(
   const other = jobInTheWay(tx, stack, "move");
   if (other) Problems.add(busyWith(other).message);
   const busy = new Set([...tx.all("volume")].filter(({ Move }) => Move).map(({ ID }) => ID));
+  const reasons = new Set<string>();
   const tie = (name: string, nodeId: string): string | undefined =>
     holdings.filter((other) => other.name === name).length > 1
       ? `several nodes have their own data of ${name}`
@@ -79,7 +80,9 @@ export function tryStackMove(
       tx.absorb(attempt);
     } catch (error) {
       if (!(error instanceof FleetError)) throw error;
-      Problems.add(`${dataTitle(name)} cannot move: ${messageOf(error)}`);
+      const reason = messageOf(error);
+      if (!reasons.has(reason)) Problems.add(`${dataTitle(name)} cannot move: ${reason}`);
+      reasons.add(reason);
     }
   }
   const moving = [...tx.all("volume")]

@@ -7,7 +7,7 @@ import { slotName } from "../../../../model/task.ts";
 import { dataNames, dataTitle, overlaps } from "../../../../model/task_data.ts";
 import { isTerminal } from "../../../../model/task_state.ts";
 import type { View } from "../../../../model/view.ts";
-import { companions } from "../../../../core/data/companions.ts";
+import { companions, hasNestingLevel } from "../../../../core/data/companions.ts";
 import { runsAtMostOnce } from "../../../../model/task_endings.ts";
 import {
   homeOf,
@@ -69,7 +69,8 @@ export function moveVolume(
     throw new FleetError("conflict", `${dataTitle(name)} is on ${nodeName(target)} already`);
   }
   const names = companions(tx, name, place.NodeID);
-  for (const each of names) checkSource(tx, each, place.NodeID);
+  const canNest = [place.NodeID, target.ID].every((id) => hasNestingLevel(tx, id));
+  for (const each of names) checkSource(tx, each, place.NodeID, canNest ? names : [each]);
   const isChosen = from !== undefined && to !== undefined;
   const id = newId();
   for (const each of names) {
@@ -101,8 +102,8 @@ function movingNode(view: View, id: string): Node {
   throw new FleetError("unavailable", `${name} cannot move volumes: ${problem}`);
 }
 
-/** Throws unless the node has the data, and no other service uses a part of it. */
-function checkSource(view: View, name: string, from: string): void {
+/** Throws unless the node has the data, and no task uses a part of it that is not `moving`. */
+function checkSource(view: View, name: string, from: string, moving: readonly string[]): void {
   const volume = view.get("volume", name)!;
   const place = placeOn(volume, from)!;
   // The slots would stay with the machine's old node, and never find their data again.
@@ -128,7 +129,7 @@ function checkSource(view: View, name: string, from: string): void {
     if (isTerminal(task.Status.State) || isOutsideReader(view, task, name, from)) continue;
     // A link would arrive without its target, so the spelling counts here too.
     const part = [...dataNames(task), ...linkedOut(view, task.Spec, from)]
-      .find((other) => other !== name && overlaps(other, name));
+      .find((other) => !moving.includes(other) && overlaps(other, name));
     if (part === undefined) continue;
     throw new FleetError(
       "conflict",
