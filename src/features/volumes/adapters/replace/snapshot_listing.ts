@@ -1,14 +1,15 @@
 /** Reads the list of a snapshot's files. */
+import { deflateSync, inflateSync } from "node:zlib";
 import { FleetError } from "../../../../base/errors.ts";
 import { maybeJson } from "../../../../base/parse_json.ts";
 import type { Restic } from "../restic.ts";
 import { partsOf } from "../snapshot_tags.ts";
 import type { Part } from "../snapshot_tags.ts";
 import type { Entry } from "./entries.ts";
-import { below, bytePath } from "../reading/byte_paths.ts";
+import { below, bytePath, foldersAbove, isWithin } from "../reading/byte_paths.ts";
+import { pacer } from "./pacer.ts";
 
-/** A longer list is read from the repository each time. */
-const MAX_CACHED_ENTRIES = 20_000;
+const CHUNK_ENTRIES = 1_000;
 const BLOCK_BYTES = 4_096;
 /** Go's bits for setuid, setgid and sticky, with those of Unix. */
 const SPECIAL_BITS = [[1 << 23, 0o4000], [1 << 22, 0o2000], [1 << 20, 0o1000]] as const;
@@ -28,63 +29,73 @@ interface Line {
   readonly inode?: number;
 }
 
+/** Compressed entries, because a small machine must hold the list of a million files. */
+interface Chunk {
+  /** All its entries are below this folder. */
+  readonly folder: string;
+  readonly packed: Uint8Array;
+}
+
+function chunkOf(entries: readonly Entry[]): Chunk {
+  const folder = foldersAbove(entries[0]!.path).find((folder) =>
+    entries.every(({ path }) => isWithin(path, folder))
+  );
+  // The copy frees zlib's larger buffer.
+  return {
+    folder: folder ?? "",
+    packed: new Uint8Array(deflateSync(JSON.stringify(entries), { level: 3 })),
+  };
+}
+
 export class SnapshotListing {
   /** The volumes and folders in the snapshot, each with its path. */
-  parts: readonly Part[] = [];
-  readonly #restic: Restic;
-  readonly #id: string;
-  #cached: Entry[] | undefined = [];
+  readonly parts: readonly Part[];
+  readonly #chunks: readonly Chunk[];
 
-  private constructor(restic: Restic, id: string) {
-    [this.#restic, this.#id] = [restic, id];
+  private constructor(parts: readonly Part[], chunks: readonly Chunk[]) {
+    [this.parts, this.#chunks] = [parts, chunks];
   }
 
   /** @throws FleetError not-found, unavailable */
   static async open(restic: Restic, id: string, signal: AbortSignal): Promise<SnapshotListing> {
-    const listing = new SnapshotListing(restic, id);
-    const folders: Entry[] = [];
-    let [parts, first]: [Part[], string?] = [[]];
-    await listing.#read([], signal, (line) => {
+    const [chunks, entries, folders]: [Chunk[], Entry[], Entry[]] = [[], [], []];
+    let parts: Part[] = [];
+    let first: string | undefined;
+    const onLine = (text: string) => {
+      const line = (maybeJson(text) ?? {}) as Line;
       const { hostname, path, tags } = line;
       if (hostname !== undefined) parts = partsOf({ hostname, tags });
       if (path === undefined) return;
       first ??= path;
-      if (parts.some((part) => below(path, part.path ?? ""))) folders.unshift(entryOf(line));
-      if ((listing.#cached?.push(entryOf(line)) ?? 0) > MAX_CACHED_ENTRIES) {
-        listing.#cached = undefined;
+      if (line.type === "dir" && parts.some((part) => below(path, part.path ?? ""))) {
+        folders.unshift(entryOf(line));
       }
-    });
+      if (entries.length === CHUNK_ENTRIES) chunks.push(chunkOf(entries.splice(0)));
+      entries.push(entryOf(line));
+    };
+    await restic.command(["ls", "--no-lock", "--json", id], { signal, onLine });
     if (first === undefined) {
       throw new FleetError("not-found", `the repository has no snapshot ${id}`);
     }
-    listing.parts = parts.map((part) => {
+    const located = parts.map((part) => {
       const { path = first! } = part;
       const parents = folders.filter((folder) => below(folder.path, bytePath(path)));
       return { ...part, path, ...(parents.length > 0 && { parents }) };
     });
-    return listing;
+    return new SnapshotListing(located, [...chunks, chunkOf(entries)]);
   }
 
-  async list(folder: string, take: (entry: Entry) => void, signal: AbortSignal): Promise<void> {
-    const raw = bytePath(folder);
-    const each = (entry: Entry) => {
-      const path = below(raw, entry.path);
-      if (path !== undefined) take({ ...entry, path });
-    };
-    if (this.#cached) return this.#cached.forEach(each);
-    await this.#read([folder], signal, (line) => line.path !== undefined && each(entryOf(line)));
-  }
-
-  async #read(
-    folders: readonly string[],
-    signal: AbortSignal,
-    take: (line: Line) => void,
-  ): Promise<void> {
-    const args = ["ls", "--no-lock", "--json", "--recursive", this.#id, ...folders];
-    await this.#restic.command(args, {
-      signal,
-      onLine: (text) => take((maybeJson(text) ?? {}) as Line),
-    });
+  async list(tree: string, take: (entry: Entry) => void, signal: AbortSignal): Promise<void> {
+    const [top, pace] = [bytePath(tree), pacer()];
+    for (const { folder, packed } of this.#chunks) {
+      if (!isWithin(folder, top) && !isWithin(top, folder)) continue;
+      for (const entry of JSON.parse(inflateSync(packed).toString()) as Entry[]) {
+        const path = below(top, entry.path);
+        if (path !== undefined) take({ ...entry, path });
+      }
+      await pace();
+      signal.throwIfAborted();
+    }
   }
 }
 
