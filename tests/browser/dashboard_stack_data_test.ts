@@ -69,19 +69,18 @@ Deno.test("an app's card backs up, restores and moves all of its data", async ()
     await fromCard("Restore");
     await look("apart", "dialog .wrong:has-text('shop_media is on h2')");
     await shop.typed("fleet stack move shop h1");
-    // The lab's disk has room, so the plan gets the words of a full one.
-    const consents: unknown[] = [];
-    await page.route("**/stacks/shop/restore", async (route) => {
-      const { DryRun, Overwrite } = route.request().postDataJSON();
-      if (!DryRun) consents.push(Overwrite);
-      const plan = await (await route.fetch()).json();
-      await route.fulfill({ json: { ...plan, Overwrites: "keeping shop_db needs 3 GB" } });
-    });
+    const planned = page.waitForResponse("**/stacks/shop/restore");
     await fromCard("Restore");
     await look("restore", "dialog li:has-text('shop_db: restored on h2')");
+    // The lab's disk has room, so the next plan gets the words of a full one.
+    const json = { ...await (await planned).json(), Overwrites: "keeping shop_db needs 3 GB" };
+    await page.route("**/stacks/shop/restore", (route) => route.fulfill({ json }), { times: 1 });
+    await fromCard("Restore");
+    await look("overwrite", "dialog .wrong:has-text('needs 3 GB')");
     await page.getByLabel("Delete the present files").check();
+    const sent = page.waitForRequest("**/stacks/shop/restore");
     await confirm();
-    assert.deepEqual(consents, [true]);
+    assert.equal((await sent).postDataJSON().Overwrite, true);
     await shop.foundMoment("one", counts);
     assert.deepEqual(complaints, []);
   }, { agentArgs: UI_ARGS });
