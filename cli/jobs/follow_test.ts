@@ -114,3 +114,16 @@ Deno.test("stack cancel fails if a job continues, and uses the routes of an olde
   );
   assert.deepEqual([old.code, old.out], [0, "Cancelled the backup or restore of shop\n"]);
 });
+
+Deno.test("both commands that follow a stack's move tell its stall", async () => {
+  const Stall = { Sentence: "no progress", WayOut: "look" };
+  for (const line of ["stack move shop h2", "volume move db h2"]) {
+    const { said } = await run(line, (what, count) => {
+      if (what === "jobs") {
+        return [{ ID: "shop.move", Kind: "move", Stack: "shop", Names: ["db"], Stall }];
+      }
+      if (count > 40) return { LastMove: { ID: "job" } };
+    });
+    assert.match(said, /warning: no progress: look/);
+  }
+});

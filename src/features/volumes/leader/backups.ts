@@ -21,6 +21,7 @@ import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
 import { reservationOf } from "../../../core/data/reservation.ts";
 import { JOB_KINDS } from "../../../model/volume_backup.ts";
+import type { CallWatch } from "../../../model/call_node.ts";
 
 const LOOK_EVERY_MS = 10_000;
 /**
@@ -58,10 +59,13 @@ export class VolumeBackups {
    */
   #tidying: AbortController | undefined;
 
-  readonly #saveState: () => Promise<void> | undefined;
+  readonly #saveState: (job?: CallWatch) => Promise<void> | undefined;
 
   /** A backup ends after `saveState`, because a recovery needs the services that use the data. */
-  constructor(work: VolumeWork, saveState: () => Promise<void> | undefined = () => undefined) {
+  constructor(
+    work: VolumeWork,
+    saveState: (job?: CallWatch) => Promise<void> | undefined = () => undefined,
+  ) {
     this.#saveState = saveState;
     this.#work = work;
   }
@@ -192,7 +196,7 @@ export class VolumeBackups {
     request: ArgsOf<typeof BACKUP_CALLS["backup-tidy"]>,
   ): Promise<string | undefined> {
     const { store, clock, perform } = this.#work.options;
-    await this.#saveState();
+    await this.#saveState(run.work.options.watch);
     const repository = clusterOf(store)?.BackupRepository;
     if (this.#running.size !== 1 || !repository) return undefined;
     const tidying = this.#tidying = new AbortController();

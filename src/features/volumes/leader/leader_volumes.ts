@@ -18,7 +18,7 @@ export function leadVolumes(leader: Leader, source?: StateSource, seal?: RecordS
   for (const Part of [VolumeMoves, VolumeCopies]) new Part(work).start(signal);
   const state = source && new StateBackups(work, leader.nodeId, source);
   state?.start(signal);
-  new VolumeBackups(work, () => state?.saveChanges()).start(signal);
+  new VolumeBackups(work, (job) => state?.saveChanges(job)).start(signal);
   new AsideSearch(work).start(signal);
   new TakeOvers(work, leader).start(signal);
   leader.onHeartbeat((nodeId, { volumes }) => {

@@ -21,6 +21,8 @@ import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
 import { reservationOf } from "../../../core/data/reservation.ts";
 import type { Volume } from "../../../model/volume.ts";
+import { SharedWatch } from "./shared_watch.ts";
+import type { CallWatch } from "../../../model/call_node.ts";
 
 /** The time from a change to its backup. A deployment's changes go into one backup. */
 const DELAY_MS = { soon: 10_000, later: 60 * 60_000 };
@@ -44,6 +46,7 @@ export class StateBackups {
   readonly #leaderId: string;
   readonly #source: StateSource;
   readonly #turns = new Turns(1);
+  readonly #shared = new SharedWatch();
   #signal: AbortSignal = AbortSignal.abort();
   /** Whether the repository may lack a change that matters. A new leader cannot know. */
   #isBehind = true;
@@ -80,10 +83,12 @@ export class StateBackups {
   }
 
   /** Saves now if a change that matters is not saved yet. A failure becomes the leader's fault. */
-  saveChanges(): Promise<void> {
-    return this.#turns.run(async () => {
-      if (this.#isBehind) await this.#attempt();
-    });
+  saveChanges(job?: CallWatch): Promise<void> {
+    const save = () =>
+      this.#turns.run(async () => {
+        if (this.#isBehind) await this.#attempt();
+      });
+    return job ? this.#shared.during(job, save) : save();
   }
 
   #repository(): BackupRepository | undefined {
@@ -205,9 +210,10 @@ export class StateBackups {
       .sort((a, b) => rank(a) - rank(b)).slice(0, MAX_NODES);
     const wanted = AbortSignal.any([this.#signal, how.signal ?? this.#signal]);
     const problems: string[] = [];
+    const link = { ...this.#work.options, watch: this.#shared.watch };
     for (const node of nodes) {
       try {
-        const answer = await callNode(this.#work.options, node.ID, call, args, { signal: wanted });
+        const answer = await callNode(link, node.ID, call, args, { signal: wanted });
         this.#failedMs.delete(node.ID);
         return answer;
       } catch (error) {
