@@ -4,6 +4,7 @@ import { createCipheriv, hash, randomBytes } from "node:crypto";
 import { zstdDecompressSync } from "node:zlib";
 import { bytePath } from "./byte_paths.ts";
 import type { BytePath } from "./byte_paths.ts";
+import { giveTurn } from "../../../../base/abortable.ts";
 
 /** As `restic cat masterkey` prints it, in base64. */
 export interface Key {
@@ -12,36 +13,26 @@ export interface Key {
 }
 
 const BLOCK = 16;
-const [POLY_PRIME, POLY_CLAMP] = [(1n << 130n) - 5n, 0x0ffffffc0ffffffc0ffffffc0fffffffn];
 /** The agent must stay responsive while it signs a large tree. */
 const BYTES_PER_TURN = 1024 * 1024;
 
 export const idOf = (bytes: Uint8Array): string => hash("sha256", bytes, "hex");
 const decoded = (base64: string) => Buffer.from(base64, "base64");
-const numberAt = (bytes: Buffer, at = 0) =>
-  bytes.readBigUInt64LE(at) | bytes.readBigUInt64LE(at + 8) << 64n;
 const crypt = (key: Key, nonce: Buffer, bytes: Buffer): Buffer =>
   createCipheriv("aes-256-ctr", decoded(key.encrypt), nonce).update(bytes);
 
-/** Encrypts with AES-256-CTR and signs with Poly1305-AES, which no library of the runtime offers. */
+/** Encrypts with AES-256-CTR and signs with Poly1305-AES. */
 export async function seal(key: Key, plain: Buffer): Promise<Buffer> {
   const nonce = randomBytes(BLOCK);
   const text = crypt(key, nonce, plain);
-  const r = numberAt(decoded(key.mac.r)) & POLY_CLAMP;
-  let sum = 0n;
-  for (let at = 0; at < text.length; at += BLOCK) {
-    const count = Math.min(BLOCK, text.length - at);
-    const block = count === BLOCK
-      ? numberAt(text, at)
-      : numberAt(Buffer.concat([text.subarray(at)], BLOCK));
-    sum = (sum + block + (1n << BigInt(8 * count))) * r % POLY_PRIME;
-    if ((at + BLOCK) % BYTES_PER_TURN === 0) await new Promise((resolve) => setTimeout(resolve));
+  const { poly1305 } = await import("@noble/ciphers/_poly1305.js");
+  const pad = createCipheriv("aes-128-ecb", decoded(key.mac.k), null).update(nonce);
+  const mac = poly1305.create(Buffer.concat([decoded(key.mac.r), pad]));
+  for (let at = 0; at < text.length; at += BYTES_PER_TURN) {
+    if (at > 0) await giveTurn();
+    mac.update(text.subarray(at, at + BYTES_PER_TURN));
   }
-  sum += numberAt(createCipheriv("aes-128-ecb", decoded(key.mac.k), null).update(nonce));
-  const mac = Buffer.alloc(BLOCK);
-  mac.writeBigUInt64LE(BigInt.asUintN(64, sum));
-  mac.writeBigUInt64LE(BigInt.asUintN(64, sum >> 64n), 8);
-  return Buffer.concat([nonce, text, mac]);
+  return Buffer.concat([nonce, text, mac.digest()]);
 }
 
 /** Does not check the signature. The caller checks a tree by its id. */
