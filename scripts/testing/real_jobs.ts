@@ -47,6 +47,8 @@ const LONGEST: readonly string[] = [
   "packages/debian13",
   "packages/releases",
   "stacks/compose_judge_seeds",
+  "volumes/contract_interrupted",
+  "volumes/contract_layouts",
 ];
 
 /** `tests/lab/services/logs_test.ts` is `services/logs`. */

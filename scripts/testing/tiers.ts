@@ -77,6 +77,9 @@ const RELEASE_TESTS: readonly string[] = [
   // CI has IPVS and ESP on Debian's kernel in vm/mesh_kernel.
   "vm/engines",
   "vm/service",
+  // CI has every operation on all layouts at once, with one interruption, in volumes/contract.
+  "volumes/contract_interrupted",
+  "volumes/contract_layouts",
 ];
 
 /** CI has the same inputs at an eighth of their size. */

@@ -1,0 +1,100 @@
+/** Each operation begins with the app on h1, and must end with the same data. */
+import assert from "node:assert/strict";
+import { until } from "../../../support/until.ts";
+import type { HomeServer } from "../../support/home_server/home_server.ts";
+import { interrupt, type Step } from "./interruptions.ts";
+import type { Subject } from "./subject.ts";
+
+export interface Trial {
+  readonly server: HomeServer;
+  readonly subject: Subject;
+  /** The data that the operation must bring back. */
+  readonly saved: readonly string[];
+  /** The agent with the data is killed in each of these steps, in turn. */
+  readonly steps: readonly Step[];
+}
+
+const JOB_MS = 180_000;
+const NEVER_HEALTHY = {
+  test: ["CMD", "false"],
+  interval: "1m",
+  start_period: "10m",
+  start_interval: "1m",
+};
+
+export function untilIdle(server: HomeServer, host = "h1"): Promise<void> {
+  return until(
+    "all jobs have ended",
+    async () => (await server.lab.get<unknown[]>(host, "/fleet/jobs")).length === 0,
+    JOB_MS,
+  );
+}
+
+/** A command may lose its agent, but its job must go on. */
+async function run({ server, steps }: Trial, line: string, victim = "h1"): Promise<void> {
+  const [{ code, stdout }] = await Promise.all([
+    server.host("h1").try(`${line} 2>&1`),
+    interrupt(server.host(victim), steps),
+  ]);
+  console.log(`$ ${line}\n${stdout}`);
+  assert.ok(code === 0 || steps.length > 0, stdout);
+  await untilIdle(server);
+}
+
+const calm = (trial: Trial): Trial => ({ ...trial, steps: [] });
+
+export const OPERATIONS = {
+  async "a stack's restore"(trial: Trial) {
+    const { server, subject } = trial;
+    await run(calm(trial), `fleet stack backup ${subject.stack}`);
+    await subject.damage(server.host("h1"));
+    await run(trial, `fleet stack restore --yes ${subject.stack}`);
+  },
+
+  async "a volume's restore, and that of the data which it has set aside"(trial: Trial) {
+    const { server, subject } = trial;
+    const h1 = server.host("h1");
+    for (const name of subject.names) await run(calm(trial), `fleet volume backup ${name}`);
+    for (const name of subject.names) await run(trial, `fleet volume restore --yes ${name}`);
+    await subject.expect(h1, trial.saved);
+    await subject.damage(h1);
+    const { Aside } = await server.lab.get<{ Aside: { ID: string }[] }>("h1", "/fleet/volumes");
+    for (const name of subject.names) {
+      const newest = Aside.map(({ ID }) => ID).filter((id) => id.startsWith(`${name}@`)).sort().at(
+        -1,
+      );
+      await run(trial, `fleet volume restore --yes ${newest}`);
+    }
+  },
+
+  async "an undone update"({ server, subject, steps }: Trial) {
+    const h1 = server.host("h1");
+    const fail = async () => {
+      const tried = () => subject.containers(h1, "-f label=broken");
+      await until("the new version runs", async () => (await tried()).length > 0, JOB_MS);
+      await subject.damage(h1);
+      await h1.sh(`docker exec -d ${await tried()} touch /fail`);
+    };
+    const update = subject.update(h1, {
+      labels: { broken: "1" },
+      command: ["sh", "-c", "until [ -e /fail ]; do sleep 0.2; done; exit 1"],
+      healthcheck: NEVER_HEALTHY,
+    });
+    await Promise.all([update.then(console.log), fail(), interrupt(h1, steps)]);
+    await untilIdle(server);
+  },
+
+  async "a rollback with the data"(trial: Trial) {
+    const { server, subject } = trial;
+    const said = await subject.update(server.host("h1"), { labels: { good: crypto.randomUUID() } });
+    assert.match(said, /the new version works/);
+    await subject.damage(server.host("h1"));
+    await run(trial, `fleet stack rollback --data --yes ${subject.stack}`);
+  },
+
+  async "a move"(trial: Trial) {
+    await run(trial, `fleet stack move ${trial.subject.stack} h2`, "h2");
+  },
+};
+
+export type Operation = keyof typeof OPERATIONS;

@@ -1,0 +1,9 @@
+import { checkContract } from "./contract/contract.ts";
+import { ALL_LAYOUTS, Subject } from "./contract/subject.ts";
+
+Deno.test("every operation brings back the data of all layouts exactly", (t) =>
+  checkContract(t, "contract", {
+    subjects: [new Subject(ALL_LAYOUTS.filter((layout) => layout !== "many files"))],
+    onlyRestored: [new Subject(["many files"])],
+    steps: { "a stack's restore": ["moving old files out"] },
+  }));
