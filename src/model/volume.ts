@@ -81,6 +81,8 @@ export const VolumePlace = obj({
   Backup: opt(JobResult),
   /** Set if the newest backup of the data's slots is an older state of this data. */
   Saved: opt(bool),
+  /** The generation at the first backup of this data. Needs level 4. */
+  Origin: opt(str),
 });
 export type VolumePlace = Infer<typeof VolumePlace>;
 

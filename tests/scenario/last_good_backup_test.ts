@@ -4,6 +4,7 @@ import { gapProblems } from "../../src/features/volumes/core/gap_problems.ts";
 import { lineagesOf } from "../../src/features/volumes/core/lineage.ts";
 import { planRestores } from "../../src/features/volumes/core/restore_plan.ts";
 import type { DataLoss } from "../../src/model/data_loss.ts";
+import { timeText } from "../../src/model/meta.ts";
 import { SHOP, stackDataWorld } from "./stack_data_world.ts";
 
 const TURN_MS = 3_610_000;
@@ -18,20 +19,23 @@ for (const flaw of ["missing", "other"]) {
   Deno.test(`scheduled backups go on after a reset of ${flaw} data`, async () => {
     using world = await stackDataWorld();
     const volume = () => world.store.get("volume", "shop_db")!;
-    const isAnew = () => lineagesOf(world.store, ["shop_db"], "node3")["shop_db"]!.isAnew;
-    const { Places } = volume();
+    const origin = () => lineagesOf(world.store, ["shop_db"], "node3")["shop_db"]!.origin;
     await world.ask(`${SHOP}/plan-backups`, { Schedule: "@every 1h", Keep: { Last: 1 } });
     await world.clock.advance(TURN_MS);
+    const old = origin();
+    const Users = [{ Slot: "shop_db.1", Stack: "shop", At: timeText(world.clock.now()) }];
+    const Places = [{ NodeID: "node3", Filled: true, Users }];
     const gone = { ...volume().Places[0]!, GoneAt: LOSS.GoodAt, Other: flaw === "other" };
     world.write((tx) =>
       tx.update("volume", { ...volume(), Places: [gone], BackupPlan: { Since: LOSS.GoodAt } })
     );
     await world.ask("/fleet/volumes/shop_db/reset", {});
     if (flaw === "missing") world.write((tx) => tx.update("volume", { ...volume(), Places }));
-    assert.ok(isAnew());
+    const next = origin();
+    assert.ok(next && next !== old);
     await world.clock.advance(TURN_MS);
     assert.deepEqual([world.state().LastBackup!.Problem, world.backups.length], [undefined, 2]);
-    assert.ok(!isAnew());
+    assert.equal(origin(), next, "the backups of the volume alone must see the new start too");
   });
 }
 

@@ -17,7 +17,7 @@ const ACCIDENTS: Record<string, Content> = {
   "emptied": EMPTY,
   "mostly emptied": { ...FULL, files: 30 },
   "initialised again": { ...FULL, ...born(2) },
-  "reset": { ...FULL, ...born(2), generation: "b", isAnew: true },
+  "reset": { ...FULL, ...born(2), generation: "b", origin: "b" },
 };
 
 function repository(stack: string | undefined, keep: KeepRules) {
@@ -61,7 +61,7 @@ for (const [kind, stack] of [["volume", undefined], ["stack", "shop"]] as const)
       await save({ db: FULL });
       const good = await save({ db: FULL });
       await save({ db: bad });
-      for (let day = 0; day < 30; day++) await save({ db: { ...bad, isAnew: false } });
+      for (let day = 0; day < 30; day++) await save({ db: bad });
       const all = await list();
       assert.equal(all.length, 4);
       assert.deepEqual([all[3]!.ID, lossNote(all[3]!)], [good, "last good of db"]);

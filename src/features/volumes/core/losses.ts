@@ -18,9 +18,11 @@ function hasShrunk(old: Content, now: Content): boolean {
     (!!old.bytes && now.bytes === 0);
 }
 
+const isAnew = (old: Content, now: Content): boolean => !!now.origin && now.origin !== old.origin;
+
 function isReplaced(old: Content, now: Content): boolean {
   if (old.firstBirth && old.firstBirth === now.firstBirth) return false;
-  if (now.isAnew) return true;
+  if (isAnew(old, now)) return true;
   if (old.generation !== now.generation) return false;
   if (old.birth && now.birth && old.birth !== now.birth) return true;
   // No entry has survived. A program that replaces its few files by renames looks the same.
@@ -69,7 +71,7 @@ function histories(saved: readonly SavedData[]): SavedData[][] {
     const open = found.filter((history) => kin(history) === "unknown");
     const own = found.find((history) => kin(history) === "same") ??
       open.find((history) => history.at(-1)!.node === next.node) ??
-      open.find(() => found.length === 1 && next.content.isAnew && next.slots.some(isReplica));
+      open.find(() => found.length === 1 && next.content.origin && next.slots.some(isReplica));
     if (own) own.push(next);
     else found.push([next]);
   }
@@ -92,7 +94,7 @@ function lossesOfOne(history: readonly SavedData[]): Loss[] {
     const repeats = (other: typeof loss) =>
       other !== loss && other.kind === kind && other.bad.generation === bad.generation &&
       (kind !== "shrunk" || (other.index < index && !hasShrunk(other.good.content, good.content)));
-    const isUsual = !bad.isAnew && all.some(repeats);
+    const isUsual = !isAnew(good.content, bad) && all.some(repeats);
     return { kind, good, lacking: end < 0 ? later : later.slice(0, end), isUsual };
   });
 }
@@ -100,7 +102,7 @@ function lossesOfOne(history: readonly SavedData[]): Loss[] {
 /** Whether the data was restored or has grown back. A new database is as large as a small old one. */
 function isMadeUp(good: Content, bad: Content, now: Content): boolean {
   if (now.bytes === 0 || hasShrunk(good, now)) return false;
-  const isRestored = now.generation !== bad.generation && !now.isAnew;
+  const isRestored = now.generation !== bad.generation && !isAnew(bad, now);
   return isRestored || !isReplaced(good, bad) || hasShrunk(now, good.bytes ? good : bad);
 }
 

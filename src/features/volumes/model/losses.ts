@@ -1,6 +1,6 @@
 /** What a snapshot records about its data, and the words for a loss between two snapshots. */
 import type { DataLoss } from "../../../model/data_loss.ts";
-import { bool, obj, opt, str, uint } from "../../../model/json.ts";
+import { obj, opt, str, uint } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
 import { timeMs, timeText } from "../../../model/meta.ts";
 import { dataTitle } from "../../../model/task_data.ts";
@@ -12,8 +12,8 @@ export const LOSS_LEVEL = 4;
 export const Lineage = obj({
   /** It changes with every move and restore, which give all files new births. */
   generation: opt(str),
-  /** Set if the data does not descend from the data of the last backup. */
-  isAnew: opt(bool),
+  /** It changes when other data takes the place of the data, and outlasts moves and restores. */
+  origin: opt(str),
 });
 export type Lineage = Infer<typeof Lineage>;
 

@@ -9,6 +9,9 @@ import type { JobResult } from "../../../../model/volume_backup.ts";
 import { isFilledBy, withoutAwaited } from "../../../../core/data/awaited.ts";
 import { goodBackup } from "../../../../core/data/backup_state.ts";
 import { nodesInUse } from "../backups.ts";
+import { managerBelow } from "../../../../model/levels.ts";
+import { LOSS_LEVEL } from "../../model/losses.ts";
+import { lineageOf } from "../lineage.ts";
 import { reasonField } from "../job_reasons.ts";
 import { homeOf, placeOn, slotsAtHome, timeOfUse } from "../../../../core/data/home.ts";
 import { nameOfNode } from "../../../../core/data/reasons.ts";
@@ -104,9 +107,11 @@ export function withBackupResult(view: View, before: Volume, result: JobResult):
     return { ...volume, LastBackup: result, ...(good ? { GoodBackup: good } : {}) };
   }
   const { AnewAt: __, ...place } = placeOn(volume, result.NodeID)!;
+  const Origin = !managerBelow(view, "volumes", LOSS_LEVEL) &&
+    lineageOf(before, result.NodeID).origin;
   const slots = [...volume.SavedSlots ?? [], ...savedSlotsOn(view, volume, result.NodeID)];
   return {
-    ...withPlace(volume, { ...place, Saved: true }),
+    ...withPlace(volume, { ...place, ...(Origin && { Origin }), Saved: true }),
     LastBackup: result,
     BackupOf: result.NodeID,
     SavedSlots: [...new Set(slots)].slice(-MAX_SAVED_SLOTS),
@@ -159,10 +164,11 @@ export function withRestoreResult(
       ? withoutPlace(volume, id)
       : withoutNote(withoutOrigin(volume, id), id);
   }
-  const { Path } = placeOn(before, NodeID) ?? {};
+  const { Path, Origin } = placeOn(before, NodeID) ?? {};
   const place = {
     NodeID,
     ...(Path && { Path }),
+    ...(Origin && { Origin }),
     UsedAt: At,
     Saved: true,
     ...(Users.length > 0 ? { Users } : {}),
