@@ -37,7 +37,7 @@ Deno.test("the way back to Docker Compose", async (t) => {
       assert.equal((await h2.exec(["sh", "-c", PRUNE])).code, 0);
 
       // Compose alone starts an empty app, and eject does not mistake it for the stack.
-      await sh("mkdir -m 777 files; docker compose up -d");
+      await sh("docker compose up -d");
       assert.match((await attempt("fleet eject -y")).stderr, /does not have the stack's volume/);
       await sh("docker compose down");
       assert.match(await sh("fleet eject -y"), /what h1 has in volume first_wal is set aside/);
@@ -79,8 +79,8 @@ Deno.test("the way back to Docker Compose", async (t) => {
       await sh("echo seed >files/seed; fleet up");
       await write("fleet");
       await h2.exec(["sh", "-c", "head -c 400M /dev/zero >/var/lib/fleet-stacks/far/files/big"]);
-      await h1.exec(["sh", "-c", "head -c 500M /dev/zero >/var/lib/fleet-stacks/full"]);
-      await isRefused(/this node has only 0.\d GB free/);
+      await h1.exec(["sh", "-c", "head -c 700M /dev/zero >/var/lib/fleet-stacks/full"]);
+      await isRefused(/far\/files.* needs .* on this node: make room on it/);
       await h1.exec(["rm", "/var/lib/fleet-stacks/full"]);
       await h2.exec(["rm", "/var/lib/fleet-stacks/far/files/big"]);
       assert.match((await attempt("fleet eject")).stderr, /add --yes/);
