@@ -47,7 +47,7 @@ export async function placeCheckpoints(
     const choices = placesOutside(own, some[0]!.folder, paths).sort((a, b) =>
       distance(a) - distance(b)
     );
-    const clones = await canClone(some, choices[0]!);
+    const clones = await canClone(some, choices[0]!, signal);
     const bytes = clones ? 0 : await totalSize(some.map(({ folder }) => folder), signal);
     const rooms = [];
     for (const place of choices) {
@@ -103,9 +103,13 @@ async function totalSize(paths: readonly string[], signal: AbortSignal): Promise
 }
 
 /** Btrfs clones no file with `+C` into a folder without it. */
-async function canClone(data: readonly LocalVolume[], place: string): Promise<boolean> {
+async function canClone(
+  data: readonly LocalVolume[],
+  place: string,
+  signal: AbortSignal,
+): Promise<boolean> {
   const targets = data.map(({ name, folder }) => ({ name, path: folder, from: folder }));
-  for (const { path } of await areasOf({ targets, keptLinks: [] })) {
+  for (const { path } of await areasOf({ targets, keptLinks: [] }, signal)) {
     using folder = OpenFolder.at(nearestFolder(path));
     if (folder.isNoCow || diskOf(path) !== diskOf(place)) return false;
   }

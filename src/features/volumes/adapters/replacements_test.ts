@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { needing } from "../../../../tests/support/needs.ts";
 import { replacingNode } from "../../../../tests/support/replacing_node.ts";
 import { addOddities, damageOddities } from "../../../../tests/support/tree_print.ts";
+import { keptNote, roomPlan } from "../model/kept_words.ts";
 import type { PartResult } from "../model/replacement.ts";
 import { writeNote } from "./own_folder.ts";
 import { OpenFolder } from "./replace/open_folder.ts";
@@ -72,6 +73,26 @@ for (const source of SOURCES) {
     assert.equal(await node.print("data", "fast"), saved);
   });
 
+  test(`a ${source} leaves and names a disk that it lacks, and what is read-only`, async () => {
+    await using node = await replacingNode(
+      `mkdir -p data/films/new data/db; mount -t tmpfs none data/db
+      for f in a locked z db/f; do echo saved >data/$f; done`,
+    );
+    const request = await node[source]("data");
+    await node.sh(`mount -t tmpfs none data/films; cd data
+      for f in a locked z db/f films/f; do echo newer >$f; done
+      mount -o remount,ro db; chattr +i locked`);
+    const { Warnings } = roomPlan(await node.step("plan", request));
+    const { Note } = keptNote(await node.step("replace", request));
+    assert.equal(
+      await node.sh("cd data; echo $(cat a z locked db/f films/f)"),
+      "saved saved newer newer newer\n",
+    );
+    for (const text of [Warnings.join(), Note!]) {
+      assert.match(text, /locked, which is read-only.*films, of which no file.*db, which is read/);
+    }
+  });
+
   test(`on a disk that is 60 % full, a ${source} needs room only for what differs`, async () => {
     await using node = await replacingNode(`mount -o remount,size=64m ../engine; mkdir library db
       ${addOddities("library")}; ${
@@ -140,6 +161,13 @@ test("lost folders come back with the owners and modes of their parents, and sta
   }
   await node.step("replace", request);
   assert.equal(await owners(), saved);
+});
+
+test("an immutable folder is refused before anything changes", async () => {
+  await using node = await replacingNode("mkdir data; echo saved >data/f");
+  const request = await node.repository("data");
+  await node.sh("chattr +i data");
+  await assert.rejects(node.step("plan", request), /data is immutable: mount the disk/);
 });
 
 test("a link and a mount that were added after the backup stay", async () => {

@@ -1,7 +1,7 @@
 /** What people are told about the old data, before and after it is replaced. */
 import { FleetError } from "../../../base/errors.ts";
 import { dataTitle } from "../../../model/task_data.ts";
-import type { PartResult } from "./replacement.ts";
+import type { PartResult, Spared } from "./replacement.ts";
 import { roomText } from "./replacement.ts";
 
 export interface RoomPlan {
@@ -24,6 +24,16 @@ function about(
   );
 }
 
+const SPARED: Readonly<Record<Spared["why"], (path: string) => string>> = {
+  "read-only": (path) => `${path}, which is read-only,`,
+  unsaved: (path) => `the disk at ${path}, of which no file was saved,`,
+};
+
+const aboutSpared = (results: readonly PartResult[], ending: string): string[] =>
+  results.flatMap(({ spared = [] }) => spared).map(({ path, why }) =>
+    `${SPARED[why](path)} ${ending}`
+  );
+
 export function roomPlan(results: readonly PartResult[]): RoomPlan {
   const Overwrites = about(
     results,
@@ -43,6 +53,7 @@ export function roomPlan(results: readonly PartResult[]): RoomPlan {
         "left",
         (titles) => `nothing was saved of ${titles}, which will not be restored`,
       ),
+      ...aboutSpared(results, "will not be restored"),
     ],
     ...(Overwrites && { Overwrites }),
   };
@@ -52,6 +63,7 @@ export function roomPlan(results: readonly PartResult[]): RoomPlan {
 export function keptNote(results: readonly PartResult[]): { readonly Note?: string } {
   const unusual = [
     ...about(results, "left", (titles) => `nothing was saved of ${titles}, which was not restored`),
+    ...aboutSpared(results, "was not restored"),
     ...about(
       results,
       "nothing",

@@ -37,6 +37,10 @@ export type ReplaceRequest = Infer<typeof ReplaceRequest>;
 export const Kept = oneOf(["whole", "changes", "nothing"]);
 export type Kept = Infer<typeof Kept>;
 
+/** A place inside the data that stays as it is. `unsaved` is a disk of which the source has no file. */
+export const Spared = obj({ path: str, why: oneOf(["read-only", "unsaved"]) });
+export type Spared = Infer<typeof Spared>;
+
 export const PartResult = obj({
   name: str,
   /** 0 for a part inside another. */
@@ -46,6 +50,7 @@ export const PartResult = obj({
   room: opt(obj({ needed: uint, free: uint })),
   /** Set if the source lacks the part, so that it stays as it is. */
   isLeft: opt(bool),
+  spared: opt(list(Spared)),
 });
 export type PartResult = Infer<typeof PartResult>;
 

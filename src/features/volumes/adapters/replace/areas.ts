@@ -1,13 +1,18 @@
 /** Divides data into areas. An area is a tree within one zone, so renames can replace its files. */
+import { basename, dirname } from "node:path";
 import { FleetError } from "../../../../base/errors.ts";
 import { exists, LOST_AND_FOUND } from "../folders.ts";
 import { mountOf, mountsInside, readMounts } from "../mounts.ts";
 import { foldersOf } from "./entries.ts";
 import { OpenFolder } from "./open_folder.ts";
 import { isDirectory, isMountPoint, nearestFolder, zoneOf } from "./places.ts";
-import { below, textPath } from "../reading/byte_paths.ts";
+import { below, bytePath, textPath } from "../reading/byte_paths.ts";
+import { find, IS_WORK } from "../reading/walk.ts";
 import type { Targets } from "./targets.ts";
 import { pacer } from "./pacer.ts";
+
+/** Each read-only entry is an argument of the programs that list the data. */
+const MAX_READ_ONLY = 1_000;
 
 export interface Area {
   /** The volume or folder that it belongs to. */
@@ -20,6 +25,8 @@ export interface Area {
   readonly zone: string;
   /** The paths below it that its replacement leaves alone, such as other areas. */
   readonly holes: readonly string[];
+  /** Set for a read-only mount or snapshot, and for an entry with the attribute `+i`. It stays. */
+  readonly isReadOnly: boolean;
 }
 
 /** @throws FleetError invalid if no rename can replace the data at this path */
@@ -32,19 +39,46 @@ export function checkReplaceable(path: string): void {
   if (file) {
     throw new FleetError("invalid", `${path} cannot be replaced: unmount the file ${file} first`);
   }
-  if (isReadOnly(path)) {
+  const nearest = exists(path) ? path : nearestFolder(path);
+  const lock = lockOf(nearest);
+  if (lock === "disk") {
     throw new FleetError("invalid", `${path} is on a read-only disk: mount it writable`);
+  }
+  if (lock === "attribute") {
+    throw new FleetError(
+      "invalid",
+      `${nearest} is immutable: mount the disk that belongs there, or run chattr -i on it`,
+    );
   }
 }
 
-function isReadOnly(path: string): boolean {
-  using folder = OpenFolder.at(nearestFolder(path));
-  return folder.isReadOnly;
+function lockOf(path: string): ReturnType<OpenFolder["lockOf"]> {
+  const isFile = exists(path) && Deno.lstatSync(path).isFile;
+  using folder = OpenFolder.at(isFile ? dirname(path) : nearestFolder(path));
+  return folder.lockOf(isFile ? bytePath(basename(path)) : ".");
 }
 
-/** Inner areas come first. Read-only ones, such as snapshots, are only holes. */
+/** The outermost entries below a path that no rename can move. @throws FleetError invalid */
+async function readOnlyBelow(top: string, signal: AbortSignal): Promise<string[]> {
+  const found: string[] = [];
+  const expression = [...IS_WORK, "-prune", "-o", "-type", "f,d", "!", "-writable", "-prune"];
+  await find([bytePath(top)], [...expression, "-printf", "/%P\\0"], signal, (line) => {
+    const inner = textPath(line);
+    if (found.length > MAX_READ_ONLY || inner === "/" || !exists(top + inner)) return;
+    // A share can deny root the right to write, and still let it rename.
+    if (lockOf(top + inner)) found.push(inner);
+  });
+  if (found.length <= MAX_READ_ONLY) return found;
+  throw new FleetError(
+    "invalid",
+    `${top} has more than ${MAX_READ_ONLY} read-only mounts or immutable files: unmount them, or run chattr -R -i on it`,
+  );
+}
+
+/** Inner areas come first. */
 export async function areasOf(
   { targets, keptLinks }: Pick<Targets, "targets" | "keptLinks">,
+  signal: AbortSignal,
 ): Promise<Area[]> {
   const byPath = new Map<string, Omit<Area, "holes">>();
   for (
@@ -54,7 +88,8 @@ export async function areasOf(
   ) {
     checkReplaceable(top);
     const trees = Object.entries({ "": tree, ...pieces }).sort(([a], [b]) => b.length - a.length);
-    for (const inner of [...trees.map(([inner]) => inner), ...await zonesBelow(top)]) {
+    const parts = [...await zonesBelow(top), ...await readOnlyBelow(top, signal)];
+    for (const inner of [...trees.map(([inner]) => inner), ...parts]) {
       const [start, piece] = trees.find(([start]) => below(start, inner) !== undefined)!;
       const path = top + inner;
       byPath.set(path, {
@@ -63,13 +98,14 @@ export async function areasOf(
         path,
         from: piece + below(start, inner),
         zone: zoneOf(path),
+        isReadOnly: lockOf(path) !== undefined,
       });
     }
   }
   const all = [...byPath.values()].sort((a, b) =>
     b.path.length - a.path.length || (a.path < b.path ? -1 : 1)
   );
-  return all.filter(({ path }) => !isReadOnly(path)).map((area) => {
+  return all.map((area) => {
     const holes = [
       ...all.flatMap(({ path, from }) => [below(area.path, path), below(area.from, from)]),
       ...keptLinks.map((link) => below(area.path, link)),

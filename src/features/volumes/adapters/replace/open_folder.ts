@@ -149,8 +149,10 @@ export class OpenFolder {
     this.#check(libc.unlinkat(this.#fd, cText(name), AT_REMOVEDIR), name, allowed);
   }
 
-  get isReadOnly(): boolean {
-    return libc.faccessat(this.#fd, cText("."), W_OK, 0) < 0 && errno[0] === EROFS;
+  /** Why not even root can change the entry: its disk is read-only, or it has the attribute `+i`. */
+  lockOf(name: string): "disk" | "attribute" | undefined {
+    if (libc.faccessat(this.#fd, cText(name), W_OK, 0) >= 0) return undefined;
+    return errno[0] === EROFS ? "disk" : errno[0] === EPERM ? "attribute" : undefined;
   }
 
   /** Whether the folder has Btrfs's attribute `+C`, which files get only when they are created. */

@@ -5,7 +5,8 @@ import { dataTitle } from "../../../../model/task_data.ts";
 import { chooseKept } from "../../core/room.ts";
 import type { Need } from "../../core/room.ts";
 import { roomText } from "../../model/replacement.ts";
-import type { Kept, PartResult } from "../../model/replacement.ts";
+import type { Kept, PartResult, Spared } from "../../model/replacement.ts";
+import { isEmpty } from "../folders.ts";
 import { mountsInside, readMounts } from "../mounts.ts";
 import type { Area } from "./areas.ts";
 import { listTree } from "./entries.ts";
@@ -20,6 +21,9 @@ import type { Targets } from "./targets.ts";
 import { compare } from "./unchanged.ts";
 import type { Comparison } from "./unchanged.ts";
 
+/** A result names this many of the places that stay as they are. */
+const MAX_SPARED = 20;
+
 export interface AreaPlan extends Pick<PartResult, "kept" | "room"> {
   readonly area: Area;
   readonly disk: string;
@@ -31,6 +35,13 @@ export interface AreaPlan extends Pick<PartResult, "kept" | "room"> {
   readonly overhead: number;
   readonly selection: Selection;
   readonly stamps?: HashSet | undefined;
+}
+
+export interface Plan {
+  /** In the order of the areas. */
+  readonly plans: readonly AreaPlan[];
+  /** The areas that stay as they are, although they may differ from the source. */
+  readonly spared: readonly (Spared & Pick<Area, "name">)[];
 }
 
 interface Planning {
@@ -45,16 +56,37 @@ const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a +
 const roomFor = ({ isMoved, overhead }: AreaPlan, { bytes }: Selection): number =>
   overhead + (isMoved ? 0 : bytes);
 
-/** The plans are in the order of the areas. @throws FleetError invalid if the new data does not fit */
-export async function planAreas(areas: readonly Area[], planning: Planning): Promise<AreaPlan[]> {
+async function hasFiles({ from }: Area, { source, signal }: Planning): Promise<boolean> {
+  let found = false;
+  await source.list(from, ({ type }) => found ||= type !== "folder", signal);
+  return found;
+}
+
+/** Separates the areas to replace from those that stay. */
+async function spare(all: readonly Area[], planning: Planning) {
+  const [areas, spared]: [Area[], Plan["spared"][number][]] = [[], []];
+  for (const area of all) {
+    const { name, inner, path, isReadOnly } = area;
+    if (isReadOnly) {
+      if (await hasFiles(area, planning)) spared.push({ name, path, why: "read-only" });
+    } else if (inner && isMountPoint(path) && !isEmpty(path) && !await hasFiles(area, planning)) {
+      // A disk that was not mounted looks the same as an empty one, so its files may be other data.
+      spared.push({ name, path, why: "unsaved" });
+    } else areas.push(area);
+  }
+  return { areas, spared };
+}
+
+/** @throws FleetError invalid if the new data does not fit */
+export async function planAreas(all: readonly Area[], planning: Planning): Promise<Plan> {
   const { source, signal } = planning;
+  const { areas, spared } = await spare(all, planning);
   const plans: AreaPlan[] = [];
   for (const [disk, some] of Map.groupBy(areas, ({ path }) => diskOf(path))) {
     const [whole, counted]: [AreaPlan[], Set<string>] = [[], new Set()];
     for (const area of some) {
       const selection = await select(area, source, { counted, signal });
       if (isAbsent(selection) && area.inner === "") throw source.lacks(area.name);
-      // The disk was mounted there after the data was saved, so its files are not this data.
       if (isAbsent(selection) && isMountPoint(area.path)) continue;
       let overhead = 0;
       const listing = { holes: area.holes, onlyFolders: true, isLive: true, signal };
@@ -72,7 +104,7 @@ export async function planAreas(areas: readonly Area[], planning: Planning): Pro
     }
     if (whole.length > 0) plans.push(...await fitted(whole, planning));
   }
-  return areas.flatMap((area) => plans.filter((plan) => plan.area === area));
+  return { plans: areas.flatMap((area) => plans.filter((plan) => plan.area === area)), spared };
 }
 
 const canMove = ({ inner, from, zone }: Area): boolean =>
@@ -165,7 +197,7 @@ const LEAST_FIRST: readonly Kept[] = ["nothing", "changes", "whole"];
 export function resultsOf(
   names: readonly string[],
   { inside }: Targets,
-  plans: readonly AreaPlan[],
+  { plans, spared: allSpared }: Plan,
 ): PartResult[] {
   return names.map((name) => {
     const isInside = Object.hasOwn(inside, name);
@@ -173,6 +205,11 @@ export function resultsOf(
     const [least] = LEAST_FIRST.flatMap((kept) => own.filter((plan) => plan.kept === kept));
     if (!least) return { name, bytes: 0, kept: "whole", isLeft: true };
     const bytes = isInside ? 0 : sum(own.map(({ bytes }) => bytes));
-    return { name, bytes, kept: least.kept, ...(least.room && { room: least.room }) };
+    const spared = allSpared.filter((one) => one.name === name).slice(0, MAX_SPARED)
+      .map(({ path, why }) => ({ path, why }));
+    return {
+      ...{ name, bytes, kept: least.kept, ...(least.room && { room: least.room }) },
+      ...(spared.length > 0 && { spared }),
+    };
   });
 }

@@ -12,6 +12,7 @@ import type { Area } from "./areas.ts";
 import type { Receipt } from "./journal.ts";
 import { makeParents, realPath } from "./places.ts";
 import { planAreas, resultsOf, titlesOf } from "./plan.ts";
+import type { Plan } from "./plan.ts";
 import type { Source } from "./source.ts";
 import { Staging } from "./staging.ts";
 import { moveOut } from "./swap_entries.ts";
@@ -51,6 +52,7 @@ interface Layout extends Targets {
 
 interface Begun extends Pick<Replacement, "at" | "names"> {
   readonly layout: Layout;
+  readonly plan: Plan;
   readonly staging: Staging;
   /** Infinite while a step runs. */
   idleSinceMs: number;
@@ -102,7 +104,7 @@ export class Replacer {
     if (step !== "stage") await this.#checkUnused(names, signal);
     const begun = await this.#begin(own, job, signal);
     // An earlier attempt may have deleted the old files, and so made room.
-    const results = resultsOf(names, begun.layout, begun.staging.plans)
+    const results = resultsOf(names, begun.layout, begun.plan)
       .map((result, i) => outcomes[i]?.result.kept === "nothing" ? outcomes[i].result : result);
     let continues = false;
     try {
@@ -144,8 +146,8 @@ export class Replacer {
       return known;
     }
     await this.#end((each) => each.idleSinceMs !== Infinity && shareData(each.names, names));
-    const plans = await planAreas(layout.areas, { source, reads: true, mayOverwrite, signal });
-    const lost = plans.find(({ kept }) => kept === "nothing");
+    const plan = await planAreas(layout.areas, { source, reads: true, mayOverwrite, signal });
+    const lost = plan.plans.find(({ kept }) => kept === "nothing");
     if (lost && !mayOverwrite) {
       throw new FleetError(
         "invalid",
@@ -154,15 +156,15 @@ export class Replacer {
         }: make room on it, or restore with --overwrite`,
       );
     }
-    const staging = new Staging(this.swaps.open(own), plans, source);
-    const begun = { at, names, layout, staging, idleSinceMs: Infinity };
+    const staging = new Staging(this.swaps.open(own), plan.plans, source);
+    const begun = { at, names, layout, plan, staging, idleSinceMs: Infinity };
     this.#begun.add(begun);
     return begun;
   }
 
   async #layout(names: readonly string[], source: Source, signal: AbortSignal): Promise<Layout> {
     const targets = await findTargets(names, source, (name) => this.pathOf(name, signal));
-    return { ...targets, areas: await areasOf(targets) };
+    return { ...targets, areas: await areasOf(targets, signal) };
   }
 
   /** Where the data is or will be, without links. */

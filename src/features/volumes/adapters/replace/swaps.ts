@@ -173,8 +173,9 @@ export class Swaps {
     this.checkWhole([name]);
     const [record, top] = [this.open(own), realPath(path)];
     try {
-      const areas = await areasOf({ targets: [{ name, path: top, from: top }], keptLinks: [] });
-      const exchanges = areas.map((area) => ({
+      const targets = [{ name, path: top, from: top }];
+      const areas = await areasOf({ targets, keptLinks: [] }, signal);
+      const exchanges = areas.filter(({ isReadOnly }) => !isReadOnly).map((area) => ({
         area,
         work: addWork(record, newWorkPath(placeFor(own, area.path, [top]))),
       }));
