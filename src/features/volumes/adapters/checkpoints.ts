@@ -37,7 +37,7 @@ import {
   roomAt,
 } from "./replace/places.ts";
 import { below } from "./reading/byte_paths.ts";
-import { earlierResult } from "./replace/replacer.ts";
+import { earlierResult } from "./replace/outcomes.ts";
 import { treeSource } from "./replace/tree_source.ts";
 import { DISK_FULL } from "./space.ts";
 

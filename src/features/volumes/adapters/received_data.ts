@@ -30,7 +30,8 @@ import { checkSpace, failTransfer } from "./space.ts";
 import { checkReplaceable } from "./replace/areas.ts";
 import { makeWorkFolder, newWorkPath, placeFor } from "./replace/places.ts";
 import { below, bytePath } from "./reading/byte_paths.ts";
-import { earlierResult, Replacer } from "./replace/replacer.ts";
+import { checkOutcomes, earlierResult } from "./replace/outcomes.ts";
+import { Replacer } from "./replace/replacer.ts";
 import type { Replacement } from "./replace/replacer.ts";
 import type { Origin, Source } from "./replace/source.ts";
 import { Swaps } from "./replace/swaps.ts";
@@ -450,6 +451,13 @@ export class ReceivedData {
   /** Finishes the renames that a kill or a power cut has interrupted. */
   async recover(signal: AbortSignal): Promise<void> {
     await this.#own(signal);
+  }
+
+  /** @throws FleetError unavailable while some of the data is half replaced */
+  async checkWhole(names: readonly string[], signal: AbortSignal): Promise<void> {
+    const own = await this.#own(signal);
+    this.replacer.swaps.checkWhole(names);
+    checkOutcomes(own, names);
   }
 
   async #own(signal: AbortSignal): Promise<string> {

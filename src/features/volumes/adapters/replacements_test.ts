@@ -211,6 +211,69 @@ test("the next agent finishes a swap that was interrupted at any rename, and no 
   }
 });
 
+/** Lets the method of `OpenFolder` run so many times, and then fails it. */
+async function cutShort(name: "move" | "removeFile", times: number, work: () => Promise<unknown>) {
+  const real = OpenFolder.prototype[name];
+  const cut = function (this: OpenFolder, ...args: unknown[]) {
+    if (times-- <= 0) throw new Error("power cut");
+    return Reflect.apply(real, this, args);
+  };
+  Object.assign(OpenFolder.prototype, { [name]: cut });
+  await assert.rejects(work, /power cut/)
+    .finally(() => Object.assign(OpenFolder.prototype, { [name]: real }));
+}
+
+test("a new restore takes the place of a swap whose disk is lost, and no task starts between", async () => {
+  await using node = await replacingNode(`mkdir -p data/child; mount -t tmpfs none data/child
+    for f in a b child/a child/b; do echo saved >data/$f; done`);
+  const [saved, first] = [await node.sh("cat data/a data/child/b"), await node.repository("data")];
+  const check = () => node.volumes().received.checkWhole([`${node.disk}/data`], signal);
+  await node.sh("echo newer >data/a");
+  await cutShort("move", 1, () => node.step("replace", first));
+  await node.sh("umount data/child; mount -t tmpfs none data/child");
+  node.restart();
+  await assert.rejects(node.step("replace", first), /child is missing: mount its disk/);
+  const second = { ...first, at: new Date().toISOString() };
+  await node.step("plan", second);
+  await assert.rejects(check(), /child is missing/);
+  await node.step("stage", second);
+  await assert.rejects(check(), /half replaced/);
+  await node.step("replace", second);
+  await check();
+  assert.equal(await node.sh("cat data/a data/child/b"), saved);
+  const { pieces } = node.aside().find(({ id }) => id.endsWith(first.at))!;
+  assert.equal(await node.sh(`cat '${pieces![""]}/a'`), "newer\n");
+});
+
+test("no task starts on data whose old files are deleted in part", async () => {
+  await using node = await replacingNode(`mkdir db; ${random(6, "db/a")}; ${random(6, "db/b")}`);
+  const request = { ...await node.repository("db"), mayOverwrite: true };
+  const check = () => node.volumes().received.checkWhole([`${node.disk}/db`], signal);
+  await node.sh(`${random(6, "db/a")}; ${random(6, "db/b")}`);
+  await cutShort("removeFile", 1, () => node.step("replace", request));
+  node.restart();
+  await assert.rejects(check(), /db is half replaced: restore it/);
+  await node.step("replace", request);
+  await check();
+});
+
+test("the copy that 0.3.0 has staged gives its room back", async () => {
+  await using node = await replacingNode(`mkdir data; ${random(8, "data/a")}`);
+  const request = await node.repository("data");
+  await node.sh(`${random(8, "data/a")}
+    mkdir .data.fleet-new-incoming; ${random(7, ".data.fleet-new-incoming/a")}`);
+  assert.deepEqual(keptOf(await node.step("replace", request)), ["whole"]);
+});
+
+test("a swap of 0.3.0 that cannot finish keeps tasks and restores from its data", async () => {
+  await using node = await replacingNode("mkdir data; echo rows >data/f");
+  const [path, request] = [`${node.disk}/data`, await node.repository("data")];
+  const [staged, parked] = [`${path}/.fleet-new`, `${path}/.fleet-old`];
+  writeNote(`${node.own}/swaps/a`, { path, staged, parked, isMountPoint: true });
+  await assert.rejects(node.volumes().received.checkWhole([path], signal), /mount its disk/);
+  await assert.rejects(node.step("stage", request), /mount its disk/);
+});
+
 for (const isCleared of [false, true]) {
   test(`a swap of 0.3.0 in a mount point is finished ${isCleared ? "after" : "before"} the old entries are out`, async () => {
     await using node = await replacingNode(`mkdir data; mount -t tmpfs none data; cd data

@@ -37,8 +37,7 @@ export function openDataGuard(engine: EngineApi, volumes: NodeVolumes, logger: L
       },
     },
     async look(names, signal) {
-      await volumes.received.recover(limited(signal));
-      volumes.received.replacer.swaps.checkWhole(names);
+      await volumes.received.checkWhole(names, limited(signal));
       return await volumes.data.describe(names, limited(signal), true);
     },
     onNetwork,

@@ -24,6 +24,8 @@ export interface Swap extends Pick<Area, "path" | "holes"> {
   /** The area's folders before and after the swap. */
   readonly before: Folders;
   readonly after: Folders;
+  /** Set when a later job has given the swap up. */
+  readonly isDropped?: boolean;
 }
 
 /** A note that is written once the new data is on the disk. */
@@ -33,6 +35,8 @@ export interface Receipt {
 }
 
 export interface Journal {
+  /** The job's start. The old data is set aside as `NAME@at`. */
+  readonly at: string;
   readonly names: readonly string[];
   readonly swaps: readonly Swap[];
   /** The links to make, each with its target. */
@@ -85,25 +89,39 @@ export async function writeJournal(
   writeNote(`${record}/journal`, journal);
 }
 
-async function flushAll({ swaps }: Journal): Promise<void> {
-  for (const work of new Set(swaps.map(({ work }) => work))) await flush(work);
+const swapsOf = ({ swaps }: Journal): Swap[] => swaps.filter(({ isDropped }) => !isDropped);
+
+async function flushAll(journal: Journal): Promise<void> {
+  for (const work of new Set(swapsOf(journal).map(({ work }) => work))) await flush(work);
+}
+
+/** Whether the swap's disk is not mounted, or its work folder is gone for good. */
+export const isLost = ({ work }: Swap): boolean => !exists(work);
+
+/** Makes the journal end without its lost swaps, and with other receipts. */
+export function dropLostSwaps(record: string, receipts: readonly Receipt[]): void {
+  const journal = readJournal(record);
+  const swaps = journal.swaps.map((swap) => ({ ...swap, isDropped: isLost(swap) }));
+  writeNote(`${record}/journal`, { ...journal, swaps, links: {}, receipts });
 }
 
 /** @throws FleetError unavailable; the journal then stays for the next attempt */
 export async function runJournal(record: string, journal: Journal): Promise<void> {
-  const { swaps, links, receipts } = journal;
-  const absent = swaps.find(({ work }) => !exists(work));
+  const { links, receipts } = journal;
+  const swaps = swapsOf(journal);
+  const absent = swaps.find(isLost);
   if (absent) {
     throw new FleetError(
       "unavailable",
-      `the new data of ${absent.path} is missing: mount its disk`,
+      `the new data of ${absent.path} is missing: mount its disk, or begin a new restore`,
     );
   }
+  const numbered = swaps.map((swap) => [journal.swaps.indexOf(swap), swap] as const);
   if (!exists(`${record}/cleared`)) {
     for (const { taken, staged } of swaps) {
       if (taken && !exists(staged!)) await rename(taken, staged!);
     }
-    for (const [i, swap] of swaps.entries()) {
+    for (const [i, swap] of numbered) {
       const file = `${record}/staying-${i}`;
       const old = swap.aside === undefined
         ? undefined
@@ -113,7 +131,7 @@ export async function runJournal(record: string, journal: Journal): Promise<void
     await flushAll(journal);
     writeNote(`${record}/cleared`, true);
   }
-  for (const [i, swap] of swaps.entries()) {
+  for (const [i, swap] of numbered) {
     await moveIn(swap, swap.staged, swap.after);
     if (swap.aside === undefined || !exists(`${swap.work}/old-${i}`)) continue;
     makeWorkFolder(dirname(swap.aside));
@@ -144,8 +162,8 @@ function ensureLink(link: string, target: string): void {
 }
 
 /** Work folders inside an area have changed its time. */
-export function resetTimes({ swaps }: Journal): void {
-  for (const { path, after: { "": facts } } of swaps) {
+export function resetTimes(journal: Journal): void {
+  for (const { path, after: { "": facts } } of swapsOf(journal)) {
     if (!facts) continue;
     using folder = OpenFolder.at(path);
     folder.setFacts(facts);

@@ -1,7 +1,7 @@
-/** Finishes the swaps that an agent of 0.3.0 or older has begun. */
-import { dirname } from "node:path";
+/** Finishes the swaps that an agent of 0.3.0 or older has begun, and deletes its staged copies. */
+import { basename, dirname } from "node:path";
 import { FleetError } from "../../../../base/errors.ts";
-import { exists, flush, LOST_AND_FOUND, removeTree } from "../folders.ts";
+import { exists, flush, LOST_AND_FOUND, namesIn, removeTree } from "../folders.ts";
 import { readNote, writeNote } from "../own_folder.ts";
 import { foldersOf } from "./entries.ts";
 import { HashSet } from "./hash_set.ts";
@@ -16,6 +16,22 @@ interface OldJournal {
   readonly receipt?: Receipt;
   readonly isMountPoint: boolean;
   readonly isCleared?: boolean;
+}
+
+/** The folder of a journal, and the name of its volume if it is the folder of one. */
+export function namesOfOldJournal(file: string): string[] {
+  const path = readNote<OldJournal>(file)?.path;
+  return path === undefined
+    ? []
+    : [path, .../\/volumes\/([^/]+)\/_data$/.exec(path)?.slice(1) ?? []];
+}
+
+/** Call it only while no journal of the path is unfinished. */
+export async function removeOldStaging(path: string): Promise<void> {
+  const start = `.${basename(path).slice(0, 50)}.fleet-new-`;
+  const beside = namesIn(dirname(path)).filter((name) => name.startsWith(start));
+  for (const name of beside) await removeTree(`${dirname(path)}/${name}`);
+  if (isMountPoint(path)) await removeTree(`${path}/.fleet-new`);
 }
 
 export async function finishOldJournal(file: string): Promise<void> {

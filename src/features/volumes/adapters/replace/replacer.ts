@@ -6,10 +6,12 @@ import type { PartResult, ReplaceStep } from "../../model/replacement.ts";
 import type { EngineVolumes, LocalVolume } from "../engine_volumes.ts";
 import type { LocalData } from "../local_data.ts";
 import { forgetSent } from "../moved_away.ts";
-import { keyOf, readNote, writeNote } from "../own_folder.ts";
+import { writeNote } from "../own_folder.ts";
 import { areasOf } from "./areas.ts";
 import type { Area } from "./areas.ts";
 import type { Receipt } from "./journal.ts";
+import { removeOldStaging } from "./old_journals.ts";
+import { outcomeOf, outcomeReceipt } from "./outcomes.ts";
 import { makeParents, realPath } from "./places.ts";
 import { planAreas, resultsOf, titlesOf } from "./plan.ts";
 import type { Plan } from "./plan.ts";
@@ -39,13 +41,6 @@ export interface Replacement {
   beforeSwap?(): Promise<void>;
 }
 
-/** The note of a name's last replacement. It is written early if old files are deleted. */
-interface Outcome {
-  readonly at: string;
-  readonly result: PartResult;
-  readonly isDone: boolean;
-}
-
 interface Layout extends Targets {
   readonly areas: readonly Area[];
 }
@@ -57,17 +52,6 @@ interface Begun extends Pick<Replacement, "at" | "names"> {
   /** Infinite while a step runs. */
   idleSinceMs: number;
 }
-
-const outcomePath = (own: string, name: string): string => `${own}/replaced/${keyOf(own, name)}`;
-
-function outcomeOf(own: string, name: string, at: string): Outcome | undefined {
-  const outcome = readNote<Outcome>(outcomePath(own, name));
-  return outcome?.at === at ? outcome : undefined;
-}
-
-/** The result for data that is in place already. An older agent has set all old data aside. */
-export const earlierResult = (own: string, name: string, at: string): PartResult =>
-  outcomeOf(own, name, at)?.result ?? { name, bytes: 0, kept: "whole" };
 
 /** Callers run one step at a time for each name. Only `plan` may run beside others. */
 export class Replacer {
@@ -89,7 +73,8 @@ export class Replacer {
   ): Promise<PartResult[]> {
     const { at, names, mayOverwrite = false } = job;
     const own = await this.swaps.recover(signal);
-    this.swaps.checkWhole(names);
+    if (step !== "plan") await this.swaps.giveUpFor(own, job);
+    this.swaps.checkWhole(names, job);
     const outcomes = names.map((name) => outcomeOf(own, name, at));
     if (outcomes.every((outcome) => outcome?.isDone)) return outcomes.map((one) => one!.result);
     if (step === "plan") {
@@ -146,6 +131,7 @@ export class Replacer {
       return known;
     }
     await this.#end((each) => each.idleSinceMs !== Infinity && shareData(each.names, names));
+    for (const { path } of layout.targets) await removeOldStaging(path);
     const plan = await planAreas(layout.areas, { source, reads: true, mayOverwrite, signal });
     const lost = plan.plans.find(({ kept }) => kept === "nothing");
     if (lost && !mayOverwrite) {
@@ -194,10 +180,7 @@ export class Replacer {
     // Fetching can take long. Meanwhile the job may have been cancelled, and a task started.
     const check = () => this.#checkUnused([...names, ...Object.values(newLinks)], signal);
     const outcomes = (isDone: boolean): Receipt[] =>
-      results.map((result) => ({
-        path: outcomePath(own, result.name),
-        value: { at, result, isDone },
-      }));
+      results.map((result) => outcomeReceipt(own, { at, result, isDone }));
     const overwritten = staging.plans.filter(({ kept }) => kept === "nothing");
     if (overwritten.length > 0) {
       await check();

@@ -8,13 +8,16 @@ import type { AsideNote } from "../aside.ts";
 import type { EngineVolumes } from "../engine_volumes.ts";
 import { removeTree } from "../folders.ts";
 import { notesIn } from "../own_folder.ts";
+import { isWithin } from "../reading/byte_paths.ts";
 import { areasOf } from "./areas.ts";
 import type { Area } from "./areas.ts";
 import { foldersOf } from "./entries.ts";
 import { HashSet } from "./hash_set.ts";
 import {
   addWork,
+  dropLostSwaps,
   hasJournal,
+  isLost,
   newRecord,
   readJournal,
   recordsIn,
@@ -25,7 +28,8 @@ import {
 } from "./journal.ts";
 import type { Journal, Swap } from "./journal.ts";
 import { planAside, settleAside } from "./old_data.ts";
-import { finishOldJournal } from "./old_journals.ts";
+import { finishOldJournal, namesOfOldJournal } from "./old_journals.ts";
+import { outcomeReceipt } from "./outcomes.ts";
 import { newWorkPath, placeFor, realPath } from "./places.ts";
 
 /** One area with its new data. Without `after`, only its top folder stays. */
@@ -35,9 +39,10 @@ export interface Exchange extends Pick<Swap, "work" | "staged" | "taken"> {
   readonly staying?: HashSet;
 }
 
-interface Swapping extends Pick<Journal, "names" | "links" | "receipts" | "spent"> {
-  /** The old data is set aside as `NAME@at`, with its name's note. */
-  readonly at: string;
+type Job = Pick<Journal, "at" | "names">;
+
+interface Swapping extends Job, Pick<Journal, "links" | "receipts" | "spent"> {
+  /** The note of a name's old data. */
   readonly noteOf: (name: string) => AsideNote;
   /** The areas whose old files are deleted instead. */
   readonly overwritten?: readonly Area[];
@@ -51,7 +56,10 @@ export class Swaps {
   /** The records that this agent works on. It finishes or deletes all others. */
   readonly #open = new Set<string>();
   /** The names in each record that has a journal, and why the journal has not finished. */
-  readonly #unfinished = new Map<string, { names: readonly string[]; error?: unknown }>();
+  readonly #unfinished = new Map<
+    string,
+    { names: readonly string[]; error?: unknown; journal?: Journal }
+  >();
   #recovering: Promise<void> | undefined;
 
   constructor(engine: EngineVolumes, faults?: Faults) {
@@ -62,18 +70,22 @@ export class Swaps {
   /** Finishes interrupted swaps, and returns fleet's own folder without links. */
   async recover(signal: AbortSignal): Promise<string> {
     const own = realPath(await this.#engine.ownFolder(signal));
-    await abortable(
-      this.#recovering ??= this.#recover(own).finally(() => this.#recovering = undefined),
-      signal,
-    );
+    await abortable(this.#recoverOnce(own), signal);
     return own;
+  }
+
+  #recoverOnce(own: string): Promise<void> {
+    return this.#recovering ??= this.#recover(own).finally(() => this.#recovering = undefined);
   }
 
   /** One broken disk must not block all other data, so a failure waits for the next attempt. */
   async #recover(own: string): Promise<void> {
     const errors: unknown[] = [];
     for (const file of notesIn(`${own}/swaps`)) {
-      await finishOldJournal(file).catch((error) => errors.push(error));
+      await finishOldJournal(file).then(() => this.#unfinished.delete(file), (error) => {
+        this.#unfinished.set(file, { names: namesOfOldJournal(file), error });
+        errors.push(error);
+      });
     }
     for (const record of recordsIn(own).filter((record) => !this.#open.has(record))) {
       await (hasJournal(record) ? this.#finish(own, record) : this.close(record)).catch((error) =>
@@ -84,15 +96,44 @@ export class Swaps {
     for (const error of errors) this.#faults?.note("swap-unfinished", error);
   }
 
-  /** @throws FleetError unavailable while some of the data is half replaced */
-  checkWhole(names: readonly string[]): void {
-    for (const { names: swapped, error } of this.#unfinished.values()) {
+  /**
+   * @param successor a job that would take the place of a journal whose new data is missing
+   * @throws FleetError unavailable while a journal has some of the data
+   */
+  checkWhole(names: readonly string[], successor?: Job): void {
+    const spared = successor ? this.#hopeless(successor) : [];
+    for (const [record, { names: swapped, error }] of this.#unfinished) {
       const name = names.find((name) => swapped.some((other) => overlaps(name, other)));
-      if (name) {
+      if (name && !spared.includes(record)) {
         throw error ??
           new FleetError("unavailable", `${dataTitle(name)} is being replaced: try again`);
       }
     }
+  }
+
+  /**
+   * The records of earlier jobs that lack their new data, and whose names are all in this job. The
+   * node cannot tell a lost disk from one that is not mounted yet, so a job never gives itself up.
+   */
+  #hopeless({ at, names }: Job): string[] {
+    return [...this.#unfinished].filter(([record, { names: swapped, journal }]) =>
+      journal && journal.at !== at && !this.#open.has(record) && journal.swaps.some(isLost) &&
+      swapped.every((name) => names.some((outer) => isWithin(name, outer)))
+    ).map(([record]) => record);
+  }
+
+  /** Ends the journals that this job takes the place of. Their data then counts as half replaced. */
+  async giveUpFor(own: string, job: Job): Promise<void> {
+    const records = this.#hopeless(job);
+    for (const record of records) {
+      const { at } = readJournal(record);
+      const results = job.names.map((name) => ({ name, bytes: 0, kept: "whole" } as const));
+      dropLostSwaps(
+        record,
+        results.map((result) => outcomeReceipt(own, { at, result, isDone: false })),
+      );
+    }
+    if (records.length > 0) await this.#recoverOnce(own);
   }
 
   open(own: string): string {
@@ -108,7 +149,7 @@ export class Swaps {
   }
 
   async swap(record: string, exchanges: readonly Exchange[], swapping: Swapping): Promise<void> {
-    const { at, noteOf, overwritten = [], check, ...rest } = swapping;
+    const { noteOf, overwritten = [], check, ...rest } = swapping;
     const own = dirname(dirname(record));
     const befores: Swap["before"][] = [];
     for (const { area } of exchanges) befores.push(await foldersOf(area.path, area));
@@ -117,7 +158,7 @@ export class Swaps {
     const asides = [...Map.groupBy(kept, ({ area }) => area.name)].map(([name, some]) =>
       planAside(
         own,
-        { name, at, note: noteOf(name) },
+        { name, at: rest.at, note: noteOf(name) },
         new Map(some.map(({ area, work }) => [area, dirname(work)])),
       )
     );
@@ -146,7 +187,7 @@ export class Swaps {
     const run = () => runJournal(record, journal);
     this.#unfinished.set(record, { names });
     await (names.every(isFolder) ? run() : this.#engine.whileInPlace(run)).catch((error) => {
-      this.#unfinished.set(record, { names, error });
+      this.#unfinished.set(record, { names, error, journal });
       throw error;
     });
     try {
