@@ -4,8 +4,9 @@ import { slotsAtHome } from "../../../core/data/home.ts";
 import { restartPolicyOf } from "../../../model/defaults.ts";
 import { workingSchedule } from "../../../model/schedule.ts";
 import { mayFinish } from "../../../model/task_endings.ts";
-import type { Applied } from "../../../model/view.ts";
+import type { Applied, View } from "../../../model/view.ts";
 import type { Volume } from "../../../model/volume.ts";
+import { stopsServices } from "./control/stack_jobs.ts";
 
 /** `soon` if a recovery without the change would bring back other apps or other data. */
 export function urgencyOf(change: Applied): "soon" | "later" | "never" {
@@ -21,6 +22,13 @@ export function urgencyOf(change: Applied): "soon" | "later" | "never" {
   }
   return change.op !== "update" || isEssential(change) ? "soon" : "later";
 }
+
+/**
+ * Whether a restore has stopped or removed a stack's services, and will soon create them. A recovery
+ * from this state would lack the app. A stuck restore must not keep all other changes unsaved.
+ */
+export const isBetweenServices = (view: View): boolean =>
+  [...view.all("backup")].some(({ Job }) => stopsServices(Job) && Job?.Problem === undefined);
 
 function isEssential({ table, object, previous }: Applied): boolean {
   if (table === "service" || table === "node") return !sameValue(object.Spec, previous?.Spec);

@@ -13,7 +13,7 @@ import { clusterOf } from "../../../model/view.ts";
 import type { Applied } from "../../../model/view.ts";
 import type { BackupRepository } from "../../../model/volume_backup.ts";
 import { nodesForBackups } from "../core/backups.ts";
-import { urgencyOf } from "../core/state_changes.ts";
+import { isBetweenServices, urgencyOf } from "../core/state_changes.ts";
 import { STATE_CALLS } from "../model/backup_calls.ts";
 import { accessOf } from "../model/backup_repository.ts";
 import { imageId } from "../model/recovery.ts";
@@ -104,6 +104,10 @@ export class StateBackups {
     ) {
       this.#earliestMs = -Infinity;
     }
+    // The last state may be from the middle of this restore.
+    if (change.table === "backup" && change.previous?.Job?.Replacing && !change.object.Job) {
+      [this.#isBehind, this.#earliestMs] = [true, -Infinity];
+    }
     const urgency = urgencyOf(change);
     if (urgency === "never") return;
     this.#isBehind ||= urgency === "soon";
@@ -112,7 +116,7 @@ export class StateBackups {
 
   /** Brings the next backup forward, as far as the gap allows. */
   #plan(delayMs: number): void {
-    const { clock } = this.#work.options;
+    const { store, clock } = this.#work.options;
     const dueMs = Math.max(clock.monotonic() + delayMs, this.#earliestMs);
     if (dueMs >= this.#dueMs || this.#signal.aborted) return;
     this.#dueMs = dueMs;
@@ -120,7 +124,10 @@ export class StateBackups {
     this.#cancel = clock.after(dueMs - clock.monotonic(), () =>
       void this.#turns.run(async () => {
         // The backup of a volume may have saved the state meanwhile.
-        if (this.#dueMs === dueMs) await this.#attempt();
+        if (this.#dueMs !== dueMs) return;
+        if (!isBetweenServices(store)) return await this.#attempt();
+        this.#dueMs = Infinity;
+        this.#plan(DELAY_MS.soon);
       }));
   }
 

@@ -85,6 +85,28 @@ Deno.test("changes are saved at most every five minutes, and at once for a volum
   assert.equal(saved.length, 5);
 });
 
+Deno.test("the state is not saved while a restore has removed services, unless that is stuck", async () => {
+  const { cluster, saved, pass } = world();
+  const Job = {
+    ...{ ID: "job", Kind: "restore", StartedAt: "", Author: "", Phase: "stop" },
+    ...{ Parts: [], Replacing: true },
+  } as const;
+  const put = (more: object) =>
+    cluster.write((tx) => {
+      const { Job: _, ...old } = tx.get("backup", "shop")!;
+      tx.update("backup", { ...old, ...more });
+    });
+  cluster.write((tx) => tx.create("backup", { ID: "shop", Job } as never));
+  await pass(10);
+  assert.equal(saved.length, 0);
+  put({ Job: { ...Job, Problem: "no room" } });
+  await pass(1);
+  assert.equal(saved.length, 1);
+  put({});
+  await pass(1);
+  assert.equal(saved.length, 2);
+});
+
 Deno.test("another node stores the state if the leader cannot, and else the leader has a fault", async () => {
   const { saved, cutOff, faults, pass } = world();
   cutOff.add("n1").add("n2");

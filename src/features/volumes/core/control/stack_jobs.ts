@@ -217,7 +217,7 @@ const jobOf = (view: View, stack: string, id: string): StackJob | undefined => {
 
 const hasLevel4 = (view: View): boolean => !managerBelow(view, "volumes", REPLACE_LEVEL);
 
-const stopsServices = (job: StackJob | undefined): boolean =>
+export const stopsServices = (job: StackJob | undefined): boolean =>
   job?.Replacing ?? (job?.Kind === "restore" && job.Phase === "stop");
 
 /**
@@ -324,5 +324,9 @@ export function dropStackJobs(tx: Transaction): void {
   for (const { ID, Job } of [...tx.all("backup")]) {
     if (Job?.Past) restorerOf(tx).release(tx, ID);
     if (Job) put(tx, ID, { Job: undefined });
+    if (!Job?.Replacing) continue;
+    const Problem =
+      `the cluster was saved while this restore had removed the services: run fleet stack restore ${ID}`;
+    put(tx, ID, { LastRestore: { ID: Job.ID, At: timeText(tx.nowMs), Problem } });
   }
 }
