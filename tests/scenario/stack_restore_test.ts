@@ -182,6 +182,18 @@ Deno.test("the plan of a move has the target's lack of room", async () => {
   assert.deepEqual(Problems, ["h1: the disk is full"]);
 });
 
+Deno.test("a failover by hand is refused, and keeps its copy, if the data's disk lacks room", async () => {
+  using world = await stackDataWorld();
+  const Copies = [{ NodeID: "node2", From: "node3", At: timeText(world.clock.now()), Bytes: 1 }];
+  const CopyPlan = { Count: 2, EveryMs: 60_000, TakeOverMs: 0 };
+  world.write((tx) => tx.update("volume", { ...tx.get("volume", "shop_db")!, Copies, CopyPlan }));
+  world.change("node3", () => ({ Status: { State: "down" } }));
+  const before = world.store.get("volume", "shop_db");
+  world.fail("h2 plan");
+  await assert.rejects(world.ask("/fleet/volumes/shop_db/use-copy", {}), /h2: the disk is full/);
+  assert.deepEqual(world.store.get("volume", "shop_db"), before);
+});
+
 Deno.test("the end of an import is saved for a recovery soon, unlike a server's", async () => {
   using world = await shopWithJobs();
   for (

@@ -1,7 +1,7 @@
 /** Adds to plans what the nodes' disks have room for. Each job checks again before tasks stop. */
 import type { Backend } from "../../../api/backend.ts";
 import { nodeLink, SELF } from "../../../api/node_answer.ts";
-import { messageOf } from "../../../base/errors.ts";
+import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import { liesIn } from "../../../core/data/real_paths.ts";
 import { callNode } from "../../../model/call_node.ts";
 import { timeText } from "../../../model/meta.ts";
@@ -71,6 +71,30 @@ export async function roomForRecovery(
       Warnings.concat(Overwrites ? `${Overwrites}: make room, or add --overwrite` : []),
     (error) => [`this machine cannot take all data of the repository: ${messageOf(error)}`],
   );
+}
+
+/** A failover cannot be cancelled. @throws FleetError invalid if the copies do not fit their disks */
+export async function checkRoomForCopies(
+  backend: Backend,
+  nodeId: string,
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
+  const { value: node } = await backend.read((view) => view.get("node", nodeId), signal);
+  const call = BACKUP_CALLS["data-replace"];
+  if (!knowsCall(node, call)) return;
+  const parts = names.map((name) => ({ name }));
+  const request = { at: timeText(Date.now()), source: "copies", parts } as const;
+  const lack = await callNode(nodeLink(backend), nodeId, call, { step: "plan", request }, {
+    signal,
+  })
+    .then(
+      (results) => roomPlan(results).Overwrites?.concat(": make room on it"),
+      // The failover itself records a copy that is gone.
+      (error) => kindOf(error) === "invalid" ? messageOf(error) : undefined,
+    );
+  signal.throwIfAborted();
+  if (lack) throw new FleetError("invalid", `${nodeName(node!)}: ${lack}`);
 }
 
 /** Why the node `to` cannot take this data. Sizes that take too long to measure count as 0. */

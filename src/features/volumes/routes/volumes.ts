@@ -4,6 +4,7 @@ import { callNode } from "../../../model/call_node.ts";
 import { choosePlace, isAway } from "../core/control/volumes.ts";
 import { companions } from "../../../core/data/companions.ts";
 import { copiedSetOf, sourcesOf } from "../../../core/data/copied_sets.ts";
+import type { CopiedSet } from "../../../core/data/copied_sets.ts";
 import { placeOn } from "../../../core/data/home.ts";
 import { mayStillRun, takeOverNote } from "../../../core/data/lease_notes.ts";
 import { hasCurrentLease } from "../../../core/data/lease_terms.ts";
@@ -26,6 +27,7 @@ import { looseBoolean, plainText } from "../../../api/routes/query.ts";
 import { dataNameOf } from "./data_name.ts";
 import { learnOf } from "./learn.ts";
 import { asideRows } from "./leftovers.ts";
+import { checkRoomForCopies } from "./room.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
 import { inLevel3Form } from "../../../core/data/reservation.ts";
@@ -188,6 +190,7 @@ export const volumeRoutes: readonly Route[] = [
       const { value: copy } = await backend.read((view) =>
         copyToUse(view, foundVolume(view, name))
       );
+      await checkRoomForCopies(backend, copy.nodeId, copy.names, c.req.raw.signal);
       await backend.call("volume.take-over", { name, nodeId: copy.nodeId }, c.req.raw.signal);
       const signal = AbortSignal.any([c.req.raw.signal, AbortSignal.timeout(ADOPT_TIMEOUT_MS)]);
       for (;;) {
@@ -264,7 +267,7 @@ function othersWith(view: View, volume: Volume): string[] {
  * The copy that replaces a volume's data. If replicas have their own data, lost data comes first.
  * @throws FleetError conflict while tasks use the data; not-found without a copy
  */
-function copyToUse(view: View, volume: Volume): UsableCopy {
+function copyToUse(view: View, volume: Volume): UsableCopy & Pick<CopiedSet, "names"> {
   const isLost = (id: string) => isAway(view, id) || placeOn(volume, id)?.GoneAt !== undefined;
   const all = sourcesOf(volume);
   const sources = all.some(isLost) ? all.filter(isLost) : all;
@@ -277,7 +280,10 @@ function copyToUse(view: View, volume: Volume): UsableCopy {
     );
   }
   const [copy] = sources.flatMap((id) => copiedSetOf(view, volume.ID, id) ?? [])
-    .flatMap((set) => usableCopy(view, set) ?? []);
+    .flatMap((set) => {
+      const usable = usableCopy(view, set);
+      return usable ? { ...usable, names: set.names } : [];
+    });
   if (copy) return copy;
   throw new FleetError(
     "not-found",
