@@ -8,7 +8,7 @@ Deno.test("every operation finishes although the agent is killed in each of its 
     subjects: [new Subject(ALL_LAYOUTS)],
     steps: {
       "a stack's restore": REPLACING,
-      "a volume's restore, and that of the data which it has set aside": REPLACING,
+      "a volume's restore, from set-aside data and from its backup": REPLACING,
       "an undone update": ["copying a checkpoint", ...REPLACING],
       "a rollback with the data": REPLACING,
       "a move": ["receiving", ...REPLACING],

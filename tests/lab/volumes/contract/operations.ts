@@ -48,23 +48,21 @@ export const OPERATIONS = {
     const { server, subject } = trial;
     await run(calm(trial), `fleet stack backup ${subject.stack}`);
     await subject.damage(server.host("h1"));
+    subject.damaged = await subject.print(server.host("h1"));
     await run(trial, `fleet stack restore --yes ${subject.stack}`);
   },
 
-  async "a volume's restore, and that of the data which it has set aside"(trial: Trial) {
+  /** The first operation has set the damaged data aside. */
+  async "a volume's restore, from set-aside data and from its backup"(trial: Trial) {
     const { server, subject } = trial;
-    const h1 = server.host("h1");
     for (const name of subject.names) await run(calm(trial), `fleet volume backup ${name}`);
-    for (const name of subject.names) await run(trial, `fleet volume restore --yes ${name}`);
-    await subject.expect(h1, trial.saved);
-    await subject.damage(h1);
     const { Aside } = await server.lab.get<{ Aside: { ID: string }[] }>("h1", "/fleet/volumes");
     for (const name of subject.names) {
-      const newest = Aside.map(({ ID }) => ID).filter((id) => id.startsWith(`${name}@`)).sort().at(
-        -1,
-      );
-      await run(trial, `fleet volume restore --yes ${newest}`);
+      const ids = Aside.map(({ ID }) => ID).filter((id) => id.startsWith(`${name}@`));
+      await run(trial, `fleet volume restore --yes ${ids.sort().at(-1)}`);
     }
+    await subject.expect(server.host("h1"), subject.damaged);
+    for (const name of subject.names) await run(trial, `fleet volume restore --yes ${name}`);
   },
 
   async "an undone update"({ server, subject, steps }: Trial) {

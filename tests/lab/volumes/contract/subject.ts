@@ -27,6 +27,8 @@ export class Subject {
   readonly stack: string;
   /** The first mount of each service. Commands for a volume take the service's other mounts along. */
   readonly names: readonly string[];
+  /** The data that the stack's restore has replaced. */
+  damaged: readonly string[] = [];
   readonly #folder: string;
   readonly #mounts: [string, string[]][];
   readonly #sources: readonly string[];
