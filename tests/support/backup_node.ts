@@ -1,12 +1,12 @@
 /** A node with a real restic repository, for the tests of backups. */
-import assert from "node:assert/strict";
 import { EngineError } from "../../src/adapters/docker/engine.ts";
 import type { EngineApi, EngineCall } from "../../src/adapters/docker/engine.ts";
 import { silentLogger } from "../../src/base/log.ts";
 import { NodeBackups } from "../../src/features/volumes/adapters/node_backups.ts";
 import { NodeVolumes } from "../../src/features/volumes/adapters/node_volumes.ts";
+import { exists } from "../../src/features/volumes/adapters/folders.ts";
+import { quickRepository } from "./quick_repository.ts";
 
-const signal = new AbortController().signal;
 const PASSWORD = "a long password";
 
 /** A fake engine with its data in `folder`, and one container that uses the volume `db_data`. */
@@ -72,25 +72,8 @@ export class OneContainer implements EngineApi {
   }
 }
 
-/**
- * The path of an empty restic repository. Tests copy this repository, because creating a new
- * repository is slow.
- */
-let empty: Promise<string> | undefined;
-
-async function createEmpty(): Promise<string> {
-  const folder = await Deno.makeTempDir({ prefix: "fleet-restic-" });
-  addEventListener("unload", () => Deno.removeSync(folder, { recursive: true }));
-  const engine = new OneContainer(folder);
-  const backups = new NodeBackups(engine, new NodeVolumes(engine, folder, silentLogger), folder);
-  const access = { url: `${folder}/repository`, password: PASSWORD, env: {} };
-  await backups.start();
-  assert.equal(await backups.open(access, true, signal), true);
-  return access.url;
-}
-
 export async function emptyRepository(url: string) {
-  await new Deno.Command("cp", { args: ["-r", await (empty ??= createEmpty()), url] }).output();
+  if (!exists(url)) await quickRepository(url, PASSWORD, { forNodes: false });
   return { url, password: PASSWORD, env: {} };
 }
 

@@ -1,6 +1,7 @@
 /** Tests the commands for whole stacks in docs/backups.md, with lost nodes and a lost leader. */
 import assert from "node:assert/strict";
 import type { StackDataStatus } from "../../../src/features/volumes/model/stack_backup.ts";
+import { quickRepository } from "../../support/quick_repository.ts";
 import { until } from "../../support/until.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";
 import { loadPostgresImage } from "../support/postgres_image.ts";
@@ -20,7 +21,9 @@ Deno.test("a stack is backed up, restored and moved as one", async (t) => {
       return said;
     };
     const status = () => lab.get<StackDataStatus>(shop.manager, "/fleet/stacks/shop/data");
-    await typed(`fleet volume repository ${nas}/repository`);
+    await quickRepository(`${nas}/repository`, "a-long-password");
+    await Deno.writeTextFile(`${nas}/password`, "a-long-password");
+    await typed(`fleet volume repository --password-file ${nas}/password ${nas}/repository`);
     await typed(
       "fleet node update --label-add app=yes h2; fleet node update --label-add db=yes h3",
     );

@@ -44,6 +44,18 @@ export function surplusOf(all: readonly Listed[]): string[] {
     .map(({ id }) => id);
 }
 
+/** The password of the nodes' key, from the person's password. */
+export const nodesPassword = (password: string, repositoryId: string): Promise<string> =>
+  new Promise((resolve, reject) =>
+    scrypt(
+      password,
+      `fleet nodes ${repositoryId}`,
+      32,
+      KEY_COST,
+      (error, key) => error ? reject(error) : resolve(key.toString("base64url")),
+    )
+  );
+
 export class ClusterSnapshots {
   readonly #access: RepositoryAccess;
   readonly #dataDir: string;
@@ -60,16 +72,7 @@ export class ClusterSnapshots {
     const config = await this.#restic.json<{ id: string }>(["cat", "config", "--no-lock"], {
       signal,
     });
-    const salt = `fleet nodes ${config.id}`;
-    const password = await new Promise<string>((resolve, reject) =>
-      scrypt(
-        this.#access.password,
-        salt,
-        32,
-        KEY_COST,
-        (error, key) => error ? reject(error) : resolve(key.toString("base64url")),
-      )
-    );
+    const password = await nodesPassword(this.#access.password, config.id);
     const { url, env } = this.#access;
     const find = async (): Promise<NodesKey> => {
       const keys = await this.#open({ url, env, password })

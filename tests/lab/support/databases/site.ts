@@ -7,6 +7,7 @@ import { shellWords } from "../../../../src/base/shell_words.ts";
 import type { Volume } from "../../../../src/model/volume.ts";
 import { BINARY } from "../fleet_lab.ts";
 import type { FleetLab } from "../fleet_lab.ts";
+import { quickRepository } from "../../../support/quick_repository.ts";
 import { until } from "../../../support/until.ts";
 import { loadNetworkImage, NETWORK_IMAGE } from "../network_image.ts";
 import { loadPostgresImage } from "../postgres_image.ts";
@@ -82,6 +83,7 @@ export class Site {
     ]);
     await Deno.writeTextFile(`${folder}/compose.yaml`, COMPOSE_FILE);
     await Deno.writeTextFile(`${folder}/password`, "a long password\n");
+    await quickRepository(`${folder}/backups`, "a long password");
     await this.type(`fleet secret create password ${folder}/password`);
     await Promise.all([
       this.type(`fleet volume repository --password-file ${folder}/password ${folder}/backups`),

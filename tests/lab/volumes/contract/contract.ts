@@ -1,5 +1,6 @@
 /** Every operation that replaces data, on layouts of the home server. */
 import assert from "node:assert/strict";
+import { quickRepository } from "../../../support/quick_repository.ts";
 import { until } from "../../../support/until.ts";
 import { HOME } from "../../support/home_server/folders.ts";
 import { type HomeServer, withHomeServer } from "../../support/home_server/home_server.ts";
@@ -26,6 +27,7 @@ export async function checkContract(
 ) {
   const nas = await Deno.makeTempDir({ prefix: "nas-" });
   const repository = `--password-file ${nas}/password ${nas}/repository`;
+  await quickRepository(`${nas}/repository`, "a-long-password");
   const parts = [
     "system disk",
     "data disk",

@@ -31,6 +31,26 @@ export const unusable = (what: string): FleetError =>
     `the last changes cannot be added to the backup (${what}): try again`,
   );
 
+/** Fills an empty folder. Its keys open quickly, so the passwords must not be guessable. */
+export async function createRepository(
+  folder: string,
+  { key, passwords, config }: { key: Key; passwords: readonly string[]; config: object },
+): Promise<void> {
+  for (const name of ["data", "index", "keys", "locks", "snapshots"]) {
+    await Deno.mkdir(`${folder}/${name}`);
+  }
+  await Deno.writeFile(`${folder}/config`, await seal(key, jsonOf(config)));
+  for (const password of passwords) {
+    const salt = randomBytes(64);
+    const derived = scryptSync(password, salt, 64, SCRYPT);
+    const piece = (start: number, end: number) => derived.toString("base64", start, end);
+    const outer = { encrypt: piece(0, 32), mac: { k: piece(32, 48), r: piece(48, 64) } };
+    const data = (await seal(outer, jsonOf(key))).toString("base64");
+    const file = jsonOf({ kdf: "scrypt", ...SCRYPT, salt: salt.toString("base64"), data });
+    await Deno.writeFile(`${folder}/keys/${idOf(file)}`, file);
+  }
+}
+
 export class ScratchRepository {
   readonly folder: string;
   readonly id: string = randomBytes(32).toString("hex");
@@ -47,19 +67,12 @@ export class ScratchRepository {
   }
 
   /** `config` is that of the real repository, so that files are cut into the same blobs. */
-  async create(config: object): Promise<void> {
-    for (const name of ["data", "index", "keys", "locks", "snapshots"]) {
-      await Deno.mkdir(`${this.folder}/${name}`);
-    }
-    const own = { ...config, id: this.id };
-    await Deno.writeFile(`${this.folder}/config`, await seal(this.#key, jsonOf(own)));
-    const salt = randomBytes(64);
-    const derived = scryptSync(this.password, salt, 64, SCRYPT);
-    const piece = (start: number, end: number) => derived.toString("base64", start, end);
-    const outer = { encrypt: piece(0, 32), mac: { k: piece(32, 48), r: piece(48, 64) } };
-    const data = (await seal(outer, jsonOf(this.#key))).toString("base64");
-    const file = jsonOf({ kdf: "scrypt", ...SCRYPT, salt: salt.toString("base64"), data });
-    await Deno.writeFile(`${this.folder}/keys/${idOf(file)}`, file);
+  create(config: object): Promise<void> {
+    return createRepository(this.folder, {
+      key: this.#key,
+      passwords: [this.password],
+      config: { ...config, id: this.id },
+    });
   }
 
   /** Links the packs of restic's cache. restic sees them only after {@link addSnapshot}. */
