@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { orchestrate } from "../../src/core/orchestrator/orchestrate.ts";
 import { waitsFor } from "../../src/core/scheduler/dependencies.ts";
+import { planAsideRestore } from "../../src/features/volumes/core/restore_plan.ts";
 import { urgencyOf } from "../../src/features/volumes/core/state_changes.ts";
+import type { PlannedRestore } from "../../src/features/volumes/model/snapshot.ts";
 import { timeText } from "../../src/model/meta.ts";
 import { withStop } from "../../src/model/stopped.ts";
 import { isTerminal } from "../../src/model/task_state.ts";
@@ -173,6 +175,28 @@ Deno.test("only an older node is not told of a folder inside another", async () 
     assert.equal(world.store.get("volume", "/srv/data/db")!.LastRestore!.Bytes, told ? 20 : 10);
     assert.equal(world.seen.includes("h2 volume-adopt"), !told);
   }
+});
+
+Deno.test("a folder's set-aside data comes back with the other service's folder inside it", async () => {
+  using world = await stackDataWorld();
+  await world.deploy(shopFile("app:1", {
+    outer: { image: "app:1", volumes: ["/srv/data:/data"] },
+    inner: { image: "db:1", volumes: ["/srv/data/db:/db"] },
+  }));
+  let ids = 0;
+  for (const { ID } of [...world.store.all("service")]) {
+    const situation = { view: world.store, nowMs: world.clock.now(), newId: () => `task${++ids}` };
+    world.write((tx) => orchestrate(situation, ID).changes.forEach((one) => tx.perform(one)));
+  }
+  world.place("/srv/data", { "shop_outer.1": "node2" });
+  world.place("/srv/data/db", { "shop_inner.1": "node2" });
+  const aside = { name: "/srv/data", time: "", nodeId: "node2", names: ["/srv/data"] };
+  const [{ Parts, Warnings }] = planAsideRestore(world.store, aside).restores as [PlannedRestore];
+  assert.deepEqual(Parts.map(({ Name, Slots }) => `${Name} ${Slots}`), [
+    "/srv/data shop_outer.1",
+    "/srv/data/db shop_inner.1",
+  ]);
+  assert.deepEqual(Warnings, []);
 });
 
 Deno.test("the plan of a move has the target's lack of room", async () => {

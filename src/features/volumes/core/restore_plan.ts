@@ -12,6 +12,7 @@ import { choiceText, lossText, unusual } from "../model/losses.ts";
 import { holdingsOf } from "./holdings.ts";
 import type { Holding } from "./holdings.ts";
 import { homeOf } from "../../../core/data/home.ts";
+import { liesIn } from "../../../core/data/real_paths.ts";
 import { nameOfNode } from "../../../core/data/reasons.ts";
 import { restoreNodes, slotsOf } from "./restore_nodes.ts";
 import type { Group } from "./restore_nodes.ts";
@@ -103,9 +104,14 @@ interface Aside {
 export function planAsideRestore(view: View, { name, time, nodeId, names }: Aside): RestorePlan {
   const places = view.get("volume", name)?.Places ?? [];
   const related = new Set(places.flatMap(({ NodeID }) => savedTogether(view, name, NodeID)));
-  const together = names.filter((each) =>
+  const listed = names.filter((each) =>
     each === name || related.has(each) || !view.get("volume", each)
   );
+  // A folder inside another one has no entry of its own.
+  const inner = [...related].filter((each) =>
+    listed.some((one) => liesIn(view, each, one, nodeId))
+  );
+  const together = [...new Set([...listed, ...inner])];
   const snapshots = together.map((Volume) => ({
     ID: "",
     Volume,
