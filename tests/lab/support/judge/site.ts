@@ -1,6 +1,7 @@
 /** The machines on which one program runs projects: Compose on one, or fleet on a cluster. */
 import { until } from "../../../support/until.ts";
 import type { FleetLab } from "../fleet_lab.ts";
+import { powerOn, type Start } from "../home_server/events.ts";
 import type { HomeHost } from "../home_server/home_host.ts";
 import type { Container } from "./containers.ts";
 
@@ -51,11 +52,8 @@ export class Site {
   /** A power cut of all machines. */
   async reboot(): Promise<void> {
     await Promise.all(this.hosts.map(({ labHost }) => labHost.crash()));
-    await Promise.all(this.hosts.map(async ({ labHost }) => {
-      await labHost.boot();
-      await labHost.startEngine();
-      if (this.program === "fleet") await labHost.startAgent();
-    }));
+    const order: Start[] = this.program === "fleet" ? ["engine", "agent"] : ["engine"];
+    await Promise.all(this.hosts.map((host) => powerOn(host, order)));
     await this.#ready();
   }
 
