@@ -91,14 +91,33 @@ export class ReceivedData {
    * is set aside, because it may be the newest data of a lost node.
    */
   async restore(step: ReplaceStep, job: Replacement, signal: AbortSignal): Promise<PartResult[]> {
+    if (step === "plan" || step === "drop") return await this.replace(step, job, signal);
+    const names = await this.#notAdopted(job, signal);
     // An older leader or a failed move can have left data, which only takes room.
-    for (const name of step === "plan" || step === "drop" ? [] : job.names) {
-      await this.drop(name, "incoming", signal);
-    }
+    for (const name of job.names) await this.drop(name, "incoming", signal);
     const beforeSwap = async () => {
-      for (const name of job.names) await this.drop(name, "copies", signal, true);
+      for (const name of names) await this.drop(name, "copies", signal, true);
     };
-    return await this.replace(step, { ...job, beforeSwap }, signal);
+    const results = await this.replace(step, { ...job, names, beforeSwap }, signal);
+    const own = await this.#own(signal);
+    return job.names.map((name) =>
+      results.find((one) => one.name === name) ?? earlierResult(own, name, job.at)
+    );
+  }
+
+  /**
+   * The job's names without the data that a leader below level 4 has put in place. A second
+   * replacement would set the backup's data aside, as if it were the person's.
+   */
+  async #notAdopted({ at, names }: Replacement, signal: AbortSignal): Promise<readonly string[]> {
+    const pathOf = (name: string) => this.replacer.pathOf(name, signal);
+    const adopted: string[] = [];
+    for (const name of names) {
+      if (await this.isAdopted(name, at, signal)) adopted.push(await pathOf(name));
+    }
+    if (adopted.length === 0) return names;
+    const paths = await Promise.all(names.map(pathOf));
+    return names.filter((_, i) => adopted.every((outer) => below(outer, paths[i]!) === undefined));
   }
 
   /**

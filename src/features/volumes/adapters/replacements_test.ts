@@ -4,7 +4,8 @@ import { replacingNode } from "../../../../tests/support/replacing_node.ts";
 import { addOddities, damageOddities } from "../../../../tests/support/tree_print.ts";
 import { keptNote, roomPlan } from "../model/kept_words.ts";
 import type { PartResult } from "../model/replacement.ts";
-import { writeNote } from "./own_folder.ts";
+import { keyOf, writeNote } from "./own_folder.ts";
+import { marker } from "./receiving.ts";
 import { OpenFolder } from "./replace/open_folder.ts";
 
 const { test } = needing("mount rights", "rsync", "restic", "python3", "mkfs.btrfs");
@@ -285,3 +286,20 @@ for (const isCleared of [false, true]) {
     assert.equal(await node.sh("cd data; echo * .fleet*/*"), "c d .fleet-old/a .fleet-old/b\n");
   });
 }
+
+test("a restore that 0.3.0 has begun replaces only the data that is not in place yet", async () => {
+  await using node = await replacingNode(`mkdir -p done/inner behind open; ln -s ../behind done/link
+    for part in done/inner behind open; do echo saved >$part/f; done`);
+  const request = await node.repository("done", "done/inner", "done/link", "open");
+  await node.sh("echo bad >behind/f; echo bad >open/f");
+  const adopted = (name: string) =>
+    marker(`${node.own}/incoming/${keyOf(node.own, `${node.disk}/${name}`)}`, "adopted");
+  writeNote(adopted("done"), request.at);
+  writeNote(adopted("open"), "the time of an earlier job");
+  assert.equal((await node.step("replace", request)).length, 4);
+  assert.equal(await node.sh("cat done/inner/f behind/f open/f"), "saved\n".repeat(3));
+  assert.deepEqual(
+    node.aside().map(({ name }) => name),
+    [`${node.disk}/done/link`, `${node.disk}/open`],
+  );
+});
