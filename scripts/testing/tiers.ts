@@ -58,6 +58,8 @@ const RELEASE_TESTS: readonly string[] = [
   // CI upgrades from the last release, and opens a backup of the first in tests/scenario. The
   // refusals of older versions are in manager_versions_test.ts and going_back_test.ts.
   "packages/releases",
+  // CI finishes the journals and the half-done restores of 0.3.0 in replacements_test.ts.
+  "packages/unfinished_jobs",
   "repos/webhook_speed",
   // CI has the order in virtual time, and a reboot in networks/without_manager.
   "services/history",
