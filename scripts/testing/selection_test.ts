@@ -43,7 +43,7 @@ Deno.test("an area beside release chooses among the jobs of that tier", () => {
   assert.deepEqual(names("release", "vm"), ["vm/engines", "vm/service"]);
   assert.deepEqual(names("long"), names("release"));
   assert.throws(() => select(["release", "vm", "managers"]), /CI has all jobs of managers/);
-  assert.deepEqual(names("long", "volumes"), [...names("long"), ...names("volumes")]);
+  assert.deepEqual(names("long", "managers"), [...names("long"), ...names("managers")]);
 });
 
 Deno.test("selected tests that can share a lab are one job, in the order that they need", () => {
