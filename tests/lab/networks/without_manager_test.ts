@@ -148,6 +148,8 @@ Deno.test("a cluster of two serves without its manager", async (t) => {
 
     await t.step("it moves within 5 s of the manager's power cut", async () => {
       await h1.link("down");
+      // A manager that ran on would count h2 as lost, and replace its tasks.
+      h1.signal("agent", "SIGSTOP");
       const cutMs = performance.now();
       await until("h2 holds it", () => has(h2));
       const tookMs = performance.now() - cutMs;
@@ -174,6 +176,10 @@ Deno.test("a cluster of two serves without its manager", async (t) => {
       // The agent is new, so the secret is only in the container's file.
       await inApp("echo >/end");
       await appHasStarted(3);
+      await until(
+        "its hook has ended",
+        async () => await inApp("cat /hooks") === "hook\n".repeat(3),
+      );
       const id = await onWorker("s_app");
       await h2.docker(["kill", id]);
       await until(
@@ -211,7 +217,9 @@ Deno.test("a cluster of two serves without its manager", async (t) => {
     await t.step("the manager returns, keeps what runs and starts the rest", async () => {
       await powerOn(h1);
       await lab.converged("vault", 1);
-      await appHasStarted(5);
+      await appHasStarted(5).catch(async (error) =>
+        assert.fail(`${error}: ${(await lab.fleet("h1", "ps", "s_app")).replaceAll("\n", "; ")}`)
+      );
       await until("the domain answers", async () => await byDomain() === "start\nstart\n");
     });
 

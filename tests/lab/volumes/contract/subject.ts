@@ -111,7 +111,7 @@ export class Subject {
     )
       .catch(async (error) =>
         assert.fail(
-          `${error}\n${
+          `${error}: ${
             (await host.try(`fleet stack ps --no-trunc ${this.stack}; fleet doctor`)).stdout
           }`,
         )
