@@ -93,7 +93,7 @@ export class Subject {
     const flags = this.#sources.includes(SUBVOLUME)
       ? `lsattr -d ${SUBVOLUME} ${SUBVOLUME}/rows`
       : "";
-    return host.sh(`stat -Lc '%n %i %w' ${folders.join(" ")}; ${flags}`);
+    return host.sh(`stat -Lc '%n %i %w' ${[this.#folder, ...folders].join(" ")}; ${flags}`);
   }
 
   async containers(host: HomeHost, filter = ""): Promise<string[]> {
