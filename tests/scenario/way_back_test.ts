@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { FleetError } from "../../src/base/errors.ts";
+import { clusterOf } from "../../src/model/view.ts";
 import { currentDeployment } from "../../src/features/stacks/model/revival.ts";
 import { resultText } from "../../src/features/updates/model/update.ts";
 import { shopFile, withShop } from "./update_world.ts";
@@ -40,6 +41,16 @@ Deno.test("an undo needs no consent on a full disk, and says that nothing was ke
   world.disk.kept = "nothing";
   assert.equal(await world.ended(), "undone");
   assert.match(resultText(world.state()!.Last!), /were not kept/);
+});
+
+Deno.test("an undo tells the node which folder has the backup repository", async () => {
+  using world = await updatedTo(9);
+  world.write((tx) => {
+    const repository = { URL: "/srv/backups", Password: "a long password", Env: {} };
+    const CreatedAt = "2026-01-01T00:00:00Z";
+    tx.update("cluster", { ...clusterOf(tx)!, BackupRepository: { ...repository, CreatedAt } });
+  });
+  assert.deepEqual([await world.ended(), world.disk.repository], ["undone", "/srv/backups"]);
 });
 
 Deno.test("a rollback that has replaced nothing leaves the app and its checkpoint", async () => {

@@ -3,6 +3,7 @@ import { readLines } from "../../../base/lines.ts";
 import type { Content } from "../model/losses.ts";
 import { LOST_AND_FOUND } from "./folders.ts";
 import { birthOf } from "./local_data.ts";
+import { literal } from "./replace/entries.ts";
 import { isWorkName, WORK_PATTERNS } from "./work_names.ts";
 import { MeasuredCommand } from "../../../adapters/host/progress.ts";
 
@@ -12,9 +13,14 @@ const MAX_TOP_ENTRIES = 200;
 const MAX_WRAPPERS = 4;
 const SKIPS = WORK_PATTERNS.flatMap((pattern) => ["-name", pattern, "-prune", "-o"]);
 
-export async function contentOf(path: string, signal: AbortSignal): Promise<Content> {
+export async function contentOf(
+  path: string,
+  signal: AbortSignal,
+  skipped: readonly string[] = [],
+): Promise<Content> {
+  const pruned = skipped.flatMap((each) => ["-path", literal(each), "-prune", "-o"]);
   const find = new MeasuredCommand("find", {
-    args: [path, ...SKIPS, "-type", "f", "-printf", "%s\n"],
+    args: [path, ...SKIPS, ...pruned, "-type", "f", "-printf", "%s\n"],
     ...{ stdout: "piped", stderr: "null", signal } as const,
   }).spawn();
   let [bytes, files] = [0, 0];

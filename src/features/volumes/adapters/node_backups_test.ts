@@ -4,7 +4,7 @@ import { FILL_WITH_MODES, LIST_WITH_MODES } from "../../../../tests/support/spec
 import { until } from "../../../../tests/support/until.ts";
 import { must } from "../../../adapters/lab_hosts/process.ts";
 import { NodeBackups } from "./node_backups.ts";
-import { withBackups } from "../../../../tests/support/backup_node.ts";
+import { emptyRepository, withBackups } from "../../../../tests/support/backup_node.ts";
 import { needing } from "../../../../tests/support/needs.ts";
 import { Faults } from "../../../base/faults.ts";
 import { ManualClock } from "../../../../tests/support/manual_clock.ts";
@@ -74,6 +74,18 @@ test("a volume is restored as it was at the moment of the backup", () =>
     assert.equal(await inModes(LIST_WITH_MODES), modes);
     assert.equal((await Deno.stat(`${data}/word`)).nlink, 2);
     assert.equal((await volumes.received.aside(signal)).length, 1);
+  }));
+
+test("a backup leaves out the repository inside its data", () =>
+  withBackups(async ({ backups, backup: outside, data, folder }) => {
+    const access = await emptyRepository(`${data}/backups`);
+    const backup = { ...outside, access };
+    await Deno.writeTextFile(`${data}/backups/notes`, "one");
+    const parent = await backups.readAhead(backup, signal);
+    const { snapshot, bytes } = await backups.save(backup, "freeze", parent, signal);
+    const env = { RESTIC_REPOSITORY: access.url, RESTIC_PASSWORD: access.password, HOME: folder };
+    const listed = await must(["restic", "ls", "--quiet", snapshot], { env });
+    assert.deepEqual([listed, bytes], ["/_data\n/_data/backups\n/_data/backups/notes\n", 3]);
   }));
 
 test("nodes with different data each keep the configured number of snapshots", () =>

@@ -22,7 +22,7 @@ export async function replaceStep(
   request: ReplaceRequest,
   caller: AbortSignal,
 ): Promise<PartResult[]> {
-  const { at, source: kind, parts, access, mayOverwrite } = request;
+  const { at, source: kind, parts, access, mayOverwrite, repository = access?.url } = request;
   const [{ received }, names] = [volumes, parts.map(({ name }) => name)];
   // The cluster cannot stop such a container, so it must not stop the app either.
   for (const name of step === "plan" || step === "stage" ? names : []) {
@@ -46,5 +46,6 @@ export async function replaceStep(
     return await snapshotSource(restic(access), new Map(ids), signal);
   };
   const labelsOf = (name: string) => parts.find((part) => part.name === name)?.labels;
-  return await received.restore(step, { at, names, mayOverwrite, source, labelsOf }, caller);
+  const job = { at, names, mayOverwrite, repository, source, labelsOf };
+  return await received.restore(step, job, caller);
 }

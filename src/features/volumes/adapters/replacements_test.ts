@@ -118,6 +118,24 @@ for (const source of SOURCES) {
   });
 }
 
+for (const source of SOURCES) {
+  test(`a ${source} leaves the backup repository inside the data as it is`, async () => {
+    await using node = await replacingNode(`mkdir -p share/backups/snapshots offsite/snapshots
+      echo saved >share/rows; ln -s share/backups linked`);
+    const request = await node[source]("share", "offsite");
+    await node.sh("echo bad >share/rows; touch share/backups/snapshots/new offsite/snapshots/new");
+    await node.step("replace", { ...request, repository: `${node.disk}/linked` });
+    assert.equal(
+      await node.sh("cat share/rows; find . -name new ! -path '*/.fleet-work-*'"),
+      "saved\n./share/backups/snapshots/new\n",
+    );
+    await node.sh("touch offsite/snapshots/newer");
+    const back = node.from("aside", ["offsite"], request.at);
+    await node.step("replace", { ...back, repository: `${node.disk}/offsite` });
+    assert.equal(await node.sh("ls offsite/snapshots"), "newer\n");
+  });
+}
+
 test("old files are deleted only with consent, after the stop, and if the backup can be read", async () => {
   await using node = await replacingNode(`mkdir db; ${random(12, "db/table")}`);
   const [saved, request] = [await node.print("db"), await node.repository("db")];

@@ -16,6 +16,7 @@ import { Patch } from "./reading/patch.ts";
 import { resticBackup, sourceOf, targetsOf } from "./reading/restic_backup.ts";
 import type { Outcome, Source } from "./reading/restic_backup.ts";
 import { IS_WORK } from "./reading/walk.ts";
+import { repositoryFiles } from "./repository_files.ts";
 import { Restic } from "./restic.ts";
 import { taggedNode, tagsOf } from "./snapshot_tags.ts";
 import type { Origin } from "./snapshot_tags.ts";
@@ -54,6 +55,9 @@ export const dataOf = (
   }));
 
 export const namesOf = ({ name, others = [] }: Backup): string[] => [name, ...others];
+
+const sourceFor = async ({ stack, access }: Backup, folders: readonly string[]): Promise<Source> =>
+  sourceOf(folders, stack !== undefined, await repositoryFiles(access.url));
 
 /** One run of `restic backup`. */
 interface Run {
@@ -148,7 +152,7 @@ export class Saver {
       const mark = await Deno.makeTempFile({ dir: this.#folder, prefix: "pass-" });
       try {
         await flushAll(folders);
-        return await work(sourceOf(folders, backup.stack !== undefined));
+        return await work(await sourceFor(backup, folders));
       } finally {
         await readAgain(folders, mark);
         await Deno.remove(mark).catch(() => {});
@@ -193,7 +197,7 @@ export class Saver {
   #saveStopped(final: Final): Promise<number> {
     const { backup, parent, signal } = final;
     return this.#volumes.readAll(namesOf(backup), "unused", async (folders) => {
-      const source = sourceOf(folders, backup.stack !== undefined);
+      const source = await sourceFor(backup, folders);
       const { tags } = await describe(backup, source, signal);
       await (final.saving = this.#run(backup, { source, tags, parent }, signal));
       return 0;
@@ -311,14 +315,14 @@ export class Saver {
 /** The tags of a final snapshot, and the sum of the files that they count. */
 async function describe(
   backup: Backup,
-  { folders }: Source,
+  { folders, skipped }: Source,
   signal: AbortSignal,
 ): Promise<{ tags: string[]; total: Content }> {
   const parts = [];
   const total = { bytes: 0, files: 0 };
   for (const [i, data] of dataOf(backup).entries()) {
     const path = folders[i]!;
-    const content = await contentOf(path, signal);
+    const content = await contentOf(path, signal, skipped);
     parts.push({ ...data, path, parents: parentsOf(path), content });
     if (folders.some((other, k) => other === path ? k < i : isWithin(path, other))) continue;
     total.bytes += content.bytes ?? 0;

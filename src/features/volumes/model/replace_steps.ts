@@ -6,6 +6,8 @@ import type { NodeLink } from "../../../model/call_node.ts";
 import type { Node } from "../../../model/node.ts";
 import { nodeName } from "../../../model/node.ts";
 import { knowsCall } from "../../../model/node_call.ts";
+import { clusterOf } from "../../../model/view.ts";
+import type { View } from "../../../model/view.ts";
 import { BACKUP_CALLS } from "./backup_calls.ts";
 import type { JobLink } from "./job_link.ts";
 import { onAllNodes, retrying, whenUnused } from "./job_link.ts";
@@ -34,6 +36,12 @@ export const nodeShares = (
     nodeId,
     request: { ...request, parts: own.map(({ Name: name, version }) => ({ name, version })) },
   }));
+
+/** The address of another storage can have a password in it, and the node does not need it. */
+function repositoryField(view: View): Pick<ReplaceRequest, "repository"> {
+  const url = clusterOf(view)?.BackupRepository?.URL;
+  return url?.startsWith("/") ? { repository: url } : {};
+}
 
 /**
  * Has all nodes take a step. `onChange` runs once `replace` may have changed some data.
@@ -67,7 +75,7 @@ export async function replaceOnNodes(
     };
     const node = link.store.get("node", nodeId);
     return knowsCall(node, REPLACE)
-      ? ask(REPLACE, { step, request })
+      ? ask(REPLACE, { step, request: { ...request, ...repositoryField(link.store) } })
       : stepOnOldNode({ ask, node, stack: link.stack }, step, request);
   });
   return results.flat();

@@ -25,7 +25,10 @@ export class LivePasses {
     signal: AbortSignal,
   ): Promise<void> {
     this.close();
-    const watch = this.#watch = await Watch.maybeStart(source.folders, signal);
+    // A watch would report the backup's own writes to the repository.
+    const watch = this.#watch = source.skipped?.length
+      ? undefined
+      : await Watch.maybeStart(source.folders, signal);
     let isExplained = false;
     const { saved, unread } = await save((line) => {
       const { item } = maybeJson(line) as { item?: unknown } | null ?? {};

@@ -2,12 +2,15 @@ import { basename, dirname } from "node:path";
 import { FleetError } from "../../../../base/errors.ts";
 import type { Restic } from "../restic.ts";
 import { isWorkName, WORK_PATTERNS } from "../work_names.ts";
+import { below } from "./byte_paths.ts";
 
 /** The data of one snapshot. */
 export interface Source {
   readonly folders: readonly string[];
   /** The folder that is the snapshot's top. Empty for `/`. */
   readonly top: string;
+  /** The files of the backup repository inside the folders. */
+  readonly skipped?: readonly string[];
 }
 
 export interface Outcome {
@@ -24,8 +27,13 @@ interface Summary {
 }
 
 /** A single folder is saved under its base name, which older versions of fleet can restore too. */
-export const sourceOf = (folders: readonly string[], isOfStack: boolean): Source => ({
+export const sourceOf = (
+  folders: readonly string[],
+  isOfStack: boolean,
+  repository: readonly string[],
+): Source => ({
   folders,
+  skipped: repository.filter((entry) => folders.some((folder) => below(folder, entry))),
   top: folders.length > 1 || isOfStack ? "" : dirname(folders[0]!).replace(/^\/$/, ""),
 });
 
@@ -35,10 +43,10 @@ export const targetsOf = ({ folders, top }: Source): readonly string[] =>
 /** The pattern that matches only this path. */
 export const literally = (path: string): string => path.replace(/[\\*?[\]]/g, "\\$&");
 
-/** Runs `restic backup`, without fleet's work folders. */
+/** Runs `restic backup`, without fleet's work folders and the repository itself. */
 export async function resticBackup(
   restic: Restic,
-  { folders, top }: Source,
+  { folders, top, skipped = [] }: Source,
   { args, ...run }: {
     args: readonly string[];
     signal: AbortSignal;
@@ -49,7 +57,9 @@ export async function resticBackup(
   const patterns = folders.some((folder) => folder.split("/").some(isWorkName))
     ? folders.flatMap((folder) => WORK_PATTERNS.map((name) => `${literally(folder)}/**/${name}`))
     : WORK_PATTERNS;
-  const excludes = patterns.map((pattern) => `--exclude=${pattern}`);
+  const excludes = [...patterns, ...skipped.map(literally)].map((pattern) =>
+    `--exclude=${pattern}`
+  );
   let summary: Summary | undefined;
   const unread = await restic.command(["backup", "--json", ...excludes, ...args], {
     ...run,

@@ -6,7 +6,7 @@ import { mountOf, mountsInside, readMounts } from "../mounts.ts";
 import { foldersOf } from "./entries.ts";
 import { OpenFolder } from "./open_folder.ts";
 import { isDirectory, isMountPoint, nearestFolder, zoneOf } from "./places.ts";
-import { below, bytePath, textPath } from "../reading/byte_paths.ts";
+import { below, bytePath, isWithin, textPath } from "../reading/byte_paths.ts";
 import { find, IS_WORK } from "../reading/walk.ts";
 import type { Targets } from "./targets.ts";
 import { pacer } from "./pacer.ts";
@@ -75,11 +75,13 @@ async function readOnlyBelow(top: string, signal: AbortSignal): Promise<string[]
   );
 }
 
-/** Inner areas come first. */
+/** Inner areas come first. The files of the backup repository are only holes. @throws FleetError invalid */
 export async function areasOf(
   { targets, keptLinks }: Pick<Targets, "targets" | "keptLinks">,
   signal: AbortSignal,
+  repository: readonly string[] = [],
 ): Promise<Area[]> {
+  const isRepository = (path: string) => repository.some((entry) => isWithin(path, entry));
   const byPath = new Map<string, Omit<Area, "holes">>();
   for (
     const { name, path: top, from: tree, pieces = {} } of targets.toSorted((a, b) =>
@@ -87,6 +89,12 @@ export async function areasOf(
     )
   ) {
     checkReplaceable(top);
+    if (isRepository(top)) {
+      throw new FleetError(
+        "invalid",
+        `${top} is a part of the backup repository: give the repository a folder of its own`,
+      );
+    }
     const trees = Object.entries({ "": tree, ...pieces }).sort(([a], [b]) => b.length - a.length);
     const parts = [...await zonesBelow(top), ...await readOnlyBelow(top, signal)];
     for (const inner of [...trees.map(([inner]) => inner), ...parts]) {
@@ -105,10 +113,10 @@ export async function areasOf(
   const all = [...byPath.values()].sort((a, b) =>
     b.path.length - a.path.length || (a.path < b.path ? -1 : 1)
   );
-  return all.map((area) => {
+  return all.filter(({ path }) => !isRepository(path)).map((area) => {
     const holes = [
       ...all.flatMap(({ path, from }) => [below(area.path, path), below(area.from, from)]),
-      ...keptLinks.map((link) => below(area.path, link)),
+      ...[...keptLinks, ...repository].map((kept) => below(area.path, kept)),
       isMountPoint(area.path) ? `/${LOST_AND_FOUND}` : "",
     ];
     return { ...area, holes: [...new Set(holes.flatMap((hole) => hole || []))] };

@@ -7,6 +7,7 @@ import type { EngineVolumes, LocalVolume } from "../engine_volumes.ts";
 import type { LocalData } from "../local_data.ts";
 import { forgetSent } from "../moved_away.ts";
 import { writeNote } from "../own_folder.ts";
+import { repositoryFiles } from "../repository_files.ts";
 import { areasOf } from "./areas.ts";
 import type { Area } from "./areas.ts";
 import type { Receipt } from "./journal.ts";
@@ -31,6 +32,8 @@ export interface Replacement {
   readonly at: string;
   readonly names: readonly string[];
   readonly mayOverwrite?: boolean | undefined;
+  /** The address of the backup repository. */
+  readonly repository?: string | undefined;
   source(signal: AbortSignal): Source | Promise<Source>;
   /** The labels for a volume that the engine lacks. */
   labelsOf?(name: string): LocalVolume["labels"] | undefined;
@@ -79,7 +82,7 @@ export class Replacer {
     if (outcomes.every((outcome) => outcome?.isDone)) return outcomes.map((one) => one!.result);
     if (step === "plan") {
       const source = await job.source(signal);
-      const layout = await this.#layout(names, source, signal);
+      const layout = await this.#layout(job, source, signal);
       return resultsOf(
         names,
         layout,
@@ -125,7 +128,7 @@ export class Replacer {
     const { at, names, mayOverwrite = false } = job;
     const known = [...this.#begun].find((each) => each.at === at && `${each.names}` === `${names}`);
     const source = known?.staging.source ?? await job.source(signal);
-    const layout = await this.#layout(names, source, signal);
+    const layout = await this.#layout(job, source, signal);
     if (known && await isCurrent(known, layout, signal) && this.#begun.has(known)) {
       known.idleSinceMs = Infinity;
       return known;
@@ -148,9 +151,12 @@ export class Replacer {
     return begun;
   }
 
-  async #layout(names: readonly string[], source: Source, signal: AbortSignal): Promise<Layout> {
-    const targets = await findTargets(names, source, (name) => this.pathOf(name, signal));
-    return { ...targets, areas: await areasOf(targets, signal) };
+  async #layout(job: Replacement, source: Source, signal: AbortSignal): Promise<Layout> {
+    const targets = await findTargets(job.names, source, (name) => this.pathOf(name, signal));
+    return {
+      ...targets,
+      areas: await areasOf(targets, signal, await repositoryFiles(job.repository)),
+    };
   }
 
   /** Where the data is or will be, without links. */
