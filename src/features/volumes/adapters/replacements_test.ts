@@ -189,6 +189,20 @@ test("an immutable folder is refused before anything changes", async () => {
   await assert.rejects(node.step("plan", request), /data is immutable: mount the disk/);
 });
 
+test("checkpoints and old data lie outside a project's folder, where no build takes them", async () => {
+  await using node = await replacingNode(`mkdir -p apps/shop/web/data; cd apps/shop
+    echo rows >web/data/f; touch compose.yaml web/Dockerfile`);
+  const holders = () => node.sh("find . -name '.fleet-work-*' -printf '%h\\n' | sort -u");
+  const request = await node.checkpoint("apps/shop/web/data");
+  assert.equal(await holders(), "./apps\n");
+  await node.sh("echo bad >apps/shop/web/data/f");
+  await node.step("replace", request);
+  assert.equal(await holders(), "./apps\n");
+  await node.sh("rm -r apps/shop");
+  await node.step("replace", node.from("aside", ["apps/shop/web/data"], request.at));
+  assert.equal(await node.sh("cat apps/shop/web/data/f"), "bad\n");
+});
+
 test("a link and a mount that were added after the backup stay", async () => {
   await using node = await replacingNode("mkdir -p data/db; echo rows >data/db/f");
   const request = await node.repository("data", "data/db");

@@ -9,6 +9,12 @@ import { OpenFolder } from "./open_folder.ts";
 import type { Owner } from "./open_folder.ts";
 import { below, bytePath } from "../reading/byte_paths.ts";
 
+/** The entries that make a folder a project or the context of a build. */
+const PROJECT_FILES = [
+  ...["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"],
+  ...["docker-stack.yml", "Dockerfile", ".dockerignore", ".git"],
+];
+
 export const isDirectory = (path: string): boolean =>
   exists(path) && Deno.lstatSync(path).isDirectory;
 
@@ -50,9 +56,22 @@ export function roomAt(path: string): Readonly<Record<"free" | "usable" | "forRo
   return { free, usable: Math.max(0, free - spareBytes(blocks * bsize)), forRoot: bfree * bsize };
 }
 
-/** The folders outside all `data` that could take a copy of `path`: fleet's own, and the parent. */
+/**
+ * The folder around the outermost project that has `folder` in it, as far as the zone reaches. In a
+ * project, a build would copy old data into its image, and a person would move or delete it.
+ */
+function outsideProjects(folder: string): string {
+  const zone = zoneOf(folder);
+  let place = folder;
+  for (let at = folder; at !== "/" && zoneOf(dirname(at)) === zone; at = dirname(at)) {
+    if (PROJECT_FILES.some((name) => exists(join(at, name)))) place = dirname(at);
+  }
+  return place;
+}
+
+/** The folders outside all `data` that could take a copy of `path`: fleet's own, and one around it. */
 export const placesOutside = (own: string, path: string, data: readonly string[]): string[] =>
-  [own, nearestFolder(dirname(path))]
+  [own, outsideProjects(nearestFolder(dirname(path)))]
     .filter((place) => data.every((each) => below(each, place) === undefined));
 
 /** The folder for work on `path`, in its zone. It is inside the data only if it must be. */
