@@ -1,12 +1,14 @@
 import { basename } from "node:path";
 import { FleetError } from "../../../base/errors.ts";
-import { exists, namesIn, removeTree } from "./folders.ts";
+import { exists, namesIn, removeTree, sizeOf } from "./folders.ts";
 import { contentOf, keyOf, nameOfKey, readNote, writeNote } from "./own_folder.ts";
 import { silentMounts } from "./silent_mounts.ts";
-import { withHolder } from "./replace/places.ts";
+import { diskOf, withHolder } from "./replace/places.ts";
 
 /** Of the copies that were set aside because their source lost data, these stay for each name. */
 const [OLDEST_KEPT, NEWEST_KEPT] = [2, 3];
+/** Measuring must not delay a refusal for long. */
+const MEASURE_MS = 5_000;
 
 export interface AsideNote {
   /**
@@ -88,6 +90,18 @@ export function listAside(own: string): Aside[] {
     const path = Deno.lstatSync(tree).isDirectory ? contentOf(tree, name) : tree;
     return [{ ...note, id: `${name}@${time}`, name, path, trees: [...new Set(trees)] }];
   });
+}
+
+/** The size of a disk's set-aside data, without checkpoints and data that takes long to measure. */
+export async function asideBytesOn(own: string, disk: string): Promise<number> {
+  await checkAsideMounts(own);
+  const trees = listAside(own).filter(({ kind }) => kind !== "checkpoint")
+    .flatMap(({ path, pieces }) => pieces ? Object.values(pieces) : [path])
+    .filter((tree) => isReachable(tree) && diskOf(tree) === disk);
+  const limit = AbortSignal.timeout(MEASURE_MS);
+  let bytes = 0;
+  for (const tree of trees) bytes += await sizeOf(tree, limit) ?? 0;
+  return bytes;
 }
 
 export async function removeAside({ trees }: Pick<Aside, "trees">): Promise<void> {

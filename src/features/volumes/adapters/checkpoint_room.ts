@@ -3,6 +3,7 @@ import { FleetError } from "../../../base/errors.ts";
 import { dataTitle } from "../../../model/task_data.ts";
 import { FOREIGN_PART } from "../core/room.ts";
 import { roomText } from "../model/replacement.ts";
+import { asideBytesOn } from "./aside.ts";
 import type { Entry } from "./checkpoint_entries.ts";
 import type { LocalVolume } from "./engine_volumes.ts";
 import { discardTree, sizeOf } from "./folders.ts";
@@ -64,7 +65,7 @@ export async function placeCheckpoints(
       throw new FleetError(
         "invalid",
         `a checkpoint of ${some.map(({ name }) => dataTitle(name)).join(", ")}${where} ${
-          roomText(room)
+          roomText({ ...room, aside: await asideBytesOn(own, disk) })
         }: make room, or leave data out with fleet stack update --exclude`,
       );
     }

@@ -257,7 +257,7 @@ export class ReceivedData {
       place: folder,
       like,
       base,
-      checkSpace: (bytes) => checkSpace(name, { folder, bytes, held }),
+      checkSpace: (bytes) => checkSpace(name, { own: ownOf(place), folder, bytes, held }),
     };
   }
 

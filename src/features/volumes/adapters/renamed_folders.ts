@@ -38,6 +38,7 @@ export async function checkRoom(
   }
   for (const { folder, parts: [...all] } of disks.values()) {
     await checkSpace(all.map(({ name }) => name).join(" with "), {
+      own,
       folder,
       bytes: all.reduce((sum, { bytes }) => sum + bytes, 0),
       held: all.map(({ name }) => keyOf(own, name)).flatMap((

@@ -161,6 +161,17 @@ test("old files are deleted only with consent, after the stop, and if the backup
   );
 });
 
+test("a lack of room names the set-aside data that takes it", async () => {
+  await using node = await replacingNode(`mkdir db; ${random(6, "db/table")}`);
+  const request = await node.repository("db");
+  await node.sh(random(4, "db/log"));
+  await node.step("replace", request);
+  await node.sh(random(6, "db/table"));
+  const hint = /has 4 MB free \(set-aside data takes 10 MB: see fleet volume prune\)/;
+  await assert.rejects(node.step("stage", { ...request, at: new Date().toISOString() }), hint);
+  await assert.rejects(node.checkpoint("db"), hint);
+});
+
 test("lost folders come back with the owners and modes of their parents, and staged data goes", async () => {
   await using node = await replacingNode(`mkdir -p home/apps/data; ${random(9, "home/apps/data/f")}
     chown -R 1000:1000 home; chmod 700 home`);

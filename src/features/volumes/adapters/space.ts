@@ -1,5 +1,6 @@
 import { FleetError, messageOf } from "../../../base/errors.ts";
 import { dataTitle } from "../../../model/task_data.ts";
+import { asideBytesOn } from "./aside.ts";
 import { discardTree, sizeOf } from "./folders.ts";
 import { diskOf, roomAt } from "./replace/places.ts";
 import { roomText } from "../model/replacement.ts";
@@ -19,7 +20,12 @@ export const DISK_FULL = "No space left on device";
  */
 export async function checkSpace(
   name: string,
-  { folder, bytes, held = [] }: { folder: string; bytes: number; held?: readonly string[] },
+  { own, folder, bytes, held = [] }: {
+    own: string;
+    folder: string;
+    bytes: number;
+    held?: readonly string[];
+  },
 ): Promise<void> {
   const { free, usable } = roomAt(folder);
   if (bytes <= usable) return;
@@ -29,10 +35,11 @@ export async function checkSpace(
     has = Math.max(has, await sizeOf(tree, limit) ?? 0);
   }
   if (bytes - has <= usable) return;
+  const aside = await asideBytesOn(own, diskOf(folder));
   throw new FleetError(
     "unavailable",
     `${dataTitle(name)} ${
-      roomText({ needed: bytes - has + free - usable, free })
+      roomText({ needed: bytes - has + free - usable, free, aside })
     } on this node: make room on it`,
   );
 }

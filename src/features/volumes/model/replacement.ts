@@ -48,8 +48,11 @@ export const PartResult = obj({
   /** 0 for a part inside another. */
   bytes: uint,
   kept: Kept,
-  /** Set unless `kept` is `whole`: the room that keeping more would need, and the disk's room. */
-  room: opt(obj({ needed: uint, free: uint })),
+  /**
+   * Set unless `kept` is `whole`: the room that keeping more would need, the disk's room, and the
+   * size of the set-aside data on it.
+   */
+  room: opt(obj({ needed: uint, free: uint, aside: opt(uint) })),
   /** Set if the source lacks the part, so that it stays as it is. */
   isLeft: opt(bool),
   spared: opt(list(Spared)),
@@ -59,5 +62,10 @@ export type PartResult = Infer<typeof PartResult>;
 const sizeText = (bytes: number): string =>
   bytes < 1e9 ? `${Math.round(bytes / 1e6)} MB` : gigabytes(bytes);
 
-export const roomText = ({ needed, free }: NonNullable<PartResult["room"]>): string =>
-  `needs ${sizeText(Math.max(needed, 1e6))}, and its disk has ${sizeText(free)} free`;
+/** Set-aside data is in hidden folders, so a person would not find what has filled the disk. */
+export function roomText({ needed, free, aside = 0 }: NonNullable<PartResult["room"]>): string {
+  const hint = aside < 1e6
+    ? ""
+    : ` (set-aside data takes ${sizeText(aside)}: see fleet volume prune)`;
+  return `needs ${sizeText(Math.max(needed, 1e6))}, and its disk has ${sizeText(free)} free${hint}`;
+}

@@ -7,6 +7,7 @@ import type { Need } from "../../core/room.ts";
 import { roomText } from "../../model/replacement.ts";
 import type { Kept, PartResult, Spared } from "../../model/replacement.ts";
 import { isEmpty } from "../folders.ts";
+import { asideBytesOn } from "../aside.ts";
 import { mountsInside, readMounts } from "../mounts.ts";
 import type { Area } from "./areas.ts";
 import { listTree } from "./entries.ts";
@@ -45,6 +46,8 @@ export interface Plan {
 }
 
 interface Planning {
+  /** fleet's own folder. */
+  readonly own: string;
   readonly source: Source;
   /** Whether to prove that files are unchanged. A dry run only estimates that. */
   readonly reads: boolean;
@@ -118,9 +121,10 @@ async function fitted(
   const { source, mayOverwrite, signal } = planning;
   const { free, usable: withSpare, forRoot } = roomAt(whole[0]!.area.path);
   const usable = whole.every(({ isMoved }) => isMoved) ? forRoot : withSpare;
-  const room = (bytes: number) => ({ needed: bytes + free - withSpare, free });
   const wholeBytes = sum(whole.map((plan) => roomFor(plan, plan.selection)));
   if (wholeBytes <= usable) return whole;
+  const aside = await asideBytesOn(planning.own, whole[0]!.disk);
+  const room = (bytes: number) => ({ needed: bytes + free - withSpare, free, aside });
   const changes = await changesOf(whole, planning);
   const changedBytes = sum(changes.map(({ need }) => need.changes));
   const kept = chooseKept(changes.map(({ need }) => need), usable);

@@ -86,7 +86,7 @@ export class Replacer {
       return resultsOf(
         names,
         layout,
-        await planAreas(layout.areas, { source, reads: false, mayOverwrite, signal }),
+        await planAreas(layout.areas, { own, source, reads: false, mayOverwrite, signal }),
       );
     }
     if (step !== "stage") await this.#checkUnused(names, signal);
@@ -135,7 +135,7 @@ export class Replacer {
     }
     await this.#end((each) => each.idleSinceMs !== Infinity && shareData(each.names, names));
     for (const { path } of layout.targets) await removeOldStaging(path);
-    const plan = await planAreas(layout.areas, { source, reads: true, mayOverwrite, signal });
+    const plan = await planAreas(layout.areas, { own, source, reads: true, mayOverwrite, signal });
     const lost = plan.plans.find(({ kept }) => kept === "nothing");
     if (lost && !mayOverwrite) {
       throw new FleetError(
