@@ -77,6 +77,7 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
         return newSnapshot();
       }
       if (call === "data-replace") return disk.answer(query);
+      if (what === "update-image") return [];
       if (what === "backup-fetch") return 10;
       if (what === "backup-stacks") return backups.map(({ text: _, ...one }) => one).reverse();
       if (what === "data-offer") {

@@ -122,6 +122,28 @@ Deno.test("a restore that has stopped the app and replaced nothing gives it back
   }
 });
 
+Deno.test("a restore pulls the images of then before it stops the app", async () => {
+  using world = await shopWithJobs();
+  const deploy = async (digit: string) => {
+    await world.deploy(shopFile(`app:1@sha256:${digit.repeat(64)}`));
+    const { ID } = world.store.byName("service", "shop_app")!;
+    world.write((tx) => [...tx.tasksOfService(ID)].forEach(({ ID }) => tx.remove("task", ID)));
+    await world.run();
+  };
+  await deploy("1");
+  await world.ask(`${SHOP}/backup`, {});
+  await deploy("2");
+  world.fail("h1 update-image", "No such image");
+  await world.ask(`${SHOP}/restore`, {});
+  assert.deepEqual(await world.run(), []);
+  assert.match(world.state().LastRestore!.Problem!, /shop_app .*fleet down.*No such image/);
+  assert.match(world.image()!, /2{64}/);
+  world.before.clear();
+  await world.ask(`${SHOP}/restore`, {});
+  await world.run();
+  assert.match(world.image()!, /1{64}/);
+});
+
 Deno.test("without room, a restore needs consent before anything stops, and says what it kept", async () => {
   using world = await shopWithJobs();
   world.disk.kept = "nothing";

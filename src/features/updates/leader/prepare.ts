@@ -1,13 +1,13 @@
 /** The work while the app still serves: images, the copy of its data, and how its ports answer. */
 import { FleetError } from "../../../base/errors.ts";
 import { followsCompose } from "../../../model/compose_labels.ts";
-import { settingsOf } from "../../../model/container_settings.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import { cleanPath } from "../../../model/task_data.ts";
 import { onAllNodes, retrying } from "../../volumes/model/job_link.ts";
 import { lacksConsent, roomPlan } from "../../volumes/model/kept_words.ts";
-import { imageOf, liveTasks, specsOf, wishOf } from "../core/job.ts";
+import { specsOf, wishOf } from "../core/job.ts";
 import { probesOf, servingTask } from "../core/probes.ts";
+import { imagePull } from "../model/image_pull.ts";
 import type { Probe } from "../model/update.ts";
 import { UPDATE_CALLS } from "../model/update_calls.ts";
 import { callWithin, onCheckpoints, stepBack } from "./run.ts";
@@ -49,16 +49,13 @@ async function stageRollback(run: Run): Promise<void> {
 
 /** Has the nodes that run the service pull its new image. */
 async function pull(run: Run, spec: ServiceSpec): Promise<void> {
-  const service = run.store.byName("service", spec.Name ?? "");
-  const { PullOptions, Mounts = [], ...container } = spec.TaskTemplate?.ContainerSpec ?? {};
-  const [image, old] = [imageOf(spec), imageOf(service?.Spec)];
-  // The task itself gets an image that has no digest, or a platform of its own.
-  if (!service || image === old || !image.includes("@") || settingsOf(container).platform) return;
-  const auth = (PullOptions ?? service.Spec.TaskTemplate?.ContainerSpec?.PullOptions)?.RegistryAuth;
-  const nodes = new Set(liveTasks(run.store, service).flatMap(({ NodeID }) => NodeID ?? []));
-  await onAllNodes(run, [...nodes].map((nodeId) => ({ nodeId })), async ({ nodeId }, link) => {
+  const wanted = imagePull(run.store, spec);
+  if (!wanted) return;
+  const { image, old, auth, nodes } = wanted;
+  const { Mounts = [] } = spec.TaskTemplate?.ContainerSpec ?? {};
+  await onAllNodes(run, nodes, async ({ nodeId }, link) => {
     const volumesOf = async (image: string) => {
-      const args = { image, auth: auth ?? "" };
+      const args = { image, auth };
       const paths = await callWithin(
         link,
         { nodeId, limitMs: PULL_MS },

@@ -2,17 +2,22 @@
  * Restores a stack. Its services are removed before the data is replaced, and those of the backup
  * are created. So no task meets data of another version, and no update can roll back to one.
  */
+import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import type { ControlArgs } from "../../../core/control/methods.ts";
 import { guessedPast } from "../../../core/orchestrator/guessed_past.ts";
 import { timeMs } from "../../../model/meta.ts";
+import { knowsCall } from "../../../model/node_call.ts";
 import { withPlainVolumes } from "../../../model/plain_volumes.ts";
+import type { ServiceSpec } from "../../../model/service_spec.ts";
 import { versionInUse } from "../../stacks/model/revival.ts";
 import type { Source } from "../../stacks/model/stack.ts";
+import { imagePull } from "../../updates/model/image_pull.ts";
+import { UPDATE_CALLS } from "../../updates/model/update_calls.ts";
 import { nodesForBackups } from "../core/backups.ts";
 import { repositoryAccess } from "../core/restore_shares.ts";
 import { fileWrites, specsToCreate } from "../core/stack_state.ts";
 import { BACKUP_CALLS } from "../model/backup_calls.ts";
-import { callWithRetries } from "../model/job_link.ts";
+import { callWithRetries, onAllNodes } from "../model/job_link.ts";
 import { recordFrom } from "../model/stack_backup.ts";
 import type { StackJob, StackRecord } from "../model/stack_backup.ts";
 import { clusterOf } from "../../../model/view.ts";
@@ -30,7 +35,11 @@ export function restoreStack(run: JobRun, name: string, job: StackJob): Promise<
     parts: job.Parts,
     stored,
     store,
-    prepare: async () => record ??= await readRecord(run, job),
+    async prepare() {
+      record ??= await readRecord(run, job);
+      if (stored()?.Bytes !== undefined) return;
+      for (const spec of record.State.Services) await pull(run, spec);
+    },
     async finish(result) {
       if (stored()?.Phase !== "start") await store({ ...result, Phase: "start" });
       if (stored()?.ID === job.ID) {
@@ -55,6 +64,28 @@ function readRecord(run: JobRun, job: StackJob): Promise<StackRecord> {
     work.options.seal!,
     clusterOf(store)?.BackupRepository,
   );
+}
+
+/** An app that runs must not be removed for one that cannot start. It may be the name server, too. */
+async function pull(run: JobRun, spec: ServiceSpec): Promise<void> {
+  const { image = "", auth = "", nodes = [] } = imagePull(run.store, spec) ?? {};
+  const call = UPDATE_CALLS["update-image"];
+  const able = nodes.filter(({ nodeId }) => knowsCall(run.store.get("node", nodeId), call));
+  await onAllNodes(
+    run,
+    able,
+    ({ nodeId }, link) => callWithRetries(link, nodeId, call, { image, auth }),
+  )
+    .catch((error: unknown) => {
+      run.signal.throwIfAborted();
+      // A stored sentence is cut at its end, and a registry's error is long.
+      throw new FleetError(
+        kindOf(error),
+        `${spec.Name} cannot get its image of then, so nothing was changed; to restore without it, run fleet down first: ${
+          messageOf(error)
+        }`,
+      );
+    });
 }
 
 async function startServices(
