@@ -140,6 +140,18 @@ Deno.test("the advised restore gives a waiting replica all its own data, on a fr
   assert.deepEqual([Stack, Replicas, cluster.note("db")], ["shop", 2, undefined]);
 });
 
+Deno.test("the restore of a folder names the other data inside it", async () => {
+  const cluster = await Cluster.with(["n1"], ["/srv/apps"]);
+  cluster.backUp({ name: "/srv/apps" });
+  const Users = [{ Slot: "wiki.1", At: timeText(cluster.nowMs) }];
+  cluster.write((tx) =>
+    tx.create("volume", { ID: "/srv/apps/wiki", Places: [{ NodeID: "n1", Filled: true, Users }] })
+  );
+  assert.deepEqual(cluster.plan({ names: ["/srv/apps"] }).restores[0]!.Warnings, [
+    "folder /srv/apps/wiki of wiki lies in /srv/apps, and so is replaced too",
+  ]);
+});
+
 Deno.test("a replica without a backup does not get another replica's", async () => {
   const cluster = await Cluster.with(THREE, ["data"], replicas(2));
   cluster.backUp({ nodeId: "n2" });

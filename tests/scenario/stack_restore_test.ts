@@ -144,6 +144,18 @@ Deno.test("a restore pulls the images of then before it stops the app", async ()
   assert.match(world.image()!, /1{64}/);
 });
 
+Deno.test("a restore's plan names the data of other stacks inside its folders", async () => {
+  using world = await stackDataWorld();
+  await world.deploy(shopFile("app:1", { files: { image: "files", volumes: ["/srv/apps:/srv"] } }));
+  world.place("/srv/apps", { "shop_files.1": "node2" });
+  world.place("/srv/apps/wiki", { "wiki_db.1": "node2" });
+  world.place("/srv/apps/blog", { "blog_db.1": "node3" });
+  await world.ask(`${SHOP}/backup`, {});
+  assert.deepEqual((await world.ask(`${SHOP}/restore`, { DryRun: true })).Warnings, [
+    "folder /srv/apps/wiki of wiki_db lies in /srv/apps, and so is replaced too",
+  ]);
+});
+
 Deno.test("without room, a restore needs consent before anything stops, and says what it kept", async () => {
   using world = await shopWithJobs();
   world.disk.kept = "nothing";

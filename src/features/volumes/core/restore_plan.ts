@@ -11,6 +11,7 @@ import { savedTogether } from "../../../core/data/companions.ts";
 import { choiceText, lossText, unusual } from "../model/losses.ts";
 import { holdingsOf } from "./holdings.ts";
 import type { Holding } from "./holdings.ts";
+import { innerDataWarnings } from "./inner_data.ts";
 import { homeOf } from "../../../core/data/home.ts";
 import { liesIn } from "../../../core/data/real_paths.ts";
 import { nameOfNode } from "../../../core/data/reasons.ts";
@@ -227,7 +228,13 @@ function plannedOn(
       } takes the newer snapshot ${other.ID}`
       : [];
   });
-  return { NodeID, Node, Parts, Warnings: [...warningsOf(view, group), ...unused, ...newer] };
+  const inner = innerDataWarnings(view, Parts.map(({ Name }) => ({ Name, NodeID })));
+  return {
+    NodeID,
+    Node,
+    Parts,
+    Warnings: [...warningsOf(view, group), ...inner, ...unused, ...newer],
+  };
 }
 
 function warningsOf(view: View, group: Group): string[] {

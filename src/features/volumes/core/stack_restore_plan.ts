@@ -19,6 +19,7 @@ import { isReplica } from "../../../model/volume_backup.ts";
 import { linkedBySlots } from "../model/snapshot.ts";
 import type { StackDataPlan, StackPart, StackRecord } from "../model/stack_backup.ts";
 import { holdingsOf, isReady } from "./holdings.ts";
+import { innerDataWarnings } from "./inner_data.ts";
 import { restoreNodes } from "./restore_nodes.ts";
 import type { Group } from "./restore_nodes.ts";
 import { ownerText } from "./restore_sources.ts";
@@ -64,6 +65,7 @@ export function planStackRestore(now: View, after: View, record: StackRecord): S
     Warnings: [
       ...Warnings,
       ...untouched(now, after, record),
+      ...innerDataWarnings(now, Parts, record.Stack),
       ...apart(after, record.Stack, Parts),
       ...changes.Warnings,
     ],
