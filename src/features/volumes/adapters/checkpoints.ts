@@ -223,7 +223,9 @@ export class Checkpoints {
       for (const { to } of parts) await discardTree(to);
       throw new FleetError(
         "invalid",
-        `the disk is too full for a copy of ${all.map(({ path }) => path).join(", ")}`,
+        `the disk is too full for a copy of ${
+          all.map(({ path }) => path).join(", ")
+        }: make room, or leave data out with fleet stack update --exclude`,
       );
     }
   }

@@ -129,7 +129,7 @@ export class Restic {
     }
     const { code } = await child.status;
     ended();
-    const { text, hopeless } = await wrong;
+    const { text, hopeless, firstIgnored } = await wrong;
     signal.throwIfAborted();
     for (const line of text.split("\n")) {
       const [, id] = UNREAD_SNAPSHOT.exec(line) ?? [];
@@ -144,7 +144,7 @@ export class Restic {
       );
     }
     if (code === INCOMPLETE) return unreadable(text);
-    throw this.#failure(code, text);
+    throw this.#failure(code, text, firstIgnored);
   }
 
   /** Runs a command and returns the JSON document that it prints. */
@@ -170,7 +170,7 @@ export class Restic {
     await this.command(["init", ...mustAsk ? ["--repository-version", "1"] : []], { signal });
   }
 
-  #failure(code: number, text: string): FleetError {
+  #failure(code: number, text: string, firstIgnored: string | undefined): FleetError {
     const where = shownUrl(this.#access.url);
     const isAbsent = /Is there a repository/.test(text) && IS_ABSENT.test(text);
     if (code === NO_REPOSITORY || isAbsent) {
@@ -195,7 +195,8 @@ export class Restic {
       });
     }
     const fatal = lines.filter((line) => line.startsWith("Fatal:"));
-    const shown = (fatal.length > 0 ? fatal : lines.slice(-2)).join("; ");
+    const shown = (fatal.length > 0 ? fatal : lines.slice(-2))
+      .concat(firstIgnored ? `the first: ${firstIgnored}` : []).join("; ");
     return new FleetError("unavailable", `restic: ${shown || `exit code ${code}`}`);
   }
 }

@@ -1,5 +1,7 @@
 const MAX_CHARS = 4_000;
 const RETRY = /^\w+\((.*?)\) returned error, retrying after \S+: (.*)/;
+/** A restore goes on after a file has failed, and at its end only counts these lines. */
+const IGNORED = /^ignoring error for .*: (.+)/;
 /** The files that restic needs to open or create a repository. */
 const OPENING = /^<?(config|key)\b/;
 /** A failure to open the repository gets a second try, unless the first took this long. */
@@ -14,10 +16,13 @@ export class ResticErrors {
   text = "";
   /** Why the repository cannot be opened. Once this is set, restic must be stopped. */
   hopeless: string | undefined;
+  /** Why the first file could not be restored. Viewers can read this, so it has no file's name. */
+  firstIgnored: string | undefined;
   #hasFailed = false;
 
   /** `elapsedMs` is the time since restic's start. */
   add(line: string, elapsedMs: number): void {
+    this.firstIgnored ??= IGNORED.exec(line)?.[1]?.slice(0, MAX_CHARS);
     const [, file = "", reason] = RETRY.exec(line) ?? [];
     if (reason === undefined) this.text = `${this.text}${plain(line)}\n`.slice(-MAX_CHARS);
     else if (OPENING.test(file)) {

@@ -76,6 +76,17 @@ Deno.test("a restic that is too old for the repository says which version opens 
   });
 });
 
+Deno.test("a restore that fails for some files gives the first reason, without their names", async () => {
+  const text = `ignoring error for /d/a: write /w/d/a: no space left on device
+ignoring error for /d/b: UtimesNano: no such file or directory
+Fatal: There were 2 errors`;
+  await withStandIn(`echo '${text}' >&2; exit 1`, async (restic) => {
+    await assert.rejects(restic.command(["restore"], { signal }), {
+      message: "restic: Fatal: There were 2 errors; the first: no space left on device",
+    });
+  });
+});
+
 Deno.test("an unknown key of S3 does not pass for a missing repository", async () => {
   const text = "Fatal: unable to open config file: Stat: The access key ID you provided does not " +
     "exist in our records.\nIs there a repository at the following location?";
