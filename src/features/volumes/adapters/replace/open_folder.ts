@@ -206,7 +206,11 @@ export class OpenFolder {
   #check(result: number, name: string, allowed: readonly number[]): boolean {
     const code = errno[0]!;
     if (result >= 0 || allowed.includes(code)) return result >= 0;
-    throw this.#failure(name, Deno.UnsafePointerView.getCString(libc.strerror(code)!));
+    const reason = Deno.UnsafePointerView.getCString(libc.strerror(code)!);
+    const hint = code === EPERM
+      ? "; if it or its folder is append-only, run chattr -a on that"
+      : "";
+    throw this.#failure(name, reason + hint);
   }
 
   #failure(name: string, reason: string): FleetError {
