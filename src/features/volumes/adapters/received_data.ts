@@ -321,7 +321,7 @@ export class ReceivedData {
   async adoptAll(
     step: ReplaceStep,
     store: Store,
-    { at, parts, repository }: Pick<ReplaceRequest, "at" | "parts" | "repository">,
+    { at, parts }: Pick<ReplaceRequest, "at" | "parts">,
     signal: AbortSignal,
   ): Promise<PartResult[]> {
     const places = new Map<string, string>();
@@ -342,7 +342,7 @@ export class ReceivedData {
     const results = await this.replace(
       step,
       {
-        ...{ at, repository, names: open.map(([name]) => name) },
+        ...{ at, names: open.map(([name]) => name) },
         source: () => treeSource({ origins, isMovable: true, lacks: nothingReceived }),
         labelsOf: (name) => ({
           ...copyNote(places.get(name)!).current?.labels,

@@ -136,6 +136,15 @@ for (const source of SOURCES) {
   });
 }
 
+test("a move brings the backup repository along, because its source does not keep it", async () => {
+  await using node = await replacingNode("mkdir share");
+  const repository = `${node.disk}/share/backups`;
+  const arrived = `${node.own}/incoming/${keyOf(node.own, `${node.disk}/share`)}/next`;
+  await node.sh(`mkdir -p '${arrived}/backups/snapshots'`);
+  await node.step("replace", { ...node.from("incoming", ["share"], ""), repository });
+  assert.equal(await node.sh("ls share/backups"), "snapshots\n");
+});
+
 test("old files are deleted only with consent, after the stop, and if the backup can be read", async () => {
   await using node = await replacingNode(`mkdir db; ${random(12, "db/table")}`);
   const [saved, request] = [await node.print("db"), await node.repository("db")];

@@ -28,7 +28,7 @@ export const ReplaceRequest = obj({
    */
   parts: list(obj({ name: str, version: opt(str), labels: opt(labels) })),
   access: opt(obj({ url: str, password: str, key: opt(str), env: map(str), cluster: opt(str) })),
-  /** The backup repository, if it is a folder. Its files stay as they are, also inside the data. */
+  /** The backup repository, if it is a folder. Its files stay as they are, unless the data moves. */
   repository: opt(str),
   /** Consent to delete the files that differ, on a disk without room to set them aside. */
   mayOverwrite: opt(bool),
