@@ -60,7 +60,7 @@ export const specsOf = ({ writes = [] }: Pick<Wish, "writes">): ServiceSpec[] =>
   writes.flatMap((one) =>
     one.method === "service.create" || one.method === "service.update" ? [one.args.spec] : []
   );
-export const imageOf = (spec: ServiceSpec | undefined): string =>
+const imageOf = (spec: ServiceSpec | undefined): string =>
   spec?.TaskTemplate?.ContainerSpec?.Image ?? "";
 export const wishOf = ({ Wish }: Job): Wish =>
   decode(DeploymentOrder, maybeJson(Wish ?? ""), "the update's deployment");
