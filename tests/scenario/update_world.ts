@@ -60,7 +60,9 @@ async function updateWorld() {
     leaderNow: () => clock.now(),
     backend: {
       exchange: async ({ path }) => {
-        if (!path.startsWith("data-replace")) throw new FleetError("unavailable", "no answer");
+        if (!/^(data-replace|checkpoint-room)/.test(path)) {
+          throw new FleetError("unavailable", "no answer");
+        }
         return answerConnection(resultLines(async () => answer(path)));
       },
     },
@@ -125,6 +127,7 @@ async function updateWorld() {
     const query = new URLSearchParams(text);
     const what = query.get("step") ?? call;
     if (call === "data-mounts") return world.before(call) ?? null;
+    if (call === "checkpoint-room") return world.before(call) ?? null;
     world.seen.push(what);
     world.before(what);
     if (what === world.hangsAt) return new Promise(() => {});

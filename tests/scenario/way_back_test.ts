@@ -43,6 +43,25 @@ Deno.test("an undo needs no consent on a full disk, and says that nothing was ke
   assert.match(resultText(world.state()!.Last!), /were not kept/);
 });
 
+Deno.test("the dry run of a safe update warns if its checkpoint lacks room", async () => {
+  using world = await withShop();
+  world.push(2);
+  const dryRuns = [
+    () => world.ask("/fleet/stacks/shop/update", { DryRun: true }),
+    () => world.deploy(shopFile(), { DryRun: true, Safe: true }),
+  ];
+  for (const dryRun of dryRuns) {
+    const failWith = (kind: "invalid" | "timeout") =>
+      world.before = (what) => {
+        if (what === "checkpoint-room") throw new FleetError(kind, "the node's reason");
+      };
+    failWith("invalid");
+    assert.match((await dryRun()).Warnings.join(), /will change nothing: .*the node's reason/);
+    failWith("timeout");
+    assert.match((await dryRun()).Warnings.join(), /is not checked yet/);
+  }
+});
+
 Deno.test("an undo tells the node which folder has the backup repository", async () => {
   using world = await updatedTo(9);
   world.write((tx) => {

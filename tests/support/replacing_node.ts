@@ -53,6 +53,7 @@ export async function replacingNode(setUp: string) {
   return {
     ...{ disk, own, sh, from, [Symbol.asyncDispose]: end },
     volumes: () => agent.volumes,
+    checkpoints: () => agent.checkpoints,
     restart: () => void (agent = boot()),
     print: (...paths: string[]) => sh(printTrees(paths)),
     aside: () => listAside(own).filter(({ kind }) => kind !== "checkpoint"),

@@ -3,7 +3,7 @@ import type { Feature } from "../feature.ts";
 import { registriesOf } from "./adapters/registries.ts";
 import { begin, forgetJobs } from "./core/job.ts";
 import { methods } from "./core/methods.ts";
-import { checkUnattended, planIfSafe } from "./core/plan.ts";
+import { checkUnattended, planIfSafe, sharesOfPlan } from "./core/plan.ts";
 import { forgetResults, keepsFile, refuseDuringUpdate } from "./core/records.ts";
 import { newerImages, notice, problems } from "./core/report.ts";
 import { updateMethods } from "./core/update_methods.ts";
@@ -25,7 +25,7 @@ export const updates: Feature<{ readonly registries: Registries; readonly calls:
   tables: { tag: Tag, update: StackUpdates },
   methods: { ...methods, ...updateMethods },
   audited: { outdated: "cluster", update: "name" },
-  safeUpdates: { plan: planIfSafe, checkUnattended, begin },
+  safeUpdates: { plan: planIfSafe, shares: sharesOfPlan, checkUnattended, begin },
   jobs: updateJobs,
   settle: refuseDuringUpdate,
   keeps: keepsFile,

@@ -37,12 +37,14 @@ Deno.test("no fault during an update loses an acknowledged row", async (t) => {
       const h2 = lab.host("h2");
       const fill = 'fallocate -l $(($(df --output=avail -k "$0" | tail -1) - 100000))K "$0/filler"';
       await sh(h2, fill, volumesOf(h2));
+      const planned = await shop.fleet("stack update --dry-run shop");
       const { stderr } = await shop.fleet("stack update shop");
       await sh(h2, 'rm "$0/filler"; sync -f "$0"', volumesOf(h2));
       assert.match(
         stderr,
-        /nothing was changed: h2: a checkpoint of .* needs 0.3 GB, and the disk has 0.1 GB/,
+        /nothing was changed: h2: a checkpoint of .* needs \d+ MB, and its disk has \d+ MB free/,
       );
+      assert.match(planned.stderr, /will change nothing: h2: a checkpoint of /);
       assert.equal((await shop.status())?.Last?.ClosedMs, undefined);
       await isWhole();
     });
@@ -68,7 +70,7 @@ Deno.test("no fault during an update loses an acknowledged row", async (t) => {
             assert.ok(
               ["undone", "unchanged", ...kind === "good" ? ["updated"] : []].includes(Outcome),
             );
-            assert.doesNotMatch(Failure?.Reason ?? "", /GB free/);
+            assert.doesNotMatch(Failure?.Reason ?? "", /B free/);
             if (Outcome === "updated") {
               version = shop.pushed;
             }

@@ -4,6 +4,7 @@ import { controlFeatures } from "../../../core/control/feature.ts";
 import type { View } from "../../../model/view.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import type { UpdatePlan } from "../../updates/model/update.ts";
+import type { CheckpointShare } from "../../volumes/model/checkpoint_room.ts";
 import type { ControlArgs } from "../../../core/control/methods.ts";
 
 interface SafeUpdates {
@@ -17,6 +18,7 @@ interface SafeUpdates {
     specs: readonly ServiceSpec[],
     isWanted: boolean | undefined,
   ): UpdatePlan | undefined;
+  shares(view: View, stack: string, specs: readonly ServiceSpec[]): CheckpointShare[];
   /** @throws FleetError conflict if the update needs a person, because it cannot cover all data */
   checkUnattended(view: View, stack: string, specs: readonly ServiceSpec[]): void;
   begin(context: ControlContext, wish: ControlArgs<"stack.deploy">): { id: string };

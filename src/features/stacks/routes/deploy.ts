@@ -16,6 +16,7 @@ import { MACHINE_CALLS } from "../../../model/kernel_calls.ts";
 import { NETWORK_LABEL } from "../../../model/network.ts";
 import { hasEntries } from "../../../model/stack_project.ts";
 import type { View } from "../../../model/view.ts";
+import { checkCheckpointRoom } from "../../volumes/model/checkpoint_room.ts";
 import { editsOf } from "../core/edits.ts";
 import { currentVersion, findVersion } from "../core/history.ts";
 import { bounded, bytesOf, MAX_VERSION_BYTES } from "../core/keep_version.ts";
@@ -84,6 +85,7 @@ export async function deployStack(
     try {
       const { answer, refusals, args, draft, isSafe } = await plan();
       if (refusals.length > 0) throw together(refusals);
+      if (request.DryRun && isSafe) return await withRoom(parts, args, answer, signal);
       if (request.DryRun || answer.Pulls.length > 0) return answer;
       if (request.Run) {
         const replicas = replicasOf(draft.plan.services[0]!.spec);
@@ -101,6 +103,23 @@ export async function deployStack(
       if (kindOf(error) !== "out-of-sequence" || attempt === MAX_ATTEMPTS) throw error;
     }
   }
+}
+
+/** Adds a warning if the checkpoint of a safe update would lack room. */
+async function withRoom(
+  parts: RouteParts,
+  args: Planned["args"],
+  answer: DeployAnswer,
+  signal: AbortSignal,
+): Promise<DeployAnswer> {
+  const stack = args.name;
+  const shares = await readAs(
+    parts,
+    (view) => safeUpdatesOf(view)!.shares(view, stack, specsOf(args)),
+    signal,
+  );
+  const room = await checkCheckpointRoom(nodeLink(parts.own), { stack, shares }, signal);
+  return { ...answer, Warnings: [...answer.Warnings, ...room] };
 }
 
 /** The plan for an editor, which asks at each pause in the typing. No registry is asked for it. */

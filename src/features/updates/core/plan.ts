@@ -11,6 +11,7 @@ import { managerBelow } from "../../../model/levels.ts";
 import { COVER_LEVEL } from "../../../model/uncovered.ts";
 import type { Uncovered } from "../../../model/uncovered.ts";
 import { excludeFlags, unaccepted, uncoveredText } from "../../volumes/model/uncovered.ts";
+import type { CheckpointShare } from "../../volumes/model/checkpoint_room.ts";
 import { KEPT_DAYS } from "../model/update.ts";
 import type { UpdatePlan } from "../model/update.ts";
 import { checkpointsOf, servicesOf, withNetworkIds } from "./records.ts";
@@ -111,6 +112,19 @@ function checkImageStays(view: View, { Name = "", TaskTemplate: next }: ServiceS
     "conflict",
     `${Name} has no way back, because its old and new image are both ${image}: build it with build:, give the new one another tag, or use --safe=false`,
   );
+}
+
+/** What each node would copy for the checkpoint. */
+export function sharesOfPlan(
+  view: View,
+  stack: string,
+  specs: readonly ServiceSpec[],
+): CheckpointShare[] {
+  const byNode = Map.groupBy(coverOf(view, stack, specs).parts, ({ NodeID }) => NodeID);
+  return [...byNode].flatMap(([id, parts]) => {
+    const node = view.get("node", id);
+    return node ? { node, names: namesOf(parts) } : [];
+  });
 }
 
 export function planUpdate(view: View, stack: string, specs: readonly ServiceSpec[]): UpdatePlan {

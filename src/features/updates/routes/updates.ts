@@ -13,10 +13,11 @@ import { timeText } from "../../../model/meta.ts";
 import type { Person } from "../../../model/person.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import type { View } from "../../../model/view.ts";
+import { checkCheckpointRoom } from "../../volumes/model/checkpoint_room.ts";
 import { planRoom } from "../../volumes/model/replace_steps.ts";
 import { specsOf } from "../core/job.ts";
 import { newImages } from "../core/new_images.ts";
-import { planUpdate } from "../core/plan.ts";
+import { planUpdate, sharesOfPlan } from "../core/plan.ts";
 import { servicesOf, statusOf, withNetworkIds } from "../core/records.ts";
 import { planRollback } from "../core/rollback_plan.ts";
 import { checkpointShares } from "../core/way_back.ts";
@@ -65,7 +66,7 @@ export const updateRoutes: readonly Route[] = [
       const { own, person, actor: author, body: { Major: major = false, DryRun, TimeoutMs } } =
         parts;
       const name = stackIn(c);
-      const { wish, answer } = await confirmed(c, parts, (view) => {
+      const { wish, answer, shares } = await confirmed(c, parts, (view) => {
         const { wish, lines, skipped } = newImages(view, name, {
           author,
           major,
@@ -85,9 +86,20 @@ export const updateRoutes: readonly Route[] = [
           Data: plan.Data,
           Changes: wish !== undefined,
         };
-        return { wish: wish && { ...wish, writes, job: TimeoutMs ? { TimeoutMs } : {} }, answer };
+        return {
+          wish: wish && { ...wish, writes, job: TimeoutMs ? { TimeoutMs } : {} },
+          answer,
+          shares: wish ? sharesOfPlan(view, name, specsOf(wish)) : [],
+        };
       });
-      if (DryRun || !wish) return c.json(answer);
+      if (DryRun || !wish) {
+        const room = await checkCheckpointRoom(
+          nodeLink(own),
+          { stack: name, shares },
+          c.req.raw.signal,
+        );
+        return c.json({ ...answer, Warnings: [...answer.Warnings, ...room] } as UpdateAnswer);
+      }
       const { id: ID } = await own.call("update.begin", wish, c.req.raw.signal);
       return c.json({ ...answer, ID } as UpdateAnswer);
     },

@@ -60,6 +60,16 @@ export class Checkpoints {
     this.#volumes = volumes;
   }
 
+  /** Changes no data. @throws FleetError invalid if {@link copy} would lack room */
+  async checkRoom(
+    { stack, names }: Pick<CheckpointRequest, "stack" | "names">,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const own = await this.#volumes.received.replacer.swaps.recover(signal);
+    const earlier = entriesIn(own).filter(({ note }) => note.stack === stack);
+    await placeCheckpoints(own, await this.#outermost(names, signal), earlier, signal);
+  }
+
   /**
    * Copies the data while it is in use. The stack's earlier checkpoints go afterwards, unless the
    * new one needs their room.

@@ -202,6 +202,19 @@ test("lost folders come back with the owners and modes of their parents, and sta
   assert.equal(await owners(), saved);
 });
 
+test("the room for a checkpoint is checked without making it", async () => {
+  await using node = await replacingNode(`mkdir small large; ${random(1, "small/f")}
+    ${random(12, "large/f")}`);
+  const check = (name: string) =>
+    node.checkpoints().checkRoom({ stack: "shop", names: [`${node.disk}/${name}`] }, signal);
+  await check("small");
+  await assert.rejects(check("large"), {
+    kind: "invalid",
+    message: /a checkpoint of .* needs 13 MB/,
+  });
+  assert.equal(await node.sh(WORK), "");
+});
+
 test("an immutable folder is refused before anything changes", async () => {
   await using node = await replacingNode("mkdir data; echo saved >data/f");
   const request = await node.repository("data");

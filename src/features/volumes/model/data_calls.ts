@@ -145,6 +145,13 @@ export const DATA_CALLS = callTable("volumes", {
   },
   "data-renamed": { level: 3, timeoutMs, args: obj({ name, to: name }), answer: flag },
   "volume-label": { level: 3, timeoutMs, args: obj({ name, labels }), answer: noAnswer },
+  /** A person waits for the answer, and the node must measure all the data. */
+  "checkpoint-room": {
+    level: 4,
+    timeoutMs: 20_000,
+    args: obj({ stack: CheckpointRequest.entries.stack, names: list(DataName) }),
+    answer: noAnswer,
+  },
   /** Each step has its own time limit. */
   "checkpoint": {
     level: 3,

@@ -167,6 +167,7 @@ export class OwnVolumes {
         if (step === "copy") await this.guard.checkSource(request.names, signal);
         await this.#checkpoints[step](request, signal);
       },
+      "checkpoint-room": (request, { signal }) => this.#checkpoints.checkRoom(request, signal),
       "volume-keep": ({ name }, { signal }) => volumes.received.keep(name, signal),
       "volume-adopt": ({ name, store, labels, at }, { signal }) =>
         volumes.received.adopt(name, store, labels, signal, at),

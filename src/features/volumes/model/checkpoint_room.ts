@@ -1,0 +1,34 @@
+/** The room for a safe update's checkpoint, for a dry run. The update checks again before it stops. */
+import { kindOf, messageOf } from "../../../base/errors.ts";
+import { callNode } from "../../../model/call_node.ts";
+import type { NodeLink } from "../../../model/call_node.ts";
+import type { Node } from "../../../model/node.ts";
+import { nodeName } from "../../../model/node.ts";
+import { knowsCall } from "../../../model/node_call.ts";
+import { DATA_CALLS } from "./data_calls.ts";
+
+/** The data of a checkpoint on one node. */
+export interface CheckpointShare {
+  readonly node: Node;
+  readonly names: readonly string[];
+}
+
+/** Returns a warning for each node that lacks room or has not answered. Older nodes cannot tell. */
+export async function checkCheckpointRoom(
+  link: NodeLink,
+  { stack, shares }: { readonly stack: string; readonly shares: readonly CheckpointShare[] },
+  signal: AbortSignal,
+): Promise<string[]> {
+  const call = DATA_CALLS["checkpoint-room"];
+  const warnings = await Promise.all(
+    shares.filter(({ node }) => knowsCall(node, call)).map(({ node, names }) =>
+      callNode(link, node.ID, call, { stack, names }, { signal }).then(() => [], (error) => {
+        signal.throwIfAborted();
+        return kindOf(error) === "invalid"
+          ? [`this update will change nothing: ${nodeName(node)}: ${messageOf(error)}`]
+          : [`the room on ${nodeName(node)} is not checked yet: ${messageOf(error)}`];
+      })
+    ),
+  );
+  return warnings.flat();
+}
