@@ -112,10 +112,10 @@ async function withRoom(
   answer: DeployAnswer,
   signal: AbortSignal,
 ): Promise<DeployAnswer> {
-  const stack = args.name;
+  const { name: stack, writes = [] } = args;
   const shares = await readAs(
     parts,
-    (view) => safeUpdatesOf(view)!.shares(view, stack, specsOf(args)),
+    (view) => safeUpdatesOf(view)!.shares(view, stack, specsOf({ writes })),
     signal,
   );
   const room = await checkCheckpointRoom(nodeLink(parts.own), { stack, shares }, signal);
