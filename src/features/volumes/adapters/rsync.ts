@@ -36,7 +36,7 @@ const ONLY_LISTED = [
   "--force",
 ];
 
-/** What one run of rsync copies. By default it copies all that differs in size or time. */
+/** What one run of rsync copies. By default it copies the files that differ in size or time. */
 export interface Selection {
   /** Compares the contents of files, not only their size and time. */
   readonly checksum?: boolean;

@@ -73,7 +73,7 @@ export class Patch implements AsyncDisposable {
     this.#local = new Restic(access, patching.cache);
   }
 
-  /** Does all that is slow before the freeze. @throws if the backup must read all files instead */
+  /** Does the slow work before the freeze. @throws if the backup must read all files instead */
   static async prepare(patching: Patching, signal: AbortSignal): Promise<Patch> {
     const { access, cache, folder, parent } = patching;
     const restic = new Restic(access, cache);

@@ -52,7 +52,7 @@ export class Staging {
     return this.#zones.every(({ isFetched, work }) => !isFetched || exists(work));
   }
 
-  /** Fetches all that can be fetched at this moment. @throws FleetError invalid if a disk fills up */
+  /** Fetches the zones that this moment allows. @throws FleetError invalid if a disk fills up */
   async fetch(moment: Moment, signal: AbortSignal): Promise<void> {
     for (const zone of this.#zones) {
       if (zone.isFetched || MOMENTS.indexOf(zone.earliest) > MOMENTS.indexOf(moment)) continue;
