@@ -35,11 +35,14 @@ Deno.test("no fault during an update loses an acknowledged row", async (t) => {
     await step("a full disk refuses the update while the app serves", async () => {
       await shop.push("good");
       const h2 = lab.host("h2");
-      const fill = 'fallocate -l $(($(df --output=avail -k "$0" | tail -1) - 100000))K "$0/filler"';
+      const fill = 'fallocate -l $(($(df --output=avail -k "$0" | tail -1) - 40000))K "$0/filler"';
       await sh(h2, fill, volumesOf(h2));
+      // The engine's own disk would take the checkpoint instead.
+      const own = `${h2.layout.folder}/docker/fleet-volumes`;
+      await sh(h2, 'mount -t tmpfs -o size=1m none "$0"', own);
       const planned = await shop.fleet("stack update --dry-run shop");
       const { stderr } = await shop.fleet("stack update shop");
-      await sh(h2, 'rm "$0/filler"; sync -f "$0"', volumesOf(h2));
+      await sh(h2, 'umount "$1"; rm "$0/filler"; sync -f "$0"', volumesOf(h2), own);
       assert.match(
         stderr,
         /nothing was changed: h2: a checkpoint of .* needs \d+ MB, and its disk has \d+ MB free/,
