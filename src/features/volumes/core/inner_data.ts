@@ -1,4 +1,4 @@
-/** A restore replaces all that is inside its folders, also the data of other apps. */
+/** A restore replaces everything inside its folders, including the data of other apps. */
 import { liesIn } from "../../../core/data/real_paths.ts";
 import { serviceOfSlot } from "../../../core/data/task_data.ts";
 import { dataTitle } from "../../../model/task_data.ts";
