@@ -27,19 +27,19 @@ Deno.test("tasks are drained before they are stopped", async (t) => {
       ...[NETWORK_IMAGE, "sh", "-c", SERVE],
     );
     await lab.converged("web", 4);
+    /** A task runs a moment before the load balancer knows it. */
+    const untilBalancedOver = (tasks: number) =>
+      until(`${tasks} tasks answer`, async () => {
+        const { stdout } = await lab.host("h1").exec([
+          "sh",
+          "-c",
+          "for i in $(seq 8); do curl -s -m 2 http://127.0.0.1:8080/; done",
+        ]);
+        return new Set(stdout.split("\n").filter(Boolean)).size === tasks;
+      });
 
     await t.step("scaling down waits for requests in progress", async () => {
-      await until(
-        "all four answer",
-        async () => {
-          const { stdout } = await lab.host("h1").exec([
-            "sh",
-            "-c",
-            "for i in $(seq 8); do curl -s -m 2 http://127.0.0.1:8080/; done",
-          ]);
-          return new Set(stdout.split("\n").filter(Boolean)).size === 4;
-        },
-      );
+      await untilBalancedOver(4);
       const asked = lab.lab.hosts.flatMap(({ name }) =>
         Array.from({ length: 4 }, () =>
           lab.host(name).exec([
@@ -84,6 +84,7 @@ Deno.test("tasks are drained before they are stopped", async (t) => {
       );
       await lab.docker("h1", "service", "scale", "--detach", "web=2");
       await lab.converged("web", 2);
+      await untilBalancedOver(2);
       const asked = Array.from(
         { length: 4 },
         () =>
