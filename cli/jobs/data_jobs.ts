@@ -40,7 +40,7 @@ function dataJob<Answer, Result extends Pick<JobResult, "ID" | "Problem">>(
   { job, id, path, read, failure = `the ${jobTitle(job)} failed` }: Reading<Answer, Result>,
 ): Followed<Result> {
   const [title, show] = [jobTitle(job), onChange(warn)];
-  const held = job.Stack ? "services stay removed" : "tasks stay stopped";
+  const held = job.Stack ? "services stay stopped" : "tasks stay stopped";
   return {
     title,
     jobs: () => [job],

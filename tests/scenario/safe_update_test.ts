@@ -225,6 +225,20 @@ Deno.test("a rollback with the data gives up the later rows, and one without it 
   await assert.rejects(world.ask(`${SHOP}/update/undo`), /has no checkpoint/);
 });
 
+Deno.test("a rollback that fails before it has replaced a file gives the app back", async () => {
+  using world = await withShop();
+  await update(world, 2);
+  await world.ended();
+  world.before = (what) => {
+    if (what === "replace") throw new FleetError("invalid", "the disk is gone");
+  };
+  await world.ask(`${SHOP}/update/undo`);
+  assert.deepEqual([await world.ended(), world.runs(), world.data.schema], ["unchanged", 2, 2]);
+  world.before = () => {};
+  await world.ask(`${SHOP}/update/undo`);
+  assert.deepEqual([await world.ended(), world.runs()], ["rolled-back", 1]);
+});
+
 Deno.test("a major step needs consent, and a pinned digest gets its line", async () => {
   using world = await withShop();
   world.push(2, { Major: "2" });

@@ -20,6 +20,9 @@ const HOUR_MS = 3_600_000;
 const DORA: Person = { id: "dora", name: "dora", role: "deployer", stacks: ["shop"] };
 const down = () => ({ Status: { State: "down" as const } });
 
+const areHeld = ({ store }: Awaited<ReturnType<typeof stackDataWorld>>) =>
+  [...store.all("service")].every(({ Hold }) => Hold === "stopped");
+
 Deno.test("no node freezes before all are ready, or thaws before all are frozen", async () => {
   using world = await stackDataWorld();
   const [ready, freeze] = [world.hold("h3 backup-save"), world.hold("h3 freezes")];
@@ -86,7 +89,7 @@ Deno.test("a new leader repeats the moment, and so does a deployment during it",
   assert.equal(world.backups.length, 1);
 });
 
-Deno.test("a restore removes the services before it replaces data, and creates those of then after it", async () => {
+Deno.test("a restore holds the services while it replaces data, and creates those of then after it", async () => {
   using world = await stackDataWorld();
   await world.ask(`${SHOP}/backup`, {});
   await world.deploy(shopFile("app:2", { cache: { image: "cache" } }), "second");
@@ -104,16 +107,23 @@ Deno.test("a restore removes the services before it replaces data, and creates t
   await world.ask(`${SHOP}/restore`, {});
   assert.equal(world.image(), "app:2");
   await fetch();
-  assert([...world.store.all("service")].every(({ Hold }) => Hold === "stopped"));
+  assert(areHeld(world));
   assert(!world.seen.includes("h2 replace"), "a task without data still runs");
   world.write((tx) => tx.remove("task", "t"));
   await world.clock.advance(200);
   assert(world.seen.includes("h2 replace"));
-  assert.equal(world.store.count("service"), 0);
-  await assert.rejects(world.deploy(shopFile("app:2")), /shop is being restored/);
+  assert(areHeld(world));
+  await assert.rejects(
+    world.deploy(shopFile("app:2")),
+    /shop is stopped for an update or a restore/,
+  );
+  await assert.rejects(
+    world.deploy(JSON.stringify({ services: { new: { image: "new" } } })),
+    /restore/,
+  );
   await assert.rejects(world.ask(`${SHOP}/cancel-job`, {}), /has begun to replace the data/);
   await world.lead();
-  assert.equal(world.store.count("service"), 0);
+  assert(areHeld(world));
   await adopt();
   assert.deepEqual([world.image(), world.store.count("service")], ["app:1", 2]);
   assert.equal(world.store.byName("service", "shop_app")!.PreviousSpec, undefined);
@@ -140,7 +150,7 @@ Deno.test("a restore that loses a node is stuck, until another restore takes its
   await world.ask(`${SHOP}/restore`, {});
   world.change("node3", down);
   assert.match(JSON.stringify([...stackProblems(world.store, 0)]), /stack-restore.*h3: it is gone/);
-  assert.equal(world.store.count("service"), 0);
+  assert(areHeld(world));
   const { Lines } = await world.ask(`${SHOP}/restore`, {});
   assert(Lines.includes("volume shop_db: restored on h1, because h3 is lost"), Lines.join());
   assert.equal(world.state().LastRestore?.Problem, undefined);

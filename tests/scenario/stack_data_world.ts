@@ -76,7 +76,8 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
       if (what === "backup-read") {
         return newSnapshot();
       }
-      if (call === "data-replace") return disk.answer(query);
+      if (call === "data-replace") return disk.answer(query, node);
+      if (call === "data-untouched") return disk.isUntouched(query, node);
       if (what === "update-image") return [];
       if (what === "backup-fetch") return 10;
       if (what === "backup-stacks") return backups.map(({ text: _, ...one }) => one).reverse();

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { orchestrate } from "../../src/core/orchestrator/orchestrate.ts";
 import { waitsFor } from "../../src/core/scheduler/dependencies.ts";
+import { dropStackJobs } from "../../src/features/volumes/core/control/stack_jobs.ts";
 import { planAsideRestore } from "../../src/features/volumes/core/restore_plan.ts";
 import { urgencyOf } from "../../src/features/volumes/core/state_changes.ts";
 import type { PlannedRestore } from "../../src/features/volumes/model/snapshot.ts";
@@ -119,6 +120,55 @@ Deno.test("a restore that has stopped the app and replaced nothing gives it back
       "h2 drop",
       "h3 drop",
     ]);
+  }
+});
+
+Deno.test("a restore whose replacement fails before the first file gives the app back", async () => {
+  using world = await shopWithJobs();
+  const services = () => [...world.store.all("service")].map(({ ID }) => ID).sort();
+  const before = services();
+  for (const node of ["h2", "h3"]) world.fail(`${node} replace`, "the repository is gone");
+  world.fail("h3 data-untouched", "it does not answer");
+  await world.ask(`${SHOP}/restore`, {});
+  assert.deepEqual(await world.run(), []);
+  await assert.rejects(world.ask(`${SHOP}/cancel-job`, {}), /has begun to replace/);
+  world.before.delete("h3 data-untouched");
+  await world.clock.advance(15_000);
+  assert.deepEqual([await world.run(), services()], [SERVERS, before]);
+  assert.match(world.state().LastRestore!.Problem!, /the repository is gone/);
+});
+
+Deno.test("after a power cut, a restore that has replaced nothing can be cancelled again", async () => {
+  for (const path of [SHOP, "/fleet/volumes/shop_db"]) {
+    using world = await shopWithJobs();
+    const isVolume = path !== SHOP;
+    const Parts = [{ Name: "shop_db", Snapshot: "11111111", Time: "", Slots: ["shop_db.1"] }];
+    for (const node of ["h2", "h3"]) world.hold(`${node} replace`);
+    await world.ask(`${path}/restore`, isVolume ? { Node: "h3", Parts } : {});
+    await world.run();
+    await assert.rejects(world.ask(`${path}/cancel-job`, {}), /has begun to replace/);
+    world.hold("h3 complete");
+    await world.lead();
+    await world.ask(`${path}/cancel-job`, {});
+    assert.equal(world.store.get("volume", "shop_db")!.Job, undefined);
+    if (!isVolume) assert.deepEqual(await world.run(), SERVERS);
+  }
+});
+
+Deno.test("services do not come back on data that may be restored in part", async () => {
+  for (const end of ["cancel", "recovery"]) {
+    using world = await shopWithJobs();
+    world.fail("h3 replace");
+    await world.ask(`${SHOP}/restore`, {});
+    await world.run();
+    await world.clock.advance(15_000);
+    assert.deepEqual(await world.run(), []);
+    if (end === "recovery") world.write(dropStackJobs);
+    else {
+      world.write((tx) => tx.remove("node", "node3"));
+      await world.ask(`${SHOP}/cancel-job`, {});
+    }
+    assert.deepEqual([world.state().Job, world.store.count("service")], [undefined, 0]);
   }
 });
 

@@ -128,6 +128,7 @@ async function updateWorld() {
     const what = query.get("step") ?? call;
     if (call === "data-mounts") return world.before(call) ?? null;
     if (call === "checkpoint-room") return world.before(call) ?? null;
+    if (call === "data-untouched") return world.before(call) ?? world.disk.isUntouched(query);
     world.seen.push(what);
     world.before(what);
     if (what === world.hangsAt) return new Promise(() => {});

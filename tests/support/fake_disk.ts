@@ -8,14 +8,25 @@ export class FakeDisk {
   kept: PartResult["kept"] = "whole";
   /** The backup repository that the last request has named. */
   repository: string | undefined;
+  /** The job and name of each part between the steps `complete` and `replace`. */
+  readonly #untouched = new Set<string>();
 
-  answer(query: URLSearchParams): PartResult[] {
+  isUntouched(query: URLSearchParams, node = ""): boolean {
+    const { at, names } = decodeArgs(BACKUP_CALLS["data-untouched"], query);
+    return names.every((name) => this.#untouched.has(`${node} ${at} ${name}`));
+  }
+
+  answer(query: URLSearchParams, node = ""): PartResult[] {
     const { step, request } = decodeArgs(BACKUP_CALLS["data-replace"], query);
     const { kept } = this;
     this.repository = request.repository;
     if (step === "drop") return [];
     if (kept === "nothing" && step !== "plan" && !request.mayOverwrite) {
       throw new FleetError("invalid", "no room without --overwrite");
+    }
+    for (const key of request.parts.map(({ name }) => `${node} ${request.at} ${name}`)) {
+      if (step === "complete") this.#untouched.add(key);
+      if (step === "replace") this.#untouched.delete(key);
     }
     const room = kept !== "whole" && { room: { needed: 3e9, free: 1e9 } };
     return request.parts.map(({ name }) => ({ name, bytes: 10, kept, ...room }));

@@ -16,6 +16,8 @@ interface StackRestorer {
   resume(context: ControlContext, name: string, past: readonly PastTask[]): void;
   /** Removes the services, and keeps the networks. */
   takeDown(context: ControlContext, name: string): void;
+  /** Like `takeDown`, for a cluster that has just come from a backup. */
+  drop(tx: Transaction, name: string): void;
   /** Creates the services. Returns the number of the new version, if there is one. */
   revive(
     context: ControlContext,
@@ -63,6 +65,9 @@ export const stackRestorer: StackRestorer = {
     release(context.tx, name);
     const services = withOneOffs(context.tx, name).map(({ ID }) => ID);
     if (services.length > 0) perform(context, "stack.down", { name, services, networks: [] });
+  },
+  drop(tx, name) {
+    for (const { ID } of withOneOffs(tx, name)) tx.remove("service", ID);
   },
   revive(context, name, author, { specs, version, data, past }) {
     const writes = specs.map((spec) => ({ method: "service.create", args: { spec } } as const));

@@ -27,7 +27,7 @@ export type Progress =
   | { readonly kind: "prepared"; readonly probes: readonly Probe[] }
   | { readonly kind: "some-stopped" | "saved" | "passed" }
   | { readonly kind: "restored"; readonly Note?: string }
-  | { readonly kind: "given-up" | "rejected" | "left"; readonly failure: Failure }
+  | { readonly kind: "given-up" | "untouched" | "rejected" | "left"; readonly failure: Failure }
   | { readonly kind: "stuck"; readonly problem: string };
 
 const STEPS: Readonly<Record<Progress["kind"], readonly Job["Step"][]>> = {
@@ -39,6 +39,7 @@ const STEPS: Readonly<Record<Progress["kind"], readonly Job["Step"][]>> = {
   "rejected": ["judge"],
   "left": ["judge"],
   "stuck": ["undo"],
+  "untouched": ["undo"],
   "restored": ["undo"],
 };
 
@@ -108,6 +109,9 @@ function advance(context: ControlContext, name: string, job: Job, progress: Prog
       return (job.IsRollback ? beginUndo : deploy)(context, name, job);
     case "given-up":
       return end(context, name, job, { Outcome: "unchanged", Failure: progress.failure });
+    case "untouched":
+      // The nodes have replaced nothing, so the job ends as it would have in the step before.
+      return advance(context, name, { ...job, Step: "stop" }, { ...progress, kind: "given-up" });
     case "passed":
       return end(context, name, job, { Outcome: "updated" });
     case "rejected":

@@ -3,7 +3,7 @@ import { sleep, untilBeat } from "../../../base/clock.ts";
 import { kindOf, messageOf } from "../../../base/errors.ts";
 import { whenStackStopped } from "../../volumes/model/job_link.ts";
 import { keptNote } from "../../volumes/model/kept_words.ts";
-import { dropStaged } from "../../volumes/model/replace_steps.ts";
+import { dropStaged, isUntouchedOnNodes } from "../../volumes/model/replace_steps.ts";
 import { nextToStop } from "../core/job.ts";
 import { hasData, servicesOf } from "../core/records.ts";
 import { dueStacks } from "../core/schedule.ts";
@@ -77,6 +77,8 @@ async function untilNextStep(run: Run): Promise<void> {
       if (Step === "judge") throw error;
       if (Step !== "undo") {
         await report(run, { kind: "given-up", failure: { Reason: problem } });
+      } else if (await hasRolledNothingBack(run)) {
+        await report(run, { kind: "untouched", failure: { Reason: problem } });
       } else if (problem !== run.store.get("update", stack)?.Job?.Problem) {
         await report(run, { kind: "stuck", problem });
       }
@@ -85,6 +87,13 @@ async function untilNextStep(run: Run): Promise<void> {
     });
     await sleep(clock, RETRY_MS, signal).catch(() => {});
   }
+}
+
+/** An undone update cannot give up in this way, because its new version has failed. */
+async function hasRolledNothingBack(run: Run): Promise<boolean> {
+  const { IsRollback, StartedAt, Before } = run.job;
+  if (!IsRollback || !StartedAt || !hasData(run.job)) return false;
+  return await isUntouchedOnNodes(run, Before.Parts, StartedAt);
 }
 
 const STEPS: Readonly<Record<Job["Step"], (run: Run) => Promise<void>>> = {

@@ -86,6 +86,12 @@ export class ReceivedData {
     return await (step === "plan" ? run(caller) : this.#allAlone(job.names, store, caller, run));
   }
 
+  /** Ends the job's running step first, so that the answer stays true. */
+  isUntouched(job: Pick<Replacement, "at" | "names">, caller: AbortSignal): Promise<boolean> {
+    const ask = (signal: AbortSignal) => this.replacer.isUntouched(job, signal);
+    return this.#allAlone(job.names, "incoming", caller, ask);
+  }
+
   /**
    * Like {@link replace}, with data from a backup or from set-aside data. This node's standby copy
    * is set aside, because it may be the newest data of a lost node.

@@ -311,6 +311,37 @@ test("a new restore takes the place of a swap whose disk is lost, and no task st
   assert.equal(await node.sh(`cat '${pieces![""]}/a'`), "newer\n");
 });
 
+test("a node says that data is untouched only between the step complete and the first change", async () => {
+  for (const change of ["move", "removeFile", "all"] as const) {
+    const fill = change === "removeFile"
+      ? `${random(6, "db/a")}; ${random(6, "db/b")}`
+      : "date >db/a";
+    await using node = await replacingNode(`mkdir db; ${fill}`);
+    const request = { ...await node.repository("db"), mayOverwrite: true };
+    const isUntouched = (at = request.at) =>
+      node.volumes().received.isUntouched({ at, names: [`${node.disk}/db`] }, signal);
+    await node.sh(fill);
+    await node.step("stage", request);
+    assert.equal(await isUntouched(), false);
+    await node.step("complete", request);
+    node.restart();
+    assert.deepEqual([await isUntouched(), await isUntouched("2000")], [true, false]);
+    if (change === "all") await node.step("replace", request);
+    else {
+      await cutShort(
+        change,
+        1,
+        () =>
+          node.step("replace", request).finally(async () =>
+            assert.equal(await isUntouched(), false)
+          ),
+      );
+    }
+    node.restart();
+    assert.equal(await isUntouched(), false);
+  }
+});
+
 test("no task starts on data whose old files are deleted in part", async () => {
   await using node = await replacingNode(`mkdir db; ${random(6, "db/a")}; ${random(6, "db/b")}`);
   const request = { ...await node.repository("db"), mayOverwrite: true };

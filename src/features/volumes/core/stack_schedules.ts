@@ -83,7 +83,7 @@ export function* stackProblems(view: View, nowMs: number): Iterable<Check> {
     yield {
       ...{ ...about(stack), Kind: "stack-restore", Severity: "error" },
       Title: "A restore is stuck",
-      Sentence: `its services stay removed until its restore has ended: ${Job.Problem}`,
+      Sentence: `its services stay stopped until its restore has ended: ${Job.Problem}`,
       WayOut: `fleet stack restore --backup ${Job.Backup} ${stack}`,
       Actions: [action("Restore…", `#/stack/${stack}/restore`)],
     };

@@ -1,7 +1,7 @@
 /**
  * The one way to restore data. The nodes fetch it while tasks run, the tasks stop, and the nodes
  * fetch the rest. Until then, the job can fail or be cancelled. From `Replacing` on, it ends only
- * when all data is in place.
+ * when all data is in place, or when all nodes confirm that they have changed nothing.
  */
 import { sleep } from "../../../base/clock.ts";
 import { FleetError, messageOf } from "../../../base/errors.ts";
@@ -11,7 +11,7 @@ import { restoreShares } from "../core/restore_shares.ts";
 import { onAllNodes, whenStackStopped } from "../model/job_link.ts";
 import { keptNote } from "../model/kept_words.ts";
 import type { NodeShare } from "../model/replace_steps.ts";
-import { dropStaged, replaceOnNodes } from "../model/replace_steps.ts";
+import { dropStaged, isUntouchedOnNodes, replaceOnNodes } from "../model/replace_steps.ts";
 import type { PartResult } from "../model/replacement.ts";
 import type { StackJob } from "../model/stack_backup.ts";
 import type { JobRun } from "./job_run.ts";
@@ -52,7 +52,18 @@ export async function restoreParts(run: JobRun, restoring: Restoring): Promise<v
   let shares: readonly NodeShare[] = [];
   let isUntouched = !job().Replacing;
 
+  /** Lets a job that has changed nothing fail or be cancelled again. */
+  async function stepBack(): Promise<void> {
+    const { Replacing, Phase, StartedAt } = job();
+    if (
+      Replacing && Phase === "stop" && await isUntouchedOnNodes(run, restoring.parts, StartedAt)
+    ) {
+      await restoring.store({ Replacing: false });
+    }
+  }
+
   async function attempt(): Promise<void> {
+    await stepBack();
     await restoring.prepare?.();
     // A person can mend the repository's address while the job is stuck.
     shares = restoreShares(run.store, restoring.parts, job());
@@ -87,6 +98,8 @@ export async function restoreParts(run: JobRun, restoring: Restoring): Promise<v
       try {
         return await attempt();
       } catch (error) {
+        // The next attempt asks again.
+        await stepBack().catch(() => {});
         if (!job().Replacing || restoring.mayFail?.(isUntouched)) throw error;
         const Problem = messageOf(error);
         // The next attempt stores it again. A failed write must not end the job.

@@ -1,6 +1,6 @@
 /**
- * Restores a stack. Its services are removed before the data is replaced, and those of the backup
- * are created. So no task meets data of another version, and no update can roll back to one.
+ * Restores a stack. Its services are held while the data is replaced, and then give way to those of
+ * the backup. So no task meets data of another version, and no update can roll back to one.
  */
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import type { ControlArgs } from "../../../core/control/methods.ts";

@@ -93,6 +93,13 @@ export const BACKUP_CALLS = callTable("volumes", {
     }),
     answer: list(PartResult),
   },
+  /** Whether the job has taken the step `complete`, and has changed none of the data since. */
+  "data-untouched": {
+    level: REPLACE_LEVEL,
+    timeoutMs: 15 * 60_000,
+    args: obj({ at: Time, names: list(DataName) }),
+    answer: bool,
+  },
   /** `oldFormat` is that of restic before 0.14. Nodes before 0.3.0 ignore it. */
   "backup-open": {
     level: 1,

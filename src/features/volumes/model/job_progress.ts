@@ -11,7 +11,7 @@ const STACK_STEPS = {
   backup: { run: "backing up", stop: "backing up, some tasks are stopped", start: "backing up" },
   restore: {
     run: "fetching the data",
-    stop: "its services are removed, replacing the data",
+    stop: "its services are stopped, replacing the data",
     start: "creating its services",
   },
 } as const;

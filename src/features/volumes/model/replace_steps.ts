@@ -81,6 +81,23 @@ export async function replaceOnNodes(
   return results.flat();
 }
 
+/** Whether every node confirms that the job has changed none of its data. Older nodes cannot. */
+export async function isUntouchedOnNodes(
+  link: JobLink,
+  parts: readonly { readonly Name: string; readonly NodeID: string }[],
+  at: string,
+): Promise<boolean> {
+  const call = BACKUP_CALLS["data-untouched"];
+  const answers = await Promise.all(
+    [...Map.groupBy(parts, ({ NodeID }) => NodeID)].map(async ([nodeId, own]) =>
+      knowsCall(link.store.get("node", nodeId), call) &&
+      await callNode(link, nodeId, call, { at, names: own.map(({ Name }) => Name) }, link)
+        .catch(() => false)
+    ),
+  );
+  return answers.every((isUntouched) => isUntouched);
+}
+
 /** Deletes the staged data of a job that has ended. A node that misses this deletes it later. */
 export const dropStaged = (link: JobLink, shares: readonly NodeShare[]): void =>
   void replaceOnNodes(link, "drop", shares).catch(() => {});

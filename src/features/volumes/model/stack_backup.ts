@@ -44,7 +44,7 @@ export const StackJob = obj({
   Backup: opt(str),
   /** For each service, the volumes that its nodes must find plain, because a deployer restores. */
   Plain: opt(map(list(str))),
-  /** Set once a restore has removed the services. Only another restore can then take its place. */
+  /** Set while a restore may have changed the data. Only another restore can then take its place. */
   Replacing: opt(bool),
   /** Why a restore with `Replacing` has not finished. The leader keeps trying. */
   Problem: opt(str),

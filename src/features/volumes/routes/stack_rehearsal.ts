@@ -65,7 +65,10 @@ export function rehearseRestore(
     perform(context, method, allowed);
     return allowed;
   };
-  // A restore that is stuck refuses services.
+  // A restore that is stuck holds the services, and refuses new ones.
+  for (const { Hold, ...service } of tx.get("backup", name)?.Job ? servicesOf(view, name) : []) {
+    if (Hold) tx.update("service", service);
+  }
   if (tx.get("backup", name)) tx.remove("backup", name);
   for (const { ID: id } of servicesOf(view, name)) make({ method: "service.remove", args: { id } });
   for (const write of fileWrites(tx, name, State)) make(write);

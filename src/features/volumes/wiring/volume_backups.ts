@@ -63,6 +63,7 @@ export class OwnBackups {
           signal,
         );
       },
+      "data-untouched": (job, { signal }) => this.#volumes.received.isUntouched(job, signal),
       "backup-unused": ({ name }, { signal }) => this.#checkUnused(name, signal),
       "backup-aside": async ({ name, id }, { signal }) => {
         await this.#checkRestorable(name, signal);

@@ -65,6 +65,7 @@ const ANSWERS: Readonly<Record<string, (request: Request) => unknown>> = {
   "data-leave": leave,
   "volume-adopt": adopt,
   "data-replace": replace,
+  "data-untouched": isUntouched,
   "data-tasks": () => [],
   "data-aside": () => ({ Aside: [] }),
   "volume-sizes": () => ({ Aside: [] }),
@@ -235,6 +236,11 @@ async function replace(given: Request): Promise<PartResult[]> {
     adopt(withQuery(name, { store, at, ...(labels && { labels: "{}" }) }));
   }
   return parts.map(({ name }) => ({ name, bytes: 1, kept: "whole" }));
+}
+
+function isUntouched({ machine: { disk }, query }: Request): boolean {
+  const { at, names } = decodeArgs(BACKUP_CALLS["data-untouched"], query);
+  return names.every((name) => disk.adopted.get(`incoming ${name}`) !== at);
 }
 
 const backupRequest = ({ query }: Request) => JSON.parse(query.get("request")!) as BackupRequest;

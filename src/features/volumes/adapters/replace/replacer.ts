@@ -23,6 +23,7 @@ import type { Swaps } from "./swaps.ts";
 import { findTargets } from "./targets.ts";
 import type { Targets } from "./targets.ts";
 import { areUntouched } from "./unchanged.ts";
+import { forgetUntouched, isStillUntouched, noteUntouched } from "./untouched.ts";
 
 /** Staged data that no leader has asked for in this time is deleted. */
 const MAX_IDLE_MS = 24 * 3_600_000;
@@ -97,6 +98,7 @@ export class Replacer {
     let continues = false;
     try {
       await begun.staging.fetch(step === "stage" ? "running" : "stopped", signal);
+      if (step === "complete") noteUntouched(own, job);
       if (step === "replace") await this.#replace(own, job, begun, results, signal);
       else continues = true;
       return results;
@@ -104,6 +106,12 @@ export class Replacer {
       begun.idleSinceMs = Date.now();
       if (!continues) await this.#end((each) => each === begun);
     }
+  }
+
+  /** Whether the job has taken the step `complete`, and has changed none of the data since. */
+  async isUntouched(job: Pick<Replacement, "at" | "names">, signal: AbortSignal): Promise<boolean> {
+    const own = await this.swaps.recover(signal);
+    return !this.swaps.hasJournalOf(job.names) && isStillUntouched(own, job);
   }
 
   /** Deletes a job's staged data. A step that still runs deletes it when it is cancelled. */
@@ -190,6 +198,7 @@ export class Replacer {
     const overwritten = staging.plans.filter(({ kept }) => kept === "nothing");
     if (overwritten.length > 0) {
       await check();
+      forgetUntouched(own, job);
       const note = () => outcomes(false).forEach(({ path, value }) => writeNote(path, value));
       // On the engine's own disk, only the deletion may give room for the note.
       await Promise.try(note).catch(() => {});

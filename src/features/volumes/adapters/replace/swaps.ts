@@ -111,6 +111,12 @@ export class Swaps {
     }
   }
 
+  hasJournalOf(names: readonly string[]): boolean {
+    return this.#unfinished.values().some(({ names: swapped }) =>
+      swapped.some((other) => names.some((name) => overlaps(name, other)))
+    );
+  }
+
   /**
    * The records of earlier jobs that lack their new data, and whose names are all in this job. The
    * node cannot tell a lost disk from one that is not mounted yet, so a job never gives itself up.

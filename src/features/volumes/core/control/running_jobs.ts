@@ -79,7 +79,7 @@ function cancelOfStack(view: View, stack: string, job: StackJob): Job["Cancel"] 
   }
   if (job.Parts.some(({ NodeID }) => !view.get("node", NodeID))) {
     return {
-      Effect: `the services stay removed, and the data may be restored in part, so ${again}`,
+      Effect: `the services are removed, and the data may be restored in part, so ${again}`,
     };
   }
   const other = job.Problem === undefined ? "" : `, or ${again}`;

@@ -177,6 +177,7 @@ export function startStackRestore(
   if (open?.Problem !== undefined) {
     release(tx, open.ID);
     put(tx, name, { Job: undefined });
+    restorerOf(tx).takeDown(context, name);
   }
   checkStackFree(tx, name, "restore");
   checkParts(tx, name, Parts, "restore stacks");
@@ -218,11 +219,11 @@ const jobOf = (view: View, stack: string, id: string): StackJob | undefined => {
 const hasLevel4 = (view: View): boolean => !managerBelow(view, "volumes", REPLACE_LEVEL);
 
 export const stopsServices = (job: StackJob | undefined): boolean =>
-  job?.Replacing ?? (job?.Kind === "restore" && job.Phase === "stop");
+  job?.Replacing || (job?.Kind === "restore" && job.Phase === "stop");
 
 /**
- * The phase `stop` of a restore holds the services, and `Replacing` removes them. Returns false if
- * the job has ended.
+ * The phase `stop` of a restore holds the services, and the phase `start` removes them. With older
+ * managers, they are removed at once. Returns false if the job has ended.
  */
 export function progressStackJob(
   context: ControlContext,
@@ -241,7 +242,7 @@ export function progressStackJob(
     ...(stops && old.Kind === "restore" && !stopsServices(old) &&
       (hasLevel4(tx) ? { Past: restorerOf(tx).stop(context, name) } : { Replacing: true })),
   };
-  if (job.Replacing) restorerOf(tx).takeDown(context, name);
+  if (job.Replacing && (!job.Past || job.Phase === "start")) restorerOf(tx).takeDown(context, name);
   storeJob(context, name, job, stopsServices(job) ? job.Parts : stopped);
   return true;
 }
@@ -268,7 +269,8 @@ export function endStackJob(
   const Problem = result.Problem ??
     (lost && `${dataTitle(lost.Name)} disappeared while it was saved`);
   put(tx, name, { Job: undefined });
-  if (job.Past && !job.Replacing) restorerOf(tx).resume(context, name, job.Past);
+  if (job.Replacing) restorerOf(tx).takeDown(context, name);
+  else if (job.Past) restorerOf(tx).resume(context, name, job.Past);
   const StackVersion = revival
     ? restorerOf(tx).revive(context, name, job.Author, revival)
     : result.StackVersion;
@@ -325,8 +327,9 @@ export function dropStackJobs(tx: Transaction): void {
     if (Job?.Past) restorerOf(tx).release(tx, ID);
     if (Job) put(tx, ID, { Job: undefined });
     if (!Job?.Replacing) continue;
+    restorerOf(tx).drop(tx, ID);
     const Problem =
-      `the cluster was saved while this restore had removed the services: run fleet stack restore ${ID}`;
+      `the cluster was saved while this restore replaced the data, so the services are removed: run fleet stack restore ${ID}`;
     put(tx, ID, { LastRestore: { ID: Job.ID, At: timeText(tx.nowMs), Problem } });
   }
 }

@@ -52,7 +52,9 @@ export function progressJob(
     if (slots && job.Phase === "stop" && Phase !== "stop") {
       checkNobodyElse(tx, { name: volume.ID, slots }, find(tx, "node", NodeID));
     }
-    tx.update("volume", { ...volume, Job: { ...volume.Job!, ...job, ...problem } });
+    const { Problem: _, ...unstuck } = volume.Job!;
+    const old = job.Replacing === false ? unstuck : volume.Job!;
+    tx.update("volume", { ...volume, Job: { ...old, ...job, ...problem } });
   }
   return volumes.length > 0;
 }
