@@ -18,7 +18,11 @@ import { VERSION } from "../../support/versions.ts";
 import { oldRepo } from "../repos/old_repo.ts";
 import type { Extra } from "../support/old_cluster.ts";
 
-const BROKEN = `#!/bin/sh\n[ "$1" = --version ] && echo "fleet version 0.1.9, broken"\n`;
+/** It has all levels, so that it is tried whichever tasks its node has got. */
+const BROKEN = `#!/bin/sh
+[ "$1" = __levels ] && exec ${BINARY} __levels
+[ "$1" = --version ] && echo "fleet version 0.1.9, broken"
+`;
 const CREATE = "service create -q -d --no-resolve-image --init";
 /** Commands that need a higher level than a release has. */
 const UNKNOWN: Partial<Record<Release, readonly string[]>> = {
