@@ -79,7 +79,7 @@ const fill = async (folder: string, text: string) => {
 const fetch = (node: NodeVolumes, work: (folder: string, signal: AbortSignal) => Promise<void>) => {
   const origins = new Map([["data", { from: "/_data" }]]);
   const source = treeSource({ origins, isMovable: false, lacks: () => new Error("no data") });
-  return node.received.fill(
+  return node.received.arrivals.fill(
     "data",
     { ...source, write: (_, root, signal) => work(root, signal) },
     never(),
@@ -117,7 +117,7 @@ Deno.test("a new copy replaces the one before, and can become the volume's data"
     const place = `${root}/fleet-volumes/copies/data`;
     await fill(`${place}/current`, "first");
     await fill(`${place}/next`, "second");
-    await node.received.keep("data", never());
+    await node.received.arrivals.keep("data", never());
     assert.equal(await Deno.readTextFile(`${place}/current/file`), "second");
     await node.received.adopt("data", "copies", {}, never());
     assert.equal(await Deno.readTextFile(`${root}/volumes/data/_data/file`), "second");
@@ -140,7 +140,7 @@ Deno.test("a volume that is larger than the free space is refused before any dat
       address: "127.0.0.1",
       ticket,
     };
-    const fetched = node.received.fetch(
+    const fetched = node.received.arrivals.fetch(
       { ...request, bytes: 1e16, holes: false, first: true, compare: false },
       () => {},
       never(),
@@ -302,7 +302,7 @@ withRsync.test("a move keeps the copy of other data on its target, and uses up o
           ticket,
         } as const;
         const more = { bytes, holes, continues, first: true, compare: false };
-        await target.received.fetch({ ...request, ...more }, () => {}, never());
+        await target.received.arrivals.fetch({ ...request, ...more }, () => {}, never());
         await target.received.adopt("data", "incoming", {}, never());
       };
       await move(false);
@@ -322,8 +322,8 @@ withRsync.test("a copy of another replica's data is only set aside if it may be 
         const { bytes, holes, ...ticket } = await source.offer("data", "use", never());
         const request = { name: "data", store: "copies", address: "127.0.0.1", ticket } as const;
         const more = { bytes, holes, continues: false, isSpare, first: true, compare: false };
-        await target.received.fetch({ ...request, ...more }, () => {}, never());
-        await target.received.keep("data", never());
+        await target.received.arrivals.fetch({ ...request, ...more }, () => {}, never());
+        await target.received.arrivals.keep("data", never());
       }
       assert.deepEqual(textsAside(to), ["last"]);
     })
@@ -348,7 +348,7 @@ withMounts.test("data that fills its new node's disk is removed there, and the m
         // Pass 0 for `bytes`, as in a real move: the tasks are stopped during a move, so the
         // sending node does not take the time to measure the volume.
         const more = { bytes: 0, holes, continues: false, first: false, compare: false };
-        const fetching = target.received.fetch({ ...request, ...more }, () => {}, never());
+        const fetching = target.received.arrivals.fetch({ ...request, ...more }, () => {}, never());
         await assert.rejects(fetching, { kind: "invalid", message: /^the disk is full/ });
         assert.deepEqual(namesIn(`${small}/${namesIn(small)}`), []);
       } finally {

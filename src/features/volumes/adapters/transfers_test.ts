@@ -49,7 +49,7 @@ function worldIn(root: string) {
     const last = quiet === "use" ? undefined : { at: new Date(++moments).toISOString(), from: "a" };
     const parts = names.map((name) => ({ name, continues: true }));
     const request = { parts, store, address: "127.0.0.1", ticket, first: !last, last };
-    await target.received.fetchAll(request, () => {}, signal);
+    await target.received.arrivals.fetchAll(request, () => {}, signal);
   };
   const copy = async (...names: string[]) => {
     await pass(names, "use");
@@ -134,7 +134,7 @@ withMounts.test("the previous copy is kept, and can be put back", () =>
     const id = `${data}@${new Date(2).toISOString()}`;
     const aside = await target.received.aside(signal);
     assert.deepEqual(aside.map((each) => [each.id, each.kind]), [[id, "previous"]]);
-    await target.received.fillFromAside(data, id, signal);
+    await target.received.arrivals.fillFromAside(data, id, signal);
     await target.received.adopt(data, "incoming", {}, signal);
     assert.equal(read(`${data}/f`), "2nd");
   }));
@@ -156,7 +156,11 @@ for (
       await copy(name);
       await target.received.removeAside(signal);
       await target.expire(Date.now() + 2 * MOVED_KEPT_MS, signal);
-      await target.received.fillFromAside(name, `${name}@${new Date(1).toISOString()}`, signal);
+      await target.received.arrivals.fillFromAside(
+        name,
+        `${name}@${new Date(1).toISOString()}`,
+        signal,
+      );
       await target.received.adopt(name, "incoming", {}, signal);
       assert.equal(read(`${name}/1`), "good");
     }));
@@ -185,7 +189,7 @@ withMounts.test("if one folder is emptied and filled anew, the old copies of all
       aside.map(({ id, kind }) => [id, kind]),
       names.map((name) => [`${name}@${new Date(1).toISOString()}`, "copy"]),
     );
-    await target.received.fillFromAside(names[0]!, aside[0]!.id, signal);
+    await target.received.arrivals.fillFromAside(names[0]!, aside[0]!.id, signal);
     await target.received.adopt(names[0]!, "incoming", {}, signal);
     assert.equal(read(`${data}/db/1`), "good");
   }));

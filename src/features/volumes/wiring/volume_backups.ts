@@ -67,7 +67,7 @@ export class OwnBackups {
       "backup-unused": ({ name }, { signal }) => this.#checkUnused(name, signal),
       "backup-aside": async ({ name, id }, { signal }) => {
         await this.#checkRestorable(name, signal);
-        return await this.#volumes.received.fillFromAside(name, id, signal);
+        return await this.#volumes.received.arrivals.fillFromAside(name, id, signal);
       },
       "backup-open": ({ access, create, oldFormat }, { signal }) =>
         backups.open(access, create, signal, oldFormat),

@@ -135,7 +135,7 @@ export class OwnVolumes {
         const request = { ...rest, ticket: { port, ticket, certificate }, isSpare: spare };
         const { Bytes } = await countingBytes(
           say,
-          (onBytes) => volumes.received.fetch(request, onBytes, signal),
+          (onBytes) => volumes.received.arrivals.fetch(request, onBytes, signal),
         );
         return { Bytes };
       },
@@ -149,7 +149,7 @@ export class OwnVolumes {
         const request = { ...rest, ticket: { port, ticket, certificate }, last };
         const { result: Labels, Bytes } = await countingBytes(
           say,
-          (onBytes) => volumes.received.fetchAll(request, onBytes, signal),
+          (onBytes) => volumes.received.arrivals.fetchAll(request, onBytes, signal),
         );
         return { Labels, Bytes };
       },
@@ -168,7 +168,7 @@ export class OwnVolumes {
         await this.#checkpoints[step](request, signal);
       },
       "checkpoint-room": (request, { signal }) => this.#checkpoints.checkRoom(request, signal),
-      "volume-keep": ({ name }, { signal }) => volumes.received.keep(name, signal),
+      "volume-keep": ({ name }, { signal }) => volumes.received.arrivals.keep(name, signal),
       "volume-adopt": ({ name, store, labels, at }, { signal }) =>
         volumes.received.adopt(name, store, labels, signal, at),
       "volume-flush": ({ name }, { signal }) => volumes.flush(name, signal),
