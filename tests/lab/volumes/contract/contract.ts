@@ -6,15 +6,16 @@ import { HOME } from "../../support/home_server/folders.ts";
 import { type HomeServer, withHomeServer } from "../../support/home_server/home_server.ts";
 import { LAYOUTS } from "../../support/home_server/layouts.ts";
 import { interrupt, type Step } from "./interruptions.ts";
-import { type Operation, OPERATIONS, untilIdle } from "./operations.ts";
+import { type Operation, OPERATIONS, type Part, untilIdle } from "./operations.ts";
 import { ALL_LAYOUTS, type Subject } from "./subject.ts";
 
 interface Contract {
   readonly subjects: readonly Subject[];
   /** These get only the first operation and the recovery, to save time. */
   readonly onlyRestored?: readonly Subject[];
+  readonly without?: readonly Operation[];
   /** The steps to interrupt in each operation. */
-  readonly steps?: Partial<Record<Operation | "failover" | "recovery", readonly Step[]>>;
+  readonly steps?: Partial<Record<Operation | Part | "failover" | "recovery", readonly Step[]>>;
 }
 
 type Prints = ReadonlyMap<Subject, readonly string[]>;
@@ -23,7 +24,7 @@ type Prints = ReadonlyMap<Subject, readonly string[]>;
 export async function checkContract(
   t: Deno.TestContext,
   name: string,
-  { subjects, onlyRestored = [], steps = {} }: Contract,
+  { subjects, onlyRestored = [], without = [], steps = {} }: Contract,
 ) {
   const nas = await Deno.makeTempDir({ prefix: "nas-" });
   const repository = `--password-file ${nas}/password ${nas}/repository`;
@@ -53,9 +54,14 @@ export async function checkContract(
     );
     for (const [subject, saved] of prints) {
       for (const operation of Object.keys(OPERATIONS) as Operation[]) {
+        if (without.includes(operation)) continue;
         const isMet = await t.step(`${subject.stack}: ${operation}`, async () => {
           const identity = await subject.identity(h1);
-          await OPERATIONS[operation]({ server, subject, saved, steps: steps[operation] ?? [] });
+          await OPERATIONS[operation]({
+            ...{ server, subject, saved, repository: `${nas}/repository` },
+            steps: steps[operation] ?? [],
+            stepsOf: (part) => steps[part] ?? [],
+          });
           const isMoved = operation === "a move";
           await subject.expect(isMoved ? h2 : h1, saved);
           if (!isMoved) assert.equal(await subject.identity(h1), identity);

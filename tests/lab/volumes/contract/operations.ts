@@ -4,15 +4,21 @@ import { until } from "../../../support/until.ts";
 import type { HomeServer } from "../../support/home_server/home_server.ts";
 import { interrupt, type Step } from "./interruptions.ts";
 import type { Subject } from "./subject.ts";
+import { FILL_DATA_DISK, MAKE_ROOM, writeLargeFiles } from "./tight_disks.ts";
 
 export interface Trial {
   readonly server: HomeServer;
   readonly subject: Subject;
+  readonly repository: string;
   /** The data that the operation must bring back. */
   readonly saved: readonly string[];
   /** The agent with the data is killed in each of these steps, in turn. */
   readonly steps: readonly Step[];
+  /** The steps to interrupt in a part of the operation. */
+  stepsOf(part: Part): readonly Step[];
 }
+
+export type Part = "a stack's backup" | "an overwrite" | "the source of a move";
 
 const JOB_MS = 180_000;
 const NEVER_HEALTHY = {
@@ -31,10 +37,10 @@ export function untilIdle(server: HomeServer, host = "h1"): Promise<void> {
 }
 
 /** A command may lose its agent, but its job must go on. */
-async function run({ server, steps }: Trial, line: string, victim = "h1"): Promise<void> {
+async function run({ server, steps, repository }: Trial, line: string, victim = "h1") {
   const [{ code, stdout }] = await Promise.all([
     server.host("h1").try(`${line} 2>&1`),
-    interrupt(server.host(victim), steps),
+    interrupt(server.host(victim), steps, repository),
   ]);
   console.log(`$ ${line}\n${stdout}`);
   assert.ok(code === 0 || steps.length > 0, stdout);
@@ -42,11 +48,18 @@ async function run({ server, steps }: Trial, line: string, victim = "h1"): Promi
 }
 
 const calm = (trial: Trial): Trial => ({ ...trial, steps: [] });
+const forPart = (trial: Trial, part: Part): Trial => ({ ...trial, steps: trial.stepsOf(part) });
+
+async function lastRestore({ server, subject }: Trial) {
+  const path = `/fleet/stacks/${subject.stack}/data`;
+  return (await server.lab.get<{ LastRestore: { Note?: string } }>("h1", path)).LastRestore;
+}
 
 export const OPERATIONS = {
   async "a stack's restore"(trial: Trial) {
     const { server, subject } = trial;
-    await run(calm(trial), `fleet stack backup ${subject.stack}`);
+    await run(forPart(trial, "a stack's backup"), `fleet stack backup ${subject.stack}`);
+    assert.deepEqual(await subject.containers(server.host("h1"), "-f status=paused"), []);
     await subject.damage(server.host("h1"));
     subject.damaged = await subject.print(server.host("h1"));
     await run(trial, `fleet stack restore --yes ${subject.stack}`);
@@ -90,8 +103,38 @@ export const OPERATIONS = {
     await run(trial, `fleet stack rollback --data --yes ${subject.stack}`);
   },
 
+  /** Needs the project with all layouts. */
+  async "a restore on tight disks"(trial: Trial) {
+    const { server, subject } = trial;
+    const [h1, restore] = [server.host("h1"), `fleet stack restore --yes ${subject.stack}`];
+    await h1.sh(`${writeLargeFiles("saved")}\n${FILL_DATA_DISK}`);
+    const large = await subject.print(h1);
+    await run(calm(trial), `fleet stack backup ${subject.stack}`);
+    await subject.damage(h1);
+    await run(trial, restore);
+    await subject.expect(h1, large);
+    assert.match((await lastRestore(trial)).Note!, /only the files of/);
+    await subject.damage(h1);
+    await h1.sh(writeLargeFiles("wrong"));
+    const running = await subject.containers(h1);
+    assert.match((await h1.try(`${restore} 2>&1`)).stdout, /--overwrite/);
+    assert.deepEqual(await subject.containers(h1), running);
+    await run(forPart(trial, "an overwrite"), `${restore} --overwrite`);
+    await subject.expect(h1, large);
+    assert.match((await lastRestore(trial)).Note!, /the replaced files of/);
+    await h1.sh(MAKE_ROOM);
+    // The recovery takes the newest backup.
+    await run(calm(trial), `fleet stack backup ${subject.stack}`);
+  },
+
   async "a move"(trial: Trial) {
-    await run(trial, `fleet stack move ${trial.subject.stack} h2`, "h2");
+    const { server, subject } = trial;
+    const [h1, steps] = [server.host("h1"), trial.stepsOf("the source of a move")];
+    await Promise.all([
+      run(trial, `fleet stack move ${subject.stack} h2`, "h2"),
+      interrupt(h1, steps),
+    ]);
+    await until("the source has set its data aside", () => subject.isSetAside(h1), JOB_MS, 500);
   },
 };
 

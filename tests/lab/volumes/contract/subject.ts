@@ -96,6 +96,16 @@ export class Subject {
     return host.sh(`stat -Lc '%n %i %w' ${[this.#folder, ...folders].join(" ")}; ${flags}`);
   }
 
+  /** Whether the data has left its folders, and no swap is left unfinished. */
+  async isSetAside(host: HomeHost): Promise<boolean> {
+    const folders = this.#folders.filter((path) => path.startsWith("/"));
+    const { code } = await host.try(
+      `for folder in ${folders.join(" ")}; do test ! -e $folder/odd || exit 1; done
+      test -z "$(ls ${host.labHost.layout.folder}/docker/fleet-volumes/replacing)"`,
+    );
+    return code === 0;
+  }
+
   async containers(host: HomeHost, filter = ""): Promise<string[]> {
     const ids = await host.sh(
       `docker ps -q -f label=com.docker.stack.namespace=${this.stack} ${filter}`,
