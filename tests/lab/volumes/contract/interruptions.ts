@@ -7,6 +7,9 @@ import type { HomeHost } from "../../support/home_server/home_host.ts";
 
 export type Step = keyof typeof SIGNS;
 
+/** The source of a move waits through all interruptions of its target. */
+const STEP_MS = 600_000;
+
 interface Places {
   readonly dataDir: string;
   readonly own: string;
@@ -62,7 +65,7 @@ export async function interrupt(
   let starting: Promise<void> | undefined;
   for (const [i, step] of steps.entries()) {
     const hasBegun = signs[i]!();
-    await until(step, () => hasBegun() && host.labHost.pid("agent") !== undefined, 120_000, 2);
+    await until(step, () => hasBegun() && host.labHost.pid("agent") !== undefined, STEP_MS, 2);
     await Promise.allSettled([host.labHost.stop("agent", "SIGKILL"), starting]);
     starting = host.labHost.startAgent();
   }
