@@ -10,6 +10,8 @@ type Labels = Readonly<Record<string, string>> | undefined;
 export const FOLDERS_LABEL = "io.fleet.folders";
 /** Service label: the name of the node whose paths, devices or network the service uses. */
 export const MACHINE_LABEL = "io.fleet.machine";
+/** Service label: the ids of the nodes on which a program had one of its ports at its creation. */
+export const AVOID_LABEL = "io.fleet.avoid";
 /** Container label: a JSON object with the SELinux option `z` or `Z` of each mount's target. */
 export const RELABEL_LABEL = "io.fleet.relabel";
 /** Container label: one of {@link SOCKET_VIEWS}. */

@@ -43,7 +43,7 @@ export const KNOWN_LABELS: readonly KnownLabel[] = [
   ...set(["container"], "fleet.ports", "fleet.links"),
   ...set(["node"], "fleet.ssh"),
   ...set(["container"], "fleet.socket"),
-  ...written(["service"], "io.fleet.folders", "io.fleet.machine"),
+  ...written(["service"], "io.fleet.folders", "io.fleet.machine", "io.fleet.avoid"),
   ...written(["container"], "io.fleet.relabel", "io.fleet.container-name", "io.fleet.pushed"),
   ...written(["secret"], "io.fleet.file"),
   ...written(["secret", "config"], "io.fleet.stack-project"),

@@ -3,13 +3,14 @@ import { timeMs } from "../../model/meta.ts";
 import { servicesMounting } from "../../model/relations.ts";
 import type { Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
+import { matesTasks } from "./companions.ts";
 import { dataOf, nextTaskOf, STACK_LABEL } from "./task_data.ts";
 
 /** The services of a stack are created one by one, with gaps that are shorter than this. */
 const STACK_SETTLES_MS = 2_000;
 const MAX_BUNDLE = 100;
 
-/** Services that share data with each other, directly or indirectly, and so need one node. */
+/** Services that share data or namespaces, directly or indirectly, and so need one node. */
 export interface Bundle {
   /** A task of each other service. */
   readonly others: readonly Task[];
@@ -20,20 +21,24 @@ export interface Bundle {
 export function bundleOf(view: View, task: Task): Bundle {
   const namesOf = (each: Task) =>
     dataOf(view, each).filter(({ counts }) => counts).map(({ name }) => name);
-  const names = new Set(namesOf(task));
-  const others = new Map<string, Task>();
-  for (const name of names) {
-    for (const { ID, Spec } of servicesMounting(view, name)) {
-      if (ID === task.ServiceID || others.has(ID) || others.size >= MAX_BUNDLE) continue;
-      const other = nextTaskOf(view, `${Spec.Name}.1`);
-      if (!other || Spec.Mode?.Global || Spec.Mode?.GlobalJob) continue;
-      const otherNames = namesOf(other);
-      if (!otherNames.includes(name)) continue;
-      others.set(ID, other);
-      for (const each of otherNames) names.add(each);
+  const names = new Set<string>();
+  const tasks = new Map([[task.ServiceID, task]]);
+  const add = (other: Task) => {
+    if (!tasks.has(other.ServiceID) && tasks.size <= MAX_BUNDLE) tasks.set(other.ServiceID, other);
+  };
+  for (const member of tasks.values()) {
+    matesTasks(view, member).forEach(add);
+    for (const name of namesOf(member).filter((name) => !names.has(name))) {
+      names.add(name);
+      for (const { ID, Spec } of servicesMounting(view, name)) {
+        if (tasks.has(ID) || tasks.size > MAX_BUNDLE) continue;
+        const other = nextTaskOf(view, `${Spec.Name}.1`);
+        if (!other || Spec.Mode?.Global || Spec.Mode?.GlobalJob) continue;
+        if (namesOf(other).includes(name)) add(other);
+      }
     }
   }
-  return { others: [...others.values()], names: [...names] };
+  return { others: [...tasks.values()].slice(1), names: [...names] };
 }
 
 /**

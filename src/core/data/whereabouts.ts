@@ -7,9 +7,16 @@ import type { Task } from "../../model/task.ts";
 import { commonMounts, dataNames, isFolder, overlaps } from "../../model/task_data.ts";
 import type { View } from "../../model/view.ts";
 import type { Volume, VolumePlace, VolumeUser } from "../../model/volume.ts";
-import { homeOf, slotsAtHome, twinsOf } from "./home.ts";
+import { homeOf, placeOn, slotsAtHome, twinsOf } from "./home.ts";
 import { obstacle } from "./obstacles.ts";
-import { isLabelledAnywhere, nextTaskOf, serviceOfSlot, staysWithData } from "./task_data.ts";
+import { folderTies } from "./project_folders.ts";
+import {
+  dataOf,
+  isLabelledAnywhere,
+  nextTaskOf,
+  serviceOfSlot,
+  staysWithData,
+} from "./task_data.ts";
 import type { TaskData } from "./task_data.ts";
 
 /** The nodes on which a task finds one of its volumes or folders. */
@@ -23,6 +30,23 @@ export interface Whereabouts {
    * - `spread`: each of the nodes has the same data.
    */
   readonly kind: "own" | "found" | "spread";
+}
+
+/** All data that the task finds, its own first. A folder of its project counts even if it is new. */
+export function foundData(
+  view: View,
+  task: Task,
+  recordOf: (name: string) => Volume | undefined,
+): Whereabouts[] {
+  const found = dataOf(view, task)
+    .flatMap((data) => whereaboutsOf(view, task, data, recordOf(data.name)) ?? [])
+    .sort((a, b) => Number(b.kind === "own") - Number(a.kind === "own"));
+  for (const { name, nodeId } of folderTies(view, task)) {
+    const data = { name, target: "", writes: false, counts: true, isCommon: true };
+    const places = [placeOn(recordOf(name), nodeId) ?? { NodeID: nodeId }];
+    found.push({ data, places, kind: "found" });
+  }
+  return found;
 }
 
 /** Finds the task's data. Returns undefined if the task needs new data. */
@@ -122,11 +146,19 @@ export function siblingsOf(task: Task, { Users = [] }: VolumePlace): VolumeUser[
   return Users.filter(({ Slot }) => Slot !== slot && serviceOfSlot(Slot) === service);
 }
 
+/** Under `anywhere`, whether the task may start although no node with its data takes it. */
+export function mayStartWithout(view: View, task: Task, needed: readonly Whereabouts[]): boolean {
+  const [{ places, kind }] = needed as [Whereabouts];
+  const isSurplus = (place: VolumePlace) =>
+    kind !== "own" && siblingsOf(task, place).length > 0 && !staysWithData(view, task);
+  return places.every((place) => mayLeave(view, task, place.NodeID) || isSurplus(place));
+}
+
 /**
  * Whether the task may start without the data on this node. Under `anywhere` it may if the node is
  * lost or drained, or if the service's constraints exclude the node.
  */
-export function mayLeave(view: View, task: Task, nodeId: string): boolean {
+function mayLeave(view: View, task: Task, nodeId: string): boolean {
   if (staysWithData(view, task)) return false;
   const node = view.get("node", nodeId);
   if (!node) return true;

@@ -15,6 +15,7 @@ export class Claims {
   readonly #view: View;
   readonly #nowMs: number;
   readonly #changed = new Map<string, Volume>();
+  readonly #placed = new Map<string, Task[]>();
   #isPossible: boolean | undefined;
 
   constructor(view: View, nowMs: number) {
@@ -32,8 +33,15 @@ export class Claims {
     return this.#changed.get(name) ?? this.#view.get("volume", name);
   }
 
+  /** The tasks that this pass has placed on a node. They count as its load, but are not booked. */
+  placedOn(nodeId: string): readonly Task[] {
+    return this.#placed.get(nodeId) ?? [];
+  }
+
   /** Records that the task uses its data on its node. */
   add(task: Task): void {
+    if (!this.#placed.has(task.NodeID!)) this.#placed.set(task.NodeID!, []);
+    this.#placed.get(task.NodeID!)!.push(task);
     if (task.Slot === undefined || !task.Spec.ContainerSpec?.Mounts?.length) return;
     for (const data of dataOf(this.#view, task)) {
       const volume = this.get(data.name) ?? this.#newVolume(data.name);

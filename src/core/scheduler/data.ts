@@ -3,7 +3,6 @@
  * here, whether a restart, an update, a drain or a lost node has caused it.
  */
 import type { Task } from "../../model/task.ts";
-import { folderTies } from "../data/project_folders.ts";
 import { dataNames, dataTitle } from "../../model/task_data.ts";
 import type { View } from "../../model/view.ts";
 import type { VolumePlace } from "../../model/volume.ts";
@@ -19,7 +18,7 @@ import { dataOf, neededNames, staysWithData } from "../data/task_data.ts";
 import type { TaskData } from "../data/task_data.ts";
 import { unheardNodes, waitsForUnheard } from "../data/unheard.ts";
 import { MAX_RECORDED_SLOT } from "../data/uses.ts";
-import { mayJoin, mayLeave, siblingsOf, whereaboutsOf } from "../data/whereabouts.ts";
+import { foundData, mayJoin, mayStartWithout, siblingsOf } from "../data/whereabouts.ts";
 import type { Whereabouts } from "../data/whereabouts.ts";
 import type { Placed } from "./group.ts";
 import { withNewData } from "./new_data.ts";
@@ -72,13 +71,7 @@ function busyData(view: View, task: Task): Wait | undefined {
 export function chosenPlace(task: Task, pass: Pass): Placed | Later | Wait {
   const { view, claims, nowMs } = pass;
   const all = dataOf(view, task);
-  const found = all.flatMap((data) => whereaboutsOf(view, task, data, claims.get(data.name)) ?? [])
-    .sort((a, b) => Number(b.kind === "own") - Number(a.kind === "own"));
-  for (const { name, nodeId } of folderTies(view, task)) {
-    const data = { name, target: "", writes: false, counts: true, isCommon: true };
-    const places = [placeOn(claims.get(name), nodeId) ?? { NodeID: nodeId }];
-    found.push({ data, places, kind: "found" });
-  }
+  const found = foundData(view, task, (name) => claims.get(name));
   const taken = takenPlaces(task, all, pass);
   const needed = found.filter(({ data }) => data.counts);
   const [first] = needed;
@@ -94,14 +87,6 @@ export function chosenPlace(task: Task, pass: Pass): Placed | Later | Wait {
 }
 
 const idOf = ({ NodeID }: VolumePlace) => NodeID;
-
-/** Under `anywhere`, whether the task may start although no node with its data takes it. */
-export function mayStartWithout(view: View, task: Task, needed: readonly Whereabouts[]): boolean {
-  const [{ places, kind }] = needed as [Whereabouts];
-  const isSurplus = (place: VolumePlace) =>
-    kind !== "own" && siblingsOf(task, place).length > 0 && !staysWithData(view, task);
-  return places.every((place) => mayLeave(view, task, place.NodeID) || isSurplus(place));
-}
 
 function takenPlaces(task: Task, all: readonly TaskData[], { claims }: Pass): Taken {
   if (task.Slot! > MAX_RECORDED_SLOT) return new Map();

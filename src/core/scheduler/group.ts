@@ -77,6 +77,11 @@ export class PlacementGroup {
     this.#passing = filters.filter(({ dynamic }) => dynamic);
   }
 
+  /** All nodes, sorted by id. */
+  get nodes(): readonly NodeInfo[] {
+    return this.#infos;
+  }
+
   /** Adds a static filter. Call it before the first placement. */
   require(filter: Filter): void {
     this.#lasting.push(filter);

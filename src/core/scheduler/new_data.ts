@@ -3,7 +3,6 @@ import type { Node } from "../../model/node.ts";
 import { getsAgentSocket } from "../../model/bind_settings.ts";
 import { slotName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
-import type { View } from "../../model/view.ts";
 import type { Volume, VolumePlace } from "../../model/volume.ts";
 import type { Wait } from "../../model/wait.ts";
 import { bundleOf } from "../data/bundle.ts";
@@ -12,14 +11,12 @@ import { obstacle } from "../data/obstacles.ts";
 import { waitsForData, waitsForSibling } from "../data/reasons.ts";
 import { dataOf, staysWithData } from "../data/task_data.ts";
 import { mayJoin } from "../data/whereabouts.ts";
-import type { Claims } from "./claims.ts";
+import { firstNode } from "./first_node.ts";
 import type { Placed, PlacementGroup } from "./group.ts";
+import type { Trial } from "./needs.ts";
 
-export interface Pass {
-  readonly view: View;
+export interface Pass extends Trial {
   readonly group: PlacementGroup;
-  readonly claims: Claims;
-  readonly nowMs: number;
 }
 
 /** Other replicas' data to which the task would write, by node id. */
@@ -61,7 +58,8 @@ export function withNewData(task: Task, wishes: Wishes, pass: Pass): Placed | Wa
 }
 
 /** Places the task on a node without another replica's data, if there is such a node. */
-function onFreeNode(task: Task, search: Search, { view, group, claims }: Pass): Placed | undefined {
+function onFreeNode(task: Task, search: Search, pass: Pass): Placed | undefined {
+  const { view, group, claims } = pass;
   const { preferred, taken, volumes, isMissed, isFree } = search;
   const { others, names } = bundleOf(view, task);
   const isClean = (node: Node) => isFree(node) && !volumes.some((each) => isLeft(each, node.ID));
@@ -69,7 +67,8 @@ function onFreeNode(task: Task, search: Search, { view, group, claims }: Pass): 
     isFree(node) && others.every((other) => obstacle(view, other, node) === undefined);
   const near = others.length === 0 ? [] : names.flatMap((name) => claims.get(name)?.Places ?? [])
     .filter(({ Shared, Dismissed }) => !Shared && !Dismissed).map(({ NodeID }) => NodeID);
-  for (const id of new Set([...preferred, ...near])) {
+  const first = firstNode(task, group.nodes, pass)?.node.ID ?? [];
+  for (const id of new Set(preferred.concat(near, first))) {
     const placed = taken.has(id) || isMissed(id) ? undefined : group.place(task, id);
     if (placed && !("Kind" in placed)) return placed;
   }

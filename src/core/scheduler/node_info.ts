@@ -287,7 +287,7 @@ export function versionKey(task: Task): string {
   return `${task.ServiceID ?? task.ID}/${task.SpecVersion?.Index ?? 0}`;
 }
 
-export function hostPortsOf(task: Task): readonly string[] {
+export function hostPortsOf(task: Pick<Task, "EndpointSpec">): readonly string[] {
   const ports = task.EndpointSpec?.Ports;
   if (!ports || ports.length === 0) return NONE;
   return eachPort(ports.filter(isHostPort)).map((port) =>

@@ -21,7 +21,7 @@ import type { Wait } from "../../model/wait.ts";
 import { awaitsLook } from "../data/looks.ts";
 import { nameOfNode } from "../data/reasons.ts";
 import { dataOf } from "../data/task_data.ts";
-import { bindingData, commonNode, dataConflict, dataFilter, isLive } from "./common_node.ts";
+import { commonNode, dataConflict, isLive } from "./common_node.ts";
 import type { CommonNode } from "./common_node.ts";
 import { placeWithData } from "./data.ts";
 import type { Later } from "./data.ts";
@@ -29,6 +29,7 @@ import { waitsForServices } from "./dependencies.ts";
 import type { Filter } from "./filters.ts";
 import { PlacementGroup } from "./group.ts";
 import type { Placed } from "./group.ts";
+import { bindingData, dataFilter } from "./needs.ts";
 import type { Pass } from "./new_data.ts";
 import type { NodeInfo } from "./node_info.ts";
 

@@ -35,7 +35,7 @@ import { PORTS_LABEL } from "../../model/port_addresses.ts";
 import { driverOptionsOf } from "../../model/endpoint_options.ts";
 import { resumedSpec } from "../../model/stopped.ts";
 import { PUSHED_LABEL } from "../../model/pinned_image.ts";
-import { MACHINE_LABEL } from "../../model/bind_settings.ts";
+import { AVOID_LABEL, MACHINE_LABEL } from "../../model/bind_settings.ts";
 
 /** The objects of a running stack. Networks are referred to by name, not by id. */
 export interface RunningStack {
@@ -311,6 +311,7 @@ function deploy(stack: string, spec: ServiceSpec, task: TaskSpec): Deploy {
       RESTARTS_WITH_LABEL,
       JOINED_BY_LABEL,
       MACHINE_LABEL,
+      AVOID_LABEL,
       REPO_LABEL,
       RULES_LABEL,
       STACK_SIZE_LABEL,

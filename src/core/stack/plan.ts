@@ -69,6 +69,8 @@ export interface ServicePlan {
    * Undefined if the file specifies a different image.
    */
   readonly asItRuns?: ServiceSpec;
+  /** The line that names the node on which the service's data begins. */
+  readonly newData?: string | undefined;
 }
 
 export interface StackPlan {

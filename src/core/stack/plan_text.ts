@@ -17,7 +17,9 @@ export function planLines(plan: StackPlan, prune: boolean): string[] {
     if (step === "rotate") lines.push(`${kind} ${name}: gets a new version`);
     if (step === "labels") lines.push(`${kind} ${name}: gets other labels`);
   }
-  for (const service of plan.services) lines.push(...serviceLines(service));
+  for (const service of plan.services) {
+    lines.push(...serviceLines(service), ...service.newData ? [`    ${service.newData}`] : []);
+  }
   if (plan.startsProxy) lines.push(`service ${PROXY_NAME}: is created`, `    ${OPENS_WEB}`);
   for (const { Spec } of plan.gone) {
     lines.push(

@@ -40,6 +40,8 @@ export interface Surroundings {
   readonly nodes: readonly Node[];
   /** The node that has the project, if there is one. */
   readonly here: Node | undefined;
+  /** Whether a node has the devices, the room and the ports for the whole project. */
+  readonly isAble?: (node: Node) => boolean;
   /** The services of all stacks. */
   readonly running: readonly ServiceSpec[];
   /** The data that tasks have used, newest first. It outlives `fleet down`. */
@@ -294,10 +296,14 @@ function firstNode(group: Bind[], all: Bind[], isHere: boolean, around: Surround
   if (around.nodes.some((node) => nodeName(node) === listed)) return listed;
   if (!path.relative || group.every((bind) => bind.service === service)) return undefined;
   const suited = (node: Node) => all.filter((bind) => canRun(bind, node)).length;
+  // Services that use their machine go to the only manager, and may have to run beside a folder.
+  const rank = (node: Node) => around.isAble?.(node) ? 1 + Number(node.Role === "manager") : 0;
   const [best] = around.nodes.filter((node) =>
     node.Status.State === "ready" && (node.Spec.Availability ?? "active") === "active" &&
     group.every((bind) => canRun(bind, node))
-  ).sort((a, b) => suited(b) - suited(a) || (nodeName(a) < nodeName(b) ? -1 : 1));
+  ).sort((a, b) =>
+    rank(b) - rank(a) || suited(b) - suited(a) || (nodeName(a) < nodeName(b) ? -1 : 1)
+  );
   return best && nodeName(best);
 }
 

@@ -1,3 +1,4 @@
+import { portUsers } from "../../adapters/host/port_users.ts";
 import { serveCalls } from "../../roles/exchange/node_calls.ts";
 import type { Feature } from "../feature.ts";
 import { noteEdit } from "./core/edits.ts";
@@ -19,7 +20,7 @@ import { deploymentJobs } from "./core/running_jobs.ts";
 
 export const stacks: Feature<Pick<Host, "engine">> = {
   name: "stacks",
-  level: 3,
+  level: 4,
   tables: { stack: Stack, version: Version, deployment: Deployment, edit: Edit },
   methods,
   jobs: deploymentJobs,
@@ -41,6 +42,7 @@ export const stacks: Feature<Pick<Host, "engine">> = {
   nodeCalls: ({ engine }) =>
     serveCalls(STACK_CALLS, {
       "compose-projects": (_, { signal }) => findProjects(engine, signal),
+      "port-users": async ({ ports }) => Object.fromEntries(await portUsers(ports)),
     }),
   liveTables: ["deployment", "edit"],
 };

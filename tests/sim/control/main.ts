@@ -2,13 +2,15 @@
  * Simulates the whole control plane on virtual time, once for each seed. Exit status 1 on a
  * failure.
  *
- *     deno task sim-control [--seed N] [--seeds K] [--from N] [--nodes N | --data] [--jobs J]
+ *     deno task sim-control [--seed N] [--seeds K] [--from N] [--nodes N | --data | --placement] [--jobs J]
  *
- * With `--data`, the clusters are small and their services have data.
+ * With `--data`, the clusters are small and their services have data. With `--placement`, each
+ * seed deploys one project on unequal machines.
  */
 import { parseArgs } from "node:util";
 import { playManyWithData, playOneWithData } from "./data/play.ts";
 import { drawControlOptions } from "./options.ts";
+import { playPlacements } from "./placement/run.ts";
 import { simulateControl } from "./simulation.ts";
 
 const { values } = parseArgs({
@@ -19,14 +21,18 @@ const { values } = parseArgs({
     from: { type: "string", default: "1" },
     nodes: { type: "string", default: "50" },
     data: { type: "boolean", default: false },
+    placement: { type: "boolean", default: false },
     jobs: { type: "string", default: "1" },
   },
 });
 
 const nodes = Number(values.nodes);
 const jobs = Number(values.jobs);
-if (values.seed !== undefined) await (values.data ? playOneWithData : playOne)(Number(values.seed));
-else if (jobs > 1) await playInProcesses();
+if (values.placement) {
+  await playPlacements(Number(values.seed ?? values.from), values.seed ? 1 : Number(values.seeds));
+} else if (values.seed !== undefined) {
+  await (values.data ? playOneWithData : playOne)(Number(values.seed));
+} else if (jobs > 1) await playInProcesses();
 else await (values.data ? playManyWithData : playMany)(Number(values.from), Number(values.seeds));
 
 async function playOne(seed: number): Promise<void> {

@@ -79,27 +79,30 @@ function otherNode(view: View, { ID }: Service, home: Node): Node | undefined {
 
 /**
  * Gives these services the label with their node. A service keeps the node that it has. A project
- * on no node gets the node of the stack's other services or folders, or the only manager.
+ * on no node gets the node of the stack's other services or folders, or the only manager, unless
+ * only another node can run the project.
  */
 export function withMachines(
   view: View,
   stack: string,
   specs: readonly ServiceSpec[],
-  hereId: string | undefined,
+  { hereId, isAble }: { hereId: string | undefined; isAble: (node: Node) => boolean },
 ): { services: ServiceSpec[]; notes: string[] } {
   const named = (name: string | undefined) => name ? [...view.nodesNamed(name)][0] : undefined;
   const machineOf = (service: Service | undefined) => named(service?.Spec.Labels?.[MACHINE_LABEL]);
   const managers = [...view.all("node")].filter(({ Role }) => Role === "manager");
-  const usual = view.get("node", hereId ?? "") ??
-    servicesOf(view, stack).map(machineOf).find(Boolean) ??
-    view.get("stack", stack)?.Data.map(({ Node }) => named(Node)).find(Boolean) ??
-    (managers.length === 1 ? managers[0] : undefined);
+  const isOutdone = (node: Node) => !isAble(node) && [...view.all("node")].some(isAble);
+  const usual = () =>
+    view.get("node", hereId ?? "") ??
+      servicesOf(view, stack).map(machineOf).find(Boolean) ??
+      view.get("stack", stack)?.Data.map(({ Node }) => named(Node)).find(Boolean) ??
+      (managers.length === 1 && !isOutdone(managers[0]!) ? managers[0] : undefined);
   const notes: string[] = [];
   const services = specs.map((spec) => {
     const use = followsCompose(spec.Labels) && !isSpread(spec) && machineUse(view, spec);
     if (!use) return spec;
     const now = view.byName("service", spec.Name!);
-    const home = machineOf(now) ?? usual;
+    const home = machineOf(now) ?? usual();
     const note = (text: string) => {
       const way = "choose its node with a constraint such as node.hostname==NAME";
       if (constraintsOf(spec).length > 0) return spec;

@@ -44,9 +44,10 @@ export function placePaths(
   view: View,
   stack: string,
   read: PastedProject,
-  { Folder, base }: {
+  { Folder, base, isAble }: {
     readonly Folder: DeployRequest["Folder"];
     readonly base: Version | undefined;
+    readonly isAble: NonNullable<Surroundings["isAble"]>;
   },
 ): PlacedPaths {
   const sources = Object.values(read.file.services).flatMap(({ volumes = [] }) => volumes)
@@ -60,7 +61,7 @@ export function placePaths(
     ) ?? earlier;
   const paths = [...examined, ...read.paths];
   if (paths.length === 0) return { file: read.file, packed: [], kept: [], data: [], notes: [] };
-  const around = surroundings(view, stack, Folder);
+  const around = { ...surroundings(view, stack, Folder), isAble };
   const binds = planPaths(read.file, paths, around);
   for (const bind of binds) {
     if (read.paths.includes(bind.path)) checkNotForgotten(bind, binds, around);

@@ -1,7 +1,20 @@
-import { list } from "../../../model/json.ts";
+import { list, map, obj, oneOf, opt, str, uint } from "../../../model/json.ts";
+import type { Infer } from "../../../model/json.ts";
 import { callTable, noArgs } from "../../../model/node_call.ts";
 import { FoundProject } from "./compose_projects.ts";
 
+export const MAX_ASKED_PORTS = 50;
+
+const AskedPort = obj({ protocol: oneOf(["tcp", "udp"]), port: uint, addresses: opt(list(str)) });
+export type AskedPort = Infer<typeof AskedPort>;
+
 export const STACK_CALLS = callTable("stacks", {
   "compose-projects": { level: 3, timeoutMs: 5_000, args: noArgs, answer: list(FoundProject) },
+  /** The programs that listen at these ports, by keys such as `tcp/80`. */
+  "port-users": {
+    level: 4,
+    timeoutMs: 5_000,
+    args: obj({ ports: list(AskedPort) }),
+    answer: map(str),
+  },
 });

@@ -21,6 +21,7 @@ import { changedNetworks } from "../core/changed_networks.ts";
 import { volumeEntries } from "../core/data_list.ts";
 import { doubles } from "../core/doubles.ts";
 import { undoneChanges } from "../core/edits.ts";
+import { FirstNodes } from "../core/first_nodes.ts";
 import { withConstraints } from "../core/job.ts";
 import { currentDeployment } from "../model/revival.ts";
 import type { FreedSubnet } from "../core/methods.ts";
@@ -156,10 +157,12 @@ function checkWrites(
   const unconsented = lost.length === 0
     ? undefined
     : new FleetError("conflict", lostRefusal(lost, request.Repo !== undefined));
-  const unplaced = impossible.length + lost.length > 0
+  const tried = impossible.length + lost.length > 0
     ? []
-    : plan.services.filter(({ step }) => step !== "none").slice(0, MAX_TRIED_SERVICES)
-      .flatMap(({ name }) => placementProblem(after, after.byName("service", name)!) ?? []);
+    : plan.services.filter(({ step }) => step !== "none").slice(0, MAX_TRIED_SERVICES);
+  const unplaced = tried
+    .flatMap(({ name }) => placementProblem(after, after.byName("service", name)!) ?? []);
+  const first = new FirstNodes(after, Date.now());
   const as = (kind: FleetError["kind"], sentences: readonly (string | undefined)[]) =>
     sentences.flatMap((sentence) => sentence === undefined ? [] : new FleetError(kind, sentence));
   const missing = [
@@ -211,10 +214,15 @@ function checkWrites(
     ...givenUp.map((one) => `${one.Problem}: its services ${startWithout([one])}`),
     ...rehearsal.warnings,
     ...unplaced,
+    ...tried.flatMap((one) => first.portWarning(one, wish.takenPorts ?? new Map()) ?? []),
   ];
   const data = { needs, written, lost, givenUp: resets, unconsented };
   const startsProxy = !proxyOf(view) && proxyOf(after) !== undefined;
-  return { plan: { ...plan, startsProxy }, held, writes, refusals, warnings, doubted, ...data };
+  const placed = plan.services.map((one) =>
+    tried.includes(one) ? { ...one, newData: first.newData(one) } : one
+  );
+  const shown = { ...plan, services: placed, startsProxy };
+  return { plan: shown, held, writes, refusals, warnings, doubted, ...data };
 }
 
 /**

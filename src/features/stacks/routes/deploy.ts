@@ -33,6 +33,7 @@ import { checkPlan } from "./checks.ts";
 import { draftPlan } from "./draft.ts";
 import type { Draft, Wish } from "./draft.ts";
 import { missingVolumes } from "./external_volumes.ts";
+import { takenPorts } from "./taken_ports.ts";
 import { Images } from "./images.ts";
 import { clientOf, KEEP_MS } from "../core/one_offs.ts";
 import type { RunRequest } from "../model/one_off.ts";
@@ -183,10 +184,10 @@ async function planner(
   ]);
   const from = From === undefined ? undefined : base;
   const { nodeId } = own.localState();
-  const wish: Wish = { stack, request, person, read, base, from, nodeId, localNetworks };
+  let wish: Wish = { stack, request, person, read, base, from, nodeId, localNetworks };
   const images = new Images(parts, isQuick ? { ...request, Pull: false } : request, signal);
   const freed: FreedSubnet[] = [];
-  return async () => {
+  return async function replan(): Promise<Planned> {
     const draft = await look((view) => draftPlan(view, wish));
     const { current, desired, paths } = draft;
     checkNewest(request, current);
@@ -220,8 +221,16 @@ async function planner(
       freed.push({ nodeId, subnet });
       checked = await check();
     }
+    // A takeover starts on this node, where Compose still has its ports.
+    if (!wish.takenPorts && !isQuick && !Takeover && checked.refusals.length === 0) {
+      const taken = await takenPorts(own, services.map(({ spec }) => spec), signal);
+      wish = { ...wish, takenPorts: taken };
+      if (taken.size > 0) return await replan();
+    }
     if (checked.needs.length > 0) {
-      const recorded = checked.needs.filter(({ places }) => places.length > 0);
+      // The plan calls data new only if no node has it.
+      const isNamed = !isQuick && checked.plan.services.some(({ newData }) => newData);
+      const recorded = checked.needs.filter(({ places }) => isNamed || places.length > 0);
       const nodes = await nodesData(own, signal);
       [users] = await Promise.all([
         nodes.plainUsers(checked.written),

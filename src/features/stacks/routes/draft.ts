@@ -8,6 +8,7 @@ import type { DesiredStack } from "../../../core/stack/desired.ts";
 import type { PastedProject } from "../../../core/stack/pasted_project.ts";
 import { planStack } from "../../../core/stack/plan.ts";
 import type { ObservedStack, StackPlan } from "../../../core/stack/plan.ts";
+import type { Node } from "../../../model/node.ts";
 import { partOf } from "../../../model/packed_files.ts";
 import type { Person } from "../../../model/person.ts";
 import { REPO_LABEL } from "../../../model/repo_names.ts";
@@ -15,6 +16,7 @@ import type { ServiceSpec } from "../../../model/service_spec.ts";
 import { failedForGood } from "../../../model/task_endings.ts";
 import type { View } from "../../../model/view.ts";
 import { servicesOf } from "../core/data_list.ts";
+import { FirstNodes } from "../core/first_nodes.ts";
 import { currentVersion } from "../core/history.ts";
 import { withMachines } from "../core/machines.ts";
 import { lastImages } from "../core/older_images.ts";
@@ -23,6 +25,8 @@ import type { PlacedPaths } from "../core/paths.ts";
 import { plannedFile } from "../core/planned_files.ts";
 import { selected } from "../core/selection.ts";
 import { withCopies, withoutReplacements } from "../core/spared_files.ts";
+import { withAvoided } from "../core/taken_ports.ts";
+import type { TakenPorts } from "../core/taken_ports.ts";
 import type { PlannedFile } from "../core/writes.ts";
 import type { DeployRequest } from "../model/request.ts";
 import type { Version } from "../model/stack.ts";
@@ -42,6 +46,8 @@ export interface Wish {
   /** The node that has the request, and the networks that only its engine has. */
   readonly nodeId: string;
   readonly localNetworks: readonly string[];
+  /** Undefined until the nodes have been asked. */
+  readonly takenPorts?: TakenPorts;
 }
 
 export interface Draft {
@@ -62,7 +68,13 @@ export interface Draft {
 export function draftPlan(view: View, wish: Wish): Draft {
   const { stack, request, person, read, base, from } = wish;
   const { Folder, Resolve = "changed", Repo, Selection } = request;
-  const paths = placePaths(view, stack, read, { Folder, base });
+  const { takenPorts = new Map() } = wish;
+  let able: readonly string[] | undefined;
+  // Only a project on no node needs this, to choose the node of its folders.
+  const isAble = ({ ID }: Node): boolean =>
+    (able ??= new FirstNodes(view, Date.now())
+      .able(desiredStack(stack, read.file).services, takenPorts)).includes(ID);
+  const paths = placePaths(view, stack, read, { Folder, base, isAble });
   const written = desiredStack(stack, paths.file);
   const options = { stack, person, from, contents: Folder && (Folder.Contents ?? {}) };
   const asWritten = {
@@ -76,8 +88,9 @@ export function draftPlan(view: View, wish: Wish): Draft {
     : asWritten;
   const observed = observe(view, wish, files);
   // The file of a stack that has no version shows secret values as hidden.
-  const machines = withMachines(view, stack, spared.services, Folder?.Node);
-  const services = machines.services.map((spec) => {
+  const machines = withMachines(view, stack, spared.services, { hereId: Folder?.Node, isAble });
+  const services = machines.services.map((given) => {
+    const spec = withAvoided(view, given, takenPorts);
     const now = observed.services.find(({ Spec }) => Spec.Name === spec.Name);
     return now ? withStoredLogins(spec, now.Spec) : spec;
   });

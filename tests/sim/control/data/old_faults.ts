@@ -62,6 +62,7 @@ export const OLD_FAULTS: Readonly<Record<string, OldFault>> = {
   "a shared new volume is split": {
     file: "src/core/scheduler/claims.ts",
     replace: ["task.Slot === undefined", "true"],
+    also: { file: "src/core/scheduler/first_node.ts", replace: ["infos.length < 2", "true"] },
     options: { ...PLAIN, services: 0, length: 2, steps: ["deploy a pair"] },
     failure: /^rule 2: .* does not find/,
   },

@@ -15,12 +15,19 @@ export type PassWhile = <T>(work: Promise<T>) => Promise<T>;
 export class StackClient {
   readonly #app: (request: Request) => Promise<Response>;
 
-  constructor(managers: Managers, nodeId: string, passWhile: PassWhile) {
+  /** @param more further parts of the backend, such as the way to the nodes */
+  constructor(
+    managers: Managers,
+    nodeId: string,
+    passWhile: PassWhile,
+    more: Partial<Backend> = {},
+  ) {
     const backend = {
       localState: () => ({ state: "active", nodeId, manager: true }),
       read: (look: (view: unknown) => unknown) =>
         Promise.resolve({ value: look(managers.truth), stale: false }),
       call: (method: never, args: never) => passWhile(managers.call(method, args)),
+      ...more,
     };
     this.#app = api({ backend: backend as unknown as Backend }).app;
   }
