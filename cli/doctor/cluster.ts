@@ -8,7 +8,8 @@ import type { Check, ProblemList } from "../../src/model/problem.ts";
 export function findingOf(check: Check): Finding {
   if (!("Kind" in check)) return ok(check.Subject, check.Sentence);
   // The doctor has already waited for unknown nodes.
-  const isError = check.Severity === "error" || check.Kind === "node-unknown";
+  const isError = check.Severity === "error" ||
+    ["node-unknown", "engine-frozen"].includes(check.Kind);
   return (isError ? trouble : warning)(check.Subject, check.Sentence, check.WayOut);
 }
 
@@ -16,8 +17,8 @@ export function findingOf(check: Check): Finding {
 export async function listedFindings(client: ApiClient): Promise<Finding[]> {
   try {
     const { Problems, Fine } = await client.get<ProblemList>("/fleet/problems");
-    // The doctor asks each node about its networks and disks, which tells more.
-    const asked = ["node-network", "disk-low", "disk-full"];
+    // The doctor asks each node about its networks, disks and engine, which tells more.
+    const asked = ["node-network", "disk-low", "disk-full", "engine-half-frozen"];
     return [...Problems.filter(({ Kind }) => !asked.includes(Kind)), ...Fine].map(findingOf);
   } catch (error) {
     // An older manager refuses an unknown route to people with limited rights.

@@ -13,6 +13,7 @@ import { findingOf, listedFindings, versions } from "./cluster.ts";
 import { isFilling } from "./disks.ts";
 import { findingsText, ok, trouble, warning } from "./findings.ts";
 import type { Finding } from "./findings.ts";
+import { frozenNodes, infoUnlessFrozen } from "./frozen.ts";
 import { doctorIngress } from "./ingress.ts";
 import { examine } from "./health.ts";
 import { paths } from "./paths.ts";
@@ -60,13 +61,19 @@ export const verb = defineVerb({
 async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
   const { client } = context;
   const found: Finding[] = [];
-  const answer = await client.get<ApiInfo>("/info").catch((error: unknown) => {
+  const answer = await infoUnlessFrozen(client).catch((error: unknown) => {
     if (error instanceof ConnectError) return error;
     const text = `not checked, because this node does not describe itself: ${messageOf(error)}`;
     if (!local) found.push(trouble("cluster", text, "mend that cause, or ask another manager"));
     return {} as ApiInfo;
   });
   if (answer instanceof ConnectError) return [unreached(client.host, answer)];
+  if ("level" in answer) {
+    const text = "not checked, because this node does not describe itself";
+    return local
+      ? [answer]
+      : [answer, trouble("cluster", text, "mend that, or ask another manager")];
+  }
   const { Swarm, Name } = answer;
   const state = Swarm?.LocalNodeState ?? "inactive";
   const here = Name ?? "this node";
@@ -103,7 +110,7 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
       ),
     ];
   }
-  const nodes = await settledNodes(context);
+  const nodes = await settledNodes(context, await frozenNodes(client));
   found.push(...await listedFindings(client));
   const asked = nodes.flatMap((node) => {
     const isReady = node.Status.State === "ready";
@@ -122,9 +129,10 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
     if (said?.Version) seen.set(hostname(node), said.Version);
     if (said) reports.set(node.ID, said);
   }
+  const thawed = nodes.filter(({ ID }) => !reports.get(ID)?.Engine?.Frozen);
   found.push(...versions(seen));
   const dataPort = Swarm.Cluster?.DataPathPort || DATA_PORT;
-  found.push(...await paths(client, nodes, { dataPort, reports }));
+  found.push(...await paths(client, thawed, { dataPort, reports }));
   return found;
 }
 
@@ -140,7 +148,7 @@ function ask({ client, env }: VerbContext, name: string, nodeId?: string) {
     health: answer.then(({ health }) => health, () => undefined),
     // A report from an older agent or a faulty node may lack fields. Fail only that node's check.
     findings: answer.then(async ({ health, atMs }) =>
-      examine(name, health, atMs, isFilling(health) ? await measure() : [])
+      examine(name, health, atMs, isFilling(health) && !health.Engine.Frozen ? await measure() : [])
     ).catch(
       (error): Finding[] => [
         trouble(

@@ -8,6 +8,7 @@ import { ownValue } from "../../src/base/own_value.ts";
 import { diskFindings } from "./disks.ts";
 import type { Finding } from "./findings.ts";
 import { ok, trouble, warning } from "./findings.ts";
+import { frozenEngine } from "./frozen.ts";
 import { renumberCommand } from "../../src/model/renumbering.ts";
 
 /**
@@ -30,8 +31,8 @@ export function examine(
   return [
     engine(name, health),
     ...programs(name, health),
-    ...overlay(name, health),
-    ...networks(name, health),
+    // A node cannot check these without its engine.
+    ...health.Engine.Frozen ? [] : [...overlay(name, health), ...networks(name, health)],
     ...names(name, health),
     ...hidden(name, health),
     ...service(name, health),
@@ -46,6 +47,7 @@ export function examine(
 }
 
 function engine(name: string, { Engine }: Health): Finding {
+  if (Engine.Frozen) return frozenEngine(name, Engine.Frozen);
   const unfit = ownValue(UNFIT_ENGINES, Engine.Unfit ?? "");
   if (unfit) return trouble(name, unfit.sentence, `on ${name}, ${unfit.wayOut}`);
   if (Engine.Problem === "") return ok(name, `engine ${Engine.Version} answers`);

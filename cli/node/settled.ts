@@ -14,11 +14,15 @@ const POLL_MS = 500;
 /**
  * Waits until no node is in the state `unknown`, for at most {@link SETTLE_MS}, and returns all
  * nodes. Prints a warning if it has to wait. CLI commands call this so that they do not mistake a
- * reconnecting node for a lost node.
+ * reconnecting node for a lost node. It does not wait for the nodes that are named in `explained`.
  */
 export async function settledNodes(
   { client, env, warn }: Pick<VerbContext, "client" | "env" | "warn">,
+  explained: readonly string[] = [],
 ): Promise<ApiNode[]> {
+  const unknown = (nodes: readonly ApiNode[]): string[] =>
+    nodes.filter(({ Status }) => Status.State === "unknown").map(hostname)
+      .filter((name) => !explained.includes(name)).sort();
   const deadline = env.now() + SETTLE_MS;
   let nodes = await client.get<ApiNode[]>("/nodes");
   if (unknown(nodes).length > 0) {
@@ -39,8 +43,4 @@ export async function settledNodes(
     });
   }
   return nodes;
-}
-
-function unknown(nodes: readonly ApiNode[]): string[] {
-  return nodes.filter(({ Status }) => Status.State === "unknown").map(hostname).sort();
 }

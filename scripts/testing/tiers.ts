@@ -35,6 +35,8 @@ const RELEASE_TESTS: readonly string[] = [
   "home/apps",
   "home/events",
   "home/folders",
+  // CI has these rules in tests/scenario/returning_nodes_test.ts.
+  "home/frozen",
   "home/journey_faults",
   "home/parts",
   // CI has power cuts in managers/power_cut, and install.sh in packages/install and machine_add.

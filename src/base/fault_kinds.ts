@@ -19,12 +19,26 @@ const LASTING = { afterMs: 0, forMs: Infinity };
 /** The pauses between attempts to renew a certificate grow. */
 const RENEWAL = { ...EVENT, afterMs: 5 * MINUTE_MS };
 
+const RESTART_ENGINE =
+  "if this lasts, run systemctl restart docker, which restarts its containers unless live-restore is set";
+
 /** The keys are kinds in the list of problems, and are never renamed. */
 export const FAULT_KINDS = {
   "engine-silent": {
     ...RETRIED,
     sentence: "its Docker Engine does not answer",
     wayOut: "start it: systemctl start docker",
+  },
+  "engine-frozen": {
+    ...LASTING,
+    sentence: "its Docker Engine is frozen: it takes requests and answers none",
+    wayOut: RESTART_ENGINE,
+  },
+  "engine-half-frozen": {
+    ...LASTING,
+    sentence:
+      "its Docker Engine is half frozen: it answers, but docker info or docker network ls hangs",
+    wayOut: RESTART_ENGINE,
   },
   "container-frozen": {
     ...RETRIED,

@@ -11,8 +11,10 @@ export async function callMachine<C extends MachineCall>(
   nodeId: string | undefined,
   call: C,
   args: ArgsOf<C>,
+  signal?: AbortSignal,
 ): Promise<AnswerOf<C>> {
   const path = `/fleet/${nodeId === undefined ? "self" : `nodes/${nodeId}`}/${call.name}`;
-  const answer = await client["method" in call ? "post" : "get"](path, { query: args as Query });
+  const options = { query: args as Query, ...(signal && { signal }) };
+  const answer = await client["method" in call ? "post" : "get"](path, options);
   return decode(call.answer, answer, call.name) as AnswerOf<C>;
 }

@@ -1,6 +1,8 @@
 import type { Suspect } from "../base/errors.ts";
 import type { TunnelState } from "./tunnel.ts";
 
+export type Freeze = "engine-frozen" | "engine-half-frozen";
+
 export interface Disk {
   readonly path: string;
   readonly free: number;
@@ -32,6 +34,8 @@ export interface Health extends DiskReport {
     readonly Problem: string;
     /** A key of `UNFIT_ENGINES`; absent for other engines, and before 0.3.0. */
     readonly Unfit?: string;
+    /** The fault of an engine that takes requests without answering them; absent before 0.4.0. */
+    readonly Frozen?: Freeze;
   };
   /** Why the node cannot have overlay networks; empty when it can. */
   readonly Overlay: string;

@@ -17,9 +17,12 @@ import type { Task } from "./task.ts";
  * | control | any state that is not final → `orphaned`, because the node is removed |
  *
  * Only the orchestrator sets desired states: a new task gets `ready`, `running` or `complete`, and
- * from then on the desired state only moves forward. Only the reaper removes tasks. An observed
- * state never goes back. Once a task is in a final state (any state after `running`), only the
- * agent can still report a later state.
+ * from then on the desired state only moves forward. Only the reaper removes tasks. There is one
+ * exception to both: when a node returns, the dispatcher takes back a shutdown of which the node has
+ * not heard, and removes the successor that has no node (`core/orchestrator/returned.ts`).
+ *
+ * An observed state never goes back. Once a task is in a final state (any state after `running`),
+ * only the agent can still report a later state.
  */
 export type TaskActor =
   | "orchestrator"
@@ -70,6 +73,9 @@ export function assertTransition(actor: TaskActor, before: Task | undefined, aft
   const [from, to] = [before.Status.State, after.Status.State];
   assert(mayMove(actor, from, to), `${who()}: ${from} to ${to}`);
   if (before.DesiredState === after.DesiredState) return;
+  const isKept = before.DesiredState === "shutdown" && isOnNode(to) &&
+    (after.DesiredState === "running" || after.DesiredState === "complete");
+  if (actor === "dispatcher" && isKept) return;
   assert(
     actor === "orchestrator" && compareStates(before.DesiredState, after.DesiredState) < 0,
     `${who()}: desired ${before.DesiredState} to ${after.DesiredState}`,

@@ -22,6 +22,7 @@ import {
 import { imageFolder } from "../adapters/docker/image_folder.ts";
 import type { EngineFolders } from "../adapters/docker/image_folder.ts";
 import type { SavedLogs } from "../adapters/docker/saved_logs.ts";
+import { freezeOf } from "../adapters/health/frozen_engine.ts";
 import { diskUses } from "../adapters/health/disk_use.ts";
 import type { DayRecorder } from "../adapters/health/day_recorder.ts";
 import { UsageMeter } from "../adapters/health/usage_meter.ts";
@@ -48,6 +49,8 @@ import type { Reached } from "../model/overlay_path.ts";
 import type { TunnelState } from "../model/tunnel.ts";
 
 type OverlayCheck = (signal: AbortSignal) => Promise<OverlaySupport>;
+
+const CHECKS_WITHIN_MS = 60_000;
 
 interface Parts {
   readonly options: AgentOptions;
@@ -98,14 +101,19 @@ export function kernelCalls(parts: Parts): NodeCalls {
       Trial: upgrader.state().trial,
       RolledBack: upgrader.state().rolledBack,
     }),
-    health: async (_, { signal }) => {
-      const support = await overlaySupport()?.(signal)
+    health: async (_, { signal: asked }) => {
+      const Frozen = await freezeOf(engine, realClock, asked);
+      // The checks that need the engine give up at once if it is frozen, or if it freezes meanwhile.
+      const signal = Frozen
+        ? AbortSignal.abort(new FleetError("timeout", "the Docker Engine hangs"))
+        : AbortSignal.any([asked, AbortSignal.timeout(CHECKS_WITHIN_MS)]);
+      const support = Frozen ? undefined : await overlaySupport()?.(signal)
         .catch((error): OverlaySupport => ({ Problem: messageOf(error) }));
       const dataAddr = support?.Addr ?? address();
       return {
         Version: build.version,
         TimeMs: Date.now(),
-        Engine: await engineHealth(engine, signal),
+        Engine: { ...await engineHealth(engine, signal), Frozen },
         Overlay: support?.Problem ?? "",
         Subnets: support?.Subnets,
         Routes: support?.Routes,

@@ -66,6 +66,24 @@ Deno.test("a member follows its owner through a crash, updates, a drain and a lo
   assert.deepEqual(cluster.places("s_app"), ["waiting for s_vpn (no task yet)"]);
 });
 
+Deno.test("a member keeps its container through a reboot, but not if only its owner restarts", async () => {
+  const cluster = await new Cluster().deploy({ vpn: "", app: BEHIND });
+  const ids = () => ["vpn", "app"].map((name) => cluster.running(name)[0]!.ID);
+  const [vpn, app] = ids() as [string, string];
+  const start = (id: string, PID: number) => {
+    cluster.report(id, { State: "running", Message: "started", ContainerStatus: { PID } });
+    cluster.settle();
+  };
+  for (const id of ids()) cluster.report(id, { State: "running", Message: "waits to restart" });
+  cluster.settle();
+  start(vpn, 10);
+  start(app, 11);
+  assert.deepEqual(ids(), [vpn, app]);
+  start(vpn, 12);
+  await cluster.together();
+  assert.notEqual(ids()[1], app);
+});
+
 Deno.test("a member's constraints, reservations and data choose the owner's first node", async () => {
   const memory = "deploy: {resources: {reservations: {memory: 600M}}}";
   for (const needs of [on("n3"), memory, "volumes: [b:/b]"]) {

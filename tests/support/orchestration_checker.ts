@@ -37,7 +37,12 @@ export class OrchestrationChecker {
   constructor(store: MemoryStore) {
     this.#store = store;
     store.onApply((changes) => {
-      for (const change of changes) this.#check(change);
+      const returned = changes.flatMap(({ table, object, previous }) =>
+        table === "node" && previous?.Status.State === "down" && object.Status.State === "ready"
+          ? object.ID
+          : []
+      );
+      for (const change of changes) this.#check(change, returned);
       const slots = new Set<string>();
       const nodes = new Set<string>();
       for (const { table, object, op } of changes) {
@@ -50,7 +55,8 @@ export class OrchestrationChecker {
     });
   }
 
-  #check({ table, object, previous, op }: Applied): void {
+  /** @param returned the ids of the nodes that come back in the same entry */
+  #check({ table, object, previous, op }: Applied, returned: readonly string[]): void {
     if (table === "service" && op !== "remove") this.#noteOrder(object);
     if (table === "node") {
       if (op !== "remove" && object.Status.State !== "down") return;
@@ -65,14 +71,22 @@ export class OrchestrationChecker {
       compareStates(before.Status.State, task.Status.State) <= 0,
       `${task.ID} went back from ${before.Status.State} to ${task.Status.State}`,
     );
-    assert(
-      compareStates(before.DesiredState, task.DesiredState) <= 0,
-      `${task.ID} is desired ${task.DesiredState} after ${before.DesiredState}`,
-    );
+    if (compareStates(before.DesiredState, task.DesiredState) > 0) this.#checkKept(task, returned);
     // The managers have given up on this task, so its successor may start while the old container
     // is still running.
     if (task.Status.State === "rejected" && before.Status.State !== "rejected") {
       this.#strays.add(task.ID);
+    }
+  }
+
+  /** A shutdown is taken back only as the node returns, and if the slot has no task elsewhere. */
+  #checkKept(task: Task, returned: readonly string[]): void {
+    assert(returned.includes(task.NodeID!), `${task.ID} is desired ${task.DesiredState} again`);
+    for (const other of this.#store.tasksOfService(task.ServiceID!)) {
+      const isRival = other.Slot === task.Slot && other.NodeID !== task.NodeID &&
+        other.JobIteration?.Index === task.JobIteration?.Index &&
+        compareStates(other.DesiredState, "complete") <= 0;
+      assert(!isRival, `${task.ID} is kept, although ${other.ID} replaces it`);
     }
   }
 

@@ -6,6 +6,7 @@ import { concernsEnforcer, enforce } from "../../src/core/orchestrator/enforcer.
 import { orchestrate } from "../../src/core/orchestrator/orchestrate.ts";
 import type { Outcome } from "../../src/core/orchestrator/outcome.ts";
 import { reap } from "../../src/core/orchestrator/reaper.ts";
+import { keepTasks } from "../../src/core/orchestrator/returned.ts";
 import { Scheduler } from "../../src/core/scheduler/scheduler.ts";
 import { MemoryStore } from "../../src/core/store/memory_store.ts";
 import { Transaction } from "../../src/core/store/transaction.ts";
@@ -109,7 +110,11 @@ export class TestCluster {
   }
 
   setNodeState(id: string, state: Node["Status"]["State"]): void {
-    this.updateNode(id, (node) => ({ ...node, Status: { ...node.Status, State: state } }));
+    this.write((tx) => {
+      for (const change of state === "ready" ? keepTasks(tx, id) : []) tx.perform(change);
+      const node = tx.get("node", id);
+      if (node) tx.update("node", { ...node, Status: { ...node.Status, State: state } });
+    });
   }
 
   /** Runs a control method in one transaction, as the leader does. */

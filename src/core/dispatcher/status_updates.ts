@@ -10,6 +10,7 @@ import type { Change, View } from "../../model/view.ts";
 import { poorHealth } from "../../model/task_health.ts";
 import { isDown } from "../../model/task_restarts.ts";
 import { MAX_SENTENCE } from "../../model/bounded_reports.ts";
+import { rejoined } from "./rejoined.ts";
 
 /** A node reported a container as belonging to one task, but another task already owns it. */
 export interface RefusedClaim {
@@ -61,7 +62,10 @@ export function applyStatusUpdates(
       ...(hasRun && task.RunningAt === undefined ? { RunningAt: now } : {}),
     });
   }
-  return [...changed.values()].map((object) => ({ op: "update", table: "task", object }));
+  const find = (id: string) => changed.get(id) ?? view.get("task", id);
+  return [...changed.values()].map((task) => (
+    { op: "update", table: "task", object: rejoined(view.get("task", task.ID)!, task, find) }
+  ));
 }
 
 /**

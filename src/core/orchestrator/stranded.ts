@@ -13,6 +13,8 @@ import { isTerminal } from "../../model/task_state.ts";
 import type { Join, Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
 import { losesAddress } from "../../model/renumbering.ts";
+import { isDown } from "../../model/task_restarts.ts";
+import { isLive } from "./slots.ts";
 
 /** Whether the task has lost its place, like a task on a lost node. */
 export function isStranded(view: View, service: Service, task: Task): boolean {
@@ -25,7 +27,7 @@ export function isStranded(view: View, service: Service, task: Task): boolean {
     const owner = view.byName("service", join.Service);
     if (!owner || !admits(owner.Spec, service.Spec)) return true;
     return sharesNamespace(task.Spec, join.Service)
-      ? hasLostNamespace(view, join)
+      ? hasLostNamespace(view, task, join)
       : hasOldVolumes(view, task, join, owner);
   });
 }
@@ -34,8 +36,10 @@ const borrowsNetwork = (spec: TaskSpec | undefined): boolean =>
   spec?.ContainerSpec?.Labels?.[SHARING_LABELS.network_mode] !== undefined;
 
 /** After `docker restart`, the same container has a new process and new namespaces. */
-function hasLostNamespace(view: View, { TaskID, PID }: Join): boolean {
+function hasLostNamespace(view: View, task: Task, { TaskID, PID }: Join): boolean {
   const joined = view.get("task", TaskID);
+  // A member that is down, as after a reboot, joins the same container again when it starts.
+  if (joined && isLive(joined) && isDown(task.Status)) return false;
   return !joined || !hasNamespaces(joined) || (joined.Status.ContainerStatus?.PID ?? 0) !== PID;
 }
 

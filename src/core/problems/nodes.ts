@@ -8,6 +8,7 @@ import { slotsInNeed } from "../data/slots_in_need.ts";
 import { action, fine } from "../../model/problem.ts";
 import type { Check } from "../../model/problem.ts";
 import type { Managers } from "../../model/tolerance.ts";
+import { engineProblem } from "./engines.ts";
 import { faultsOf } from "./faults.ts";
 
 const START = "start its agent (systemctl start fleet)";
@@ -30,6 +31,8 @@ function* ofNode(view: View, node: Node, known: Managers, nowMs: number): Iterab
   const log = `look at its agent's log: journalctl -u fleet on ${name}`;
   const Severity = mayBeOff(view, node, nowMs) ? "notice" : undefined;
   const lost = { ...own, Title: "Node does not answer", ...(Severity && { Severity } as const) };
+  const engine = engineProblem(node);
+  if (engine) return yield engine;
   if (State !== "ready") {
     const dated = certificateByClock(node, nowMs);
     const now = Severity ? `drained, and ${State}` : Message ? `${State}: ${Message}` : State;

@@ -28,8 +28,12 @@ export function policyRestarts(task: Task, exit: Exit, restarts: Restarts | unde
   return MaxAttempts === 0 || (task.Attempts ?? 0) + (restarts?.Count ?? 0) < MaxAttempts;
 }
 
+/** Whether a reboot or a restart of the engine has ended the program. */
+const isOutage = ({ interrupted, byPerson }: Exit): boolean => !!interrupted && !byPerson;
+
 /** Whether the node restarts the container even while a manager could make a new task. */
 export function isNodesBusiness(task: Task, exit: Exit): boolean {
+  if (isOutage(exit)) return true;
   const { MaxAttempts, Window } = restartPolicyOf(specOf(task));
   return followsCompose(task.ServiceAnnotations?.Labels) && !exit.unhealthy &&
     (MaxAttempts === 0 || Window === 0);
@@ -62,6 +66,8 @@ export const afterStart = (before: Restarts | undefined, exit: Exit): Restarts |
 export function pauseMs(task: Task, exit: Exit, restarts: Restarts | undefined): number {
   const delayNs = followsCompose(task.ServiceAnnotations?.Labels)
     ? task.Spec.RestartPolicy?.Delay ?? 0
+    : isOutage(exit)
+    ? 0
     : restartPolicyOf(specOf(task)).Delay;
   const inARow = exit.interrupted ? 1 : restarts?.InARow ?? 1;
   return Math.max(delayNs / NS_PER_MS, Math.min(FIRST_PAUSE_MS * 2 ** (inARow - 1), MAX_PAUSE_MS));

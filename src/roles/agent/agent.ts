@@ -430,11 +430,10 @@ export class Agent {
         (inner) => news.run(session, description, inner),
       );
       group.go("engine", async (inner) => {
-        try {
-          await new EngineWatch(executor, clock).untilGone(inner);
-        } finally {
-          if (!inner.aborted) await this.announceAbsence();
-        }
+        const { isFrozen, error } = await new EngineWatch(executor, clock).untilGone(inner);
+        // The containers of a frozen engine still write, so the node must not sign off.
+        await (isFrozen ? news.tellFrozen(session) : this.announceAbsence());
+        throw error;
       });
       await group.wait();
     } finally {

@@ -4,6 +4,7 @@ import { FakeDispatcher } from "../../../tests/support/fake_session.ts";
 import { makeTask } from "../../../tests/support/make_task.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { kindOf } from "../../base/errors.ts";
+import { abortable } from "../../base/abortable.ts";
 import { silentLogger } from "../../base/log.ts";
 import type { LogLevel } from "../../base/log.ts";
 import { SeededRandom } from "../../base/random.ts";
@@ -236,6 +237,38 @@ Deno.test("a short absence of the engine keeps the session, a long one ends it",
   executor.comeUp();
   await clock.advance(8_000);
   assert.equal(dispatcher.sessions.length, 2);
+  await bench.agent.stop();
+});
+
+/** A call that hangs until `thaw` resolves, or its caller gives up. */
+const hanging = <T>(thaw: Promise<T>) => (signal: AbortSignal) => abortable(thaw, signal);
+const toldFaults = ({ received }: Bench["session"]) =>
+  Object.keys(received.findLast((one) => one.type === "hello")!.description.Faults ?? {});
+
+Deno.test("a node with a frozen engine says so, and does not sign off", async () => {
+  const bench = await new Bench().start();
+  const { clock, executor, session } = bench;
+  const thaw = Promise.withResolvers<void>();
+  executor.ping = hanging(thaw.promise);
+  await clock.advance(600_000);
+  assert.deepEqual([session.closed, session.count("away")], [true, 0]);
+  assert.deepEqual([toldFaults(session), bench.dispatcher.sessions.length], [["engine-frozen"], 1]);
+  thaw.resolve();
+  await clock.advance(1_000);
+  assert.deepEqual([bench.session.closed, toldFaults(bench.session)], [false, []]);
+  await bench.agent.stop();
+});
+
+Deno.test("a node with a half-frozen engine says so, and keeps its session", async () => {
+  const bench = await new Bench().start();
+  const { clock, executor, session } = bench;
+  const thaw = Promise.withResolvers<typeof executor.description>();
+  executor.describe = hanging(thaw.promise);
+  await clock.advance(90_000);
+  assert.deepEqual([session.closed, toldFaults(session)], [false, ["engine-half-frozen"]]);
+  thaw.resolve(executor.description);
+  await clock.advance(1_000);
+  assert.deepEqual(toldFaults(session), []);
   await bench.agent.stop();
 });
 

@@ -3,11 +3,18 @@ import type { Clock } from "../../base/clock.ts";
 import type { Executor } from "../../core/task/controller.ts";
 import type { NodeDescription, TLSInfo } from "../../model/node.ts";
 import type { FromAgent } from "../../model/session.ts";
+import type { FaultKind } from "../../base/fault_kinds.ts";
 import type { Logger } from "../../base/log.ts";
 import { boundedDescription } from "../../model/bounded_reports.ts";
 
 /** How often the node's description is checked for changes, as in Docker. */
 const DESCRIBE_EVERY_MS = 20_000;
+/** An engine that answers pings, but gives no description for this long, is half frozen. */
+const DESCRIBE_WITHIN_MS = 60_000;
+
+interface Session {
+  send(message: FromAgent): Promise<void>;
+}
 
 export interface OwnCertificate {
   info(): TLSInfo;
@@ -26,7 +33,7 @@ interface DescriptionOptions {
 export class DescriptionNews {
   readonly #options: DescriptionOptions;
   #isOutdated = false;
-  /** The first description, before it was completed and cut. */
+  /** The latest description, before it was completed and cut. */
   #known: NodeDescription | undefined;
   #wake: () => void = () => {};
 
@@ -42,7 +49,28 @@ export class DescriptionNews {
 
   /** @throws if the engine does not answer */
   async current(signal: AbortSignal): Promise<NodeDescription> {
-    return this.#completed(this.#known = await this.#options.executor.describe(signal));
+    return this.#completed(await this.#describe(signal));
+  }
+
+  async #describe(signal: AbortSignal): Promise<NodeDescription> {
+    const { executor, logger } = this.#options;
+    this.#known = await executor.describe(signal);
+    logger?.faults?.end("engine-frozen");
+    logger?.faults?.end("engine-half-frozen");
+    return this.#known;
+  }
+
+  /** Tells the leader, if possible, why the node is about to fall silent. */
+  async tellFrozen(session: Session): Promise<void> {
+    this.#options.logger?.faults?.end("engine-half-frozen");
+    await this.#tell(session, "engine-frozen");
+  }
+
+  /** Sends the latest description with a fault. The engine is not asked. */
+  async #tell(session: Session, kind: FaultKind): Promise<void> {
+    this.#options.logger?.faults?.note(kind);
+    const description = this.#completed(this.#known ?? {});
+    await session.send({ type: "hello", description }).catch(() => {});
   }
 
   #completed(description: NodeDescription): NodeDescription {
@@ -62,7 +90,7 @@ export class DescriptionNews {
    * certificate is reported at once.
    */
   async run(
-    session: { send(message: FromAgent): Promise<void> },
+    session: Session,
     told: NodeDescription,
     signal: AbortSignal,
   ): Promise<void> {
@@ -81,7 +109,11 @@ export class DescriptionNews {
       const restMs = this.#isOutdated ? 0 : untilBeat(clock, DESCRIBE_EVERY_MS);
       if (await this.#untilTlsChange(restMs, signal)) continue;
       this.#isOutdated = false;
-      known = await this.#options.executor.describe(signal).catch(() => known);
+      const cancel = clock.after(DESCRIBE_WITHIN_MS, () => {
+        toldText = "";
+        void this.#tell(session, "engine-half-frozen");
+      });
+      known = await this.#describe(signal).catch(() => known).finally(cancel);
     }
   }
 

@@ -15,7 +15,7 @@ const MAX_ABSENCE_MS = 15_000;
 export class EngineWatch {
   readonly #engine: { ping(signal: AbortSignal): Promise<void> };
   readonly #clock: Clock;
-  /** Aborts the ping that is under way. */
+  /** Aborts the latest ping. */
   #limit: AbortController | undefined;
 
   constructor(engine: { ping(signal: AbortSignal): Promise<void> }, clock: Clock) {
@@ -24,10 +24,11 @@ export class EngineWatch {
   }
 
   /**
-   * Never resolves. Rejects with `unavailable` once the engine has been unreachable for too long,
-   * or with the signal's reason.
+   * Resolves once the engine has been unreachable for too long. A frozen engine still takes
+   * requests, and its containers run on.
+   * @throws the signal's reason
    */
-  async untilGone(signal: AbortSignal): Promise<never> {
+  async untilGone(signal: AbortSignal): Promise<{ isFrozen: boolean; error: FleetError }> {
     let seenAt = this.#clock.monotonic();
     const sleeper = new Sleeper(this.#clock, signal);
     signal.addEventListener("abort", () => this.#limit?.abort(signal.reason), { once: true });
@@ -39,7 +40,11 @@ export class EngineWatch {
       } catch (error) {
         signal.throwIfAborted();
         if (this.#clock.monotonic() - seenAt < MAX_ABSENCE_MS) continue;
-        throw new FleetError("unavailable", `session ended: ${messageOf(error)}`, { cause: error });
+        const sentence = `session ended: ${messageOf(error)}`;
+        return {
+          isFrozen: this.#limit?.signal.aborted === true,
+          error: new FleetError("unavailable", sentence, { cause: error }),
+        };
       }
     }
   }
@@ -54,7 +59,6 @@ export class EngineWatch {
       signal.throwIfAborted();
       await this.#engine.ping(limit.signal);
     } finally {
-      this.#limit = undefined;
       cancel();
     }
   }

@@ -59,8 +59,8 @@ type Attempt =
   | { readonly kind: "held" | "refused" | "failed"; readonly reason: string };
 
 /**
- * Starts containers again whose programs have ended: always under Compose's rules, and otherwise
- * while no manager answers. A start that does not work ends the task once a manager can replace it.
+ * Starts containers again whose programs have ended: always under Compose's rules or after a reboot,
+ * and otherwise while no manager answers. A start that does not work ends the task once a manager can replace it.
  */
 export class Restarts {
   readonly #parts: Parts;

@@ -13,7 +13,7 @@ import { takesTraffic } from "../../model/task_restarts.ts";
 
 /** A manager that answers within this time spares the node its stored networks and names. */
 const REPLAY_AFTER_MS = 1_000;
-/** A manager that answers within this time decides about the tasks that a reboot has ended. */
+/** After a reboot, a manager has this long to say which tasks it has replaced elsewhere. */
 const RESUME_AFTER_MS = 10_000;
 const GATHER_MS = 100;
 /** The pause before a task tries again to resume. It doubles each time. */
@@ -67,7 +67,7 @@ export class Resumption {
     return this.#refused.has(taskId);
   }
 
-  /** Lets the waiting tasks report their end, so that the managers replace them. */
+  /** Leaves the waiting tasks to `Restarts`, which now has the managers' assignments. */
   end(): void {
     this.#cancel?.();
     this.#last = new Map();

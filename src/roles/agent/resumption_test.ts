@@ -89,15 +89,18 @@ Deno.test("after a reboot tasks resume within the rules, and the others say why 
     "only a manager repeats a job",
     "volume leased may have failed over to a copy",
   ]);
-  assert.deepEqual(await node.managerReturns(), ["running", "running", ...Array(5).fill("failed")]);
+  await node.managerReturns();
+  assert.deepEqual(node.executor.running(), ["db", "roaming", "vault", "web"]);
   assert.equal(node.agent.waitingTasks().size, 0);
   await node.agent.stop();
 });
 
-Deno.test("a manager that answers in time decides about the tasks", async () => {
-  const node = await rebooted([makeTask("web")]);
-  assert.deepEqual(await node.managerReturns(), ["failed"]);
-  assert.deepEqual(node.executor.running(), []);
+Deno.test("a manager that answers in time says which containers start again", async () => {
+  const tasks = [makeTask("kept"), makeTask("replaced")];
+  const node = await rebooted(tasks);
+  tasks[1] = { ...tasks[1]!, DesiredState: "shutdown" };
+  assert.deepEqual(await node.managerReturns(), ["running", "shutdown"]);
+  assert.deepEqual([...node.executor.programs.values()].map(({ starts }) => starts), [2, 1]);
   await node.agent.stop();
 });
 
@@ -169,6 +172,6 @@ Deno.test("old and new tasks of a rebooted node wait for a dependency on another
   assert.deepEqual(executor.running(), []);
   leader.awaited = {};
   await clock.advance(2_000);
-  assert.deepEqual([managers.statuses.get("old")?.State, executor.running()], ["failed", ["new"]]);
+  assert.deepEqual(executor.running(), ["new", "old"]);
   await agent.stop();
 });

@@ -11,6 +11,7 @@ import { findReach } from "../../core/dispatcher/reach.ts";
 import type { Part } from "../../core/dispatcher/assignments.ts";
 import { Sessions } from "../../core/dispatcher/sessions.ts";
 import type { Now } from "../../core/dispatcher/sessions.ts";
+import { keepTasks } from "../../core/orchestrator/returned.ts";
 import { applyStatusUpdates } from "../../core/dispatcher/status_updates.ts";
 import { decodeFromAgent } from "../../model/from_agent.ts";
 import type { ExchangeMessage } from "../../model/exchange.ts";
@@ -237,7 +238,10 @@ export class DispatcherServer implements LeaderWork {
         const hello = { nodeId: session.nodeId, sessionId: session.id, description, addr };
         const founder = store.count("node") === 1 &&
           store.get("node", session.nodeId)?.Description === undefined;
-        await this.#commit((view) => this.#sessions.open(view, hello, this.#now()));
+        await this.#commit((view) => [
+          ...keepTasks(view, session.nodeId),
+          ...this.#sessions.open(view, hello, this.#now()),
+        ]);
         if (founder) await this.#foundMesh();
         this.#drains.reset(session.nodeId);
         session.begin();

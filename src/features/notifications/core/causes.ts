@@ -9,7 +9,7 @@ const MAX_NAME_CHARS = 150;
 const MAX_SENTENCE_CHARS = 500;
 const NAMED_EFFECTS = 5;
 
-const LOST = ["node-down", "node-silent", "node-unknown", "manager-unreachable"];
+const LOST = ["node-down", "node-silent", "node-unknown", "engine-frozen", "manager-unreachable"];
 const FAILING = ["tasks-fail", "image-missing", "update-paused", "tasks-missing"];
 const WAITING = ["data-wait", "node-wait"];
 const RUNS = ["run-failed", "run-missed", "run-skipped"];
