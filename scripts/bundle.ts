@@ -37,8 +37,8 @@ export const RUN_FLAGS: readonly string[] = [
 export const COMMAND_FLAGS: readonly string[] = ["--unstable-lazy-dynamic-imports"];
 
 /**
- * Fills `folder` with the bundle of `main.ts`, `install.sh` and the
- * dashboard (in the subfolder `ui`). `values` contains the text for each placeholder in
+ * Fills `folder` with the bundle of `main.ts`, that of the name server's thread, `install.sh` and
+ * the dashboard (in the subfolder `ui`). `values` contains the text for each placeholder in
  * `build_info.ts`.
  */
 export async function bundle(
@@ -46,10 +46,13 @@ export async function bundle(
   values: Readonly<Record<string, string>>,
 ): Promise<void> {
   await Deno.mkdir(folder, { recursive: true });
-  const [scripts] = await Promise.all([
+  const [scripts, thread] = await Promise.all([
     splitBundle("main.ts"),
+    splitBundle("src/adapters/dns/thread_main.ts"),
     bundleUi(`${folder}/ui`),
   ]);
+  // The thread starts from a blob, whose URL the bundler's `createRequire` refuses.
+  for (const [name, text] of thread) scripts.set(name, text.replaceAll("import.meta.url", '"/"'));
   for (let [name, text] of scripts) {
     for (const [word, value] of Object.entries(values)) text = text.replaceAll(word, value);
     await Deno.writeTextFile(`${folder}/${name}`, text);

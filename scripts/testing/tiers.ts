@@ -48,6 +48,8 @@ const RELEASE_TESTS: readonly string[] = [
   // CI has a flush, a reboot and an address that follows a task in networks/without_manager.
   "networks/healing",
   "networks/hidden_nodes",
+  // CI has the choice of servers in unit tests, and a name server on port 53 in guides/quick_start.
+  "networks/outside_names",
   "networks/overlay_trouble",
   "networks/port_53",
   // CI has a refused and renumbered ingress in networks/compose_networks, and the rest in tests/scenario.

@@ -1,10 +1,10 @@
 import type { AgentOptions } from "../model/agent_options.ts";
 import type { Logger } from "../base/log.ts";
 import type { AgentHost } from "../roles/node/node_options.ts";
-import { DnsServer } from "../adapters/dns/server.ts";
-import { HostResolvers } from "../adapters/dns/host_resolvers.ts";
+import { NameThread } from "../adapters/dns/name_thread.ts";
+import { asksHostsInside } from "../adapters/docker/engine.ts";
 import type { Engine } from "../adapters/docker/engine.ts";
-import { realClock, realRandom } from "../adapters/host/real_clock.ts";
+import { realClock } from "../adapters/host/real_clock.ts";
 import { IpvsHost } from "../adapters/network/ipvs_host.ts";
 import { KernelChanges } from "../adapters/network/kernel_changes.ts";
 import { KernelProbes } from "../adapters/network/kernel_probes.ts";
@@ -16,7 +16,7 @@ import { EspHost } from "../adapters/network/esp_host.ts";
 import { DatagramRelay } from "../adapters/network/datagram_relay.ts";
 import { EngineProxy } from "../adapters/network/engine_proxy.ts";
 import { PortRelay } from "../adapters/network/port_relay.ts";
-import { NAME_PORT } from "../core/network/relay/relayed_ports.ts";
+import { NAME_SOCKET_PORT } from "../core/network/nftables/name_port.ts";
 import { NetworkSync } from "../roles/agent/network_sync.ts";
 import type { NetworkSyncOptions } from "../roles/agent/network_sync.ts";
 import { BridgePorts } from "../roles/agent/bridge_ports.ts";
@@ -36,10 +36,10 @@ export function overlayNetworks(
   logger: Logger,
   others: NetworkSyncOptions["others"],
 ) {
-  const names = new DnsServer({
-    clock: realClock,
-    random: realRandom,
-    resolvers: new HostResolvers("/etc/resolv.conf", realClock),
+  const names = new NameThread({
+    logger,
+    // No container asks while the engine is down, and the next pass asks the engine again.
+    asksHostsInside: () => asksHostsInside(engine).catch(() => false),
   });
   const ipvs = new IpvsHost({ backend: options.meshBackend, logger });
   const relays = {
@@ -51,7 +51,7 @@ export function overlayNetworks(
   const machine = new OverlayHost(
     engine,
     ipvs,
-    (port) => port === NAME_PORT || relays.tcp.listensAt(port),
+    (port) => port === NAME_SOCKET_PORT || relays.tcp.listensAt(port),
     esp,
   );
   const check = new OverlaySupportCheck(esp, realClock);

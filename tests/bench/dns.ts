@@ -32,7 +32,8 @@ async function serve(): Promise<void> {
   const server = new DnsServer({
     clock: realClock,
     random: realRandom,
-    resolvers: { current: () => [] },
+    resolvers: { current: () => ({ engine: [], host: [], asksHostsInside: false }) },
+    namespaces: { find: () => Promise.resolve(undefined) },
     port: PORT,
   });
   server.setTable(() => ({

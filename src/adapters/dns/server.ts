@@ -6,11 +6,17 @@ import { randomInt } from "../../base/random.ts";
 import type { Random } from "../../base/random.ts";
 import { NameIndex } from "../../core/network/names/names.ts";
 import type { NameAnswer, NameTable } from "../../core/network/names/names.ts";
-import { Forwarder, framed } from "./forwarder.ts";
-import type { HostResolvers } from "./host_resolvers.ts";
+import { upstreamsOf } from "../../core/network/names/upstreams.ts";
+import type { DefaultServers, Upstream } from "../../core/network/names/upstreams.ts";
+import { NAME_SOCKET_PORT } from "../../core/network/nftables/name_port.ts";
+import { Forwarder } from "./forwarder.ts";
+import type { ForwarderOptions } from "./forwarder.ts";
+import { count, newCounts, statsOf } from "./stats.ts";
+import type { Counts, DnsStats } from "./stats.ts";
+import type { ListenFailure } from "./thread_messages.ts";
 import { listenUdp } from "./udp_listener.ts";
 import type { Listener, Reply } from "./udp_listener.ts";
-import { decodeQuery, encodeAnswer, encodeError } from "./wire.ts";
+import { decodeQuery, encodeAnswer, encodeError, framed } from "./wire.ts";
 import type { Query, Record } from "./wire.ts";
 
 /**
@@ -31,37 +37,19 @@ export interface DnsServerOptions {
   readonly clock: Clock;
   /** Generates the ids of forwarded queries, so it must be unpredictable. */
   readonly random: Random;
-  readonly resolvers: Pick<HostResolvers, "current">;
-  /** Default 53; tests use other ports. */
+  readonly resolvers: { current(): DefaultServers };
+  readonly namespaces: ForwarderOptions["namespaces"];
+  readonly counts?: Counts;
+  /** Default {@link NAME_SOCKET_PORT}; tests use other ports. */
   readonly port?: number;
   /** The port of the servers that questions are forwarded to; tests change it. */
   readonly forwardPort?: number;
 }
 
-export interface DnsStats {
-  readonly queries: number;
-  /** Number of queries answered from the cluster's name table, including negative answers. */
-  readonly answered: number;
-  readonly forwarded: number;
-  /**
-   * Number of queries answered with SERVFAIL, because no upstream server answered or too many
-   * queries were in progress.
-   */
-  readonly failed: number;
-  /** Messages that were dropped or answered with FORMERR, NOTIMP or REFUSED. */
-  readonly malformed: number;
-}
-
-export interface ListenFailure {
-  readonly address: string;
-  readonly reason: string;
-}
-
 /**
  * The node's name server. It listens on the gateway address of every overlay network on this node,
  * over UDP and TCP. Queries for cluster names are answered from the name table, and the answer
- * depends on which container asks. All other queries are forwarded to the name servers configured
- * for that container's service or, if the service has none, to the host's resolvers.
+ * depends on which container asks. All other queries are forwarded (`upstreams.ts`).
  */
 export class DnsServer {
   #table: () => NameTable = () => ({ networks: [] });
@@ -71,18 +59,22 @@ export class DnsServer {
   readonly #forwarder: Forwarder;
   readonly #stopping = new AbortController();
   readonly #waiting = new Map<string, number>();
-  readonly #counts = { queries: 0, answered: 0, forwarded: 0, failed: 0, malformed: 0 };
+  readonly #counts: Counts;
+  readonly #port: number;
 
   constructor(readonly options: DnsServerOptions) {
+    this.#counts = options.counts ?? newCounts();
+    this.#port = options.port ?? NAME_SOCKET_PORT;
     this.#forwarder = new Forwarder({
       clock: options.clock,
       random: options.random,
+      namespaces: options.namespaces,
       ...(options.forwardPort === undefined ? {} : { port: options.forwardPort }),
     });
   }
 
   get stats(): DnsStats {
-    return { ...this.#counts };
+    return statsOf(this.#counts);
   }
 
   get addresses(): string[] {
@@ -117,7 +109,7 @@ export class DnsServer {
       try {
         this.#listeners.set(address, await this.#listen(address));
       } catch (error) {
-        failures.push({ address, reason: reasonOf(error, address, this.options.port ?? 53) });
+        failures.push({ address, reason: reasonOf(error, address, this.#port) });
       }
     }
     return failures;
@@ -129,7 +121,7 @@ export class DnsServer {
   }
 
   async #listen(address: string): Promise<Listener> {
-    const port = this.options.port ?? 53;
+    const port = this.#port;
     const udp = await listenUdp(
       address,
       port,
@@ -204,32 +196,32 @@ export class DnsServer {
 
   /** Answers a query synchronously, unless it must be forwarded. Only then returns a promise. */
   #reply(transport: "udp" | "tcp", message: Uint8Array, asker: string): Reply {
-    this.#counts.queries++;
+    count(this.#counts, "queries");
     const decoded = decodeQuery(message);
     if (decoded.kind !== "query") {
-      this.#counts.malformed++;
+      count(this.#counts, "malformed");
       return decoded.kind === "drop" ? undefined : encodeError(message, decoded.rcode);
     }
     const { query } = decoded;
     const index = this.#index ??= new NameIndex(this.#table());
     const found = index.answer(asker, query);
     if (found.kind === "forward") {
-      const servers = (found.nameservers ?? this.options.resolvers.current())
-        .filter((server) => !this.#listeners.has(server));
+      const isGateway = (address: string): boolean => this.#listeners.has(address);
+      const servers = upstreamsOf(found, this.options.resolvers.current(), isGateway);
       if (servers.length > 0) {
         return this.#forward(servers, transport, message, query, asker);
       }
       // With no upstream servers, an unknown name gets NXDOMAIN.
-      this.#counts.answered++;
+      count(this.#counts, "answered");
       return encodeAnswer(query, "NXDOMAIN", [], 0);
     }
-    this.#counts.answered++;
+    count(this.#counts, "answered");
     const limit = transport === "udp" ? query.udpSize : Infinity;
     return encodeFound(query, found, limit, this.options.random);
   }
 
   async #forward(
-    servers: readonly string[],
+    servers: readonly Upstream[],
     transport: "udp" | "tcp",
     message: Uint8Array,
     query: Query,
@@ -240,9 +232,9 @@ export class DnsServer {
       this.#waiting.set(asker, waiting + 1);
       try {
         const { signal } = this.#stopping;
-        const answer = await this.#forwarder.ask(servers, transport, message, signal);
+        const answer = await this.#forwarder.ask(asker, servers, transport, message, signal);
         if (answer) {
-          this.#counts.forwarded++;
+          count(this.#counts, "forwarded");
           return answer;
         }
       } finally {
@@ -251,7 +243,7 @@ export class DnsServer {
         else this.#waiting.delete(asker);
       }
     }
-    this.#counts.failed++;
+    count(this.#counts, "failed");
     return encodeAnswer(query, "SERVFAIL", [], 0);
   }
 }

@@ -9,9 +9,9 @@ import type { Clock } from "../../base/clock.ts";
 import { SeededRandom } from "../../base/random.ts";
 import type { NameTable } from "../../core/network/names/names.ts";
 import { realClock } from "../host/real_clock.ts";
-import { framed } from "./forwarder.ts";
-import { parseNameservers } from "./host_resolvers.ts";
+import { parseNameservers } from "./resolv_conf.ts";
 import { DnsServer } from "./server.ts";
+import { framed } from "./wire.ts";
 
 // Loopback addresses stand for containers and gateways, because the server identifies a container
 // by its source address. The addresses depend on the process id, so that two test runs on one
@@ -53,7 +53,8 @@ async function withServer(
   const server = new DnsServer({
     clock,
     random: new SeededRandom(1),
-    resolvers: { current: () => resolvers },
+    resolvers: { current: () => ({ engine: [], host: resolvers, asksHostsInside: false }) },
+    namespaces: { find: () => Promise.resolve(undefined) },
     port: PORT,
     forwardPort: UPSTREAM_PORT,
   });
@@ -212,8 +213,6 @@ Deno.test("questions that arrive together get their own answers, from the curren
     server.setTable(() => table(1));
     assert.deepEqual(await together(["web"], 3), Array(3).fill([CONTAINER]));
     assert.equal(rcode(await overUdp("example.com")), "NXDOMAIN", "nobody to ask");
-    resolvers.push(GATEWAY);
-    assert.equal(rcode(await overUdp("example.com")), "NXDOMAIN", "nobody but itself to ask");
   });
 });
 
@@ -304,6 +303,56 @@ Deno.test("unknown names are forwarded to the next server when one is silent, an
     silent.close();
     await new Promise<void>((resolve) => upstream.close(() => resolve()));
   }
+});
+
+/** Runs `run` beside a server at UPSTREAM that calls `onQuestion`, and then answers 192.0.2.80. */
+async function withUpstream(onQuestion: () => void, run: () => Promise<void>): Promise<void> {
+  const socket = dgram.createSocket("udp4");
+  socket.on("message", (message, from) => {
+    onQuestion();
+    const { id = 0, questions = [] } = packet.decode(Buffer.from(message));
+    const answers = [{ name: questions[0]!.name, type: "A", ttl: 60, data: "192.0.2.80" }];
+    socket.send(
+      packet.encode({ type: "response", id, questions, answers }),
+      from.port,
+      from.address,
+    );
+  });
+  await new Promise<void>((resolve) => socket.bind(UPSTREAM_PORT, UPSTREAM, resolve));
+  try {
+    await run();
+  } finally {
+    await new Promise<void>((resolve) => socket.close(() => resolve()));
+  }
+}
+
+Deno.test("an answer after 3.5 s is accepted, and a closed port costs no time", async () => {
+  const waits = new Map<() => void, number>();
+  const clock: Clock = {
+    ...realClock,
+    after: (ms, fn) => {
+      waits.set(fn, ms);
+      return () => void waits.delete(fn);
+    },
+  };
+  const letTimePass = (): void => waits.forEach((ms, over) => ms <= 3_500 && over());
+  await withUpstream(letTimePass, () =>
+    withServer(async (_server, resolvers) => {
+      resolvers.push(SILENT, UPSTREAM);
+      assert.deepEqual(data(await overUdp("example.com")), ["192.0.2.80"]);
+      assert.deepEqual((await overTcp(["example.com"])).map(rcode), ["SERVFAIL"]);
+    }, clock));
+});
+
+Deno.test("a container's own servers are never asked from the host", async () => {
+  await withUpstream(() => {}, () =>
+    withServer(async (server, resolvers) => {
+      resolvers.push(UPSTREAM);
+      const [network] = table(1).networks;
+      const endpoints = network!.endpoints.map((one) => ({ ...one, nameservers: [UPSTREAM] }));
+      server.setTable(() => ({ networks: [{ ...network!, endpoints }] }));
+      assert.equal(rcode(await overUdp("example.com")), "SERVFAIL");
+    }));
 });
 
 Deno.test("the nameservers of a resolv.conf are read, up to the C library's limit", () => {

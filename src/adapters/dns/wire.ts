@@ -180,6 +180,14 @@ export function encodeError(request: Uint8Array, rcode: Rcode): Uint8Array {
   return answer;
 }
 
+/** Adds the length prefix of DNS over TCP (RFC 1035 4.2.2). */
+export function framed(message: Uint8Array): Uint8Array {
+  const frame = new Uint8Array(message.length + 2);
+  setWord(frame, 0, message.length);
+  frame.set(message, 2);
+  return frame;
+}
+
 /** A copy of the message with another id. */
 export function withId(message: Uint8Array, id: number): Uint8Array {
   // Not `slice`: for a Buffer it returns a view, so the caller's message would change too.

@@ -1,4 +1,5 @@
 import { SECOND_NS } from "../../base/duration.ts";
+import { containerServers } from "../../model/container_servers.ts";
 import type { Mount } from "../../model/container_spec.ts";
 import { devicesOf, grantedAccess, isPrivileged } from "../../model/host_access.ts";
 import type { Task } from "../../model/task.ts";
@@ -124,9 +125,9 @@ function hostConfig(
       const [ip, ...names] = line.trim().split(/\s+/);
       return names.map((name) => `${name}:${ip}`);
     }),
-    // Use fleet's name servers, because only they can resolve the cluster's services. They forward
-    // all other names to the name servers in the service's spec.
-    Dns: networks.dns.length > 0 ? networks.dns : spec.DNSConfig?.Nameservers,
+    Dns: networks.dns.length > 0
+      ? containerServers(networks.dns, spec.DNSConfig?.Nameservers)
+      : spec.DNSConfig?.Nameservers,
     DnsSearch: spec.DNSConfig?.Search,
     DnsOptions: spec.DNSConfig?.Options,
     GroupAdd: spec.Groups,

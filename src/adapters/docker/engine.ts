@@ -98,6 +98,17 @@ export async function takesAllNetworks(engine: EngineApi): Promise<boolean> {
   return compareVersions((await engine.version()).split(".").map(Number), ALL_NETWORKS_API) >= 0;
 }
 
+/** From Engine 28.0 on, the name servers in the host's resolv.conf are asked from the host. */
+const HOST_NAMES_API = [1, 48] as const;
+
+/**
+ * Whether the engine asks the host's name servers from inside containers.
+ * @throws as {@link EngineApi.version}
+ */
+export async function asksHostsInside(engine: EngineApi): Promise<boolean> {
+  return compareVersions((await engine.version()).split(".").map(Number), HOST_NAMES_API) < 0;
+}
+
 /**
  * Returns the socket path of a `unix://` address, or the default path if no address is given.
  * @throws FleetError invalid for any other address

@@ -1,11 +1,11 @@
 // @ts-types="../dns/dns_packet.d.ts"
 import packet from "dns-packet";
+import { NAME_PORT } from "../../core/network/nftables/name_port.ts";
 
 /** UDP packets can get lost, so a query is sent up to this many times. */
 const ATTEMPTS = 3;
 /** How long to wait for an answer to each attempt. */
 const ATTEMPT_MS = 700;
-const DNS_PORT = 53;
 
 /**
  * Whether the name server at `to` answers a query sent from `from`, an address of this machine. Any
@@ -27,7 +27,7 @@ export async function answers(from: string, to: string, signal: AbortSignal): Pr
     const question = packet.encode({ type: "query", id: 1, questions });
     const heard = hears(socket, to);
     for (let attempt = 0; attempt < ATTEMPTS && !signal.aborted; attempt++) {
-      await socket.send(question, { transport: "udp", hostname: to, port: DNS_PORT });
+      await socket.send(question, { transport: "udp", hostname: to, port: NAME_PORT });
       const timeout = Promise.withResolvers<false>();
       const timer = setTimeout(() => timeout.resolve(false), ATTEMPT_MS);
       const answered = await Promise.race([heard, timeout.promise]);

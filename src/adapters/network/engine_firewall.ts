@@ -1,7 +1,6 @@
 import { isOnPath } from "../../base/installed.ts";
 import {
   firewallOf,
-  flagOf,
   forwardingRules,
   lostRules,
   planForwarding,
@@ -11,6 +10,7 @@ import { NETWORK_LABEL } from "../../model/network.ts";
 import type { ShownNetwork } from "../../model/network.ts";
 import { engineGet } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
+import { engineSettings } from "../docker/engine_settings.ts";
 import { textOrEmpty } from "../host/maybe_file.ts";
 import { mustRun, runTool } from "./run_tool.ts";
 
@@ -105,14 +105,6 @@ async function listed(table: string, signal: AbortSignal): Promise<string[] | un
  * API does not show them. Undefined also if the engine's process is not found.
  */
 function configuredFirewall(): ReturnType<typeof firewallOf> {
-  try {
-    const folder = `/proc/${Number(textOrEmpty("/run/docker.pid"))}`;
-    const argv = textOrEmpty(`${folder}/cmdline`).split("\0");
-    const isHere = Deno.readLinkSync(`${folder}/ns/net`) === Deno.readLinkSync("/proc/self/ns/net");
-    if (!isHere || !argv.some((arg) => arg.endsWith("dockerd"))) return undefined;
-    const file = flagOf(argv, "--config-file") ?? "/etc/docker/daemon.json";
-    return firewallOf(argv, JSON.parse(textOrEmpty(`${folder}/root/${file}`).trim() || "{}"));
-  } catch {
-    return undefined;
-  }
+  const engine = engineSettings();
+  return engine && firewallOf(engine.argv, engine.settings);
 }

@@ -1,4 +1,4 @@
-import { NAME_PORT } from "../../core/network/relay/relayed_ports.ts";
+import { NAME_PORT } from "../../core/network/nftables/name_port.ts";
 import { PingSocket } from "./ping_socket.ts";
 
 /** With the rate of probes, this time bounds the number of open sockets. */

@@ -1,4 +1,4 @@
-import { parseNameservers } from "../dns/host_resolvers.ts";
+import { parseNameservers } from "../dns/resolv_conf.ts";
 import { textOrEmpty } from "../host/maybe_file.ts";
 
 /**

@@ -101,6 +101,18 @@ export function firewallOf(
   return backend === "nftables" ? backend : "iptables";
 }
 
+/** The name servers that an engine gives to containers without their own; see {@link firewallOf}. */
+export function dnsOf(
+  argv: readonly string[],
+  settings: Readonly<Record<string, unknown>>,
+): string[] {
+  const flags = argv.flatMap((arg, i) =>
+    arg.startsWith("--dns=") ? [arg.slice("--dns=".length)] : argv[i - 1] === "--dns" ? [arg] : []
+  );
+  const listed: unknown[] = Array.isArray(settings["dns"]) ? settings["dns"] : [];
+  return [...flags.flatMap((flag) => flag.split(",")), ...listed.map(String)];
+}
+
 export function flagOf(argv: readonly string[], flag: string): string | undefined {
   if (argv.includes(flag)) return argv[argv.indexOf(flag) + 1];
   return argv.find((arg) => arg.startsWith(`${flag}=`))?.slice(flag.length + 1);

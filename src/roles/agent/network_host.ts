@@ -42,7 +42,7 @@ export interface NetworkHost extends RulesHost {
 
 /** The node's name server; `src/adapters/dns` implements it. */
 export interface NameServer {
-  /** Sets the name table used to answer queries. `table` is evaluated lazily, on the next query. */
+  /** Sets the name table used to answer queries. A later call can spare the call of `table`. */
   setTable(table: () => NameTable): void;
   listenOn(
     addresses: readonly string[],

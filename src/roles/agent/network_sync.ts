@@ -189,7 +189,7 @@ export class NetworkSync {
     // Networks that are no longer wanted are about to be removed, so stop treating them as ready.
     // If a task needs such a network again, the task must wait for the next pass.
     this.#passes.dropUnwanted();
-    this.#tellNames();
+    if (this.#picture !== before) this.#tellNames();
     if (assignments.kind === "complete") this.#told = true;
     if (this.#picture !== before || assignments.kind === "complete") this.#changed = true;
     this.#rest.wake();

@@ -353,25 +353,25 @@ function publishing(...services: { name: string; published: number; since: strin
   };
 }
 
-Deno.test("network sync: port 53 stays with the name server, and the part that is not served is reported", async () => {
+Deno.test("network sync: the name server keeps the port of its sockets, and the part that is not served is reported", async () => {
   const { sync, clock, relayed, end } = setUp();
-  sync.apply(publishing({ name: "pihole", published: 53, since: "1" }, {
-    name: "web",
-    published: 8080,
+  sync.apply(publishing({ name: "odd", published: 253, since: "1" }, {
+    name: "pihole",
+    published: 53,
     since: "2",
   }));
   await clock.settle();
   deepStrictEqual([...relayed], [
-    ["tcp", ["tcp/8080"]],
-    // Over IPv6, no other program listens on UDP port 53, so the relay serves it.
-    ["udp", ["udp/53", "udp/8080"]],
+    ["tcp", ["tcp/53"]],
+    // Over IPv6, no other program listens on the UDP port, so the relay serves it.
+    ["udp", ["udp/53", "udp/253"]],
     ["sctp", []],
   ]);
   match(
-    sync.state().problems["tcp/53"]!,
-    /^port 53\/tcp of service pihole is not answered over IPv6 on this node: the name server/,
+    sync.state().problems["tcp/253"]!,
+    /^port 253\/tcp of service odd is not answered over IPv6 on this node: the name server/,
   );
-  deepStrictEqual(sync.described().Scopes, [{ Kind: "ipv6", Port: "53/tcp", Service: "pihole" }]);
+  deepStrictEqual(sync.described().Scopes, [{ Kind: "ipv6", Port: "253/tcp", Service: "odd" }]);
   await end();
 });
 

@@ -1,11 +1,11 @@
 import {
   isRelayed,
-  NAME_PORT,
   relayedKey,
   relayedPorts,
   singlePorts,
 } from "../../core/network/relay/relayed_ports.ts";
 import type { RelayedPort } from "../../core/network/relay/relayed_ports.ts";
+import { NAME_SOCKET_PORT } from "../../core/network/nftables/name_port.ts";
 import { type NetworkProblem, portProblem } from "../../model/network_problem.ts";
 import type { TakenLook } from "./taken_ports.ts";
 import { serverKey } from "../../core/network/port_spans.ts";
@@ -73,5 +73,6 @@ export function relayAll(
   return found;
 }
 
+/** A relay at all addresses would keep the name server from listening at new gateways. */
 const isNames = ({ protocol, published, addresses }: RelayedPort) =>
-  protocol === "tcp" && published === NAME_PORT && !addresses;
+  protocol === "tcp" && published === NAME_SOCKET_PORT && !addresses;

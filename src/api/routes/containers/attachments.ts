@@ -1,6 +1,7 @@
 import type { Context, Hono } from "hono";
 import { FleetError } from "../../../base/errors.ts";
 import { parseJson } from "../../../base/parse_json.ts";
+import { containerServers } from "../../../model/container_servers.ts";
 import { ATTACHMENT_LABEL, attachmentIds, NETWORK_LABEL } from "../../../model/network.ts";
 import type { AttachedPlace, Backend } from "../../backend.ts";
 import { askEngine, passOn } from "../../engine_fetch.ts";
@@ -255,8 +256,8 @@ async function withWarnings(response: Response, warnings: readonly string[]): Pr
 }
 
 /**
- * Rewrites the request so that the container gets the addresses assigned by the cluster, and uses
- * only fleet's name server.
+ * Rewrites the request so that the container gets the addresses assigned by the cluster, and asks
+ * fleet's name server first.
  */
 function placed(
   body: ContainerBody,
@@ -288,10 +289,7 @@ function placed(
     HostConfig: {
       ...body.HostConfig,
       ...(mode === undefined ? {} : { NetworkMode: mode }),
-      // Give the container only fleet's name server, so that the cluster's names take precedence.
-      // That server forwards all other queries to the name servers that the container would
-      // otherwise use.
-      Dns: dns,
+      Dns: containerServers(dns, body.HostConfig?.Dns ?? []),
     },
     NetworkingConfig: { EndpointsConfig: endpoints as Record<string, EndpointConfig> },
   };

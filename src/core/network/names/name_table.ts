@@ -17,9 +17,19 @@ export function nameTable(told: Picture): NameTable {
       ...(internal ? { internal } : {}),
       // The mesh's network connects unrelated services, so names do not resolve there.
       services: ingress ? [] : servicesOn(picture, id),
-      endpoints: ingress ? [] : endpointsOn(picture, id),
+      endpoints: ingress ? meshAskers(picture, id) : endpointsOn(picture, id),
     })),
   };
+}
+
+/** A task also asks from its address on the mesh's network, and its own `dns` applies there too. */
+function meshAskers({ endpoints }: Picture, networkId: string): EndpointNames[] {
+  return [...endpoints].flatMap(([id, { nameservers, addresses: all }]) => {
+    if (!nameservers) return [];
+    const addresses = all.filter((on) => on.networkId === networkId).map(({ address }) => address);
+    if (addresses.length === 0) return [];
+    return { owner: `${id} on the mesh`, names: [], addresses, serving: false, nameservers };
+  });
 }
 
 function servicesOn({ services }: Picture, networkId: string): ServiceNames[] {

@@ -8,6 +8,7 @@
 import { parseRange, within } from "../../../base/address_range.ts";
 import type { Range } from "../../../base/address_range.ts";
 import { addressOfReverseName } from "./reverse_names.ts";
+import { isLoopback } from "../../../model/port_addresses.ts";
 import { isShortName, stacksInName } from "../../../model/stack_names.ts";
 
 /**
@@ -71,7 +72,7 @@ export interface EndpointNames {
    */
   readonly serving: boolean;
   /**
-   * The container's own `--dns` servers. Queries are forwarded to them instead of the host's
+   * The container's own `--dns` servers. Queries are forwarded to them instead of the default
    * servers.
    */
   readonly nameservers?: readonly string[];
@@ -99,10 +100,14 @@ export type NameAnswer =
   /** The name does not exist, and no other server may be asked (NXDOMAIN). */
   | { readonly kind: "absent" }
   /**
-   * The name is external. Forward the query to `nameservers`, or to the host's servers if none are
-   * given.
+   * The name is external. Forward the query to `nameservers`, or to the default servers if none are
+   * given. The query of a `confined` container must not leave from the host.
    */
-  | { readonly kind: "forward"; readonly nameservers?: readonly string[] };
+  | {
+    readonly kind: "forward";
+    readonly nameservers?: readonly string[];
+    readonly confined?: true;
+  };
 
 /** TTL in seconds for virtual addresses, which do not change during the life of a service. */
 export const VIP_TTL = 5;
@@ -222,8 +227,8 @@ export class NameIndex {
   }
 
   /**
-   * Forwards the query to other name servers, unless the querying container is on internal networks
-   * only.
+   * Forwards the query to other name servers. A container on internal networks only can use those
+   * of its own servers that it can also ask directly.
    */
   #forward(asker: string): NameAnswer {
     const who = this.#askers.get(asker);
@@ -231,7 +236,17 @@ export class NameIndex {
       this.#networks.some(({ internal, ranges }) =>
         internal && ranges.some((range) => within(range, asker))
       );
-    if (confined) return { kind: "absent" };
+    if (confined) {
+      const ranges = who?.networks.flatMap((network) => network.ranges) ?? [];
+      const nameservers = who?.nameservers?.filter((server) =>
+        isLoopback(server) || ranges.some((range) =>
+          within(range, server)
+        )
+      ) ?? [];
+      return nameservers.length > 0
+        ? { kind: "forward", nameservers, confined }
+        : { kind: "absent" };
+    }
     return { kind: "forward", ...(who?.nameservers ? { nameservers: who.nameservers } : {}) };
   }
 

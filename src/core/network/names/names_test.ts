@@ -128,7 +128,7 @@ Deno.test("unknown names are forwarded, to the container's own servers if it has
   });
 });
 
-Deno.test("questions of a container on internal networks only are never forwarded", () => {
+Deno.test("questions of a container on internal networks only never leave them", () => {
   const network = (name: string, internal: boolean, subnet: string) => ({
     name,
     internal,
@@ -142,13 +142,17 @@ Deno.test("questions of a container on internal networks only are never forwarde
     serving: true,
     nameservers: ["192.0.2.53"],
   });
+  const nameservers = ["192.0.2.53", "127.0.0.1", "10.0.7.6"];
   const picture = {
     networks: new Map([
       ["in", network("in", true, "10.0.7.0/24")],
       ["out", network("out", false, "10.0.8.0/24")],
+      ["mesh", { ...network("ingress", false, "10.0.9.0/24"), ingress: true }],
     ]),
     endpoints: new Map([
       ["confined", on(["in", "10.0.7.5"])],
+      ["inward", { ...on(["in", "10.0.7.4"]), nameservers }],
+      ["published", on(["mesh", "10.0.9.5"])],
       ["both", on(["in", "10.0.7.6"], ["out", "10.0.8.6"])],
       ["guest-in", { ...on(["in", "10.0.7.8"]), container: "guest" }],
       ["guest-out", { ...on(["out", "10.0.8.8"]), container: "guest" }],
@@ -171,6 +175,13 @@ Deno.test("questions of a container on internal networks only are never forwarde
   assert.equal(ask("10.0.7.8", "db"), "addresses");
   assert.equal(ask("10.0.7.9", "example.com"), "absent", "of the same name on another node");
   assert.equal(ask("10.0.7.9", "db"), "absent");
+  const outside = (asker: string) => told.answer(asker, { name: "example.com", type: "A" });
+  assert.deepEqual(outside("10.0.7.4"), {
+    kind: "forward",
+    nameservers: ["127.0.0.1", "10.0.7.6"],
+    confined: true,
+  });
+  assert.deepEqual(outside("10.0.9.5"), { kind: "forward", nameservers: ["192.0.2.53"] });
 });
 
 Deno.test("reverse names: tasks and virtual addresses resolve, other addresses of our subnets are denied", () => {

@@ -6,6 +6,7 @@ import type {
 } from "../balancing/balancer.ts";
 import type { DesiredState } from "../desired.ts";
 import { OWN_MARKS, portMark, vipMarks } from "../balancing/ipvs.ts";
+import { namePortChains } from "./name_port.ts";
 import { declaredChain, setOf } from "./separation.ts";
 import { isLoopback } from "../../../model/port_addresses.ts";
 import { isIPv4 } from "../../../base/addresses.ts";
@@ -55,6 +56,7 @@ export function nftRuleset(
     ...postroutingChain(state, mesh, routed),
     ...(mesh === "ipvs" ? unmarkChain(state) : []),
     ...filterChains(state),
+    ...namePortChains(state.networks),
     ...declaredChain(state),
     "}",
   );

@@ -45,14 +45,6 @@ export const relayedKey = ({ protocol, published }: RelayedPort): string =>
 export const isKernels = ({ source }: PublishedServer): boolean => source !== "proxy";
 
 /**
- * The port of the node's name server, which the TCP relay must not bind. The name server binds the
- * node's IPv4 addresses on overlay networks, while the relay binds all addresses. If the relay
- * tried to bind this port, it would either fail or prevent the name server from binding on new
- * networks.
- */
-export const NAME_PORT = 53;
-
-/**
  * Whether the agent relays the server's ports. Each takes a socket, so a long range answers only
  * over IPv4.
  */

@@ -21,11 +21,6 @@ export interface Fault {
 /** The parts with which the quick start fails, each by a fault of fleet. */
 export const BREAKS_JOURNEY: readonly Fault[] = [
   {
-    part: "name server",
-    seen: "fleet up waits, and every task is rejected",
-    error: /another program listens on port 53/,
-  },
-  {
     part: "web server",
     seen: "fleet up prints https://hello.lan, and the proxy keeps failing",
     error: /web +https:\/\/hello\.lan[^]*hello\.lan port 443[^]*fleet-proxy: 1 of 2 run/,

@@ -1,0 +1,54 @@
+import type { Clock } from "../../base/clock.ts";
+import { dnsOf } from "../../core/network/engine_rules.ts";
+import type { DefaultServers } from "../../core/network/names/upstreams.ts";
+import { ENGINE_PID_FILE, engineSettings, usualSettings } from "../docker/engine_settings.ts";
+import { textOrEmpty } from "../host/maybe_file.ts";
+import { parseNameservers } from "./resolv_conf.ts";
+
+/** The files are read at most once in this time. */
+const RECHECK_MS = 2_000;
+const RESOLVED_STUB = "127.0.0.53";
+
+/** The name servers that the engine gives a container without `dns`. */
+export class DefaultResolvers {
+  /** See {@link DefaultServers.asksHostsInside}. */
+  asksHostsInside = false;
+  readonly #clock: Clock;
+  #host: readonly string[] = [];
+  #engine: readonly string[] = [];
+  #enginePid = "";
+  #readAt = -Infinity;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  current(): DefaultServers {
+    const now = this.#clock.monotonic();
+    if (now - this.#readAt >= RECHECK_MS) {
+      this.#readAt = now;
+      this.#read();
+    }
+    return { engine: this.#engine, host: this.#host, asksHostsInside: this.asksHostsInside };
+  }
+
+  #read(): void {
+    // DHCP and VPNs change the host's servers at any time.
+    this.#host = hostServers();
+    // The engine reads `dns` only when it starts.
+    const pid = textOrEmpty(ENGINE_PID_FILE);
+    if (pid !== "" && pid === this.#enginePid) return;
+    const running = engineSettings();
+    const { argv, settings } = running ?? usualSettings();
+    this.#engine = dnsOf(argv, settings);
+    this.#enginePid = running ? pid : "";
+  }
+}
+
+/** Like the engine, this looks behind the stub of systemd-resolved. */
+function hostServers(): string[] {
+  const listed = parseNameservers(textOrEmpty("/etc/resolv.conf"));
+  if (listed.join() !== RESOLVED_STUB) return listed;
+  const behind = parseNameservers(textOrEmpty("/run/systemd/resolve/resolv.conf"));
+  return behind.length > 0 ? behind : listed;
+}
