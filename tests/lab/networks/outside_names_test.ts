@@ -38,7 +38,7 @@ Deno.test("names work as under Docker", async (t) => {
           const { stdout } = await host.try(`${inside(container)} ${ask(name, transport)}`);
           return new RegExp(address).test(stdout);
         },
-        120_000,
+        60_000,
         250,
       );
     const hasNames = async (outside: string): Promise<void> => {
@@ -60,7 +60,7 @@ Deno.test("names work as under Docker", async (t) => {
       ],
       ...more,
     });
-    const startHosts = `${knows(OUTSIDE)} --pid-file=/run/dnsmasq.pid`;
+    const startHosts = knows(OUTSIDE).replace("--pid-file=", "--pid-file=/run/dnsmasq.pid");
     const stopHosts = async (): Promise<void> => {
       await host.sh("kill $(cat /run/dnsmasq.pid)");
       await until("port 53 is free", async () => await host.sh("ss -Hlntu sport = :53") === "");
@@ -86,16 +86,16 @@ Deno.test("names work as under Docker", async (t) => {
     });
 
     for (
-      const [command, down] of [
-        ["docker compose up -d", "docker compose down -t 0"],
-        ["fleet up", "fleet down"],
+      const [name, command, down] of [
+        ["hole", "docker compose up -d", "docker compose down -t 0"],
+        ["guard", "fleet up", "fleet down"],
       ] as const
     ) {
       await t.step(`${command} publishes port 53`, async () => {
         const ports = ["53:53", "53:53/udp"];
-        await up("hole", { dns: dnsmasq(OUTSIDE, { ports }) }, command);
+        await up(name, { dns: dnsmasq(OUTSIDE, { ports }) }, command);
         await hasNames(OUTSIDE);
-        await host.sh(down, { cwd: `${PROJECTS}/hole` });
+        await host.sh(down, { cwd: `${PROJECTS}/${name}` });
       });
     }
 
@@ -113,7 +113,7 @@ Deno.test("names work as under Docker", async (t) => {
 
     await t.step("a VPN's look-ups take its tunnel, also behind a kill switch", async () => {
       const app = await App.install(host, "gluetun");
-      await host.sh("fleet up", { cwd: app.folder });
+      await host.sh("fleet policy set --devices; fleet up", { cwd: app.folder });
       await app.untilServes("first");
       await host.sh(`${inside("gluetun_vpn")} nft 'add table ip own
         add chain ip own out { type filter hook output priority 0; }
@@ -168,6 +168,6 @@ Deno.test("dns in daemon.json applies, also after a reboot with dnsmasq first", 
     const script = `fleet exec shop_web -- sh -c '${lookUps}' </dev/null`;
     await host.sh(script);
     await reboot(host);
-    await until("names work again", async () => (await host.try(script)).code === 0, 120_000, 500);
+    await until("names work again", async () => (await host.try(script)).code === 0, 60_000, 500);
   });
 });
