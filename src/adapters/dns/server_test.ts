@@ -200,7 +200,7 @@ Deno.test("addresses come in a new order each time", async () => {
 });
 
 Deno.test("questions that arrive together get their own answers, from the current table of names", async () => {
-  await withServer(async (server, resolvers) => {
+  await withServer(async (server) => {
     const names = ["api", "web", "API", "tasks.api", "nothing"];
     const expected = [["10.1.0.2"], ["10.1.0.1", "10.1.0.2", CONTAINER], ["10.1.0.2"], [], []];
     // Repeat the questions, so that most answers come from the cache.

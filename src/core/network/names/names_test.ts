@@ -134,6 +134,7 @@ Deno.test("questions of a container on internal networks only never leave them",
     internal,
     subnet,
     gateway: "10.0.0.1",
+    ingress: name === "ingress",
   });
   const on = (...addresses: readonly [string, string][]) => ({
     nodeId: "n1",
@@ -147,7 +148,7 @@ Deno.test("questions of a container on internal networks only never leave them",
     networks: new Map([
       ["in", network("in", true, "10.0.7.0/24")],
       ["out", network("out", false, "10.0.8.0/24")],
-      ["mesh", { ...network("ingress", false, "10.0.9.0/24"), ingress: true }],
+      ["mesh", network("ingress", false, "10.0.9.0/24")],
     ]),
     endpoints: new Map([
       ["confined", on(["in", "10.0.7.5"])],
