@@ -265,6 +265,10 @@ export class NetworkPasses {
     const desired = { ...whole, published: taken.free.filter(isKernels) };
     if (observed !== known) this.#areEngineRulesGone = observed.engineRulesGone === true;
     const plan = planOperations(desired, observed);
+    // What was in the way at the last audit may be gone, as after `docker compose down`.
+    if (observed === known && plan.problems.keys().some((id) => !this.#problems.has(id))) {
+      return await this.run(true, signal);
+    }
     const rulesetLost = audit && known !== undefined && known.ruleset !== NOT_LISTED &&
       observed.ruleset !== known.ruleset;
     // A partial update of the nftables rules does not record a listing of the result. The next
