@@ -14,7 +14,7 @@ import { composeFlags } from "../project/project_flags.ts";
 import { findTakeover } from "../project/takeover.ts";
 import { RESOLVE, up } from "../project/up.ts";
 import { choice } from "../spec/values.ts";
-import { START_EMPTY, submitter } from "../stack/lost_data.ts";
+import { ACCEPT_DATA, START_EMPTY, submitter } from "../stack/lost_data.ts";
 import { thisMachine } from "../stack/machine.ts";
 import { managersStack } from "../stack/stack_details.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
@@ -60,6 +60,7 @@ const define = (command: FleetCommand) =>
     .flag("--rm", "Remove it at its end, even with --detach or --name")
     .flag("-P, --service-ports", "Publish the service's ports")
     .list(...START_EMPTY)
+    .list(...ACCEPT_DATA)
     .flag("--use-aliases", "Let the service's names on its networks lead to it too")
     .value("-u, --user <user>", "Run as this user or UID")
     .list("-v, --volume <mount>", "Mount a volume or folder (SOURCE:TARGET[:ro])")
@@ -191,7 +192,7 @@ async function startDependencies(
   context: VerbContext,
   input: StackInput,
   key: string,
-  { build, quiet = false, pull, startEmpty, withRegistryAuth = false }: Flags,
+  { build, quiet = false, pull, acceptData, startEmpty, withRegistryAuth = false }: Flags,
 ): Promise<number | void> {
   const { desired, file } = input;
   const needed = withDependencies(file, [key]).filter((one) => one !== key);
@@ -215,6 +216,7 @@ async function startDependencies(
       profile: [...projectFlags(context).profile ?? [], ...file.services[key]?.profiles ?? []],
       builds: buildsOf(input, keys, build),
       ...(pull && { pull }),
+      ...(acceptData && { acceptData }),
       ...(startEmpty && { startEmpty }),
     });
     if (code && !mayFail) return EXIT.failed;

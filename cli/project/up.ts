@@ -3,7 +3,7 @@ import { FleetError } from "../../src/base/errors.ts";
 import { choice } from "../spec/values.ts";
 import { deployFiles } from "../stack/deploy.ts";
 import type { DeployFlags } from "../stack/deploy.ts";
-import { START_EMPTY } from "../stack/lost_data.ts";
+import { ACCEPT_DATA, START_EMPTY } from "../stack/lost_data.ts";
 import { readStackInput } from "../../src/features/stacks/client/stack_input.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
@@ -39,6 +39,7 @@ export const addUpFlags = <F>(command: FleetCommand<F>) =>
     .flag(...SAFE)
     .list("--scale <service=number>", "Run this number of replicas", parseScale)
     .list(...START_EMPTY)
+    .list(...ACCEPT_DATA)
     .value(
       "--wait-timeout <seconds>",
       "Time to wait for the services (default 10m)",

@@ -24,7 +24,7 @@ import { defineVerb, type VerbContext } from "../verb.ts";
 import { warningOnce } from "../warning_once.ts";
 import { addComposeFlags } from "./compose_flags.ts";
 import { followDeployment } from "./follow.ts";
-import { START_EMPTY, submitter } from "./lost_data.ts";
+import { ACCEPT_DATA, START_EMPTY, submitter } from "./lost_data.ts";
 import { thisMachine } from "./machine.ts";
 import { managersStack } from "./stack_details.ts";
 import { SAFE, showUpdate } from "./follow_update.ts";
@@ -38,6 +38,7 @@ export interface DeployFlags extends ComposeFlags, BuildFlags {
   readonly prune?: boolean;
   readonly resolveImage?: ResolveImage;
   readonly safe?: boolean;
+  readonly acceptData?: readonly string[];
   readonly startEmpty?: readonly string[];
   readonly timeout?: number;
   /** Set by `fleet up`: what it waits for. */
@@ -64,6 +65,7 @@ export const verb = defineVerb({
       )
       .flag(...SAFE)
       .list(...START_EMPTY)
+      .list(...ACCEPT_DATA)
       .value("--timeout <duration>", "Time to wait for the services (default 10m)", parseDuration)
       .flag("--with-registry-auth", "Send your registry login to the nodes")
       .flag("-y, --yes", "Take the project over from Docker Compose without asking")

@@ -7,7 +7,7 @@ import type { VerbContext } from "../verb.ts";
 import { warningOnce } from "../warning_once.ts";
 import type { StackDetails, StackVersion } from "../../src/features/stacks/model/request.ts";
 import { followDeployment } from "./follow.ts";
-import { START_EMPTY, submitter } from "./lost_data.ts";
+import { ACCEPT_DATA, START_EMPTY, submitter } from "./lost_data.ts";
 import { SAFE, showUpdate } from "./follow_update.ts";
 
 type Plan = Record<"Lines" | "Notes" | "Missing", string[]> & { Lost?: unknown[] };
@@ -21,6 +21,7 @@ export function addKeptFlags<F>(command: FleetCommand<F>) {
     .flag("-q, --quiet", "Print problems only")
     .flag(...SAFE)
     .list(...START_EMPTY)
+    .list(...ACCEPT_DATA)
     .value("--timeout <duration>", "Time to wait for the services (default 10m)", parseDuration)
     .flag("-y, --yes", "Do not ask for confirmation");
 }

@@ -1,4 +1,4 @@
-/** The flag and the question with which a person lets a deployment start without lost data. */
+/** The flags and the question with which a person lets a deployment start without lost data. */
 import { kindOf } from "../../src/base/errors.ts";
 import { stackPath, submit } from "../../src/features/stacks/client/deployments.ts";
 import { lostSentence, startWithout } from "../../src/features/stacks/model/lost_data.ts";
@@ -13,7 +13,13 @@ export const START_EMPTY = [
   "Start without this volume's or folder's data if its node has lost it",
 ] as const;
 
+export const ACCEPT_DATA = [
+  "--accept-data <data>",
+  "Start with the files that this volume or folder has now, although its disk is gone",
+] as const;
+
 interface Flags {
+  readonly acceptData?: readonly string[];
   readonly startEmpty?: readonly string[];
   readonly yes?: boolean;
   readonly dryRun?: boolean;
@@ -26,9 +32,9 @@ interface Flags {
 export function submitter(
   { client, env, warn }: VerbContext,
   stack: string,
-  { startEmpty = [], yes, dryRun }: Flags,
+  { acceptData = [], startEmpty = [], yes, dryRun }: Flags,
 ): (request: DeployRequest) => Promise<DeployAnswer> {
-  const names = startEmpty.map((name) =>
+  const names = [...acceptData, ...startEmpty].map((name) =>
     /^[./]/.test(name) ? cleanPath(name.startsWith("/") ? name : `${env.cwd()}/${name}`) : name
   );
   const send = (request: DeployRequest) =>

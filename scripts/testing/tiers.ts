@@ -39,6 +39,8 @@ const RELEASE_TESTS: readonly string[] = [
   "home/frozen",
   "home/journey_faults",
   "home/parts",
+  // CI has the rule in data_guard_test.ts, in the simulator and in volumes/volumes.
+  "home/data_check",
   // CI has power cuts in managers/power_cut, and install.sh in packages/install and machine_add.
   "installed/walk",
   // CI has NAT and a new address in networks/wireguard, and the agent's probes in virtual time.

@@ -1,7 +1,7 @@
 /** What the leader tells a node about its data, and what the node hands back after a restore. */
 import { bool, list, obj, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
-import { VolumeUser } from "./volume.ts";
+import { DataTraits, VolumeUser } from "./volume.ts";
 
 /** Data on one node, with the slots whose home it is. */
 export const Home = obj({
@@ -9,6 +9,7 @@ export const Home = obj({
   NodeName: str,
   Birth: opt(str),
   Filled: opt(bool),
+  Traits: opt(DataTraits),
   NewerOn: opt(str),
   Users: list(VolumeUser),
 });
@@ -29,7 +30,7 @@ export interface DataAssignment {
 
 /**
  * The generation of data is the time at which its oldest slot got it. A move, a restore, a failover
- * and a person's consent to other data each give all its slots a later time.
+ * and a replaced folder each give all its slots a later time.
  */
 export const generationOf = (users: readonly VolumeUser[]): string =>
   users.map(({ At }) => At).sort()[0] ?? "";

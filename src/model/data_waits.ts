@@ -31,7 +31,8 @@ const REMEDIES: Partial<Record<Wait["Kind"], Remedy>> = {
   },
   "data-other": {
     needsPerson: true,
-    advice: (wait) => `put the data back on ${wait.Node}; ${wait.Ways?.at(-1)?.Text}`,
+    advice: (wait) =>
+      `mount the disk or put the data back on ${wait.Node}; or ${wait.Ways?.at(-1)?.Text}`,
   },
   "data-writer": { advice: () => "stop that container" },
   "data-unmounted": { advice: ({ Ways }) => Ways?.[0]?.Text ?? "" },

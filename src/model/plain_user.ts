@@ -1,4 +1,4 @@
-import { bool, obj, opt, str } from "./json.ts";
+import { bool, list, obj, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
 
 /** A container outside fleet that mounts some data, as the node call `data-users` lists it. */
@@ -10,6 +10,11 @@ export const PlainUser = obj({
   project: opt(str),
   image: str,
   target: str,
+  /** As in a `Writer`. A node of 0.3.0 sends none of these four. */
+  command: opt(str),
+  otherData: opt(list(str)),
+  service: opt(str),
+  projectFolder: opt(str),
   /** It runs, and may write to the data. */
   writes: bool,
   isLasting: bool,

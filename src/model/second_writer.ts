@@ -1,17 +1,21 @@
-/** Which containers keep a task from starting, because they write to its data. */
+/** Which writers can damage a task's data: a second database, and a second copy of its service. */
+import { printableLine } from "../base/printable.ts";
 import type { TaskSpec } from "./service_spec.ts";
 import { cleanPath, commonMounts } from "./task_data.ts";
+import { isAnonymous } from "./volume.ts";
 
-/** A container's writable mount of some data. */
+/** A container's writable mount of some data. Nodes of 0.3.0 name only the image and the target. */
 export interface Writer {
   readonly image: string;
   /** The path in the container. */
   readonly target: string;
-}
-
-export interface PlainWriter extends Writer {
-  /** It has a restart policy or is a service of Compose, unlike one of `docker compose run`. */
-  readonly isLasting: boolean;
+  /** Empty for the image's own command. */
+  readonly command?: string | undefined;
+  /** The other volumes and folders to which it writes, without anonymous volumes. */
+  readonly otherData?: readonly string[] | undefined;
+  /** The name of its service in the compose file, and the folder of that project. */
+  readonly service?: string | undefined;
+  readonly projectFolder?: string | undefined;
   /** It mounts a folder inside or around the data. */
   readonly isPart?: boolean | undefined;
 }
@@ -23,59 +27,113 @@ const DATABASE_PATH = new RegExp(
   "^(/var/lib/(postgresql|pgsql)(/[0-9]+)?(/data|/docker|/main)?(/pgdata)?|/var/lib/(mysql|mongodb)|" +
     "/data/db|/bitnami/(postgresql|mysql|mariadb|mongodb)(/data)?)/?$",
 );
+const DATABASE_PROGRAM =
+  /^(postgres(ql)?|postgis|pgvector|pgvecto-rs|timescaledb(-ha)?|mysql(-server)?|mariadb|percona(-server)?|mongo(db)?|redis(-stack(-server)?)?|valkey|keydb)$/;
+/** The images of databases start their server without a command, or with flags only. */
+const SERVER_COMMAND =
+  /^(\S*entrypoint\S* ?)?($|-|(\S*\/)?(postgres|mysqld|mariadbd|mongod|(redis|valkey|keydb)-server)( |$))/;
 
 /** The last part of an image's name, without its tag or digest. */
 const programOf = (image: string): string => image.replace(/@.*/, "").replace(/.*\/|:[^/]*$/g, "");
 
+const startsServer = ({ command = "" }: Writer): boolean => SERVER_COMMAND.test(command);
+
+const isDatabaseServer = (writer: Writer): boolean =>
+  DATABASE_PROGRAM.test(programOf(writer.image)) && startsServer(writer);
+
 /**
- * Whether a running container that writes to a task's data can damage it. A lasting container of
- * another program is a neighbour: people share media or certificates like that on purpose.
- * So is a file manager or a shell that mounts the folder around the data.
+ * Whether `other` can damage the data of `own`. Any other writer is a neighbour: people share media
+ * on purpose, and open a shell or a file manager beside an app.
+ * @param isDatabase whether the data is a database's files
  */
-export const isSecondWriter = (task: Writer, other: PlainWriter): boolean =>
-  other.isPart
-    ? areDatabases(task, other)
-    : !other.isLasting || programOf(task.image) === programOf(other.image) ||
-      keepState(task, other);
+export function isSecondWriter(own: Writer, other: Writer, isDatabase: boolean): boolean {
+  const isSameProgram = programOf(own.image) === programOf(other.image);
+  if (areDatabases(own, other) && (isSameProgram || [own, other].every(startsServer))) return true;
+  if (other.isPart) return false;
+  if (isDatabase && isDatabaseServer(own) && isDatabaseServer(other)) return true;
+  // A node's answer loses its control characters, such as the line feeds of a script.
+  const [ours, theirs] = [own, other].map(({ command = own.command ?? "" }) =>
+    printableLine(command)
+  );
+  if (!isSameProgram || ours !== theirs) return false;
+  return isDatabase || isSameService(own, other);
+}
+
+/** Two apps of one image have different names, or differ in their other data, such as settings. */
+function isSameService(a: Writer, b: Writer): boolean {
+  if (a.target !== b.target || (a.service && b.service && a.service !== b.service)) return false;
+  if (a.projectFolder !== undefined && a.projectFolder === b.projectFolder) return true;
+  if (!a.otherData || !b.otherData) return true;
+  return new Set(a.otherData).symmetricDifference(new Set(b.otherData)).size === 0;
+}
 
 export const areDatabases = (...writers: Writer[]): boolean =>
   writers.every(({ target }) => DATABASE_PATH.test(target));
 
-const DATABASE_PROGRAM =
-  /^(postgres(ql)?|postgis|pgvector|pgvecto-rs|timescaledb(-ha)?|mysql(-server)?|mariadb|percona(-server)?|mongo(db)?|redis(-stack(-server)?)?|valkey|keydb)$/;
-
 /** Whether the image or `PGDATA` says that this is a database, wherever its mount is. */
-export function runsDatabase(spec: TaskSpec, { image, target }: Writer): boolean {
+export const runsDatabase = (spec: TaskSpec, { image, target }: Writer): boolean =>
+  DATABASE_PROGRAM.test(programOf(image)) || hasPgData(spec, target);
+
+function hasPgData(spec: TaskSpec, target: string): boolean {
   const folder = spec.ContainerSpec?.Env?.findLast((one) => one.startsWith("PGDATA="))?.slice(7);
-  return DATABASE_PROGRAM.test(programOf(image)) ||
-    folder !== undefined && `${cleanPath(folder)}/`.startsWith(`${cleanPath(target)}/`);
+  return folder !== undefined && `${cleanPath(folder)}/`.startsWith(`${cleanPath(target)}/`);
+}
+
+/** Whether the spec says that a database keeps its files in this mount, unlike its dumps or logs. */
+export function keepsDatabase(spec: TaskSpec, writer: Writer): boolean {
+  const { target, otherData = [] } = writer;
+  const isNamed = (path: string) => DATABASE_PATH.test(path) || hasPgData(spec, path);
+  if (isNamed(target)) return true;
+  if (!isDatabaseServer(writer) || commonMounts(spec).some((one) => isNamed(one.target))) {
+    return false;
+  }
+  return target === "/data" || otherData.length === 0;
 }
 
 const keepState = (...writers: Writer[]): boolean =>
   writers.every(({ target }) => STATE_PATH.test(target));
 
-export interface ServiceWriter extends Writer {
-  readonly command: string;
-}
-
-export function writerOf(spec: TaskSpec | undefined, data: string): ServiceWriter | undefined {
-  const mount = commonMounts(spec).find(({ name, writes }) => name === data && writes);
+/** @param service the service's full name, which begins the names of its anonymous volumes */
+export function writerAt(
+  spec: TaskSpec | undefined,
+  { name, target }: { readonly name: string; readonly target: string },
+  service = "",
+): Writer {
   const { Image: image = "", Command = [], Args = [] } = spec?.ContainerSpec ?? {};
-  return mount && { image, target: mount.target, command: [...Command, ...Args].join(" ") };
+  const otherData = commonMounts(spec).filter(({ writes }) => writes).map((mount) => mount.name)
+    .filter((one) => one !== name && !isAnonymous(one) && !one.startsWith(`${service}.`));
+  return { image, target, command: [...Command, ...Args].join(" "), otherData };
 }
 
-/** Whether two services on the same data are one service twice, unlike an app and its worker. */
-export const isDouble = (a: ServiceWriter, b: ServiceWriter): boolean =>
+/** Like {@link writerAt}. Undefined if the spec does not write to the data. */
+export function writerOf(
+  spec: TaskSpec | undefined,
+  data: string,
+  service?: string,
+): Writer | undefined {
+  const mount = commonMounts(spec).find(({ name, writes }) => name === data && writes);
+  return mount && writerAt(spec, mount, service);
+}
+
+/** A service's name in its compose file. Undefined outside a stack. */
+export function nameInFile(
+  { Name = "", Labels }: {
+    readonly Name?: string | undefined;
+    readonly Labels?: Readonly<Record<string, string>> | undefined;
+  } = {},
+): string | undefined {
+  const stack = Labels?.["com.docker.stack.namespace"];
+  return stack === undefined ? undefined : Name.slice(stack.length + 1);
+}
+
+/** Whether two services on the same data run one program twice, unlike an app and its worker. */
+export const isDouble = (a: Writer, b: Writer): boolean =>
   programOf(a.image) === programOf(b.image) && a.command === b.command &&
   (a.target === b.target || keepState(a, b));
 
-/** The images of databases start their server without a command, or with flags only. */
-const SERVER_COMMAND =
-  /^(\S*entrypoint\S* ?)?($|-|(\S*\/)?(postgres|mysqld|mariadbd|mongod|(redis|valkey|keydb)-server)( |$))/;
-
 /** Whether both start a database's server, even with different flags. A client such as psql is none. */
-export const areServers = (a: ServiceWriter, b: ServiceWriter): boolean =>
-  isDouble(a, b) || [a, b].every(({ command }) => SERVER_COMMAND.test(command));
+export const areServers = (a: Writer, b: Writer): boolean =>
+  isDouble(a, b) || [a, b].every(startsServer);
 
 /** @param restart the name of the container's restart policy */
 export const isLasting = (

@@ -35,11 +35,7 @@ const SYSTEM_PATHS: ReadonlySet<string> = new Set([
 
 export const isFolder = (name: string): boolean => name.startsWith("/");
 
-const BUILD_FOLDER = /\/(dist|build|out|target|public|_site|\.next|\.output|node_modules)$/;
 const SCRATCH_FOLDER = /\/(\.?cache|te?mp|transcodes?)\/?$/;
-
-/** Whether the folder has a name under which builds replace their results. */
-export const isBuildFolder = (name: string): boolean => BUILD_FOLDER.test(name);
 
 /** Whether programs keep only files there that they can make again. */
 export const isScratch = ({ target }: Pick<DataMount, "target">): boolean =>

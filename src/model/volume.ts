@@ -26,6 +26,23 @@ export const VolumeUser = obj({
 });
 export type VolumeUser = Infer<typeof VolumeUser>;
 
+/** The number of mounts that are recorded for one volume or folder. */
+export const MAX_DATA_MOUNTS = 16;
+const PathText = v.pipe(str, v.maxLength(4_096));
+
+/** What the check before a start must remember of some data, beside its birth. */
+export const DataTraits = obj({
+  /** Where the data is on its node, without symbolic links. */
+  Path: PathText,
+  /** The mount points of the disks around and inside the data, without `/`. */
+  Mounts: v.pipe(list(PathText), v.maxLength(MAX_DATA_MOUNTS)),
+  /** Set for a folder on a RAM disk. */
+  IsOnRam: opt(bool),
+  /** Whether a database keeps its files there. Absent if a look has not searched for them. */
+  IsDatabase: opt(bool),
+});
+export type DataTraits = Infer<typeof DataTraits>;
+
 /**
  * The data of a volume on one node. As in Swarm, volumes with the same name can hold different data
  * on different nodes.
@@ -43,6 +60,8 @@ export const VolumePlace = obj({
   /** The `path` and `hasLog` of the {@link NodeData}. They need level 4. */
   Path: opt(str),
   HasLog: opt(bool),
+  /** The `traits` of the {@link NodeData}. Needs level 4. */
+  Traits: opt(DataTraits),
   /** The project of Docker Compose that has made the volume. Needs level 3. */
   Project: opt(str),
   /** Set if the data is not on the node itself, so that it ties no task to this node. */
@@ -51,6 +70,8 @@ export const VolumePlace = obj({
   GoneAt: opt(str),
   /** Set with `GoneAt` if the node has other data under this name, and that is not empty. */
   Other: opt(bool),
+  /** Set with `GoneAt` if the node has named the mount point whose disk is gone. Needs level 4. */
+  Unmounted: opt(str),
   /** When tasks went on with other data under this name. Older copies and backups are kept. */
   AnewAt: opt(str),
   /** Set if a person has let tasks start without this data. No task goes to it any more. */
@@ -211,7 +232,7 @@ export const SHARED_DATA_LABEL = "io.fleet.volumes.shared";
  */
 export const DATA_LEVEL = 2;
 
-/** How a node's data differs from the data that its tasks have used. Emptied data is missing. */
+/** Why tasks must not start on a node's data. It is `other` if the node has files in its place. */
 export const DataFlaw = oneOf(["missing", "other"]);
 export type DataFlaw = Infer<typeof DataFlaw>;
 
@@ -226,11 +247,14 @@ export const NodeData = obj({
   /** The project of Docker Compose that has made the volume. */
   project: opt(v.pipe(str, v.maxLength(256))),
   /** Where the folder is, if a symbolic link leads there. */
-  path: opt(v.pipe(str, v.maxLength(4_096))),
+  path: opt(PathText),
   /** Set for a single file of SQLite, whose newest writes are in a log beside it. */
   hasLog: opt(bool),
+  traits: opt(DataTraits),
   /** The result of the node's own check, which holds only for this generation of the data. */
-  flaw: opt(obj({ kind: DataFlaw, generation: str })),
+  flaw: opt(obj({ kind: DataFlaw, generation: str, mount: opt(PathText) })),
+  /** The generation in which that check has found no flaw. A node of 0.3.0 does not say. */
+  soundIn: opt(str),
 });
 export type NodeData = Infer<typeof NodeData>;
 

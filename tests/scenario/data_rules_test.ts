@@ -268,7 +268,7 @@ Deno.test("a task waits until the disk with its folder is mounted again", async 
   assert.equal(cluster.note("db"), undefined);
 });
 
-Deno.test("a volume that was made anew does not continue its copy", async () => {
+Deno.test("other data that no node vouches for needs consent, and does not continue its copy", async () => {
   const cluster = await withDatabase("stay");
   cluster.perform("volume.update", { name: "data", plan: { Count: 2 } });
   copyAll(cluster);
@@ -283,7 +283,7 @@ Deno.test("a volume that was made anew does not continue its copy", async () => 
   assert.deepEqual(dueTakeOvers(cluster.store, cluster.nowMs), []);
   cluster.perform("volume.reset", { name: "data" });
   await cluster.run();
-  assert.match(cluster.note("db")!, /^volume data was made anew/);
+  assert.deepEqual([cluster.places("db"), cluster.note("db")], [["n1"], undefined]);
   assert.deepEqual(cluster.store.get("volume", "data")!.Copies!.map(({ From }) => From), ["n2"]);
 });
 

@@ -1,5 +1,6 @@
 /** Backups, restores and moves of whole stacks. `tests/lab/volumes` has them on real engines. */
 import assert from "node:assert/strict";
+import { generationOf } from "../../src/model/data_records.ts";
 import { dataOf } from "../../src/core/data/task_data.ts";
 import { withUse } from "../../src/core/data/uses.ts";
 import { reportVolumes } from "../../src/features/volumes/core/control/volume_reports.ts";
@@ -234,6 +235,24 @@ Deno.test("a schedule does not back up data that was made anew", async () => {
   });
   await world.clock.advance(HOUR_MS + 10_000);
   assert.match(world.state().LastBackup!.Problem!, /may not be what was backed up before/);
+});
+
+Deno.test("a schedule goes on with replaced data that its node has found in order", async () => {
+  using world = await stackDataWorld();
+  await world.ask(`${SHOP}/plan-backups`, { Schedule: "@every 1h" });
+  await world.ask(`${SHOP}/backup`, {});
+  const place = () => world.store.get("volume", "shop_db")!.Places[0]!;
+  const [nodeId, soundIn] = [place().NodeID, generationOf(place().Users!)];
+  for (const birth of [place().Birth ?? "first", "from tar"]) {
+    const data = [{ name: "shop_db", isShared: false, isEmpty: false, birth, soundIn }];
+    const report = { nodeId, volumes: [], exact: { data, folders: [] }, keepsOthers: true };
+    world.write((tx) => void reportVolumes({ tx, nowMs: world.clock.now() }, report));
+  }
+  assert.ok(place().AnewAt);
+  const before = world.state().LastBackup!.ID;
+  await world.clock.advance(HOUR_MS + 10_000);
+  const { ID, Problem } = world.state().LastBackup!;
+  assert.deepEqual([ID === before, Problem], [false, undefined]);
 });
 
 Deno.test("with a node of 0.3.0, a schedule does not back up a new start", async () => {

@@ -87,14 +87,17 @@ export function waitsForData(view: View, task: Task, blocked: Blocked, nowMs: nu
     const since = node.DownSince === undefined ? "" : ` since ${clockText(node.DownSince, nowMs)}`;
     return lost("data-node-down", `which is ${node.Status.State}${since}`);
   }
+  const unmounted = place.Unmounted && `${place.Unmounted} is not mounted`;
   if (place.Other) {
-    const wait = lost("data-other", "where other data has taken its place");
-    const Text = `start with that other data: fleet volume reset ${shellWord(name)}`;
+    const wait = lost("data-other", `where ${unmounted ?? "other data has taken its place"}`);
+    const files = unmounted ? "the files that are there without it" : "that other data";
+    const Text = `start with ${files}: fleet volume reset ${shellWord(name)}`;
     const ways = wait.Ways!.filter(({ Risky }) => !Risky);
     return { ...wait, Ways: [...ways, { Kind: "reset", Names: [name], Node, ...risky(Text) }] };
   }
   if (place.GoneAt) {
-    return lost("data-missing", `where it is missing since ${clockText(place.GoneAt, nowMs)}`);
+    const since = `where it is missing since ${clockText(place.GoneAt, nowMs)}`;
+    return lost("data-missing", unmounted ? `${since}, because ${unmounted}` : since);
   }
   const availability = node.Spec.Availability ?? "active";
   const why = availability === "active"
@@ -233,8 +236,8 @@ export function dataNote(view: View, task: Task): string | undefined {
 }
 
 /**
- * Returns a warning if a running task started without its newest data, or from a copy, or with a
- * volume that was made anew. Otherwise returns undefined.
+ * Returns a warning if a running task started without its newest data, or from a copy, or if its
+ * data has gone. Otherwise returns undefined.
  */
 export function dataFlaw(view: View, task: Task): Flaw | undefined {
   if (task.NodeID === undefined || task.Status.State !== "running") return undefined;
@@ -269,18 +272,12 @@ function placeNote(view: View, volume: Volume, place: VolumePlace): Flaw | undef
   if (place.Revived) {
     return { Problem: `started with older data of ${title}, which earlier tasks had left behind` };
   }
+  if (place.Unmounted) return { Problem: `${title} is missing: mount ${place.Unmounted} again` };
   if (place.Other) {
     const Problem = `${title} was replaced by other data, which the next task needs consent for`;
     return { Problem, Command: `fleet volume reset ${word}` };
   }
   if (place.GoneAt) return withRestore(`${title} is missing since ${secondText(place.GoneAt)}`);
-  if (place.AnewAt) {
-    const anew = `${title} was made anew before ${secondText(place.AnewAt)}`;
-    const Command = `fleet volume snapshots ${word}`;
-    return backup
-      ? { Problem: `${anew}, and backups have the old data`, Command }
-      : { Problem: anew };
-  }
   if (!place.FromCopy) return undefined;
   const { At, LostAt, MayRunOn } = place.FromCopy;
   const lost = placeOn(volume, MayRunOn ?? "");

@@ -3,7 +3,7 @@
  * here, whether a restart, an update, a drain or a lost node has caused it.
  */
 import type { Task } from "../../model/task.ts";
-import { dataNames, dataTitle } from "../../model/task_data.ts";
+import { dataNames, dataTitle, isScratch } from "../../model/task_data.ts";
 import type { View } from "../../model/view.ts";
 import type { VolumePlace } from "../../model/volume.ts";
 import type { Wait } from "../../model/wait.ts";
@@ -117,7 +117,9 @@ function besideData(
     return apart(view, task, [first, other], nowMs);
   }
   const goneOn = (id: string) =>
-    needed.find(({ places }) => places.some((place) => idOf(place) === id && place.GoneAt));
+    needed.find(({ data, places }) =>
+      !isScratch(data) && places.some((place) => idOf(place) === id && place.GoneAt)
+    );
   const tie = needed.some(({ data }) => data.isCommon) ? "common" : "none";
   const barredOn = (id: string) =>
     first.kind === "own"

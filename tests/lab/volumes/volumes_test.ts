@@ -193,7 +193,7 @@ Deno.test("volumes keep their data when they move or a node is lost", async (t) 
       await Deno.remove(disk);
     });
 
-    await t.step("no task starts beside a second writer, or on other or emptied data", async () => {
+    await t.step("no task starts beside a second writer, or on an emptied database", async () => {
       const says = (text: string) =>
         until(`the task says "${text}"`, async () => {
           const tasks = await lab.tasks("note");
@@ -213,17 +213,8 @@ Deno.test("volumes keep their data when they move or a node is lost", async (t) 
         ...["--mount", "source=notes,target=/d", "busybox", "sh", "-c", "echo >>/d/n; sleep 999"],
       );
       const h1 = lab.host("h1");
-      await h1.docker([
-        "run",
-        "-d",
-        "--name",
-        "guest",
-        "-v",
-        "notes:/x",
-        "busybox",
-        "sleep",
-        "999",
-      ]);
+      const copy = ["-v", "notes:/d", "busybox", "sh", "-c", "echo >>/d/n; sleep 999"];
+      await h1.docker(["run", "-d", "--name", "guest", ...copy]);
       await until(
         "doctor names the writer",
         async () =>
@@ -235,14 +226,13 @@ Deno.test("volumes keep their data when they move or a node is lost", async (t) 
       assert.deepEqual(await lab.containers("note"), []);
       const path = (await h1.docker(["volume", "inspect", "-f", "{{.Mountpoint}}", "notes"])).stdout
         .trim();
-      await typed(`mv ${path} ${path}.old; mkdir ${path}; echo other >${path}/n`);
+      await typed(
+        `mv ${path} ${path}.old; mkdir ${path}; echo other >${path}/n; : >${path}/PG_VERSION`,
+      );
       await h1.docker(["rm", "-f", "guest"]);
-      await says("where other data has taken its place; start with that other data: fleet volume");
-      assert.equal(await typed(`cat ${path}/n`), "other\n");
-      await typed("fleet volume reset notes");
       await until("it writes", async () => await typed(`cat ${path}/n`) === "other\n\n");
       await lab.converged("note", 1);
-      await typed(`rm ${path}/n; fleet service update -d --force note`);
+      await typed(`rm ${path}/*; fleet service update -d --force note`);
       await says("where it is missing since");
       assert.equal(await typed(`ls ${path}; fleet service rm note >/dev/null`), "");
     });

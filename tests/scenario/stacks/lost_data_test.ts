@@ -2,6 +2,9 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { listVolumes } from "../../../src/features/volumes/core/listing.ts";
+import { dataNews } from "../../../src/features/volumes/core/news.ts";
+import { sentenceOf } from "../../../src/features/history/core/sentence.ts";
+import { generationOf } from "../../../src/model/data_records.ts";
 import { timeText } from "../../../src/model/meta.ts";
 import type { PlainUser } from "../../../src/model/plain_user.ts";
 import { clusterOf } from "../../../src/model/view.ts";
@@ -89,7 +92,7 @@ Deno.test("consent replaces a task that still runs on the lost data, and only th
   assert.match(await world.fleet("up"), /shop_db is unchanged/);
 });
 
-Deno.test("emptied and replaced data is lost too", async () => {
+Deno.test("new, empty data is lost too, and so is replaced data on a node of 0.3.0", async () => {
   await using world = await shop();
   await world.fleet("down");
   world.disk.set("shop_rows", { name: "shop_rows", isShared: false, isEmpty: true, birth: "new" });
@@ -122,14 +125,35 @@ Deno.test("a cache that is gone needs no consent", async () => {
   await world.fleet("up");
 });
 
-Deno.test("a folder that a build has replaced needs no consent once it is read-only", async () => {
+const generation = (world: World, name: string) => generationOf(placesOf(world, name)[0]!.Users!);
+
+Deno.test("a replaced folder needs no consent, and is news also for a stack that is down", async () => {
   await using world = await shop("./site:/d");
   const folder = `${world.root}/shop/site`;
-  world.disk.set(folder, { ...world.disk.get(folder)!, birth: "after the build" });
-  assert.match(await world.refused("up"), /other content .* add ":ro"/);
-  assert.equal(listVolumes(world.store).find(({ Name }) => Name === folder)!.Replaced, true);
-  world.write(file("./site:/d:ro"));
+  await world.fleet("down");
+  const news: string[] = [];
+  world.store.onApply((changes) => {
+    for (const change of changes) {
+      if (change.table !== "volume") continue;
+      news.push(...dataNews(change, world.store).map((one) => `${one.Apps}: ${sentenceOf(one)}`));
+    }
+  }, ["volume"]);
+  const soundIn = generation(world, folder);
+  world.disk.set(folder, { ...world.disk.get(folder)!, birth: "from tar", soundIn });
   await world.fleet("up");
+  assert.deepEqual(news, [`shop: folder ${folder} on h1 was replaced, and its new files are used`]);
+  assert.ok(generation(world, folder) > soundIn);
+});
+
+Deno.test("the files beneath a gone mount need consent", async () => {
+  await using world = await shop("./site:/d");
+  const folder = `${world.root}/shop/site`;
+  const flaw = { kind: "other", mount: "/mnt", generation: generation(world, folder) } as const;
+  world.disk.set(folder, { ...world.disk.get(folder)!, birth: "older", flaw });
+  assert.match(await world.refused("up"), /\/mnt is not mounted: mount it .* add --accept-data/);
+  assert.equal(listVolumes(world.store).find(({ Name }) => Name === folder)!.Missing, true);
+  assert.match(await world.fleet("up --accept-data ./site"), /Updating service shop_db/);
+  assert.equal(placesOf(world, folder)[0]!.Unmounted, undefined);
 });
 
 Deno.test("a missing folder is created only with consent", async () => {
@@ -267,13 +291,13 @@ Deno.test("a project of Compose with another name keeps a second writer from sta
   world.put("outside");
   for (const [mount, data] of [["./data", `${world.root}/shop/data`], ["outside", "outside"]]) {
     world.write(file(`${mount}:/d`));
-    world.users.splice(0, 1, user({ data: data! }));
+    world.users.splice(0, 1, user({ data: data!, target: "/d" }));
     assert.match(
       await world.refused("up"),
       /project old .* on h1.*"fleet up -p old".*"docker compose -p old down"/,
     );
   }
-  world.users.splice(0, 1, user({ data: "outside", image: "sonarr", isLasting: false }));
+  world.users.splice(0, 1, user({ data: "outside", target: "/d", isLasting: false }));
   assert.match(await world.refused("up"), /docker stop old-db-1/);
 });
 
@@ -294,10 +318,21 @@ Deno.test("a service does not start twice on its data, under a new name or proje
   await world.fleet("up -p tools");
 });
 
+Deno.test("two apps of one image share a folder, but one app does not run twice", async () => {
+  await using world = new World({ hasDisk: true });
+  const app = 'services: {app: {image: sonarr, volumes: ["config:/c", "/srv/downloads:/d"]}}';
+  for (const at of ["shop", "wiki"]) {
+    world.write({ "compose.yaml": `${app}\nvolumes: {config: }` }, at);
+    await world.fleet("up", { at });
+  }
+  assert.match(await world.refused("up -p twin"), /shop_app writes to folder \/srv\/downloads/);
+});
+
 Deno.test("neighbours, readers and shared mounts are no second writers", async () => {
   const shared = "deploy: {labels: {fleet.volumes.shared: rows}}";
   const cases: [Partial<PlainUser>, string, string?][] = [
     [{ image: "sonarr" }, "rows:/rows"],
+    [{ image: "busybox", isLasting: false }, "rows:/rows"],
     [{ writes: false }, "rows:/rows"],
     [{}, "rows:/rows:ro"],
     [{}, "rows:/rows", shared],

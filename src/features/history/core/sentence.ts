@@ -1,3 +1,4 @@
+import { dataTitle } from "../../../model/task_data.ts";
 import type { News } from "../model/happening.ts";
 
 /** A digest is cut as in Docker's tables. */
@@ -25,6 +26,9 @@ export function sentenceOf(news: News): string {
     case "created":
       return `${Service} was created${by} with ${shortImage(To)}`;
     case "changed":
+      if (news.Data) {
+        return `${dataTitle(news.Data)}${where} was replaced, and its new files are used`;
+      }
       return `${Service} was changed${by}${
         To ? ` from ${shortImage(From)} to ${shortImage(To)}` : ""
       }`;

@@ -5,12 +5,14 @@ import { nameOfNode } from "../../../core/data/reasons.ts";
 import { serviceOfSlot } from "../../../core/data/task_data.ts";
 import type { StackPlan } from "../../../core/stack/plan.ts";
 import { servicesMounting } from "../../../model/relations.ts";
-import { isDouble, writerOf } from "../../../model/second_writer.ts";
+import { areServers, isSecondWriter, nameInFile, writerOf } from "../../../model/second_writer.ts";
 import { dataTitle } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
 import { SHARED_DATA_LABEL } from "../../../model/volume.ts";
+import { currentVersion } from "./history.ts";
 import type { Need } from "./needed_data.ts";
 import { stackOf } from "./old_versions.ts";
+import { writing } from "./second_writers.ts";
 
 /**
  * Services of one file share data on purpose, and so do those that share it already.
@@ -20,23 +22,32 @@ export function doubles(
   view: View,
   written: readonly Need[],
   { services, gone }: Pick<StackPlan, "services" | "gone">,
-  stack: string,
+  { stack, folder }: { readonly stack: string; readonly folder: string | undefined },
 ): string[] {
   const goneIds = new Set(gone.map(({ ID }) => ID));
-  const sentences = written.flatMap(({ name, task, nodeIds }) => {
+  const sentences = written.flatMap((need) => {
+    const { name, task, nodeIds } = need;
     const service = task.ServiceAnnotations?.Name ?? "";
     const before = services.find((one) => one.name === service)?.current?.Spec.TaskTemplate;
-    const own = writerOf(task.Spec, name);
-    if (!own || writerOf(before, name)) return [];
+    if (!writerOf(task.Spec, name) || writerOf(before, name)) return [];
+    const { own, isDatabaseOn } = writing(view, need, folder);
     const volume = view.get("volume", name);
     return servicesMounting(view, name).flatMap((other) => {
       const otherStack = stackOf(other);
       const isOfFile = otherStack === stack && !goneIds.has(other.ID);
-      const writer = isOfFile ? undefined : writerOf(other.Spec.TaskTemplate, name);
-      if (!writer || !isDouble(own, writer)) return [];
+      const writer = isOfFile
+        ? undefined
+        : writerOf(other.Spec.TaskTemplate, name, other.Spec.Name);
+      if (!writer || (own.command !== writer.command && !areServers(own, writer))) return [];
       const isOthers = (slot: string) => serviceOfSlot(slot) === other.Spec.Name;
       const nodeId = volume && nodeIds.find((id) => slotsAtHome(volume, id).some(isOthers));
       if (nodeId === undefined || other.Spec.Mode?.Replicated?.Replicas === 0) return [];
+      // A service of the same stack has been renamed, so its name says nothing.
+      const origin = otherStack && otherStack !== stack && {
+        service: nameInFile(other.Spec),
+        projectFolder: currentVersion(view, otherStack)?.Folder?.Path,
+      };
+      if (!isSecondWriter(own, { ...writer, ...origin }, isDatabaseOn(nodeId))) return [];
       const way = otherStack === stack
         ? "remove the old service with --remove-orphans (--prune for fleet stack deploy)"
         : otherStack

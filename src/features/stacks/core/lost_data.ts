@@ -3,14 +3,12 @@ import { nameOfPlace, waitsForData } from "../../../core/data/reasons.ts";
 import { isLabelledAnywhere } from "../../../core/data/task_data.ts";
 import { withSpec } from "../../../core/stack/plan.ts";
 import type { ObservedStack, ServicePlan } from "../../../core/stack/plan.ts";
-import { dataTitle, isFolder } from "../../../model/task_data.ts";
+import { dataTitle, isFolder, isScratch } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
 import type { LostData } from "../model/lost_data.ts";
 import { withMounts } from "./mounts.ts";
 import type { Need } from "./needed_data.ts";
 import { isBeingRestored } from "../../../core/data/reservation.ts";
-
-const READ_ONLY = 'if a build replaces the folder and the service only reads it, add ":ro" to it';
 
 export interface Loss extends LostData {
   readonly nodeId: string;
@@ -19,10 +17,11 @@ export interface Loss extends LostData {
 
 /** One entry for each volume or folder and node. A move or a restore brings its data by itself. */
 export function lostData(view: View, needs: readonly Need[], nowMs: number): Loss[] {
-  const lost = needs.filter(({ name, task, places }) => {
+  const lost = needs.filter(({ name, target, task, places }) => {
     const volume = view.get("volume", name);
     return places.length > 0 && places.every(({ GoneAt, Adopting }) => GoneAt && !Adopting) &&
-      !volume?.Move && !isBeingRestored(volume) && !isLabelledAnywhere(view, task);
+      !volume?.Move && !isBeingRestored(volume) && !isLabelledAnywhere(view, task) &&
+      !isScratch({ target });
   }).flatMap((need) => need.places.map((place) => ({ ...need, place })));
   return [...Map.groupBy(lost, ({ name, place }) => `${place.NodeID} ${name}`).values()].map(
     (same) => {
@@ -31,8 +30,14 @@ export function lostData(view: View, needs: readonly Need[], nowMs: number): Los
       const IsOther = place.Other === true;
       const services = [...new Set(same.map(({ task }) => task.ServiceAnnotations?.Name ?? ""))];
       const { Ways = [] } = waitsForData(view, task, { name, nodeId, refusal: "" }, nowMs);
-      const state = IsOther ? "has other content than before" : "is missing or empty";
-      const mount = isFolder(name)
+      const state = place.Unmounted
+        ? `is missing, because ${place.Unmounted} is not mounted`
+        : IsOther
+        ? "has other content than before"
+        : "is missing or empty";
+      const mount = place.Unmounted
+        ? "mount it and deploy again"
+        : isFolder(name)
         ? "mount its disk or put the folder back, and deploy again"
         : "if its disk is not mounted, mount it and deploy again";
       return {
@@ -40,7 +45,6 @@ export function lostData(view: View, needs: readonly Need[], nowMs: number): Los
         Problem: `${dataTitle(name)} of ${services.join(", ")} on ${Node} ${state}`,
         Ways: [
           mount,
-          ...IsOther && isFolder(name) ? [READ_ONLY] : [],
           ...Ways.filter(({ Risky }) => !Risky).map(({ Text }) => Text),
         ],
       };

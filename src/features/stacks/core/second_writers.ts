@@ -1,8 +1,15 @@
 /** The containers outside fleet beside which a deployment would start a second writer. */
 import { shellWord } from "../../../base/shell_words.ts";
+import { placeOn } from "../../../core/data/home.ts";
 import { nameOfNode } from "../../../core/data/reasons.ts";
 import type { ServicePlan } from "../../../core/stack/plan.ts";
-import { isSecondWriter } from "../../../model/second_writer.ts";
+import {
+  isSecondWriter,
+  keepsDatabase,
+  nameInFile,
+  writerAt,
+} from "../../../model/second_writer.ts";
+import type { Writer } from "../../../model/second_writer.ts";
 import { isListedAsShared } from "../../../model/shared_data.ts";
 import { dataTitle } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
@@ -20,18 +27,37 @@ export function newlyWritten(needs: readonly Need[], services: readonly ServiceP
   );
 }
 
+/** The next task as a writer of its data, and whether that is a database's files on a node. */
+export function writing(
+  view: View,
+  { name, target, task: { Spec, ServiceAnnotations: service } }: Need,
+  projectFolder: string | undefined,
+): { own: Writer; isDatabaseOn(nodeId: string): boolean } {
+  const own = writerAt(Spec, { name, target }, service?.Name);
+  return {
+    own: { ...own, service: nameInFile(service), projectFolder },
+    isDatabaseOn: (nodeId) =>
+      keepsDatabase(Spec, own) || !!placeOn(view.get("volume", name), nodeId)?.Traits?.IsDatabase,
+  };
+}
+
 /** @param takenOverOn the node on which the client stops the stack's own project of Compose */
 export function secondWriters(
   view: View,
   written: readonly Need[],
   users: UsersByNode,
-  { stack, takenOverOn }: { readonly stack: string; readonly takenOverOn: string | undefined },
+  { stack, folder, takenOverOn }: {
+    readonly stack: string;
+    readonly folder: string | undefined;
+    readonly takenOverOn: string | undefined;
+  },
 ): string[] {
-  return written.flatMap(({ name, target, task, nodeIds }) => {
-    const own = { image: task.Spec.ContainerSpec?.Image ?? "", target };
+  return written.flatMap((need) => {
+    const { name, task, nodeIds } = need;
+    const { own, isDatabaseOn } = writing(view, need, folder);
     return nodeIds.flatMap((id) =>
       (users.get(id) ?? []).filter((user) =>
-        user.data === name && user.writes && isSecondWriter(own, user) &&
+        user.data === name && user.writes && isSecondWriter(own, user, isDatabaseOn(id)) &&
         !(id === takenOverOn && user.project === stack)
       ).map((user) => sentence(user, nameOfNode(view, id), task.ServiceAnnotations?.Name ?? ""))
     );

@@ -21,8 +21,12 @@ export const lostSentence = ({ Problem, Ways }: LostData): string =>
 /** The refusal of a deployment. A commit has no flags, so its consent is a command of its own. */
 export function lostRefusal(lost: readonly LostData[], isFromGit: boolean): string {
   const names = [...new Set(lost.map(({ Name }) => shellWord(Name)))];
+  const flagOf = (word: string) =>
+    lost.some(({ Name, IsOther }) => IsOther && shellWord(Name) === word)
+      ? "--accept-data"
+      : "--start-empty";
   const way = isFromGit
     ? `run fleet volume reset ${names.join(" ")} and fleet repo sync`
-    : `add ${names.map((name) => `--start-empty ${name}`).join(" ")}`;
+    : `add ${names.map((name) => `${flagOf(name)} ${name}`).join(" ")}`;
   return `${lost.map(lostSentence).join("; ")}; to ${startWithout(lost)}, ${way}`;
 }

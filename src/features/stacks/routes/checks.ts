@@ -153,6 +153,7 @@ function checkWrites(
   // Without the rights, a person learns nothing about data and other people's containers.
   const needs = forbidden.length > 0 ? [] : neededData(after, services.map(({ name }) => name));
   const [lost, written] = [lostData(after, needs, Date.now()), newlyWritten(needs, plan.services)];
+  const folder = (Folder ?? wish.base?.Folder)?.Path;
   const takenOverOn = Takeover && wish.nodeId;
   const unconsented = lost.length === 0
     ? undefined
@@ -192,8 +193,8 @@ function checkWrites(
     // A service may wait for its node, but a takeover has stopped the app by then, and a person
     // waits for a one-off container.
     ...as("conflict", Run || Takeover?.Containers.length ? unplaced : []),
-    ...as("conflict", secondWriters(after, written, found.users, { stack, takenOverOn })),
-    ...as("conflict", doubles(after, written, plan, stack)),
+    ...as("conflict", secondWriters(after, written, found.users, { stack, folder, takenOverOn })),
+    ...as("conflict", doubles(after, written, plan, { stack, folder })),
     ...unconsented ? [unconsented] : [],
   ];
   const before = observed.services.map(({ Spec }) => Spec);

@@ -77,7 +77,9 @@ export async function checkedEject(
         )
       ) {
         Data.push(one);
-      } else if (GoneAt || data?.flaw || Filled && (!data || data.isEmpty || isOther)) {
+      } else if (
+        GoneAt || data?.flaw || Filled && !data?.soundIn && (!data || data.isEmpty || isOther)
+      ) {
         refuseEject(
           stack,
           `${

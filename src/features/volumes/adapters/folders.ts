@@ -1,4 +1,6 @@
 import { FleetError } from "../../../base/errors.ts";
+import type { NewFolder } from "../core/new_folders.ts";
+import { isRamDisk, mountOf, readMounts, resolvePath, touching } from "./mounts.ts";
 import { silentMounts } from "./silent_mounts.ts";
 import { LineSplitter } from "../../../base/lines.ts";
 import { isWorkName, WORK_PATTERNS } from "./work_names.ts";
@@ -21,6 +23,14 @@ export function exists(path: string): boolean {
     if (error instanceof NotFound || error instanceof NotADirectory) return false;
     throw error;
   }
+}
+
+/** Creates a missing folder as the engine does. If that fails, the engine names the missing path. */
+export async function ensureFolder({ path: given, isOnAnyDisk }: NewFolder): Promise<void> {
+  const mounts = readMounts();
+  const { path, isNetwork } = await resolvePath(given, mounts);
+  if (isNetwork || !(isOnAnyDisk || isRamDisk(mountOf(mounts, path)))) return;
+  await touching(path, () => Deno.mkdir(path, { recursive: true, mode: 0o755 }).catch(() => {}));
 }
 
 /** The folder that `mkfs` puts at the top of a file system. It is no data. */

@@ -1,15 +1,9 @@
 import { FleetError } from "../../../base/errors.ts";
-import {
-  cleanPath,
-  dataTitle,
-  isBuildFolder,
-  isDataName,
-  isFolder,
-  overlaps,
-} from "../../../model/task_data.ts";
+import { cleanPath, dataTitle, isDataName, isFolder, overlaps } from "../../../model/task_data.ts";
 import type { NodeData } from "../../../model/volume.ts";
 import { checkFolder } from "./engine_volumes.ts";
 import type { EngineVolumes, LocalVolume } from "./engine_volumes.ts";
+import { fileKind, holdsDatabase, traitsOf } from "./data_traits.ts";
 import { exists, isDataEntry } from "./folders.ts";
 import {
   hasServer,
@@ -19,6 +13,7 @@ import {
   resolvePath,
   touching,
 } from "./mounts.ts";
+import type { MountPoint } from "./mounts.ts";
 import type { ListedContainer } from "../../../adapters/docker/inspection.ts";
 import { silentMounts } from "./silent_mounts.ts";
 import { writesBelow } from "./open_files.ts";
@@ -56,7 +51,7 @@ export class LocalData {
 
   /**
    * Describes those of the `folders` and anonymous volumes that exist, and all named volumes. With
-   * `only`, it describes just the named volumes in `folders`.
+   * `only`, it describes just the named volumes in `folders`, and searches the data for a database.
    */
   async describe(
     folders: readonly string[],
@@ -64,16 +59,18 @@ export class LocalData {
     only = false,
   ): Promise<NodeData[]> {
     const found: NodeData[] = [];
-    for (const { name, volume } of await this.#engine.all(signal, folders)) {
+    const volumes = await this.#engine.all(signal, folders);
+    const around = { mounts: readMounts(), searches: only };
+    for (const { name, volume } of volumes) {
       if (only && !folders.includes(name)) continue;
-      const state = volume && await stateOf(volume.folder, volume.isBound);
+      const state = volume && await stateOf(volume.folder, volume.isBound, around);
       if (!volume) found.push({ name, ...SHARED });
       else if (state) found.push({ name, ...state, ...projectOf(volume) });
       // The volumes of an engine on another machine cannot be seen, so they count as filled.
       else if (!volume.isBound) found.push({ name, isShared: false, isEmpty: isHere(volume) });
     }
     for (const name of folders.filter((name) => isFolder(name) && isDataName(name))) {
-      const state = await stateOf(name, true);
+      const state = await stateOf(name, true, around);
       if (state) found.push({ name, ...state });
     }
     return found;
@@ -254,46 +251,44 @@ export const birthOf = ({ birthtime }: Deno.FileInfo): string | undefined =>
 /** Returns undefined if the path does not exist. */
 async function stateOf(
   given: string,
-  mayBeRemote: boolean,
+  isBound: boolean,
+  around: { readonly mounts: MountPoint[]; readonly searches: boolean },
 ): Promise<Omit<NodeData, "name"> | undefined> {
   try {
-    const { path, isNetwork } = mayBeRemote
-      ? await resolvePath(given)
-      : { path: given, isNetwork: false };
+    const { path, isNetwork } = isBound
+      ? await resolvePath(given, around.mounts)
+      : { path: await touching(given, () => Deno.realPath(given)), isNetwork: false };
     if (isNetwork) return SHARED;
-    const link = path === given ? {} : { path };
-    return await touching(path, async () => {
+    const link = isBound && path !== given && { path };
+    // The automounter may just have mounted the disk.
+    const mounts = around.mounts.some(({ type }) => type === "autofs")
+      ? readMounts()
+      : around.mounts;
+    const traits = traitsOf(path, mounts);
+    const state = await touching(path, async (): Promise<Omit<NodeData, "name">> => {
       const info = await Deno.stat(path);
       if (!info.isFile && !info.isDirectory) return SHARED;
+      const own = { ...link, isShared: false, traits };
       // A program can replace a single file by a rename, so a file's birth says nothing.
       if (info.isFile) {
-        const log = await hasLogBeside(path) && { hasLog: true };
-        return { ...link, ...log, isShared: false, isEmpty: info.size === 0 };
+        const { hasLog, isDatabase: IsDatabase } = await fileKind(path);
+        const isEmpty = info.size === 0;
+        return { ...own, ...(hasLog && { hasLog }), isEmpty, traits: { ...traits, IsDatabase } };
       }
-      const birth = isBuildFolder(given) ? undefined : birthOf(info);
-      return {
-        ...link,
-        isShared: false,
-        isEmpty: !await hasEntries(path),
-        ...(birth ? { birth } : {}),
-      };
+      const birth = birthOf(info);
+      return { ...own, isEmpty: !await hasEntries(path), ...(birth && { birth }) };
     });
+    if (!around.searches || state.traits !== traits) return state;
+    // A disk that is still spinning up must not spoil the rest of the look.
+    const IsDatabase = await touching(`${path}/`, () => holdsDatabase(path, mounts))
+      .catch(() => undefined);
+    return IsDatabase === undefined ? state : { ...state, traits: { ...traits, IsDatabase } };
   } catch (error) {
     const { NotFound, NotADirectory } = Deno.errors;
     if (error instanceof NotFound || error instanceof NotADirectory) return undefined;
     // Data that cannot be examined counts as present, so that its tasks start nowhere else.
     return { isShared: false, isEmpty: false };
   }
-}
-
-/** The start of an SQLite file, with the offset and the value that mean a write-ahead log. */
-const SQLITE = { start: "SQLite format 3\0", offset: 18, withLog: 2 };
-
-async function hasLogBeside(path: string): Promise<boolean> {
-  using file = await Deno.open(path);
-  const head = new Uint8Array(SQLITE.offset + 1);
-  await file.read(head);
-  return String.fromCharCode(...head).startsWith(SQLITE.start) && head.at(-1) === SQLITE.withLog;
 }
 
 async function hasEntries(folder: string): Promise<boolean> {

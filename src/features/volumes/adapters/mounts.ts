@@ -6,6 +6,8 @@ export interface MountPoint {
   readonly id?: string;
   readonly path: string;
   readonly type: string;
+  /** The device, or what the file system names in its place. */
+  readonly source?: string;
 }
 
 /** File systems whose data is on other machines. */
@@ -26,6 +28,9 @@ export const isNetworkType = (type: string): boolean => NETWORK.test(type);
 /** Whether another machine or a program answers for the file system, and so can fall silent. */
 export const hasServer = (type: string): boolean => isNetworkType(type) || /^fuse($|\.)/.test(type);
 
+export const isRamDisk = ({ type, source = "" }: MountPoint): boolean =>
+  type === "tmpfs" || type === "ramfs" || /^\/dev\/z?ram\d/.test(source);
+
 const isWithin = (path: string, folder: string): boolean =>
   path === folder || folder === "/" || path.startsWith(`${folder}/`);
 
@@ -33,7 +38,8 @@ function parseMounts(text: string): MountPoint[] {
   return text.split("\n").filter((line) => line !== "").map((line) => {
     const fields = line.split(" ");
     const path = fields[4]!.replace(/\\([0-7]{3})/g, (_, n) => String.fromCharCode(parseInt(n, 8)));
-    return { id: fields[0]!, path, type: fields[fields.indexOf("-", 6) + 1] ?? "" };
+    const [type = "", source = ""] = fields.slice(fields.indexOf("-", 6) + 1);
+    return { id: fields[0]!, path, type, source };
   });
 }
 

@@ -391,12 +391,15 @@ Deno.test("a volume that cannot be examined does not count as empty", () =>
     assert.deepEqual(await node.withData(never()), ["data"]);
   }));
 
-Deno.test("a folder that builds replace has no identity", () =>
+Deno.test("only the node's own look searches a folder for a database", () =>
   withNode(async (node, root) => {
     const folders = [`${root}/app/data`, `${root}/app/dist`];
     for (const folder of folders) await fill(folder, "files");
-    const found = await node.data.describe(folders, never(), true);
-    assert.deepEqual(found.map(({ birth }) => birth !== undefined), [true, false]);
+    await Deno.writeTextFile(`${folders[0]}/PG_VERSION`, "17");
+    const search = async (only: boolean) =>
+      (await node.data.describe(folders, never(), only)).map(({ traits }) => traits!.IsDatabase);
+    assert.deepEqual(await search(true), [true, false]);
+    assert.deepEqual(await search(false), [undefined, undefined]);
   }));
 
 withMounts.test("data that cannot be deleted is not reported as deleted", (t) =>

@@ -1,5 +1,11 @@
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
-import { isSecondWriter } from "../../../model/second_writer.ts";
+import {
+  isSecondWriter,
+  keepsDatabase,
+  nameInFile,
+  writerAt,
+} from "../../../model/second_writer.ts";
+import type { Writer } from "../../../model/second_writer.ts";
 import { isListedAsShared } from "../../../model/shared_data.ts";
 import type { Task } from "../../../model/task.ts";
 import { dataMounts, writtenSources } from "../../../model/task_data.ts";
@@ -9,6 +15,7 @@ import { plainUsers } from "./plain_users.ts";
 export async function secondWriters(
   engine: EngineApi,
   tasks: readonly Task[],
+  holdsDatabase: (name: string) => boolean,
   signal: AbortSignal,
 ): Promise<{ container: string; data: string }[]> {
   const written = tasks.flatMap(writtenMounts);
@@ -16,19 +23,26 @@ export async function secondWriters(
   const names = [...new Set(written.map(({ name }) => name))];
   const found = new Map(
     (await plainUsers(engine, { names, all: false }, signal)).filter((user) =>
-      user.writes && written.some((own) => own.name === user.data && isSecondWriter(own, user))
+      user.writes &&
+      written.some(({ name, own, isDatabase }) =>
+        name === user.data && isSecondWriter(own, user, isDatabase || holdsDatabase(name))
+      )
     ).map(({ container, data }) => [container, data]),
   );
   return [...found].map(([container, data]) => ({ container, data }));
 }
 
 /** Data on network file systems counts, because two writers damage a database anywhere. */
-function writtenMounts(task: Task): { name: string; target: string; image: string }[] {
-  const { Mounts = [], Image: image = "" } = task.Spec.ContainerSpec ?? {};
-  return Mounts.flatMap((mount) => {
+function writtenMounts(task: Task): { name: string; own: Writer; isDatabase: boolean }[] {
+  const { Name, Labels } = task.ServiceAnnotations ?? {};
+  return (task.Spec.ContainerSpec?.Mounts ?? []).flatMap((mount) => {
     const Spec = { ContainerSpec: { Mounts: [mount] } };
     const [source] = writtenSources(Spec);
     const name = dataMounts({ ...task, Spec })[0]?.name ?? source;
-    return source && name ? [{ name, target: mount.Target ?? "", image }] : [];
-  }).filter((mount) => !isListedAsShared(task.ServiceAnnotations?.Labels, mount));
+    const target = mount.Target ?? "";
+    if (!source || !name || isListedAsShared(Labels, { name, target })) return [];
+    const service = nameInFile(task.ServiceAnnotations);
+    const own = { ...writerAt(task.Spec, { name, target }, Name), service };
+    return [{ name, own, isDatabase: keepsDatabase(task.Spec, own) }];
+  });
 }

@@ -44,6 +44,7 @@ function recordOf(view: View, volume: Volume | undefined, nodeId: string): DataR
     NodeName: nameOfPlace(view, place),
     ...(place.Birth ? { Birth: place.Birth } : {}),
     ...(place.Filled ? { Filled: true } : {}),
+    ...(place.Traits && place === own ? { Traits: place.Traits } : {}),
     ...(place.NewerOn ? { NewerOn: place.NewerOn } : {}),
     Users: (place.Users ?? []).filter(({ Slot }) =>
       slots.has(Slot) && homeOf(volume, Slot) === place

@@ -1,58 +1,142 @@
-/** What a node decides before a task starts: is the data here the data that the task must find? */
+/** What a node decides before a task starts: is the task's data in danger? */
 import { waitsForUnheard } from "../../../core/data/unheard.ts";
+import { shellWord } from "../../../base/shell_words.ts";
 import { generationOf } from "../../../model/data_records.ts";
 import type { DataRecord, Home } from "../../../model/data_records.ts";
-import { dataTitle } from "../../../model/task_data.ts";
-import type { DataFlaw, NodeData } from "../../../model/volume.ts";
+import { dataTitle, isInside } from "../../../model/task_data.ts";
+import type { DataFlaw, DataTraits, NodeData } from "../../../model/volume.ts";
 import type { Wait } from "../../../model/wait.ts";
 
-/** What the node itself has seen of one generation of some data. The leader learns it later. */
+/** What the node itself has last seen of one generation of some data. The leader learns it later. */
 export interface Seen {
   readonly generation: string;
-  readonly birth?: string;
+  readonly birth?: string | undefined;
+  /** Stays set for a database, because no database empties its own folder. */
   readonly isFilled: boolean;
-  /** Its tasks have emptied it or left it empty before, as they do with a spool. */
-  readonly isSpool?: true;
+  /** Absent in an entry of 0.3.0. */
+  readonly traits?: DataTraits | undefined;
+  /** Shows that a file, or a folder without a birth time, was made anew. */
+  readonly hasVanished?: true;
+}
+
+/** One look at some data. */
+export interface Look {
+  /** Undefined if the data does not exist. */
+  readonly found: NodeData | undefined;
+  readonly isUsed: boolean;
+  /** Whether a task's spec says that a database keeps its files here. */
+  readonly isDatabase: boolean;
+  /** Mount points inside the data that went with their mounts, as those of removable media do. */
+  readonly removed: readonly string[];
+}
+
+export interface Flaw {
+  readonly kind: DataFlaw;
+  /** The mount point whose disk is gone. */
+  readonly mount?: string | undefined;
 }
 
 export const seenOf = ({ Users }: Home, seen: Seen | undefined): Seen | undefined =>
   seen?.generation === generationOf(Users) ? seen : undefined;
 
-/** Whether any look at the data could find a flaw. */
-export const isKnown = (own: Home, seen: Seen | undefined): boolean =>
-  !!(seen?.birth ?? own.Birth) || !!own.Filled || !!seen?.isFilled;
+/** The node's own entry, or else what the leader knows. */
+export function lastKnown(own: Home, seen: Seen | undefined): Seen {
+  const { Users, Birth: birth, Filled: isFilled = false, Traits: traits } = own;
+  return seenOf(own, seen) ?? { generation: generationOf(Users), birth, isFilled, traits };
+}
 
-/** Data that is empty while a task runs on it has no flaw, because programs also empty folders. */
-export function flawOf(
-  own: Home,
-  seen: Seen | undefined,
-  found: NodeData | undefined,
-  isUsed: boolean,
-): DataFlaw | undefined {
-  if (!found) return isKnown(own, seen) ? "missing" : undefined;
-  if (found.isShared) return undefined;
-  const birth = seen?.birth ?? own.Birth;
-  const isOther = !!birth && !!found.birth && birth !== found.birth;
-  if (found.isEmpty) return isOther || (seen?.isFilled && !isUsed) ? "missing" : undefined;
-  return isOther && (own.Filled || seen?.isFilled) ? "other" : undefined;
+/** Whether the data has ever existed, so that a look could find a flaw. */
+export const isKnown = (own: Home, last: Seen): boolean =>
+  !!(last.birth ?? own.Birth) || !!own.Filled || last.isFilled;
+
+/** The rule of `docs/volumes.md`. Data without a flaw starts, even if it was replaced or emptied. */
+export function flawOf(own: Home, last: Seen, look: Look): Flaw | undefined {
+  const { found, isUsed, removed } = look;
+  if (found?.isShared || last.traits?.IsOnRam) return undefined;
+  if (!found) return isKnown(own, last) ? { kind: "missing" } : undefined;
+  const mount = goneMounts(last, found).find((point) => !removed.includes(point));
+  if (mount) return { kind: found.isEmpty ? "missing" : "other", mount };
+  const isDatabase = look.isDatabase || last.traits?.IsDatabase;
+  if (found.traits?.IsOnRam && !isDatabase) return undefined;
+  const isAnew = last.birth && found.birth ? last.birth !== found.birth : !!last.hasVanished;
+  // A record of 0.3.0 knows neither mounts nor databases, so any change may be a loss.
+  const isOld = !last.traits;
+  if (!found.isEmpty) {
+    return isOld && isAnew && last.birth && last.isFilled ? { kind: "other" } : undefined;
+  }
+  // An inbox that was empty before has lost nothing.
+  if (isAnew) return last.isFilled || isOld ? { kind: "missing" } : undefined;
+  // After a move or a restore, the record has no birth either, and may be that of an empty inbox.
+  const isEmptied = last.isFilled && !isUsed && (isOld ? !!last.birth : isDatabase);
+  return isEmptied ? { kind: "missing" } : undefined;
+}
+
+/**
+ * The mount points that held the data and are bare now. Device names, device numbers and inode
+ * numbers play no part, because they change with a reboot or a copy.
+ */
+export function goneMounts({ traits: before, birth }: Seen, found: NodeData): string[] {
+  const now = found.traits;
+  // A link that leads elsewhere, or another data root of the engine, is a person's choice.
+  if (!before || before.Path !== now?.Path) return [];
+  const isInner = (point: string) => isInside(point, now.Path);
+  const isSameFolder = birth !== undefined && birth === found.birth;
+  const hasNewDisk = !now.IsOnRam &&
+    without(now.Mounts, before.Mounts).some((one) => !isInner(one));
+  return without(before.Mounts, now.Mounts)
+    .filter((point) => isInner(point) || !(isSameFolder || hasNewDisk));
+}
+
+/** Each entry of `others` removes one equal entry, because mounts can lie on top of each other. */
+const without = (points: readonly string[], others: readonly string[]): string[] =>
+  others.reduce(
+    (rest, one) => rest.includes(one) ? rest.toSpliced(rest.indexOf(one), 1) : rest,
+    [...points],
+  );
+
+/** The entry after a look that has examined the data, and found no flaw. */
+export function seenAfter(last: Seen, found: NodeData, look: Look): Seen {
+  const { IsDatabase: hasDatabase, ...traits } = found.traits!;
+  const hasOtherFiles = look.isUsed && !found.isEmpty && hasDatabase === false;
+  const wasDatabase = last.traits?.IsDatabase;
+  const IsDatabase = look.isDatabase || (wasDatabase && !hasOtherFiles) ||
+    (hasDatabase ?? (last.isFilled ? wasDatabase : undefined));
+  // A disk that comes while the tasks run, such as one for a backup, holds none of their data.
+  const known = look.isUsed ? last.traits?.Mounts : undefined;
+  const Mounts = traits.Mounts
+    .filter((point) => !known || known.includes(point) || !isInside(point, traits.Path));
+  return {
+    generation: last.generation,
+    birth: found.birth,
+    isFilled: !found.isEmpty || (last.isFilled && !!IsDatabase),
+    traits: { ...traits, Mounts, ...(IsDatabase !== undefined && { IsDatabase }) },
+  };
 }
 
 /** The managers replace a task that waits like this, and its successor names the ways out. */
 const held = (Problem: string): Wait => ({ Kind: "data-busy", Problem });
 
-export const FLAWS: Readonly<Record<DataFlaw, string>> = {
-  missing: "is missing on its node, or was emptied",
-  other: "was replaced by other data on its node",
-};
+export function flawText(name: string, { kind, mount }: Flaw): string {
+  const state = mount
+    ? `is missing on its node, because ${mount} is not mounted`
+    : kind === "other"
+    ? "was replaced by other data on its node"
+    : "is missing on its node, or was emptied";
+  return `${dataTitle(name)} ${state}`;
+}
 
-export const waitsForFlaw = (name: string, flaw: DataFlaw): Wait =>
-  held(`${dataTitle(name)} ${FLAWS[flaw]}`);
+export const waitsForFlaw = (name: string, flaw: Flaw): Wait => held(flawText(name, flaw));
+
+/** The file with which a person says that a folder is no longer on a network file system. */
+export const localMark = (folder: string): string => `${folder}/.fleet-local`;
 
 export const waitsForMount = (folder: string): Wait => ({
   Kind: "data-unmounted",
   Problem: `waits, because the network file system with folder ${folder} is not mounted`,
   Ways: [{
-    Text: "mount it on the task's node, or put a file into the folder to start without it",
+    Text: `mount it on the task's node, or to start without it, run there: touch ${
+      shellWord(localMark(folder))
+    }`,
   }],
 });
 

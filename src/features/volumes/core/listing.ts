@@ -49,7 +49,7 @@ export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
         NodeID: place.NodeID,
         Available: node?.Status.State === "ready" && !place.GoneAt,
         ...(place.GoneAt ? { Missing: true } : {}),
-        ...(place.Other ? { Replaced: true } : {}),
+        ...(place.Other && !place.Unmounted ? { Replaced: true } : {}),
         ...(node ? {} : { Removed: true }),
         Slots,
         ...(isFolder(Name) ? { UsedBy: slotsAtHome(volume, place.NodeID).sort() } : {}),
@@ -105,6 +105,7 @@ export function lossOf(view: View, name: string): string | undefined {
   const places = volume?.Places ?? [];
   for (const place of places.filter(({ Users, Shared }) => Users?.length && !Shared)) {
     const data = `the data on ${nameOfPlace(view, place)}`;
+    if (place.Unmounted) return `${data} is on ${place.Unmounted}, which is not mounted`;
     if (place.Other) return `${data} was replaced by other data`;
     if (place.GoneAt) return `${data} is missing`;
     if (place.AnewAt) return `${data} was made anew`;

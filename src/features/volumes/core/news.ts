@@ -1,10 +1,13 @@
+import { placeOn } from "../../../core/data/home.ts";
 import { nameOfNode } from "../../../core/data/reasons.ts";
+import { managerBelow } from "../../../model/levels.ts";
+import { COVER_LEVEL } from "../../../model/uncovered.ts";
 import { servicesMounting } from "../../../model/relations.ts";
 import type { Applied, View } from "../../../model/view.ts";
 import { appsOf } from "../../history/model/apps.ts";
 import type { News } from "../../history/model/happening.ts";
 
-/** The entries of backups, restores and moves in the history of apps. */
+/** The entries of backups, restores, moves and replaced data in the history of apps. */
 export function dataNews(change: Applied<"backup" | "volume">, view: View): News[] {
   const { object, previous } = change;
   const own = () =>
@@ -26,6 +29,14 @@ export function dataNews(change: Applied<"backup" | "volume">, view: View): News
   if (move && move.ID !== change.previous?.LastMove?.ID) {
     const [From, To] = [nameOfNode(view, move.From), nameOfNode(view, move.To)];
     all.push({ ...news("move", move), From, To });
+  }
+  // An older manager has no sentence for these entries.
+  if (change.table !== "volume" || managerBelow(view, "volumes", COVER_LEVEL)) return all;
+  for (const { NodeID, AnewAt: At, Users = [] } of change.object.Places) {
+    if (!At || At === placeOn(change.previous, NodeID)?.AnewAt) continue;
+    // A stack that is down has no services.
+    const Apps = [...new Set([...own().Apps, ...Users.flatMap(({ Stack }) => Stack ?? [])])];
+    all.push({ ...news("changed", { At }), Apps, Node: nameOfNode(view, NodeID) });
   }
   return all;
 }

@@ -4,8 +4,9 @@ import { FleetError, messageOf } from "../../../base/errors.ts";
 import { shellWord } from "../../../base/shell_words.ts";
 import { InterruptedError, TemporaryError } from "../../../core/task/controller.ts";
 import { HeldError } from "../../../core/task/held_error.ts";
-import type { Controller, Executor, Exit } from "../../../core/task/controller.ts";
+import type { Controller, Executor } from "../../../core/task/controller.ts";
 import type { DataRecord } from "../../../model/data_records.ts";
+import { keepsDatabase, writerAt } from "../../../model/second_writer.ts";
 import type { Assignments } from "../../../model/session.ts";
 import { slotName } from "../../../model/task.ts";
 import type { Task } from "../../../model/task.ts";
@@ -22,7 +23,15 @@ import type { NodeData } from "../../../model/volume.ts";
 import type { Wait } from "../../../model/wait.ts";
 import type { AgentData } from "../../../roles/agent/agent.ts";
 import type { Runtime } from "../../../roles/runtime.ts";
-import { FLAWS, waitsForFlaw, waitsForMount, waitsForNewer } from "../core/data_check.ts";
+import {
+  flawText,
+  localMark,
+  waitsForFlaw,
+  waitsForMount,
+  waitsForNewer,
+} from "../core/data_check.ts";
+import { newFoldersOf } from "../core/new_folders.ts";
+import type { NewFolder } from "../core/new_folders.ts";
 import { Ledger } from "./ledger.ts";
 import type { LedgerStorage } from "./ledger.ts";
 import { sameValue } from "../../../core/dispatcher/assignments.ts";
@@ -31,13 +40,6 @@ import { waitsForDouble } from "../core/task_writers.ts";
 const LOOK_EVERY_MS = 60_000;
 /** One look covers the starts and the new records of this time. */
 const SOON_MS = 2_000;
-/**
- * A task that runs on empty data for this many looks has emptied it itself. PostgreSQL takes a
- * minute to notice that its files are gone.
- */
-const EMPTY_LOOKS = 3;
-/** The exit codes of a program that has obeyed SIGTERM. */
-const ORDERLY = [0, 143];
 
 /** A running container outside fleet that can damage a task's data. */
 export interface SecondWriter {
@@ -53,7 +55,12 @@ export interface DataPorts extends Runtime {
   onNetwork(folders: readonly string[]): Promise<string[]>;
   /** @throws FleetError if the server of a folder does not answer */
   checkMounts?(folders: readonly string[]): Promise<void>;
-  secondWriters(tasks: readonly Task[], signal: AbortSignal): Promise<SecondWriter[]>;
+  ensureFolder?(folder: NewFolder): Promise<void>;
+  secondWriters(
+    tasks: readonly Task[],
+    holdsDatabase: (name: string) => boolean,
+    signal: AbortSignal,
+  ): Promise<SecondWriter[]>;
 }
 
 export class DataGuard implements AgentData {
@@ -61,8 +68,6 @@ export class DataGuard implements AgentData {
   readonly #ledger: Ledger;
   /** The tasks with data whose programs run. */
   readonly #running = new Set<Task>();
-  /** For the data that was empty at the last regular look: at how many looks in a row. */
-  #emptyLooks = new Map<string, number>();
 
   #lookSoon = (): void => {};
 
@@ -84,10 +89,7 @@ export class DataGuard implements AgentData {
     await this.#ledger.open(signal);
     const { name = "", flaw } = (await this.#look(names, signal)).find(({ flaw }) => flaw) ?? {};
     if (!flaw) return;
-    throw new FleetError(
-      "not-found",
-      `${dataTitle(name)} ${FLAWS[flaw.kind]}: see fleet volume ls`,
-    );
+    throw new FleetError("not-found", `${flawText(name, flaw)}: see fleet volume ls`);
   }
 
   /**
@@ -107,7 +109,11 @@ export class DataGuard implements AgentData {
     signal: AbortSignal,
   ): Promise<NodeData[]> {
     await this.#ledger.open(signal);
-    return await this.#compared((name) => !isUnlisted(name) || folders.includes(name), describe);
+    return await this.#compared(
+      (name) => !isUnlisted(name) || folders.includes(name),
+      describe,
+      signal,
+    );
   }
 
   async recall(nodeId: string, signal: AbortSignal): Promise<DataRecord[]> {
@@ -116,7 +122,10 @@ export class DataGuard implements AgentData {
   }
 
   guard(task: Task, inner: Controller): Controller {
-    if (dataNames(task).length === 0 && writtenSources(task.Spec).length === 0) return inner;
+    const folders = newFoldersOf(task, () => false);
+    if (dataNames(task).length + writtenSources(task.Spec).length + folders.length === 0) {
+      return inner;
+    }
     const run = async (start: () => Promise<void>, signal: AbortSignal) => {
       await this.#check(task, inner, "starting", signal);
       // Nothing may be awaited between this check and the next line.
@@ -126,7 +135,7 @@ export class DataGuard implements AgentData {
       try {
         await start();
       } catch (error) {
-        if (!signal.aborted) await this.#ended(task, [], signal);
+        if (!signal.aborted) await this.#ended(task, signal);
         throw error;
       }
     };
@@ -138,23 +147,28 @@ export class DataGuard implements AgentData {
       },
       start: (signal, runs) => run(() => inner.start(signal, runs), signal),
       ...(inner.resume &&
-        { resume: (signal, births) => run(() => inner.resume!(signal, births), signal) }),
+        {
+          resume: (signal, births) =>
+            run(() => inner.resume!(signal, this.#unrecorded(births)), signal),
+        }),
       wait: async (signal, runs) => {
         this.#running.add(task);
         const exit = await inner.wait(signal, runs);
-        await this.#ended(task, hasTidiedUp(task, exit) ? dataNames(task) : [], signal);
+        await this.#ended(task, signal);
         return exit;
       },
       shutdown: async (signal, maxGraceMs) => {
-        const hasTime = this.#running.has(task) && maxGraceMs === undefined;
-        const before = hasTime ? await this.#glance(dataNames(task), signal) : [];
         await inner.shutdown(signal, maxGraceMs);
-        const filled = before.filter(({ isEmpty }) => !isEmpty).map(({ name }) => name);
-        await this.#ended(task, filled, signal);
+        await this.#ended(task, signal);
       },
       remove: (signal) => inner.remove(signal),
       facts: () => inner.facts(),
     };
+  }
+
+  /** The births of the folders that the ledger cannot check, as under a manager of 0.2.0. */
+  #unrecorded(births: Readonly<Record<string, string>>): Record<string, string> {
+    return Object.fromEntries(Object.entries(births).filter(([name]) => !this.#ledger.last(name)));
   }
 
   /** @throws HeldError while the task must not start */
@@ -172,6 +186,7 @@ export class DataGuard implements AgentData {
       await this.#ports.checkMounts?.(dataNames(task).filter(isFolder));
       wait = await this.#lacking(task, signal) ?? await this.#unmounted(task, signal) ??
         (step === "starting" ? await this.#shared(task, signal) : undefined);
+      if (!wait) await this.#ensureFolders(task);
       if (!wait && !isOfThePast) return;
       // An agent that has started anew can find the container.
       const { container } = await inner.facts();
@@ -184,6 +199,11 @@ export class DataGuard implements AgentData {
     throw new InterruptedError(wait?.Problem ?? "its container is gone");
   }
 
+  async #ensureFolders(task: Task): Promise<void> {
+    const wasOnRam = (path: string) => !!this.#ledger.last(path)?.traits?.IsOnRam;
+    for (const folder of newFoldersOf(task, wasOnRam)) await this.#ports.ensureFolder?.(folder);
+  }
+
   async #lacking(task: Task, signal: AbortSignal): Promise<Wait | undefined> {
     const ledger = this.#ledger;
     await ledger.open(signal);
@@ -191,21 +211,24 @@ export class DataGuard implements AgentData {
     if (needs.length === 0) return undefined;
     const records = ledger.recordsOf(needs);
     const names = records.filter((record) => ledger.knows(record)).map(({ Name }) => Name);
-    const { name = "", flaw } = (await this.#look(names, signal)).find(({ flaw }) => flaw) ?? {};
+    const found = await this.#look(names, signal, task);
+    const { name = "", flaw } = found.find(({ flaw }) => flaw) ?? {};
     // Each round needs a new assignment from the leader.
     if (!sameValue(records, ledger.recordsOf(needs))) return await this.#lacking(task, signal);
     return waitsForNewer(slotName(task), records, ledger.unheard) ??
-      (flaw && waitsForFlaw(name, flaw.kind));
+      (flaw && waitsForFlaw(name, flaw));
   }
 
   /** The leader has no record of data on a network file system, because every node has it. */
   async #unmounted(task: Task, signal: AbortSignal): Promise<Wait | undefined> {
     const local = await this.#noteRemote([task]);
-    const moved = local.filter((folder) => this.#ledger.wasRemote(folder));
+    const moved = local.filter((folder) =>
+      this.#ledger.wasRemote(folder) && !mayMount(task, folder)
+    );
     if (moved.length === 0) return undefined;
-    const filled = (await this.#ports.look(moved, signal)).filter(({ isEmpty }) => !isEmpty);
-    const empty = moved.find((folder) => !filled.some(({ name }) => name === folder));
-    if (empty) return waitsForMount(empty);
+    const marks = (await this.#ports.look(moved.map(localMark), signal)).map(({ name }) => name);
+    const bare = moved.find((folder) => !marks.includes(localMark(folder)));
+    if (bare) return waitsForMount(bare);
     this.#ledger.noteRemote([], moved);
     return undefined;
   }
@@ -221,7 +244,7 @@ export class DataGuard implements AgentData {
   }
 
   async #shared(task: Task, signal: AbortSignal): Promise<Wait | undefined> {
-    const [writer] = await this.#ports.secondWriters([task], signal);
+    const [writer] = await this.#secondWriters([task], signal);
     return writer && {
       Kind: "data-writer",
       Problem: `waits, because ${writerText(writer)}`,
@@ -229,13 +252,15 @@ export class DataGuard implements AgentData {
     };
   }
 
-  /** @param mayEmpty the data that the task may have emptied on its way out */
-  async #ended(task: Task, mayEmpty: readonly string[], signal: AbortSignal): Promise<void> {
+  async #secondWriters(tasks: readonly Task[], signal: AbortSignal): Promise<SecondWriter[]> {
+    const holdsDatabase = (name: string) => !!this.#ledger.last(name)?.traits?.IsDatabase;
+    return await this.#ports.secondWriters(tasks, holdsDatabase, signal);
+  }
+
+  /** Records the data as the task has left it. */
+  async #ended(task: Task, signal: AbortSignal): Promise<void> {
     if (!this.#running.has(task)) return;
-    for (const { name, isEmpty, flaw } of await this.#glance(dataNames(task), signal)) {
-      if (!isEmpty || flaw) continue;
-      if (mayEmpty.includes(name) || this.#ledger.isSpool(name)) this.#ledger.allowEmpty(name);
-    }
+    await this.#glance(dataNames(task), signal);
     this.#running.delete(task);
   }
 
@@ -249,23 +274,33 @@ export class DataGuard implements AgentData {
     }
   }
 
-  async #look(names: readonly string[], signal: AbortSignal): Promise<NodeData[]> {
+  async #look(names: readonly string[], signal: AbortSignal, starting?: Task): Promise<NodeData[]> {
     if (names.length === 0) return [];
     const describe = () => this.#ports.look(names, signal);
-    return await this.#compared((name) => names.includes(name), describe);
+    return await this.#compared((name) => names.includes(name), describe, signal, starting);
   }
 
   /** Records that come during a look can be of data that has replaced what the look saw. */
   async #compared(
     isAsked: (name: string) => boolean,
     describe: () => Promise<NodeData[]>,
+    signal: AbortSignal,
+    starting?: Task,
   ): Promise<NodeData[]> {
     const [generations, used] = [this.#ledger.generations(), new Set(this.#used())];
     const found = await describe();
+    const bare = this.#ledger.barePoints(found);
+    const left = bare.length > 0 ? await this.#ports.look(bare, signal) : [];
+    const removed = bare.filter((point) => !left.some(({ name }) => name === point));
+    const databases = [...this.#running, ...starting ? [starting] : []].flatMap(databasesOf);
     const now = this.#ledger.generations();
     for (const name of this.#used()) used.add(name);
     const isCurrent = (name: string) => isAsked(name) && now.get(name) === generations.get(name);
-    return this.#ledger.compare(found, isCurrent, (name) => used.has(name));
+    return this.#ledger.compare(
+      found,
+      isCurrent,
+      (name) => ({ isUsed: used.has(name), isDatabase: databases.includes(name), removed }),
+    );
   }
 
   #used(): string[] {
@@ -278,7 +313,7 @@ export class DataGuard implements AgentData {
     let cancel: (() => void) | undefined;
     this.#lookSoon = () => {
       cancel ??= clock.after(SOON_MS, async () => {
-        await this.#glance(this.#ledger.unfilled(), signal);
+        await this.#glance(this.#ledger.unexamined(), signal);
         cancel = undefined;
         if (await this.#noteWriters(signal)) this.#lookSoon();
       });
@@ -290,13 +325,7 @@ export class DataGuard implements AgentData {
         this.#lookSoon();
         await sleep(clock, untilBeat(clock, LOOK_EVERY_MS), signal);
         await this.#noteRemote([...this.#running]).catch(() => {});
-        const empty = (await this.#glance(this.#used(), signal)).filter((data) => data.isEmpty);
-        this.#emptyLooks = new Map(
-          empty.map(({ name }) => [name, (this.#emptyLooks.get(name) ?? 0) + 1]),
-        );
-        for (const { name, flaw } of empty) {
-          if (!flaw && this.#emptyLooks.get(name)! >= EMPTY_LOOKS) this.#ledger.allowEmpty(name);
-        }
+        await this.#glance(this.#used(), signal);
       }
     } catch (error) {
       if (!signal.aborted) throw error;
@@ -312,7 +341,7 @@ export class DataGuard implements AgentData {
   /** Returns whether a running task has a second writer. */
   async #noteWriters(signal: AbortSignal): Promise<boolean> {
     const { faults } = this.#ports.logger;
-    const writers = await this.#ports.secondWriters([...this.#running], signal).catch(() => []);
+    const writers = await this.#secondWriters([...this.#running], signal).catch(() => []);
     faults?.end("second-writer");
     if (writers.length > 0) faults?.note("second-writer", writers.map(writerText).join(", "));
     return writers.length > 0;
@@ -322,6 +351,13 @@ export class DataGuard implements AgentData {
 const writerText = ({ container, data }: SecondWriter): string =>
   `container ${container} writes to ${dataTitle(data)}`;
 
-/** Whether the program has had its time to remove sockets, temporary files or finished work. */
-const hasTidiedUp = (task: Task, { code, interrupted }: Exit): boolean =>
-  ORDERLY.includes(code) && (!!interrupted || task.JobIteration !== undefined);
+const databasesOf = (task: Task): string[] =>
+  dataMounts(task).filter((mount) =>
+    mount.writes && keepsDatabase(task.Spec, writerAt(task.Spec, mount))
+  ).map(({ name }) => name);
+
+/** Whether the task's own mounts reach the machine. It may be the program that mounts the folder. */
+const mayMount = ({ Spec }: Task, folder: string): boolean =>
+  (Spec.ContainerSpec?.Mounts ?? []).some(({ Source, BindOptions }) =>
+    Source === folder && /^r?shared$/.test(BindOptions?.Propagation ?? "")
+  );

@@ -8,7 +8,7 @@ import { InterruptedError } from "../../../core/task/controller.ts";
 import { HeldError } from "../../../core/task/held_error.ts";
 import type { DataAssignment, Home } from "../../../model/data_records.ts";
 import type { Task } from "../../../model/task.ts";
-import type { NodeData } from "../../../model/volume.ts";
+import type { DataTraits, NodeData } from "../../../model/volume.ts";
 import { DataGuard } from "./data_guard.ts";
 import type { SecondWriter } from "./data_guard.ts";
 import type { Entries } from "./ledger.ts";
@@ -18,11 +18,20 @@ const home = (NodeID: string, At: string): Home => (
   { NodeID, NodeName: NodeID, Users: [{ Slot: "db.1", At }] }
 );
 
+const on = (Mounts: string[], more: Partial<DataTraits> = {}): Pick<NodeData, "traits"> => (
+  { traits: { Path: "/mnt/disk/rows", Mounts, IsDatabase: false, ...more } }
+);
+const DISK = ["/mnt/disk"];
+const FILES = { birth: "monday", ...on(DISK) };
+const DATABASE = { birth: "monday", ...on(DISK, { IsDatabase: true }) };
+
 class Node {
   readonly clock = new ManualClock();
   readonly executor = new FakeExecutor();
   readonly faults = new Faults(this.clock);
   data: Partial<NodeData> | undefined;
+  /** The paths that exist beside the data. */
+  paths: string[] = [];
   writers: SecondWriter[] = [];
   entries: Entries | undefined;
   guard = this.newGuard();
@@ -42,7 +51,9 @@ class Node {
       },
       onNetwork: async (folders) => this.data?.isShared ? [...folders] : [],
       look: async ([name = ""]) =>
-        this.data ? [{ name, isShared: false, isEmpty: false, ...this.data }] : [],
+        (name === "rows" ? this.data : this.paths.includes(name))
+          ? [{ name, isShared: false, isEmpty: false, ...on(DISK), ...this.data }]
+          : [],
       secondWriters: async (tasks) => tasks.length > 0 ? this.writers : [],
     });
   }
@@ -65,11 +76,11 @@ class Node {
   }
 
   /** Starts a task, which fills the data. */
-  async start() {
-    const task = this.task();
+  async start(data: Partial<NodeData> = FILES, change: Partial<Task> = {}) {
+    const task = this.task(change);
     await task.prepare(never);
     await task.start(never);
-    this.data = { birth: "monday" };
+    this.data = data;
     return task;
   }
 
@@ -82,17 +93,29 @@ class Node {
 const isHeld = (text: RegExp) => (error: unknown) =>
   error instanceof HeldError && text.test(error.message);
 
-const DAMAGES: Record<string, [Partial<NodeData> | undefined, RegExp]> = {
-  "deleted": [undefined, /^volume rows is missing/],
-  "emptied": [{ birth: "monday", isEmpty: true }, /missing on its node, or was emptied/],
-  "unmounted": [{ birth: "mount point", isEmpty: true }, /missing/],
-  "replaced": [{ birth: "tuesday" }, /replaced by other data/],
+type Change = [before: Partial<NodeData>, after: Partial<NodeData> | undefined];
+
+const DAMAGES: Record<string, [...Change, RegExp]> = {
+  "deleted": [FILES, undefined, /^volume rows is missing/],
+  "new and empty": [FILES, { birth: "tuesday", isEmpty: true }, /is missing/],
+  "a database's emptied": [DATABASE, { ...FILES, isEmpty: true }, /or was emptied/],
+  "unmounted": [FILES, { birth: "sunday", isEmpty: true, ...on([]) }, /disk is not mounted/],
+  "an unmounted disk's older": [FILES, { birth: "sunday", ...on([]) }, /disk is not mounted/],
+  "an unmounted pool's birthless": [on(DISK), on([]), /disk is not mounted/],
+  "the lower disk's": [{ ...FILES, ...on([...DISK, ...DISK]) }, { birth: "sunday" }, /not mounted/],
+  "partly unmounted": [
+    { ...FILES, ...on([...DISK, "/mnt/disk/rows/a"]) },
+    FILES,
+    /a is not mounted/,
+  ],
 };
 
-for (const [name, [data, sentence]] of Object.entries(DAMAGES)) {
+for (const [name, [before, data, sentence]] of Object.entries(DAMAGES)) {
   Deno.test(`no container is created, started or resumed on ${name} data until it is back`, async () => {
     const node = new Node();
-    const first = await node.start();
+    node.paths = ["/mnt/disk/rows/a"];
+    node.data = before;
+    const first = await node.start(before);
     const prepared = node.task();
     await prepared.prepare(never);
     await node.end(first);
@@ -105,7 +128,7 @@ for (const [name, [data, sentence]] of Object.entries(DAMAGES)) {
     const next = node.task();
     await assert.rejects(next.prepare(never), isHeld(sentence));
     assert.deepEqual([node.executor.running(), node.executor.programs.has(next.id)], [[], false]);
-    node.data = { birth: "monday" };
+    node.data = before;
     await prepared.start(never);
     assert.deepEqual(node.executor.running(), [prepared.id]);
   });
@@ -114,70 +137,132 @@ for (const [name, [data, sentence]] of Object.entries(DAMAGES)) {
 Deno.test("a new generation ends the wait, and a task that may start empty does not wait", async () => {
   const node = new Node();
   await node.end(await node.start());
-  node.data = { birth: "tuesday" };
+  node.data = { birth: "tuesday", isEmpty: true };
   node.tell({ needs: {} });
   await node.task().prepare(never);
   node.tell({});
   const task = node.task();
-  await assert.rejects(task.prepare(never), isHeld(/replaced/));
+  await assert.rejects(task.prepare(never), isHeld(/missing/));
   node.tell({ records: [{ Name: "rows", Own: home("a", "2"), Others: [] }] });
   await task.prepare(never);
   assert.ok(node.executor.programs.has(task.id));
 });
 
-Deno.test("a program may empty its own folder when it stops, or while it runs", async () => {
-  const node = new Node();
-  const empty = { birth: "monday", isEmpty: true };
-  const tidy = await node.start();
-  node.executor.beforeStop = () => void (node.data = empty);
-  await tidy.shutdown(never);
-  const spool = await node.start();
-  const stop = new AbortController();
-  const runs = node.guard.run(node.executor, stop.signal);
-  await node.clock.advance(60_000);
-  assert.equal(node.entries!.seen["rows"]!.isFilled, true);
-  node.data = empty;
-  for (let i = 0; i < 3; i++) await node.clock.advance(60_000);
-  await node.end(spool);
-  await node.task().prepare(never);
-  stop.abort();
-  await runs;
+const RAM = on([], { IsOnRam: true });
+const COPY = { birth: "tuesday" };
+
+const ORDINARY: Record<string, Change> = {
+  "an emptied inbox": [FILES, { ...FILES, isEmpty: true }],
+  "an emptied file": [on(DISK), { isEmpty: true }],
+  "a folder from tar, rsync or a build": [FILES, COPY],
+  "a database from tar": [DATABASE, COPY],
+  "an empty inbox from tar": [{ ...FILES, isEmpty: true }, { ...COPY, isEmpty: true }],
+  "a copy on a new disk at the folder": [FILES, { ...COPY, ...on([...DISK, "/mnt/disk/rows"]) }],
+  "a copy on a new disk further up": [FILES, { ...COPY, ...on(["/mnt"]) }],
+  "another data root or link": [FILES, { ...COPY, ...on([], { Path: "/var/lib/rows" }) }],
+  "the same folder without a bind mount": [FILES, { ...FILES, ...on([]) }],
+  "a file system without birth times": [FILES, {}],
+  "removable media that have gone": [{ ...FILES, ...on([...DISK, "/mnt/disk/rows/usb"]) }, FILES],
+  "a RAM disk after a reboot": [{ ...FILES, ...RAM }, { ...COPY, isEmpty: true, ...RAM }],
+  "a vanished folder of a RAM disk": [{ ...FILES, ...RAM }, undefined],
+  "a new RAM disk": [FILES, { ...COPY, isEmpty: true, ...on(DISK, { IsOnRam: true }) }],
+};
+
+for (const [name, [before, after]] of Object.entries(ORDINARY)) {
+  Deno.test(`a task starts on ${name}, and the leader learns that`, async () => {
+    const node = new Node();
+    node.data = before;
+    await node.end(await node.start(before));
+    node.data = after;
+    node.newGuard();
+    const found = after
+      ? [{ name: "rows", isShared: false, isEmpty: false, ...on(DISK), ...after }]
+      : [];
+    const [answer] = await node.guard.answer([], async () => found, never);
+    assert.deepEqual([answer!.flaw, answer!.soundIn], [undefined, "1"]);
+    await node.start();
+  });
+}
+
+Deno.test("a database that is wiped under its running task holds the next one back", async () => {
+  const Mounts = [{ Type: "volume" as const, Source: "rows", Target: "/var/lib/mysql" }];
+  for (
+    const [data, change] of [[DATABASE, {}], [FILES, {
+      Spec: { ContainerSpec: { Mounts } },
+    }]] as const
+  ) {
+    const node = new Node();
+    const stop = new AbortController();
+    const runs = node.guard.run(node.executor, stop.signal);
+    const wiped = await node.start(data, change);
+    await node.clock.advance(60_000);
+    node.data = { ...FILES, isEmpty: true };
+    for (let i = 0; i < 10; i++) await node.clock.advance(60_000);
+    await wiped.shutdown(never);
+    await assert.rejects(node.task().prepare(never), isHeld(/emptied/));
+    stop.abort();
+    await runs;
+  }
 });
 
-Deno.test("data that is wiped under a running task holds the next one back", async () => {
+Deno.test("data that only the leader's question has seen is still searched for a database", async () => {
   const node = new Node();
-  const empty = { birth: "monday", isEmpty: true };
+  const traits = { Path: "/mnt/disk/rows", Mounts: DISK };
+  const found = { name: "rows", isShared: false, isEmpty: false, birth: "monday", traits };
+  await node.guard.answer([], async () => [found], never);
+  node.data = DATABASE;
   const stop = new AbortController();
   const runs = node.guard.run(node.executor, stop.signal);
-  const wiped = await node.start();
-  await node.clock.advance(60_000);
-  node.data = empty;
-  await wiped.shutdown(never);
+  await node.clock.advance(2_000);
+  node.data = { ...FILES, isEmpty: true };
   await assert.rejects(node.task().prepare(never), isHeld(/emptied/));
   stop.abort();
   await runs;
 });
 
-Deno.test("a spool that has been empty before may be empty whenever its task ends", async () => {
+Deno.test("a disk that was mounted inside the data only while its task ran is not awaited", async () => {
   const node = new Node();
-  const empty = { birth: "monday", isEmpty: true };
-  const stop = new AbortController();
-  const runs = node.guard.run(node.executor, stop.signal);
-  const updated = await node.start();
-  node.data = empty;
-  for (let i = 0; i < 3; i++) await node.clock.advance(60_000);
-  node.data = { birth: "monday" };
-  await node.clock.advance(60_000);
-  node.data = empty;
-  await updated.shutdown(never);
-  const crashed = await node.start();
-  await node.clock.advance(60_000);
-  node.data = empty;
-  await node.end(crashed);
-  // No task has removed the files that go between two tasks.
+  node.data = FILES;
+  node.paths = ["/mnt/disk/rows/usb"];
   await node.end(await node.start());
-  node.data = empty;
-  await assert.rejects(node.task().prepare(never), isHeld(/emptied/));
+  await node.end(await node.start({ ...FILES, ...on([...DISK, ...node.paths]) }));
+  node.data = FILES;
+  await node.start();
+});
+
+Deno.test("a file that has vanished is not replaced by an empty one", async () => {
+  const node = new Node();
+  await node.end(await node.start(on(DISK)));
+  for (const data of [undefined, { isEmpty: true }]) {
+    node.data = data;
+    await assert.rejects(node.task().prepare(never), isHeld(/is missing/));
+  }
+});
+
+Deno.test("the leader's record finds a gone mount that has taken the ledger with it", async () => {
+  const node = new Node();
+  const Own = { ...home("a", "2"), Birth: "tuesday", Filled: true, Traits: on(DISK).traits! };
+  await node.end(await node.start({ ...FILES, ...on([]) }));
+  node.tell({ records: [{ Name: "rows", Own, Others: [] }] });
+  await assert.rejects(node.task().prepare(never), isHeld(/disk is not mounted/));
+});
+
+Deno.test("an entry of 0.3.0 holds back what it held, and follows the rule after one look", async () => {
+  const node = new Node();
+  await node.guard.recall("a", never);
+  const seen = { rows: { generation: "1", birth: "monday", isFilled: true } };
+  node.entries = { ...node.entries, seen };
+  node.newGuard();
+  for (const data of [COPY, { ...FILES, isEmpty: true }]) {
+    node.data = data;
+    await assert.rejects(node.task().prepare(never), HeldError);
+  }
+  node.data = FILES;
+  const stop = new AbortController();
+  const runs = node.guard.run(node.executor, stop.signal);
+  await node.clock.advance(2_000);
+  node.data = COPY;
+  await node.task().prepare(never);
   stop.abort();
   await runs;
 });
@@ -221,7 +306,7 @@ Deno.test("a second writer holds a start back, and is a fault while a task runs"
   await runs;
 });
 
-Deno.test("a folder of a network file system is awaited, until it has files of its own", async () => {
+Deno.test("a folder of a network file system is awaited, until a person marks it as local", async () => {
   const node = new Node();
   node.tell({ records: [], needs: {} });
   const Spec = { ContainerSpec: { Mounts: [{ Source: "/mnt/nas/photos", Target: "/data" }] } };
@@ -229,15 +314,20 @@ Deno.test("a folder of a network file system is awaited, until it has files of i
   node.data = { isShared: true };
   await prepare();
   node.tell({ records: [], needs: { other: [] } });
-  for (const data of [undefined, { isEmpty: true }]) {
+  for (const data of [undefined, { isEmpty: true }, { isEmpty: false }]) {
     await node.clock.advance(1);
     node.newGuard();
     node.data = data;
     await assert.rejects(prepare(), isHeld(/with folder \/mnt\/nas\/photos is not mounted; mount/));
   }
-  node.data = { isEmpty: false };
+  const Mounts = [{
+    ...Spec.ContainerSpec.Mounts[0]!,
+    BindOptions: { Propagation: "rshared" as const },
+  }];
+  await node.task({ Spec: { ContainerSpec: { Mounts } } }).prepare(never);
+  node.paths = ["/mnt/nas/photos/.fleet-local"];
   await prepare();
-  node.data = { isEmpty: true };
+  node.paths = [];
   await prepare();
 });
 

@@ -2,9 +2,10 @@ import type { Faults } from "../../../base/faults.ts";
 import { generationOf } from "../../../model/data_records.ts";
 import type { DataAssignment, DataRecord } from "../../../model/data_records.ts";
 import type { Assignments } from "../../../model/session.ts";
+import { isInside } from "../../../model/task_data.ts";
 import type { NodeData } from "../../../model/volume.ts";
-import { flawOf, isKnown, seenOf } from "../core/data_check.ts";
-import type { Seen } from "../core/data_check.ts";
+import { flawOf, goneMounts, isKnown, lastKnown, seenAfter, seenOf } from "../core/data_check.ts";
+import type { Look, Seen } from "../core/data_check.ts";
 
 const MAX_REMOTE = 1_000;
 
@@ -41,7 +42,7 @@ export class Ledger {
     this.#faults = faults;
   }
 
-  /** Call this before any other method but `apply` and `unfilled`. @throws FleetError while the engine is away */
+  /** Call this before any other method but `apply` and `unexamined`. @throws FleetError while the engine is away */
   async open(signal: AbortSignal): Promise<void> {
     if (this.#entries) return;
     const stored = await this.#storage.read(signal);
@@ -111,11 +112,26 @@ export class Ledger {
     return this.#entries!.current?.records.filter(({ Name }) => names.includes(Name)) ?? [];
   }
 
-  /** The data in which the node has seen no files yet. */
-  unfilled(): string[] {
-    return (this.#entries?.current?.records ?? [])
-      .filter(({ Name, Own }) => Own.Users.length > 0 && !seenOf(Own, this.#seen(Name))?.isFilled)
-      .map(({ Name }) => Name);
+  /** The data in which the node has seen no files yet, or has not searched for a database. */
+  unexamined(): string[] {
+    return (this.#entries?.current?.records ?? []).filter(({ Name, Own }) => {
+      const { isFilled, traits } = seenOf(Own, this.#seen(Name)) ?? {};
+      return Own.Users.length > 0 && (!isFilled || traits?.IsDatabase === undefined);
+    }).map(({ Name }) => Name);
+  }
+
+  /** What the node or the leader has last seen of the data. */
+  last(name: string): Seen | undefined {
+    const [record] = this.recordsOf([name]);
+    return record && lastKnown(record.Own, this.#seen(name));
+  }
+
+  /** The mount points inside the data that have lost their mounts. */
+  barePoints(found: readonly NodeData[]): string[] {
+    return found.flatMap((data) => {
+      const last = this.last(data.name);
+      return last ? goneMounts(last, data).filter((one) => isInside(one, data.traits!.Path)) : [];
+    });
   }
 
   generations(): Map<string, string> {
@@ -125,18 +141,18 @@ export class Ledger {
 
   /** Whether a look at the record's data could find a flaw. */
   knows({ Name, Own }: DataRecord): boolean {
-    return isKnown(Own, seenOf(Own, this.#seen(Name)));
+    return isKnown(Own, lastKnown(Own, this.#seen(Name)));
   }
 
   /**
    * Compares a look at the data with the records, and remembers what is in order.
    * @param isAsked whether the look has covered a name
-   * @returns the look, with its flaws
+   * @returns the look, with the results
    */
   compare(
     found: readonly NodeData[],
     isAsked: (name: string) => boolean,
-    isUsed: (name: string) => boolean,
+    factsOf: (name: string) => Omit<Look, "found">,
   ): NodeData[] {
     const result = new Map(found.map((data) => [data.name, data]));
     const { current, seen: all } = this.#entries!;
@@ -144,27 +160,28 @@ export class Ledger {
     // Until all nodes are heard, the records may be of the past.
     for (const { Name: name, Own } of current?.unheard.length ? [] : current?.records ?? []) {
       if (!isAsked(name) || Own.Users.length === 0) continue;
-      const [data, last] = [result.get(name), seenOf(Own, seen.get(name))];
-      const [kind, generation] = [flawOf(Own, last, data, isUsed(name)), generationOf(Own.Users)];
+      const [data, last] = [result.get(name), lastKnown(Own, seen.get(name))];
+      const [look, { generation, traits }] = [{ ...factsOf(name), found: data }, last];
+      const { kind, mount } = flawOf(Own, last, look) ?? {};
+      const absent = { name, isShared: false, isEmpty: true };
       if (kind) {
-        const flaw = { kind, generation };
-        result.set(name, { ...data ?? { name, isShared: false, isEmpty: true }, flaw });
-      } else if (data && !data.isShared) {
-        const isFilled = !data.isEmpty || !!last?.isFilled;
-        const birth = data.birth ? { birth: data.birth } : {};
-        seen.set(name, { ...last, generation, ...birth, isFilled });
+        result.set(name, {
+          ...data ?? absent,
+          flaw: { kind, generation, ...(mount && { mount }) },
+        });
+        // The leader's question must get the same answer, although it names no task.
+        const known = traits && look.isDatabase && { traits: { ...traits, IsDatabase: true } };
+        seen.set(name, { ...last, ...known, ...(!data && { hasVanished: true }) });
+      } else if (data?.traits) {
+        const next = seenAfter(last, data, look);
+        seen.set(name, next);
+        result.set(name, { ...data, traits: next.traits!, soundIn: generation });
+      } else if (!data && traits?.IsOnRam) {
+        result.set(name, { ...absent, traits, soundIn: generation });
       }
     }
     this.#store({ ...this.#entries!, seen: Object.fromEntries(seen) });
     return [...result.values()];
-  }
-
-  /** Records that a task has emptied its data itself, so that the next one may find it empty. */
-  allowEmpty(name: string): void {
-    const [last, entries] = [this.#seen(name), this.#entries!];
-    if (!last) return;
-    const now: Seen = { ...last, isFilled: false, isSpool: true };
-    this.#store({ ...entries, seen: { ...entries.seen, [name]: now } });
   }
 
   noteRemote(remote: readonly string[], local: readonly string[] = []): void {
@@ -179,17 +196,13 @@ export class Ledger {
     return this.#entries!.remote?.includes(folder) ?? false;
   }
 
-  isSpool(name: string): boolean {
-    return this.#seen(name)?.isSpool === true;
-  }
-
   /** The records that this node had before the cluster was restored. */
   recall(nodeId: string): DataRecord[] {
     const { current, before = current } = this.#entries!;
     return (before?.nodeId === nodeId ? before.records : []).map((record) => {
-      const { birth, isFilled } = seenOf(record.Own, this.#seen(record.Name)) ?? {};
+      const { birth, isFilled, traits } = seenOf(record.Own, this.#seen(record.Name)) ?? {};
       const own = { ...(birth ? { Birth: birth } : {}), ...(isFilled ? { Filled: true } : {}) };
-      return { ...record, Own: { ...record.Own, ...own } };
+      return { ...record, Own: { ...record.Own, ...own, ...(traits && { Traits: traits }) } };
     });
   }
 }

@@ -3,7 +3,7 @@ import type { EngineApi } from "../../../adapters/docker/engine.ts";
 import { realClock } from "../../../adapters/host/real_clock.ts";
 import type { Logger } from "../../../base/log.ts";
 import type { NodeVolumes } from "../adapters/node_volumes.ts";
-import { exists } from "../adapters/folders.ts";
+import { ensureFolder, exists } from "../adapters/folders.ts";
 import { readNote } from "../adapters/own_folder.ts";
 import { secondWriters } from "../adapters/second_writers.ts";
 import { DataGuard } from "../node/data_guard.ts";
@@ -41,7 +41,9 @@ export function openDataGuard(engine: EngineApi, volumes: NodeVolumes, logger: L
       return await volumes.data.describe(names, limited(signal), true);
     },
     onNetwork,
+    ensureFolder,
     checkMounts: (folders) => silentMounts.check(folders),
-    secondWriters: (tasks, signal) => secondWriters(engine, tasks, limited(signal)),
+    secondWriters: (tasks, isDatabase, signal) =>
+      secondWriters(engine, tasks, isDatabase, limited(signal)),
   });
 }

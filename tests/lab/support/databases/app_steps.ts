@@ -83,14 +83,14 @@ async function unmount(turn: Turn): Promise<void> {
   if (when === "down") await site.up();
 }
 
-/** Deletes data behind fleet's back. A folder is emptied, or replaced by another database. */
+/** Deletes data behind fleet's back. A folder is emptied, deleted or made anew. */
 async function destroy({ site, random, home }: Turn, name: string): Promise<void> {
   const line = name !== BLOG_FOLDER
     ? `docker ps -aq -f volume=${name} | xargs -r docker rm -f; docker volume rm ${name}`
     : pick(random, [
       `rm -r ${name}/*`,
       `rm -r ${name}`,
-      `rm -r ${name}; mkdir -m 777 ${name}; touch ${name}/other`,
+      `rm -r ${name}; mkdir -m 777 ${name}`,
     ]);
   await shell(site, home, line);
 }

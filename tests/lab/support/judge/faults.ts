@@ -101,16 +101,6 @@ export const FAULTS: readonly Known[] = [
     explains: (d) => fails(d) && /missing.env cannot be read/.test(d.said.fleet),
   },
   {
-    name: "a service stays down after its folder was emptied, although it is no database",
-    example: "add web folder; compose up -d; compose down; empty-folder web; compose up -d",
-    explains: (d) => after(d, "empty-folder") && /is missing or empty/.test(d.said.fleet),
-  },
-  {
-    name: "a service stays down after its folder was restored from tar",
-    example: "add web folder; compose up -d; compose down; unpack-folder web; compose up -d",
-    explains: (d) => after(d, "unpack-folder") && /--start-empty|volume reset/.test(d.said.fleet),
-  },
-  {
     name: "up accepts replicas with one container name",
     example: "add web replicas container-name; compose up -d",
     explains: (d) => succeeds(d) && /container name must be unique/.test(d.said.compose),

@@ -71,7 +71,8 @@ export async function followAdvice(world: World, task: Task, latest: LatestData)
     for (const name of words) {
       const machine = latest.machineWith(slotName(task), name);
       // Such advice says that the task gets what the machine has.
-      const isKept = task.Status.Err!.includes("start with that other data") ||
+      const isKept =
+        /start with (that other data|the files that are there)/.test(task.Status.Err!) ||
         (world.restores.length > 0 && task.Status.Err!.includes("start with the data"));
       if (machine && !isKept) {
         world.fail(`rule 4: "${command}" gives up the data that ${machine} has`);

@@ -116,7 +116,10 @@ async function listData({ machine, query, signal }: Request): Promise<NodeData[]
 export function lookAt({ disk, world }: Host, names: readonly string[]): NodeData[] {
   return [...disk.dirs].filter(([name]) => names.includes(name)).map(([name, dir]) => {
     if (!isEmpty(dir.history)) dir.seenMs ??= world.time.now();
-    return { name, isShared: false, isEmpty: isEmpty(dir.history), birth: dir.birth };
+    // All simulated programs are databases, and each folder is a disk of its own.
+    const Mounts = isPath(name) && !dir.isBeneath ? [name] : [];
+    const traits = { Path: name, Mounts, IsDatabase: !isEmpty(dir.history) };
+    return { name, isShared: false, isEmpty: isEmpty(dir.history), birth: dir.birth, traits };
   });
 }
 

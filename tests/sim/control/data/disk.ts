@@ -74,7 +74,7 @@ export class Disk {
     if (dir) this.#newDir(name, undefined, dir.birth);
   }
 
-  /** Makes the directory anew, with a file that no task has written. */
+  /** A person makes the directory anew, with a file that no task has written. */
   replace(name: string, writer: Program): void {
     this.remove(name, "fault");
     this.#newDir(name, {
@@ -85,19 +85,23 @@ export class Disk {
     });
   }
 
-  /** Leaves the empty mount point in the folder's place. */
-  unmount(path: string): void {
+  /** Leaves the mount point in the folder's place. It is empty, or has the files of `writer`. */
+  unmount(path: string, writer?: Program): void {
     const dir = this.unmounted.has(path) ? undefined : this.remove(path, "fault");
     if (!dir) return;
     this.unmounted.set(path, dir);
-    this.#newDir(path, undefined);
+    const older = writer &&
+      { before: undefined, atMs: this.clock.now(), machine: this.machine, writer };
+    this.#newDir(path, older).isBeneath = true;
   }
 
   /** Nobody mounts a file system over a folder that was filled meanwhile. */
   mount(path: string): void {
     const dir = this.unmounted.get(path);
     this.unmounted.delete(path);
-    if (!dir || this.isUsed(path) || this.dirs.get(path)?.history) return;
+    const { history, isBeneath } = this.dirs.get(path) ?? {};
+    const isUntouched = !history || isBeneath && !history.writer?.task;
+    if (!dir || this.isUsed(path) || !isUntouched) return;
     this.dirs.set(path, dir);
   }
 

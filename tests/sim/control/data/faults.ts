@@ -1,4 +1,5 @@
 import { isPath } from "./history.ts";
+import type { Program } from "./history.ts";
 import type { Machine } from "./machine.ts";
 import type { Step, World } from "./world.ts";
 
@@ -61,6 +62,19 @@ const damaging = (
   },
 });
 
+function stranger({ name: machine, world: { time } }: Machine): Program {
+  const [createdMs, startedMs] = [time.now(), time.now()];
+  return {
+    service: "",
+    slot: "a stranger",
+    machine,
+    createdMs,
+    startedMs,
+    dirs: new Map(),
+    rounds: 0,
+  };
+}
+
 export const FAULTS: Readonly<Record<string, Step>> = {
   "leader crash": { weight: 2, run: ({ managers }) => managers.elect(true) },
   "leader change": { weight: 2, run: ({ managers }) => managers.elect(false) },
@@ -103,13 +117,13 @@ export const FAULTS: Readonly<Record<string, Step>> = {
   },
   "deleted volume": damaging(() => true, ({ disk }, name) => disk.remove(name, "fault")),
   "emptied volume": damaging(() => true, ({ disk }, name) => disk.empty(name)),
-  "replaced volume": damaging(() => true, ({ disk, name: machine }, name, { time }) => {
-    const [createdMs, startedMs] = [time.now(), time.now()];
-    const stranger = { service: "", slot: "a stranger", machine, createdMs, startedMs };
-    disk.replace(name, { ...stranger, dirs: new Map(), rounds: 0 });
-  }),
-  "unmounted folder": damaging(isPath, ({ disk }, path, world) => {
-    disk.unmount(path);
+  "replaced volume": damaging(
+    () => true,
+    (machine, name) => machine.disk.replace(name, stranger(machine)),
+  ),
+  "unmounted folder": damaging(isPath, (machine, path, world) => {
+    const { disk } = machine;
+    disk.unmount(path, disk.allDirs.length % 2 === 0 ? stranger(machine) : undefined);
     world.later(drawDurationMs(world), () => disk.mount(path));
   }),
   "wiped disk": {

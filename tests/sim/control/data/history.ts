@@ -40,6 +40,8 @@ export interface Dir {
   readonly name: string;
   readonly birth: string;
   history: History;
+  /** Set for the directory beneath a mount point. */
+  isBeneath?: true;
   /** When the machine first told a leader of this directory. */
   toldMs?: number;
   /** When the machine first saw files in it. */

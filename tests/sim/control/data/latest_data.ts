@@ -103,10 +103,19 @@ export class LatestData {
     if (arrivals.some(({ arrival }) => arrival === "restore")) return true;
     if (arrivals.some((entry) => entry.arrival === "take-over" && this.#wasDue(entry))) return true;
     if (said.ever(sinceMs, (at) => isNoData(at, service, name))) return true;
-    if (this.#wasMovedOnto(last, name, sinceMs)) return true;
+    if (this.#wasMovedOnto(last, name, sinceMs) || this.#wasReplaced(loss)) return true;
     const holders = this.#holders(loss);
     return this.#wasGivenUp(loss, holders) || this.#mayLeave(loss, holders) ||
       this.#wasDestroyed(loss) || this.#wasForgotten(loss, holders);
+  }
+
+  /** A task starts on the files that a person has put in its data's place, but not beneath a mount. */
+  #wasReplaced({ dir, last }: Loss): boolean {
+    const origin = originOf(dir.history);
+    const [first] = this.#world.machines.flatMap(({ disk }) => disk.allDirs)
+      .filter(({ history }) => origin && originOf(history) === origin);
+    return origin?.writer?.slot === "a stranger" && origin.atMs >= last.createdMs &&
+      !first!.isBeneath;
   }
 
   /** The machines that have had the last program's writes: its own, and the targets of moves. */

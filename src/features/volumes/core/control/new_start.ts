@@ -2,7 +2,8 @@ import type { ControlContext } from "../../../../core/control/context.ts";
 import type { ControlArgs } from "../../../../core/control/methods.ts";
 import { saveVolume } from "../../../../core/control/volume_places.ts";
 import { placeOn } from "../../../../core/data/home.ts";
-import type { VolumePlace } from "../../../../model/volume.ts";
+import type { View } from "../../../../model/view.ts";
+import type { Volume, VolumePlace } from "../../../../model/volume.ts";
 import { keepsLastGood } from "../lineage.ts";
 import { savedSlotsOn } from "./volume_job_ends.ts";
 import { resetVolume } from "./volumes.ts";
@@ -16,17 +17,22 @@ export function startAnew(context: ControlContext, args: ControlArgs<"volume.res
   if (!after || !keepsLastGood(tx)) return null;
   const isAnew = ({ NodeID, AnewAt }: VolumePlace) =>
     NodeID === (args.nodeId ?? NodeID) && (AnewAt ?? placeOn(before, NodeID)?.AnewAt);
-  const Places = after.Places.map((place): VolumePlace => {
+  saveVolume(tx, withNewStart(tx, after, after.Places.filter(isAnew).map(({ NodeID }) => NodeID)));
+  return null;
+}
+
+/** Lets the schedule go on with the new data on these nodes. The last backup of the old data stays. */
+export function withNewStart(view: View, volume: Volume, nodeIds: readonly string[]): Volume {
+  const Places = volume.Places.map((place): VolumePlace => {
     const { Saved: _, ...unsaved } = place;
-    return isAnew(place) ? unsaved : place;
+    return nodeIds.includes(place.NodeID) ? unsaved : place;
   });
   const saved = Places.filter(({ Saved }) => Saved).map(({ NodeID }) => NodeID)
-    .filter((id) => savedSlotsOn(tx, after, id).length > 0);
-  const slots = saved.flatMap((id) => savedSlotsOn(tx, after, id));
-  const { BackupOf = "", SavedSlots, ...rest } = after;
-  saveVolume(tx, {
+    .filter((id) => savedSlotsOn(view, volume, id).length > 0);
+  const slots = saved.flatMap((id) => savedSlotsOn(view, volume, id));
+  const { BackupOf = "", SavedSlots, ...rest } = volume;
+  return {
     ...{ ...rest, Places, ...(saved.includes(BackupOf) && { BackupOf }) },
     ...(SavedSlots && { SavedSlots: SavedSlots.filter((slot) => slots.includes(slot)) }),
-  });
-  return null;
+  };
 }

@@ -58,7 +58,11 @@ function withHome(view: View, volume: Volume, home: Home): Volume {
   // The store has this generation, but may not know all its slots, or that it has got files.
   if (place && kept.some(({ At }) => At === generationOf(home.Users))) {
     const files = home.Filled && !place.Filled &&
-      { Filled: true, ...(home.Birth ? { Birth: home.Birth } : {}) };
+      {
+        Filled: true,
+        ...(home.Birth ? { Birth: home.Birth } : {}),
+        ...(home.Traits && { Traits: home.Traits }),
+      };
     return files || newer.length > 0 ? withPlace(volume, { ...place, ...files, Users }) : volume;
   }
   if (newer.length === 0) return volume;

@@ -17,7 +17,7 @@ import { isOnNode } from "../../../../model/task_transitions.ts";
 import { clusterOf } from "../../../../model/view.ts";
 import type { View } from "../../../../model/view.ts";
 import { MAX_VOLUMES } from "../../../../model/volume.ts";
-import type { DataFlaw, NodeData, Volume, VolumePlace } from "../../../../model/volume.ts";
+import type { NodeData, Volume, VolumePlace } from "../../../../model/volume.ts";
 import { hasCopyOf, homeOf, placeOn, slotsAtHome } from "../../../../core/data/home.ts";
 import { dataOf, neededNames, taskOfSlot } from "../../../../core/data/task_data.ts";
 import { withPlace, withUse } from "../../../../core/data/uses.ts";
@@ -28,6 +28,8 @@ import type { ControlArgs } from "../../../../core/control/methods.ts";
 import { reunited, saveVolume, withoutPlace } from "../../../../core/control/volume_places.ts";
 import { COVER_LEVEL } from "../../../../model/uncovered.ts";
 import { CHECK_LEVEL } from "../data_assignment.ts";
+import { keepsLastGood } from "../lineage.ts";
+import { withNewStart } from "./new_start.ts";
 import { withOtherData } from "./volumes.ts";
 import { reservationOf } from "../../../../core/data/reservation.ts";
 
@@ -139,8 +141,9 @@ function rejoined(volume: Volume, formerIds: readonly string[], sighting: Sighti
   const isSameMachine = old && old.NodeID !== nodeId;
   if (!isSameMachine) return volume;
   const next = reunited(volume, old.NodeID, nodeId);
-  // The new node does not remember that the data had files, so its own check finds no flaw.
-  const isEmptied = old.Filled && data?.isEmpty && !old.GoneAt;
+  // The new node has not checked the data yet. An older record does not say what it held.
+  const isEmptied = old.Filled && (!old.Traits || old.Traits.IsDatabase) && data?.isEmpty &&
+    !old.GoneAt;
   return isEmptied ? withPlace(next, { ...placeOn(next, nodeId)!, GoneAt: timeText(nowMs) }) : next;
 }
 
@@ -157,31 +160,51 @@ function sighted(volume: Volume, sighting: Sighting): Volume {
       : withoutPlace(volume, nodeId);
   }
   const flaw = flawOf(volume, sighting);
-  const isOther = flaw === "other" ||
+  const isSound = data?.soundIn === generationOn(volume, nodeId) && !volume.Awaited;
+  const isOther = flaw?.kind === "other" ||
     (!!place?.Birth && !!data?.birth && place.Birth !== data.birth);
-  if (!data || flaw === "missing" || (data.isEmpty && (isOther || place?.GoneAt))) {
+  if (!data || flaw?.kind === "missing" || !isSound && data.isEmpty && (isOther || place?.GoneAt)) {
     return missing(volume, sighting);
   }
-  if (place && isOther && (place.Filled || flaw) && mustAsk(view, volume, place)) {
-    return withPlace(volume, { ...place, GoneAt: place.GoneAt ?? timeText(nowMs), Other: true });
+  // Without the node's check, other files can be those that lie beneath a mount point.
+  if (place && isOther && !isSound && (place.Filled || flaw) && mustAsk(view, volume, place)) {
+    return withPlace(volume, { ...gone(volume, place, sighting), Other: true });
   }
   if (!place && data.isEmpty && !isInUse && !isLinked) return volume;
   const isUnused = !place?.Users?.length && !volume.CopyPlan && !volume.BackupPlan;
   if (isFolder(volume.ID) && isUnused && !isMounted) return withoutPlace(volume, nodeId);
-  const { GoneAt: _, Shared: __, Other: ___, Project: ____, AnewAt, ...rest } = place ??
-    { NodeID: nodeId } as VolumePlace;
+  const { Shared: _, Project: __, AnewAt, ...rest } = present(place ?? { NodeID: nodeId });
   if (data.isEmpty && !rest.Filled && !isLinked && isIdle(volume, sighting)) {
     return withoutPlace(volume, nodeId);
   }
   const Project = isExact ? data.project : place?.Project;
+  const Traits = isSound || isOther ? data.traits : rest.Traits ?? data.traits;
   const next = withPlace(volume, {
     ...isExact ? withPath(view, rest, data) : rest,
     ...(isExact && !data.isEmpty ? { Filled: true } : {}),
     ...(data.birth ? { Birth: data.birth } : {}),
+    ...(Traits && !managerBelow(view, "volumes", COVER_LEVEL) ? { Traits } : {}),
     ...(Project && !managerBelow(view, "volumes", CHECK_LEVEL) ? { Project } : {}),
     ...(AnewAt && nowMs - timeMs(AnewAt) < ANEW_TOLD_MS ? { AnewAt } : {}),
   });
-  return isOther && (rest.Filled || flaw) ? withOtherData(next, nodeId, nowMs) : next;
+  const hasOtherFiles = isOther && (rest.Filled || flaw) && !data.isEmpty && !Traits?.IsOnRam;
+  if (!hasOtherFiles) return next;
+  const replaced = withOtherData(next, nodeId, nowMs);
+  return isSound && keepsLastGood(view) ? withNewStart(view, replaced, [nodeId]) : replaced;
+}
+
+function present({ GoneAt: _, Other: __, Unmounted: ___, ...place }: VolumePlace): VolumePlace {
+  return place;
+}
+
+function gone(volume: Volume, place: VolumePlace, sighting: Sighting): VolumePlace {
+  const { view, nowMs } = sighting;
+  const Unmounted = flawOf(volume, sighting)?.mount;
+  return {
+    ...present(place),
+    GoneAt: place.GoneAt ?? timeText(nowMs),
+    ...(Unmounted && !managerBelow(view, "volumes", COVER_LEVEL) ? { Unmounted } : {}),
+  };
 }
 
 function withPath(view: View, place: VolumePlace, { name, path, hasLog }: NodeData): VolumePlace {
@@ -207,10 +230,14 @@ function isLinkedOut(volume: Volume, { view, data, nodeId }: Sighting): boolean 
 }
 
 /** The node's own verdict, unless the data has got a new generation since the node's check. */
-function flawOf(volume: Volume, { nodeId, data }: Sighting): DataFlaw | undefined {
+function flawOf(volume: Volume, { nodeId, data }: Sighting): NodeData["flaw"] {
+  return data?.flaw?.generation === generationOn(volume, nodeId) ? data.flaw : undefined;
+}
+
+function generationOn(volume: Volume, nodeId: string): string {
   const slots = slotsAtHome(volume, nodeId);
   const users = placeOn(volume, nodeId)?.Users?.filter(({ Slot }) => slots.includes(Slot)) ?? [];
-  return data?.flaw?.generation === generationOf(users) ? data.flaw.kind : undefined;
+  return generationOf(users);
 }
 
 /** Whether tasks need a person's consent to go on with other data. */
@@ -230,20 +257,18 @@ function isIdle(volume: Volume, { view, nodeId, isInUse }: Sighting): boolean {
 
 /** Handles data that the node does not have, or has only as a new, empty folder. */
 function missing(volume: Volume, sighting: Sighting): Volume {
-  const { view, nodeId, isExact, isInUse, nowMs } = sighting;
+  const { view, nodeId, isExact, isInUse } = sighting;
   const place = placeOn(volume, nodeId);
   if (!place) return volume;
-  const { Other: _, ...rest } = place;
-  if (place.GoneAt && isAwaitedData(view, volume, place)) return withPlace(volume, rest);
+  const marked = withPlace(volume, gone(volume, place, sighting));
+  if (place.GoneAt && isAwaitedData(view, volume, place)) return marked;
   const wasThere = place.Filled || place.Birth !== undefined || hasCopyOf(volume, nodeId) ||
     flawOf(volume, sighting) !== undefined;
   // The scheduler records a task's data before the node creates it.
   if (!wasThere && !place.Shared && (isInUse || isExact && !isIdle(volume, sighting))) {
     return volume;
   }
-  return wasThere && isAwaitedData(view, volume, place)
-    ? withPlace(volume, { ...place, GoneAt: timeText(nowMs) })
-    : withoutPlace(volume, nodeId);
+  return wasThere && isAwaitedData(view, volume, place) ? marked : withoutPlace(volume, nodeId);
 }
 
 /**

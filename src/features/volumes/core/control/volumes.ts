@@ -184,6 +184,7 @@ export const isAway = (view: View, nodeId: string) =>
  * data a new folder, and the node's next report describes that one.
  */
 export function inNewFolder(place: VolumePlace): VolumePlace {
-  const { Birth: _, GoneAt: __, NodeName: ___, Dismissed: ____, Other: _____, ...rest } = place;
+  const { Birth: _, GoneAt: __, NodeName: ___, Dismissed: ____, Other: _____, ...own } = place;
+  const { Traits: _traits, Unmounted: _unmounted, ...rest } = own;
   return rest;
 }
