@@ -19,6 +19,7 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   cli: () => import("../tests/bench/cli.ts"),
   lab: () => import("../tests/bench/lab.ts"),
   idle: () => import("../tests/bench/idle.ts"),
+  memory: () => import("../tests/bench/memory.ts"),
   images: () => import("../tests/bench/images.ts"),
   "images-containerd": async () => {
     const { run } = await import("../tests/bench/images.ts");
@@ -59,7 +60,7 @@ if (!load) {
 }
 await setup("tests", "benchmarks");
 // Each benchmark gets the engine that docs/performance.md names for its figures.
-const suite = ["deploy", "failover", "up"].includes(Deno.args[0]!) ? "sid" : "bookworm";
+const suite = ["deploy", "failover", "memory", "up"].includes(Deno.args[0]!) ? "sid" : "bookworm";
 Deno.env.set("FLEET_LAB_ENGINE", (await testEngines([suite])).join(":"));
 await compile();
 await (await load()).run();

@@ -8,7 +8,7 @@ import { splitBundle } from "./split_bundle.ts";
  *   collection; with 16 MiB, far less.
  * - An initial old space of 64 MiB: otherwise, a large transfer triggers a full collection every
  *   few megabytes.
- * - `--expose-gc` lets `src/adapters/host/spare_memory.ts` release memory when the agent is idle.
+ * - `--expose-gc` lets `src/adapters/host/spare_memory.ts` bound the agent's memory.
  *
  * `--optimize-for-size` is left out on purpose, because it halves write throughput.
  */

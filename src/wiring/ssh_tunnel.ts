@@ -2,6 +2,7 @@ import type { SshLogin } from "../../cli/environment.ts";
 import { FleetError } from "../base/errors.ts";
 import { requireProgram } from "../base/installed.ts";
 import { onInterrupt } from "./platform.ts";
+import { outputOf } from "../adapters/host/child_output.ts";
 
 /**
  * Time limit for connecting. It is long, because the user may have to find and touch a hardware key
@@ -70,7 +71,7 @@ export async function runBySsh(
     stdout: "piped",
     stderr: "inherit",
   }).spawn();
-  const output = child.output();
+  const output = outputOf(child);
   const writer = child.stdin.getWriter();
   // A script may end before it has read all input; its exit code says why.
   await writer.write(input as Uint8Array<ArrayBuffer>).catch(() => {});

@@ -33,3 +33,9 @@ export function cpuSeconds(pid: number = Deno.pid, { withChildren = false } = {}
   const ticks = fields.slice(11, withChildren ? 15 : 13).map(Number);
   return ticks.reduce((sum, one) => sum + one) / TICKS_PER_SECOND;
 }
+
+/** One figure of a process's memory. `RssAnon` is `VmRSS` without mapped files. */
+export function memoryMib(pid: number, field: "VmRSS" | "RssAnon"): number {
+  const status = Deno.readTextFileSync(`/proc/${pid}/status`);
+  return Number(new RegExp(`${field}:\\s+(\\d+)`).exec(status)?.[1]) / 1024;
+}

@@ -1,7 +1,7 @@
 import { until } from "../../src/adapters/lab_hosts/process.ts";
 import { loadNetworkImage, NETWORK_IMAGE } from "../lab/support/network_image.ts";
 import { FleetLab } from "../lab/support/fleet_lab.ts";
-import { cpuSeconds, median, printTable } from "./figures.ts";
+import { cpuSeconds, median, memoryMib, printTable } from "./figures.ts";
 
 /**
  * How long to wait after the clusters are formed. By then, the agents have released the memory that
@@ -33,8 +33,8 @@ export async function run(): Promise<void> {
     for (let second = 0; second < SECONDS; second++) {
       await wait(1);
       for (const [i, [, pid]] of roles.entries()) {
-        readings[i]!.rss.push(mebibytes(pid, "VmRSS"));
-        readings[i]!.anonymous.push(mebibytes(pid, "RssAnon"));
+        readings[i]!.rss.push(memoryMib(pid, "VmRSS"));
+        readings[i]!.anonymous.push(memoryMib(pid, "RssAnon"));
       }
     }
     printTable([
@@ -90,8 +90,3 @@ async function withTasks(lab: FleetLab): Promise<Role[]> {
 }
 
 const wait = (seconds: number) => new Promise((resolve) => setTimeout(resolve, seconds * 1000));
-
-function mebibytes(pid: number, field: string): number {
-  const status = Deno.readTextFileSync(`/proc/${pid}/status`);
-  return Number(new RegExp(`${field}:\\s+(\\d+)`).exec(status)?.[1]) / 1024;
-}

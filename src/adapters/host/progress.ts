@@ -4,6 +4,7 @@
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { workSampler } from "./process_work.ts";
+import { outputOf } from "./child_output.ts";
 
 const SAMPLE_MS = 10_000;
 
@@ -74,6 +75,6 @@ export class MeasuredCommand {
   }
 
   output(): Promise<Deno.CommandOutput> {
-    return this.#start({ stdin: "null", stdout: "piped", stderr: "piped" }).output();
+    return outputOf(this.#start({ stdin: "null", stdout: "piped", stderr: "piped" }));
   }
 }

@@ -1,3 +1,5 @@
+import { outputOf } from "./child_output.ts";
+
 /**
  * Runs a program such as a credential helper. Returns its standard output, or undefined when it
  * failed. After `timeoutMs`, the program is killed and treated as failed. There is no timeout by
@@ -24,7 +26,7 @@ export async function runHelper(
       if (timeoutMs !== undefined) timer = setTimeout(() => resolve(undefined), timeoutMs);
     });
     // Stop waiting at the timeout: the program's children can keep its output pipe open.
-    const output = await Promise.race([child.output(), late]);
+    const output = await Promise.race([outputOf(child), late]);
     if (!output) child.kill("SIGKILL");
     return output?.success ? new TextDecoder().decode(output.stdout) : undefined;
   } catch {

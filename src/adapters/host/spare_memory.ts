@@ -1,44 +1,57 @@
 import type { Clock } from "../../base/clock.ts";
 
+const MIB = 1024 * 1024;
 export const LOOK_EVERY_MS = 30_000;
 /** An agent that uses more than this share of a core is busy, and a pause would delay requests. */
 const BUSY_SHARE = 0.05;
-/** A release blocks the process, so it waits until the memory has grown by this much. */
-const WORTH_BYTES = 16 * 1024 * 1024;
+/** A longer pause is slow: a leader that is blocked can lose the lead. */
+const QUICK_PAUSE_MS = 250;
+/** Less growth since the last collection is not worth any work. */
+const WORTH_BYTES = 10 * MIB;
+/** This much growth is collected even if the agent is busy, or if the last collection was slow. */
+const MAX_GROWTH_BYTES = 32 * MIB;
 /**
  * V8 collects a larger heap by itself, in small steps. A forced collection would block the process
  * for too long: 32 MiB of live objects take about 130 ms.
  */
-const MAX_HEAP_BYTES = 64 * 1024 * 1024;
-/** After a release that took longer, there is no other: a leader that is blocked loses the lead. */
-const MAX_PAUSE_MS = 250;
+const MAX_HEAP_BYTES = 64 * MIB;
 
 /** Measures and releases the process's memory; tests replace it. */
 export interface ProcessMemory {
   residentBytes(): number;
   /** The processor time that the process has used so far. */
   cpuMs(): number;
-  release(): void;
+  /** Collects all garbage, which blocks the process. */
+  collect(): void;
+  /** Returns the free pages of the C library to the system. */
+  trim(): void;
 }
 
 /**
- * Returns unused memory to the system whenever the agent is idle after its start or other work. V8
- * and the C library would keep that memory. Returns a function that stops this.
+ * Returns unused memory to the system, and so bounds the agent's growth. V8 and the C library would
+ * keep that memory. Returns a function that stops this.
  */
 export function releaseSpareMemory(clock: Clock, memory: ProcessMemory = ownMemory): () => void {
   let cpuMs = memory.cpuMs();
   let keptBytes = 0;
-  const look = (): void => {
+  let wasQuick = true;
+  const hasGrownBy = (bytes: number): boolean => memory.residentBytes() - keptBytes >= bytes;
+  const collect = (): void => {
     const [began, cpuBefore] = [clock.monotonic(), memory.cpuMs()];
-    const isIdle = cpuBefore - cpuMs < LOOK_EVERY_MS * BUSY_SHARE;
-    if (isIdle && memory.residentBytes() - keptBytes >= WORTH_BYTES) {
-      memory.release();
-      keptBytes = memory.residentBytes();
-    }
-    cpuMs = memory.cpuMs();
+    memory.collect();
     // Time in which other programs had the processor does not show that this machine is slow.
-    const pauseMs = Math.min(clock.monotonic() - began, cpuMs - cpuBefore);
-    if (pauseMs <= MAX_PAUSE_MS) cancel = clock.after(LOOK_EVERY_MS, look);
+    wasQuick = Math.min(clock.monotonic() - began, memory.cpuMs() - cpuBefore) <= QUICK_PAUSE_MS;
+    memory.trim();
+    keptBytes = memory.residentBytes();
+  };
+  const look = (): void => {
+    const isIdle = memory.cpuMs() - cpuMs < LOOK_EVERY_MS * BUSY_SHARE;
+    if (hasGrownBy(WORTH_BYTES)) memory.trim();
+    if (hasGrownBy(isIdle && wasQuick ? WORTH_BYTES : MAX_GROWTH_BYTES)) collect();
+    // V8 also collects by itself, and growth counts from the lowest level.
+    keptBytes = Math.min(keptBytes, memory.residentBytes());
+    cpuMs = memory.cpuMs();
+    cancel = clock.after(LOOK_EVERY_MS, look);
   };
   let cancel = clock.after(LOOK_EVERY_MS, look);
   return () => cancel();
@@ -53,11 +66,13 @@ const ownMemory: ProcessMemory = {
     const { user, system } = process.cpuUsage();
     return (user + system) / 1000;
   },
-  release() {
+  collect() {
     if (typeof gc === "function" && Deno.memoryUsage().heapUsed <= MAX_HEAP_BYTES) {
       // Only a `last-resort` collection also releases V8's own pool of free pages.
       gc({ type: "major", flavor: "last-resort" });
     }
+  },
+  trim() {
     try {
       const libc = Deno.dlopen("libc.so.6", {
         malloc_trim: { parameters: ["usize"], result: "i32" },

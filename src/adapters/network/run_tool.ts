@@ -1,5 +1,6 @@
 import { FleetError } from "../../base/errors.ts";
 import { MissingProgram } from "../../base/installed.ts";
+import { outputOf } from "../host/child_output.ts";
 
 /** A tool that runs longer than this is killed. */
 const TOOL_TIMEOUT_MS = 20_000;
@@ -36,7 +37,7 @@ export async function runTool(
     if (!(error instanceof Deno.errors.NotFound)) throw error;
     throw new MissingProgram(command);
   }
-  const output = child.output();
+  const output = outputOf(child);
   if (stdin !== undefined) {
     const writer = child.stdin.getWriter();
     await writer.write(new TextEncoder().encode(stdin)).catch(() => {});

@@ -5,6 +5,7 @@ import { bytePath, packed } from "./byte_paths.ts";
 import type { BytePath } from "./byte_paths.ts";
 import { removeInside } from "./inside_paths.ts";
 import { walk } from "./walk.ts";
+import { outputOf } from "../../../../adapters/host/child_output.ts";
 
 interface Cloned {
   readonly from: string;
@@ -55,7 +56,7 @@ async function clone(
   }).spawn();
   ReadableStream.from([packed(paths)]).pipeTo(child.stdin).catch(() => {});
   // The output ends only with cp, which outlives a killed xargs.
-  const { success } = await child.output();
+  const { success } = await outputOf(child);
   signal.throwIfAborted();
   return success;
 }

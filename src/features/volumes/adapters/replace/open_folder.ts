@@ -6,6 +6,7 @@ import { Buffer } from "node:buffer";
 import { FleetError } from "../../../../base/errors.ts";
 import { bytePath, textPath } from "../reading/byte_paths.ts";
 import { MeasuredCommand } from "../../../../adapters/host/progress.ts";
+import { outputOf } from "../../../../adapters/host/child_output.ts";
 
 /** O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC */
 const OPEN_FLAGS = (Deno.build.arch === "aarch64" ? 0o140000 : 0o600000) | 0o2000000;
@@ -136,7 +137,7 @@ export class OpenFolder {
     const fds = `/proc/${Deno.readLinkSync("/proc/self")}/fd`;
     const paths = cText(`${fds}/${this.#fd}/${name}\0${fds}/${to.#fd}/${newName}`);
     await ReadableStream.from([paths]).pipeTo(mv.stdin);
-    const { success, stderr } = await mv.output();
+    const { success, stderr } = await outputOf(mv);
     if (!success) throw this.#failure(name, Buffer.from(stderr).toString().split(": ").at(-1)!);
   }
 

@@ -9,6 +9,7 @@ import { firstLink, isDirectory } from "./places.ts";
 import { textPath } from "../reading/byte_paths.ts";
 import type { Source } from "./source.ts";
 import { MeasuredCommand } from "../../../../adapters/host/progress.ts";
+import { outputOf } from "../../../../adapters/host/child_output.ts";
 
 export function treeSource(trees: Pick<Source, "origins" | "isMovable" | "lacks">): Source {
   return {
@@ -43,7 +44,7 @@ async function write(paths: readonly string[], root: string, signal: AbortSignal
   }).spawn();
   const input = paths.map((path) => Buffer.from(`${path.slice(1)}\0`, "latin1"));
   ReadableStream.from(input).pipeTo(cp.stdin).catch(() => {});
-  const { success, stderr } = await cp.output();
+  const { success, stderr } = await outputOf(cp);
   signal.throwIfAborted();
   if (!success) throw new FleetError("unavailable", Buffer.from(stderr).toString().split("\n")[0]!);
   // `cp` gives the folders on the way no extended attributes.
