@@ -43,6 +43,9 @@ export const verb = defineVerb({
     for (const { Name, Problem } of Nodes) {
       if (Problem) warn(`The figures of ${Name} are missing: ${Problem}.`);
     }
+    if (!flags.nodes && usedBy(Services, "Memory").isUnmeasured) {
+      warn("A node does not count the memory of containers: fleet doctor names the cure.");
+    }
   },
 });
 

@@ -8,6 +8,8 @@ import type { Container } from "./containers.ts";
 import { isRunning } from "./containers.ts";
 import { openProject } from "./project.ts";
 import { watch } from "./watch.ts";
+import { memoryOf } from "../../src/model/container_stats.ts";
+import type { ContainerStats } from "../../src/model/container_stats.ts";
 
 const SHAPE = {
   headers: {
@@ -28,7 +30,7 @@ interface CpuSample {
 interface Sample {
   readonly cpu_stats?: CpuSample;
   readonly precpu_stats?: CpuSample;
-  readonly memory_stats?: { usage?: number; limit?: number; stats?: Record<string, number> };
+  readonly memory_stats?: ContainerStats["memory_stats"] & { readonly limit?: number };
   readonly networks?: Record<string, { rx_bytes: number; tx_bytes: number }>;
   readonly blkio_stats?: { io_service_bytes_recursive?: { op: string; value: number }[] | null };
   readonly pids_stats?: { readonly current?: number };
@@ -78,8 +80,7 @@ async function sampleOf(
 
 function figuresOf(sample: Sample) {
   const { cpu_stats: now = {}, precpu_stats: before = {} } = sample;
-  const { usage = 0, limit = 0, stats = {} } = sample.memory_stats ?? {};
-  const used = usage - (stats["total_inactive_file"] ?? stats["inactive_file"] ?? 0);
+  const [used, limit] = [memoryOf(sample), sample.memory_stats?.limit ?? 0];
   const percent = (part: number, whole: number) =>
     `${(whole > 0 ? 100 * part / whole : 0).toFixed(2)}%`;
   const sum = (values: readonly number[]) => bytesText(values.reduce((a, b) => a + b, 0));
@@ -95,8 +96,8 @@ function figuresOf(sample: Sample) {
         (now.online_cpus ?? 1),
       (now.system_cpu_usage ?? 0) - (before.system_cpu_usage ?? 0),
     ),
-    MemUsage: `${bytesText(used)} / ${bytesText(limit)}`,
-    MemPerc: percent(used, limit),
+    MemUsage: used === undefined ? "unknown" : `${bytesText(used)} / ${bytesText(limit)}`,
+    MemPerc: used === undefined ? "unknown" : percent(used, limit),
     NetIO: `${sum(links.map((one) => one.rx_bytes))} / ${sum(links.map((one) => one.tx_bytes))}`,
     BlockIO: `${blocks("read")} / ${blocks("write")}`,
     PIDs: String(sample.pids_stats?.current ?? 0),

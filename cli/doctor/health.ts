@@ -7,6 +7,7 @@ import { UNFIT_ENGINES } from "../../src/model/unfit_engines.ts";
 import { ownValue } from "../../src/base/own_value.ts";
 import { diskFindings } from "./disks.ts";
 import type { Finding } from "./findings.ts";
+import { memoryFindings } from "./memory.ts";
 import { ok, trouble, warning } from "./findings.ts";
 import { frozenEngine } from "./frozen.ts";
 import { renumberCommand } from "../../src/model/renumbering.ts";
@@ -38,6 +39,7 @@ export function examine(
     ...service(name, health),
     ...waiting(name, health),
     ...images(name, health),
+    ...memoryFindings(name, health),
     ...diskFindings(name, health, used),
     ...address(name, health),
     clock(name, health.TimeMs - askedMs),

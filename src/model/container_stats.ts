@@ -29,8 +29,17 @@ const numberOf = (value: unknown): number => Number.isFinite(value) ? value as n
 export const cpuNsOf = ({ cpu_stats }: ContainerStats): number =>
   numberOf(cpu_stats?.cpu_usage?.total_usage);
 
-/** Used memory in bytes. As in `docker stats`, it excludes the inactive file cache. */
-export function memoryOf({ memory_stats: memory }: ContainerStats): number {
+/**
+ * Used memory in bytes. As in `docker stats`, it excludes the inactive file cache. Undefined if the
+ * kernel has no memory cgroup. A container that has ended has no figures at all, and uses none.
+ */
+export function memoryOf(stats: ContainerStats): number | undefined {
+  const memory = stats.memory_stats;
+  if (numberOf(memory?.usage) === 0 && cpuNsOf(stats) > 0) return undefined;
   const cached = memory?.stats?.inactive_file ?? memory?.stats?.total_inactive_file;
   return Math.max(0, numberOf(memory?.usage) - numberOf(cached));
 }
+
+/** A sum of memory is unknown if one of its parts is. */
+export const addMemory = (a: number | undefined, b: number | undefined): number | undefined =>
+  a === undefined || b === undefined ? undefined : a + b;

@@ -36,6 +36,8 @@ export interface Health extends DiskReport {
     readonly Unfit?: string;
     /** The fault of an engine that takes requests without answering them; absent before 0.4.0. */
     readonly Frozen?: Freeze;
+    /** Whether the kernel lacks the memory cgroup; absent before 0.4.0. */
+    readonly NoMemoryCgroup?: boolean;
   };
   /** Why the node cannot have overlay networks; empty when it can. */
   readonly Overlay: string;

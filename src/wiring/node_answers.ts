@@ -244,6 +244,7 @@ async function engineHealth(engine: Engine, signal: AbortSignal) {
         Driver?: string;
         CgroupDriver?: string;
         CgroupVersion?: string;
+        MemoryLimit?: boolean;
         Swarm?: { LocalNodeState?: string };
       }
     >(engine, "/info", signal);
@@ -258,6 +259,7 @@ async function engineHealth(engine: Engine, signal: AbortSignal) {
       }`,
       Problem: swarm === "inactive" ? "" : `the engine's own swarm mode is ${swarm}`,
       Unfit: unfitEngine(info),
+      NoMemoryCgroup: info.MemoryLimit === false,
       Disk: diskOr(info.DockerRootDir),
       ImageDisk: images === info.DockerRootDir ? undefined : diskOr(images),
     };

@@ -42,7 +42,7 @@ interface Usage {
   readonly tasks: number;
   readonly asked: number;
   readonly cpus: number;
-  readonly memory: number;
+  readonly memory?: number;
 }
 const USAGE_PERIOD_MS = 5_000;
 
@@ -114,11 +114,15 @@ export function Node({ id, asked }: { id: string; asked: string }) {
                   of={node.cpus}
                   label={`${cpus(usage.value.cpus)} of ${cpus(node.cpus)}`}
                 />
-                <Bar
-                  value={usage.value.memory}
-                  of={node.memory}
-                  label={`${bytes(usage.value.memory)} of ${bytes(node.memory)}`}
-                />
+                {usage.value.memory === undefined
+                  ? <p class="soft">Memory: unknown. For the cure, run fleet doctor.</p>
+                  : (
+                    <Bar
+                      value={usage.value.memory}
+                      of={node.memory}
+                      label={`${bytes(usage.value.memory)} of ${bytes(node.memory)}`}
+                    />
+                  )}
                 {usage.value.asked < usage.value.tasks && (
                   <p class="soft">
                     {usage.value.asked} of its {usage.value.tasks} tasks were measured.

@@ -29,7 +29,7 @@ export function DayCharts({ of, id }: { of: "node" | "service"; id: string }) {
       <h2>The last day</h2>
       <WhenLoaded of={day} rows={3}>
         {(figures) =>
-          figures.Memory.some((n) => n >= 0)
+          figures.Cpu.some((n) => n >= 0)
             ? (
               <div class="day">
                 {charts.map(([title, kinds, format]) => (
@@ -51,19 +51,26 @@ interface DayChartProps {
 }
 
 function DayChart({ title, kinds, format, figures }: DayChartProps) {
-  const now = kinds.map((kind) => figures[kind].findLast((n) => n >= 0) ?? 0);
-  const last = now.map(format).join(", ");
-  const first = figures.Step - figures.Memory.length + 1;
+  const now = kinds.map((kind) => figures[kind].findLast((n) => n >= 0));
+  if (now[0] === undefined) {
+    return (
+      <div>
+        <h3>{title}: unknown</h3>
+      </div>
+    );
+  }
+  const last = now.map((n = 0) => format(n)).join(", ");
+  const first = figures.Step - figures.Cpu.length + 1;
   // The axis begins with the first figure, so that the first hour is not a sliver of a day.
-  const start = figures.Memory.findIndex((n) => n >= 0);
+  const start = figures.Cpu.findIndex((n) => n >= 0);
   return (
     <div>
       <h3>{title}: {last}</h3>
-      {figures.Memory.filter((n) => n >= 0).length < 2
+      {figures.Cpu.filter((n) => n >= 0).length < 2
         ? <p class="soft">A chart needs a second figure.</p>
         : (
           <Chart
-            times={figures.Memory.map((_, i) => (first + i) * DAY_STEP_MS / 1000).slice(start)}
+            times={figures.Cpu.map((_, i) => (first + i) * DAY_STEP_MS / 1000).slice(start)}
             lines={kinds.map((kind) => figures[kind].slice(start).map((n) => n < 0 ? null : n))}
             format={format}
             counting={format === cpus ? "parts" : "bytes"}

@@ -51,7 +51,7 @@ export const usageCells = (usage: Usage) =>
     <td
       key={name}
       class="number"
-      title={/[?+]$/.test(usage[name]) ? "A node has not sent its figures" : undefined}
+      title={/([?+]|unknown)$/.test(usage[name]) ? "A node has not sent this figure" : undefined}
     >
       {usage[name]}
     </td>

@@ -1,5 +1,5 @@
 import { gunzipSync, gzipSync } from "node:zlib";
-import { memoryOf } from "../../model/container_stats.ts";
+import { addMemory, memoryOf } from "../../model/container_stats.ts";
 import { DayFigures } from "../../model/day_figures.ts";
 import { DAY_KINDS, DAY_STEP_MS, DAY_STEPS } from "../../model/day_steps.ts";
 import type { DayKind } from "../../model/day_steps.ts";
@@ -24,6 +24,8 @@ const MAX_SERVICES = 200;
 const SAVE_STEPS = 12;
 const TIMEOUT_MS = 60_000;
 
+type Sample = Record<Exclude<DayKind, "Memory">, number> & { Memory: number | undefined };
+
 const SavedDay = obj({ Node: DayFigures, Services: map(DayFigures) });
 
 /** The last day's figures of one node or service, in a ring of fixed size. */
@@ -31,7 +33,7 @@ class Ring {
   readonly #values = new Float64Array(DAY_KINDS.length * DAY_STEPS).fill(-1);
   last = 0;
 
-  set(step: number, figures: Figures): void {
+  set(step: number, figures: Sample): void {
     // If samples were missed since the last call, their slots in the ring still hold yesterday's
     // figures. Clear those slots.
     for (let gap = Math.max(this.last + 1, step - DAY_STEPS + 1); gap < step; gap++) {
@@ -49,7 +51,7 @@ class Ring {
     return this;
   }
 
-  #write(step: number, figures: Figures | undefined): void {
+  #write(step: number, figures: Sample | undefined): void {
     DAY_KINDS.forEach((kind, i) => {
       this.#values[i * DAY_STEPS + step % DAY_STEPS] = Math.round(figures?.[kind] ?? -1);
     });
@@ -168,7 +170,7 @@ export class DayRecorder {
     const card = cardWith(this.#options.address());
     const machine = machineCounters(atMs, card);
     const containers = new Map<string, Counters>();
-    const sums = new Map<string, Record<DayKind, number>>();
+    const sums = new Map<string, Sample>();
     for (const { Id, Created, Labels } of await taskContainers(this.#engine, signal)) {
       const service = Labels?.[LABEL.serviceId] ?? "";
       const stats = await statsOf(this.#engine, Id, signal);
@@ -183,7 +185,7 @@ export class DayRecorder {
       const used = rates(from, now);
       const sum = sums.get(service) ?? { Cpu: 0, Memory: 0, Received: 0, Sent: 0, Disk: 0 };
       sums.set(service, sum);
-      sum.Memory += memoryOf(stats);
+      sum.Memory = addMemory(sum.Memory, memoryOf(stats));
       for (const kind of ["Cpu", "Received", "Sent", "Disk"] as const) sum[kind] += used[kind];
     }
     this.#before = { wallMs, machine, card, containers };

@@ -1,6 +1,6 @@
 import { sleep } from "../../base/clock.ts";
 import type { Clock } from "../../base/clock.ts";
-import { memoryOf } from "../../model/container_stats.ts";
+import { addMemory, memoryOf } from "../../model/container_stats.ts";
 import type { NodeUsage } from "../../model/node_usage.ts";
 import { engineGet } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
@@ -66,20 +66,22 @@ export class UsageMeter {
     if (ageOf(before) < LEAST_SPAN_MS) await sleep(clock, LEAST_SPAN_MS - ageOf(before));
     const { machine, containers, seen } = await this.#count(signal);
     this.#before = { machine, containers };
-    const services = new Map<string, { ID: string; Cpu: number; Memory: number }>();
+    const services = new Map<string, { ID: string; Cpu: number; Memory: number | undefined }>();
     for (const { Id, service: ID, memory, ageMs } of seen) {
       const now = containers.get(Id)!;
       const sum = services.get(ID) ?? { ID, Cpu: 0, Memory: 0 };
       services.set(ID, sum);
       sum.Cpu += Math.round(rates(before.containers.get(Id) ?? zero(now.atMs - ageMs), now).Cpu);
-      sum.Memory += memory;
+      sum.Memory = addMemory(sum.Memory, memory);
     }
     const Cpu = Math.round(rates(before.machine, machine).Cpu);
     return {
       Cpu,
       Memory: usedMemory(),
       ...await this.#disk(signal),
-      Services: [...services.values()],
+      Services: [...services.values()].map(({ Memory, ...rest }) =>
+        Memory === undefined ? { ...rest, Memory: 0, IsMemoryUnknown: true } : { ...rest, Memory }
+      ),
     };
   }
 
@@ -87,7 +89,7 @@ export class UsageMeter {
     const { engine, clock } = this.#options;
     const listed = await taskContainers(engine, signal);
     const containers = new Map<string, Counters>();
-    const seen: { Id: string; service: string; memory: number; ageMs: number }[] = [];
+    const seen: { Id: string; service: string; memory: number | undefined; ageMs: number }[] = [];
     for (let at = 0; at < listed.length; at += AT_ONCE) {
       await Promise.all(
         listed.slice(at, at + AT_ONCE).map(async ({ Id, Created, Labels }) => {

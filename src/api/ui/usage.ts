@@ -1,7 +1,7 @@
 import { textOf } from "../../base/http/answer.ts";
 import type { Backend } from "../backend.ts";
 import { answerOfNode } from "../node_answer.ts";
-import { memoryOf } from "../../model/container_stats.ts";
+import { addMemory, memoryOf } from "../../model/container_stats.ts";
 import type { ContainerStats } from "../../model/container_stats.ts";
 
 /** The resource usage of a node's tasks, measured by the node's engine over one second. */
@@ -12,7 +12,8 @@ export interface Usage {
   readonly asked: number;
   /** In billionths of a CPU. */
   readonly cpus: number;
-  readonly memory: number;
+  /** Absent if the kernel has no memory cgroup. */
+  readonly memory?: number | undefined;
 }
 
 /**
@@ -37,12 +38,13 @@ export async function usageOf(
   const found = await Promise.allSettled(
     ids.slice(0, MAX_ASKED).map((id) => measure(backend, id, within)),
   );
-  let [asked, cpus, memory] = [0, 0, 0];
+  let [asked, cpus] = [0, 0];
+  let memory: number | undefined = 0;
   for (const result of found) {
     if (result.status === "rejected") continue;
     asked++;
     cpus += result.value.cpus;
-    memory += result.value.memory;
+    memory = addMemory(memory, result.value.memory);
   }
   return { tasks: ids.length, asked, cpus, memory };
 }

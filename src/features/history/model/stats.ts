@@ -21,7 +21,11 @@ export interface ServiceStats {
   readonly Name: string;
   readonly App: string;
   /** The sum of its containers on each node. */
-  readonly Nodes: readonly (Used & { readonly Node: string })[];
+  readonly Nodes: readonly (Used & {
+    readonly Node: string;
+    /** The node has no memory cgroup, so `Memory` says nothing. */
+    readonly IsMemoryUnknown?: boolean | undefined;
+  })[];
   /** The nodes that have tasks of it, and that have not answered. */
   readonly Missing: readonly string[];
 }
@@ -35,6 +39,8 @@ export interface Stats {
 export interface Amount {
   readonly value: number | undefined;
   readonly isPartial: boolean;
+  /** Whether a node has answered that it cannot measure this. */
+  readonly isUnmeasured?: boolean;
 }
 
 function amount(known: readonly number[], isPartial: boolean): Amount {
@@ -42,14 +48,20 @@ function amount(known: readonly number[], isPartial: boolean): Amount {
   return { value, isPartial };
 }
 
-export const amountText = ({ value, isPartial }: Amount, format: (n: number) => string): string =>
-  value === undefined ? "?" : `${format(value)}${isPartial ? "+" : ""}`;
+export function amountText(amount: Amount, format: (n: number) => string): string {
+  if (amount.value === undefined) return amount.isUnmeasured ? "unknown" : "?";
+  return `${format(amount.value)}${amount.isPartial ? "+" : ""}`;
+}
 
-export const usedBy = (services: readonly ServiceStats[], what: keyof Used): Amount =>
-  amount(
-    services.flatMap(({ Nodes }) => Nodes.map((used) => used[what])),
-    services.some(({ Missing }) => Missing.length > 0),
+export function usedBy(services: readonly ServiceStats[], what: keyof Used): Amount {
+  const parts = services.flatMap(({ Nodes }) => Nodes);
+  const known = parts.flatMap((used) =>
+    what === "Memory" && used.IsMemoryUnknown ? [] : used[what]
   );
+  const isUnmeasured = known.length < parts.length;
+  const isMissing = services.some(({ Missing }) => Missing.length > 0);
+  return { ...amount(known, isUnmeasured || isMissing), isUnmeasured };
+}
 
 /** The volumes and folders that these services need, also while they are stopped. */
 export function dataOf(all: readonly ListedVolume[], services: readonly { Name: string }[]) {

@@ -48,7 +48,7 @@ export const statsRoute: Route = route("GET /fleet/stats", "Measure what service
         ID,
         Name: Spec.Name ?? "",
         App: appOf(Spec),
-        Nodes: (used.get(ID) ?? []).map(({ Node, Cpu, Memory }) => ({ Node, Cpu, Memory })),
+        Nodes: (used.get(ID) ?? []).map(({ ID: _, Node, ...figures }) => ({ Node, ...figures })),
         Missing: silent.filter((node) => nodes.has(node.ID)).map(({ Name }) => Name),
       })).sort((a, b) => compareText(a.Name, b.Name)),
     };

@@ -14,7 +14,8 @@ const REFRESH_MS = 60_000;
 /** One task's usage: CPU in units of 10⁻⁹ CPUs, memory in bytes, and requests per second. */
 export interface TaskUse {
   readonly cpus: number;
-  readonly memory: number;
+  /** Undefined if the node has no memory cgroup. */
+  readonly memory: number | undefined;
   readonly requests: number;
 }
 
@@ -69,12 +70,10 @@ export function decideScale(
   if (load.uses.length === 0) {
     return decide(say("blind", load.problem ?? "none of its tasks has run long enough to measure"));
   }
-  const { unrequested } = load;
-  const known = scaling.targets.filter(({ resource }) =>
-    resource !== "requests" || unrequested === undefined
-  );
-  if (known.length === 0) return decide(say("blind", unrequested!));
-  const { replicas: wanted, why } = wantedReplicas(known, load, now);
+  const known = scaling.targets.filter((target) => whyUnknown(target, load) === undefined);
+  const unmeasured = scaling.targets.flatMap((target) => whyUnknown(target, load) ?? []);
+  if (known.length === 0) return decide(say("blind", unmeasured.join("; ")));
+  const { replicas: wanted, why } = wantedReplicas(known, load, unmeasured, now);
   const allowed = Math.min(scaling.max, Math.max(scaling.min, wanted));
   const wish = { atMs: nowMs, replicas: allowed };
   if (allowed === now) {
@@ -122,14 +121,15 @@ export function decideScale(
  */
 function wantedReplicas(
   targets: readonly Target[],
-  { uses, unrequested, waiting = 0 }: Load,
+  { uses, waiting = 0 }: Load,
+  unmeasured: readonly string[],
   now: number,
 ): { replicas: number; why: string } {
   // Tasks without a measurement count as idle when scaling up, and as running at the target load
   // when scaling down.
   const unknown = Math.max(0, now - uses.length - waiting);
   const wishes = targets.map(({ resource, target, perTask }) => {
-    const sum = uses.reduce((total, use) => total + use[FIELDS[resource]], 0);
+    const sum = uses.reduce((total, use) => total + (use[FIELDS[resource]] ?? 0), 0);
     const needed = sum / perTask;
     const share = Math.round(sum / uses.length / perTask * target);
     const verb = resource === "requests" ? "are" : "is";
@@ -143,9 +143,16 @@ function wantedReplicas(
   const { replicas, why } = wishes.reduce((most, wish) =>
     wish.replicas > most.replicas ? wish : most
   );
-  if (unrequested === undefined) return { replicas, why };
-  // The service also scales on its request rate, which is unknown, so do not scale down.
-  return { replicas: Math.max(now, replicas), why: `${why}; ${unrequested}` };
+  if (unmeasured.length === 0) return { replicas, why };
+  // The service also scales on a figure that is unknown, so do not scale down.
+  return { replicas: Math.max(now, replicas), why: [why, ...unmeasured].join("; ") };
+}
+
+function whyUnknown({ resource }: Target, { uses, unrequested }: Load): string | undefined {
+  if (resource === "requests") return unrequested;
+  return resource === "memory" && uses.some(({ memory }) => memory === undefined)
+    ? "the memory of its tasks is unknown: fleet doctor names the cure"
+    : undefined;
 }
 
 function scaled(service: Service, replicas: number, why: string, nowMs: number): Service {

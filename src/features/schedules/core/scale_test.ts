@@ -152,3 +152,14 @@ Deno.test("replicas that wait for a node of their own are not added to, and go w
   const wishes = [{ atMs: NOW - 3 * MINUTE, replicas: 2 }];
   assert.deepEqual(decide(service(4), [0.01], { waiting: 3, wishes }).slice(0, 2), [2, "scaled"]);
 });
+
+Deno.test("unknown memory is no reason for fewer replicas", () => {
+  const plain = service(8, {}, { "fleet.target.memory": "60%" });
+  const TaskTemplate = { ...plain.Spec.TaskTemplate, Resources: { Limits: { MemoryBytes: 1e9 } } };
+  const [at, state, why] = decide({ ...plain, Spec: { ...plain.Spec, TaskTemplate } }, [], {
+    uses: Array(8).fill({ cpus: 0, memory: undefined, requests: 0 }),
+    wishes: [{ atMs: NOW - 10 * MINUTE, replicas: 2 }],
+  });
+  assert.deepEqual([at, state], [8, "steady"]);
+  assert.match(why ?? "", /the memory of its tasks is unknown/);
+});

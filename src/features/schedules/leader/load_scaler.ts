@@ -41,7 +41,7 @@ interface Counters {
   readonly atMs: number;
   /** CPU time since the container's start, in nanoseconds. */
   readonly cpuNs: number;
-  readonly memory: number;
+  readonly memory: number | undefined;
 }
 
 /**
