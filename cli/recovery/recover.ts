@@ -95,9 +95,14 @@ function elsewhere(state: string, error: string | undefined, managers: readonly 
   if (state === "error") {
     return [
       `This node's manager or worker is not running: ${error ?? "unknown"}`,
-      "If you can, fix the cause (disk space, a file's mode, a file from a backup) and restart the agent.",
-      'While another manager runs: "fleet leave --force" here, and join again.',
-      'If it was the only one: "fleet leave --force" here, then "fleet restore FILE" from a backup.',
+      "Take the first way that is open to you. None of them deletes volumes or folders of apps.",
+      "1. Fix the cause (disk space, a file's mode, what the error says), and restart the agent.",
+      "Before any other way, copy the agent's data directory: leaving erases the cluster's state here.",
+      '2. While another manager runs: "fleet leave --force" here, and join again.',
+      '3. If it was the only one, with a backup: "fleet leave --force", then "fleet restore FILE".',
+      "   The changes after the backup are lost.",
+      '4. Without a backup: "fleet leave --force", "fleet init", then "fleet up" for each project.',
+      "   Accounts, histories and all else that is in no project's files are lost.",
     ];
   }
   return [

@@ -41,6 +41,11 @@ const RELEASE_TESTS: readonly string[] = [
   "home/parts",
   // CI has the rule in data_guard_test.ts, in the simulator and in volumes/volumes.
   "home/data_check",
+  // CI has the reserve, the spare files and unknown memory in unit tests, and a full disk and a
+  // damaged log in services/bad_input.
+  "home/damaged_files",
+  "home/full_disk",
+  "home/no_memory_cgroup",
   // CI has power cuts in managers/power_cut, and install.sh in packages/install and machine_add.
   "installed/walk",
   // CI has NAT and a new address in networks/wireguard, and the agent's probes in virtual time.

@@ -37,6 +37,8 @@ export interface ErrorFacts {
   readonly suspect?: Suspect | undefined;
   /** This manager's disk has no space for the log. */
   readonly isLogFull?: boolean;
+  /** A database is damaged, and not merely of a newer format. */
+  readonly isDamaged?: boolean;
   /** The last pass of a copy took longer than containers may stay frozen. */
   readonly isFrozenTooLong?: boolean;
   /** A check could not read its snapshot. */

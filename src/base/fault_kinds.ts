@@ -126,6 +126,11 @@ export const FAULT_KINDS = {
     sentence: "a file of an image was damaged on its disk",
     wayOut: "check the disk: dmesg",
   },
+  "file-rebuilt": {
+    ...EVENT,
+    sentence: "a file of its agent was damaged, and has been rebuilt",
+    wayOut: "check the disk: dmesg",
+  },
   "swap-unfinished": {
     ...LASTING,
     sentence: "an interrupted move or restore cannot put its data in place",

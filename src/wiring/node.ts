@@ -5,9 +5,7 @@ import { issuerOf } from "../core/pki/roots.ts";
 import { probe, signExternally } from "../adapters/cfssl/external_ca.ts";
 import * as certificates from "../adapters/crypto/certificates.ts";
 import { checkEngine } from "../adapters/docker/executor.ts";
-import { stateFiles } from "../adapters/host/data_directory.ts";
 import { DataKeys } from "../adapters/host/data_keys.ts";
-import { SealableFiles } from "../adapters/host/sealable_files.ts";
 import { machineAnswers } from "../adapters/host/machine_answers.ts";
 import { realClock, realRandom } from "../adapters/host/real_clock.ts";
 import { connectAnonymously, rpcDialer } from "../adapters/rpc/client.ts";
@@ -22,6 +20,7 @@ import { DEFAULT_PORT } from "../roles/node/addresses.ts";
 import type { NodeNetwork, Trust } from "../roles/node/ports.ts";
 import { raftPath, workerPath } from "./node_parts.ts";
 import type { NodeParts } from "./node_parts.ts";
+import { nodeFiles } from "./node_files.ts";
 import { startAgent } from "./node_agent.ts";
 import { FEATURES } from "./features.ts";
 import { datagrams } from "../adapters/host/datagrams.ts";
@@ -34,7 +33,7 @@ const CONFIRM_LEAD_MS = 10_000;
 /** Connects this machine's node to its adapters. */
 export function createNode(parts: NodeParts, onFatal: (error: unknown) => void): FleetNode {
   const { options, build, engine, answers, features, logger, local } = parts;
-  const files = new SealableFiles(stateFiles(options.dataDir, options));
+  const files = nodeFiles(options, logger);
   const raft = new RaftEndpoint({ clock: realClock, random: realRandom, logger });
   const logPath = raftPath(options.dataDir);
   const databases = new DataKeys({

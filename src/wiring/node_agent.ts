@@ -37,7 +37,7 @@ export async function startAgent(
   databases: DataKeys,
 ): Promise<RunningAgent> {
   const path = workerPath(options.dataDir);
-  const store = WorkerTaskStore.open(path, databases.keys());
+  const store = await WorkerTaskStore.openOrRebuild(path, databases.keys(), logger);
   const folder = `${dirname(options.socket)}/fleet-tasks-${host.nodeId}`;
   const { ports } = features();
   const { proxy, folders } = ports.beginProxy?.(folder) ?? {};

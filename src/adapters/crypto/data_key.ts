@@ -2,6 +2,7 @@ import { Buffer } from "node:buffer";
 import { randomBytes } from "node:crypto";
 import { FleetError } from "../../base/errors.ts";
 import { KEY_BYTES, open, seal } from "./sealing.ts";
+import { AFTER_DAMAGE } from "../../base/after_damage.ts";
 
 /**
  * The data key encrypts a node's databases. It is stored as text: one of these prefixes, then the
@@ -32,7 +33,7 @@ export function parseDataKey(text: string, unlockKey?: Uint8Array): Uint8Array {
   if (match?.[1] !== SEALED) {
     throw new FleetError(
       "corrupt",
-      "the data key is damaged; restore the data directory from a backup, or run fleet leave --force and join again",
+      `the data key is damaged (data.key); ${AFTER_DAMAGE}`,
     );
   }
   if (!unlockKey) {

@@ -7,6 +7,7 @@ import { imageFolder } from "../docker/image_folder.ts";
 import type { EngineFolders } from "../docker/image_folder.ts";
 import { realClock } from "../host/real_clock.ts";
 import { disk } from "./machine.ts";
+import { ensureReserve } from "../host/disk_reserve.ts";
 
 const LOOK_MS = 60_000;
 /** A fault ends this far above its limit, so that a disk at the limit is reported once. */
@@ -30,13 +31,17 @@ export function judgeDisks(paths: readonly string[], faults: Faults): void {
   }
 }
 
-/** Watches the disks of the agent's and the engine's data. The returned function ends the watch. */
+/**
+ * Watches the disks of the agent's and the engine's data, and keeps the agent's reserve filled. The
+ * returned function ends the watch.
+ */
 export function watchDisks(engine: EngineApi, dataDir: string, faults?: Faults): () => void {
   if (!faults) return () => {};
   let engineDirs: readonly string[] | undefined;
   let cancel: () => void;
   const look = async () => {
     cancel = realClock.after(untilBeat(realClock, LOOK_MS), () => void look());
+    ensureReserve(dataDir);
     engineDirs ??= await engineJson<EngineFolders>(engine, "GET", "/info", {
       signal: AbortSignal.timeout(LOOK_MS / 2),
     }).then((info) => [info.DockerRootDir, imageFolder(info)], () => undefined);

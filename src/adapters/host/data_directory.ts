@@ -2,6 +2,8 @@ import { FleetError, messageOf } from "../../base/errors.ts";
 import { formatDataKey, newDataKey, parseDataKey } from "../crypto/data_key.ts";
 import { RecordKeys } from "../crypto/record_keys.ts";
 import { syncDirectory } from "./replace_file.ts";
+import { isNoSpace, withReserve } from "./disk_reserve.ts";
+import { AFTER_DAMAGE } from "../../base/after_damage.ts";
 
 /** Permission bits for the group and for others. */
 const OTHERS = 0o077;
@@ -113,12 +115,14 @@ export function stateFiles(
     write(name, text) {
       const path = `${folder}/${name}`;
       try {
-        writeDurably(`${path}.new`, text);
-        Deno.renameSync(`${path}.new`, path);
+        withReserve(folder, () => {
+          writeDurably(`${path}.new`, text);
+          Deno.renameSync(`${path}.new`, path);
+        });
         syncDirectory(folder);
       } catch (error) {
         const detail = messageOf(error);
-        throw /No space left|ENOSPC/i.test(detail)
+        throw isNoSpace(error)
           ? new FleetError(
             "unavailable",
             `no space left for ${path}: free some space; the file was not changed`,
@@ -178,7 +182,7 @@ export function dataKeys(
   if (!options.mayCreate) {
     throw new FleetError(
       "corrupt",
-      `${DATA_KEY} is missing in the data directory, and its databases cannot be read without it; restore it from a backup, or run fleet leave --force and join again`,
+      `${DATA_KEY} is missing in the data directory, and its databases cannot be read without it; ${AFTER_DAMAGE}`,
     );
   }
   const key = newDataKey();

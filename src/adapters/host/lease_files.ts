@@ -25,7 +25,9 @@ export class LeaseFiles {
 
   read(record: LeaseRecord): string | undefined {
     const text = this.#files.read(FILES[record]);
-    return text?.startsWith(this.#head) ? text.slice(this.#head.length) : undefined;
+    if (text?.startsWith(this.#head)) return text.slice(this.#head.length);
+    // A damaged file must not look like no lease, so its reader gets the text and fails on it.
+    return record === "renewal" || /^[\w-]+\n/.test(text ?? "") ? undefined : text;
   }
 
   write(record: LeaseRecord, text: string | undefined): void {

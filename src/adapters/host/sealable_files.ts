@@ -1,13 +1,14 @@
 import { FleetError } from "../../base/errors.ts";
 import { open, seal } from "../crypto/sealing.ts";
 import type { StateFiles } from "./data_directory.ts";
+import { AFTER_DAMAGE } from "../../base/after_damage.ts";
 
 /**
  * The files with the node's keys. When an unlock key is set, they are encrypted together in one
  * file, so that a single rename changes the unlock key for all of them.
  */
 const SEALABLE = ["data.key", "node.key"] as const;
-const SEALED_FILE = "keys.sealed";
+export const SEALED_FILE = "keys.sealed";
 const FORMAT = "fleet-sealed-keys-1";
 const CONTEXT = "the sealed keys";
 
@@ -34,10 +35,7 @@ export class SealableFiles implements StateFiles {
 
   /** @throws FleetError invalid for a wrong key or damaged contents, corrupt for another format */
   unlock(unlockKey: Uint8Array): void {
-    const [format, body] = (this.#files.read(SEALED_FILE) ?? "").trim().split(" ");
-    if (format !== FORMAT || body === undefined) {
-      throw new FleetError("corrupt", `${SEALED_FILE} is damaged; restore it from a backup`);
-    }
+    const body = sealedBody(this.#files.read(SEALED_FILE) ?? "");
     let text: string;
     try {
       const bytes = open(unlockKey, Uint8Array.fromBase64(body), CONTEXT);
@@ -113,6 +111,13 @@ export class SealableFiles implements StateFiles {
     const bytes = new TextEncoder().encode(JSON.stringify(keys));
     this.#files.write(SEALED_FILE, `${FORMAT} ${seal(unlockKey, bytes, CONTEXT).toBase64()}\n`);
   }
+}
+
+/** @throws FleetError corrupt */
+export function sealedBody(text: string): string {
+  const [format, body] = text.trim().split(" ");
+  if (format === FORMAT && body !== undefined) return body;
+  throw new FleetError("corrupt", `${SEALED_FILE} is damaged; ${AFTER_DAMAGE}`);
 }
 
 function isSealable(name: string): boolean {

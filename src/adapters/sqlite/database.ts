@@ -8,9 +8,13 @@ import { syncDirectory } from "../host/replace_file.ts";
 import { nodeSqliteDialect } from "./dialect.ts";
 import type { FileFormat } from "./schema.ts";
 import { damaged, guarded, untrusted } from "./sqlite_error.ts";
+import { isNoSpace, withReserve } from "../host/disk_reserve.ts";
+import { damagedPath } from "../host/damaged_file.ts";
 
 /** Suffixes of the files that can belong to a SQLite database. */
 const SUFFIXES = ["", "-wal", "-shm", "-journal"] as const;
+/** On a full disk, a write-ahead log of this size is emptied and used again, and grows no more. */
+const REUSED_WAL_BYTES = 1024 * 1024;
 
 /**
  * An open SQLite file that only this process uses. Kysely builds and types the queries; frequent
@@ -67,7 +71,7 @@ export class Database<S> {
     if (size === undefined) throw untrusted(path, "is missing");
     // SQLite would treat an empty file as a new database.
     if (size === 0) throw untrusted(path, "is empty");
-    return guarded(path, () => {
+    return guardedWrite(path, () => {
       const raw = new DatabaseSync(path);
       try {
         // Set exclusive mode before WAL mode, so that SQLite needs no shared-memory file. Creating
@@ -122,22 +126,32 @@ export class Database<S> {
 
   /**
    * Calls `run` in a transaction, which is on disk when this method returns. If `run` throws, the
-   * database stays unchanged.
+   * database stays unchanged. On a full disk, `run` is called again after room was made.
    * @throws FleetError as {@link guarded}
    */
   transaction<T>(run: () => T): T {
-    return guarded(this.#path, () => {
-      this.raw.exec("BEGIN IMMEDIATE");
+    return guardedWrite(this.#path, () => {
       try {
-        const result = run();
-        this.raw.exec("COMMIT");
-        return result;
+        return this.#commit(run);
       } catch (error) {
-        // On a full disk, SQLite may have rolled back already.
-        if (this.raw.isTransaction) this.raw.exec("ROLLBACK");
-        throw error;
+        if (!isNoSpace(error) || (sizeOf(`${this.#path}-wal`) ?? 0) < REUSED_WAL_BYTES) throw error;
+        this.raw.exec("PRAGMA wal_checkpoint(RESTART)");
+        return this.#commit(run);
       }
     });
+  }
+
+  #commit<T>(run: () => T): T {
+    this.raw.exec("BEGIN IMMEDIATE");
+    try {
+      const result = run();
+      this.raw.exec("COMMIT");
+      return result;
+    } catch (error) {
+      // On a full disk, SQLite may have rolled back already.
+      if (this.raw.isTransaction) this.raw.exec("ROLLBACK");
+      throw error;
+    }
   }
 
   /** @throws FleetError as {@link guarded} */
@@ -147,6 +161,18 @@ export class Database<S> {
 
   close(): void {
     this.raw.close();
+  }
+}
+
+const guardedWrite = <T>(path: string, write: () => T): T =>
+  guarded(path, () => withReserve(dirname(path), write));
+
+/** Renames a database with all its files, in place of an earlier damaged one. */
+export function setDatabaseAside(path: string): void {
+  removeDatabase(damagedPath(path));
+  for (const suffix of SUFFIXES) {
+    if (sizeOf(path + suffix) === undefined) continue;
+    Deno.renameSync(path + suffix, damagedPath(path) + suffix);
   }
 }
 

@@ -19,6 +19,7 @@ import { RAFT_FORMAT } from "./schema.ts";
 import type { RaftSchema } from "./schema.ts";
 import { damaged } from "./sqlite_error.ts";
 import { WriteMark } from "./write_mark.ts";
+import { AFTER_DAMAGE } from "../../base/after_damage.ts";
 
 /** Rows per read when old entries are read from disk. */
 const READ_ROWS = 64;
@@ -186,9 +187,9 @@ export class RaftLogStore implements RaftLogStorage {
     return new FleetError(
       "corrupt",
       `${this.#path} is older than what this node has confirmed (write ${writes} of ${confirmed}): its -wal file was lost or damaged, or an old copy was put in its place; ` +
-        `bring the newer files back, or run fleet leave --force and join again; only on the single manager of a cluster, and to accept that the last changes are lost, remove ${
+        `bring the newer files back; only on the single manager of a cluster, and to accept that the last changes are lost, remove ${
           WriteMark.pathOf(this.#path)
-        }`,
+        }; otherwise ${AFTER_DAMAGE}`,
     );
   }
 

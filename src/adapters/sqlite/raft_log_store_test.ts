@@ -52,7 +52,7 @@ Deno.test("a log is created only once, and opened only if it exists", () =>
     const path = `${folder}/raft.db`;
     assert.throws(() => RaftLogStore.open(path, KEY), {
       kind: "corrupt",
-      message: /raft\.db is missing; restore/,
+      message: /raft\.db is missing; fleet recover/,
     });
     const log = RaftLogStore.create(path, KEY);
     assert.equal(Deno.statSync(path).mode! & 0o777, 0o600);
@@ -247,7 +247,7 @@ Deno.test("changed, truncated and missing records are named", () =>
       raw.close();
       assert.throws(() => RaftLogStore.open(path, KEY), { kind: "corrupt", message }, sql);
     };
-    const wayOut = "; restore the data directory from a backup, or run fleet leave --force";
+    const wayOut = "; fleet recover lists the ways back";
     const flip = "CAST(substr(record, 1, length(record) - 1) || " +
       "CASE substr(record, -1) WHEN x'00' THEN x'01' ELSE x'00' END AS BLOB)";
     await damage(

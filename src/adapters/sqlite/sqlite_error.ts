@@ -1,11 +1,13 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
+import { isNoSpace } from "../host/disk_reserve.ts";
+import { AFTER_DAMAGE } from "../../base/after_damage.ts";
 
 /** The error for a file that cannot be trusted. Its message suggests ways to recover. */
 export function untrusted(path: string, what: string, cause?: unknown): FleetError {
   return new FleetError(
     "corrupt",
-    `${path} ${what}; restore the data directory from a backup, or run fleet leave --force and join again`,
-    { cause },
+    `${path} ${what}; ${AFTER_DAMAGE}`,
+    { cause, facts: { isDamaged: true } },
   );
 }
 
@@ -31,7 +33,7 @@ export function guarded<T>(path: string, run: () => T): T {
 
 function translated(path: string, cause: Error): FleetError {
   const text = messageOf(cause);
-  if (/disk is full|No space left|ENOSPC/i.test(text)) {
+  if (isNoSpace(cause)) {
     return new FleetError(
       "unavailable",
       `no space left for ${path}: free some space; nothing was lost, the change was not made`,

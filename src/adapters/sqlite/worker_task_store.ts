@@ -1,8 +1,11 @@
+import { factsOf } from "../../base/errors.ts";
+import type { Logger } from "../../base/log.ts";
 import type { Task, TaskStatus } from "../../model/task.ts";
 import { recordKeys } from "../crypto/record_keys.ts";
 import type { RecordKeys } from "../crypto/record_keys.ts";
+import { damagedPath, reportRebuilt } from "../host/damaged_file.ts";
 import { exists } from "../host/maybe_file.ts";
-import { Database, removeDatabase } from "./database.ts";
+import { Database, removeDatabase, setDatabaseAside } from "./database.ts";
 import { WORKER_FORMAT } from "./schema.ts";
 import type { WorkerSchema } from "./schema.ts";
 import { damaged } from "./sqlite_error.ts";
@@ -41,9 +44,34 @@ export class WorkerTaskStore {
     );
   }
 
+  /**
+   * Like {@link open}, but sets a damaged database aside and begins a new one. The managers assign
+   * the tasks again, and each task finds its container by name.
+   */
+  static async openOrRebuild(
+    path: string,
+    key: RecordKeys | Uint8Array,
+    logger: Logger,
+  ): Promise<WorkerTaskStore> {
+    let store: WorkerTaskStore | undefined;
+    try {
+      store = WorkerTaskStore.open(path, key);
+      await store.list();
+      return store;
+    } catch (error) {
+      store?.close();
+      if (!factsOf(error)?.isDamaged) throw error;
+    }
+    setDatabaseAside(path);
+    store = WorkerTaskStore.open(path, key);
+    reportRebuilt(path, logger);
+    return store;
+  }
+
   /** Removes the database and all its files. */
   static remove(path: string): void {
     removeDatabase(path);
+    removeDatabase(damagedPath(path));
   }
 
   private constructor(path: string, database: Database<WorkerSchema>, keys: RecordKeys) {

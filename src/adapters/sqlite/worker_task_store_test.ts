@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
+import { silentLogger } from "../../base/log.ts";
 import { MemoryTaskStore } from "../../roles/agent/task_store.ts";
 import type { TaskStore } from "../../roles/agent/task_store.ts";
 import type { Task, TaskStatus } from "../../model/task.ts";
@@ -57,4 +58,32 @@ Deno.test("a changed or moved record is named, and nothing on disk is readable",
     const again = WorkerTaskStore.open(path, KEY);
     await assert.rejects(again.list(), { kind: "corrupt", message: /record of task b is damaged/ });
     again.close();
+  }));
+
+Deno.test("a damaged store is set aside and begins anew, but one of a newer format stays", () =>
+  withFolder(async (folder) => {
+    const path = `${folder}/worker.db`;
+    const open = () => WorkerTaskStore.openOrRebuild(path, KEY, silentLogger);
+    const change = (sql: string) => {
+      const raw = new DatabaseSync(path);
+      raw.exec(sql);
+      raw.close();
+    };
+    (await open()).close();
+    for (
+      const damage of [
+        () => Deno.writeTextFileSync(path, "garbage".repeat(999)),
+        () => Deno.truncateSync(path, 5_000),
+        () => Deno.truncateSync(path, 0),
+        () => change("INSERT INTO worker_task VALUES ('a', zeroblob(99), NULL)"),
+      ]
+    ) {
+      damage();
+      const store = await open();
+      assert.deepEqual(await store.list(), []);
+      store.close();
+      Deno.removeSync(`${path}.damaged`);
+    }
+    change("PRAGMA user_version=99");
+    await assert.rejects(open(), /format 99/);
   }));

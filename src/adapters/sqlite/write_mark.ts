@@ -33,6 +33,8 @@ export class WriteMark {
       create: true,
       mode: 0o600,
     });
+    // Damage can leave a longer file, which no new count would overwrite completely.
+    if (file.statSync().size > DIGITS + 1) file.truncateSync(0);
     return new WriteMark(file);
   }
 

@@ -1,3 +1,4 @@
+import { AFTER_DAMAGE } from "../../base/after_damage.ts";
 import { FleetError } from "../../base/errors.ts";
 import type { Role } from "../../model/node.ts";
 import type { CredentialsSource, TlsCredentials } from "../../model/rpc.ts";
@@ -67,9 +68,11 @@ export const NO_ACCOUNTS = "node.no-accounts";
  * cut.
  */
 const NEXT_CERTIFICATE = "node.crt.next";
-const FILES = { caPem: "ca.crt", certPem: "node.crt", keyPem: "node.key" } as const;
-
-const WAY_OUT = "restore it, or run fleet leave --force and join again";
+export const CREDENTIAL_FILES = {
+  caPem: "ca.crt",
+  certPem: "node.crt",
+  keyPem: "node.key",
+} as const;
 
 /**
  * Loads the stored identity, and completes an interrupted change of the certificate. Returns
@@ -82,13 +85,16 @@ export function loadIdentity(
   trust: Pick<Trust, "belongTogether">,
 ): { identity: Identity; credentials: TlsCredentials } | undefined {
   const text = files.read(IDENTITY);
-  const found = Object.values(FILES).map((name) => ({ name, text: files.read(name) }));
+  const found = Object.values(CREDENTIAL_FILES).map((name) => ({ name, text: files.read(name) }));
   if ([text, ...found.map((file) => file.text)].every((file) => file === undefined)) {
     return undefined;
   }
   const missing = [{ name: IDENTITY, text }, ...found].find((file) => file.text === undefined);
   if (missing) {
-    throw new FleetError("corrupt", `${missing.name} is missing in the data directory; ${WAY_OUT}`);
+    throw new FleetError(
+      "corrupt",
+      `${missing.name} is missing in the data directory; ${AFTER_DAMAGE}`,
+    );
   }
   const identity = parseIdentity(text!);
   const [caPem, certPem, keyPem] = found.map((file) => file.text!) as [string, string, string];
@@ -104,7 +110,7 @@ export function loadIdentity(
   if (!belongTogether(trust, certPem, keyPem)) {
     throw new FleetError(
       "corrupt",
-      `${FILES.certPem} or ${FILES.keyPem} in the data directory is damaged: they do not belong together; ${WAY_OUT}`,
+      `${CREDENTIAL_FILES.certPem} or ${CREDENTIAL_FILES.keyPem} in the data directory is damaged: they do not belong together; ${AFTER_DAMAGE}`,
     );
   }
   return { identity, credentials: { caPem, certPem, keyPem } };
@@ -123,7 +129,8 @@ function belongTogether(
   }
 }
 
-function parseIdentity(text: string): Identity {
+/** @throws FleetError corrupt */
+export function parseIdentity(text: string): Identity {
   try {
     const identity = JSON.parse(text) as Partial<Identity>;
     const { nodeId, clusterId, role, listenAddr, advertiseAddr, managers } = identity;
@@ -135,7 +142,7 @@ function parseIdentity(text: string): Identity {
   } catch {
     // The error is thrown below.
   }
-  throw new FleetError("corrupt", `${IDENTITY} in the data directory is damaged; ${WAY_OUT}`);
+  throw new FleetError("corrupt", `${IDENTITY} in the data directory is damaged; ${AFTER_DAMAGE}`);
 }
 
 export function saveIdentity(files: StateFiles, identity: Identity): void {
@@ -147,20 +154,24 @@ export function saveIdentity(files: StateFiles, identity: Identity): void {
  * key always has a matching certificate, even if the process crashes midway.
  */
 export function saveCredentials(files: StateFiles, credentials: TlsCredentials): void {
-  if (files.read(FILES.caPem) !== credentials.caPem) files.write(FILES.caPem, credentials.caPem);
+  if (files.read(CREDENTIAL_FILES.caPem) !== credentials.caPem) {
+    files.write(CREDENTIAL_FILES.caPem, credentials.caPem);
+  }
   if (
-    files.read(FILES.keyPem) !== credentials.keyPem ||
-    files.read(FILES.certPem) !== credentials.certPem
+    files.read(CREDENTIAL_FILES.keyPem) !== credentials.keyPem ||
+    files.read(CREDENTIAL_FILES.certPem) !== credentials.certPem
   ) {
     files.write(NEXT_CERTIFICATE, credentials.certPem);
-    files.write(FILES.keyPem, credentials.keyPem);
-    files.write(FILES.certPem, credentials.certPem);
+    files.write(CREDENTIAL_FILES.keyPem, credentials.keyPem);
+    files.write(CREDENTIAL_FILES.certPem, credentials.certPem);
   }
   files.remove(NEXT_CERTIFICATE);
 }
 
 export function forgetIdentity(files: StateFiles): void {
-  for (const name of [IDENTITY, NEXT_CERTIFICATE, NO_ACCOUNTS, ...Object.values(FILES)]) {
+  for (
+    const name of [IDENTITY, NEXT_CERTIFICATE, NO_ACCOUNTS, ...Object.values(CREDENTIAL_FILES)]
+  ) {
     files.remove(name);
   }
 }

@@ -1,0 +1,111 @@
+/**
+ * Damages each file that a busy node has in its data directory. Only the files of the log may keep
+ * the node from starting, so a new file needs no entry here.
+ */
+import assert from "node:assert/strict";
+import { until } from "../../support/until.ts";
+import type { HomeHost } from "../support/home_server/home_host.ts";
+import { PROJECTS, withHomeServer } from "../support/home_server/home_server.ts";
+import { idleService } from "../support/home_server/images.ts";
+
+const DAMAGES: Readonly<Record<string, (path: string) => string>> = {
+  "garbage": (path) => `n=$(stat -c %s ${path}); yes garbage | head -c $((n + 9)) >${path}`,
+  "cut short": (path) => `truncate -s $(($(stat -c %s ${path}) / 2)) ${path}`,
+  "empty": (path) => `: >${path}`,
+};
+/** A rebuilt log could forget votes and confirmed changes. */
+const LOG = ["raft.db", "raft.db-wal"];
+const cwd = `${PROJECTS}/shop`;
+
+const filesOf = async (host: HomeHost): Promise<string[]> =>
+  (await host.sh("find . -type f -printf '%P\\n'", { cwd: host.labHost.layout.dataDir }))
+    .trim().split("\n").sort();
+
+const containersOf = (host: HomeHost): Promise<string> =>
+  host.sh("docker inspect -f '{{.Id}} {{.State.StartedAt}}' $(docker ps -q) | sort");
+
+Deno.test("a damaged file of the data directory costs no container", async (t) => {
+  await withHomeServer("home-damage", { hosts: 2 }, async (server) => {
+    const { lab, hosts } = server;
+    const [h1, h2] = [server.host("h1"), server.host("h2")];
+    const service = (host: HomeHost) => ({
+      ...idleService(`${host.name}:/data`, "./settings:/settings:ro"),
+      command: ["sh", "-c", "echo up; echo precious >>/data/rows; exec sleep 100000"],
+      deploy: { placement: { constraints: [`node.hostname==${host.name}`] } },
+    });
+    const stateOf = async ({ name }: HomeHost) =>
+      (await lab.get<{ Swarm: { LocalNodeState: string; Error: string } }>(name, "/info")).Swarm;
+    const started = async (host: HomeHost) => {
+      await host.labHost.startAgent();
+      const isSettled = async () => /^(active|error)$/.test((await stateOf(host)).LocalNodeState);
+      await until("the node has started or failed", isSettled);
+      return await stateOf(host);
+    };
+    /** A task that runs after the start shows that the node has applied its assignments. */
+    const works = async (host: HomeHost) => {
+      const create =
+        `fleet service create -q --name probe --constraint node.hostname==${host.name}`;
+      await h1.sh(`${create} -d --no-resolve-image --init busybox:latest sleep 100000`);
+      await lab.converged("probe", 1);
+      await h1.sh("fleet service rm probe");
+      await until("the probe is gone", async () => (await lab.containers("probe")).length === 0);
+    };
+    await server.form();
+    await h1.writeProject(cwd, {
+      services: { h1: service(h1), h2: service(h2) },
+      volumes: { h1: {}, h2: {} },
+    });
+    await h1.write(`${cwd}/settings`, "a setting");
+    await h1.sh("fleet up; fleet restart shop_h1 shop_h2", { cwd });
+    await h1.sh("docker tag busybox:latest own:1; fleet image push own:1");
+    await h1.sh("echo a-long-passphrase >pass; fleet backup --passphrase-file pass backup");
+    // An agent writes some files only when it stops.
+    for (const host of hosts) {
+      await host.labHost.stop("agent");
+      await started(host);
+    }
+    await works(h2);
+    const containers = await Promise.all(hosts.map(containersOf));
+
+    const onManager = await filesOf(h1);
+    const onWorker = (await filesOf(h2))
+      .filter((name) => !onManager.includes(name) || /^(worker\.db|node\.json)$/.test(name));
+    for (const [host, names] of [[h1, onManager], [h2, onWorker]] as const) {
+      const folder = host.labHost.layout.dataDir;
+      for (const name of names) {
+        await t.step(`${host.name}: ${name}`, async () => {
+          for (const [kind, damage] of Object.entries(DAMAGES)) {
+            // Only a killed agent leaves write-ahead logs.
+            await host.labHost.stop("agent", name.endsWith("-wal") ? "SIGKILL" : "SIGTERM");
+            await host.sh(`rm -rf ../log; mkdir ../log; cp -a raft.db* ../log || :`, {
+              cwd: folder,
+            });
+            await host.sh(`[ ! -e ${name} ] || { ${damage(name)}; }`, { cwd: folder });
+            const { LocalNodeState, Error } = await started(host);
+            if (LocalNodeState === "error") {
+              assert.ok(LOG.includes(name), `${kind}: ${Error}`);
+              assert.match(Error, /raft\.db .*fleet recover/);
+              assert.doesNotMatch(Error, /leave --force/);
+              await host.labHost.stop("agent");
+              await host.sh("rm -f raft.db*; cp -a ../log/. .; chmod 700 .", { cwd: folder });
+              await started(host);
+            }
+            await works(host);
+            assert.deepEqual(await Promise.all(hosts.map(containersOf)), containers, kind);
+          }
+          await h1.sh("fleet logs shop; fleet stats");
+        });
+      }
+    }
+
+    await t.step("without its log, the only manager comes back by the advice", async () => {
+      await h1.labHost.stop("agent");
+      await h1.sh(DAMAGES["garbage"]!(`${h1.labHost.layout.dataDir}/raft.db`));
+      await started(h1);
+      assert.match((await h1.try("fleet recover")).stdout, /3\. .*"fleet restore FILE"/);
+      await h1.sh("fleet leave --force; fleet restore --yes --passphrase-file pass backup");
+      await works(h1);
+      assert.equal(await containersOf(h1), containers[0]);
+    });
+  });
+});

@@ -1,0 +1,46 @@
+/** As on Raspberry Pi OS, the engine finds no memory cgroup. */
+import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { PROJECTS, withHomeServer } from "../support/home_server/home_server.ts";
+import { idleService } from "../support/home_server/images.ts";
+
+const LIMITED = {
+  short: { mem_limit: "64m", mem_reservation: "32m", memswap_limit: "128m", mem_swappiness: 10 },
+  long: { deploy: { resources: { limits: { memory: "64m" }, reservations: { memory: "32m" } } } },
+};
+const ROOT = "/sys/fs/cgroup";
+/** Changes only the host's own mounts. Version 2 has one tree, whose controllers a file lists. */
+const HIDE = existsSync(`${ROOT}/cgroup.controllers`)
+  ? `sed 's/memory//' ${ROOT}/cgroup.controllers >/run/controllers
+    mount --bind /run/controllers ${ROOT}/cgroup.controllers`
+  : `umount ${ROOT}/memory`;
+
+Deno.test("without the memory cgroup, apps with limits run, and their memory is unknown", async () => {
+  await withHomeServer("home-cgroup", {}, async (server) => {
+    const host = server.host("h1");
+    await host.labHost.stop("agent");
+    await host.labHost.stop("dockerd");
+    await host.sh(`mount --make-rprivate ${ROOT}; ${HIDE}`);
+    await host.labHost.startEngine();
+    await host.labHost.startAgent();
+    await server.form();
+    const cwd = `${PROJECTS}/small`;
+    await host.writeProject(cwd, {
+      services: Object.fromEntries(
+        Object.entries(LIMITED).map(([name, limits]) => [name, { ...idleService(), ...limits }]),
+      ),
+    });
+    await host.sh("docker compose -p peer up --wait; docker compose -p peer down", { cwd });
+    await host.sh("fleet up", { cwd });
+    assert.equal((await host.sh("docker ps -q")).trim().split("\n").length, 2);
+    assert.match(
+      (await host.try("fleet doctor")).stdout,
+      /memory cgroup is off[^]*cgroup_enable=memory/,
+    );
+    // Version 2 still counts the memory of a hidden controller.
+    if (existsSync(`${ROOT}/cgroup.controllers`)) return;
+    assert.match(await host.sh("fleet stats"), /^small +h1 +[\d.]+% +unknown /m);
+    assert.match(await host.sh("fleet stats --format json"), /"MemoryBytes":null/);
+    assert.match(await host.sh("fleet compose stats --no-stream", { cwd }), /unknown +unknown/);
+  });
+});
