@@ -17,6 +17,14 @@ const DAMAGES: Readonly<Record<string, (path: string) => string>> = {
 const LOG = ["raft.db", "raft.db-wal"];
 const cwd = `${PROJECTS}/shop`;
 
+/** Files are damaged together, except where one could hide the other or is its way back. */
+const roundOf = (name: string): string =>
+  LOG.includes(name) || name.endsWith("-wal")
+    ? name
+    : name.endsWith(".spare")
+    ? "spares"
+    : "others";
+
 const filesOf = async (host: HomeHost): Promise<string[]> =>
   (await host.sh("find . -type f -printf '%P\\n'", { cwd: host.labHost.layout.dataDir }))
     .trim().split("\n").sort();
@@ -67,33 +75,33 @@ Deno.test("a damaged file of the data directory costs no container", async (t) =
     await works(h2);
     const containers = await Promise.all(hosts.map(containersOf));
 
-    const onManager = await filesOf(h1);
-    const onWorker = (await filesOf(h2))
-      .filter((name) => !onManager.includes(name) || /^(worker\.db|node\.json)$/.test(name));
-    for (const [host, names] of [[h1, onManager], [h2, onWorker]] as const) {
-      const folder = host.labHost.layout.dataDir;
-      for (const name of names) {
-        await t.step(`${host.name}: ${name}`, async () => {
+    for (const host of hosts) {
+      const folder = { cwd: host.labHost.layout.dataDir };
+      for (const [round, names] of Map.groupBy(await filesOf(host), roundOf)) {
+        await t.step(`${host.name}: ${names.join(" ")}`, async () => {
           for (const [kind, damage] of Object.entries(DAMAGES)) {
             // Only a killed agent leaves write-ahead logs.
-            await host.labHost.stop("agent", name.endsWith("-wal") ? "SIGKILL" : "SIGTERM");
-            await host.sh(`rm -rf ../log; mkdir ../log; cp -a raft.db* ../log || :`, {
-              cwd: folder,
-            });
-            await host.sh(`[ ! -e ${name} ] || { ${damage(name)}; }`, { cwd: folder });
+            await host.labHost.stop("agent", round.endsWith("-wal") ? "SIGKILL" : "SIGTERM");
+            await host.sh("rm -rf ../log; mkdir ../log; cp -a raft.db* ../log || :", folder);
+            for (const name of names) {
+              await host.sh(`[ ! -e ${name} ] || { ${damage(name)}; }`, folder);
+            }
             const { LocalNodeState, Error } = await started(host);
             if (LocalNodeState === "error") {
-              assert.ok(LOG.includes(name), `${kind}: ${Error}`);
+              assert.ok(LOG.includes(round), `${kind}: ${Error}`);
               assert.match(Error, /raft\.db .*fleet recover/);
               assert.doesNotMatch(Error, /leave --force/);
               await host.labHost.stop("agent");
-              await host.sh("rm -f raft.db*; cp -a ../log/. .; chmod 700 .", { cwd: folder });
+              await host.sh("rm -f raft.db*; cp -a ../log/* .", folder);
               await started(host);
             }
             await works(host);
             assert.deepEqual(await Promise.all(hosts.map(containersOf)), containers, kind);
           }
           await h1.sh("fleet logs shop; fleet stats");
+          if (round !== "others") return;
+          const listed = async () => JSON.stringify(await lab.get("h1", "/fleet/problems"));
+          await until("a problem is listed", async () => (await listed()).includes("file-rebuilt"));
         });
       }
     }
