@@ -6,14 +6,14 @@ import { splitBundle } from "./split_bundle.ts";
  * V8's garbage collector settings:
  * - Semi-spaces of 16 MiB: with 4 MiB, a manager under load spends a sixth of its time on garbage
  *   collection; with 16 MiB, far less.
- * - An initial old space of 64 MiB: otherwise, a large transfer triggers a full collection every
- *   few megabytes.
+ * - An initial old space of 40 MiB: with less, a large transfer triggers a full collection every
+ *   few megabytes. With more, garbage piles up: an agent with 30 apps has 30 MiB of live objects.
  * - `--expose-gc` lets `src/adapters/host/spare_memory.ts` bound the agent's memory.
  *
  * `--optimize-for-size` is left out on purpose, because it halves write throughput.
  */
 export const V8_FLAGS =
-  "--v8-flags=--max-semi-space-size=16,--initial-old-space-size=64,--expose-gc";
+  "--v8-flags=--max-semi-space-size=16,--initial-old-space-size=40,--expose-gc";
 /** Deno flags for running the bundled program. With these flags, Deno downloads nothing. */
 export const RUN_FLAGS: readonly string[] = [
   "run",

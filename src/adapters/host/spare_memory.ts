@@ -8,7 +8,7 @@ const BUSY_SHARE = 0.05;
 const QUICK_PAUSE_MS = 250;
 /** Less growth since the last collection is not worth any work. */
 const WORTH_BYTES = 10 * MIB;
-/** This much growth is collected even if the agent is busy, or if the last collection was slow. */
+/** This much growth is collected even if the agent is busy, or if the machine is slow. */
 const MAX_GROWTH_BYTES = 32 * MIB;
 /**
  * V8 collects a larger heap by itself, in small steps. A forced collection would block the process
@@ -21,8 +21,8 @@ export interface ProcessMemory {
   residentBytes(): number;
   /** The processor time that the process has used so far. */
   cpuMs(): number;
-  /** Collects all garbage, which blocks the process. */
-  collect(): void;
+  /** Blocks the process. A thorough collection also compacts, and takes four times as long. */
+  collect(isThorough: boolean): void;
   /** Returns the free pages of the C library to the system. */
   trim(): void;
 }
@@ -34,20 +34,23 @@ export interface ProcessMemory {
 export function releaseSpareMemory(clock: Clock, memory: ProcessMemory = ownMemory): () => void {
   let cpuMs = memory.cpuMs();
   let keptBytes = 0;
-  let wasQuick = true;
+  let isSlow = false;
+  let wasThorough = false;
   const hasGrownBy = (bytes: number): boolean => memory.residentBytes() - keptBytes >= bytes;
-  const collect = (): void => {
+  const collect = (isThorough: boolean): void => {
     const [began, cpuBefore] = [clock.monotonic(), memory.cpuMs()];
-    memory.collect();
+    memory.collect(isThorough);
     // Time in which other programs had the processor does not show that this machine is slow.
-    wasQuick = Math.min(clock.monotonic() - began, memory.cpuMs() - cpuBefore) <= QUICK_PAUSE_MS;
+    isSlow ||= Math.min(clock.monotonic() - began, memory.cpuMs() - cpuBefore) > QUICK_PAUSE_MS;
+    wasThorough = isThorough;
     memory.trim();
     keptBytes = memory.residentBytes();
   };
   const look = (): void => {
-    const isIdle = memory.cpuMs() - cpuMs < LOOK_EVERY_MS * BUSY_SHARE;
+    const mayPause = !isSlow && memory.cpuMs() - cpuMs < LOOK_EVERY_MS * BUSY_SHARE;
     if (hasGrownBy(WORTH_BYTES)) memory.trim();
-    if (hasGrownBy(isIdle && wasQuick ? WORTH_BYTES : MAX_GROWTH_BYTES)) collect();
+    if (mayPause && (!wasThorough || hasGrownBy(WORTH_BYTES))) collect(true);
+    else if (hasGrownBy(MAX_GROWTH_BYTES)) collect(false);
     // V8 also collects by itself, and growth counts from the lowest level.
     keptBytes = Math.min(keptBytes, memory.residentBytes());
     cpuMs = memory.cpuMs();
@@ -58,7 +61,7 @@ export function releaseSpareMemory(clock: Clock, memory: ProcessMemory = ownMemo
 }
 
 /** V8 defines this function only with its flag `--expose-gc`. */
-declare const gc: ((options: { type: "major"; flavor: "last-resort" }) => void) | undefined;
+declare const gc: ((options?: { type: "major"; flavor: "last-resort" }) => void) | undefined;
 
 const ownMemory: ProcessMemory = {
   residentBytes: () => Deno.memoryUsage().rss,
@@ -66,11 +69,11 @@ const ownMemory: ProcessMemory = {
     const { user, system } = process.cpuUsage();
     return (user + system) / 1000;
   },
-  collect() {
-    if (typeof gc === "function" && Deno.memoryUsage().heapUsed <= MAX_HEAP_BYTES) {
-      // Only a `last-resort` collection also releases V8's own pool of free pages.
-      gc({ type: "major", flavor: "last-resort" });
-    }
+  collect(isThorough) {
+    if (typeof gc !== "function" || Deno.memoryUsage().heapUsed > MAX_HEAP_BYTES) return;
+    // Only a `last-resort` collection also releases V8's own pool of free pages.
+    if (isThorough) gc({ type: "major", flavor: "last-resort" });
+    else gc();
   },
   trim() {
     try {

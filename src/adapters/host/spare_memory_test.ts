@@ -6,6 +6,7 @@ import { LOOK_EVERY_MS, releaseSpareMemory } from "./spare_memory.ts";
 function world(pause = { ms: 0, cpuMs: 0 }) {
   const clock = new ManualClock();
   let [garbage, free, cpuMs, pausedMs] = [50, 0, 0, 0];
+  const collections: string[] = [];
   const stop = releaseSpareMemory({
     now: () => clock.now(),
     monotonic: () => clock.monotonic() + pausedMs,
@@ -13,7 +14,8 @@ function world(pause = { ms: 0, cpuMs: 0 }) {
   }, {
     residentBytes: () => (100 + garbage + free) * 1024 * 1024,
     cpuMs: () => cpuMs,
-    collect() {
+    collect(isThorough) {
+      collections.push(isThorough ? "thorough" : "short");
       [garbage, free] = [0, free + garbage];
       cpuMs += pause.cpuMs;
       pausedMs += pause.ms;
@@ -28,7 +30,7 @@ function world(pause = { ms: 0, cpuMs: 0 }) {
     await clock.advance(LOOK_EVERY_MS);
     return 100 + garbage + free;
   };
-  return { after, stop };
+  return { after, stop, collections };
 }
 
 Deno.test("an idle agent releases memory after a little growth", async () => {
@@ -39,10 +41,13 @@ Deno.test("an idle agent releases memory after a little growth", async () => {
 });
 
 Deno.test("a busy agent returns free pages at once, and collects only at its bound", async () => {
-  const { after } = world();
+  const { after, collections } = world();
   assert.equal(await after(0, 0.5), 100);
   assert.equal(await after(20, 0.5, 40), 120);
   assert.equal(await after(20, 0.5), 100);
+  await after(0);
+  await after(0);
+  assert.deepEqual(collections, ["short", "short", "thorough"]);
 });
 
 Deno.test("slow collections are rarer, unless other programs caused the delay", async () => {
