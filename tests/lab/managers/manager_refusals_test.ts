@@ -120,7 +120,7 @@ Deno.test("a manager whose data cannot be trusted is refused, with the reason an
       await spoiled(() => {
         using database = new DatabaseSync(path) as DatabaseSync & Disposable;
         database.exec("UPDATE raft_entry SET record = zeroblob(length(record)) WHERE idx = 5");
-      }, /raft log entry 5 of term \d+.*restore the data directory.*fleet leave --force/);
+      }, /raft log entry 5 of term \d+.*fleet recover lists the ways back/);
     });
 
     await t.step("a torn write-ahead log", async () => {
