@@ -36,6 +36,8 @@ interface Sample {
   readonly pids_stats?: { readonly current?: number };
 }
 
+const ENDED: Sample = { cpu_stats: {} };
+
 export const verb = defineVerb({
   define: (command) =>
     command.argument("[service...]", "Only these services")
@@ -69,11 +71,11 @@ async function sampleOf(
   container: Container,
   signal: AbortSignal,
 ): Promise<Sample> {
-  if (!isRunning(container)) return {};
+  if (!isRunning(container)) return ENDED;
   const query = { stream: false };
   return await client.get<Sample>(`/containers/${container.id}/stats`, { query, signal })
     .catch((error) => {
-      if (kindOf(error) === "not-found") return {};
+      if (kindOf(error) === "not-found") return ENDED;
       throw error;
     });
 }

@@ -31,11 +31,13 @@ export const cpuNsOf = ({ cpu_stats }: ContainerStats): number =>
 
 /**
  * Used memory in bytes. As in `docker stats`, it excludes the inactive file cache. Undefined if the
- * kernel has no memory cgroup. A container that has ended has no figures at all, and uses none.
+ * kernel has no memory cgroup: the engine then sends no memory, or with version 1 of cgroups no
+ * figures at all. For a container that has ended, it sends zeros.
  */
 export function memoryOf(stats: ContainerStats): number | undefined {
   const memory = stats.memory_stats;
-  if (numberOf(memory?.usage) === 0 && cpuNsOf(stats) > 0) return undefined;
+  const hasEnded = stats.cpu_stats !== undefined && cpuNsOf(stats) === 0;
+  if (numberOf(memory?.usage) === 0 && !hasEnded) return undefined;
   const cached = memory?.stats?.inactive_file ?? memory?.stats?.total_inactive_file;
   return Math.max(0, numberOf(memory?.usage) - numberOf(cached));
 }

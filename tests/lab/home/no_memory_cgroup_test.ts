@@ -8,19 +8,23 @@ const LIMITED = {
   short: { mem_limit: "64m", mem_reservation: "32m", memswap_limit: "128m", mem_swappiness: 10 },
   long: { deploy: { resources: { limits: { memory: "64m" }, reservations: { memory: "32m" } } } },
 };
-const ROOT = "/sys/fs/cgroup";
-/** Changes only the host's own mounts. Version 2 has one tree, whose controllers a file lists. */
-const HIDE = existsSync(`${ROOT}/cgroup.controllers`)
-  ? `sed 's/memory//' ${ROOT}/cgroup.controllers >/run/controllers
-    mount --bind /run/controllers ${ROOT}/cgroup.controllers`
-  : `umount ${ROOT}/memory`;
+/** Version 2 has one tree, from which a host cannot take a controller. */
+const ignore = existsSync("/sys/fs/cgroup/cgroup.controllers");
+/** Changes only the host's own mounts. The engine also finds the covered ones, beneath `/sys`. */
+const HIDE = `mount --make-rprivate /
+mkdir /run/sys; mount --move /sys /run/sys
+umount /sys/fs/cgroup/memory /run/sys/fs/cgroup/memory
+mount --move /run/sys /sys
+mount --make-rshared /`;
 
-Deno.test("without the memory cgroup, apps with limits run, and their memory is unknown", async () => {
+Deno.test("without the memory cgroup, apps with limits run, and their memory is unknown", {
+  ignore,
+}, async () => {
   await withHomeServer("home-cgroup", {}, async (server) => {
     const host = server.host("h1");
     await host.labHost.stop("agent");
     await host.labHost.stop("dockerd");
-    await host.sh(`mount --make-rprivate ${ROOT}; ${HIDE}`);
+    await host.sh(HIDE);
     await host.labHost.startEngine();
     await host.labHost.startAgent();
     await server.form();
@@ -37,8 +41,6 @@ Deno.test("without the memory cgroup, apps with limits run, and their memory is 
       (await host.try("fleet doctor")).stdout,
       /memory cgroup is off[^]*cgroup_enable=memory/,
     );
-    // Version 2 still counts the memory of a hidden controller.
-    if (existsSync(`${ROOT}/cgroup.controllers`)) return;
     assert.match(await host.sh("fleet stats"), /^small +h1 +[\d.]+% +unknown /m);
     assert.match(await host.sh("fleet stats --format json"), /"MemoryBytes":null/);
     assert.match(await host.sh("fleet compose stats --no-stream", { cwd }), /unknown +unknown/);

@@ -9,8 +9,9 @@ const APP = "127.0.0.1:2378/app";
 /** Imports an image named $0. Its only layer contains busybox and $1 random bytes. */
 const IMPORT = `d=$(mktemp -d); cp "$(command -v busybox)" "$d"; head -c "$1" /dev/urandom >"$d/x"
 tar -C "$d" -c . | docker import -c 'CMD ["/busybox", "sleep", "100000"]' - "$0"; rm -r "$d"`;
-/** Shrinks the tmpfs at $0 to its current usage plus 4 MiB, then fills the remaining space. */
-const FILL = `mount -o "remount,size=$(($(df -k --output=used "$0" | tail -1) + 4096))k" "$0"
+/** Takes the agent's reserve, shrinks the tmpfs at $0 to its usage plus 4 MiB, and fills it. */
+const FILL = `rm -f "$0/reserve"
+mount -o "remount,size=$(($(df -k --output=used "$0" | tail -1) + 4096))k" "$0"
 ! dd if=/dev/zero of="$0/filler" bs=4096`;
 /** Backdates all pull times to 1970 in the agent's records, which are in the folder $0. */
 const AGE = `sed -i -E 's/":[0-9]+/":1/g' "$0"/*.json`;
@@ -87,7 +88,14 @@ Deno.test("a node with a full disk refuses images by name, and cleans up by itse
     });
 
     await t.step("the doctor names what fills the disk", async () => {
-      const { stdout } = await lab.try("h3", "doctor", "--local");
+      let stdout = "";
+      // The node's cleanup can free room at any moment.
+      await until("the doctor finds the disk full", async () => {
+        await shell(full, '! cat /dev/zero >>"$0/more"', disk);
+        ({ stdout } = await lab.try("h3", "doctor", "--local"));
+        return /\b0% free/.test(stdout);
+      });
+      await shell(full, 'rm "$0/more"', disk);
       assert.match(stdout, /0% free .*; it holds .*\bimages \d+ MB, .*other files \d+ MB/);
       assert.match(stdout, /images: remove those that you do not need/);
     });

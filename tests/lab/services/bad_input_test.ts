@@ -303,8 +303,11 @@ Deno.test("bad input gets one clear sentence and loses nothing", async (t) => {
         await second.stop("agent", "SIGKILL");
         await second.startAgent();
         await until(
-          "the node says what it waits for",
-          async () => /no space left/.test((await lab.try("h2", "node", "ls")).stderr),
+          "the node has found room in its own files, or says what it waits for",
+          async () => {
+            const { code, stderr } = await lab.try("h2", "node", "ls");
+            return code === 0 || /no space left/.test(stderr);
+          },
         );
         await second.exec(["rm", "-f", `${folder}/filler`, `${folder}/more`]);
         await until(
