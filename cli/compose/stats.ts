@@ -36,7 +36,7 @@ interface Sample {
   readonly pids_stats?: { readonly current?: number };
 }
 
-const ENDED: Sample = { cpu_stats: {} };
+const ENDED: Sample = {};
 
 export const verb = defineVerb({
   define: (command) =>
@@ -82,7 +82,9 @@ async function sampleOf(
 
 function figuresOf(sample: Sample) {
   const { cpu_stats: now = {}, precpu_stats: before = {} } = sample;
-  const [used, limit] = [memoryOf(sample), sample.memory_stats?.limit ?? 0];
+  // A running container always uses memory, so 0 means that the kernel does not count it.
+  const used = sample === ENDED ? 0 : memoryOf(sample) || undefined;
+  const limit = sample.memory_stats?.limit ?? 0;
   const percent = (part: number, whole: number) =>
     `${(whole > 0 ? 100 * part / whole : 0).toFixed(2)}%`;
   const sum = (values: readonly number[]) => bytesText(values.reduce((a, b) => a + b, 0));

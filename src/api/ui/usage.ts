@@ -46,7 +46,8 @@ export async function usageOf(
     cpus += result.value.cpus;
     memory = addMemory(memory, result.value.memory);
   }
-  return { tasks: ids.length, asked, cpus, memory };
+  // Running tasks always use memory, so 0 means that the kernel does not count it.
+  return { tasks: ids.length, asked, cpus, memory: asked > 0 && memory === 0 ? undefined : memory };
 }
 
 async function measure(backend: Backend, taskId: string, signal: AbortSignal) {
