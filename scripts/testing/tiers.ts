@@ -37,6 +37,8 @@ const RELEASE_TESTS: readonly string[] = [
   "home/folders",
   // CI has these rules in tests/scenario/returning_nodes_test.ts.
   "home/frozen",
+  // CI has reboots in networks/without_manager, and a full disk in services/bad_input.
+  "home/hard_times",
   "home/journey_faults",
   "home/parts",
   // CI has the rule in data_guard_test.ts, in the simulator and in volumes/volumes.
