@@ -118,7 +118,8 @@ Deno.test("no app is down or replaced that Compose keeps", async (t) => {
   await withHomeServer("hard-times", { hosts: 2, parts }, async (server) => {
     const fleet: Box = { host: server.host("h1"), compose: "fleet compose", apps: [] };
     const peer: Box = { host: server.host("h2"), compose: "docker compose", apps: [] };
-    await fleet.host.sh(`fleet init --advertise-addr ${fleet.host.address}`);
+    await fleet.host.sh(`fleet init --advertise-addr ${fleet.host.address}
+      fleet policy set --devices`);
     await server.deployNeighbours();
     for (const neighbour of AROUND) await NEIGHBOURS[neighbour](peer.host);
     await Promise.all([fleet, peer].map(async ({ host, compose, apps }) => {
