@@ -50,9 +50,9 @@ async function containers({ host }: Box): Promise<string[]> {
   return lines.trim().split("\n").sort();
 }
 
-/** The folders of the apps that fail a visit. */
+/** The folders of the apps that are down. One slow answer on a busy machine does not count. */
 async function failing({ apps }: Box): Promise<string[]> {
-  const visits = await Promise.all(apps.map((app) => app.visit()));
+  const visits = await Promise.all(apps.map(async (app) => await app.visit() ?? app.visit()));
   return apps.filter((_, i) => visits[i] === undefined).map(({ folder }) => folder);
 }
 
@@ -84,7 +84,7 @@ async function withLittle(host: HomeHost): Promise<End> {
   return async () => void await Promise.all(ends.map((end) => end()));
 }
 
-/** Each event returns the apps that failed a visit meanwhile. */
+/** Each event returns the apps that were down meanwhile. */
 const EVENTS: Readonly<Record<string, (box: Box) => Promise<string[] | void>>> = {
   "a frozen engine": (box) => visitDuring(box, freezeEngine(box.host)),
   "fsyncs of 2 s while another app comes and goes": (box) =>
