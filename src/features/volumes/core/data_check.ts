@@ -77,13 +77,15 @@ export function flawOf(own: Home, last: Seen, look: Look): Flaw | undefined {
  */
 export function goneMounts({ traits: before, birth }: Seen, found: NodeData): string[] {
   const now = found.traits;
-  // A link that leads elsewhere, or another data root of the engine, is a person's choice.
-  if (!before || before.Path !== now?.Path) return [];
+  if (!before || !now) return [];
+  // A link that leads elsewhere, or another data root of the engine, is a person's choice. But a
+  // link on a disk goes with the disk, and its path then leads beneath the mount point.
+  const matters = (point: string) => before.Path === now.Path || isInside(now.Path, point);
   const isInner = (point: string) => isInside(point, now.Path);
   const isSameFolder = birth !== undefined && birth === found.birth;
   const hasNewDisk = !now.IsOnRam &&
     without(now.Mounts, before.Mounts).some((one) => !isInner(one));
-  return without(before.Mounts, now.Mounts)
+  return without(before.Mounts, now.Mounts).filter(matters)
     .filter((point) => isInner(point) || !(isSameFolder || hasNewDisk));
 }
 

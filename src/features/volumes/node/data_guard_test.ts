@@ -101,6 +101,11 @@ const DAMAGES: Record<string, [...Change, RegExp]> = {
   "a database's emptied": [DATABASE, { ...FILES, isEmpty: true }, /or was emptied/],
   "unmounted": [FILES, { birth: "sunday", isEmpty: true, ...on([]) }, /disk is not mounted/],
   "an unmounted disk's older": [FILES, { birth: "sunday", ...on([]) }, /disk is not mounted/],
+  "an unmounted link's older": [
+    { ...FILES, ...on(DISK, { Path: "/mnt/disk/rows-2" }) },
+    { birth: "sunday", ...on([]) },
+    /disk is not mounted/,
+  ],
   "an unmounted pool's birthless": [on(DISK), on([]), /disk is not mounted/],
   "the lower disk's": [{ ...FILES, ...on([...DISK, ...DISK]) }, { birth: "sunday" }, /not mounted/],
   "partly unmounted": [
