@@ -232,6 +232,9 @@ export class ContainerController implements Controller {
     } else if (hasEnded(before)) {
       // The container has already started and ended: `wait` reports how it ended.
       return;
+    } else if (this.#task.Status.State === "running") {
+      // A node that has lost its stored tasks goes through their steps again.
+      this.#hooksDone.add("post_start");
     }
     await this.#untilServing(signal, runs);
   }

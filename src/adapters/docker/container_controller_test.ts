@@ -6,6 +6,7 @@ import { FleetError } from "../../base/errors.ts";
 import { silentLogger } from "../../base/log.ts";
 import { TemporaryError } from "../../core/task/controller.ts";
 import type { TaskFacts } from "../../core/task/controller.ts";
+import { settingLabels } from "../../model/container_settings.ts";
 import { HIDDEN } from "../../model/hidden_values.ts";
 import { exitOf } from "./container_facts.ts";
 import { EngineError } from "./engine.ts";
@@ -115,6 +116,28 @@ Deno.test("a container that was restarted by hand is reported with its new ports
   assert.equal(await Promise.race([promise, ended]), before! + 1);
   end.abort(new Error("the test is over"));
   await assert.rejects(ended, /the test is over/);
+});
+
+Deno.test("an agent that has lost its tasks repeats only the hooks of an unfinished start", async () => {
+  const engine = new FakeEngine();
+  const { signal } = new AbortController();
+  const first = controllerOn(engine);
+  await first.prepare(signal);
+  await first.start(signal);
+  const request = engine.request.bind(engine);
+  engine.request = (method, path, ...rest) => {
+    if (path.endsWith("/exec")) throw new Error("a hook runs");
+    return request(method, path, ...rest);
+  };
+  const Labels = settingLabels({ post_start: [{ command: ["createdb"] }] });
+  const start = (State: "starting" | "running") =>
+    controllerOn(engine, {
+      ...task,
+      Spec: { ContainerSpec: { Image: "busybox", Labels } },
+      Status: { ...task.Status, State },
+    }).start(signal);
+  await start("running");
+  await assert.rejects(start("starting"), /a hook runs/);
 });
 
 Deno.test("the networks of a running container are not changed", async () => {
