@@ -16,6 +16,8 @@ export class Claims {
   readonly #nowMs: number;
   readonly #changed = new Map<string, Volume>();
   readonly #placed = new Map<string, Task[]>();
+  /** Most passes never ask, so tasks enter `#placed` only then. */
+  readonly #unsorted: Task[] = [];
   #isPossible: boolean | undefined;
 
   constructor(view: View, nowMs: number) {
@@ -35,13 +37,16 @@ export class Claims {
 
   /** The tasks that this pass has placed on a node. They count as its load, but are not booked. */
   placedOn(nodeId: string): readonly Task[] {
+    for (const task of this.#unsorted.splice(0)) {
+      if (!this.#placed.has(task.NodeID!)) this.#placed.set(task.NodeID!, []);
+      this.#placed.get(task.NodeID!)!.push(task);
+    }
     return this.#placed.get(nodeId) ?? [];
   }
 
   /** Records that the task uses its data on its node. */
   add(task: Task): void {
-    if (!this.#placed.has(task.NodeID!)) this.#placed.set(task.NodeID!, []);
-    this.#placed.get(task.NodeID!)!.push(task);
+    this.#unsorted.push(task);
     if (task.Slot === undefined || !task.Spec.ContainerSpec?.Mounts?.length) return;
     for (const data of dataOf(this.#view, task)) {
       const volume = this.get(data.name) ?? this.#newVolume(data.name);
