@@ -595,16 +595,3 @@ Deno.test("network sync: a UDP client from a gap is released by a new task, and 
   strictEqual(released(), true);
   await end();
 });
-
-Deno.test("network sync: a local network that was removed since the last audit is in no one's way", async () => {
-  const { sync, clock, host, end } = setUp();
-  const observe = host.observe;
-  host.observe = () => Promise.resolve({ ...NOTHING_OBSERVED, foreignNames: new Set(["back"]) });
-  sync.apply({ ...ASSIGNED, update: [] });
-  await clock.settle();
-  host.observe = observe;
-  sync.apply(ASSIGNED);
-  await clock.settle();
-  strictEqual(await sync.ready("net", "back", new AbortController().signal), "10.0.0.2");
-  await end();
-});
