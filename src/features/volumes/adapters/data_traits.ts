@@ -3,7 +3,7 @@ import { isInside } from "../../../model/task_data.ts";
 import { MAX_DATA_MOUNTS } from "../../../model/volume.ts";
 import type { DataTraits } from "../../../model/volume.ts";
 import { isDataEntry } from "./folders.ts";
-import { hasServer, isRamDisk, mountOf } from "./mounts.ts";
+import { boundFrom, hasServer, isRamDisk, mountOf } from "./mounts.ts";
 import type { MountPoint } from "./mounts.ts";
 
 /** The engine, ZFS and programs such as rclone mount these by themselves, for a while. */
@@ -16,6 +16,9 @@ export function traitsOf(path: string, mounts: readonly MountPoint[]): DataTrait
   const around = disks.filter((mount) =>
     mount.type !== "autofs" && (mount.path === path || isInside(path, mount.path))
   );
+  // Without its disk, a bind mount is still there, and shows the files beneath the disk.
+  const behind = boundFrom(mounts, mountOf(mounts, path));
+  if (behind && disks.includes(behind) && !around.includes(behind)) around.push(behind);
   // The automounter's entry stands for its disk, which comes and goes.
   const inside = disks.filter((mount) =>
     isInside(mount.path, path) && !PASSING_TYPE.test(mount.type) && !PASSING_PATH.test(mount.path)

@@ -29,6 +29,19 @@ Deno.test("the disks around and inside a folder hold it, and a RAM disk is no su
   }
 });
 
+Deno.test("the disk behind a bind mount holds its folder too", () => {
+  const mountsOf = (...lines: string[]) =>
+    traitsOf(
+      "/srv/db",
+      lines.map((line) => line.split(" ")).map(([path = "", device = "", root = ""]) => (
+        { path, device, root, type: "ext4" }
+      )),
+    ).Mounts;
+  assert.deepEqual(mountsOf("/ 8:1 /", "/mnt/usb 8:17 /", "/srv 8:17 /apps"), ["/mnt/usb", "/srv"]);
+  assert.deepEqual(mountsOf("/ 8:1 /", "/srv 8:1 /mnt/usb/apps"), ["/srv"]);
+  assert.deepEqual(mountsOf("/ 0:30 /@", "/home 0:30 /@home", "/srv 0:30 /@srv"), ["/srv"]);
+});
+
 Deno.test("a database is known by its files, whatever its image and path", async () => {
   const holds = async (name: string, text = "") => {
     const root = await Deno.makeTempDir();

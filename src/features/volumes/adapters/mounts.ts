@@ -8,6 +8,9 @@ export interface MountPoint {
   readonly type: string;
   /** The device, or what the file system names in its place. */
   readonly source?: string;
+  /** The file system's number, and its folder that is mounted here. A bind mount has an inner one. */
+  readonly device?: string;
+  readonly root?: string;
 }
 
 /** File systems whose data is on other machines. */
@@ -39,7 +42,7 @@ function parseMounts(text: string): MountPoint[] {
     const fields = line.split(" ");
     const path = fields[4]!.replace(/\\([0-7]{3})/g, (_, n) => String.fromCharCode(parseInt(n, 8)));
     const [type = "", source = ""] = fields.slice(fields.indexOf("-", 6) + 1);
-    return { id: fields[0]!, path, type, source };
+    return { id: fields[0]!, path, type, source, device: fields[2]!, root: fields[3]! };
   });
 }
 
@@ -52,6 +55,16 @@ export function mountOf(mounts: readonly MountPoint[], path: string): MountPoint
   const longest = Math.max(...holding.map((mount) => mount.path.length));
   return holding.findLast((mount) => mount.path.length === longest) ?? { path: "/", type: "" };
 }
+
+/** For a bind mount, the mount of the disk from which it takes a folder. */
+export const boundFrom = (
+  mounts: readonly MountPoint[],
+  { device, root = "/" }: MountPoint,
+): MountPoint | undefined =>
+  mounts.find((other) =>
+    other.device === device && other.root !== undefined && other.root !== root &&
+    isWithin(root, other.root)
+  );
 
 export const mountsInside = (mounts: readonly MountPoint[], folder: string): MountPoint[] =>
   mounts.filter(({ path }) => path !== folder && isWithin(path, folder));
