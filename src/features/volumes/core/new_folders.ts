@@ -20,9 +20,10 @@ export function newFoldersOf(task: Task, wasOnRam: (path: string) => boolean): N
   const isCompose = followsCompose(task.ServiceAnnotations?.Labels);
   return (task.Spec.ContainerSpec?.Mounts ?? []).flatMap((mount): NewFolder[] => {
     const { Type = "bind", Source = "", Target: target = "", ReadOnly } = mount;
-    if (Type !== "bind" || !isFolder(Source) || ReadOnly) return [];
+    if (Type !== "bind" || !isFolder(Source)) return [];
     const path = cleanPath(Source);
-    const isOnAnyDisk = wasOnRam(path) || isCompose && isDataName(path) && isScratch({ target });
+    const isOnAnyDisk = !ReadOnly &&
+      (wasOnRam(path) || isCompose && isDataName(path) && isScratch({ target }));
     return isOnAnyDisk || isCompose && !NOT_A_FOLDER.test(path) ? [{ path, isOnAnyDisk }] : [];
   });
 }

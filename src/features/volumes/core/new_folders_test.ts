@@ -6,8 +6,17 @@ import { newFoldersOf } from "./new_folders.ts";
 Deno.test("a node creates caches and folders on RAM disks, but no device or socket", () => {
   const Mounts = [
     ...["/srv/a:/cache", "/srv/b:/data", "/srv/ram:/logs", "/dev/shm/c:/logs", "/tmp:/tmp"],
-    ...["/dev/ttyUSB0:/dev/zigbee", "/run/docker.sock:/s", "/run/media/ann/disk:/d"],
-  ].map((text) => text.split(":")).map(([Source = "", Target = ""]) => ({ Source, Target }));
+    ...[
+      "/dev/ttyUSB0:/dev/zigbee",
+      "/run/docker.sock:/s",
+      "/run/media/ann/disk:/d",
+      "/srv/d:/cache:ro",
+    ],
+  ].map((text) => text.split(":")).map(([Source = "", Target = "", ro]) => ({
+    Source,
+    Target,
+    ReadOnly: !!ro,
+  }));
   const folders = (rules: string) => {
     const ServiceAnnotations = { Name: "app", Labels: { [RULES_LABEL]: rules } };
     const task = makeTask("t", { ServiceAnnotations, Spec: { ContainerSpec: { Mounts } } });
@@ -16,7 +25,7 @@ Deno.test("a node creates caches and folders on RAM disks, but no device or sock
   };
   assert.deepEqual(
     folders("compose"),
-    ["/srv/a", "/srv/b on RAM", "/srv/ram", "/dev/shm/c on RAM", "/tmp on RAM"],
+    ["/srv/a", "/srv/b on RAM", "/srv/ram", "/dev/shm/c on RAM", "/tmp on RAM", "/srv/d on RAM"],
   );
   assert.deepEqual(folders("swarm"), ["/srv/ram"]);
 });
