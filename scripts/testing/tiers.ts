@@ -46,6 +46,7 @@ const RELEASE_TESTS: readonly string[] = [
   // CI has the reserve, the spare files and unknown memory in unit tests, and a full disk and a
   // damaged log in services/bad_input.
   "home/damaged_files",
+  "home/damaged_settings",
   "home/full_disk",
   "home/no_memory_cgroup",
   // CI has power cuts in managers/power_cut, and install.sh in packages/install and machine_add.

@@ -4,15 +4,11 @@
  */
 import assert from "node:assert/strict";
 import { until } from "../../support/until.ts";
+import { checksOf, containersOf, DAMAGES, filesOf } from "../support/home_server/damage.ts";
 import type { HomeHost } from "../support/home_server/home_host.ts";
 import { PROJECTS, withHomeServer } from "../support/home_server/home_server.ts";
 import { idleService } from "../support/home_server/images.ts";
 
-const DAMAGES: Readonly<Record<string, (path: string) => string>> = {
-  "garbage": (path) => `n=$(stat -c %s ${path}); yes garbage | head -c $((n + 9)) >${path}`,
-  "cut short": (path) => `truncate -s $(($(stat -c %s ${path}) / 2)) ${path}`,
-  "empty": (path) => `: >${path}`,
-};
 /** A rebuilt log could forget votes and confirmed changes. */
 const LOG = ["raft.db", "raft.db-wal"];
 const cwd = `${PROJECTS}/shop`;
@@ -25,13 +21,6 @@ const roundOf = (name: string): string =>
     ? "spares"
     : "others";
 
-const filesOf = async (host: HomeHost): Promise<string[]> =>
-  (await host.sh("find . -type f -printf '%P\\n'", { cwd: host.labHost.layout.dataDir }))
-    .trim().split("\n").sort();
-
-const containersOf = (host: HomeHost): Promise<string> =>
-  host.sh("docker inspect -f '{{.Id}} {{.State.StartedAt}}' $(docker ps -q) | sort");
-
 Deno.test("a damaged file of the data directory costs no container", async (t) => {
   await withHomeServer("home-damage", { hosts: 2 }, async (server) => {
     const { lab, hosts } = server;
@@ -41,23 +30,7 @@ Deno.test("a damaged file of the data directory costs no container", async (t) =
       command: ["sh", "-c", "echo up; echo precious >>/data/rows; exec sleep 100000"],
       deploy: { placement: { constraints: [`node.hostname==${host.name}`] } },
     });
-    const stateOf = async ({ name }: HomeHost) =>
-      (await lab.get<{ Swarm: { LocalNodeState: string; Error: string } }>(name, "/info")).Swarm;
-    const started = async (host: HomeHost) => {
-      await host.labHost.startAgent();
-      const isSettled = async () => /^(active|error)$/.test((await stateOf(host)).LocalNodeState);
-      await until("the node has started or failed", isSettled);
-      return await stateOf(host);
-    };
-    /** A task that runs after the start shows that the node has applied its assignments. */
-    const works = async (host: HomeHost) => {
-      const create =
-        `fleet service create -q --name probe --constraint node.hostname==${host.name}`;
-      await h1.sh(`${create} -d --no-resolve-image --init busybox:latest sleep 100000`);
-      await lab.converged("probe", 1);
-      await h1.sh("fleet service rm probe");
-      await until("the probe is gone", async () => (await lab.containers("probe")).length === 0);
-    };
+    const { started, works } = checksOf(server);
     await server.form();
     await h1.writeProject(cwd, {
       services: { h1: service(h1), h2: service(h2) },
