@@ -1,7 +1,6 @@
 /** Differences that are faults of fleet. Remove an entry with its mend. */
 import {
   after,
-  anyHad,
   at,
   fails,
   had,
@@ -109,15 +108,6 @@ export const FAULTS: readonly Known[] = [
     name: "create and scale are missing",
     example: "add web; compose create",
     explains: (d) => fails(d) && at(d, "create", "scale"),
-  },
-  {
-    name: "a member of another service's network waits for ever for a folder on another node",
-    hosts: 2,
-    example: `add side folder; compose up -d # so db goes to the other node
-      add db; compose up -d; add web network-of-db folder; compose up -d`,
-    explains: (d) =>
-      d.hosts === 2 && d.fleet === "hangs" && anyHad(d, "network-of-db") &&
-      anyHad(d, "folder", "shared-folder"),
   },
   {
     name: "up fails if services come to need one node, and their data is on two",

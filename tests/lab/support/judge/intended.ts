@@ -1,5 +1,6 @@
 /** Differences that stay. Each needs a reason from the cluster, people's data or a released promise. */
 import {
+  anyHad,
   at,
   fails,
   had,
@@ -83,6 +84,16 @@ export const INTENDED: readonly (Known & { readonly reason: string })[] = [
         ? d.compose === "none" && (isMember(d.service) || isMember(/web|side/.exec(d.detail!)?.[0]))
         : isMember(d.service) && (isCount(d) || d.aspect === "container" || isReplaced(d));
     },
+  },
+  {
+    name: "a service moves to the node on which a new member of its network has a folder",
+    reason: "Both must run on one node, and a container cannot move.",
+    hosts: 2,
+    example: `add side folder; compose up -d # so db goes to the other node
+      add db; compose up -d; add web network-of-db folder; compose up -d`,
+    explains: (d) =>
+      d.hosts === 2 && d.service === "db" && isReplaced(d) && at(d, "up") &&
+      anyHad(d, "network-of-db") && anyHad(d, "folder", "shared-folder"),
   },
   {
     name: "a further replica does not write to the data of the first",
