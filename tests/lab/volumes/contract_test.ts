@@ -5,5 +5,7 @@ Deno.test("every operation brings back the data of all layouts exactly", (t) =>
   checkContract(t, "contract", {
     subjects: [new Subject(ALL_LAYOUTS.filter((layout) => layout !== "many files"))],
     onlyRestored: [new Subject(["many files"])],
+    // CI has tight disks in replacements_test.ts.
+    without: ["a restore on tight disks"],
     steps: { "a stack's restore": ["moving old files out"] },
   }));

@@ -134,6 +134,7 @@ export const OPERATIONS = {
       run(trial, `fleet stack move ${subject.stack} h2`, "h2"),
       interrupt(h1, steps),
     ]);
+    if (steps.length === 0) return;
     await until("the source has set its data aside", () => subject.isSetAside(h1), JOB_MS, 500);
   },
 };
