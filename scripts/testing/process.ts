@@ -4,7 +4,8 @@ import { pathToFileURL } from "node:url";
 import { fromRoot } from "../run.ts";
 import type { Job } from "./job.ts";
 
-const DEADLINE_SECONDS = 900;
+/** Twice the time of the longest job of CI. */
+const DEADLINE_SECONDS = 1_200;
 /** How long a job may take to end after SIGTERM, before it gets SIGKILL. */
 const GRACE_MS = 5_000;
 
