@@ -15,6 +15,7 @@ import {
   dataNames,
   dataTitle,
   isFolder,
+  isInside,
   isUnlisted,
   writtenSources,
 } from "../../../model/task_data.ts";
@@ -30,6 +31,7 @@ import {
   waitsForMount,
   waitsForNewer,
 } from "../core/data_check.ts";
+import { STACKS_FOLDER } from "../../../model/bind_settings.ts";
 import { newFoldersOf } from "../core/new_folders.ts";
 import type { NewFolder } from "../core/new_folders.ts";
 import { Ledger } from "./ledger.ts";
@@ -186,7 +188,7 @@ export class DataGuard implements AgentData {
       await this.#ports.checkMounts?.(dataNames(task).filter(isFolder));
       wait = await this.#lacking(task, signal) ?? await this.#unmounted(task, signal) ??
         (step === "starting" ? await this.#shared(task, signal) : undefined);
-      if (!wait) await this.#ensureFolders(task);
+      if (!wait) await this.#ensureFolders(task, step);
       if (!wait && !isOfThePast) return;
       // An agent that has started anew can find the container.
       const { container } = await inner.facts();
@@ -199,9 +201,13 @@ export class DataGuard implements AgentData {
     throw new InterruptedError(wait?.Problem ?? "its container is gone");
   }
 
-  async #ensureFolders(task: Task): Promise<void> {
+  async #ensureFolders(task: Task, step: "preparing" | "starting"): Promise<void> {
     const wasOnRam = (path: string) => !!this.#ledger.last(path)?.traits?.IsOnRam;
-    for (const folder of newFoldersOf(task, wasOnRam)) await this.#ports.ensureFolder?.(folder);
+    for (const folder of newFoldersOf(task, wasOnRam)) {
+      // The preparation creates a stack's own folder, with the project's files, owner and mode.
+      if (step === "preparing" && isInside(folder.path, STACKS_FOLDER)) continue;
+      await this.#ports.ensureFolder?.(folder);
+    }
   }
 
   async #lacking(task: Task, signal: AbortSignal): Promise<Wait | undefined> {
