@@ -96,7 +96,9 @@ Deno.test("a node with a full disk refuses images by name, and cleans up by itse
         return /\b0% free/.test(stdout);
       });
       await shell(full, 'rm "$0/more"', disk);
-      assert.match(stdout, /0% free .*; it holds .*\bimages \d+ MB, .*other files \d+ MB/);
+      // The largest part comes first, and the cleanup changes the sizes.
+      assert.match(stdout, /0% free .*; it holds .*\bimages \d+ MB/);
+      assert.match(stdout, /0% free .*; it holds .*other files \d+ MB/);
       assert.match(stdout, /images: remove those that you do not need/);
     });
 
