@@ -239,6 +239,36 @@ Deno.test("a rollback that fails before it has replaced a file gives the app bac
   assert.deepEqual([await world.ended(), world.runs()], ["rolled-back", 1]);
 });
 
+Deno.test("a rollback that is interrupted before its first file can be cancelled while it fetches again", async () => {
+  for (const event of ["a new agent", "a new leader"]) {
+    using world = await withShop();
+    await update(world, 2);
+    await world.ended();
+    world.before = (what) => {
+      if (what !== "replace") return;
+      [world.hangsAt, world.before] = ["complete", () => {}];
+      if (event === "a new leader") world.lead();
+      throw new FleetError("unavailable", "the agent restarts");
+    };
+    await world.ask(`${SHOP}/update/undo`);
+    await world.pass(60);
+    assert.deepEqual([world.hangsAt, world.runs()], ["complete", undefined]);
+    await world.ask(`${SHOP}/cancel`);
+    assert.deepEqual([await world.ended(), world.runs(), world.data.schema], ["unchanged", 2, 2]);
+  }
+});
+
+Deno.test("a rollback whose node is interrupted every time ends", async () => {
+  using world = await withShop();
+  await update(world, 2);
+  await world.ended();
+  world.before = (what) => {
+    if (what === "replace") throw new FleetError("unavailable", "the agent restarts");
+  };
+  await world.ask(`${SHOP}/update/undo`);
+  assert.deepEqual([await world.ended(), world.runs()], ["unchanged", 2]);
+});
+
 Deno.test("a major step needs consent, and a pinned digest gets its line", async () => {
   using world = await withShop();
   world.push(2, { Major: "2" });

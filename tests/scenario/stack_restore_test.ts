@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { FleetError } from "../../src/base/errors.ts";
 import { orchestrate } from "../../src/core/orchestrator/orchestrate.ts";
 import { waitsFor } from "../../src/core/scheduler/dependencies.ts";
 import { dropStackJobs } from "../../src/features/volumes/core/control/stack_jobs.ts";
@@ -152,6 +153,25 @@ Deno.test("after a power cut, a restore that has replaced nothing can be cancell
     await world.ask(`${path}/cancel-job`, {});
     assert.equal(world.store.get("volume", "shop_db")!.Job, undefined);
     if (!isVolume) assert.deepEqual(await world.run(), SERVERS);
+  }
+});
+
+Deno.test("after an agent's restart, a restore that has replaced nothing can be cancelled, or goes on", async () => {
+  for (const isCancelled of [true, false]) {
+    using world = await shopWithJobs();
+    const lost = Promise.withResolvers<never>();
+    for (const node of ["h2", "h3"]) world.before.set(`${node} replace`, () => lost.promise);
+    await world.ask(`${SHOP}/restore`, {});
+    await world.run();
+    await assert.rejects(world.ask(`${SHOP}/cancel-job`, {}), /has begun to replace/);
+    const fetched = world.hold("h3 complete");
+    for (const node of ["h2", "h3"]) world.before.delete(`${node} replace`);
+    lost.reject(new FleetError("unavailable", "the agent restarts"));
+    await world.clock.advance(5_000);
+    assert.deepEqual(await world.run(), []);
+    await (isCancelled ? world.ask(`${SHOP}/cancel-job`, {}) : fetched());
+    assert.deepEqual(await world.run(), SERVERS);
+    assert.equal(world.seen.includes("h3 replace"), !isCancelled);
   }
 });
 

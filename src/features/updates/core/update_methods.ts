@@ -25,7 +25,7 @@ import { hasLevel4 } from "./way_back.ts";
 /** What the leader has done or found. Each belongs to one step of a job. */
 export type Progress =
   | { readonly kind: "prepared"; readonly probes: readonly Probe[] }
-  | { readonly kind: "some-stopped" | "saved" | "passed" }
+  | { readonly kind: "some-stopped" | "saved" | "passed" | "interrupted" }
   | { readonly kind: "restored"; readonly Note?: string }
   | { readonly kind: "given-up" | "untouched" | "rejected" | "left"; readonly failure: Failure }
   | { readonly kind: "stuck"; readonly problem: string };
@@ -40,6 +40,7 @@ const STEPS: Readonly<Record<Progress["kind"], readonly Job["Step"][]>> = {
   "left": ["judge"],
   "stuck": ["undo"],
   "untouched": ["undo"],
+  "interrupted": ["undo"],
   "restored": ["undo"],
 };
 
@@ -112,6 +113,11 @@ function advance(context: ControlContext, name: string, job: Job, progress: Prog
     case "untouched":
       // The nodes have replaced nothing, so the job ends as it would have in the step before.
       return advance(context, name, { ...job, Step: "stop" }, { ...progress, kind: "given-up" });
+    case "interrupted": {
+      // The nodes have replaced nothing, and fetch the data again. Meanwhile a person may cancel.
+      const { Problem: _, ...calm } = job;
+      return put(tx, name, { Job: { ...calm, Step: "stop" } });
+    }
     case "passed":
       return end(context, name, job, { Outcome: "updated" });
     case "rejected":

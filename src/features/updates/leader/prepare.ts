@@ -5,12 +5,13 @@ import type { ServiceSpec } from "../../../model/service_spec.ts";
 import { cleanPath } from "../../../model/task_data.ts";
 import { onAllNodes, retrying } from "../../volumes/model/job_link.ts";
 import { lacksConsent, roomPlan } from "../../volumes/model/kept_words.ts";
+import { replaceOnNodes } from "../../volumes/model/replace_steps.ts";
 import { specsOf, wishOf } from "../core/job.ts";
 import { probesOf, servingTask } from "../core/probes.ts";
 import { imagePull } from "../model/image_pull.ts";
 import type { Probe } from "../model/update.ts";
 import { UPDATE_CALLS } from "../model/update_calls.ts";
-import { callWithin, onCheckpoints, stepBack } from "./run.ts";
+import { callWithin, onCheckpoints, wayBack } from "./run.ts";
 import type { Run } from "./run.ts";
 import { checkMounts } from "./mounts.ts";
 import { statusAt } from "./verdict.ts";
@@ -43,7 +44,8 @@ export async function prepare(run: Run): Promise<Probe[]> {
 
 /** While a manager is older, a rollback can only check the room. */
 async function stageRollback(run: Run): Promise<void> {
-  const { Overwrites } = roomPlan(await stepBack(run, run.job.StartedAt ? "stage" : "plan"));
+  const step = run.job.StartedAt ? "stage" : "plan";
+  const { Overwrites } = roomPlan(await replaceOnNodes(run, step, wayBack(run)));
   if (Overwrites && !run.job.Overwrite) throw lacksConsent(Overwrites);
 }
 

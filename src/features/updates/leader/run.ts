@@ -3,11 +3,11 @@ import { FleetError } from "../../../base/errors.ts";
 import type { AnswerOf, ArgsOf, NodeCall } from "../../../model/node_call.ts";
 import type { Leader } from "../../../roles/manager/cluster_work.ts";
 import { DATA_CALLS } from "../../volumes/model/data_calls.ts";
+import type { FinalSteps } from "../../volumes/model/final_steps.ts";
 import type { JobLimits, JobLink } from "../../volumes/model/job_link.ts";
 import { callWithRetries, onAllNodes } from "../../volumes/model/job_link.ts";
 import { namesForNode } from "../../volumes/model/old_nodes.ts";
-import { replaceOnNodes } from "../../volumes/model/replace_steps.ts";
-import type { PartResult, ReplaceStep } from "../../volumes/model/replacement.ts";
+import type { NodeShare } from "../../volumes/model/replace_steps.ts";
 import type { Progress } from "../core/update_methods.ts";
 import { checkpointShares, sharesOfJob } from "../core/way_back.ts";
 import type { Job } from "../model/update.ts";
@@ -20,6 +20,8 @@ export type Parts = Pick<Leader, "store" | "clock" | "logger" | "ask" | "perform
 export interface Run extends Parts, Pick<JobLink, "watch" | "limits"> {
   readonly stack: string;
   readonly job: Job;
+  /** The same object in all steps of the job. */
+  readonly final: FinalSteps;
   /** Aborts when the job has left its step, or this manager no longer leads. */
   readonly signal: AbortSignal;
 }
@@ -57,7 +59,10 @@ const STEP_MS = {
 };
 
 /** Has all nodes with the stack's data take a step. The first failure is thrown after all have ended. */
-export async function onCheckpoints(run: Run, step: keyof typeof STEP_MS): Promise<void> {
+export async function onCheckpoints(
+  run: Omit<Run, "final">,
+  step: keyof typeof STEP_MS,
+): Promise<void> {
   const { Parts, At: at, Until: until } = run.job.Before;
   await onAllNodes(run, checkpointShares(run.job.Before, at), ({ nodeId }) => {
     const all = Parts.filter(({ NodeID }) => NodeID === nodeId).map(({ Name }) => Name);
@@ -74,13 +79,9 @@ export async function onCheckpoints(run: Run, step: keyof typeof STEP_MS): Promi
   });
 }
 
-/** Has all nodes take a step of the way back to the checkpoint. */
-export function stepBack(run: Run, step: ReplaceStep): Promise<PartResult[]> {
+/** What each node must do to return to the checkpoint. */
+export function wayBack(run: Run): NodeShare[] {
   // A stuck rollback may have got consent since its step began.
   const job = run.store.get("update", run.stack)?.Job;
-  return replaceOnNodes(
-    run,
-    step,
-    sharesOfJob(job?.ID === run.job.ID ? job : run.job, run.clock.now()),
-  );
+  return sharesOfJob(job?.ID === run.job.ID ? job : run.job, run.clock.now());
 }

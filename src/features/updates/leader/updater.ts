@@ -1,16 +1,17 @@
 /** The leader's loop that takes each safe update through its steps. Any leader continues them. */
 import { sleep, untilBeat } from "../../../base/clock.ts";
 import { kindOf, messageOf } from "../../../base/errors.ts";
+import { FinalSteps, isUntouchedOnNodes } from "../../volumes/model/final_steps.ts";
 import { whenStackStopped } from "../../volumes/model/job_link.ts";
 import { keptNote } from "../../volumes/model/kept_words.ts";
-import { dropStaged, isUntouchedOnNodes } from "../../volumes/model/replace_steps.ts";
+import { dropStaged, replaceOnNodes } from "../../volumes/model/replace_steps.ts";
 import { nextToStop } from "../core/job.ts";
 import { hasData, servicesOf } from "../core/records.ts";
 import { dueStacks } from "../core/schedule.ts";
 import { sharesOfJob } from "../core/way_back.ts";
 import type { Job } from "../model/update.ts";
 import { prepare } from "./prepare.ts";
-import { limits, onCheckpoints, report, stepBack } from "./run.ts";
+import { limits, onCheckpoints, report, wayBack } from "./run.ts";
 import type { Parts, Run } from "./run.ts";
 import { verdict } from "./verdict.ts";
 
@@ -21,13 +22,15 @@ const RETRY_MS = 5_000;
 
 export function runUpdates(parts: Parts, leading: AbortSignal): void {
   const { store, clock, logger, perform } = parts;
-  const running = new Map<string, { job: Job; stop: AbortController }>();
+  const running = new Map<string, { job: Job; stop: AbortController; final: FinalSteps }>();
   const look = () => {
-    for (const [stack, { job, stop }] of running) {
+    const goingOn = new Map<string, FinalSteps>();
+    for (const [stack, { job, stop, final }] of running) {
       const { Job: now, Checkpoint: kept, Last } = store.get("update", stack) ?? {};
       if (now?.ID === job.ID && now.Step === job.Step) continue;
       stop.abort();
       running.delete(stack);
+      goingOn.set(job.ID, final);
       const isNeeded = now?.ID === job.ID || kept?.At === job.Before.At ||
         Last?.Outcome === "failed";
       const ended = { ...parts, limits, stack, job, signal: leading };
@@ -39,8 +42,8 @@ export function runUpdates(parts: Parts, leading: AbortSignal): void {
     }
     for (const { ID: stack, Job: job } of store.all("update")) {
       if (!job || running.has(stack)) continue;
-      const stop = new AbortController();
-      running.set(stack, { job, stop });
+      const [stop, final] = [new AbortController(), goingOn.get(job.ID) ?? new FinalSteps()];
+      running.set(stack, { job, stop, final });
       const watch = parts.jobWatch.of({ ID: job.ID, Kind: "update" });
       void untilNextStep({
         ...parts,
@@ -48,6 +51,7 @@ export function runUpdates(parts: Parts, leading: AbortSignal): void {
         watch,
         stack,
         job,
+        final,
         signal: AbortSignal.any([leading, stop.signal]),
       });
     }
@@ -100,7 +104,9 @@ const STEPS: Readonly<Record<Job["Step"], (run: Run) => Promise<void>>> = {
   prepare: async (run) => await report(run, { kind: "prepared", probes: await prepare(run) }),
   async stop(run) {
     await whenStopped(run);
-    await (run.job.IsRollback ? stepBack(run, "complete") : onCheckpoints(run, "finish"));
+    await (run.job.IsRollback
+      ? run.final.complete(run, wayBack(run))
+      : onCheckpoints(run, "finish"));
     await report(run, { kind: "saved" });
   },
   async judge(run) {
@@ -114,7 +120,15 @@ const STEPS: Readonly<Record<Job["Step"], (run: Run) => Promise<void>>> = {
   },
   async undo(run) {
     if (hasData(run.job)) await whenStopped(run);
-    await report(run, { kind: "restored", ...keptNote(await stepBack(run, "replace")) });
+    // The new version has failed, so an undone update has no step to return to.
+    const results =
+      await (run.job.IsRollback
+        ? run.final.replace(run, wayBack(run))
+        : replaceOnNodes(run, "replace", wayBack(run)));
+    await report(
+      run,
+      results ? { kind: "restored", ...keptNote(results) } : { kind: "interrupted" },
+    );
   },
 };
 

@@ -8,10 +8,11 @@ import { FleetError, messageOf } from "../../../base/errors.ts";
 import type { JobResult } from "../../../model/volume_backup.ts";
 import type { RestoredPart } from "../core/restore_shares.ts";
 import { restoreShares } from "../core/restore_shares.ts";
+import { FinalSteps, isUntouchedOnNodes } from "../model/final_steps.ts";
 import { onAllNodes, whenStackStopped } from "../model/job_link.ts";
 import { keptNote } from "../model/kept_words.ts";
 import type { NodeShare } from "../model/replace_steps.ts";
-import { dropStaged, isUntouchedOnNodes, replaceOnNodes } from "../model/replace_steps.ts";
+import { dropStaged, replaceOnNodes } from "../model/replace_steps.ts";
 import type { PartResult } from "../model/replacement.ts";
 import type { StackJob } from "../model/stack_backup.ts";
 import type { JobRun } from "./job_run.ts";
@@ -51,6 +52,7 @@ export async function restoreParts(run: JobRun, restoring: Restoring): Promise<v
   };
   let shares: readonly NodeShare[] = [];
   let isUntouched = !job().Replacing;
+  const final = new FinalSteps();
 
   /** Lets a job that has changed nothing fail or be cancelled again. */
   async function stepBack(): Promise<void> {
@@ -78,17 +80,18 @@ export async function restoreParts(run: JobRun, restoring: Restoring): Promise<v
         Bytes: staged.reduce((sum, { bytes }) => sum + bytes, 0),
       });
     }
-    let results: readonly PartResult[] = [];
-    if (job().Phase === "stop") {
+    let results: readonly PartResult[] | undefined = job().Phase === "stop" ? undefined : [];
+    while (!results) {
       // Services without data of their own write to the others, so their tasks must end too.
       if (run.stack !== undefined) await whenStackStopped(run);
       if (!job().Replacing) {
-        await replaceOnNodes(run, "complete", shares);
+        await final.complete(run, shares);
         await restoring.store({ Replacing: true });
       }
       // A cancellation may have come first.
       job();
-      results = await replaceOnNodes(run, "replace", shares, () => isUntouched = false);
+      results = await final.replace(run, shares, () => isUntouched = false);
+      if (!results) await restoring.store({ Replacing: false });
     }
     await restoring.finish({ Bytes: job().Bytes ?? 0, ...keptNote(results) });
   }

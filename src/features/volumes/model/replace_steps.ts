@@ -43,15 +43,22 @@ function repositoryField(view: View): Pick<ReplaceRequest, "repository"> {
   return url?.startsWith("/") ? { repository: url } : {};
 }
 
+interface StepHooks {
+  /** Runs once `replace` may have changed some data. */
+  readonly onChange?: () => void;
+  /** Runs before each call to a node, and fails in its place. */
+  readonly beforeCall?: (isRepeat: boolean) => Promise<void>;
+}
+
 /**
- * Has all nodes take a step. `onChange` runs once `replace` may have changed some data.
+ * Has all nodes take a step.
  * @throws FleetError invalid without room or consent; conflict if a container keeps using the data
  */
 export async function replaceOnNodes(
   job: JobLink,
   step: ReplaceStep,
   shares: readonly NodeShare[],
-  onChange: () => void = () => {},
+  { onChange = () => {}, beforeCall }: StepHooks = {},
 ): Promise<PartResult[]> {
   const results = await onAllNodes(job, shares, ({ nodeId, request }, untilFailure) => {
     // One node's failure must not interrupt another's replacement.
@@ -67,11 +74,11 @@ export async function replaceOnNodes(
           throw error;
         });
       const needsStop = step === "complete" || step === "replace";
-      return retrying(
-        link,
-        nodeId,
-        needsStop ? () => whenUnused(link, { nodeId, names }, once) : once,
-      );
+      let calls = 0;
+      return retrying(link, nodeId, async () => {
+        await beforeCall?.(calls++ > 0);
+        return await (needsStop ? whenUnused(link, { nodeId, names }, once) : once());
+      });
     };
     const node = link.store.get("node", nodeId);
     return knowsCall(node, REPLACE)
@@ -79,23 +86,6 @@ export async function replaceOnNodes(
       : stepOnOldNode({ ask, node, stack: link.stack }, step, request);
   });
   return results.flat();
-}
-
-/** Whether every node confirms that the job has changed none of its data. Older nodes cannot. */
-export async function isUntouchedOnNodes(
-  link: JobLink,
-  parts: readonly { readonly Name: string; readonly NodeID: string }[],
-  at: string,
-): Promise<boolean> {
-  const call = BACKUP_CALLS["data-untouched"];
-  const answers = await Promise.all(
-    [...Map.groupBy(parts, ({ NodeID }) => NodeID)].map(async ([nodeId, own]) =>
-      knowsCall(link.store.get("node", nodeId), call) &&
-      await callNode(link, nodeId, call, { at, names: own.map(({ Name }) => Name) }, link)
-        .catch(() => false)
-    ),
-  );
-  return answers.every((isUntouched) => isUntouched);
 }
 
 /** Deletes the staged data of a job that has ended. A node that misses this deletes it later. */
