@@ -75,7 +75,7 @@ export function filtersFor(view: View, task: Task, nowMs: number): Filter[] {
   for (const feature of engineFeatures(task.Spec)) filters.push(engineFilter(feature));
   for (const need of Object.entries(taskLevels([task]))) filters.push(levelFilter(...need));
   filters.push(...equipmentNeeds(view, task).map(equipmentFilter));
-  for (const path of bindSources(task)) filters.push(pathFilter(view, path, nowMs));
+  for (const path of bindSources(task)) filters.push(pathFilter(view, task, path, nowMs));
   if (task.NetworksAttachments?.some(({ Addresses, OnNode }) => Addresses?.length && !OnNode)) {
     filters.push(overlay);
   }
@@ -270,14 +270,14 @@ function constraintFilter(constraint: Constraint): Filter {
  * the path when a task fails on that node for this reason. They then avoid the node for a while,
  * or until a restore or a move has brought the folder there.
  */
-function pathFilter(view: View, path: string, nowMs: number): Filter {
+function pathFilter(view: View, task: Task, path: string, nowMs: number): Filter {
   return {
     dynamic: false,
     passes(info) {
-      const failedMs = info.lackedPathAt(path, nowMs);
-      return failedMs === undefined ||
+      const lack = info.lackOf(path, task);
+      return !lack || lack.untilMs <= nowMs ||
         recordsAround(view, cleanPath(path)).some((volume) =>
-          timeMs(placeOn(volume, info.node.ID)?.UsedAt) > failedMs
+          timeMs(placeOn(volume, info.node.ID)?.UsedAt) > lack.atMs
         );
     },
     refusal: () => ({

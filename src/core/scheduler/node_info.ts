@@ -1,3 +1,4 @@
+import { followsCompose } from "../../model/compose_labels.ts";
 import { timeMs } from "../../model/meta.ts";
 import type { Node } from "../../model/node.ts";
 import type { GenericResource, PortConfig } from "../../model/service_spec.ts";
@@ -12,6 +13,8 @@ import { eachPort } from "../../model/port_ranges.ts";
  */
 export const MANY_FAILURES = 5;
 const FAILURE_WINDOW_MS = 5 * 60_000;
+/** Under Compose's rules, the first pause before a missing path is tried again. */
+const FIRST_PATH_PAUSE_MS = 10_000;
 /** Maximum number of failures recorded per node and service version. */
 const MAX_FAILURES_KEPT = 4 * MANY_FAILURES;
 /**
@@ -51,9 +54,9 @@ export class NodeInfo {
   /**
    * The host paths and image variants that this node lacks. A key is either a host path or `image
    * NAME`. The second form means that the image has no variant for this node's platform. Each value
-   * is the time, in milliseconds, at which the entry expires.
+   * has the times of the latest failures, oldest first.
    */
-  #missing: Map<string, number> | undefined;
+  #missing: Map<string, number[]> | undefined;
 
   constructor(node: Node) {
     this.node = node;
@@ -187,8 +190,8 @@ export class NodeInfo {
     for (const missing of missingOf(task)) {
       this.#missing ??= new Map();
       if (this.#missing.size >= MAX_MISSING) this.#missing.clear();
-      const before = this.#missing.get(missing) ?? 0;
-      this.#missing.set(missing, Math.max(before, atMs + FAILURE_WINDOW_MS));
+      const times = [...this.#missing.get(missing) ?? NONE, atMs].sort((a, b) => a - b);
+      this.#missing.set(missing, times.slice(-MAX_FAILURES_KEPT));
     }
     const key = versionKey(task);
     this.#failures ??= new Map();
@@ -202,15 +205,25 @@ export class NodeInfo {
     this.#failures.set(key, times);
   }
 
-  /** When a task failed because the node lacks this host path; undefined unless that was recently. */
-  lackedPathAt(path: string, nowMs: number): number | undefined {
-    const untilMs = this.#missing?.get(path) ?? 0;
-    return untilMs > nowMs ? untilMs - FAILURE_WINDOW_MS : undefined;
+  /**
+   * When a task last failed because the node lacks this host path, and when `task` may try it again.
+   * Under Compose's rules the path was there at the deployment, so its disk may only be slow. The
+   * pause then grows with the time for which the path has been missing.
+   */
+  lackOf(path: string, task: Task): { atMs: number; untilMs: number } | undefined {
+    const times = this.#missing?.get(path);
+    if (!times) return undefined;
+    const atMs = times.at(-1)!;
+    const missingMs = atMs - times.find((ms) => atMs - ms <= 2 * FAILURE_WINDOW_MS)!;
+    const pauseMs = followsCompose(task.ServiceAnnotations?.Labels)
+      ? Math.min(Math.max(missingMs, FIRST_PATH_PAUSE_MS), FAILURE_WINDOW_MS)
+      : FAILURE_WINDOW_MS;
+    return { atMs, untilMs: atMs + pauseMs };
   }
 
   /** Whether a task failed recently because its image has no variant for the node's platform. */
   lacksVariant(image: string, nowMs: number): boolean {
-    return (this.#missing?.get(`image ${image}`) ?? 0) > nowMs;
+    return (this.#missing?.get(`image ${image}`)?.at(-1) ?? -Infinity) + FAILURE_WINDOW_MS > nowMs;
   }
 
   /** The number of failures of a service's spec version within {@link FAILURE_WINDOW_MS}. */
@@ -252,6 +265,14 @@ export function bindSources(task: Task): string[] {
       ? [Source]
       : []
   );
+}
+
+/** When a waiting task may next try a node that lacked one of its paths. */
+export function nextPathTryMs(infos: readonly NodeInfo[], task: Task, nowMs: number): number {
+  const ends = bindSources(task).flatMap((path) =>
+    infos.flatMap((info) => info.lackOf(path, task)?.untilMs ?? [])
+  );
+  return ends.reduce((first, ms) => ms > nowMs ? Math.min(first, ms) : first, Infinity);
 }
 
 /** The keys of `#missing` for what a failed task did not find on its node. */

@@ -11,7 +11,7 @@ import { waitsFor } from "./dependencies.ts";
 import { placeWithData } from "./data.ts";
 import { PlacementGroup } from "./group.ts";
 import type { Placed } from "./group.ts";
-import { isBooked, isNodeFailure, NodeInfo, versionKey } from "./node_info.ts";
+import { isBooked, isNodeFailure, nextPathTryMs, NodeInfo, versionKey } from "./node_info.ts";
 import { NodeQueue } from "./node_queue.ts";
 import { poorHealth } from "../../model/task_health.ts";
 import { managerBelow } from "../../model/levels.ts";
@@ -175,6 +175,7 @@ export class Scheduler {
       const shares = isSharing(view, tasks[0]!);
       this.#dependent ||= shares || unready !== undefined;
       const group = new PlacementGroup(view, nodes.infos, this.#nodes, tasks[0]!, nowMs, nodes);
+      wakeAtMs = Math.min(wakeAtMs, nextPathTryMs(nodes.infos, tasks[0]!, nowMs));
       const pass = { view, group, claims, nowMs };
       for (const task of tasks) {
         if (changes.length >= MAX_CHANGES) {

@@ -190,6 +190,29 @@ Deno.test("a node that lacks a bound path is avoided for a while, with the reaso
   assert.deepEqual(decisions(schedule(unconcerned, NOW).changes), ["new>a"]);
 });
 
+Deno.test("under Compose's rules, a missing path is tried again after as long as it has been missing", () => {
+  const bound = { ContainerSpec: { Mounts: [{ Type: "bind", Source: "/usb/a", Target: "/a" }] } };
+  const ServiceAnnotations = { Labels: { "io.fleet.rules": "compose" } };
+  const cases = [[[0], 10], [[45, 20, 0], 45], [[500, 0], 300], [[86_400, 0], 10]] as const;
+  for (const [secondsAgo, pauseSeconds] of cases) {
+    const refused = secondsAgo.map((ago) =>
+      task(`t${ago}`, bound, {
+        NodeID: "a",
+        DesiredState: "shutdown",
+        Status: {
+          State: "rejected",
+          AppliedAt: timeText(NOW - ago * 1_000),
+          Fault: { Path: "/usb/a" },
+        },
+      })
+    );
+    const store = storeOf(node("a"), ...refused, task("new", bound, { ServiceAnnotations }));
+    const dueMs = NOW + pauseSeconds * 1_000;
+    assert.equal(schedule(store, dueMs - 1).wakeAtMs, dueMs);
+    assert.deepEqual(decisions(schedule(store, dueMs).changes), ["new>a"]);
+  }
+});
+
 Deno.test("a node's long reason for a failure does not hold up the leader", () => {
   const Source = "/data" + "/{{.Service.Name}}".repeat(4) + "/x";
   const bound = { ContainerSpec: { Mounts: [{ Type: "bind", Source, Target: "/x" }] } };
