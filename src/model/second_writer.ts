@@ -56,8 +56,26 @@ export function isSecondWriter(own: Writer, other: Writer, isDatabase: boolean):
     printableLine(command)
   );
   if (!isSameProgram || ours !== theirs) return false;
-  return isDatabase || isSameService(own, other);
+  return isSameService(own, other) || (isDatabase && !areTwoApps(own, other));
 }
+
+/** They have different names, and each has data that the other lacks. */
+function areTwoApps(a: Writer, b: Writer): boolean {
+  const hasOwn = ({ otherData = [] }: Writer, { otherData: theirs }: Writer) =>
+    otherData.some((name) => theirs && !theirs.includes(name));
+  return !!a.service && !!b.service && a.service !== b.service && hasOwn(a, b) && hasOwn(b, a);
+}
+
+/**
+ * Whether some data has the writer's database. If the writer has one elsewhere, a database's file
+ * here is only one of the files that it manages, such as Calibre's index among the media.
+ * @param holds whether the node has seen a database's files in some data
+ */
+export const holdsOwnDatabase = (
+  name: string,
+  { otherData = [] }: Writer,
+  holds: (name: string) => boolean,
+): boolean => holds(name) && !otherData.some(holds);
 
 /** Two apps of one image have different names, or differ in their other data, such as settings. */
 function isSameService(a: Writer, b: Writer): boolean {

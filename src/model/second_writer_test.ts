@@ -1,5 +1,11 @@
 import assert from "node:assert/strict";
-import { isLasting, isSecondWriter, keepsDatabase, writerAt } from "./second_writer.ts";
+import {
+  holdsOwnDatabase,
+  isLasting,
+  isSecondWriter,
+  keepsDatabase,
+  writerAt,
+} from "./second_writer.ts";
 import type { Writer } from "./second_writer.ts";
 
 const PG = "/var/lib/postgresql/data";
@@ -17,6 +23,7 @@ const NEIGHBOURS: Record<string, Case> = {
   "an app of the same image with its own settings": [app, other],
   "an app of the same image with another name": [app, { service: "anime" }],
   "an app of the same image without other data": [app, { ...other, otherData: [] }],
+  "a second app on media with an SQLite file": [app, { ...other, service: "anime" }, true],
   "a shell in the app's image": [app, { command: "sh" }],
   "the app's worker on its SQLite file": [app, { command: "worker" }, true],
   "tar on a database's volume": [db, { image: "busybox", command: "tar c ." }, true],
@@ -28,7 +35,8 @@ const SECOND_WRITERS: Record<string, Case> = {
   "a script, as a node reports it": [{ ...app, command: "a\nb" }, { command: "a?b" }],
   "a copy of the project on the same data": [app, { projectFolder: "/srv/b" }],
   "docker run of the app's image": [app, { service: undefined, projectFolder: undefined }],
-  "the same app on its SQLite file": [app, { ...other, service: "anime" }, true],
+  "a copy of the project on its SQLite file": [app, other, true],
+  "the same app under another name on its SQLite file": [app, { service: "anime" }, true],
   "a database of another image": [db, { image: "paradedb", target: "/var/lib/postgresql" }],
   "a database around the data": [db, { target: "/var/lib/postgresql", isPart: true }],
   "a database with other flags and paths": [
@@ -62,6 +70,15 @@ Deno.test("a spec names the mount with a database's files, and not that with its
   assert.deepEqual(kept("redis", ["/data", "/logs"]), ["/data"]);
   assert.deepEqual(kept("postgres", ["/dumps"], { Args: ["pg_dump"] }), []);
   assert.deepEqual(kept("paperless", ["/data"]), []);
+});
+
+Deno.test("a database's file among the media is not that of an app whose settings have one", () => {
+  const isOwn = (...seen: string[]) => holdsOwnDatabase("/media", app, (one) => seen.includes(one));
+  assert.deepEqual([isOwn(), isOwn("/media"), isOwn("/media", "/srv/a/config")], [
+    false,
+    true,
+    false,
+  ]);
 });
 
 Deno.test("a container lasts if it has a restart policy, or is a service of Compose", () => {

@@ -4,6 +4,7 @@ import { placeOn } from "../../../core/data/home.ts";
 import { nameOfNode } from "../../../core/data/reasons.ts";
 import type { ServicePlan } from "../../../core/stack/plan.ts";
 import {
+  holdsOwnDatabase,
   isSecondWriter,
   keepsDatabase,
   nameInFile,
@@ -37,7 +38,9 @@ export function writing(
   return {
     own: { ...own, service: nameInFile(service), projectFolder },
     isDatabaseOn: (nodeId) =>
-      keepsDatabase(Spec, own) || !!placeOn(view.get("volume", name), nodeId)?.Traits?.IsDatabase,
+      keepsDatabase(Spec, own) ||
+      holdsOwnDatabase(name, own, (one) =>
+        !!placeOn(view.get("volume", one), nodeId)?.Traits?.IsDatabase),
   };
 }
 

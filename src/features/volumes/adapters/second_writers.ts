@@ -1,5 +1,6 @@
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
 import {
+  holdsOwnDatabase,
   isSecondWriter,
   keepsDatabase,
   nameInFile,
@@ -25,7 +26,8 @@ export async function secondWriters(
     (await plainUsers(engine, { names, all: false }, signal)).filter((user) =>
       user.writes &&
       written.some(({ name, own, isDatabase }) =>
-        name === user.data && isSecondWriter(own, user, isDatabase || holdsDatabase(name))
+        name === user.data &&
+        isSecondWriter(own, user, isDatabase || holdsOwnDatabase(name, own, holdsDatabase))
       )
     ).map(({ container, data }) => [container, data]),
   );
