@@ -53,7 +53,9 @@ async function containers({ host }: Box): Promise<string[]> {
 /** The folders of the apps that are down. One slow answer on a busy machine does not count. */
 async function failing({ apps }: Box): Promise<string[]> {
   const visits = await Promise.all(apps.map(async (app) => await app.visit() ?? app.visit()));
-  return apps.filter((_, i) => visits[i] === undefined).map(({ folder }) => folder);
+  const down = apps.filter((_, i) => visits[i] === undefined);
+  for (const { folder, lastFailure } of down) console.log(folder, lastFailure);
+  return down.map(({ folder }) => folder);
 }
 
 /** Visits the apps until the event has lasted long enough, and returns those that ever failed. */

@@ -29,6 +29,8 @@ serve() { exec httpd -f -h /www; }`;
 
 export class App {
   readonly folder: string;
+  /** When and how a visit has last failed. */
+  lastFailure = "";
   readonly #host: HomeHost;
   readonly #kind: AppKind;
   readonly #registry: LabRegistry | undefined;
@@ -76,7 +78,8 @@ export class App {
 
   /** The release that a visitor gets, or undefined if the app does not work. */
   async visit(): Promise<string | undefined> {
-    const { code, stdout } = await this.#host.try(this.#kind.visit);
+    const { code, stdout, stderr } = await this.#host.try(this.#kind.visit);
+    if (code !== 0) this.lastFailure = `${new Date().toISOString()} ${stderr.trim()}`;
     return code === 0 && stdout.trim() || undefined;
   }
 
