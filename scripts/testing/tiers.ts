@@ -41,6 +41,8 @@ const RELEASE_TESTS: readonly string[] = [
   "home/hard_times",
   "home/journey_faults",
   "home/parts",
+  // CI has these rules in the simulator.
+  "home/placement",
   // CI has the rule in data_guard_test.ts, in the simulator and in volumes/volumes.
   "home/data_check",
   // CI has the reserve, the spare files and unknown memory in unit tests, and a full disk and a

@@ -99,6 +99,44 @@ Deno.test("only data in danger keeps an app down", async (t) => {
       await sh("fleet down; umount data; fleet up --accept-data ./data");
     });
 
+    await t.step(
+      "an app starts soon after the slow disk with the media that it reads",
+      async () => {
+        const [folder, disk] = [`${PROJECTS}/player`, `${PROJECTS}/usb`];
+        await h1.writeProject(folder, {
+          services: { app: idleService(`${disk}/films:/films:ro`) },
+        });
+        await sh(`mkdir -p ${disk}/films; touch ${disk}/films/one; fleet up`, folder);
+        await sh(`mv ${disk}/films ${disk}/late; fleet restart -d app`, folder);
+        await until(
+          "the folder is missed",
+          async () =>
+            (await server.lab.tasks("player_app")).some(({ Status }) =>
+              /lacks the path/.test(`${Status.Err}`)
+            ),
+        );
+        await sh(`mv ${disk}/late ${disk}/films`);
+        await until("the app runs", async () => await containers("player_app") !== "", 120_000);
+        await sh("fleet down", folder);
+      },
+    );
+
+    await t.step("two apps of one image share media that holds an SQLite file", async () => {
+      const media = `${PROJECTS}/media`;
+      const sqlite = (path: string) => `printf 'SQLite format 3\\0' >${path}`;
+      await sh(`mkdir -p ${media}/books; ${sqlite(`${media}/books/metadata.db`)}`);
+      const [shows, anime] = [`${PROJECTS}/shows`, `${PROJECTS}/anime`];
+      for (const folder of [shows, anime]) {
+        const app = idleService("./config:/config", `${media}:/media`);
+        await h1.writeProject(folder, { services: { app } });
+        await sh(`mkdir config; ${sqlite("config/app.db")}`, folder);
+      }
+      await sh("fleet up; fleet restart app", shows);
+      await sh("docker compose up -d", anime);
+      await sh("fleet down; fleet up; fleet down", shows);
+      await sh("docker compose down", anime);
+    });
+
     await t.step("a disk inside the data is awaited too", async () => {
       const { folder } = LAYOUTS["mount inside"];
       await sh("fleet up; fleet down; umount data/child", folder);

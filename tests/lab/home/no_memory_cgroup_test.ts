@@ -1,6 +1,8 @@
 /** As on Raspberry Pi OS, the engine finds no memory cgroup. */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
+import { launchBrowser } from "../../browser/support/browser.ts";
+import { logIn } from "../../browser/support/lab_dashboard.ts";
 import { PROJECTS, withHomeServer } from "../support/home_server/home_server.ts";
 import { idleService } from "../support/home_server/images.ts";
 
@@ -44,5 +46,18 @@ Deno.test("without the memory cgroup, apps with limits run, and their memory is 
     assert.match(await host.sh("fleet stats"), /^small +h1 +[\d.]+% +unknown /m);
     assert.match(await host.sh("fleet stats --format json"), /"MemoryBytes":null/);
     assert.match(await host.sh("fleet compose stats --no-stream", { cwd }), /unknown +unknown/);
+    const link = (await host.sh("fleet ui enable -q")).trim();
+    const browser = await launchBrowser(host.labHost.layout.namespace);
+    try {
+      const { page } = await logIn(await browser.newContext({ ignoreHTTPSErrors: true }), link);
+      const show = (hash: string) => page.evaluate(`location.hash = "${hash}"`);
+      await show("#/services");
+      await page.waitForSelector("tr:has-text('small_short') td.number:text-is('unknown')");
+      await show("#/nodes");
+      await page.click("main table a:has-text('h1')");
+      await page.waitForSelector("text=Memory: unknown");
+    } finally {
+      await browser.close();
+    }
   });
 });

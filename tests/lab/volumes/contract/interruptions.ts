@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { exists, namesIn } from "../../../../src/features/volumes/adapters/folders.ts";
 import { readNote } from "../../../../src/features/volumes/adapters/own_folder.ts";
 import { until } from "../../../support/until.ts";
+import { type End, freezeEngine } from "../../support/home_server/events.ts";
 import type { HomeHost } from "../../support/home_server/home_host.ts";
 
 export type Step = keyof typeof SIGNS;
@@ -52,6 +53,14 @@ const SIGNS = {
   "moving new files in": newFile("replacing", "cleared"),
   "tidying up": newFile("replaced", ""),
 } as const;
+
+/** Freezes the engine when the node has all data, so that it cannot move the first file. */
+export async function holdBeforeFirstFile(host: HomeHost): Promise<End> {
+  const own = host.path(`${host.labHost.layout.folder}/docker/fleet-volumes`);
+  const hasAll = newFile("untouched", "")({ own, dataDir: "", repository: "" })();
+  await until("the node has all data", hasAll, STEP_MS, 2);
+  return await freezeEngine(host);
+}
 
 /** Kills the agent in each step, and starts it again. It can reach the next step while it starts. */
 export async function interrupt(

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { until } from "../../../support/until.ts";
 import type { HomeServer } from "../../support/home_server/home_server.ts";
-import { interrupt, type Step } from "./interruptions.ts";
+import { holdBeforeFirstFile, interrupt, type Step } from "./interruptions.ts";
 import type { Subject } from "./subject.ts";
 import { FILL_DATA_DISK, MAKE_ROOM, writeLargeFiles } from "./tight_disks.ts";
 
@@ -76,6 +76,28 @@ export const OPERATIONS = {
     }
     await subject.expect(server.host("h1"), subject.damaged);
     for (const name of subject.names) await run(trial, `fleet volume restore --yes ${name}`);
+  },
+
+  async "a restore that loses its agent and its repository before the first file"(trial: Trial) {
+    const { server, subject, repository } = trial;
+    const [h1, restore] = [server.host("h1"), `fleet stack restore --yes ${subject.stack}`];
+    await subject.damage(h1);
+    const damaged = await subject.print(h1);
+    const [held, command] = [holdBeforeFirstFile(h1), h1.try(restore)];
+    const thaw = await held;
+    await until("cancelling is refused", async () => {
+      const jobs = await server.lab.get<{ Cancel: { Refusal?: string } }[]>("h1", "/fleet/jobs");
+      return jobs.some(({ Cancel }) => Cancel.Refusal);
+    });
+    await h1.labHost.stop("agent", "SIGKILL");
+    await Deno.rename(repository, `${repository}.gone`);
+    await thaw();
+    await h1.labHost.startAgent();
+    await command;
+    await untilIdle(server);
+    await subject.expect(h1, damaged);
+    await Deno.rename(`${repository}.gone`, repository);
+    await run(trial, restore);
   },
 
   async "an undone update"({ server, subject, steps }: Trial) {

@@ -1,0 +1,38 @@
+/** Where a new project begins on two machines, and what its plan says. */
+import assert from "node:assert/strict";
+import { until } from "../../support/until.ts";
+import { PROJECTS, withHomeServer } from "../support/home_server/home_server.ts";
+import { idleService } from "../support/home_server/images.ts";
+
+Deno.test("a project begins where it can run", async (t) => {
+  await withHomeServer("home-place", { hosts: 2 }, async (server) => {
+    await server.form();
+    const [h1, h2] = [server.host("h1"), server.host("h2")];
+
+    await t.step(
+      "the plan says that a taken port sends a service and its data elsewhere",
+      async () => {
+        const cwd = `${PROJECTS}/site`;
+        await h1.sh("docker run -d --init --network host busybox:latest httpd -f -p 8080");
+        await until("httpd listens", async () => await h1.sh("ss -Hltn sport = :8080") !== "");
+        const web = { ...idleService("pages:/data"), ports: ["8080:80"] };
+        await h1.writeProject(cwd, { services: { web }, volumes: { pages: {} } });
+        const plan = await h1.sh("fleet up --dry-run 2>&1", { cwd });
+        assert.match(plan, /gets new data on h2: volume site_pages/);
+        const warning = /starts on another node, because on h1, .*httpd.* has port 8080\/tcp/;
+        assert.match(plan, warning);
+        assert.match(await h1.sh("fleet up 2>&1", { cwd }), warning);
+        assert.match(await h2.sh("docker ps --format '{{.Names}}'"), /^site_web/m);
+      },
+    );
+
+    await t.step("a client starts beside its VPN, although both have new folders", async () => {
+      const cwd = `${PROJECTS}/vpn`;
+      const client = { ...idleService("./client:/config"), network_mode: "service:vpn" };
+      await h1.writeProject(cwd, { services: { vpn: idleService("./vpn:/config"), client } });
+      await h1.sh("mkdir vpn client; fleet up --timeout 2m", { cwd });
+      const names = await Promise.all([h1, h2].map((one) => one.sh("docker ps -qf name=vpn_")));
+      assert.deepEqual(names.map((ids) => ids.match(/\n/g)?.length ?? 0).sort(), [0, 2]);
+    });
+  });
+});
