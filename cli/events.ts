@@ -6,10 +6,11 @@ import { filtersText } from "../src/client/query.ts";
 import { compileTemplate } from "../src/base/template/template.ts";
 import { interruptible } from "./interruptible.ts";
 import { sinceText } from "./since.ts";
-import { defineVerb } from "./verb.ts";
+import type { FlagsOf, FleetCommand } from "./fleet_command.ts";
+import { defineVerb, type VerbContext } from "./verb.ts";
 
 /** An event from GET /events. */
-interface Message {
+export interface Message {
   readonly Type?: string;
   readonly Action?: string;
   readonly Actor?: { readonly ID?: string; readonly Attributes?: Readonly<Record<string, string>> };
@@ -44,17 +45,18 @@ const FILTERS = [
   "volume",
 ];
 
+export const addTimeFlags = <F>(command: FleetCommand<F>) =>
+  command
+    .value("--since <time>", "Start at this time (2026-01-02T03:04:05Z) or this long ago (42m)")
+    .value("--until <time>", "End at this time");
+
 export const verb = defineVerb({
   define: (command) =>
-    command
-      .value("--since <time>", "Start at this time (2026-01-02T03:04:05Z) or this long ago (42m)")
-      .value("--until <time>", "End at this time")
+    addTimeFlags(command)
       .list("-f, --filter <filter>", "Show matching events only (type=service, event=update …)")
       .value("--format <string>", "json, or a Go template")
       .examples("fleet events --filter type=service", "fleet events --since 10m --format json"),
-  async run({ client, env }, _args, flags) {
-    const time = (text: string | undefined) =>
-      text === undefined ? undefined : sinceText(text, env.now());
+  async run(context, _args, flags) {
     const show = flags.format && flags.format !== "json"
       ? compileTemplate(flags.format)
       : flags.format === "json"
@@ -65,23 +67,31 @@ export const verb = defineVerb({
       if (!filter.includes("=") || FILTERS.includes(key.trim().toLowerCase())) continue;
       throw new FleetError("invalid", `--filter ${key}: unknown filter; use ${FILTERS.join(", ")}`);
     }
-    env.endWithReader?.();
-    await interruptible(env, async (signal) => {
-      const response = await client.request("GET", "/events", {
-        query: {
-          since: time(flags.since),
-          until: time(flags.until),
-          filters: filtersText(flags.filter),
-        },
-        signal,
-      });
-      if (!response.body) return;
-      for await (const line of readLines(response.body, LINE_LIMIT)) {
-        if (line.trim() !== "") env.stdout.write(`${show(JSON.parse(line))}\n`);
-      }
-    });
+    await followEvents(context, { ...flags, filters: filtersText(flags.filter) }, show);
   },
 });
+
+/** Prints the line that `show` gives for each event, until Ctrl-C or the time `until`. */
+export async function followEvents(
+  { client, env }: VerbContext,
+  { since, until, filters }: FlagsOf<typeof addTimeFlags> & {
+    readonly filters: string | undefined;
+  },
+  show: (message: Message) => string | undefined,
+): Promise<void> {
+  const time = (text: string | undefined) =>
+    text === undefined ? undefined : sinceText(text, env.now());
+  env.endWithReader?.();
+  await interruptible(env, async (signal) => {
+    const query = { since: time(since), until: time(until), filters };
+    const response = await client.request("GET", "/events", { query, signal });
+    if (!response.body) return;
+    for await (const line of readLines(response.body, LINE_LIMIT)) {
+      const text = line.trim() === "" ? undefined : show(JSON.parse(line));
+      if (text !== undefined) env.stdout.write(`${text}\n`);
+    }
+  });
+}
 
 /** `time type action id (attributes)`, the format of Docker's client. */
 export function eventText(message: Message): string {

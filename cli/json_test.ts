@@ -11,7 +11,7 @@ const ACTING = new Set(
   `add address agent approve backup cancel certificate create cut demo demote deploy disable down
   drain edit eject enable end exec heal init join kill leave login logout move net open password pause promote
   prune push rebalance recover rename renumber reset restart restore resume retry revoke rm rollback
-  rotate-keys run scale set ssh start stop swarm sync test unlock up update upgrade use use-copy
+  attach commit export unpause rotate-keys run scale set ssh start stop swarm sync test unlock up update upgrade use use-copy
   off on reset-factor port build cp pull top`
     .split(/\s+/),
 );
@@ -22,6 +22,7 @@ const GENERATORS = ["completion", "man"];
 const ARGUMENTS: Readonly<Record<string, readonly string[]>> = {
   "backup": ["--inspect --passphrase-file /work/pass /work/pass"],
   "config": ["site"],
+  "compose events": [],
   "compose logs": [],
   "compose stats": ["--no-stream"],
   "diagnose": ["web2"],

@@ -4,6 +4,7 @@ import type { PullLogin } from "../src/model/registry_login.ts";
 import type { CliEnvironment } from "./environment.ts";
 
 interface DockerConfig {
+  readonly psFormat?: string;
   readonly auths?: Readonly<Record<string, { auth?: string; identitytoken?: string }>>;
   readonly credsStore?: string;
   readonly credHelpers?: Readonly<Record<string, string>>;
@@ -16,14 +17,15 @@ interface DockerConfig {
 export async function registryAuth(env: CliEnvironment, image: string): Promise<string> {
   const registry = registryOf(image);
   const key = loginKey(registry);
-  const config = await readConfig(env);
+  const config = await readDockerConfig(env);
   const helper = config.credHelpers?.[registry] ?? config.credsStore;
   const asked = helper && await env.runHelper(`docker-credential-${helper}`, ["get"], key);
   const login = (asked && helpersLogin(asked)) || fromFile(config, key);
   return registryAuthHeader(registry, login);
 }
 
-async function readConfig(env: CliEnvironment): Promise<DockerConfig> {
+/** The settings of Docker's client. */
+export async function readDockerConfig(env: CliEnvironment): Promise<DockerConfig> {
   const home = env.variable("HOME") ?? "";
   const folder = env.variable("DOCKER_CONFIG") ?? `${home}/.docker`;
   try {

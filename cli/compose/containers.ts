@@ -4,9 +4,9 @@ import type { ApiTask } from "../../src/client/api_types.ts";
 import type { ApiClient } from "../../src/client/client.ts";
 import { filtersText } from "../../src/client/query.ts";
 import { IMAGE_LABEL } from "../../src/core/stack/naming.ts";
-import { CONTAINER_NAME_LABEL } from "../../src/model/compose_labels.ts";
+import { CONTAINER_NAME_LABEL, stackService } from "../../src/model/compose_labels.ts";
 import { taggedImage } from "../../src/model/tagged_image.ts";
-import { isOneOff } from "../../src/model/one_off.ts";
+import { isOneOff, originalOf } from "../../src/model/one_off.ts";
 import { resumedSpec } from "../../src/model/stopped.ts";
 import { isDown, shownState } from "../../src/model/task_restarts.ts";
 import { isTerminal } from "../../src/model/task_state.ts";
@@ -115,6 +115,22 @@ export async function runningOf(
     }: see "fleet compose ps --all"`,
   );
 }
+
+/** Like {@link runningOf}, for one container that may have ended. */
+export const existingOf = async (
+  client: ApiClient,
+  project: Project,
+  key: string,
+  index: number | undefined,
+): Promise<Container> =>
+  (await runningOf(client, project, key, { index, fits: ({ id }) => id !== "" }))[0];
+
+/** The containers of `run` for the services `keys`, or for all. */
+export const oneOffsOf = ({ name, oneOffs }: Project, keys: readonly string[]): ProjectService[] =>
+  oneOffs.filter(({ service }) =>
+    keys.length === 0 ||
+    keys.some((key) => stackService(name, key) === originalOf(service.Spec.Labels))
+  );
 
 /** The image without the digest that a deployment has added. */
 export function writtenImage({ service, task }: Container): string {

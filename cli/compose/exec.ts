@@ -1,7 +1,7 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { addExecFlags, execIn } from "../service/exec.ts";
 import { defineVerb } from "../verb.ts";
-import { addIndexFlag, runningOf } from "./containers.ts";
+import { addIndexFlag, oneOffsOf, runningOf } from "./containers.ts";
 import { openProject } from "./project.ts";
 import { warnOfCopies } from "./reload.ts";
 
@@ -24,7 +24,9 @@ export const verb = defineVerb({
     if (command.length === 0) throw new FleetError("invalid", "name the command to run");
     const project = await openProject(context, [key]);
     if (command.some((word) => /\breload\b/.test(word))) warnOfCopies(context, project);
-    const [{ id, name }] = await runningOf(client, project, key, flags);
+    // A container of `run` has no number, and comes after the replicas.
+    const services = [...project.services, ...flags.index ? [] : oneOffsOf(project, [key])];
+    const [{ id, name }] = await runningOf(client, { ...project, services }, key, flags);
     const variables = flags.env?.flatMap((entry) => {
       const value = entry.includes("=") ? undefined : project.lookup(entry);
       return value === undefined ? entry : `${entry}=${value}`;

@@ -6,16 +6,9 @@ export type GroupFlags = FlagsOf<typeof define>;
 
 /** What to use for the verbs of Docker Compose that fleet lacks. */
 const INSTEAD: Readonly<Record<string, string>> = {
-  attach: '"fleet compose logs -f" or "fleet compose exec"',
-  commit: '"docker commit" on the node of the container',
   create: '"fleet compose up --no-start"',
-  events: '"fleet events"',
-  export: '"docker export" with an id of "fleet compose ps -q"',
-  pause: '"fleet compose stop"',
   push: '"docker push"; the nodes need no registry for the images of "fleet compose build"',
   scale: '"fleet compose up -d --scale SERVICE=NUMBER"',
-  unpause: '"fleet compose start"',
-  volumes: '"fleet volume ls"',
   wait: '"fleet compose up --exit-code-from SERVICE"',
   watch: '"fleet compose up -d" after each change',
 };

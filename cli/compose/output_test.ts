@@ -70,7 +70,7 @@ rm
 rm -f
 down --rmi all
 --dry-run down
-pause
+watch
 up -d --exit-code-from web
 down
 up -d --no-start db`.split("\n");

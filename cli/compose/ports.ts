@@ -24,6 +24,18 @@ export function publishersOf({ service, task, state }: Container): Publisher[] {
   });
 }
 
+/** The ports of `expose` and of the image, such as `80/tcp`, unless they are published. */
+export const exposedOnly = (
+  exposed: Readonly<Record<string, unknown>>,
+  published: readonly Publisher[],
+): Publisher[] =>
+  Object.keys(exposed).map((text) => {
+    const [port, Protocol = "tcp"] = text.split("/");
+    return { URL: "", TargetPort: Number(port), PublishedPort: 0, Protocol };
+  }).filter(({ TargetPort, Protocol }) =>
+    !published.some((one) => one.TargetPort === TargetPort && one.Protocol === Protocol)
+  ).sort((a, b) => a.TargetPort - b.TargetPort);
+
 export const publicAddress = ({ URL }: Publisher, ports: number | string): string =>
   `${URL.includes(":") ? `[${URL}]` : URL}:${ports}`;
 
@@ -34,13 +46,13 @@ export function portsText(publishers: readonly Publisher[]): string {
     const run = runs.findLast(({ first }) => first.URL === one.URL);
     const follows = run && run.first.Protocol === one.Protocol &&
       run.first.TargetPort + run.more + 1 === one.TargetPort &&
-      run.first.PublishedPort + run.more + 1 === one.PublishedPort;
+      (one.URL === "" || run.first.PublishedPort + run.more + 1 === one.PublishedPort);
     if (follows) run.more++;
     else runs.push({ first: one, more: 0 });
   }
   return runs.map(({ first, more }) => {
     const span = (port: number) => more ? `${port}-${port + more}` : `${port}`;
-    const from = publicAddress(first, span(first.PublishedPort));
-    return `${from}->${span(first.TargetPort)}/${first.Protocol}`;
+    const from = first.URL && `${publicAddress(first, span(first.PublishedPort))}->`;
+    return `${from}${span(first.TargetPort)}/${first.Protocol}`;
   }).join(", ");
 }

@@ -47,20 +47,19 @@ export const projectFlags = ({ groupFlags = {} }: VerbContext): GroupFlags => gr
 async function read(
   context: VerbContext,
   keys: readonly string[],
-  { interpolate = true, warns = false, ...more }: ReadOptions = {},
+  { warns = false, ...more }: ReadOptions = {},
 ) {
   const flags = { ...projectFlags(context), ...more };
   const { file, lookup, project, inactive = [] } = await readCompose(
     warns ? context : { ...context, warn: () => {} },
     composeFlags(flags, keys),
-    { stack: flags.projectName, interpolate },
+    { stack: flags.projectName },
   );
   checkStackName(project!);
   return { name: project!, file, lookup, inactive };
 }
 
 interface ReadOptions {
-  readonly interpolate?: boolean;
   /** Whether the remarks on the files are printed. */
   readonly warns?: boolean;
   readonly profile?: readonly string[];

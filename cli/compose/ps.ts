@@ -1,18 +1,21 @@
 import { humanDuration } from "../../src/base/duration.ts";
 import { FleetError } from "../../src/base/errors.ts";
-import { projectLabels, stackService } from "../../src/model/compose_labels.ts";
+import { projectLabels } from "../../src/model/compose_labels.ts";
 import { originalOf } from "../../src/model/one_off.ts";
 import { poorHealth } from "../../src/model/task_health.ts";
 import { addFormatFlags } from "../list_flags.ts";
+import { readDockerConfig } from "../registry_auth.ts";
 import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
 import { ago, ellipsis, labelsText, shortId } from "../render/text.ts";
 import { choice } from "../spec/values.ts";
 import { fetchNames } from "../tasks.ts";
 import { defineVerb } from "../verb.ts";
-import { listContainers, writtenImage } from "./containers.ts";
+import { listContainers, oneOffsOf, writtenImage } from "./containers.ts";
 import type { Container } from "./containers.ts";
-import { portsText, publishersOf } from "./ports.ts";
+import { inspectRunning } from "./inspected.ts";
+import type { Inspected } from "./inspected.ts";
+import { exposedOnly, portsText, publishersOf } from "./ports.ts";
 import { openProject } from "./project.ts";
 
 const SHAPE = {
@@ -55,41 +58,49 @@ export const verb = defineVerb({
     const { client, env, print } = context;
     const project = await openProject(context, keys);
     const chosen = keys.length > 0 || flags.orphans === false ? project.services : project.deployed;
-    const oneOffs = project.oneOffs.filter(({ service }) =>
-      flags.all &&
-      (keys.length === 0 ||
-        keys.some((key) => stackService(project.name, key) === originalOf(service.Spec.Labels)))
-    );
-    const services = [...chosen, ...oneOffs];
+    const services = [...chosen, ...flags.all ? oneOffsOf(project, keys) : []];
     const asked: string[] = [...flags.status ?? [], ...flags.filter ?? []];
-    const states = asked.length > 0 || flags.all ? asked : ["running", "restarting"];
-    const containers = (await listContainers(client, { ...project, services }))
+    const states = asked.length > 0 || flags.all ? asked : ["running", "restarting", "paused"];
+    const listed = await listContainers(client, { ...project, services });
+    const inspected = await inspectRunning(client, listed);
+    const containers = listed
       .map((one) => ({
         ...one,
+        shown: inspected.get(one.id)?.State?.Paused ? "paused" : one.state,
         key: originalOf(one.service.Spec.Labels)?.slice(project.name.length + 1) ?? one.key,
       }))
-      .filter(({ state }) => states.length === 0 || states.includes(state));
+      .filter(({ shown }) => states.length === 0 || states.includes(shown));
     if (flags.quiet || flags.services) {
       const words = containers.map(({ id, key }) => flags.quiet ? id : key).filter(Boolean);
       return new Set(words).forEach((word) => print(word));
     }
     const names = await fetchNames(client);
     const rows = containers.map((one) => ({
-      ...rowOf(one, env.now(), flags.noTrunc === true),
-      ...{ Project: project.name, Node: names.node(one.task?.NodeID ?? "") },
+      ...rowOf(one, inspected.get(one.id), env.now(), flags.noTrunc === true),
+      ...{ State: one.shown, Project: project.name, Node: names.node(one.task?.NodeID ?? "") },
     }));
-    env.stdout.write(renderList(SHAPE, rows, flags));
+    const format = flags.format ?? (await readDockerConfig(env)).psFormat ?? "";
+    env.stdout.write(renderList(SHAPE, rows, { format }));
   },
 });
 
-function rowOf(container: Container, nowMs: number, isWhole: boolean) {
+function rowOf(
+  container: Container,
+  engine: Inspected | undefined,
+  nowMs: number,
+  isWhole: boolean,
+) {
   const { key, name, id, state, exitCode, task, service } = container;
   const { Command = [], Args = [], Labels, Mounts = [] } =
     (task?.Spec ?? service.Spec.TaskTemplate)?.ContainerSpec ?? {};
-  const command = [...Command, ...Args].join(" ");
+  const command = (engine?.Path ? [engine.Path, ...engine.Args ?? []] : [...Command, ...Args]).join(
+    " ",
+  );
   const created = task?.CreatedAt ?? service.CreatedAt;
-  const Publishers = publishersOf(container);
-  const Health = healthOf(container);
+  const published = publishersOf(container);
+  const Publishers = [...exposedOnly(engine?.Config?.ExposedPorts ?? {}, published), ...published];
+  const isPaused = engine?.State?.Paused === true;
+  const Health = isPaused ? "" : engine?.State?.Health?.Status ?? healthOf(container);
   type Shown = { readonly Network?: { readonly Spec?: { Name?: string; Ingress?: boolean } } };
   const networks = (task?.NetworksAttachments as readonly Shown[] | undefined ?? [])
     .flatMap(({ Network }) => Network?.Spec?.Ingress ? [] : Network?.Spec?.Name ?? []);
@@ -99,7 +110,7 @@ function rowOf(container: Container, nowMs: number, isWhole: boolean) {
     Command: JSON.stringify(isWhole ? command : ellipsis(command, 20)),
     CreatedAt: `${created.slice(0, 19).replace("T", " ")} +0000 UTC`,
     RunningFor: ago(created, nowMs),
-    ...{ State: state, Status: statusText(container, Health, nowMs), Health },
+    ...{ Status: statusText(container, isPaused ? "Paused" : Health, nowMs), Health },
     ExitCode: state === "running" ? 0 : exitCode,
     ...{
       Ports: portsText(Publishers),

@@ -20,6 +20,13 @@ export const COMPOSE: Readonly<Record<string, Entry>> = {
   images: { summary: "List the images of the containers", load: () => import("./images.ts") },
   top: { summary: "List the processes of the containers", load: () => import("./top.ts") },
   stats: { summary: "Show what the containers use", load: () => import("./stats.ts") },
+  pause: { summary: "Freeze the containers", load: () => import("./pause.ts") },
+  unpause: { summary: "Let paused containers go on", load: () => import("./unpause.ts") },
+  attach: { summary: "Connect to a container's program", load: () => import("./attach.ts") },
+  commit: { summary: "Make an image from a container", load: () => import("./commit.ts") },
+  export: { summary: "Write a container's files as tar", load: () => import("./export.ts") },
+  events: { summary: "Follow the containers' events", load: () => import("./events.ts") },
+  volumes: { summary: "List the project's volumes", load: () => import("./volumes.ts") },
   version: { summary: "Show the version", load: () => import("./version.ts") },
   port: { summary: "Print the public address of a port", load: () => import("./port.ts") },
 };

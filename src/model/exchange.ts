@@ -53,6 +53,8 @@ const CONTAINER_REQUESTS: ReadonlyMap<string, RegExp> = new Map([
   ["POST resize", ANY_QUERY],
   ["POST wait", ANY_QUERY],
   ["POST kill", PLAIN_QUERY],
+  ["POST pause", NO_QUERY],
+  ["POST unpause", NO_QUERY],
   ["GET archive", ANY_QUERY],
   ["HEAD archive", ANY_QUERY],
   ["PUT archive", ANY_QUERY],

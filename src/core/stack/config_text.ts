@@ -16,6 +16,11 @@ export function configText(
   file: StackFile,
   { interpolated = true }: { readonly interpolated?: boolean } = {},
 ): string {
+  return yamlText(configDocument(file, interpolated));
+}
+
+/** The value that {@link configText} writes. */
+export function configDocument(file: StackFile, interpolated = true): Record<string, unknown> {
   const texts = {
     name: file.name,
     services: mapped(file.services, serviceDocument),
@@ -24,12 +29,16 @@ export function configText(
     secrets: mapped(file.secrets),
     configs: mapped(file.configs),
   };
-  const document = {
+  return withoutEmpty({
     version: file.version,
     ...(interpolated ? withoutVariables(texts) as typeof texts : texts),
     ...file.extensions,
-  };
-  const yaml = new Document(withoutEmpty(document), {
+  });
+}
+
+/** YAML that Docker's parser reads as the same value. */
+export function yamlText(document: unknown): string {
+  const yaml = new Document(document, {
     aliasDuplicateObjects: false,
     schema: "yaml-1.1",
   });
@@ -58,7 +67,7 @@ export function configText(
  * Escapes the dollar signs in all values, so that interpolation restores the original values. Keys
  * are never interpolated and need no escaping.
  */
-function withoutVariables(value: unknown): unknown {
+export function withoutVariables(value: unknown): unknown {
   if (typeof value === "string") return value.replaceAll("$", "$$$$");
   if (Array.isArray(value)) return value.map(withoutVariables);
   if (typeof value !== "object" || value === null) return value;

@@ -90,12 +90,26 @@ export function substituteLoosely(
   return new Template(text, lookup, onUnset, true).all();
 }
 
+/** A variable in a text, with the names that `docker compose config --variables` prints. */
+export interface VariableUse {
+  readonly Name: string;
+  readonly DefaultValue: string;
+  readonly PresenceValue: string;
+  readonly Required: boolean;
+}
+
+/** The variables of a text, also those in defaults. @throws FleetError invalid */
+export function variablesIn(text: string): VariableUse[] {
+  return new Template(text, () => undefined, () => {}, true).uses();
+}
+
 class Template {
   readonly #text: string;
   readonly #lookup: Lookup;
   readonly #onUnset: (name: string) => void;
   readonly #loose: boolean;
   #at = 0;
+  #uses: VariableUse[] | undefined;
 
   constructor(text: string, lookup: Lookup, onUnset: (name: string) => void, loose: boolean) {
     this.#text = text;
@@ -106,6 +120,21 @@ class Template {
 
   all(): string {
     return this.#upTo(undefined, 0, true);
+  }
+
+  uses(): VariableUse[] {
+    this.#uses = [];
+    this.#upTo(undefined, 0, false);
+    return this.#uses;
+  }
+
+  #note(Name: string, operator: string, word: string): void {
+    this.#uses?.push({
+      Name,
+      DefaultValue: operator.endsWith("-") ? word : "",
+      PresenceValue: operator.endsWith("+") ? word : "",
+      Required: operator.endsWith("?"),
+    });
   }
 
   /**
@@ -140,7 +169,10 @@ class Template {
     }
     this.#at += name.length;
     const value = this.#lookup(name);
-    if (!braced) return this.#plain(name, value, live);
+    if (!braced) {
+      this.#note(name, "", "");
+      return this.#plain(name, value, live);
+    }
     const operator = /^:?[-?+]/.exec(this.#text.slice(this.#at))?.[0] ?? "";
     this.#at += operator.length;
     const set = value !== undefined && (value !== "" || !operator.startsWith(":"));
@@ -148,6 +180,7 @@ class Template {
     const start = this.#at;
     const word = operator === "" ? "" : this.#upTo("}", nesting + 1, live && other);
     if (this.#text[this.#at] !== "}") throw this.#bad();
+    this.#note(name, operator, this.#text.slice(start, this.#at));
     this.#at++;
     if (operator.endsWith("?")) {
       if (!set && live) {

@@ -1,0 +1,23 @@
+import { defineVerb } from "../verb.ts";
+import { addIndexFlag, runningOf } from "./containers.ts";
+import { runDocker } from "./docker_client.ts";
+import { openProject } from "./project.ts";
+
+export const verb = defineVerb({
+  define: (command) =>
+    addIndexFlag(command.argument("<service>", "Service"))
+      .value("--detach-keys <keys>", "Keys that leave the container (default ctrl-p,ctrl-q)")
+      .flag("--no-stdin", "Do not pass standard input")
+      .flag("--sig-proxy", "Pass signals such as Ctrl-C to the container (default true)")
+      .examples("fleet compose attach minecraft"),
+  async run(context, [key = ""], { index, detachKeys, noStdin, sigProxy }) {
+    const project = await openProject(context, [key]);
+    const [{ id }] = await runningOf(context.client, project, key, { index });
+    const flags = [
+      ...detachKeys === undefined ? [] : [`--detach-keys=${detachKeys}`],
+      ...noStdin ? ["--no-stdin"] : [],
+      ...sigProxy === false ? ["--sig-proxy=false"] : [],
+    ];
+    return await runDocker(context, ["attach", ...flags, "--", id], { inheritsInput: true });
+  },
+});

@@ -1,0 +1,37 @@
+/** What only a container's engine knows: that it is paused, and what its image adds to the spec. */
+
+import type { ApiClient } from "../../src/client/client.ts";
+import { segment } from "../../src/client/query.ts";
+import { isRunning } from "./containers.ts";
+import type { Container } from "./containers.ts";
+
+export interface Inspected {
+  readonly Path?: string;
+  readonly Args?: readonly string[];
+  readonly State?: { readonly Paused?: boolean; readonly Health?: { readonly Status?: string } };
+  readonly Config?: { readonly ExposedPorts?: Readonly<Record<string, unknown>> | null };
+}
+
+const AT_ONCE = 8;
+/** A list must not hang on a lost node. */
+const ALL_MS = 5_000;
+
+export const inspect = (client: ApiClient, id: string, signal?: AbortSignal): Promise<Inspected> =>
+  client.get(`/containers/${segment(id)}/json`, signal && { signal });
+
+/** By id. Leaves out the containers whose node is silent, and all that the person may not inspect. */
+export async function inspectRunning(
+  client: ApiClient,
+  containers: readonly Container[],
+): Promise<Map<string, Inspected>> {
+  const found = new Map<string, Inspected>();
+  const open = containers.filter((one) => isRunning(one) && one.id !== "");
+  const signal = AbortSignal.timeout(ALL_MS);
+  await Promise.all(Array.from({ length: AT_ONCE }, async () => {
+    for (let one = open.pop(); one && !signal.aborted; one = open.pop()) {
+      const answer = await inspect(client, one.id, signal).catch(() => undefined);
+      if (answer) found.set(one.id, answer);
+    }
+  }));
+  return found;
+}

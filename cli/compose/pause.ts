@@ -1,0 +1,17 @@
+import { segment } from "../../src/client/query.ts";
+import { defineVerb } from "../verb.ts";
+import { isRunning, listContainers } from "./containers.ts";
+import { openProject } from "./project.ts";
+
+export const verb = defineVerb({
+  define: (command) =>
+    command.argument("[service...]", "Only these services").examples("fleet compose pause db"),
+  async run(context, keys) {
+    const { client, warn } = context;
+    const project = await openProject(context, keys, { stops: true });
+    for (const { id, name } of (await listContainers(client, project)).filter(isRunning)) {
+      await client.post(`/containers/${segment(id)}/pause`);
+      warn(`${name} paused`);
+    }
+  },
+});

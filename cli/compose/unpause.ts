@@ -1,0 +1,19 @@
+import { segment } from "../../src/client/query.ts";
+import { defineVerb } from "../verb.ts";
+import { isRunning, listContainers } from "./containers.ts";
+import { inspect } from "./inspected.ts";
+import { openProject } from "./project.ts";
+
+export const verb = defineVerb({
+  define: (command) =>
+    command.argument("[service...]", "Only these services").examples("fleet compose unpause"),
+  async run(context, keys) {
+    const { client, warn } = context;
+    const project = await openProject(context, keys);
+    for (const { id, name } of (await listContainers(client, project)).filter(isRunning)) {
+      if (!(await inspect(client, id)).State?.Paused) continue;
+      await client.post(`/containers/${segment(id)}/unpause`);
+      warn(`${name} unpaused`);
+    }
+  },
+});

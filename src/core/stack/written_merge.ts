@@ -1,0 +1,51 @@
+/** Docker Compose's rules for merging, on values as a file writes them. */
+import type { Value, Values } from "./yaml_source.ts";
+
+/** Lists that a later file replaces. It adds to all others. */
+const REPLACED = ["command", "entrypoint", "test"];
+/** Keys whose list of `NAME=value` or of names is another way to write a mapping. */
+const PAIRS = ["annotations", "args", "depends_on", "environment", "labels", "networks", "sysctls"];
+/** Keys whose single text is another way to write a list. */
+const LISTS = ["dns", "dns_search", "env_file", "label_file", "tmpfs"];
+
+export const isMapping = (value: Value | undefined): value is Values =>
+  typeof value === "object" && value !== null && !Array.isArray(value);
+
+export const mappingOf = (value: Value | undefined): Values => isMapping(value) ? value : {};
+
+export function mergeWritten(base: Value, over: Value, key = ""): Value {
+  if (over === null || base === null) return over ?? base;
+  if (isMapping(base) && isMapping(over)) {
+    const later = Object.entries(over).map(([name, value]) => [
+      name,
+      // A variable may have the name of a key.
+      Object.hasOwn(base, name) && key !== "environment"
+        ? mergeWritten(base[name]!, value, name)
+        : value,
+    ]);
+    return { ...base, ...Object.fromEntries(later) };
+  }
+  if (PAIRS.includes(key) && [base, over].some(Array.isArray)) {
+    return mergeWritten(pairsOf(base, key), pairsOf(over, key), key);
+  }
+  const areLists = LISTS.includes(key) || Array.isArray(base) && Array.isArray(over);
+  if (!areLists || REPLACED.includes(key)) return over;
+  return [...new Map([base, over].flat().map((item) => [identityOf(item, key), item])).values()];
+}
+
+function pairsOf(value: Value, key: string): Values {
+  if (!Array.isArray(value)) return mappingOf(value);
+  return Object.fromEntries(value.map((item) => {
+    const [name = "", ...rest] = String(item).split("=");
+    if (key === "depends_on") return [name, { condition: "service_started" }];
+    return [name, rest.length > 0 ? rest.join("=") : null];
+  }));
+}
+
+/** A later mount replaces the earlier one at the same path in the container. */
+function identityOf(item: Value, key: string): Value {
+  if (key !== "volumes" && key !== "devices") return JSON.stringify(item);
+  if (isMapping(item)) return item["target"] ?? JSON.stringify(item);
+  const [source = "", target] = String(item).split(/:(?![^{]*\})/);
+  return target ?? source;
+}
