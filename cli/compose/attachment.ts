@@ -1,12 +1,15 @@
 /** `up` in the foreground: shows the output until the containers end, and stops them on Ctrl-C. */
+import type { StackFile } from "../../src/core/stack/stack_file.ts";
 import { EXIT } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
-import type { Container } from "./containers.ts";
+import { exitLine, Exits } from "./exits.ts";
+import type { Exit } from "./exits.ts";
 import { stopServices } from "./lifecycle.ts";
-import { LogPrinter } from "./log_printer.ts";
+import { logName, LogPrinter } from "./log_printer.ts";
 import { findProject } from "./project.ts";
 import type { Project } from "./project.ts";
 import { haveEnded, look, watch } from "./watch.ts";
+import type { Look } from "./watch.ts";
 
 /** The exit codes of a program after SIGINT and after SIGTERM. */
 const [INTERRUPTED, STOPPED] = [130, 143];
@@ -29,10 +32,9 @@ export class Attachment {
   readonly #wanted: readonly string[];
   readonly #options: Options;
   readonly #interrupt = new AbortController();
-  readonly #ended = new AbortController();
   readonly #beganMs: number;
-  #project: Project | undefined;
-  #printing: Promise<void> = Promise.resolve();
+  #begun: { readonly project: Project; readonly exits: Exits } | undefined;
+  #printer: LogPrinter | undefined;
   #stopListening = () => {};
   /** Aborted by Ctrl-C. */
   readonly interrupted: AbortSignal = this.#interrupt.signal;
@@ -50,80 +52,101 @@ export class Attachment {
   /** Shows the output from the time `since` on. Until now, Ctrl-C has only ended the command. */
   async begin(since: string): Promise<void> {
     const { env } = this.#context;
-    const found = await findProject(this.#context, this.#keys, { needsFile: true });
-    const services = found.deployed.filter(({ key }) => this.#wanted.includes(key));
-    this.#project = { ...found, services };
+    const project = await findProject(this.#context, this.#keys, { needsFile: true });
+    this.#begun = { project, exits: new Exits(Date.parse(since)) };
     this.#stopListening = env.onInterrupt(() =>
       this.interrupted.aborted ? env.exit(INTERRUPTED) : this.#interrupt.abort()
     );
-    const { attach, attachDependencies, noAttach = [] } = this.#options;
-    const shown = attach ??
-      (attachDependencies || this.#keys.length === 0 ? this.#wanted : this.#keys);
-    this.#printing = new LogPrinter(
-      this.#context,
-      services.filter(({ key }) => shown.includes(key) && !noAttach.includes(key)),
-      { ...this.#options, since: (Date.parse(since) / 1000).toFixed(3) },
-    ).follow(this.#ended.signal);
+    this.#printer = new LogPrinter(this.#context, {
+      ...{ ...this.#options, keepsStreams: true },
+      since: (Date.parse(since) / 1000).toFixed(3),
+    });
+    this.#printer.follow(among(project, this.#shown(project.file!)).services);
   }
 
   /** Waits for the end of the containers, unless their start has failed. Returns the exit code. */
   async end(haveStarted: boolean): Promise<number> {
     try {
-      if (!this.#project && !haveStarted) return EXIT.failed;
+      if (!this.#begun && !haveStarted) return EXIT.failed;
       // A takeover follows its deployment itself, and --no-recreate may need none.
-      if (!this.#project) await this.begin(new Date(this.#beganMs).toISOString());
-      return await this.#wait(this.#project!, haveStarted);
+      if (!this.#begun) await this.begin(new Date(this.#beganMs).toISOString());
+      return await this.#wait(haveStarted);
     } finally {
       await this.close();
     }
   }
 
+  /** Prints the lines that are still under way. */
   async close(): Promise<void> {
-    this.#ended.abort();
-    await this.#printing.finally(this.#stopListening);
+    await this.#printer?.close().finally(this.#stopListening);
   }
 
-  async #wait(project: Project, haveStarted: boolean): Promise<number> {
-    const context = this.#context;
-    const { abortOnContainerExit, abortOnContainerFailure, exitCodeFrom, timeout } = this.#options;
-    const stopsAll = abortOnContainerExit || exitCodeFrom !== undefined;
-    const hasEnded = ({ state }: Container) => state === "exited";
+  #shown({ services }: StackFile): readonly string[] {
+    const { attach, attachDependencies, noAttach = [] } = this.#options;
+    const own = attachDependencies || this.#keys.length === 0 ? this.#wanted : this.#keys;
+    return (attach ?? own.filter((key) => services[key]?.attach !== false))
+      .filter((key) => !noAttach.includes(key));
+  }
+
+  /** The services whose end is awaited. Other services may need their dependencies for good. */
+  #watched(file: StackFile): readonly string[] {
+    const own = [this.#keys, this.#shown(file), this.#wanted].find(({ length }) => length > 0)!;
+    return [own, this.#options.exitCodeFrom ?? []].flat();
+  }
+
+  #aborts({ container: { key }, code }: Exit, { services }: StackFile): boolean {
+    const { abortOnContainerExit, abortOnContainerFailure, exitCodeFrom } = this.#options;
+    if (abortOnContainerFailure && !abortOnContainerExit) return code !== 0;
     // The others wait for the end of a migration, so its success stops nothing.
-    const isAwaited = ({ key, exitCode }: Container) =>
-      exitCode === 0 && key !== exitCodeFrom &&
+    const isAwaited = code === 0 && key !== exitCodeFrom &&
       this.#wanted.some((other) =>
-        project.file?.services[other]?.depends_on?.[key]?.condition ===
-          "service_completed_successfully"
+        services[other]?.depends_on?.[key]?.condition === "service_completed_successfully"
       );
-    const causeIn = (containers: readonly Container[]) =>
-      containers.filter(hasEnded).find((one) =>
-        stopsAll && !isAwaited(one) || abortOnContainerFailure && one.exitCode !== 0
-      );
+    return (abortOnContainerExit || exitCodeFrom !== undefined) && !isAwaited;
+  }
+
+  async #wait(haveStarted: boolean): Promise<number> {
+    const [context, { project, exits }] = [this.#context, this.#begun!];
+    const { exitCodeFrom, timeout } = this.#options;
+    const watched = among(project, this.#watched(project.file!));
+    let [cause, chosen]: (Exit | undefined)[] = [];
+    const say = (ends: readonly Exit[]) => {
+      for (const one of ends) {
+        context.print(exitLine(logName(one.container, one.container.index), one));
+      }
+    };
+    // The last ends are printed after the last lines.
+    const judge = (seen: Look): Exit[] | undefined => {
+      const ends = exits.take(seen.containers);
+      cause = ends.find((one) => this.#aborts(one, project.file!));
+      chosen ??= ends.find(({ container }) => container.key === exitCodeFrom);
+      return cause || !haveStarted || haveEnded(seen) ? ends : void say(ends);
+    };
     const last = !haveStarted && !this.interrupted.aborted
-      ? await look(context, project, true)
-      : await watch(
-        context,
-        project,
-        (seen) => causeIn(seen.containers) || haveEnded(seen) ? seen : undefined,
-        { isCurrent: true, signal: this.interrupted },
-      ).catch((error) => {
-        if (!this.interrupted.aborted) throw error;
-      });
-    const cause = last && causeIn(last.containers);
-    // A stop removes the containers, so their last lines come first.
-    if (last) await this.close();
-    for (const { name, exitCode, task } of last?.containers.filter(hasEnded) ?? []) {
-      if (task) context.warn(`${name} exited with code ${exitCode}`);
+      ? judge(await look(context, watched, true))
+      : await watch(context, watched, judge, { isCurrent: true, signal: this.interrupted })
+        .catch((error) => {
+          if (!this.interrupted.aborted) throw error;
+        });
+    if (!last || cause) {
+      context.warn(last ? "Aborting on container exit" : "Stopping the services");
+      const named = among(project, this.#keys.length > 0 ? this.#keys : this.#wanted);
+      const services = named.services.filter(({ service }) => service.Spec.Mode?.Replicated);
+      await stopServices(context, { ...named, services }, timeout);
     }
-    if (last && !cause) return haveStarted ? EXIT.ok : EXIT.failed;
-    context.warn(last ? "Aborting on container exit" : "Stopping the services");
-    const services = project.services.filter(({ service }) => service.Spec.Mode?.Replicated);
-    await stopServices(context, { ...project, services }, timeout);
+    await this.close();
     if (!last) return INTERRUPTED;
-    const chosen = exitCodeFrom === undefined
-      ? cause
-      : last.containers.find((one) => one.key === exitCodeFrom && hasEnded(one));
+    say(last);
+    const result = exitCodeFrom === undefined ? cause : chosen;
     // The chosen container was stopped before it had a result.
-    return chosen?.task ? chosen.exitCode || (haveStarted ? 0 : EXIT.failed) : STOPPED;
+    if (cause && !result) return STOPPED;
+    return (result && (result.code ?? EXIT.failed)) || (haveStarted ? EXIT.ok : EXIT.failed);
   }
 }
+
+const among = (
+  { name, deployed }: Project,
+  keys: readonly string[],
+): Pick<Project, "name" | "services"> => (
+  { name, services: deployed.filter(({ key }) => keys.includes(key)) }
+);

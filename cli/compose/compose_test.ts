@@ -59,13 +59,13 @@ Deno.test("up -d fails if a container cannot start, but not if it crashes", asyn
       ["up --wait", "crashes", 1, /non-zero exit \(4\)/],
       ["up -d", "missing", 1, /work-app-1 does not start: No such image/],
       ["up", "missing", 1, /work-app-1 does not start: No such image/],
-      ["up", "crashes", 0, /work-app-1 exited with code 4\n/],
+      ["up", "crashes", 0, /^app-1 exited with code 4\n/],
     ] as const
   ) {
     await using cluster = composeCluster({ answer: noLogs });
     const result = await typing(cluster)(`compose ${line}`, `services: {app: {image: ${image}}}`);
     assert.deepEqual([line, image, result.code], [line, image, code], result.err);
-    assert.match(result.err, said);
+    assert.match(result.out + result.err, said);
   }
 });
 

@@ -1,6 +1,8 @@
+import { ignoreMissing } from "../../src/client/client.ts";
 import { nameOf } from "../../src/core/stack/naming.ts";
 import type { StackFile } from "../../src/core/stack/stack_file.ts";
 import { unnamedVolumes } from "../../src/core/stack/unnamed_volumes.ts";
+import { stackPath } from "../../src/features/stacks/client/deployments.ts";
 import { stackService } from "../../src/model/compose_labels.ts";
 import { awaitedServices } from "../../src/model/dependencies.ts";
 import { down } from "../project/down.ts";
@@ -30,6 +32,7 @@ export const verb = defineVerb({
     }
     // The leader would stop an app and its database at the same time.
     if (timeout !== undefined || services.some(({ service }) => awaitedServices(service.Spec)[0])) {
+      await checkMayRemove(context, name);
       const replicated = services.filter(({ service }) => service.Spec.Mode?.Replicated);
       await stopServices(context, { name, services: replicated }, timeout);
     }
@@ -54,6 +57,15 @@ export const verb = defineVerb({
     return code;
   },
 });
+
+/**
+ * A maintainer may stop services, but not remove them. Managers of all versions check the right to
+ * a request before its content, so this asks to remove a service that cannot exist.
+ * @throws FleetError forbidden
+ */
+async function checkMayRemove({ client }: VerbContext, name: string): Promise<void> {
+  await client.post(`${stackPath(name)}/down`, { body: { Services: [""] } }).catch(ignoreMissing);
+}
 
 /** Compose keeps the named volumes of other profiles, and those that the file no longer mounts. */
 async function volumesOf(

@@ -8,8 +8,6 @@ export type GroupFlags = FlagsOf<typeof define>;
 const INSTEAD: Readonly<Record<string, string>> = {
   create: '"fleet compose up --no-start"',
   push: '"docker push"; the nodes need no registry for the images of "fleet compose build"',
-  scale: '"fleet compose up -d --scale SERVICE=NUMBER"',
-  wait: '"fleet compose up --exit-code-from SERVICE"',
   watch: '"fleet compose up -d" after each change',
 };
 

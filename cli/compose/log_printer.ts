@@ -1,4 +1,4 @@
-/** Prints the logs of a project as Docker Compose does: `web-1  | text`, all on standard output. */
+/** Prints the logs of a project as Docker Compose does: `web-1  | text`. */
 import { concatBytes } from "../../src/base/concat_bytes.ts";
 import { readLines } from "../../src/base/lines.ts";
 import { readLogBatches } from "../../src/base/log_frames.ts";
@@ -15,6 +15,8 @@ import type { ProjectService } from "./project.ts";
 
 export interface LogOptions {
   readonly index?: number | undefined;
+  /** Whether the containers' standard error goes to standard error. */
+  readonly keepsStreams?: boolean;
   readonly noLogPrefix?: boolean | undefined;
   /** Seconds since 1970. */
   readonly since?: string | undefined;
@@ -28,6 +30,15 @@ interface Line {
   /** Empty for a service with a terminal, whose log does not name its tasks. */
   readonly taskId: string;
   readonly bytes: Uint8Array;
+  readonly isError?: boolean;
+}
+
+/** How far a task's log has been read. The parts of a long line have the same time. */
+interface Position {
+  readonly time: string;
+  /** The number of lines with this time. */
+  readonly count: number;
+  readonly readAtMs: number;
 }
 
 const [SPACE, NEWLINE] = [32, 10];
@@ -40,32 +51,60 @@ export class LogPrinter {
   /** Set if a part of a log could not be read. */
   hasFailed = false;
   readonly #context: VerbContext;
-  readonly #services: readonly ProjectService[];
   readonly #options: LogOptions;
-  readonly #width: number;
-  /** For each task that has logged: its slot, and, by service, the time of its newest line. */
+  #width = 0;
+  /** For each task that has logged: its slot, and, by the id of its service, its position. */
   readonly #slots = new Map<string, number>();
-  readonly #newest = new Map<string, Map<string, string>>();
+  readonly #positions = new Map<string, Map<string, Position>>();
+  /** The followed logs, by the ids of their services. */
+  readonly #followed = new Map<string, Promise<void>>();
+  readonly #closed = new AbortController();
   /** The source of the last line, if the engine has split that line and its end is to come. */
   #unfinished: string | undefined;
 
-  constructor(context: VerbContext, services: readonly ProjectService[], options: LogOptions) {
-    [this.#context, this.#services, this.#options] = [context, services, options];
-    this.#width = Math.max(0, ...services.map((one) => nameOf(one, 1).length));
+  constructor(context: VerbContext, options: LogOptions) {
+    [this.#context, this.#options] = [context, options];
   }
 
   /** Prints what the services have logged so far. */
-  async print(): Promise<void> {
-    for (const one of this.#services) await this.#printOld(one);
+  async print(services: readonly ProjectService[]): Promise<void> {
+    this.#widen(services);
+    for (const one of services) await this.#printOld(one);
   }
 
-  /** Prints old and new lines until `signal` aborts, and then those that were still under way. */
-  async follow(signal: AbortSignal): Promise<void> {
-    await Promise.all(this.#services.map(async (one) => {
-      if (this.#options.tail) await this.#printOld(one);
-      await this.#printNew(one, signal);
-      await this.#printNew(one);
-    }));
+  /** Begins to print the old and new lines of the services that it does not follow yet. */
+  follow(services: readonly ProjectService[]): void {
+    this.#widen(services);
+    for (const one of services.filter(({ service }) => !this.#followed.has(service.ID))) {
+      const printing = this.#follow(one);
+      this.#followed.set(one.service.ID, printing);
+      // `close` reports the failure.
+      printing.catch(() => {});
+    }
+  }
+
+  /** Ends the followed logs, after the lines that are still under way. */
+  async close(): Promise<void> {
+    this.#closed.abort();
+    await Promise.all(this.#followed.values());
+  }
+
+  #widen(services: readonly ProjectService[]): void {
+    this.#width = Math.max(this.#width, ...services.map((one) => logName(one, 1).length));
+  }
+
+  async #follow(one: ProjectService): Promise<void> {
+    const { tail, since = 0 } = this.#options;
+    if (tail) await this.#printOld(one);
+    const positions = () => [...this.#positions.get(one.service.ID)?.values() ?? []];
+    const before = ({ time }: Position) => (Date.parse(time) || 0) - OVERLAP_MS;
+    const firstMs = Math.max(Number(since) * 1000, ...positions().map(before));
+    await this.#printNew(one, firstMs, this.#closed.signal);
+    // The log of a busy task can be far behind the others.
+    const lastMs = Math.max(...positions().map(({ readAtMs }) => readAtMs));
+    const busy = positions().filter(({ readAtMs }) => readAtMs >= lastMs - OVERLAP_MS);
+    const restMs = busy.length > 0 ? Math.min(...busy.map(before)) : firstMs;
+    await this.#printNew(one, Math.max(firstMs, restMs));
   }
 
   async #printOld(one: ProjectService): Promise<void> {
@@ -83,33 +122,42 @@ export class LogPrinter {
   }
 
   /** Prints the lines after those that were read. With a signal, follows the log until it aborts. */
-  async #printNew(one: ProjectService, signal?: AbortSignal): Promise<void> {
-    const seen = new Map(this.#newest.get(one.key));
-    const lastMs = Math.max(0, ...seen.values().map((time) => Date.parse(time) || 0));
-    const since = Math.max(Number(this.#options.since ?? 0), (lastMs - OVERLAP_MS) / 1000).toFixed(
-      3,
-    );
-    const tail = this.#options.tail === 0 ? 0 : undefined;
+  async #printNew(one: ProjectService, sinceMs: number, signal?: AbortSignal): Promise<void> {
+    const seen = new Map(this.#positions.get(one.service.ID));
+    const isNew = ({ taskId, time }: Line): boolean => {
+      const last = seen.get(taskId);
+      if (!last || time !== last.time) return !last || time > last.time;
+      seen.set(taskId, { ...last, count: last.count - 1 });
+      return last.count <= 0;
+    };
+    const tail = this.#options.tail === 0 && seen.size === 0 ? 0 : undefined;
     await this.#read(
       one,
-      { since, tail, follow: signal && true },
-      (lines) =>
-        this.#write(one, lines.filter(({ taskId, time }) => time > (seen.get(taskId) ?? ""))),
-      signal,
+      { since: (sinceMs / 1000).toFixed(3), tail, follow: signal && true },
+      (lines) => this.#write(one, lines),
+      { isNew, ...(signal && { signal }) },
     );
   }
 
   async #read(
-    { key, service }: ProjectService,
+    { service }: ProjectService,
     query: Query,
     print: (lines: readonly Line[]) => Promise<void>,
-    signal?: AbortSignal,
+    { isNew = () => true, signal }: {
+      readonly isNew?: (line: Line) => boolean;
+      readonly signal?: AbortSignal;
+    } = {},
   ): Promise<void> {
     const { path, tty } = sourceOf(service);
-    const newest = this.#newest.get(key) ?? new Map<string, string>();
-    this.#newest.set(key, newest);
-    const take = (lines: readonly Line[]) => {
-      for (const { taskId, time } of lines) newest.set(taskId, time);
+    const positions = this.#positions.get(service.ID) ?? new Map<string, Position>();
+    this.#positions.set(service.ID, positions);
+    const take = (all: readonly Line[]) => {
+      const [lines, readAtMs] = [all.filter(isNew), this.#context.env.now()];
+      for (const { taskId, time } of lines) {
+        const last = positions.get(taskId);
+        if (last && time < last.time) continue;
+        positions.set(taskId, { time, count: time === last?.time ? last.count + 1 : 1, readAtMs });
+      }
       return print(lines);
     };
     try {
@@ -135,6 +183,7 @@ export class LogPrinter {
             time: head.timestamp,
             taskId: head.context.taskId,
             bytes: payload.subarray(start),
+            isError: stream === "stderr",
           };
         }));
       }
@@ -163,23 +212,30 @@ export class LogPrinter {
   }
 
   async #write(one: ProjectService, lines: readonly Line[]): Promise<void> {
-    const { index, noLogPrefix, timestamps, untilMs = Infinity } = this.#options;
+    const { index, keepsStreams, noLogPrefix, timestamps, untilMs = Infinity } = this.#options;
     for (const taskId of new Set(lines.map(({ taskId }) => taskId))) await this.#slotOf(taskId);
+    const { stdout, stderr } = this.#context.env;
     const parts: Uint8Array[] = [];
-    for (const { time, taskId, bytes } of lines) {
+    let target = stdout;
+    const flush = () => parts.length > 0 && target.writeBytes(concatBytes(parts.splice(0)));
+    for (const { time, taskId, bytes, isError } of lines) {
       const [source, slot] = [`${one.key} ${taskId}`, this.#slots.get(taskId)!];
       if (index && slot !== index || Date.parse(time) > untilMs) continue;
+      const own = isError && keepsStreams ? stderr : stdout;
+      if (own !== target) flush();
+      target = own;
       if (this.#unfinished !== source) {
-        const name = noLogPrefix ? "" : `${nameOf(one, slot).padEnd(this.#width)}  | `;
+        const name = noLogPrefix ? "" : `${logName(one, slot).padEnd(this.#width)}  | `;
         const prefix = printableLine(timestamps ? `${name}${time} ` : name);
         parts.push(encoder.encode(this.#unfinished ? `\n${prefix}` : prefix));
       }
       parts.push(bytes);
       this.#unfinished = bytes.at(-1) === NEWLINE ? undefined : source;
     }
-    if (parts.length > 0) this.#context.env.stdout.writeBytes(concatBytes(parts));
+    flush();
   }
 }
 
-const nameOf = ({ key, service }: ProjectService, slot: number): string =>
+/** The name of a replica in front of its lines. */
+export const logName = ({ key, service }: ProjectService, slot: number): string =>
   service.Spec.TaskTemplate?.ContainerSpec?.Labels?.[CONTAINER_NAME_LABEL] ?? `${key}-${slot}`;

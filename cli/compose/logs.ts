@@ -26,21 +26,15 @@ export const verb = defineVerb({
     const untilMs = until ? Number(until) * 1000 : Infinity;
     const tail = flags.tail === "all" ? undefined : flags.tail;
     const project = await openProject(context, keys);
-    const printer = new LogPrinter(context, project.services, { ...flags, since, untilMs, tail });
+    const printer = new LogPrinter(context, { ...flags, since, untilMs, tail });
     context.env.endWithReader?.();
     if (flags.follow) {
-      const ended = new AbortController();
-      await Promise.all([
-        printer.follow(ended.signal),
-        watch(
-          context,
-          project,
-          (seen) =>
-            context.env.now() > untilMs || haveEnded(seen) ||
-            undefined,
-        ).finally(() => ended.abort()),
-      ]);
-    } else await printer.print();
+      printer.follow(project.services);
+      await watch(context, { name: project.name, services: project.choose }, (seen) => {
+        printer.follow(seen.services);
+        return context.env.now() > untilMs || haveEnded(seen) || undefined;
+      }).finally(() => printer.close());
+    } else await printer.print(project.services);
     return printer.hasFailed ? EXIT.failed : EXIT.ok;
   },
 });

@@ -33,6 +33,8 @@ export interface Project {
   readonly lookup: Lookup;
   /** The deployed services among the named ones, or else among the file's active ones. */
   readonly services: readonly ProjectService[];
+  /** Finds these services in a later list of the project's services. */
+  readonly choose: (all: readonly ApiService[]) => ProjectService[];
   /** The deployed services that the file has under no profile. */
   readonly orphans: readonly ProjectService[];
   /** All deployed services. */
@@ -112,20 +114,24 @@ export async function findProject(
   checkStackName(name);
   const query = { filters: filtersText([], stackFilter(name)) };
   const active = Object.keys(file?.services ?? {});
-  const all = (await context.client.get<ApiService[]>("/services", { query }))
-    .map((service) => {
+  const withKeys = (services: readonly ApiService[]): ProjectService[] =>
+    services.map((service) => {
       const { Name = "" } = service.Spec;
       const key = [...active, ...inactive, ...keys].find((key) => stackService(name, key) === Name);
       return { key: key ?? Name.replace(`${name}_`, ""), service };
     }).sort((a, b) => naturalCompare(a.key, b.key));
+  const all = withKeys(await context.client.get<ApiService[]>("/services", { query }));
   const deployed = all.filter(({ service }) => !isOneOff(service.Spec));
   const known = [...new Set([...active, ...deployed.map(({ key }) => key)])];
   if (known.length > 0) checkKeys(keys, known);
-  const wanted = keys.length > 0 ? keys : file ? active : known;
+  const isWanted = ({ key, service }: ProjectService) =>
+    !isOneOff(service.Spec) &&
+    (keys.length > 0 ? keys.includes(key) : !file || active.includes(key));
   return {
     ...{ name, file, lookup, deployed },
     oneOffs: all.filter((one) => !deployed.includes(one)),
-    services: deployed.filter(({ key }) => wanted.includes(key)),
+    services: all.filter(isWanted),
+    choose: (services) => withKeys(services).filter(isWanted),
     orphans: deployed.filter(({ key }) => file && ![...active, ...inactive].includes(key)),
   };
 }

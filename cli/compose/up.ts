@@ -13,21 +13,23 @@ import { Attachment } from "./attachment.ts";
 import { addTimeoutFlag, checkTimeout, startServices } from "./lifecycle.ts";
 import { findProject, projectFlags, withDependencies } from "./project.ts";
 import type { Project } from "./project.ts";
+import { untilRemoved } from "./until_removed.ts";
 import { untilStarted } from "./until_started.ts";
 
 export type Flags = FlagsOf<typeof define>;
 
 const define = (command: FleetCommand) =>
   addTimeoutFlag(addUpFlags(command))
-    .flag("--abort-on-container-exit", "Stop all services when a container ends")
-    .flag("--abort-on-container-failure", "Stop all services when a container fails")
+    .flag("--abort-on-container-exit", "Stop the services when a container ends")
+    .flag("--abort-on-container-failure", "Stop the services when a container fails")
+    .flag("--always-recreate-deps", "Replace the containers of the named services' dependencies")
     .list("--attach <service>", "Show the output of these services only")
     .flag("--attach-dependencies", "Also show the output of the named services' dependencies")
     .flag("--build", "Build the images, even if the cluster has them")
     .flag("-d, --detach", "Return once the containers have started, and show no output")
     .value(
       "--exit-code-from <service>",
-      "Stop all when a container ends, and return this one's code",
+      "Stop them when a container ends, and return this one's code",
     )
     .list("--no-attach <service>", "Do not show the output of this service")
     .flag("--no-build", "Build nothing, even if an image is missing")
@@ -37,7 +39,6 @@ const define = (command: FleetCommand) =>
     .flag("--timestamps", "Show the time of each line")
     .flag("--wait", "Like --detach, but wait until the services are healthy")
     .ignored("--menu", "--no-color", "--quiet-build", "--quiet-pull")
-    .refused("--always-recreate-deps", "is not possible: name them too, with --force-recreate")
     .refused("-V, --renew-anon-volumes", 'is not possible: see "fleet volume rm" after a down')
     .refused("-w, --watch", 'is not possible: run "fleet compose up -d --build" after a change')
     .examples("fleet compose up -d", "fleet compose up --build --exit-code-from tests");
@@ -75,6 +76,10 @@ export const verb = defineVerb({
     const context = dryRun ? given : { ...given, print: given.warn };
     const isDetached = flags.detach || flags.wait || flags.noStart || dryRun;
     const attachment = isDetached ? undefined : new Attachment(given, { keys, wanted }, flags);
+    const fail = async (error: unknown): Promise<never> => {
+      await attachment?.close();
+      throw error;
+    };
     const kept = flags.noRecreate ? existing : [];
     const deployed = wanted.filter((key) => !kept.some((one) => one.key === key));
     if (kept.length > 0 && !dryRun) await keep(context, { ...project, services: kept }, flags);
@@ -94,10 +99,11 @@ export const verb = defineVerb({
           return await untilStarted(context, deployment, flags, attachment?.interrupted);
         },
       },
-    ).catch(async (error) => {
-      await attachment?.close();
-      throw error;
-    });
+    ).catch(fail);
+    if (!code && !dryRun) {
+      const services = [...existing, ...project.orphans];
+      await untilRemoved(context, { ...project, services }).catch(fail);
+    }
     return attachment ? await attachment.end(!code) : code ? EXIT.failed : EXIT.ok;
   },
 });
@@ -105,6 +111,7 @@ export const verb = defineVerb({
 function checkFlags(flags: Flags): void {
   const pairs: [unknown, string, unknown, string][] = [
     [flags.forceRecreate, "--force-recreate", flags.noRecreate, "--no-recreate"],
+    [flags.alwaysRecreateDeps, "--always-recreate-deps", flags.noRecreate, "--no-recreate"],
     [flags.build, "--build", flags.noBuild, "--no-build"],
     [
       flags.detach || flags.wait || flags.noStart,

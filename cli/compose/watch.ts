@@ -20,16 +20,24 @@ export interface Look {
   readonly containers: readonly Container[];
 }
 
+/** A function also finds the services that are deployed later. */
+interface Watched {
+  readonly name: string;
+  readonly services: Project["services" | "choose"];
+}
+
 export async function look(
   { client }: VerbContext,
-  { name, services: chosen }: Pick<Project, "name" | "services">,
+  { name, services: chosen }: Watched,
   isCurrent = false,
 ): Promise<Look> {
   const query = { filters: filtersText([], stackFilter(name)) };
   const all = await client.get<ApiService[]>("/services", { query });
-  const services = chosen.flatMap(({ key, service: { ID } }) =>
-    all.filter((one) => one.ID === ID).map((service) => ({ key, service }))
-  );
+  const services = typeof chosen === "function"
+    ? chosen(all)
+    : chosen.flatMap(({ key, service: { ID } }) =>
+      all.filter((one) => one.ID === ID).map((service) => ({ key, service }))
+    );
   const tasks = await tasksOf(client, services, isCurrent ? { "_up-to-date": ["true"] } : {});
   return { services, tasks, containers: containersOf({ name, services }, tasks) };
 }
@@ -41,7 +49,7 @@ export async function look(
  */
 export async function watch<T>(
   context: VerbContext,
-  project: Pick<Project, "name" | "services">,
+  project: Watched,
   judge: (look: Look) => T | undefined | Promise<T | undefined>,
   { isCurrent = false, signal = new AbortController().signal } = {},
 ): Promise<T> {

@@ -17,6 +17,7 @@ export const RESOLVE = { always: "always", missing: "changed", never: "never" } 
 /** `fleet compose up` sets the fields that are no flags. */
 type UpFlags = FlagsOf<typeof define> & Pick<DeployFlags, "builds" | "follow"> & {
   readonly start?: boolean;
+  readonly alwaysRecreateDeps?: boolean;
   /** The named services are missing, and all others must stay as they are. */
   readonly noRecreate?: boolean;
 };
@@ -94,6 +95,7 @@ export async function up(
   const selection = {
     ...{ Services: services, Inactive: inactive, Scale },
     ...{ NoDeps: given.noDeps === true, ForceRecreate: given.forceRecreate === true },
+    ...(given.alwaysRecreateDeps && { RecreateDeps: true }),
     ...(given.noRecreate && { NoRecreate: true }),
     ...(given.start !== undefined && { Start: given.start }),
   };
@@ -113,7 +115,7 @@ export async function up(
   for (const line of await addressLines(context.client, stack)) context.print(line);
 }
 
-function parseScale(text: string): [string, number] {
+export function parseScale(text: string): [string, number] {
   const [, service, count] = /^(.+)=(\d+)$/.exec(text) ?? [];
   if (service === undefined) throw new FleetError("invalid", "write it as SERVICE=NUMBER");
   return [service, Number(count)];

@@ -55,12 +55,15 @@ function placeTasks(tx: Transaction): void {
   for (const { ID } of [...tx.all("task")]) if (!wanted.has(ID)) tx.remove("task", ID);
 }
 
-/** A service's log, from entries such as `[task, second, text]`. */
-export function logAnswer(lines: readonly (readonly [string, number, string])[]): Response {
+/** A service's log, from entries such as `[task, second, text]`. Stream 2 is standard error. */
+export function logAnswer(
+  lines: readonly (readonly [string, number, string])[],
+  stream = 2,
+): Response {
   return new Response(concatBytes(lines.flatMap(([task, second, text]) => {
     const payload = new TextEncoder().encode(
       `2026-11-20T22:00:0${second}.000000000Z com.docker.swarm.task.id=${task} ${text}`,
     );
-    return [Uint8Array.of(2, 0, 0, 0, 0, 0, 0, payload.length), payload];
+    return [Uint8Array.of(stream, 0, 0, 0, 0, 0, 0, payload.length), payload];
   })));
 }

@@ -228,9 +228,9 @@ Deno.test("a service that runs an image which another service builds gets the bu
 
 Deno.test("keys without a meaning on a cluster cause a remark with their place", async () => {
   const volumes = "volumes: {d: {x-cluster-spec: {}}}";
-  const { remarks } = await load(web(`    attach: true\n    x-own: 1\n${volumes}`));
+  const { remarks } = await load(web(`    develop: {}\n    x-own: 1\n${volumes}`));
   deepStrictEqual([...remarks.unsupported], [["x-cluster-spec", ["a.yml:6:15"]]]);
-  match(remarks.notes.join(), /^a\.yml:4:5: services\.web\.attach: ignored: /);
+  match(remarks.notes.join(), /^a\.yml:4:5: services\.web\.develop: ignored: /);
 });
 
 Deno.test("stack config reads back as the same stack", async () => {

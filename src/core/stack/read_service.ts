@@ -36,6 +36,7 @@ export const serviceReaders = (
   rules: Rules = "swarm",
 ): Readers<WrittenService> => ({
   ...settingReaders(places, rules),
+  attach: flag,
   build: (at) => readBuild(at, places),
   cap_add: strings,
   cap_drop: strings,
@@ -96,7 +97,6 @@ const WINDOWS_ONLY = "engines apply it only on Windows; set cpus";
 
 export const OTHER_SERVICE_KEYS = {
   ignored: {
-    attach: "a deployment shows no logs; fleet logs does",
     cpu_count: WINDOWS_ONLY,
     cpu_percent: WINDOWS_ONLY,
     develop: "only docker compose watch reads it",

@@ -71,6 +71,8 @@ export interface SettingKeys extends Omit<ContainerSettings, Derived> {
 }
 
 export interface ServiceEntry extends SettingKeys {
+  /** Whether `fleet compose up` shows the output. */
+  attach?: boolean;
   build?: Build;
   cap_add?: string[];
   cap_drop?: string[];

@@ -34,7 +34,8 @@ export function selected(
     ),
     services: plan.services.filter(({ name }) => wanted.has(name)).map((service) => {
       const Replicas = replicas.get(service.name);
-      const isForced = ForceRecreate && service.current && named.includes(service.name);
+      const isForced = service.current &&
+        (named.includes(service.name) ? ForceRecreate : selection.RecreateDeps);
       const scaled = (spec: typeof service.spec) => ({
         ...spec,
         ...(Replicas === undefined ? {} : { Mode: { Replicated: { Replicas } } }),

@@ -56,6 +56,8 @@ const Selection = obj({
   Inactive: list(str),
   NoDeps: opt(bool),
   ForceRecreate: opt(bool),
+  /** Like `ForceRecreate`, for the dependencies that are not named. */
+  RecreateDeps: opt(bool),
   /** No secret or config that a service uses is replaced. */
   NoRecreate: opt(bool),
   Scale: opt(map(uint)),

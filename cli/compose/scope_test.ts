@@ -1,0 +1,166 @@
+/** A command touches only the services that it names, and returns when its work is done. */
+import assert from "node:assert/strict";
+import { isStopped } from "../../src/model/stopped.ts";
+import type { CliCluster } from "../../tests/support/cli_cluster.ts";
+import { composeCluster, logAnswer } from "../../tests/support/compose_cluster.ts";
+import { runCli } from "../main.ts";
+import { refusal } from "../testing/fake_agent.ts";
+import { FakeEnvironment } from "../testing/fake_environment.ts";
+
+const SHOP = `services:
+  db: {image: x}
+  web: {image: x, depends_on: [db]}
+  report: {image: done, profiles: [tools], depends_on: [db]}
+  tests: {image: crashes, profiles: [tools], depends_on: [db]}
+`;
+
+const typing = (cluster: CliCluster, file = SHOP) => (line: string, text = file) =>
+  cluster.fleet(`compose ${line}`, { files: { "compose.yaml": text } });
+
+const stopped = ({ api }: CliCluster) =>
+  [...api.store.all("service")].filter(({ Spec }) => isStopped(Spec)).map(({ Spec }) => Spec.Name);
+
+const noLogs = ({ path }: { path: string }) => path.endsWith("/logs") ? logAnswer([]) : undefined;
+
+Deno.test("an attached up ends with the job that it names, and leaves the database running", async () => {
+  await using cluster = composeCluster({ answer: noLogs });
+  const fleet = typing(cluster);
+  await fleet("up -d");
+  for (
+    const [line, code, out] of [
+      ["up report", 0, "report-1 exited with code 0\n"],
+      ["up --attach-dependencies report", 0, "report-1 exited with code 0\n"],
+      ["up --exit-code-from tests tests", 4, "tests-1 exited with code 4\n"],
+      ["up --abort-on-container-failure tests", 4, "tests-1 exited with code 4\n"],
+    ] as const
+  ) {
+    const result = await fleet(line);
+    assert.deepEqual([line, result.code, result.out, stopped(cluster)], [line, code, out, []]);
+  }
+});
+
+Deno.test("Ctrl-C stops the named services, and not their dependencies", async () => {
+  await using cluster = composeCluster({
+    answer: (request) => noLogs(request) && (env.interrupt(), logAnswer([])),
+  });
+  let isFirst = true;
+  const env: FakeEnvironment = new (class extends FakeEnvironment {
+    override interrupt() {
+      if (isFirst) super.interrupt();
+      isFirst = false;
+    }
+  })({ files: { "compose.yaml": SHOP }, variables: { FLEET_HOST: cluster.agent.host } });
+  assert.equal(await runCli(["compose", "up", "web"], env), 130);
+  assert.deepEqual(stopped(cluster), ["work_web"]);
+});
+
+Deno.test("an attached up keeps the streams apart, and obeys attach: false", async () => {
+  for (const [stream, out] of [[1, "job-1  | hi\n"], [2, ""]] as const) {
+    await using cluster = composeCluster({
+      answer: (request) => noLogs(request) && logAnswer([["a", 1, "hi\n"]], stream),
+    });
+    const file = "services: {job: {image: done}, db: {image: x, attach: false}}";
+    const result = await typing(cluster)("up", file);
+    assert.equal(result.out, `${out}job-1 exited with code 0\n`);
+    assert.equal(result.err.includes("job-1  | hi\n"), stream === 2);
+  }
+});
+
+Deno.test("a refused down stops nothing", async () => {
+  await using cluster = composeCluster({
+    answer: ({ path }) => path.endsWith("/down") ? refusal(403, "eve is a maintainer") : undefined,
+  });
+  const fleet = typing(cluster);
+  await fleet("up -d");
+  for (const line of ["down", "down -t 1", "down web"]) {
+    assert.match((await fleet(line)).err, /eve is a maintainer/);
+    assert.deepEqual(stopped(cluster), []);
+  }
+});
+
+Deno.test("logs -f shows a service that is deployed later", async () => {
+  const file = "services: {db: {image: x}, job: {image: done}}";
+  let later: Promise<unknown> | undefined;
+  await using cluster = composeCluster({
+    answer(request) {
+      if (!noLogs(request)) return undefined;
+      const isJob = request.path.includes(cluster.service("work_job")?.ID ?? "none");
+      if (isJob) later = later!.then(() => fleet("stop db"));
+      later ??= fleet("up -d");
+      return logAnswer(isJob ? [["a", 1, "hello\n"]] : []);
+    },
+  });
+  const fleet: ReturnType<typeof typing> = typing(cluster, file);
+  await fleet("up -d db");
+  assert.equal((await fleet("logs -f")).out, "job-1  | hello\n");
+  await later;
+});
+
+Deno.test("logs -f loses no line that has the time of the last one before a break", async () => {
+  const lines = [["a", 1, "one\n"], ["a", 2, "two\n"], ["a", 2, "three\n"]] as const;
+  let asked = 0;
+  await using cluster = composeCluster({
+    answer: (request) => noLogs(request) && logAnswer(lines.slice(0, ++asked > 1 ? 3 : 2)),
+  });
+  const fleet = typing(cluster, "services: {job: {image: done}}");
+  await fleet("up -d");
+  assert.equal((await fleet("logs -f --no-log-prefix --tail 9")).out, "one\ntwo\nthree\n");
+});
+
+Deno.test("up returns only when the containers that it removes have ended", async () => {
+  const file = "services: {db: {image: x}, web: {image: x}}";
+  for (
+    const [line, text] of [
+      ["up -d --scale web=0", file],
+      ["scale web=0", file],
+      ["up -d --remove-orphans", "services: {db: {image: x}}"],
+    ] as const
+  ) {
+    let [task, looks] = [undefined as unknown, 0];
+    await using cluster = composeCluster({
+      answer: ({ path }) =>
+        task && path === "/tasks" && cluster.api.store.count("task") === 1 && ++looks < 20
+          ? [task]
+          : undefined,
+    });
+    await typing(cluster)("up -d", file);
+    const [own] = cluster.api.store.tasksOfService(cluster.service("work_web")!.ID);
+    task = { ...own, NodeID: "node1", DesiredState: "remove" };
+    assert.equal((await typing(cluster)(line, text)).code, 0, line);
+    assert.ok(looks >= 20, line);
+  }
+});
+
+Deno.test("scale resets the dependencies to the file's numbers, unless --no-deps is given", async () => {
+  await using cluster = composeCluster();
+  const fleet = typing(cluster);
+  const counts = () =>
+    ["db", "web"].map((key) => cluster.service(`work_${key}`)!.Spec.Mode!.Replicated!.Replicas);
+  await fleet("up -d --scale db=2");
+  await fleet("scale --no-deps web=3");
+  assert.deepEqual(counts(), [2, 3]);
+  await fleet("scale web=2");
+  assert.deepEqual(counts(), [1, 2]);
+  assert.match((await fleet("scale web")).err, /web is no number of replicas: write it as/);
+});
+
+Deno.test("wait ends with the code of the named services, whatever the others do", async () => {
+  await using cluster = composeCluster();
+  const fleet = typing(cluster);
+  assert.match((await fleet("wait web")).err, /no container of web runs/);
+  await fleet("--profile tools up -d");
+  const { code, out } = await fleet("wait report");
+  assert.deepEqual([code, out], [0, 'container "work_report.1" exited with status code 0\n']);
+  assert.equal((await fleet("wait tests report")).code, 4);
+  assert.equal((await fleet("wait --down-project tests")).code, 4);
+  assert.equal(cluster.api.store.count("service"), 0);
+});
+
+Deno.test("--always-recreate-deps replaces the dependencies only", async () => {
+  await using cluster = composeCluster();
+  await typing(cluster)("up -d");
+  await typing(cluster)("up -d --always-recreate-deps web");
+  const forced = (key: string) =>
+    cluster.service(`work_${key}`)!.Spec.TaskTemplate!.ForceUpdate ?? 0;
+  assert.deepEqual([forced("db"), forced("web")], [1, 0]);
+});
