@@ -4,8 +4,8 @@ import type { ApiService } from "../../src/client/api_types.ts";
 import { filtersText } from "../../src/client/query.ts";
 import type { Lookup } from "../../src/core/stack/interpolate.ts";
 import { checkStackName } from "../../src/core/stack/naming.ts";
-import { predecessorsOf } from "../../src/core/stack/sharing.ts";
 import type { StackFile } from "../../src/core/stack/stack_file.ts";
+import { neededServices, NO_NEEDS } from "../../src/core/stack/unread_files.ts";
 import { NoProjectError, readCompose } from "../../src/features/stacks/client/read_compose.ts";
 import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
 import { unknownService } from "../../src/features/stacks/model/request.ts";
@@ -49,12 +49,12 @@ export const projectFlags = ({ groupFlags = {} }: VerbContext): GroupFlags => gr
 async function read(
   context: VerbContext,
   keys: readonly string[],
-  { warns = false, ...more }: ReadOptions = {},
+  { warns = false, needsFiles = false, ...more }: ReadOptions = {},
 ) {
   const flags = { ...projectFlags(context), ...more };
   const { file, lookup, project, inactive = [] } = await readCompose(
     warns ? context : { ...context, warn: () => {} },
-    composeFlags(flags, keys),
+    { ...composeFlags(flags, keys), ...(!needsFiles && { needs: NO_NEEDS }) },
     { stack: flags.projectName },
   );
   checkStackName(project!);
@@ -62,6 +62,8 @@ async function read(
 }
 
 interface ReadOptions {
+  /** Whether the services' own files, such as an `env_file`, must be readable. */
+  readonly needsFiles?: boolean;
   /** Whether the remarks on the files are printed. */
   readonly warns?: boolean;
   readonly profile?: readonly string[];
@@ -174,11 +176,5 @@ async function checkOtherNodes(context: VerbContext, name: string): Promise<void
 
 /** The services `keys` and their dependencies. */
 export function withDependencies(file: StackFile | undefined, keys: readonly string[]): string[] {
-  const all = new Set(keys);
-  for (const key of all) {
-    for (const other of file?.services[key] ? predecessorsOf(key, file.services) : []) {
-      if (file!.services[other]) all.add(other);
-    }
-  }
-  return [...all];
+  return [...new Set([...keys, ...file ? neededServices(file, { services: keys }) : []])];
 }

@@ -137,7 +137,7 @@ async function readProject(
   if (given.servicePorts && given.publish) {
     throw new FleetError("invalid", "--service-ports and --publish exclude each other: give one");
   }
-  const flags = composeFlags(project, [key]);
+  const flags = composeFlags({ ...project, noDeps: true }, [key]);
   const read = await readCompose(context, flags, { stack: project.projectName });
   const { file } = read;
   if (!Object.hasOwn(file.services, key)) throw unknownService(key, Object.keys(file.services));

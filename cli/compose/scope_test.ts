@@ -164,3 +164,97 @@ Deno.test("--always-recreate-deps replaces the dependencies only", async () => {
     cluster.service(`work_${key}`)!.Spec.TaskTemplate!.ForceUpdate ?? 0;
   assert.deepEqual([forced("db"), forced("web")], [1, 0]);
 });
+
+Deno.test("what only an unused service lacks blocks no command", async () => {
+  for (
+    const [keys, top, said] of [
+      ["env_file: missing.env", "", /missing.env cannot be read/],
+      ["env_file: [missing.env, /etc/outside.env]", "", /missing.env cannot be read/],
+      ["label_file: missing.env", "", /missing.env cannot be read/],
+      ["secrets: [key]", "secrets: {key: {file: ./missing}}", /secret work_key: .*missing/],
+      ["networks: [lan]", "networks: {lan: {external: true}}", /"lan" is declared as external/],
+    ] as const
+  ) {
+    await using cluster = composeCluster({ answer: noLogs });
+    const fleet = (line: string, more = "") =>
+      cluster.fleet(`compose ${line}`, {
+        files: {
+          "/etc/outside.env": "A=1",
+          "compose.yaml": `services: {web: {image: x}, side: {image: x, ${keys}${more}}}\n${top}`,
+        },
+      });
+    for (const line of ["up -d web", "ps", "logs", "scale web=2", "config web", "restart"]) {
+      const { code, err } = await fleet(line);
+      assert.equal(code, 0, `${keys}: ${line}: ${err}`);
+    }
+    assert.match((await fleet("up -d")).err, said);
+    assert.match((await fleet("scale side=1")).err, said);
+    // The kept version must not start the service without its file either.
+    const { File } = [...cluster.api.store.all("version")].at(-1)!;
+    const again = await cluster.api.app(
+      new Request("http://fleet/fleet/stacks/work/deploy", {
+        method: "POST",
+        headers: { "content-type": "application/json" },
+        body: JSON.stringify({ File }),
+      }),
+    );
+    assert.match(await again.text(), /missing|external/);
+    assert.equal(cluster.service("work_side"), undefined);
+    assert.equal((await fleet("up -d", ", profiles: [tools]")).code, 0, keys);
+    assert.equal((await fleet("down -v")).code, 0, keys);
+  }
+});
+
+Deno.test("up -d fails with the migration of a service that has not changed", async () => {
+  await using cluster = composeCluster({ answer: noLogs });
+  const file = (image: string) =>
+    `services:
+  migrate: {image: ${image}}
+  web: {image: x, depends_on: {migrate: {condition: service_completed_successfully}}}`;
+  assert.equal((await typing(cluster)("up -d", file("done"))).code, 0);
+  const { code, err } = await typing(cluster)("up -d", file("crashes"));
+  assert.equal(code, 1);
+  assert.match(err, /service "migrate" didn't complete successfully: exit 4/);
+});
+
+Deno.test("up refuses a shared container name and a missing health check, unless they run already", async () => {
+  const waits = "web: {image: x, depends_on: {db: {condition: service_healthy}}}";
+  for (
+    const [services, said] of [
+      ["web: {image: x, scale: 2, container_name: box}", /replicas of work_web cannot all have/],
+      [`db: {image: x}, ${waits}`, /work_db has no healthcheck/],
+      [`db: {image: checked, healthcheck: {disable: true}}, ${waits}`, /has no healthcheck/],
+      [`db: {image: checked}, ${waits}`, /converged/],
+    ] as const
+  ) {
+    await using cluster = composeCluster({
+      engine: (path) =>
+        /^\/images\/.*\/json/.test(path)
+          ? {
+            Id: "i",
+            Config: path.includes("checked") ? { Healthcheck: { Test: ["CMD", "ok"] } } : {},
+          }
+          : undefined,
+    });
+    const files = { "compose.yaml": `services: {${services}}` };
+    assert.match((await cluster.fleet("compose up -d", { files })).err, said);
+    assert.equal((await cluster.fleet("up -d", { files })).code, 0);
+    assert.equal((await cluster.fleet("compose up -d", { files })).code, 0);
+  }
+});
+
+Deno.test("up web leaves the database its version of a secret that both use", async () => {
+  await using cluster = composeCluster();
+  const file = `services: {db: {image: x, secrets: [key]}, web: {image: x, secrets: [key]}}
+secrets: {key: {file: ./key}}`;
+  const dataAfter = async (line: string, key: string) => {
+    await cluster.fleet(`compose ${line}`, { files: { "compose.yaml": file, "/work/key": key } });
+    return ["work_db", "work_web"].map((name) => {
+      const [use] = cluster.service(name)!.Spec.TaskTemplate!.ContainerSpec!.Secrets!;
+      return atob(cluster.api.store.get("secret", use!.SecretID!)!.Spec.Data!);
+    });
+  };
+  await dataAfter("up -d", "old");
+  assert.deepEqual(await dataAfter("up -d web", "new"), ["old", "new"]);
+  assert.deepEqual(await dataAfter("up -d", "new"), ["new", "new"]);
+});

@@ -5,6 +5,7 @@ import type { Deployment } from "../../src/features/stacks/model/stack.ts";
 import { EXIT } from "../exit_codes.ts";
 import { followDeployment } from "../stack/follow.ts";
 import type { VerbContext } from "../verb.ts";
+import { unmetConditions } from "./conditions.ts";
 import { crashLines, haveStarted, startFailure } from "./started.ts";
 import { look, watch } from "./watch.ts";
 import type { Look } from "./watch.ts";
@@ -43,7 +44,9 @@ export async function untilStarted(
   const judge = (seen: Look): Outcome | undefined => {
     const failure = startFailure(seen, UpdatedAt);
     if (failure) return { code: EXIT.failed, lines: [`error: ${failure}`] };
-    const lines = needsVerdict || !haveStarted(seen) ? [] : crashLines(seen.containers);
+    const isDone = !needsVerdict && haveStarted(seen) &&
+      !unmetConditions(seen).some(({ isRequired, failure }) => isRequired || !failure);
+    const lines = isDone ? crashLines(seen.containers) : [];
     return lines.length > 0 ? { code: EXIT.ok, lines } : undefined;
   };
   const decided = new AbortController();
@@ -53,8 +56,11 @@ export async function untilStarted(
   const waits = [
     watch(context, { name, services }, judge, { isCurrent: true, signal }),
     followDeployment(context, deployment, { quiet, signal, warn }).then(async (code) => {
-      const last = code ? judge(await look(context, { name, services }, true)) : undefined;
-      return last ?? { code, lines };
+      if (!code) return { code, lines };
+      const seen = await look(context, { name, services }, true);
+      const failures = unmetConditions(seen)
+        .flatMap(({ isRequired, failure }) => isRequired && failure ? `error: ${failure}` : []);
+      return judge(seen) ?? { code, lines: [...lines, ...new Set(failures)] };
     }),
   ];
   try {

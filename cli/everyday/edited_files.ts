@@ -65,7 +65,7 @@ async function send(
   const keys = services.map(({ Spec: { Name = "", Labels } }) =>
     projectLabels(Name, Labels)[SERVICE_LABEL]!
   );
-  const flags = composeFlags(project, keys);
+  const flags = composeFlags({ ...project, noDeps: true }, keys);
   if (project.file?.includes("-") || !await findCompose(context, flags).catch(() => undefined)) {
     return;
   }

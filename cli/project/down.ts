@@ -1,5 +1,6 @@
 import { checkStackName, nameOf } from "../../src/core/stack/naming.ts";
 import { unnamedVolumes } from "../../src/core/stack/unnamed_volumes.ts";
+import { NO_NEEDS } from "../../src/core/stack/unread_files.ts";
 import type { StackFile } from "../../src/core/stack/stack_file.ts";
 import type { ApiService } from "../../src/client/api_types.ts";
 import { readCompose } from "../../src/features/stacks/client/read_compose.ts";
@@ -81,7 +82,10 @@ async function externalVolumes(
   stack: string,
   flags: ProjectFlags,
 ): Promise<string[]> {
-  const read = readCompose({ ...context, warn: () => {} }, composeFlags(flags), { stack });
+  const read = readCompose({ ...context, warn: () => {} }, {
+    ...composeFlags(flags),
+    needs: NO_NEEDS,
+  }, { stack });
   const volumes = await read.then(({ file }) => file.volumes, (error) => {
     // With -p, the command needs no files.
     if (flags.projectName === undefined || flags.file) throw error;

@@ -19,15 +19,21 @@ export function addProjectFlags<F>(command: FleetCommand<F>) {
     .list("--profile <name>", "Include the services of this profile");
 }
 
-/** Tells the reader to find and read the project as Docker Compose does. */
+/**
+ * Tells the reader to find and read the project as Docker Compose does. With `services`, it needs
+ * only their files, and those of their dependencies.
+ */
 export function composeFlags(
-  { envFile, file, profile, projectDirectory }: ProjectFlags,
+  { envFile, file, profile, projectDirectory, noDeps }: ProjectFlags & {
+    readonly noDeps?: boolean;
+  },
   services: readonly string[] = [],
 ): ComposeFlags {
   return {
     ...(envFile ? { envFile } : {}),
     ...(file ? { composeFile: file } : {}),
     ...(profile ? { profile } : {}),
+    ...(services.length > 0 && { needs: { services, noDeps } }),
     rules: "compose",
     project: { directory: projectDirectory, services },
   };

@@ -242,6 +242,22 @@ Deno.test("judge: a failed migration ends the wait for an update of its dependen
   assert.deepEqual(await run(world, version(2), UP), fails(20));
 });
 
+Deno.test("judge: a migration must complete, even if its dependents have not changed", async () => {
+  for (const goal of [DETACHED, UP, {}]) {
+    await using world = await StackWorld.start();
+    world.programs["migrate:1"] = () => ({ ends: 1, code: 0 });
+    world.programs["migrate:2"] = () => ({ ends: 20 });
+    world.programs["migrate:3"] = () => ({ ends: 20, code: 0 });
+    const depends_on = { migrate: { condition: "service_completed_successfully" } };
+    const version = (n: number) =>
+      file({ app: { image: "app:1", depends_on }, migrate: { image: `migrate:${n}` } });
+    await run(world, version(1));
+    assert.deepEqual(await run(world, version(2), goal), fails(20));
+    assert.deepEqual(await run(world, version(3), goal), succeeds(20));
+    assert.deepEqual(world.running("shop_app"), ["app:1"]);
+  }
+});
+
 Deno.test("judge: a job must complete, each time that it changes", async () => {
   for (const mode of ["replicated-job", "global-job"]) {
     await using world = await StackWorld.start(2);

@@ -2,6 +2,7 @@ import { pause } from "../../base/abortable.ts";
 import type { Applied } from "../../model/view.ts";
 import { compareStates, isTerminal } from "../../model/task_state.ts";
 import type { Task } from "../../model/task.ts";
+import { followedWithoutGaps } from "./bursts.ts";
 import { after, inPieces } from "./lines.ts";
 import type { LogLine } from "./lines.ts";
 import { linesOf, MAX_TASKS, withContainers } from "./task_log.ts";
@@ -75,10 +76,16 @@ export async function* followed(gathering: Gathering): AsyncGenerator<Uint8Array
   const pump = async (task: Task) => {
     let waitMs = RETRY_MS / 2;
     do {
-      failures.delete(task.ID);
       const last = seen.get(task.ID);
-      const own = { ...query, tail: undefined, since: last ? after(last) : query.since };
-      for await (const lines of linesOf(gathering, task, own, inner)) {
+      const source = followedWithoutGaps(
+        (own, signal) => {
+          failures.delete(task.ID);
+          return linesOf(gathering, task, { ...query, ...own, tail: undefined }, signal);
+        },
+        last ? after(last) : query.since,
+        inner,
+      );
+      for await (const lines of source) {
         if (inner.aborted) break;
         waitMs = RETRY_MS / 2;
         const time = lines.findLast((line) => line.time !== "")?.time;

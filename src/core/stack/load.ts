@@ -26,6 +26,9 @@ import { readFileEntry, readNetwork, readVolume } from "./read_top_level.ts";
 import { RULES_KEY, rulesEntry } from "./rules.ts";
 import type { Rules } from "./rules.ts";
 import { withSettingFiles } from "./setting_files.ts";
+import type { ReadOwnFile } from "./setting_files.ts";
+import { neededServices } from "./unread_files.ts";
+import type { Needs, UnreadFile } from "./unread_files.ts";
 import type { EnvFile, ServiceEntry, StackFile } from "./stack_file.ts";
 import { parseYaml } from "./yaml_source.ts";
 import type { Path, Source, Value, Values } from "./yaml_source.ts";
@@ -63,6 +66,8 @@ export interface LoadOptions {
   readonly profiles?: readonly string[];
   /** Services that are read even if none of their profiles is selected. */
   readonly services?: readonly string[];
+  /** Only the files of these services must be readable. By default, those of all active ones. */
+  readonly needs?: Needs | undefined;
   /** The rules for files that name none; Swarm's by default. */
   readonly rules?: Rules | undefined;
 }
@@ -71,6 +76,8 @@ export interface LoadedStack {
   readonly file: StackFile;
   /** The services that are left out because of their profiles. */
   readonly inactive?: readonly string[];
+  /** The services that lack the content of a file, each with its path. They must not start. */
+  readonly unread: ReadonlyMap<string, string>;
   readonly remarks: Remarks;
   /**
    * Values of the variables that hold the data of secrets and configs. Contains only variables that
@@ -104,7 +111,7 @@ async function loadWith(
   options: LoadOptions,
 ): Promise<LoadedStack> {
   const merged = await loader.readAll(texts);
-  const { rules } = loader.shared;
+  const { rules, unread } = loader.shared;
   const named = (options.services ?? []).flatMap((name) => merged.services[name]?.profiles ?? []);
   const file = {
     ...merged,
@@ -112,6 +119,7 @@ async function loadWith(
     services: active(withLinkOrder(merged.services, rules), [...options.profiles ?? [], ...named]),
     extensions: { ...merged.extensions, ...rulesEntry(rules) },
   };
+  for (const name of neededServices(file, options.needs)) unread.get(name)?.fail();
   checkReferences(file, loader.fail, loader.note);
   checkNetworks(file, loader.fail, loader.note);
   // List the unset variables for the messages below. Check the specs only if interpolation is on:
@@ -126,6 +134,7 @@ async function loadWith(
   return {
     file: rules === "compose" ? withoutUnusedFiles(file) : file,
     inactive: Object.keys(merged.services).filter((name) => !Object.hasOwn(file.services, name)),
+    unread: new Map([...unread].map(([name, { path }]) => [name, path])),
     remarks: loader.remarks,
     variables: loader.shared.variables,
   };
@@ -137,6 +146,8 @@ interface Shared {
   /** The texts of all files so far, by name. */
   readonly texts: Map<string, string>;
   readonly variables: Map<string, string>;
+  /** By the names of services. */
+  readonly unread: Map<string, UnreadFile>;
   readonly expansion: Expansion;
   /** Number of included files so far. */
   included: number;
@@ -167,6 +178,7 @@ class Loader {
         sources: [],
         texts: new Map(),
         variables: new Map(),
+        unread: new Map(),
         expansion: new Expansion(),
         included: 0,
         rules: options.rules ?? "swarm",
@@ -218,8 +230,9 @@ class Loader {
     for (const [service, at] of sections.get("services")?.entries() ?? []) {
       at.expandsTo("services", 1);
       const entry = await this.#service(at, places, [`${name} ${service}`]);
-      services[service] = await this.#withEnvironment(withoutPaths(entry, within(at, later)));
-      services[service] = await withSettingFiles(at, services[service], this.#options);
+      const read: ReadOwnFile = (...file) => this.#ownFile(service, ...file);
+      services[service] = await this.#withEnvironment(withoutPaths(entry, within(at, later)), read);
+      services[service] = await withSettingFiles(at, services[service], this.#options.lookup, read);
       at.expandsTo("characters", JSON.stringify(services[service]).length);
     }
     const file: StackFile = {
@@ -323,6 +336,18 @@ class Loader {
     }
   }
 
+  /** Reads a file of one service. A failure counts only once it is known which services start. */
+  async #ownFile(service: string, at: Cursor, path: string, isRequired = true) {
+    const text = await this.#options.readText(path).catch((error) => {
+      // An optional file may be missing, but if it exists, it must be readable.
+      if (!isRequired && isAbsent(error) || this.shared.unread.has(service)) return undefined;
+      const fail = () => at.fail(`${path} cannot be read: ${messageOf(error)}`);
+      return void this.shared.unread.set(service, { path, fail });
+    });
+    at.expandsTo("characters", text?.length ?? 0);
+    return text;
+  }
+
   /** Throws an error prefixed with the source location of `path`. */
   readonly fail = (path: readonly string[], message: string): never => {
     throw new FleetError("invalid", this.#placed(path, message));
@@ -420,21 +445,14 @@ class Loader {
    * Combines a service's env files with its own `environment`, which takes precedence. A name
    * without a value gets its value from `lookup`.
    */
-  async #withEnvironment(entry: ServiceEntry): Promise<ServiceEntry> {
+  async #withEnvironment(entry: ServiceEntry, read: ReadOwnFile): Promise<ServiceEntry> {
     if (!entry.environment && !entry.env_file) return entry;
-    const { lookup, readText } = this.#options;
+    const { lookup } = this.#options;
     const all: Record<string, string | null> = {};
     for (const file of entry.env_file ?? []) {
       const { path, required } = file;
-      let text: string;
-      try {
-        text = await readText(path);
-      } catch (error) {
-        // An optional file may be missing, but if it exists, it must be readable.
-        if (!required && isAbsent(error)) continue;
-        return this.#named.get(file)!.fail(`${path} cannot be read: ${messageOf(error)}`);
-      }
-      this.#named.get(file)!.expandsTo("characters", text.length);
+      const text = await read(this.#named.get(file)!, path, required);
+      if (text === undefined) continue;
       if (this.shared.rules === "compose" && !file.raw) {
         const known: Lookup = (name) => lookup(name) ?? entry.environment?.[name] ?? undefined;
         const values = parseDotEnv(path, text, known, (name) => this.unset.add(name), {

@@ -6,6 +6,7 @@ import type { ComposeText, LoadedStack, LoadOptions } from "./load.ts";
 import { builtImage, nameOf, runsBuiltImage } from "./naming.ts";
 import { rulesEntry, rulesOf } from "./rules.ts";
 import type { ServiceEntry, StackFile } from "./stack_file.ts";
+import { NO_NEEDS } from "./unread_files.ts";
 import { mapValues } from "../../base/records.ts";
 
 /**
@@ -77,7 +78,7 @@ export async function withoutSecretValues(stack: string, text: string): Promise<
   // load with none enabled, as the deployment does. An error in a service that will not be deployed
   // must not reject the file.
   const { file } = await loadPasted(stack, text, { profiles: ["*"] }).catch(() =>
-    loadPasted(stack, text)
+    loadPasted(stack, text, { needs: NO_NEEDS })
   );
   const entries = Object.entries(file.secrets);
   if (!entries.some(([, { content }]) => content !== undefined)) return text;
@@ -89,11 +90,16 @@ export async function withoutSecretValues(stack: string, text: string): Promise<
   return asWritten(configText({ ...file, secrets, extensions: rulesEntry(rulesOf(file)) }));
 }
 
-/** The merged file as one text that needs no other files and no variables. */
-export function wholeText(stack: string, file: StackFile): string {
+/**
+ * The merged file as one text that needs no other files and no variables.
+ * @param unread these services keep asking for their file, so that they never start without it
+ */
+export function wholeText(stack: string, file: StackFile, unread?: LoadedStack["unread"]): string {
   // Leave out the keys that depend on the file's folder or on the options of this deployment.
   const services = mapValues(file.services, (entry, name): ServiceEntry => {
-    const { env_file: _files, profiles: _profiles, build: _build, ...rest } = entry;
+    const { env_file: _files, profiles: _profiles, build: _build, ...own } = entry;
+    const path = unread?.get(name);
+    const rest = path === undefined ? own : { ...own, env_file: [{ path, required: true }] };
     return runsBuiltImage(entry, file) ? { ...rest, image: builtImage(stack, name, entry) } : rest;
   });
   return configText({ ...file, services });

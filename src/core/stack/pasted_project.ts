@@ -10,6 +10,7 @@ import { asWritten, loadPasted, notesOf, withoutSecretValues } from "./pasted.ts
 import { fileAt, pastedPaths } from "./pasted_files.ts";
 import type { ProjectPath } from "./project_paths.ts";
 import type { FileEntry, StackFile } from "./stack_file.ts";
+import type { Needs } from "./unread_files.ts";
 import { withoutValues } from "./without_values.ts";
 import type { Path } from "./yaml_source.ts";
 import { isSpecialPath } from "./project_paths.ts";
@@ -40,12 +41,22 @@ export interface PastedProject {
   readonly kept: string;
 }
 
-/** @throws FleetError invalid, usually with line and column, and never with a secret value */
-export async function readProject(stack: string, source: PastedSource): Promise<PastedProject> {
+/**
+ * @param needs the services that will start; by default all
+ * @throws FleetError invalid, usually with line and column, and never with a secret value
+ */
+export async function readProject(
+  stack: string,
+  source: PastedSource,
+  needs?: Needs,
+): Promise<PastedProject> {
   const { File: text, Project: project, Folder } = source;
   const { file, remarks, notes } = project
-    ? await loadProject(stack, { ...source, Project: project })
-    : await loadPasted(stack, text).then((read) => ({ ...read, notes: notesOf(read.remarks) }));
+    ? await loadProject(stack, { ...source, Project: project, needs })
+    : await loadPasted(stack, text, { needs }).then((read) => ({
+      ...read,
+      notes: notesOf(read.remarks),
+    }));
   const real = (path: string) =>
     Folder && asWritten(path) !== path
       ? absolutePath(asWritten(path), { folder: Folder.Path, home: Folder.Home })
@@ -76,7 +87,9 @@ export async function readProject(stack: string, source: PastedSource): Promise<
   };
 }
 
-async function loadProject(stack: string, source: PastedSource & { Project: StackProject }) {
+type Wanted = PastedSource & { readonly needs: Needs | undefined };
+
+async function loadProject(stack: string, source: Wanted & { Project: StackProject }) {
   const { Project: project } = source;
   // The first reading has no secret values, so its messages cannot quote any. Whatever differs in
   // the second reading comes from a secret value.
@@ -110,7 +123,7 @@ const invalid = (message: string) => new FleetError("invalid", message);
 
 async function load(
   stack: string,
-  { File: text, Overrides = [] }: PastedSource,
+  { File: text, Overrides = [], needs }: Wanted,
   project: StackProject,
 ): Promise<LoadedStack> {
   const overrides = Overrides.flatMap((name) =>
@@ -122,6 +135,7 @@ async function load(
   const loaded = await loadPasted(stack, text, {
     lookup: (name) =>
       variables.get(name)?.Value ?? (name === "COMPOSE_PROJECT_NAME" ? stack : undefined),
+    needs,
     profiles: variables.get("COMPOSE_PROFILES")?.Value?.split(/\s*,\s*/) ?? [],
     async readText(path) {
       // A bare name takes the variable's value, whichever rules read the file.

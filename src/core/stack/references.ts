@@ -21,6 +21,17 @@ export function referencesOf({ TaskTemplate: task = {} }: ServiceSpec): Referenc
   };
 }
 
+/** The secrets and configs that these services use. */
+export function usedFiles<
+  File extends { readonly kind: "secret" | "config"; readonly name: string },
+>(
+  files: readonly File[],
+  specs: readonly ServiceSpec[],
+): File[] {
+  const uses = specs.map(referencesOf);
+  return files.filter(({ kind, name }) => uses.some((use) => use[`${kind}s`].includes(name)));
+}
+
 /**
  * Adds the ids of secrets and configs to a spec, and replaces network names with ids. The predicate
  * `holdsCredentials` identifies the config that holds the service's credential spec, if the service

@@ -1,4 +1,3 @@
-import { messageOf } from "../../base/errors.ts";
 import type { Cursor } from "./cursor.ts";
 import { parseDotEnv } from "./env_file.ts";
 import type { Lookup } from "./interpolate.ts";
@@ -7,10 +6,12 @@ import type { ServiceEntry } from "./stack_file.ts";
 /** Every task holds a copy. Docker's default profile has about 10,000 characters. */
 const MAX_PROFILE_CHARS = 64 * 1024;
 
-interface Surroundings {
-  readonly lookup: Lookup;
-  readText(path: string): Promise<string>;
-}
+/** Reads the file that a service names at `at`. Undefined if the service must do without it. */
+export type ReadOwnFile = (
+  at: Cursor,
+  path: string,
+  isRequired?: boolean,
+) => Promise<string | undefined>;
 
 /**
  * Replaces `label_file` and the paths of seccomp profiles with their contents, so that nodes and
@@ -20,16 +21,11 @@ interface Surroundings {
 export async function withSettingFiles(
   at: Cursor,
   { label_file: paths = [], ...entry }: ServiceEntry,
-  { lookup, readText }: Surroundings,
+  lookup: Lookup,
+  read: ReadOwnFile,
 ): Promise<ServiceEntry> {
-  const read = async (key: string, path: string): Promise<string> => {
-    const text = await readText(path)
-      .catch((error: unknown) => at.child(key).fail(`${path} cannot be read: ${messageOf(error)}`));
-    at.expandsTo("characters", text.length);
-    return text;
-  };
   for (const path of paths.toReversed()) {
-    const pairs = parseDotEnv(path, await read("label_file", path), lookup);
+    const pairs = parseDotEnv(path, await read(at.child("label_file"), path) ?? "", lookup);
     entry.labels = { ...Object.fromEntries(pairs), ...entry.labels };
   }
   if (!entry.security_opt) return entry;
@@ -38,8 +34,10 @@ export async function withSettingFiles(
     const source = /^seccomp=(?!unconfined$|builtin$)([^]+)/.exec(option)?.[1];
     if (source === undefined) options.push(option);
     else {
-      const text = source.startsWith("{") ? source : await read("security_opt", source);
-      options.push(`seccomp=${compactProfile(at.child("security_opt"), text)}`);
+      const text = source.startsWith("{") ? source : await read(at.child("security_opt"), source);
+      if (text !== undefined) {
+        options.push(`seccomp=${compactProfile(at.child("security_opt"), text)}`);
+      }
     }
   }
   return { ...entry, security_opt: options };

@@ -5,6 +5,7 @@ import { readProject } from "../../../core/stack/pasted_project.ts";
 import type { PastedSource } from "../../../core/stack/pasted_project.ts";
 import { rulesOf } from "../../../core/stack/rules.ts";
 import type { StackFile } from "../../../core/stack/stack_file.ts";
+import { NO_NEEDS } from "../../../core/stack/unread_files.ts";
 import { parseDotEnv } from "../../../core/stack/env_file.ts";
 import { withComposeRules } from "../../../model/rules_line.ts";
 import { wholeProject } from "../model/project.ts";
@@ -46,7 +47,11 @@ export async function ownSource(
       ...(variables.size + files.size > 0 && { Project: wholeProject(Project, undefined, true)! }),
       ...(Overrides.length > 0 && { Overrides }),
     };
-    const again = await readProject(stack, { ...own, Folder: { Path: folder, Home: home } });
+    const again = await readProject(
+      stack,
+      { ...own, Folder: { Path: folder, Home: home } },
+      NO_NEEDS,
+    );
     // A config whose variable or file is kept has its data as content when it is read again.
     const unwritten = Object.entries(file.configs).filter(([, one]) => one.content === undefined);
     const configs = { ...again.file.configs, ...Object.fromEntries(unwritten) };
@@ -61,5 +66,5 @@ export async function ownSource(
       "The cluster keeps the merged file with its variables filled in, because a secret has its value in the file, a build requires a variable, or a file is outside the project's folder.",
     );
   }
-  return { File: wholeText(stack, file) };
+  return { File: wholeText(stack, file, read.unread) };
 }

@@ -9,6 +9,7 @@ import type { Places } from "../../../core/stack/paths.ts";
 import { projectName, topLevelText } from "../../../core/stack/project_name.ts";
 import { RULES_KEY } from "../../../core/stack/rules.ts";
 import type { Rules } from "../../../core/stack/rules.ts";
+import type { Needs } from "../../../core/stack/unread_files.ts";
 import { fileText } from "../../../base/text_file.ts";
 import type { FileContext, FileEnvironment } from "./file_context.ts";
 import { Usage } from "./usage.ts";
@@ -20,6 +21,8 @@ export interface ComposeFlags {
   readonly override?: ComposeText;
   readonly envFile?: readonly string[];
   readonly profile?: readonly string[];
+  /** The services that the command starts, and whose files it therefore needs. By default all. */
+  readonly needs?: Needs | undefined;
   readonly rules?: Rules | undefined;
   /** Returns the rules of a running stack, which count if neither the flags nor the files name any. */
   readonly remembered?: (stack: string) => Promise<Rules>;
@@ -133,6 +136,7 @@ export async function readCompose(
       interpolate: options.interpolate ?? true,
       ...(stack === undefined ? {} : { stack }),
       rules,
+      needs: flags.needs,
       services: flags.project?.services ?? [],
       profiles: [...flags.profile ?? [], ...profiles],
     }),

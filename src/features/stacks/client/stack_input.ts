@@ -7,6 +7,9 @@ import { wholeText } from "../../../core/stack/pasted.ts";
 import type { ProjectPath } from "../../../core/stack/project_paths.ts";
 import { rulesOf } from "../../../core/stack/rules.ts";
 import type { StackFile } from "../../../core/stack/stack_file.ts";
+import { usedFiles } from "../../../core/stack/references.ts";
+import { neededServices } from "../../../core/stack/unread_files.ts";
+import { stackService } from "../../../model/compose_labels.ts";
 import type { DeployRequest } from "../model/request.ts";
 import { withSources } from "./build.ts";
 import type { FileContext } from "./file_context.ts";
@@ -59,7 +62,9 @@ export async function readStackInput(
   const desired = desiredStack(stack, file);
   const Contents: Record<string, string> = {};
   let chars = 0;
-  for (const one of desired.files) {
+  const needed = neededServices(file, flags.needs).map((key) => stackService(stack, key));
+  const specs = desired.services.filter(({ Name }) => needed.includes(Name!));
+  for (const one of flags.needs ? usedFiles(desired.files, specs) : desired.files) {
     const data = await readData(context, one, lookup);
     if (data !== undefined) Contents[`${one.kind} ${one.name}`] = data;
     if ((chars += data?.length ?? 0) > MAX_CONTENT_CHARS) {

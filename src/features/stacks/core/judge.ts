@@ -59,8 +59,9 @@ export function judge(
     return { next: { ...before, Step: "done" }, wakeAtMs: untilMs };
   }
   const loops = hopelessLoops(view, before);
+  const needs = needsOf(view, before);
   const looks = withDependents(
-    before.Services.map((one) => lookAt(view, before, one, loops, nowMs)),
+    before.Services.map((one) => lookAt(view, before, one, { loops, needs }, nowMs)),
   );
   const last = (time: (look: Look) => number) => Math.max(0, ...looks.map(time));
   const hasFailed = ({ progress }: Look) => progress.Reason !== undefined;
@@ -110,7 +111,10 @@ function lookAt(
   view: View,
   job: Deployment,
   before: Progress,
-  loops: ReadonlySet<string>,
+  { loops, needs: needsByName }: {
+    readonly loops: ReadonlySet<string>;
+    readonly needs: ReturnType<typeof needsOf>;
+  },
   nowMs: number,
 ): Look {
   const { Reason: _, Trouble: __, ...kept } = before;
@@ -120,7 +124,13 @@ function lookAt(
     return { progress, readyMs: Infinity, stableMs: Infinity, runsWell: false, awaited: [] };
   }
   const state = stateOf(view, service, before.Changed);
-  const { tasks, sinceMs = Infinity, isHealthy } = state;
+  const { tasks, isHealthy } = state;
+  const allNeeds = needsByName.get(before.Name) ?? [];
+  // A service that has not changed runs on, so only this wait notices that its migration fails.
+  const isUnfinished = !service.Schedule &&
+    allNeeds.some(({ condition }) => condition === "service_completed_successfully") &&
+    tasks.some(({ DesiredState }) => DesiredState === "running");
+  const sinceMs = isUnfinished ? Infinity : state.sinceMs ?? Infinity;
   const update = before.Changed ? service.UpdateStatus?.State : undefined;
   // The person may have freed the port since an earlier attempt. A takeover has its own limit.
   const isRefused = job.Step === "judge" && !job.FailsFast && !service.Schedule &&
@@ -128,7 +138,7 @@ function lookAt(
       job.Goal !== "stable" && lacksHostPort(view, service, tasks));
   const failure = state.failure ?? (isRefused ? "no node can start it" : undefined) ??
     (loops.has(service.ID) ? KEEPS_FAILING : crashOf(job, before, service, state, nowMs));
-  const needs = job.Goal === "started" ? needsOf(view, job, before.Name) : [];
+  const needs = job.Goal === "started" ? allNeeds : [];
   const needsHealth = job.Goal !== "started" ||
     needs.some(({ condition, required }) => required && condition === "service_healthy");
   const isSpared = !job.ReachedAt && needs.length > 0 && !needs.some(({ required }) => required);
@@ -214,13 +224,15 @@ function crashOf(
   return `a task has ended ${Math.max(0, seconds)} s after its start`;
 }
 
-/** How the deployment's other services depend on this one. */
-const needsOf = (view: View, { Services }: Deployment, service: string) =>
-  Services.flatMap(({ ID }) => {
-    const spec = view.get("service", ID)?.Spec ?? {};
-    return dependenciesOf(spec).filter(({ name }) => name === service)
-      .map(({ condition }) => ({ condition, required: !isOptional(spec, service) }));
-  });
+/** How the deployment's other services depend on each service, by its name. */
+const needsOf = (view: View, { Services }: Deployment) =>
+  Map.groupBy(
+    Services.flatMap(({ ID }) => {
+      const spec = view.get("service", ID)?.Spec ?? {};
+      return dependenciesOf(spec).map((one) => ({ ...one, required: !isOptional(spec, one.name) }));
+    }),
+    ({ name }) => name,
+  );
 
 /** A service fails with one that it waits for. Dependencies come first in the list. */
 function withDependents(looks: readonly Look[]): Look[] {

@@ -25,7 +25,9 @@ export function missingObjects(
       .filter((name) => !own.has(`${kind} ${name}`) && !view.byName(kind, name))
       .map((name) => `the ${kind} ${name} is external and does not exist: create it first`)
   );
+  const joined = new Set(uses.flatMap(({ networks }) => networks));
   const networks = externalNetworks.filter((name) =>
+    joined.has(name) &&
     !ENGINE_NETWORKS.includes(name) && !engineNetworks?.has(name) && !view.get("network", name) &&
     !view.byName("network", name) && !view.byName("network", standInName(stack, name))
   ).map((name) =>

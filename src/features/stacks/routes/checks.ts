@@ -18,6 +18,7 @@ import { commonMounts, dataTitle } from "../../../model/task_data.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
 import { changedNetworks } from "../core/changed_networks.ts";
+import { sharedContainerNames, uncheckedDependencies } from "../core/compose_refusals.ts";
 import { volumeEntries } from "../core/data_list.ts";
 import { doubles } from "../core/doubles.ts";
 import { undoneChanges } from "../core/edits.ts";
@@ -76,6 +77,8 @@ interface Findings {
   /** The services of the draft, with their images. */
   readonly services: readonly ServicePlan[];
   readonly imagePaths: ReadonlyMap<string, readonly string[]>;
+  /** The services whose images have no health check. */
+  readonly unchecked: ReadonlySet<string>;
   readonly freed: readonly FreedSubnet[];
   /** Sentences about external volumes. */
   readonly lacking: readonly string[];
@@ -134,7 +137,10 @@ function checkWrites(
       const Options = { node: wish.nodeId, ...network.Options };
       return specOf((isHere ? { ...network, Options } : network) as Parameters<typeof specOf>[0]);
     });
-    const writes = writesOf(stack, { ...applied, services: sent }, { networks, files });
+    // Services that the person has not named keep their versions of secrets and configs.
+    const except = !request.Selection?.Services.length ? [] : observed.services
+      .filter(({ ID }) => !chosen.some(({ current }) => current?.ID === ID)).map(({ ID }) => ID);
+    const writes = writesOf(stack, { ...applied, services: sent }, { networks, files, except });
     return rehearse(view, writes, person, { freed: found.freed, givenUp: resets });
   };
   const { after, writes, impossible, doubted, ...rehearsal } = rehearsed(plan.services);
@@ -175,6 +181,10 @@ function checkWrites(
       // A dry run of the command line comes before its builds.
       ...fromFiles && DryRun ? [] : missingImages(plan, observed),
       ...found.lacking,
+      ...request.Selection?.Start === undefined ? [] : sharedContainerNames(plan.services),
+      ...request.Selection?.Start && !Takeover
+        ? uncheckedDependencies(plan.services, found.unchecked)
+        : [],
       plan.services.length === 0 && applied.gone.length > 0 ? wholeStackPruned(stack) : undefined,
       ...plan.services.map((one) => mountOfCheckout(one, Folder?.Checkout)),
     ]),

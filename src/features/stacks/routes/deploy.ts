@@ -11,6 +11,7 @@ import type { ControlArgs } from "../../../core/control/methods.ts";
 import { withoutSecretValues } from "../../../core/stack/pasted.ts";
 import { readProject } from "../../../core/stack/pasted_project.ts";
 import { mountsOf } from "../../../core/stack/unnamed_volumes.ts";
+import type { Needs } from "../../../core/stack/unread_files.ts";
 import { callNode } from "../../../model/call_node.ts";
 import { MACHINE_CALLS } from "../../../model/kernel_calls.ts";
 import { NETWORK_LABEL } from "../../../model/network.ts";
@@ -179,7 +180,7 @@ async function planner(
     ...(place && { Folder: place }),
   };
   const [read, localNetworks] = await Promise.all([
-    reader.readProject(stack, source),
+    reader.readProject(stack, source, needsOf(request)),
     engineNetworks(parts, signal),
   ]);
   const from = From === undefined ? undefined : base;
@@ -205,7 +206,13 @@ async function planner(
         ),
       ),
     ]);
-    const found = { services, lacking, freed, imagePaths: images.volumePaths };
+    const found = {
+      services,
+      lacking,
+      freed,
+      imagePaths: images.volumePaths,
+      unchecked: images.unchecked,
+    };
     let users: UsersByNode = new Map();
     const check = async () => {
       if (services.length > MANY_SERVICES) await giveTurn();
@@ -308,6 +315,12 @@ async function planner(
     const answer = { Version: 0, Services: [], Warnings, Plan, Pulls };
     return { refusals, lost, unconsented, args, answer, draft, isSafe: safe !== undefined };
   };
+}
+
+function needsOf({ Run, Selection }: DeployRequest): Needs | undefined {
+  if (Run) return { services: [Run.Service], noDeps: true };
+  const { Services: services = [], NoDeps: noDeps } = Selection ?? {};
+  return services.length > 0 ? { services, noDeps } : undefined;
 }
 
 /** Reads the cluster. A person's rights count only if a majority of the managers confirms them. */

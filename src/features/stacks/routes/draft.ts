@@ -31,7 +31,7 @@ import type { PlannedFile } from "../core/writes.ts";
 import type { DeployRequest } from "../model/request.ts";
 import type { Version } from "../model/stack.ts";
 import { inRanges } from "../../../model/port_ranges.ts";
-import { referencesOf } from "../../../core/stack/references.ts";
+import { usedFiles } from "../../../core/stack/references.ts";
 import { finishedOf } from "../core/repeats.ts";
 
 /** A request, with what was found out about it before the plan. */
@@ -101,15 +101,20 @@ export function draftPlan(view: View, wish: Wish): Draft {
   if (request.Run) {
     const only = { Services: [request.Run.Service], Inactive: [], NoDeps: true };
     const plan = { ...selected(whole, observed, stack, only), gone: [] };
-    const uses = referencesOf(plan.services[0]!.spec);
-    const used = files.filter(({ kind, name }) => uses[`${kind}s`].includes(name));
+    const used = usedFiles(files, [plan.services[0]!.spec]);
     // No version keeps the file, so the rest of it needs no rights.
     const part = { files: used, whole: plan, plan, current: undefined };
     return { desired, paths, observed, ran, notes: paths.notes, ...part };
   }
   const plan = Selection ? selected(whole, observed, stack, Selection) : whole;
   const [notes, current] = [[...spared.notes, ...machines.notes], currentVersion(view, stack)];
-  return { desired, paths, files, observed, whole, plan, current, ran, notes };
+  // The client has read only the files of the selected services.
+  const used = usedFiles(files, plan.services.map(({ spec }) => spec));
+  const known = files.filter((file) =>
+    !Selection?.Services.length || file.data !== undefined || file.entry.driver ||
+    used.includes(file)
+  );
+  return { desired, paths, files: known, observed, whole, plan, current, ran, notes };
 }
 
 /** A file of 0.2.0 names the secrets with the project's files, and somebody may have replaced one. */

@@ -33,7 +33,10 @@ interface EngineImage {
   readonly Id: string;
   readonly Created?: string;
   readonly RepoDigests?: readonly string[] | null;
-  readonly Config?: { readonly Volumes?: Readonly<Record<string, unknown>> | null };
+  readonly Config?: {
+    readonly Volumes?: Readonly<Record<string, unknown>> | null;
+    readonly Healthcheck?: { readonly Test?: readonly string[] | null } | null;
+  };
 }
 
 /** Asks once for each image, however often the plan is made. */
@@ -43,6 +46,8 @@ export class Images {
   readonly lacking: Set<string> = new Set();
   /** For each service, the paths at which its image has volumes that may be new to it. */
   readonly volumePaths: Map<string, readonly string[]> = new Map();
+  /** The services whose images this node has, and which have no health check. */
+  readonly unchecked: Set<string> = new Set();
   readonly #parts: RouteParts;
   readonly #request: DeployRequest;
   readonly #signal: AbortSignal;
@@ -76,6 +81,7 @@ export class Images {
       service = withResolvedImage(service, spec, observed);
     }
     await this.#readVolumes(service);
+    if (this.#request.Selection?.Start) await this.#readCheck(service);
     return service;
   }
 
@@ -255,6 +261,13 @@ export class Images {
       }
     }
     if (found) this.volumePaths.set(name, Object.keys(found.Config?.Volumes ?? {}).sort());
+  }
+
+  async #readCheck({ name, spec }: ServicePlan): Promise<void> {
+    const image = imageOf(spec);
+    const found = await this.#inspect(image) ?? await this.#find(image).catch(() => undefined);
+    const [kind = "NONE"] = found?.Config?.Healthcheck?.Test ?? [];
+    if (found && kind === "NONE") this.unchecked.add(name);
   }
 
   #mayPull({ spec }: ServicePlan): boolean {

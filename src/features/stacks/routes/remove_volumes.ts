@@ -4,6 +4,7 @@ import type { RouteParts } from "../../../api/routes/parts.ts";
 import { messageOf } from "../../../base/errors.ts";
 import { defined } from "../../../base/records.ts";
 import { nameOfNode, nameOfPlace } from "../../../core/data/reasons.ts";
+import { NO_NEEDS } from "../../../core/stack/unread_files.ts";
 import { desiredStack } from "../../../core/stack/desired.ts";
 import { servicesMounting } from "../../../model/relations.ts";
 import type { View } from "../../../model/view.ts";
@@ -43,7 +44,8 @@ export async function ownVolumes(
   }), signal);
   const { File = "", Project, Overrides, Folder } = version ?? {};
   const source = { File, ...defined({ Project, Overrides, Folder }) };
-  const desired = version && desiredStack(stack, (await reader.readProject(stack, source)).file);
+  const desired = version &&
+    desiredStack(stack, (await reader.readProject(stack, source, NO_NEEDS)).file);
   const specs = [...running, ...desired?.services ?? []]
     .filter(({ Name = "" }) => chosen.length === 0 || chosen.includes(Name));
   const found = new Map([

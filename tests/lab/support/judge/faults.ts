@@ -65,49 +65,15 @@ export const FAULTS: readonly Known[] = [
     explains: (d) => (isCount(d) || isReplaced(d)) && /app:typo: not found/.test(d.said.compose),
   },
   {
-    name: "up returns while the containers that it removes still run",
-    example: "add web slow-stop; compose up -d; compose up -d --scale web=0",
-    explains: (d) =>
-      d.aspect === "running at return" && at(d, "up") && d.fleet > d.compose &&
-      (hasFlag(d, "--remove-orphans", "--scale") || d.fleet === "2"),
-  },
-  {
-    name: "up succeeds although the migration of an unchanged service fails",
-    example: "add job; add web needs-job; compose up -d; add job failing; compose up -d",
-    explains: (d) =>
-      succeeds(d) &&
-      /didn't complete successfully/.test(d.said.compose),
-  },
-  {
-    name: "up waits for the health of a service without a check, and succeeds",
-    example: "add db; add web needs-healthy-db; compose up -d",
-    explains: (d) => succeeds(d) && /no healthcheck configured/.test(d.said.compose),
-  },
-  {
-    name: "an attached up does not end with the job that it names",
-    example: "add db; add job needs-db; compose up job",
-    explains: (d) => d.fleet === "hangs" && at(d, "up") && !hasFlag(d, "-d"),
-  },
-  {
     name: "a failed post_start hook ends the container",
     example: "add web failing-hook; compose up -d",
     explains: (d) =>
       (isCount(d) || succeeds(d)) && /hook exited with status 1/.test(d.said.compose),
   },
   {
-    name: "a missing env_file of an unused service blocks the command",
-    example: "add web; add side profile missing-env-file; compose up -d",
-    explains: (d) => fails(d) && /missing.env cannot be read/.test(d.said.fleet),
-  },
-  {
-    name: "up accepts replicas with one container name",
-    example: "add web replicas container-name; compose up -d",
-    explains: (d) => succeeds(d) && /container name must be unique/.test(d.said.compose),
-  },
-  {
-    name: "create and scale are missing",
+    name: "create is missing",
     example: "add web; compose create",
-    explains: (d) => fails(d) && at(d, "create", "scale"),
+    explains: (d) => fails(d) && at(d, "create"),
   },
   {
     name: "up fails if services come to need one node, and their data is on two",
