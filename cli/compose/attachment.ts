@@ -97,12 +97,13 @@ export class Attachment {
   #aborts({ container: { key }, code }: Exit, { services }: StackFile): boolean {
     const { abortOnContainerExit, abortOnContainerFailure, exitCodeFrom } = this.#options;
     if (abortOnContainerFailure && !abortOnContainerExit) return code !== 0;
-    // The others wait for the end of a migration, so its success stops nothing.
+    if (exitCodeFrom === undefined) return abortOnContainerExit === true;
+    // The chosen service may wait for the end of a migration, so its success stops nothing.
     const isAwaited = code === 0 && key !== exitCodeFrom &&
       this.#wanted.some((other) =>
         services[other]?.depends_on?.[key]?.condition === "service_completed_successfully"
       );
-    return (abortOnContainerExit || exitCodeFrom !== undefined) && !isAwaited;
+    return !isAwaited;
   }
 
   async #wait(haveStarted: boolean): Promise<number> {

@@ -74,7 +74,11 @@ async function readModel(context: VerbContext, keys: readonly string[], flags: F
   if (!interpolate || flags.noEnvResolution || flags.noPathResolution) return await written();
   try {
     const needsFiles = namesAsked({}, flags) === undefined;
-    const { name, file } = await readProject(context, keys, { warns: true, needsFiles, ...profile });
+    const { name, file } = await readProject(context, keys, {
+      warns: true,
+      needsFiles,
+      ...profile,
+    });
     return longForms(resolved(name, file, withDependencies(file, keys)));
   } catch (error) {
     if (flags.noConsistency && kindOf(error) === "invalid") return await written();

@@ -217,29 +217,39 @@ Deno.test("up -d fails with the migration of a service that has not changed", as
   assert.match(err, /service "migrate" didn't complete successfully: exit 4/);
 });
 
-Deno.test("up refuses a shared container name and a missing health check, unless they run already", async () => {
-  const waits = "web: {image: x, depends_on: {db: {condition: service_healthy}}}";
+Deno.test("up refuses a shared container name, unless it runs already", async () => {
+  await using cluster = composeCluster();
+  const box = "{image: x, container_name: box}";
+  const two = typing(cluster, `services: {a: ${box}, b: ${box}}`);
+  assert.match((await two("up -d")).err, /work_a and work_b cannot both have the container name/);
+  assert.equal((await two("up -d a")).code, 0);
+  assert.match((await two("scale a=2")).err, /replicas of work_a cannot all have/);
+  await cluster.fleet("up -d --scale a=2 a", {
+    files: { "compose.yaml": `services: {a: ${box}}` },
+  });
+  assert.equal((await two("scale a=2")).code, 0);
+});
+
+Deno.test("up fails at a wait for health without a check, and stops nothing that runs", async () => {
+  const others = `web: {image: x, depends_on: {db: {condition: service_healthy}}},
+    front: {image: x, depends_on: [web]}`;
+  const engine = (path: string) => {
+    const Config = path.includes("checked") ? { Healthcheck: { Test: ["CMD", "ok"] } } : {};
+    return /^\/images\/.*\/json/.test(path) ? { Id: "i", Config } : undefined;
+  };
+  await using cluster = composeCluster({ engine });
   for (
-    const [services, said] of [
-      ["web: {image: x, scale: 2, container_name: box}", /replicas of work_web cannot all have/],
-      [`db: {image: x}, ${waits}`, /work_db has no healthcheck/],
-      [`db: {image: checked, healthcheck: {disable: true}}, ${waits}`, /has no healthcheck/],
-      [`db: {image: checked}, ${waits}`, /converged/],
+    const [db, code, held] of [
+      ["image: x", 1, ["work_front", "work_web"]],
+      ["image: checked, healthcheck: {disable: true}", 1, ["work_front", "work_web"]],
+      ["image: checked", 0, []],
+      ["image: x, healthcheck: {test: ok}", 0, []],
+      ["image: x", 1, []],
     ] as const
   ) {
-    await using cluster = composeCluster({
-      engine: (path) =>
-        /^\/images\/.*\/json/.test(path)
-          ? {
-            Id: "i",
-            Config: path.includes("checked") ? { Healthcheck: { Test: ["CMD", "ok"] } } : {},
-          }
-          : undefined,
-    });
-    const files = { "compose.yaml": `services: {${services}}` };
-    assert.match((await cluster.fleet("compose up -d", { files })).err, said);
-    assert.equal((await cluster.fleet("up -d", { files })).code, 0);
-    assert.equal((await cluster.fleet("compose up -d", { files })).code, 0);
+    const result = await typing(cluster)("up -d", `services: {db: {${db}}, ${others}}`);
+    assert.deepEqual([db, result.code, stopped(cluster).sort()], [db, code, held], result.err);
+    assert.equal(/work_db has no healthcheck/.test(result.err), code === 1);
   }
 });
 

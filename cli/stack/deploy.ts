@@ -17,6 +17,7 @@ import type {
 } from "../../src/features/stacks/model/request.ts";
 import type { Deployment } from "../../src/features/stacks/model/stack.ts";
 import { confirmOnTerminal } from "../confirm.ts";
+import { EXIT } from "../exit_codes.ts";
 import { findTakeover, takeOver } from "../project/takeover.ts";
 import { checkTakeover, takeoverLines, takeoverRequest } from "../project/takeover_plan.ts";
 import { choice } from "../spec/values.ts";
@@ -159,6 +160,11 @@ export async function deployFiles(
   }
   const start = async (takeover?: AbortSignal) => {
     const answer = await send(false);
+    const code = await follow(answer, takeover);
+    for (const failure of answer.Failures ?? []) warn(`error: ${failure}`);
+    return code || (answer.Failures ? EXIT.failed : code);
+  };
+  const follow = async (answer: DeployAnswer, takeover?: AbortSignal) => {
     if (answer.Update !== undefined) {
       for (const line of answer.Plan.Changes) say(line);
       return await showUpdate(context, stack, answer.Update, flags);

@@ -142,6 +142,8 @@ export interface DeployAnswer {
   readonly Plan: ShownPlan;
   /** The images that this node lacks, and must read to find their volumes. */
   readonly Pulls: readonly string[];
+  /** The conditions of `depends_on` that can never be met. Their services are not started. */
+  readonly Failures?: readonly string[];
   /** Absent if nothing was deployed, or nothing yet. */
   readonly Deployment?: Deployment;
   /** The id of the safe update that will make the deployment. */

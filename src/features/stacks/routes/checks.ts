@@ -18,7 +18,7 @@ import { commonMounts, dataTitle } from "../../../model/task_data.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
 import { changedNetworks } from "../core/changed_networks.ts";
-import { sharedContainerNames, uncheckedDependencies } from "../core/compose_refusals.ts";
+import { sharedContainerNames, withoutEndlessWaits } from "../core/compose_mistakes.ts";
 import { volumeEntries } from "../core/data_list.ts";
 import { doubles } from "../core/doubles.ts";
 import { undoneChanges } from "../core/edits.ts";
@@ -60,6 +60,8 @@ export interface CheckedPlan extends Pick<Rehearsal, "writes" | "warnings" | "do
   readonly held: ReadonlyMap<string, string>;
   /** Why the deployment cannot be made. Missing rights come first. */
   readonly refusals: readonly FleetError[];
+  /** Why the command fails, although the deployment is made. */
+  readonly failures: readonly string[];
   /** The data of the services, and the part of it to which new tasks would write. */
   readonly needs: readonly Need[];
   readonly written: readonly Need[];
@@ -116,7 +118,10 @@ function checkWrites(
   const { desired, files, observed, current } = draft;
   const inherited = Object.entries(Takeover?.Volumes ?? {}).flatMap((one) => volumeEntries(...one));
   const fromFiles = Folder !== undefined;
-  const services = withData(view, found.services, {
+  const { services: startable, failures } = request.Selection?.Start && !Takeover
+    ? withoutEndlessWaits(found.services, found.unchecked, observed)
+    : { services: found.services, failures: [] };
+  const services = withData(view, startable, {
     ...{ observed, fromFiles, imagePaths: found.imagePaths },
     data: [...inherited, ...dataOf(view, stack)],
     declared: draft.plan.services.map(({ spec }) => spec),
@@ -182,9 +187,6 @@ function checkWrites(
       ...fromFiles && DryRun ? [] : missingImages(plan, observed),
       ...found.lacking,
       ...request.Selection?.Start === undefined ? [] : sharedContainerNames(plan.services),
-      ...request.Selection?.Start && !Takeover
-        ? uncheckedDependencies(plan.services, found.unchecked)
-        : [],
       plan.services.length === 0 && applied.gone.length > 0 ? wholeStackPruned(stack) : undefined,
       ...plan.services.map((one) => mountOfCheckout(one, Folder?.Checkout)),
     ]),
@@ -233,7 +235,7 @@ function checkWrites(
     tried.includes(one) ? { ...one, newData: first.newData(one) } : one
   );
   const shown = { ...plan, services: placed, startsProxy };
-  return { plan: shown, held, writes, refusals, warnings, doubted, ...data };
+  return { plan: shown, held, writes, refusals, failures, warnings, doubted, ...data };
 }
 
 /**

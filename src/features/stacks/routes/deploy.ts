@@ -312,7 +312,14 @@ async function planner(
     const Plan = { ...shown, Lines: [...shown.Lines, ...safe?.Lines ?? []] };
     const Pulls = [...images.lacking];
     const lost = checked.lost.map(({ nodeId: _, services: __, ...shown }) => shown);
-    const answer = { Version: 0, Services: [], Warnings, Plan, Pulls };
+    const answer = {
+      Version: 0,
+      Services: [],
+      Warnings,
+      Plan,
+      Pulls,
+      ...(checked.failures.length > 0 && { Failures: checked.failures }),
+    };
     return { refusals, lost, unconsented, args, answer, draft, isSafe: safe !== undefined };
   };
 }

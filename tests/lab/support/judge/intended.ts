@@ -108,6 +108,14 @@ export const INTENDED: readonly (Known & { readonly reason: string })[] = [
     explains: (d) => succeeds(d) && /job-1 exited \(0\)/.test(d.said.compose),
   },
   {
+    name: "only up asks whether a dependency has the health check that a service waits for",
+    reason: "Apps that a released version has deployed without that check must start again.",
+    example: "add db; add web needs-healthy-db; compose up -d; compose start",
+    explains: (d) =>
+      succeeds(d) && /no healthcheck configured/.test(d.said.compose) &&
+      (at(d, "start", "restart", "run") || hasFlag(d, "--no-recreate")),
+  },
+  {
     name: "replicas share a published port",
     reason: "The routing mesh has the port, and spreads its connections.",
     example: "add web port replicas; compose up -d",

@@ -1,0 +1,67 @@
+/** The mistakes in a file at which `docker compose up` fails. */
+import { withSpec } from "../../../core/stack/plan.ts";
+import type { ObservedStack, ServicePlan } from "../../../core/stack/plan.ts";
+import { awaitedServices, dependenciesOf, isOptional } from "../../../model/dependencies.ts";
+import { replicasOf } from "../../../model/service.ts";
+import type { ServiceSpec } from "../../../model/service_spec.ts";
+import { containerName } from "../../../model/shared_names.ts";
+import { isStopped, withStop } from "../../../model/stopped.ts";
+
+/** Replicas, or two services, with one `container_name`, unless they have it already. */
+export function sharedContainerNames(services: readonly ServicePlan[]): string[] {
+  const count = (specs: readonly (ServiceSpec | undefined)[], name: string) =>
+    specs.reduce(
+      (sum, spec) => sum + (spec && containerName(spec) === name ? replicasOf(spec) : 0),
+      0,
+    );
+  return [...Map.groupBy(services, ({ spec }) => containerName(spec))].flatMap(([name, own]) => {
+    if (name === undefined) return [];
+    const before = count(own.map(({ current }) => current?.Spec), name);
+    if (count(own.map(({ spec }) => spec), name) <= Math.max(1, before)) return [];
+    const users = own.map((one) => one.name).join(" and ");
+    return own.length > 1
+      ? `${users} cannot both have the container name "${name}": change one container_name`
+      : `the replicas of ${users} cannot all have the container name "${name}": remove container_name`;
+  });
+}
+
+/** Whether the spec has a health check. Undefined if its image decides. */
+function hasCheck({ TaskTemplate }: ServiceSpec): boolean | undefined {
+  const [kind] = TaskTemplate?.ContainerSpec?.Healthcheck?.Test ?? [];
+  return kind === undefined ? undefined : kind !== "NONE";
+}
+
+/**
+ * Starts no service that waits for the health of one without a check, nor its dependents. A service
+ * that runs already keeps running.
+ * @param given dependencies come first
+ * @param unchecked the services whose images are known to have no check
+ */
+export function withoutEndlessWaits(
+  given: readonly ServicePlan[],
+  unchecked: ReadonlySet<string>,
+  observed: ObservedStack,
+): { services: ServicePlan[]; failures: string[] } {
+  const lacking = new Set(
+    given.filter(({ name, spec }) =>
+      replicasOf(spec) > 0 && !(hasCheck(spec) ?? !unchecked.has(name))
+    )
+      .map(({ name }) => name),
+  );
+  const [held, failures] = [new Set<string>(), [] as string[]];
+  const services = given.map((one) => {
+    const { name, spec, current } = one;
+    const own = dependenciesOf(spec).filter((other) =>
+      other.condition === "service_healthy" && lacking.has(other.name) &&
+      !isOptional(spec, other.name)
+    ).map((other) =>
+      `${name} waits until ${other.name} is healthy, but ${other.name} has no healthcheck: give it one, or write condition: service_started`
+    );
+    failures.push(...own);
+    const waits = own.length > 0 || awaitedServices(spec).some((other) => held.has(other.name));
+    if (!waits || !spec.Mode?.Replicated || current && !isStopped(current.Spec)) return one;
+    held.add(name);
+    return withSpec(one, withStop(spec), observed);
+  });
+  return { services, failures };
+}
