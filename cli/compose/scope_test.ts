@@ -198,7 +198,7 @@ Deno.test("what only an unused service lacks blocks no command", async () => {
         body: JSON.stringify({ File }),
       }),
     );
-    assert.match(await again.text(), /missing|external/);
+    assert.match(await again.text(), /missing|does not exist/);
     assert.equal(cluster.service("work_side"), undefined);
     assert.equal((await fleet("up -d", ", profiles: [tools]")).code, 0, keys);
     assert.equal((await fleet("down -v")).code, 0, keys);
