@@ -1,9 +1,10 @@
 import type { Option } from "commander";
 import { COMMANDS } from "../commands.ts";
+import type { GroupFlags } from "../compose/group.ts";
 import type { CliEnvironment } from "../environment.ts";
 import { FleetCommand } from "../fleet_command.ts";
 import type { Entry } from "../verb.ts";
-import { kindOf, liveNames } from "./names.ts";
+import { kindOf, liveNames, projectServices } from "./names.ts";
 import type { Candidate, Chosen } from "./names.ts";
 
 /** Tells the shell to offer file names as well. */
@@ -65,6 +66,7 @@ async function candidatesFor(
 ): Promise<Fitting> {
   let entries: Readonly<Record<string, Entry>> = COMMANDS;
   const chosen: Chosen = {};
+  let project: GroupFlags | undefined;
   for (let i = 0; i < before.length; i++) {
     const word = before[i]!;
     const [, name = word, value] = /^(--?\w+)=(.*)$/s.exec(word) ?? [];
@@ -78,6 +80,7 @@ async function candidatesFor(
       if (entry.group) {
         const group = new FleetCommand("group");
         (await entry.group())(group);
+        const first = i + 1;
         let option: Option | undefined;
         while (i + 1 < before.length && (option || before[i + 1]!.startsWith("-"))) {
           option = option ? undefined : placeOf(group, [before[i + 1]!]).option;
@@ -85,12 +88,32 @@ async function candidatesFor(
         }
         if (option) return await values(group, option, env, chosen);
         if (i + 1 === before.length && typed.startsWith("-")) return { candidates: flags(group) };
+        project = projectOf(group, before.slice(first, i + 1));
       }
       if (entry.verbs && !isOwnFlag) entries = entry.verbs;
-      else return await insideVerb(entry, before.slice(i + 1), typed, env, chosen);
+      else return await insideVerb(entry, before.slice(i + 1), typed, env, chosen, project);
     }
   }
   return { candidates: commandNames(entries) };
+}
+
+/** The flags among `words` that say where the project's files are. */
+function projectOf(group: FleetCommand, words: readonly string[]): GroupFlags {
+  const valuesOf = (long: string) =>
+    words.flatMap((word, i) =>
+      word.startsWith(`${long}=`)
+        ? word.slice(long.length + 1)
+        : placeOf(group, words.slice(0, i)).option?.long === long
+        ? word
+        : []
+    );
+  const [file, envFile] = [valuesOf("--file"), valuesOf("--env-file")];
+  const [projectDirectory] = valuesOf("--project-directory");
+  return {
+    ...(file.length > 0 && { file }),
+    ...(envFile.length > 0 && { envFile }),
+    ...(projectDirectory && { projectDirectory }),
+  };
 }
 
 function entryOf(entries: Readonly<Record<string, Entry>>, word: string): Entry | undefined {
@@ -108,6 +131,7 @@ async function insideVerb(
   typed: string,
   env: CliEnvironment,
   chosen: Chosen,
+  project: GroupFlags | undefined,
 ): Promise<Fitting> {
   const command = new FleetCommand("verb");
   (await entry.load!()).verb.define(command);
@@ -125,7 +149,9 @@ async function insideVerb(
   // Omit names that are already on the command line. `service scale` takes `web=3`, so compare only
   // the part before the `=`.
   const used = new Set(before.map((word) => word.replace(/=.*$/s, "")));
-  const names = await liveNames(kind, env, chosen);
+  const names = project && kind === "service"
+    ? await projectServices(env, project)
+    : await liveNames(kind, env, chosen);
   return { candidates: names.filter(({ value }) => !used.has(value)) };
 }
 

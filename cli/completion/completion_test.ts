@@ -43,6 +43,12 @@ Deno.test("completion offers the matching names, without those already on the co
   assert.deepEqual(await values("lab", "exec", "h2"), ["h2"]);
 });
 
+Deno.test("the verbs of fleet compose complete the services in the project's files", async () => {
+  const files = { "other.yaml": "services: {db: {env_file: absent}, web: {profiles: [a]}}" };
+  const words = ["__complete", "compose", "-f", "other.yaml", "exec", ""];
+  assert.equal((await runFleet(words, { files })).out, "db\nweb\n");
+});
+
 Deno.test("words that bash has split at = : and @ are put together again", async () => {
   assert.deepEqual(await values("node", "update", "--label-add", "zone", "=", "b", "h"), ["h1"]);
   assert.deepEqual(

@@ -1,6 +1,7 @@
 import { hasControlCharacters } from "../../src/model/names.ts";
 import { clientTls } from "../../src/client/client_tls.ts";
 import { connect, DEFAULT_HOST, sshDestination } from "../../src/client/client.ts";
+import type { GroupFlags } from "../compose/group.ts";
 import { chosenContext, DEFAULT_CONTEXT, readContexts } from "../context/store.ts";
 import type { CliEnvironment } from "../environment.ts";
 
@@ -115,4 +116,17 @@ export async function liveNames(
   } finally {
     client.close();
   }
+}
+
+/** The services in a project's files, under all profiles. Empty if the files cannot be read. */
+export async function projectServices(
+  env: CliEnvironment,
+  flags: GroupFlags,
+): Promise<Candidate[]> {
+  if (flags.file?.includes("-")) return [];
+  const { readWritten } = await import("../compose/config_written.ts");
+  const how = { interpolate: false, resolvesPaths: false };
+  const model = await readWritten({ env, warn: () => {} }, flags, [], how).catch(() => undefined);
+  return Object.keys(model?.["services"] ?? {}).filter(isCandidate)
+    .map((value) => ({ value, help: "" }));
 }

@@ -4,14 +4,14 @@ import { defined, filterValues, mapValues } from "../../src/base/records.ts";
 import { configDocument, withoutVariables, yamlText } from "../../src/core/stack/config_text.ts";
 import { builtImage, nameOf } from "../../src/core/stack/naming.ts";
 import type { ServiceEntry, StackFile } from "../../src/core/stack/stack_file.ts";
-import { mappingOf } from "../../src/core/stack/written_merge.ts";
+import { mappingOf, namesIn } from "../../src/core/stack/written_merge.ts";
 import type { Value, Values } from "../../src/core/stack/yaml_source.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { renderTable } from "../render/table.ts";
 import { choice } from "../spec/values.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
-import { namesIn, readWritten, sortedKeys, variablesOf } from "./config_written.ts";
-import { readProject, withDependencies } from "./project.ts";
+import { readWritten, sortedKeys, variablesOf } from "./config_written.ts";
+import { projectFlags, readProject, withDependencies } from "./project.ts";
 
 type Flags = FlagsOf<typeof define>;
 
@@ -64,7 +64,7 @@ async function readModel(context: VerbContext, keys: readonly string[], flags: F
   const profile = flags.profiles && { profile: ["*"] };
   const written = async () => {
     const how = { interpolate, resolvesPaths: !flags.noPathResolution, ...profile };
-    const model = await readWritten(context, keys, how);
+    const model = await readWritten(context, projectFlags(context), keys, how);
     return sortedKeys(interpolate ? withoutVariables(model) : model) as Values;
   };
   if (!interpolate && keys.length > 0) {
@@ -74,11 +74,12 @@ async function readModel(context: VerbContext, keys: readonly string[], flags: F
   if (!interpolate || flags.noEnvResolution || flags.noPathResolution) return await written();
   try {
     const needsFiles = namesAsked({}, flags) === undefined;
-    const { name, file } = await readProject(context, keys, {
+    const { name, file, providers } = await readProject(context, keys, {
       warns: true,
       needsFiles,
       ...profile,
     });
+    if (providers.length > 0) return await written();
     return longForms(resolved(name, file, withDependencies(file, keys)));
   } catch (error) {
     if (flags.noConsistency && kindOf(error) === "invalid") return await written();

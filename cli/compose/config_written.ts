@@ -4,26 +4,31 @@ import { fileText } from "../../src/base/text_file.ts";
 import { variablesIn } from "../../src/core/stack/interpolate.ts";
 import type { VariableUse } from "../../src/core/stack/interpolate.ts";
 import { projectName } from "../../src/core/stack/project_name.ts";
-import { isMapping, mappingOf } from "../../src/core/stack/written_merge.ts";
+import {
+  chosenServices,
+  isMapping,
+  mappingOf,
+  namesIn,
+} from "../../src/core/stack/written_merge.ts";
 import { writtenModel } from "../../src/core/stack/written_model.ts";
 import type { WrittenOptions } from "../../src/core/stack/written_model.ts";
 import type { Value, Values } from "../../src/core/stack/yaml_source.ts";
+import type { FileContext } from "../../src/features/stacks/client/file_context.ts";
 import { findCompose } from "../../src/features/stacks/client/read_compose.ts";
 import { unknownService } from "../../src/features/stacks/model/request.ts";
 import { composeFlags } from "../project/project_flags.ts";
-import type { VerbContext } from "../verb.ts";
-import { projectFlags } from "./project.ts";
+import type { ProjectFlags } from "../project/project_flags.ts";
 
 /**
  * With variables left in, `profiles` and `depends_on` may be unknown, so all services stay.
  * @throws FleetError invalid
  */
 export async function readWritten(
-  context: VerbContext,
+  context: FileContext,
+  flags: ProjectFlags,
   keys: readonly string[],
   how: Pick<WrittenOptions, "interpolate" | "resolvesPaths"> & { readonly profile?: string[] },
 ): Promise<Values> {
-  const flags = projectFlags(context);
   const { texts, folder, home, lookup } = await findCompose(context, composeFlags(flags));
   const name = flags.projectName ?? projectName(texts, folder, lookup);
   const model = await writtenModel(texts, {
@@ -33,24 +38,9 @@ export async function readWritten(
   });
   const all = mapValues(mappingOf(model["services"]), mappingOf);
   const profiles = how.profile ?? flags.profile ?? lookup("COMPOSE_PROFILES")?.split(",") ?? [];
-  return normalized(name, model, how.interpolate ? chosen(all, keys, profiles) : all);
-}
-
-/** The entries of a list, or the keys of a mapping. */
-export const namesIn = (value: Value | undefined): string[] =>
-  Array.isArray(value) ? value.map(String) : Object.keys(mappingOf(value));
-
-function chosen(all: Record<string, Values>, keys: readonly string[], profiles: readonly string[]) {
   const unknown = keys.find((key) => !Object.hasOwn(all, key));
   if (unknown !== undefined) throw unknownService(unknown, Object.keys(all));
-  const wanted = new Set(keys);
-  for (const key of wanted) namesIn(all[key]?.["depends_on"]).forEach((one) => wanted.add(one));
-  return filterValues(all, (service, key) => {
-    const own = namesIn(service["profiles"]);
-    return keys.length > 0
-      ? wanted.has(key)
-      : own.length === 0 || profiles.some((one) => one === "*" || own.includes(one.trim()));
-  });
+  return normalized(name, model, how.interpolate ? chosenServices(all, keys, profiles) : all);
 }
 
 /** Adds the default network, and the names of networks and volumes. */

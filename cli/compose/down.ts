@@ -6,6 +6,7 @@ import { stackPath } from "../../src/features/stacks/client/deployments.ts";
 import { stackService } from "../../src/model/compose_labels.ts";
 import { awaitedServices } from "../../src/model/dependencies.ts";
 import { down } from "../project/down.ts";
+import { providing } from "../project/providers.ts";
 import { managersStack } from "../stack/stack_details.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { addTimeoutFlag, checkTimeout, stopServices } from "./lifecycle.ts";
@@ -46,6 +47,7 @@ export const verb = defineVerb({
         ...(volumes && file && { only: await volumesOf(context, { name, file, services }, keys) }),
       },
     );
+    for (const one of code ? [] : project.providers) await providing(context, "down")(one);
     const staying = deployed.filter((one) => !services.includes(one)).map(({ key }) => key);
     if (keys.length === 0 && staying.length > 0) {
       context.warn(

@@ -6,6 +6,7 @@ import type { Lookup } from "../../src/core/stack/interpolate.ts";
 import { checkStackName } from "../../src/core/stack/naming.ts";
 import type { StackFile } from "../../src/core/stack/stack_file.ts";
 import { neededServices, NO_NEEDS } from "../../src/core/stack/unread_files.ts";
+import type { Provide, Provider } from "../../src/features/stacks/client/providers.ts";
 import { NoProjectError, readCompose } from "../../src/features/stacks/client/read_compose.ts";
 import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
 import { unknownService } from "../../src/features/stacks/model/request.ts";
@@ -37,6 +38,8 @@ export interface Project {
   readonly choose: (all: readonly ApiService[]) => ProjectService[];
   /** The deployed services that the file has under no profile. */
   readonly orphans: readonly ProjectService[];
+  /** The active services with `provider`, unless the person has named services. */
+  readonly providers: readonly Provider[];
   /** All deployed services. */
   readonly deployed: readonly ProjectService[];
   /** The containers of `run`, with keys such as `web-run-1a2b3c`. They are in no other list. */
@@ -52,13 +55,18 @@ async function read(
   { warns = false, needsFiles = false, ...more }: ReadOptions = {},
 ) {
   const flags = { ...projectFlags(context), ...more };
+  const providers: Provider[] = [];
+  const provide: Provide = (provider) => {
+    providers.push(provider);
+    return Promise.resolve({});
+  };
   const { file, lookup, project, inactive = [] } = await readCompose(
     warns ? context : { ...context, warn: () => {} },
-    { ...composeFlags(flags, keys), ...(!needsFiles && { needs: NO_NEEDS }) },
+    { ...composeFlags(flags, keys), provide, ...(!needsFiles && { needs: NO_NEEDS }) },
     { stack: flags.projectName },
   );
   checkStackName(project!);
-  return { name: project!, file, lookup, inactive };
+  return { name: project!, file, lookup, inactive, providers };
 }
 
 interface ReadOptions {
@@ -104,15 +112,17 @@ export async function findProject(
     name,
     file: undefined,
     inactive: [],
+    providers: [],
     lookup: variable,
   });
-  const { name, file, lookup, inactive } = projectName === undefined || names || needsFile
-    ? await read(context, keys).catch((error) => {
-      const name = variable("COMPOSE_PROJECT_NAME");
-      if (needsFile || !name || !(error instanceof NoProjectError)) throw error;
-      return withoutFiles(name);
-    })
-    : withoutFiles(projectName);
+  const { name, file, lookup, inactive, providers } =
+    projectName === undefined || names || needsFile
+      ? await read(context, keys).catch((error) => {
+        const name = variable("COMPOSE_PROJECT_NAME");
+        if (needsFile || !name || !(error instanceof NoProjectError)) throw error;
+        return withoutFiles(name);
+      })
+      : withoutFiles(projectName);
   checkStackName(name);
   const query = { filters: filtersText([], stackFilter(name)) };
   const active = Object.keys(file?.services ?? {});
@@ -131,6 +141,7 @@ export async function findProject(
     (keys.length > 0 ? keys.includes(key) : !file || active.includes(key));
   return {
     ...{ name, file, lookup, deployed },
+    providers: keys.length > 0 ? [] : providers,
     oneOffs: all.filter((one) => !deployed.includes(one)),
     services: all.filter(isWanted),
     choose: (services) => withKeys(services).filter(isWanted),

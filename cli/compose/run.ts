@@ -11,6 +11,7 @@ import type { DeployRequest } from "../../src/features/stacks/model/request.ts";
 import { taggedImage } from "../../src/model/tagged_image.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { composeFlags } from "../project/project_flags.ts";
+import { providing } from "../project/providers.ts";
 import { findTakeover } from "../project/takeover.ts";
 import { RESOLVE, up } from "../project/up.ts";
 import { choice } from "../spec/values.ts";
@@ -148,7 +149,11 @@ async function readProject(
     );
   }
   const override = overrideText(context.env, read, key, given);
-  return await readStackInput(context, project.projectName, { ...flags, override });
+  return await readStackInput(context, project.projectName, {
+    ...flags,
+    override,
+    provide: providing(context, "up"),
+  });
 }
 
 /** Returns the one-off container's service, or the exit code if its dependencies do not start. */

@@ -1,3 +1,4 @@
+import { providing } from "../project/providers.ts";
 import { defineVerb } from "../verb.ts";
 import { addTimeoutFlag, checkTimeout, stopServices } from "./lifecycle.ts";
 import { openProject } from "./project.ts";
@@ -10,5 +11,6 @@ export const verb = defineVerb({
     const project = await openProject(context, keys, { stops: true });
     checkTimeout(project, timeout);
     await stopServices(context, project, timeout);
+    for (const one of project.providers) await providing(context, "stop")(one);
   },
 });

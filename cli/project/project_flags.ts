@@ -34,6 +34,8 @@ export function composeFlags(
     ...(file ? { composeFile: file } : {}),
     ...(profile ? { profile } : {}),
     ...(services.length > 0 && { needs: { services, noDeps } }),
+    // Only the verbs that start services run the providers.
+    provide: () => Promise.resolve({}),
     rules: "compose",
     project: { directory: projectDirectory, services },
   };

@@ -9,6 +9,7 @@ import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { addressLines } from "./addresses.ts";
 import { addProjectFlags, composeFlags } from "./project_flags.ts";
+import { providing } from "./providers.ts";
 import { unknownService } from "../../src/features/stacks/model/request.ts";
 import { SAFE } from "../stack/follow_update.ts";
 
@@ -72,6 +73,7 @@ export async function up(
   const flags: DeployFlags = {
     ...given,
     ...composeFlags(given, services),
+    ...(!given.dryRun && { provide: providing(context, "up") }),
     ...(given.noBuild ? { build: false } : {}),
     ...(given.waitTimeout ? { timeout: given.waitTimeout } : {}),
     // A safe update would stop the services that run.

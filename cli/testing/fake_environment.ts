@@ -16,6 +16,8 @@ export interface FakeEnvironmentOptions {
   readonly stdin?: string;
   readonly isTTY?: boolean;
   readonly columns?: number;
+  /** What a program prints. */
+  readonly program?: (args: readonly string[]) => string;
   /** Simulated output of scripts run over SSH; `sshCode` is their exit code. */
   readonly ssh?: string;
   readonly sshCode?: number;
@@ -149,9 +151,10 @@ export class FakeEnvironment implements CliEnvironment {
   runProgram(
     command: string,
     args: readonly string[],
-    { input }: { readonly input?: string },
+    { input, output }: { readonly input?: string; readonly output?: (text: string) => void },
   ): Promise<number | undefined> {
     this.programs.push({ command, args, ...(input === undefined ? {} : { input }) });
+    if (this.options.program) output?.(this.options.program(args));
     return Promise.resolve(0);
   }
 

@@ -1,4 +1,5 @@
-/** Docker Compose's rules for merging, on values as a file writes them. */
+/** Docker Compose's rules for merging and choosing services, on values as a file writes them. */
+import { filterValues } from "../../base/records.ts";
 import type { Value, Values } from "./yaml_source.ts";
 
 /** Lists that a later file replaces. It adds to all others. */
@@ -12,6 +13,26 @@ export const isMapping = (value: Value | undefined): value is Values =>
   typeof value === "object" && value !== null && !Array.isArray(value);
 
 export const mappingOf = (value: Value | undefined): Values => isMapping(value) ? value : {};
+
+/** The entries of a list, or the keys of a mapping. */
+export const namesIn = (value: Value | undefined): string[] =>
+  Array.isArray(value) ? value.map(String) : Object.keys(mappingOf(value));
+
+/** The services `keys` with their dependencies, or else those of the profiles. */
+export function chosenServices(
+  all: Record<string, Values>,
+  keys: readonly string[],
+  profiles: readonly string[],
+) {
+  const wanted = new Set(keys);
+  for (const key of wanted) namesIn(all[key]?.["depends_on"]).forEach((one) => wanted.add(one));
+  return filterValues(all, (service, key) => {
+    const own = namesIn(service["profiles"]);
+    return keys.length > 0
+      ? wanted.has(key)
+      : own.length === 0 || profiles.some((one) => one === "*" || own.includes(one.trim()));
+  });
+}
 
 export function mergeWritten(base: Value, over: Value, key = ""): Value {
   if (over === null || base === null) return over ?? base;
@@ -33,7 +54,8 @@ export function mergeWritten(base: Value, over: Value, key = ""): Value {
   return [...new Map([base, over].flat().map((item) => [identityOf(item, key), item])).values()];
 }
 
-function pairsOf(value: Value, key: string): Values {
+/** The mapping that the value of `key` stands for. */
+export function pairsOf(value: Value | undefined, key: string): Values {
   if (!Array.isArray(value)) return mappingOf(value);
   return Object.fromEntries(value.map((item) => {
     const [name = "", ...rest] = String(item).split("=");

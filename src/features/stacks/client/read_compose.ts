@@ -12,6 +12,7 @@ import type { Rules } from "../../../core/stack/rules.ts";
 import type { Needs } from "../../../core/stack/unread_files.ts";
 import { fileText } from "../../../base/text_file.ts";
 import type { FileContext, FileEnvironment } from "./file_context.ts";
+import { type Provide, withoutProviders } from "./providers.ts";
 import { Usage } from "./usage.ts";
 
 /** Flags of all verbs that read compose files. */
@@ -19,6 +20,8 @@ export interface ComposeFlags {
   readonly composeFile?: readonly string[];
   /** Merged over the files, for flags that change a service. */
   readonly override?: ComposeText;
+  /** Only the command line runs programs that a file names. Without this, `provider` is refused. */
+  readonly provide?: Provide;
   readonly envFile?: readonly string[];
   readonly profile?: readonly string[];
   /** The services that the command starts, and whose files it therefore needs. By default all. */
@@ -113,11 +116,14 @@ export async function readCompose(
   options: { readonly interpolate?: boolean; readonly stack?: string | undefined } = {},
 ): Promise<ReadStack> {
   const { env } = context;
-  const { texts, folder, home, variables, lookup: given } = await findCompose(context, flags);
-  const project = flags.project && (options.stack ?? projectName(texts, folder, given));
+  const { texts: found, folder, home, variables, lookup: given } = await findCompose(
+    context,
+    flags,
+  );
+  const project = flags.project && (options.stack ?? projectName(found, folder, given));
   const stack = options.stack ?? project;
-  const name = () => stack ?? topLevelText("name", texts, given) ?? given("COMPOSE_PROJECT_NAME");
-  const word = topLevelText(RULES_KEY, texts, given) ?? flags.rules ??
+  const name = () => stack ?? topLevelText("name", found, given) ?? given("COMPOSE_PROJECT_NAME");
+  const word = topLevelText(RULES_KEY, found, given) ?? flags.rules ??
     await flags.remembered?.(name() ?? "");
   const rules = word === "compose" ? word : "swarm";
   variables.follow(rules);
@@ -126,13 +132,22 @@ export async function readCompose(
     (name === "COMPOSE_PROJECT_NAME" ? ownName : undefined) ?? given(name);
   // With Docker Compose, --profile replaces the variable.
   const profiles = flags.project && flags.profile ? [] : listed(lookup("COMPOSE_PROFILES"), ",");
+  const readText = async (path: string) => fileText(path, await env.readFile(path));
+  const provided = flags.provide && await withoutProviders(found, {
+    ...{ name: project ?? "", places: { folder, home }, lookup, readText },
+    keys: flags.project?.services ?? [],
+    profiles: [...flags.profile ?? [], ...profiles],
+    variables: variables.ofFiles(),
+    warn: (line) => context.warn(line),
+  }, flags.provide);
+  const texts = provided ? [...found, provided] : found;
   const usage = new Usage();
   const loaded = await loadStack(
     texts,
     usage.watch({
       places: { folder, home },
       lookup,
-      readText: async (path) => fileText(path, await env.readFile(path)),
+      readText,
       interpolate: options.interpolate ?? true,
       ...(stack === undefined ? {} : { stack }),
       rules,
@@ -277,6 +292,10 @@ class Variables {
   }
 
   readonly lookup: Lookup = (name) => this.#context.env.variable(name) ?? this.#found.get(name);
+
+  ofFiles(): Record<string, string> {
+    return Object.fromEntries([...this.#found.keys()].map((name) => [name, this.lookup(name)!]));
+  }
 
   /** Reads the files again by `rules`, which are only known once the compose files are found. */
   follow(rules: Rules): void {
