@@ -76,6 +76,13 @@ Deno.test("an existing network with other settings is reported", async () => {
   assert.deepEqual(cluster.writes, []);
 });
 
+Deno.test("a network's new label is reported too", async () => {
+  await using cluster = new CliCluster();
+  const file = (value: string) => `services: {web: {image: x}}\nnetworks: {default: {labels: [a=${value}]}}`;
+  await deployText(cluster, file("old"));
+  assert.match((await deployText(cluster, file("new"))).err, /label a is old, but new in the file/);
+});
+
 Deno.test("a registry that does not answer causes no update", async () => {
   let isDown = false;
   await using cluster = await running({

@@ -45,6 +45,15 @@ const Hook = v.strictObject({
 });
 export type Hook = Infer<typeof Hook>;
 
+/** A hook in a container of its own. Without a command, it runs that of its image. */
+const PreStart = v.strictObject({
+  ...Hook.entries,
+  command: list(str),
+  image: opt(like(/^\w[\w.:/@-]*$/, "alpine:3")),
+  per_replica: opt(bool),
+});
+export type PreStart = Infer<typeof PreStart>;
+
 const DeviceRequest = v.strictObject({
   driver: opt(str),
   /** -1 stands for all devices. */
@@ -92,6 +101,7 @@ const SCHEMAS = {
   oom_kill_disable: bool,
   platform: like(/^linux\/\w+(\/[\w.]+)?$/, "linux/amd64"),
   post_start: list(Hook),
+  pre_start: list(PreStart),
   pre_stop: list(Hook),
   pull_policy: oneOf(["always", "missing", "never"], "write always, missing or never"),
   runtime: like(/^[\w.-]+$/, "nvidia"),

@@ -11,7 +11,7 @@ const LOGINS =
   /^(io\.)?fleet\.domain\.logins$|(basic|digest)auth\.users(\[\d+\])?$|\.auth\.(basic|digest)(\.users)?$|^caddy.*basic_?auth\./i;
 
 /** Hooks have variables of their own, which can be passwords. */
-const HOOKS = /^io\.fleet\.setting\.(post_start|pre_stop)$/;
+const HOOKS = /^io\.fleet\.setting\.(pre_start|post_start|pre_stop)$/;
 
 export const holdsLogins = (label: string): boolean => LOGINS.test(label) || HOOKS.test(label);
 

@@ -51,6 +51,7 @@ const RULES: { readonly [K in SettingKey]: Rule<NonNullable<ContainerSettings[K]
   oom_kill_disable: harmless,
   platform: harmless,
   post_start: hooks,
+  pre_start: hooks,
   pre_stop: hooks,
   pull_policy: harmless,
   // The runtimes for GPUs add the devices that a variable names. Even runc can be a way out of a

@@ -41,6 +41,7 @@ export function validateServiceSpec(spec: ServiceSpec): void {
   checkName("service", spec.Name, spec.Labels);
   validateMode(spec);
   validateTaskTemplate(spec.TaskTemplate ?? {});
+  validateSettings(spec);
   validateUpdate("UpdateConfig", spec.UpdateConfig);
   validateUpdate("RollbackConfig", spec.RollbackConfig);
   validateEndpoint(spec);
@@ -100,7 +101,6 @@ function validateTaskTemplate(task: TaskSpec): void {
   }
   validateContainer(task.ContainerSpec);
   validateResources(task);
-  validateSettings(task);
   const restart = task.RestartPolicy;
   if (restart) {
     checkNotNegative("TaskTemplate.RestartPolicy.Delay", restart.Delay);

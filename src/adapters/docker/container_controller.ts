@@ -33,6 +33,7 @@ import { hasEnded, healthOf } from "./inspection.ts";
 import { engineSentence, unhealthySentence } from "./container_text.ts";
 import type { Inspection } from "./inspection.ts";
 import { LABEL } from "./labels.ts";
+import { endPreStart, runPreStart } from "./pre_start.ts";
 import { inPlace } from "./relabel.ts";
 import type { Limited } from "./limiter.ts";
 import type { LogLimit } from "./log_limit.ts";
@@ -113,7 +114,7 @@ export class ContainerController implements Controller {
    */
   #fresh = false;
   /** A step that is tried again does not repeat its hooks. */
-  readonly #hooksDone = new Set<"post_start" | "pre_stop">();
+  readonly #hooksDone = new Set<"pre_start" | "post_start" | "pre_stop">();
   /** Whether a signal through the engine has ended the last run. */
   #wasSignalled = false;
   /** When the wait for ports held by other tasks began. */
@@ -228,6 +229,10 @@ export class ContainerController implements Controller {
       // survives.
       if (before) await restoreFiles(this.#task, node());
       if (writtenSources(this.#task.Spec).length > 0) await this.#stopStrays(signal);
+      if (!this.#hooksDone.has("pre_start")) {
+        await this.#talk(() => runPreStart(this.#parts, this.#task, this.#id ?? "", signal));
+        this.#hooksDone.add("pre_start");
+      }
       await this.#launch(signal);
     } else if (hasEnded(before)) {
       // The container has already started and ended: `wait` reports how it ended.
@@ -408,6 +413,8 @@ export class ContainerController implements Controller {
   }
 
   async #stop(signal: AbortSignal, maxGraceMs = Infinity): Promise<void> {
+    const stepMs = Math.min(this.#graceMs(), maxGraceMs);
+    await this.#talk(() => endPreStart(this.#parts.engine, this.#task, stepMs, signal));
     const container = await this.#inspect(signal);
     if (!container && this.#id !== undefined) await this.#stopStrays(signal, maxGraceMs < Infinity);
     if (!container || !(container.State.Running || container.State.Restarting)) return;
@@ -439,6 +446,7 @@ export class ContainerController implements Controller {
   }
 
   async remove(signal: AbortSignal): Promise<void> {
+    await this.#talk(() => endPreStart(this.#parts.engine, this.#task, 0, signal));
     const container = await this.#inspect(signal);
     if (container) {
       const path = `/containers/${container.Id}?force=true&v=true`;

@@ -94,7 +94,7 @@ async function exitCode(engine: EngineApi, exec: string, signal: AbortSignal): P
  * Returns the end of a command's output, without the 8-byte header that the engine puts before each
  * chunk.
  */
-async function lastWords(response: Response): Promise<string> {
+export async function lastWords(response: Response): Promise<string> {
   let text = "";
   const decoder = new TextDecoder();
   for await (const bytes of response.body ?? []) {

@@ -32,6 +32,7 @@ const PLAIN = [
   "memswap_limit",
   "oom_kill_disable",
   "post_start",
+  "pre_start",
   "pre_stop",
   "runtime",
   "shm_size",

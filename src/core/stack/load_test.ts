@@ -23,7 +23,7 @@ Deno.test("mistakes are reported with file, line, column and a solution", async 
       web("    imagee: y"),
       /^a\.yml:4:5: services\.web\.imagee: unknown key; did you mean image\?$/,
     ],
-    [web("    pre_start: []"), /^a\.yml:4:5: .*service_completed_successfully$/],
+    [web("    models: []"), /^a\.yml:4:5: .*as a service$/],
     [web("    volumes_from: [y]"), /a\.yml:4:5: services\.web\.volumes_from: /],
     [
       web("    ports: ['80:80', nope]"),

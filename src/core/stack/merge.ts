@@ -77,6 +77,7 @@ export const mergeServices = byRules<ServiceEntry>({
   // without a published port, the target is the key.
   ports: mergePorts,
   post_start: append,
+  pre_start: append,
   pre_stop: append,
   secrets: byKey((use: FileUse) => use.source),
   security_opt: append,

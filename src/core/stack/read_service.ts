@@ -104,8 +104,6 @@ export const OTHER_SERVICE_KEYS = {
   },
   refused: {
     models: NO_MODELS,
-    pre_start:
-      "make each step a service, and wait for it with depends_on and condition: service_completed_successfully",
     provider: 'only the command line runs providers: deploy the project with "fleet up"',
     volume_driver: "set the driver of the volume under the top-level volumes",
   },

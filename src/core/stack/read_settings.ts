@@ -1,6 +1,6 @@
 /** Reads the keys of a service that set up its container, and that `docker stack` lacks. */
 import { usualArchitecture } from "../../model/architecture.ts";
-import type { ContainerSettings, Hook } from "../../model/container_settings.ts";
+import type { ContainerSettings, Hook, PreStart } from "../../model/container_settings.ts";
 import type { Cursor } from "./cursor.ts";
 import { bytes, checkedEntries, count, flag, readFields, strings, text } from "./keys.ts";
 import type { Readers } from "./keys.ts";
@@ -49,6 +49,7 @@ const readers = (
   pids_limit: (at) => at.integer(-1),
   platform: readPlatform,
   post_start: (at) => at.items().map((item) => readHook(item, rules)),
+  pre_start: (at) => at.items().map((item) => readPreStart(item, rules)),
   pre_stop: (at) => at.items().map((item) => readHook(item, rules)),
   pull_policy: readPullPolicy,
   runtime: text,
@@ -90,8 +91,7 @@ function securityOption(option: string, places: Places): string {
   return `${name}=${isFile ? absolutePath(value, places) : value}`;
 }
 
-function readHook(at: Cursor, rules: Rules): Hook {
-  const hook = readFields<Hook>(at, {
+const hookReaders = (rules: Rules): Readers<Hook> => ({
     command: (value) => readCommand(value, rules),
     environment: (value) =>
       Object.fromEntries(
@@ -102,8 +102,15 @@ function readHook(at: Cursor, rules: Rules): Hook {
     privileged: flag,
     user: text,
     working_dir: text,
-  });
-  return { command: [], ...hook };
+});
+
+const readHook = (at: Cursor, rules: Rules): Hook => (
+  { command: [], ...readFields(at, hookReaders(rules)) }
+);
+
+function readPreStart(at: Cursor, rules: Rules): PreStart {
+  const step = readFields<PreStart>(at, { ...hookReaders(rules), image: text, per_replica: flag });
+  return { command: [], ...step };
 }
 
 function readDiskLimits(at: Cursor): ContainerSettings["blkio_config"] {

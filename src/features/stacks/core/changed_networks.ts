@@ -42,6 +42,10 @@ function differencesOf(wanted: NetworkRequest, { Spec, IPAMOptions }: Network): 
   for (const name of new Set([...Object.keys(wanted.Options ?? {}), "encrypted"])) {
     compare(name, Spec.Driver?.Options?.[name], wanted.Options?.[name]);
   }
+  for (const [name, value] of Object.entries(wanted.Labels ?? {})) {
+    // A network from an import or an older version can lack fleet's own labels.
+    if (!/^(com\.docker|io\.fleet)\./.test(name)) compare(`label ${name}`, Spec.Labels?.[name], value);
+  }
   const subnets = IPAMOptions?.Config?.map(({ Subnet }) => Subnet);
   for (const { Subnet } of wanted.IPAM?.Config ?? []) {
     if (Subnet && subnets && !subnets.includes(String(Subnet))) {

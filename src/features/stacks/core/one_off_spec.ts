@@ -8,6 +8,7 @@ import {
   STACK_SIZE_LABEL,
   stackService,
 } from "../../../model/compose_labels.ts";
+import { SETTING_PREFIX } from "../../../model/container_settings.ts";
 import type { Mount } from "../../../model/container_spec.ts";
 import { DEPENDS_LABEL, RESTARTS_WITH_LABEL } from "../../../model/dependencies.ts";
 import { FIXED_OPTIONS } from "../../../model/endpoint_options.ts";
@@ -39,7 +40,7 @@ export function oneOffPlan(
   const ContainerSpec = {
     ...task.ContainerSpec,
     Labels: {
-      ...without(task.ContainerSpec?.Labels, CONTAINER_NAME_LABEL, !run.Ports && PORTS_LABEL),
+      ...without(task.ContainerSpec?.Labels, CONTAINER_NAME_LABEL, `${SETTING_PREFIX}pre_start`, !run.Ports && PORTS_LABEL),
       ...(!run.Detach && { [ATTACHED_LABEL]: size }),
     },
     Mounts: withNewUnnamed(spec, file.services[run.Service]?.volumes ?? []),
