@@ -40,8 +40,10 @@ export async function followDeployment(
   const print = quiet ? () => {} : context.print;
   const said = new Map<string, string>();
   const show = ({ Services }: Deployment) => {
-    for (const { Name, State, Trouble } of Services) {
-      const text = State === "ready" ? "converged" : State === "waiting" ? Trouble?.Err : undefined;
+    for (const { Name, State, Trouble, Evidence } of Services) {
+      if (said.get(Name)?.startsWith("converged") && State === "ready") continue;
+      const ready = Evidence ? `converged (${Evidence})` : "converged";
+      const text = State === "ready" ? ready : State === "waiting" ? Trouble?.Err : undefined;
       if (text === undefined || said.get(Name) === text) continue;
       said.set(Name, text);
       print(`${Name}: ${text}`);

@@ -2,8 +2,13 @@
 import { printableLine } from "../../src/base/printable.ts";
 import { stackPath, updateSource } from "../../src/features/stacks/client/deployments.ts";
 import type { Deployment } from "../../src/features/stacks/model/stack.ts";
-import { KEPT_DAYS, resultText, stepText } from "../../src/features/updates/model/update.ts";
-import type { UpdateResult } from "../../src/features/updates/model/update.ts";
+import {
+  findingText,
+  KEPT_DAYS,
+  resultText,
+  stepText,
+} from "../../src/features/updates/model/update.ts";
+import type { UpdateResult, UpdateStatus } from "../../src/features/updates/model/update.ts";
 import { EXIT } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
 import { followDeployment } from "./follow.ts";
@@ -76,14 +81,18 @@ export async function showRollback(
 async function showResult(
   context: VerbContext,
   stack: string,
-  result: UpdateResult,
+  first: UpdateResult,
   { quiet }: Flags,
 ): Promise<number> {
-  const { client, warn } = context;
+  const { warn } = context;
+  const { result, code } = await withWayBack(context, stack, first);
   const print = quiet ? () => {} : context.print;
-  const { Outcome, Failure, HadData, StackVersion } = result;
+  const { Outcome, Failure, HadData, Findings = [] } = result;
   const isGood = Outcome === "updated" || Outcome === "rolled-back";
   (isGood ? print : warn)(printableLine(`${stack}: ${resultText(result)}`));
+  for (const one of Findings.filter(({ Result }) => Result === "works")) {
+    print(printableLine(`  ${findingText(one)}`));
+  }
   if (Failure?.Log) warn(printableLine(`    | ${Failure.Log}`));
   if (Outcome === "updated" && HadData) {
     print(
@@ -95,11 +104,23 @@ async function showResult(
   if (Outcome === "undone" && HadData && !result.Note) {
     warn("The failed version's data is set aside: see fleet volume ls");
   }
-  if (Outcome !== "undone" && Outcome !== "rolled-back") {
-    return isGood ? EXIT.ok : EXIT.notConverged;
+  return isGood ? code : EXIT.notConverged;
+}
+
+/** Waits for the old version, so that the result can say whether it is back. */
+async function withWayBack(
+  context: VerbContext,
+  stack: string,
+  result: UpdateResult,
+): Promise<{ result: UpdateResult; code: number }> {
+  const { client } = context;
+  if (result.Outcome !== "undone" && result.Outcome !== "rolled-back") {
+    return { result, code: EXIT.ok };
   }
-  const path = `${stackPath(stack)}/deployments/${StackVersion}`;
+  const path = `${stackPath(stack)}/deployments/${result.StackVersion}`;
   const back = await client.get<Deployment>(path).catch(() => undefined);
   const code = back ? await followDeployment(context, back, { quiet: true }) : EXIT.ok;
-  return isGood ? code : EXIT.notConverged;
+  if (!result.NotBack) return { result, code };
+  const all = await client.get<UpdateStatus[]>("/fleet/updates").catch(() => []);
+  return { result: all.find(({ Last }) => Last?.ID === result.ID)?.Last ?? result, code };
 }

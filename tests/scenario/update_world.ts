@@ -24,7 +24,7 @@ import { api } from "./cluster_api.ts";
 import { JobWatch } from "../../src/roles/manager/job_watch.ts";
 import { recordStalls } from "../../src/features/jobs/leader/record_stalls.ts";
 
-/** Each version of the app is a digit. 2 and 3 work, 7 answers 500, and 8 and 9 crash. */
+/** Each version of the app is a digit. 2 and 3 work, 5 never listens, 7 answers 500, and 8 and 9 crash. */
 export const digest = (version: number): string => `sha256:${String(version).repeat(64)}`;
 const versionOf = ({ Spec }: Task): number => Number(Spec.ContainerSpec!.Image!.at(-1));
 
@@ -129,6 +129,7 @@ async function updateWorld() {
     if (call === "data-mounts") return world.before(call) ?? null;
     if (call === "checkpoint-room") return world.before(call) ?? null;
     if (call === "data-untouched") return world.before(call) ?? world.disk.isUntouched(query);
+    if (call === "update-ports") return world.portsOf(store.get("task", query.get("container")!)!);
     world.seen.push(what);
     world.before(what);
     if (what === world.hangsAt) return new Promise(() => {});
@@ -165,6 +166,14 @@ async function updateWorld() {
     acknowledged: 0,
     disk: new FakeDisk(),
     pushed: 1,
+    /** The node's answer about a container. It may throw. Version 5 never listens. */
+    portsOf: (task: Task): unknown => ({
+      Listening: task.Spec.ContainerSpec!.Image!.startsWith("app") && versionOf(task) !== 5
+        ? ["80/tcp"]
+        : [],
+      Exposed: [],
+      IsHealthy: false,
+    }),
     /** The call that the node never answers. */
     hangsAt: "",
     checkpoints: new Map<string, { schema: number; rows: number }>(),

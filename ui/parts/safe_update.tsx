@@ -3,6 +3,7 @@ import { useState } from "preact/hooks";
 import type { ServiceUpdates } from "../../src/features/updates/model/outdated.ts";
 import {
   DEFAULT_MIN_AGE_MS,
+  findingText,
   resultText,
   stepText,
 } from "../../src/features/updates/model/update.ts";
@@ -76,6 +77,7 @@ function Card({ status, updates }: { status: UpdateStatus; updates: readonly Ser
   );
   const isKept = Checkpoint && Date.parse(Checkpoint.Until) > Date.now();
   const result = Last && `${ago(Date.parse(Last.At))} ago: ${resultText(Last)}`;
+  const seen = (Last?.Findings ?? []).filter(({ Result }) => Result === "works");
   return (
     <section class="card" data-stack-updates>
       <h2>Updates</h2>
@@ -87,6 +89,7 @@ function Card({ status, updates }: { status: UpdateStatus; updates: readonly Ser
             : <span class="soft">nothing known</span>,
           ...(Last && !Job &&
             { "Last update": <span class={Last.Failure ? "wrong" : ""}>{result}</span> }),
+          ...(seen.length > 0 && !Job && { Observed: seen.map(findingText).join("; ") }),
           ...(Last?.Failure?.Log && !Job && { "Its log ends": <code>{Last.Failure.Log}</code> }),
           ...(isKept && { Checkpoint: `kept until ${dateTime(Date.parse(Checkpoint.Until))}` }),
           ...(Schedule && { Schedule: `${Schedule} (${Zone})` }),

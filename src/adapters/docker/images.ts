@@ -78,6 +78,7 @@ function meaningOf(problem: PullProblem, registry: string, login: string | undef
 interface ImageJson {
   readonly Id?: string;
   readonly Architecture?: string;
+  readonly RepoTags?: readonly string[] | null;
 }
 
 interface PullLine {
@@ -241,7 +242,7 @@ export class Images {
     const fits = (architecture?: string): boolean =>
       !platform || usualArchitecture(architecture) === usualArchitecture(platform.split("/")[1]);
     const here = image.includes("@") || policy !== "always"
-      ? await this.#find(image, signal)
+      ? await this.#find(image, signal) ?? await this.#nameAgain(image, signal)
       : undefined;
     if (here && fits(here.Architecture)) return await this.#checked(image, here);
     // The cluster keeps only the variants for its nodes' own architectures.
@@ -269,6 +270,21 @@ export class Images {
     // it.
     const pulled = await this.#find(image, signal);
     return pulled ? await this.#checked(image, pulled) : image;
+  }
+
+  /**
+   * In containerd's store, an image whose tag has moved is found only by its id, which is its
+   * digest. A tag of its own makes `name@digest` work again, and keeps `docker image prune` off it.
+   */
+  async #nameAgain(image: string, signal: AbortSignal): Promise<ImageJson | undefined> {
+    const { name, tag: digest } = splitTag(image);
+    const found = image.includes("@") ? await this.#find(digest, signal) : undefined;
+    if (found?.Id !== digest || found.RepoTags?.length) return undefined;
+    const tag = `fleet-${digest.slice(-12)}`;
+    const query = `repo=${encodeURIComponent(name)}&tag=${tag}`;
+    await engineCall(this.#engine, "POST", `/images/${digest}/tag?${query}`, { signal });
+    this.#sources.pulled?.(`${name}:${tag}`);
+    return await this.#find(image, signal);
   }
 
   /** Pulls the image that was pushed to the cluster under this name, if the leader offers it. */

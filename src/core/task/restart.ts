@@ -13,7 +13,7 @@ import type { Exit } from "./controller.ts";
 /** Docker's back-off: the pause doubles up to a limit, and a long run resets it. */
 const FIRST_PAUSE_MS = 100;
 const MAX_PAUSE_MS = 60_000;
-const LONG_RUN_MS = 10_000;
+export const LONG_RUN_MS = 10_000;
 
 export const specOf = ({ Spec, ServiceAnnotations }: Task): ServiceSpec => ({
   Labels: ServiceAnnotations?.Labels ?? {},

@@ -30,7 +30,7 @@ Deno.test("a project begins where it can run", async (t) => {
       const cwd = `${PROJECTS}/vpn`;
       const client = { ...idleService("./client:/config"), network_mode: "service:vpn" };
       await h1.writeProject(cwd, { services: { vpn: idleService("./vpn:/config"), client } });
-      await h1.sh("mkdir vpn client; fleet up --timeout 2m", { cwd });
+      await h1.sh("mkdir vpn client; fleet up", { cwd });
       const names = await Promise.all([h1, h2].map((one) => one.sh("docker ps -qf name=vpn_")));
       assert.deepEqual(names.map((ids) => ids.match(/\n/g)?.length ?? 0).sort(), [0, 2]);
     });

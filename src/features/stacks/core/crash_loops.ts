@@ -19,7 +19,8 @@ const AFTER_HEALTHY_MS = 20_000;
 export function hopelessLoops(view: View, job: Deployment): Set<string> {
   if (job.ReachedAt || job.Step !== "judge") return new Set();
   const own = job.Services.flatMap(({ ID }) => view.get("service", ID) ?? []);
-  const loops = own.filter((service) => lastTryMs(view, service) < Infinity);
+  const minRuns = new Map(job.Services.map(({ ID, MinRunMs }) => [ID, MinRunMs]));
+  const loops = own.filter((one) => lastTryMs(view, one, minRuns.get(one.ID)) < Infinity);
   if (loops.length === 0) return new Set();
   // No service waits for its own dependents. Dependencies come first in the list.
   const stuck = new Set(loops.map(({ Spec }) => Spec.Name));
@@ -46,10 +47,10 @@ export function hopelessLoops(view: View, job: Deployment): Set<string> {
 }
 
 /** When the last run of the service's crash loop began; Infinity without a loop. */
-function lastTryMs(view: View, service: Service): number {
+function lastTryMs(view: View, service: Service, minRunMs?: number): number {
   if (service.Schedule) return Infinity;
   return Math.min(
-    ...stateOf(view, service, false).tasks.flatMap(({ Status, DesiredState }) => {
+    ...stateOf(view, service, false, minRunMs).tasks.flatMap(({ Status, DesiredState }) => {
       const { InARow = 0, At, RanMs = 0 } = Status.Restarts ?? {};
       const isLoop = DesiredState === "running" && isDown(Status) && InARow >= MAX_SHORT_RUNS;
       return isLoop ? timeMs(At) - RanMs : [];

@@ -11,8 +11,10 @@ import type { Deployment, Progress } from "../model/stack.ts";
 import { hopelessLoops } from "./crash_loops.ts";
 import { MAX_SENTENCE_CHARS } from "./keep_version.ts";
 import { placementProblem } from "./placement.ts";
-import { isRefusedEverywhere, startedMs, stateOf } from "./service_state.ts";
+import { isRefusedEverywhere, stateOf } from "./service_state.ts";
 import type { ServiceState } from "./service_state.ts";
+import { startedMs } from "./task_start.ts";
+import { evidenceOf } from "./evidence.ts";
 import { withCrashes } from "../../../model/task_restarts.ts";
 
 /** Tasks must run for this long, unless the service has a monitor time. */
@@ -42,6 +44,7 @@ interface Look {
   readonly awaited: readonly string[];
   /** Set if it has failed, and the client need not wait for it. */
   readonly warning?: string;
+  readonly sickness?: string | undefined;
 }
 
 /** Returns the record as it should be now, and when time alone can change it. */
@@ -92,11 +95,11 @@ export function judge(
   const isLate = nowMs >= untilMs && !(open.ReachedAt && looks.every((one) => one.runsWell));
   if (!isDecided && !isLate) return end(open);
   const Reason = `did not converge within ${Math.round(before.TimeoutMs / 1000)} s`;
-  const Services = looks.map(({ progress, stableMs }): Progress =>
+  const Services = looks.map(({ progress, stableMs, sickness }): Progress =>
     isDecided || progress.Reason || stableMs <= nowMs ||
       progress.State === "ready" && !open.ReachedAt
       ? progress
-      : { ...progress, State: "failed", Reason }
+      : { ...progress, State: "failed", Reason: sickness ? `${Reason}: ${sickness}` : Reason }
   );
   return end({ ...open, ...watch, Services, Result: "failed", Reason: reasonOf(Services) });
 }
@@ -117,13 +120,13 @@ function lookAt(
   },
   nowMs: number,
 ): Look {
-  const { Reason: _, Trouble: __, ...kept } = before;
+  const { Reason: _, Trouble: __, Evidence: ___, ...kept } = before;
   const service = view.get("service", before.ID);
   if (!service) {
     const progress = { ...kept, State: "failed", Reason: "the service was removed" } as const;
     return { progress, readyMs: Infinity, stableMs: Infinity, runsWell: false, awaited: [] };
   }
-  const state = stateOf(view, service, before.Changed);
+  const state = stateOf(view, service, before.Changed, before.MinRunMs);
   const { tasks, isHealthy } = state;
   const allNeeds = needsByName.get(before.Name) ?? [];
   // A service that has not changed runs on, so only this wait notices that its migration fails.
@@ -152,7 +155,9 @@ function lookAt(
         .slice(0, MAX_SENTENCE_CHARS),
     };
   }
-  const Reason = failure ?? (needsHealth || job.ReachedAt ? state.sickness : undefined);
+  // A safe update holds its services. Its app may migrate until the timeout, healthy or not.
+  const isSick = job.ReachedAt || (needsHealth && !service.Hold);
+  const Reason = failure ?? (isSick ? state.sickness : undefined);
   const monitorMs = (service.Spec.UpdateConfig?.Monitor ?? 0) / 1e6 || STABLE_MS;
   const isUpdating = before.Changed && isRollingOut(service);
   const isStable = isHealthy && !failure && !isUpdating;
@@ -180,10 +185,12 @@ function lookAt(
     State,
     ...(Reason && { Reason }),
     ...(Trouble && { Trouble }),
+    ...(State === "ready" && evidenceOf(view, service, state)),
   };
   const awaited = tasks.filter(({ DesiredState }) => DesiredState !== "shutdown").flatMap(awaitedBy)
     .filter((name) => !isOptional(service.Spec, name));
-  return { progress, readyMs, stableMs, runsWell: isHealthy && sinceMs < Infinity, awaited };
+  const runsWell = isHealthy && sinceMs < Infinity;
+  return { progress, readyMs, stableMs, runsWell, awaited, sickness: state.sickness };
 }
 
 /** Whether a task waits for a host port that no update or ending task will free. */

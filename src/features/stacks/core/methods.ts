@@ -11,6 +11,8 @@ import type { View } from "../../../model/view.ts";
 import { DEFAULT_TIMEOUT_MS, recordId } from "../model/stack.ts";
 import type { Deployment, Progress, StackData } from "../model/stack.ts";
 import { noteOneOffVolumes, storeStack, withOneOffs } from "./data_list.ts";
+import { firstRunMs, usualRunMs } from "./clean_exits.ts";
+import { keepsEvidence } from "./evidence.ts";
 import { settleEdits } from "./edits.ts";
 import { currentVersion, findVersion, historyOf } from "./history.ts";
 import { advance } from "./job.ts";
@@ -93,6 +95,7 @@ export const methods: Handlers<keyof Methods> = {
     const { name, author, version, services, writes = [] } = args;
     const changed = services.filter(({ Changed }) => Changed)
       .map(({ Name }) => tx.byName("service", Name));
+    const earlier = currentDeployment(tx, name)?.Services ?? [];
     write(context, args, asker);
     giveUpData(context, args.givenUp ?? [], asker);
     const names = services.map(({ Name }) => Name);
@@ -121,7 +124,12 @@ export const methods: Handlers<keyof Methods> = {
       const Spec = service.SpecVersion?.Index ?? 0;
       const was = open?.Result === "deploying" &&
         open.Services.find((old) => old.ID === service.ID && old.Spec === Spec);
-      return [{ ...one, ID: service.ID, Spec, ...was, State: "waiting" }];
+      // On an update's way back, the tasks are those of the failed version.
+      const usualMs = args.undoesAfter ? undefined : usualRunMs(tx, service, tx.nowMs);
+      const MinRunMs = args.minRuns?.[one.Name] ?? usualMs ??
+        earlier.find(({ Name }) => Name === one.Name)?.MinRunMs ?? firstRunMs(service);
+      const loop = MinRunMs !== undefined && keepsEvidence(tx) && { MinRunMs };
+      return [{ ...one, ID: service.ID, Spec, ...loop, ...was, State: "waiting" }];
     });
     const job = { ...newJob(tx, name, args.job), Services };
     return { number, deployment: start(tx, { ID, ...job }, args.data) };

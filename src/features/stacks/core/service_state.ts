@@ -11,6 +11,8 @@ import { healthFailure, poorHealth } from "../../../model/task_health.ts";
 import type { View } from "../../../model/view.ts";
 import { workingSchedule } from "../../../model/schedule.ts";
 import { isUp } from "../../../model/task_restarts.ts";
+import { withoutLoop } from "./clean_exits.ts";
+import { startedMs } from "./task_start.ts";
 
 export interface ServiceState {
   /** The tasks of the current spec and run, without those on nodes that are down. */
@@ -26,13 +28,18 @@ export interface ServiceState {
 }
 
 /** @param isChanged an unchanged service has the update status of an earlier deployment */
-export function stateOf(view: View, service: Service, isChanged: boolean): ServiceState {
+export function stateOf(
+  view: View,
+  service: Service,
+  isChanged: boolean,
+  minRunMs?: number,
+): ServiceState {
   const run = service.JobStatus?.JobIteration.Index ?? 0;
   const nodeOf = ({ NodeID = "" }: Task) => view.get("node", NodeID);
   const all = [...view.tasksOfService(service.ID)].filter((task) => {
     const isLost = nodeOf(task)?.Status.State === "down" && task.Status.State !== "complete";
     return !isLost && (task.JobIteration?.Index ?? 0) === run;
-  });
+  }).map((task) => withoutLoop(task, minRunMs));
   const tasks = all.filter((task) => !isDirty(service, task, nodeOf(task)));
   const isWanted = ({ DesiredState }: Task) => ["ready", "running"].includes(DesiredState);
   const wanted = tasks.filter(isWanted);
@@ -58,9 +65,6 @@ function runsSince({ Spec, Schedule }: Service, tasks: Task[], wanted: Task[]): 
   if (running.length < wanted.length || running.length + ended.length < count) return undefined;
   return running.reduce((last, task) => Math.max(last, startedMs(task)), 0);
 }
-
-export const startedMs = ({ RunningAt, Status }: Task): number =>
-  timeMs(Status.Restarts && isUp(Status) ? Status.Timestamp : RunningAt ?? Status.Timestamp);
 
 /** A deployment starts no run of a scheduled job, so it waits for none. */
 function hasCompleted({ Spec, Schedule }: Service, tasks: Task[]): boolean {

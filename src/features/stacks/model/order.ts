@@ -54,6 +54,8 @@ export const DeploymentOrder = obj({
   others: opt(list(str)),
   /** The services whose tasks all begin anew, although no write may change them. */
   restarted: opt(list(str)),
+  /** `MinRunMs` of the services whose tasks are gone by then. */
+  minRuns: opt(map(int)),
   /** The number of the version whose checkpoint is back. */
   undoesAfter: opt(int),
   job: opt(obj({ Goal: opt(Goal), TimeoutMs: opt(int), FailsFast: opt(bool) })),

@@ -113,6 +113,10 @@ const Progress = obj({
   Reason: opt(str),
   /** The newest task with an error. */
   Trouble: opt(obj({ Task: str, Err: str })),
+  /** What shows that a ready service works. Without it, its tasks only run. Level 4, as below. */
+  Evidence: opt(oneOf(["healthy", "completed"])),
+  /** An exit with 0 after a run of this length is no crash. */
+  MinRunMs: opt(int),
 });
 export type Progress = Infer<typeof Progress>;
 

@@ -1,4 +1,5 @@
 /** What a node finds out about a task's container and a new image, for the leader's verdict. */
+import tls from "node:tls";
 import { textFrom } from "../../../adapters/docker/container_text.ts";
 import { engineGet } from "../../../adapters/docker/engine.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
@@ -11,6 +12,7 @@ import { abortable } from "../../../base/abortable.ts";
 const CONNECT_MS = 2_000;
 const ANSWER_MS = 10_000;
 const LOG_CHARS = 240;
+const STATUS_BYTES = "HTTP/1.1 200".length;
 
 const inspect = (engine: EngineApi, id: string, signal: AbortSignal): Promise<Inspection> =>
   engineGet(engine, `/containers/${encodeURIComponent(id)}/json`, signal);
@@ -19,7 +21,7 @@ const inspect = (engine: EngineApi, id: string, signal: AbortSignal): Promise<In
 export async function probe(
   engine: EngineApi,
   container: string,
-  { Port: port, Host, Path = "/" }: Probe,
+  { Port: port, Host, Path = "/", Tls }: Probe,
   signal: AbortSignal,
 ): Promise<number | null> {
   const { NetworkSettings } = await inspect(engine, container, signal);
@@ -33,8 +35,13 @@ export async function probe(
   try {
     if (Host === undefined) return 0;
     const head = `GET ${Path} HTTP/1.1\r\nHost: ${Host}\r\nUser-Agent: fleet\r\nConnection: close`;
+    // A server with one thread would wait at the first connection.
+    if (Tls) close(connection);
+    if (Tls) {
+      return await secureStatus(connection.remoteAddr as Deno.NetAddr, Host, `${head}\r\n\r\n`);
+    }
     await writeAll(connection, new TextEncoder().encode(`${head}\r\n\r\n`));
-    const bytes = new Uint8Array("HTTP/1.1 200".length);
+    const bytes = new Uint8Array(STATUS_BYTES);
     for (
       let at = 0, count: number | null = 0;
       count !== null && at < bytes.length;
@@ -42,14 +49,37 @@ export async function probe(
     ) {
       count = await connection.read(bytes.subarray(at));
     }
-    const text = new TextDecoder().decode(bytes);
-    return Number(/^HTTP\/1\.[01] (\d{3})/.exec(text)?.[1] ?? 0);
+    return statusIn(new TextDecoder().decode(bytes));
   } catch {
     return 0;
   } finally {
     clearTimeout(timer);
     close(connection);
   }
+}
+
+const statusIn = (text: string): number => Number(/^HTTP\/1\.[01] (\d{3})/.exec(text)?.[1] ?? 0);
+
+/** Apps sign their own certificates, and the request holds no secret, so any certificate will do. */
+async function secureStatus(
+  { hostname: host, port }: Deno.NetAddr,
+  servername: string,
+  request: string,
+): Promise<number> {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const timer = setTimeout(resolve, ANSWER_MS);
+  const socket = tls.connect({ host, port, servername, rejectUnauthorized: false });
+  let text = "";
+  socket.once("secureConnect", () => socket.write(request));
+  socket.on("data", (bytes: Uint8Array) => {
+    text += new TextDecoder().decode(bytes.subarray(0, STATUS_BYTES));
+    if (text.length >= STATUS_BYTES) resolve();
+  });
+  for (const event of ["error", "close"]) socket.on(event, () => resolve());
+  await promise;
+  clearTimeout(timer);
+  socket.destroy();
+  return statusIn(text);
 }
 
 async function firstConnection(

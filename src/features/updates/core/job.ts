@@ -20,12 +20,13 @@ import type { Task } from "../../../model/task.ts";
 import { isUp } from "../../../model/task_restarts.ts";
 import { isTerminal } from "../../../model/task_state.ts";
 import type { View } from "../../../model/view.ts";
+import { usualRunMs } from "../../stacks/core/clean_exits.ts";
 import { storedStack, storedVersion, versionInUse } from "../../stacks/model/revival.ts";
 import { DEFAULT_TIMEOUT_MS } from "../../stacks/model/stack.ts";
 import type { Version } from "../../stacks/model/stack.ts";
 import { REPLACE_LEVEL } from "../../volumes/model/replacement.ts";
 import { KEPT_DAYS } from "../model/update.ts";
-import type { Checkpoint, Failure, Job, Probe, UpdateResult } from "../model/update.ts";
+import type { Checkpoint, Failure, Job, OldVersion, StoredResult } from "../model/update.ts";
 import { checkCovered, coverOf, uncoveredField } from "./plan.ts";
 import {
   checkpointsOf,
@@ -112,7 +113,11 @@ export function begin(
   };
   const Working = services.filter((one) => liveTasks(tx, one).some(({ Status }) => isUp(Status)))
     .map(({ Spec }) => Spec.Name!);
-  const fields = { Before, Working, Wish: JSON.stringify(wish), OnlyImages };
+  const minRuns = Object.fromEntries(services.flatMap((one) => {
+    const ms = usualRunMs(tx, one, nowMs);
+    return ms === undefined ? [] : [[one.Spec.Name!, ms]];
+  }));
+  const fields = { Before, Working, Wish: JSON.stringify({ ...wish, minRuns }), OnlyImages };
   return store(context, name, { ...fields, Author: wish.author });
 }
 
@@ -169,17 +174,17 @@ const reservation = (stack: string, { ID: id, Before }: Job) => ({
 });
 
 /** Ends the step `prepare`. @throws FleetError conflict */
-export function close(context: ControlContext, stack: string, job: Job, Probes: readonly Probe[]) {
+export function close(context: ControlContext, stack: string, job: Job, old: OldVersion) {
   const { tx, nowMs } = context;
   if (job.IsRollback && !job.StartedAt) return beginUndo(context, stack, job);
   if (!job.IsRollback) checkCovered(tx, stack, specsOf(wishOf(job)), job.Before.Parts);
-  if (!hasData(job)) return deploy(context, stack, { ...job, Probes });
+  if (!hasData(job)) return deploy(context, stack, { ...job, ...old });
   hold(tx, servicesOf(tx, stack), "closed");
   const next: Job = {
     ...job,
     ...pastField(tx, stack),
+    ...old,
     Step: "stop",
-    Probes,
     ClosedAt: timeText(nowMs),
   };
   put(tx, stack, { Job: next, ...(!job.IsRollback && { Checkpoint: undefined }) });
@@ -307,9 +312,9 @@ export function end(
   context: ControlContext,
   stack: string,
   job: Job,
-  { Outcome, Failure, Cancelled, Note }: Pick<
-    UpdateResult,
-    "Note" | "Outcome" | "Failure" | "Cancelled"
+  { Outcome, Failure, Cancelled, Note, Findings }: Pick<
+    StoredResult,
+    "Findings" | "Note" | "Outcome" | "Failure" | "Cancelled"
   >,
 ): void {
   const { tx, nowMs } = context;
@@ -317,12 +322,13 @@ export function end(
   if (job.Step === "stop") resumeServices(context, stack, job.Past ?? []);
   checkpointsOf(tx).release(context, reservation(stack, job), false);
   const StackVersion = versionInUse(tx, stack)?.Number;
-  const Last: UpdateResult = {
+  const Last: StoredResult = {
     ...{ ID: job.ID, At: timeText(nowMs), Outcome, HadData: hasData(job) },
     ...(Failure && { Failure: { ...Failure, Reason: sentence(Failure.Reason) } }),
     ...uncoveredField(tx, job.Before.Uncovered),
     ...(Cancelled && { Cancelled }),
     ...(Note && { Note: sentence(Note) }),
+    ...(Findings && hasLevel4(tx) && { Findings }),
     ...(job.Before.Services.length === 0 && { WasDown: true }),
     ...(StackVersion && { StackVersion }),
     ...(job.ClosedAt && { ClosedMs: Math.max(0, nowMs - timeMs(job.ClosedAt)) }),

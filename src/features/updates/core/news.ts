@@ -7,10 +7,12 @@ export function updateNews({ object: { ID, Last }, previous }: Applied<"update">
   if (Last.Outcome === "rolled-back") {
     return [{ At: Last.At, Kind: "restore", Apps: [ID], Data: "the checkpoint" }];
   }
+  // The old version has yet to start. If it fails, its deployment says so.
+  const isStarting = Last.Outcome === "undone" && !Last.WasDown;
   return [{
     At: Last.At,
     Kind: "update",
     Apps: [ID],
-    ...(Last.Failure && { Reason: resultText(Last) }),
+    ...(Last.Failure && { Reason: resultText(isStarting ? { ...Last, NotBack: {} } : Last) }),
   }];
 }

@@ -19,8 +19,10 @@ export const probesOf = (view: View, stack: string): Probe[] =>
 
 export function probesOfService({ Spec, Domains = [] }: Service): Probe[] {
   const Service = Spec.Name!;
-  const sites = Domains.filter(({ To }) => !To).map(({ Host, Path, Port, Strip, Scheme }) =>
-    (Scheme ?? "http") === "http"
+  const sites = Domains.filter(({ To }) => !To).map((
+    { Host, Path, Port, Strip, Scheme = "http" },
+  ) =>
+    Scheme === "http" || Scheme === "https"
       ? { Service, Port, Host: Host.replace("*", "www"), Path: !Strip && Path || "/" }
       : { Service, Port }
   );

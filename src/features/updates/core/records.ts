@@ -6,7 +6,8 @@ import type { Config } from "../../../model/config.ts";
 import type { Service } from "../../../model/service.ts";
 import { VERSION_LABEL } from "../../../model/stack_version.ts";
 import type { View } from "../../../model/view.ts";
-import type { Job, StackUpdates, UpdateStatus } from "../model/update.ts";
+import { recordId } from "../../stacks/model/stack.ts";
+import type { Job, StackUpdates, UpdateResult, UpdateStatus } from "../model/update.ts";
 import type { Settled } from "../../../core/control/feature.ts";
 import { fileIds } from "../../../model/file_versions.ts";
 import type { FileKind } from "../../../model/file_versions.ts";
@@ -44,7 +45,19 @@ export const hasData = ({ Before }: Job): boolean => Before.Parts.length > 0;
 export const checkpointsOf = (view: View) =>
   controlFeatures(view).find(({ checkpoints }) => checkpoints)!.checkpoints!;
 
-export function statusOf({ ID, Settings, Job, Checkpoint, Last }: StackUpdates): UpdateStatus {
+/** The last result. A way back is judged as any deployment, so that verdict belongs to it. */
+export function lastResult(view: View, { ID, Last }: StackUpdates): UpdateResult | undefined {
+  if (Last?.Outcome !== "undone" && Last?.Outcome !== "rolled-back") return Last;
+  const back = view.get("deployment", recordId(ID, Last.StackVersion ?? 0));
+  if (Last.WasDown || !back) return Last;
+  if (back.Result === "deploying") return { ...Last, NotBack: {} };
+  if (back.Result === "converged" || (back.Result !== "failed" && back.ReachedAt)) return Last;
+  const Reason = back.Reason?.replaceAll("\n", "; ") ?? `its start was ${back.Result}`;
+  return { ...Last, NotBack: { Reason } };
+}
+
+export function statusOf(view: View, record: StackUpdates): UpdateStatus {
+  const [{ ID, Settings, Job, Checkpoint }, Last] = [record, lastResult(view, record)];
   const { StoppedAt, Until = "", StackVersion } = Checkpoint ?? {};
   return {
     ...{ Stack: ID, Settings, ...(Last && { Last }) },

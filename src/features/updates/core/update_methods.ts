@@ -5,7 +5,7 @@ import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
 import { cronRule } from "../../../model/cron_rule.ts";
 import { timeText } from "../../../model/meta.ts";
 import { storedStack } from "../../stacks/model/revival.ts";
-import type { Failure, Job, Probe, UpdateSettings } from "../model/update.ts";
+import type { Failure, Finding, Job, OldVersion, UpdateSettings } from "../model/update.ts";
 import {
   begin,
   beginRollback,
@@ -24,8 +24,9 @@ import { hasLevel4 } from "./way_back.ts";
 
 /** What the leader has done or found. Each belongs to one step of a job. */
 export type Progress =
-  | { readonly kind: "prepared"; readonly probes: readonly Probe[] }
-  | { readonly kind: "some-stopped" | "saved" | "passed" | "interrupted" }
+  | { readonly kind: "prepared"; readonly old: OldVersion }
+  | { readonly kind: "passed"; readonly findings: readonly Finding[] }
+  | { readonly kind: "some-stopped" | "saved" | "interrupted" }
   | { readonly kind: "restored"; readonly Note?: string }
   | { readonly kind: "given-up" | "untouched" | "rejected" | "left"; readonly failure: Failure }
   | { readonly kind: "stuck"; readonly problem: string };
@@ -103,7 +104,7 @@ function advance(context: ControlContext, name: string, job: Job, progress: Prog
   const { tx } = context;
   switch (progress.kind) {
     case "prepared":
-      return close(context, name, job, progress.probes);
+      return close(context, name, job, progress.old);
     case "some-stopped":
       return hold(tx, nextToStop(tx, name), "stopped");
     case "saved":
@@ -119,7 +120,7 @@ function advance(context: ControlContext, name: string, job: Job, progress: Prog
       return put(tx, name, { Job: { ...calm, Step: "stop" } });
     }
     case "passed":
-      return end(context, name, job, { Outcome: "updated" });
+      return end(context, name, job, { Outcome: "updated", Findings: progress.findings });
     case "rejected":
       return beginUndo(context, name, job, progress.failure);
     case "left":

@@ -4,7 +4,7 @@ import type { View } from "../../../model/view.ts";
 import { takenDownMs, versionInUse } from "../../stacks/model/revival.ts";
 import { excludeFlags, unaccepted } from "../../volumes/model/uncovered.ts";
 import { KEPT_DAYS, resultText } from "../model/update.ts";
-import { servicesOf } from "./records.ts";
+import { lastResult, servicesOf } from "./records.ts";
 
 const RESULTS = {
   unchanged: ["An update did not begin", "mend that, and deploy again or run fleet stack update"],
@@ -17,7 +17,8 @@ const RESULTS = {
 
 /** A bad result is listed until the stack's next version or `fleet down`, or for a week. */
 export function* updateProblems(view: View, nowMs: number): Iterable<Problem> {
-  for (const { ID: stack, Job, Last, Settings } of view.all("update")) {
+  for (const record of view.all("update")) {
+    const [{ ID: stack, Job, Settings }, Last] = [record, lastResult(view, record)];
     const about = { Subject: `stack ${stack}`, Page: `#/stack/${stack}` };
     if (Job?.Problem) {
       yield {
@@ -27,7 +28,8 @@ export function* updateProblems(view: View, nowMs: number): Iterable<Problem> {
       };
     }
     const { Outcome = "updated", Failure } = Last ?? {};
-    if (Job || !Last) continue;
+    // One message says it all, so it waits for the verdict on the way back.
+    if (Job || !Last || (Last.NotBack && !Last.NotBack.Reason)) continue;
     const isOld = timeMs(Last.At) + KEPT_DAYS * 24 * 3_600_000 < nowMs;
     if (isOld || versionInUse(view, stack)?.Number !== Last.StackVersion) continue;
     if (takenDownMs(view, stack) > timeMs(Last.At) && servicesOf(view, stack).length === 0) {
@@ -49,7 +51,8 @@ export function* updateProblems(view: View, nowMs: number): Iterable<Problem> {
     const log = Failure?.Log ? `. Its log ends: ${Failure.Log}` : "";
     yield {
       ...{ ...about, Kind: "update-failed", Title, WayOut: `${way} ${stack}` },
-      ...{ Severity: Outcome === "failed" ? "error" : "warning", Sentence: resultText(Last) + log },
+      ...{ Severity: Outcome === "failed" || Last.NotBack ? "error" : "warning" },
+      Sentence: resultText(Last) + log,
     };
   }
 }

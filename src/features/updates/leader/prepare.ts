@@ -1,45 +1,35 @@
 /** The work while the app still serves: images, the copy of its data, and how its ports answer. */
 import { FleetError } from "../../../base/errors.ts";
 import { followsCompose } from "../../../model/compose_labels.ts";
+import type { Service } from "../../../model/service.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import { cleanPath } from "../../../model/task_data.ts";
-import { onAllNodes, retrying } from "../../volumes/model/job_link.ts";
+import { onAllNodes } from "../../volumes/model/job_link.ts";
 import { lacksConsent, roomPlan } from "../../volumes/model/kept_words.ts";
 import { replaceOnNodes } from "../../volumes/model/replace_steps.ts";
 import { specsOf, wishOf } from "../core/job.ts";
-import { probesOf, servingTask } from "../core/probes.ts";
-import { imagePull } from "../model/image_pull.ts";
-import type { Probe } from "../model/update.ts";
+import { servicesOf } from "../core/records.ts";
+import { heldImage, imagePull } from "../model/image_pull.ts";
+import type { OldVersion } from "../model/update.ts";
 import { UPDATE_CALLS } from "../model/update_calls.ts";
 import { callWithin, onCheckpoints, wayBack } from "./run.ts";
 import type { Run } from "./run.ts";
 import { checkMounts } from "./mounts.ts";
-import { statusAt } from "./verdict.ts";
+import { lookAtOldVersion } from "./old_version.ts";
 
 const PULL_MS = 30 * 60_000;
 
-/** Returns the ports that the new version must answer at. */
-export async function prepare(run: Run): Promise<Probe[]> {
+export async function prepare(run: Run): Promise<OldVersion> {
   const { job, store, stack } = run;
   const specs = job.IsRollback ? job.Before.Services : specsOf(wishOf(job));
   await checkMounts(run, specs);
+  for (const service of servicesOf(store, stack)) await holdImage(run, service);
   for (const spec of specs) await pull(run, spec);
   await onCheckpoints(run, job.IsRollback ? "check" : "copy");
   if (job.IsRollback) await stageRollback(run);
   // The copy can have taken hours.
   await checkMounts(run, specs);
-  const answering = await Promise.all(
-    (job.IsRollback ? [] : probesOf(store, stack)).map(async (probe): Promise<Probe[]> => {
-      const status = await retrying(
-        run,
-        servingTask(store, probe.Service)?.NodeID ?? "",
-        () => statusAt(run, probe),
-      );
-      const { Service, Port } = probe;
-      return status === null ? [] : status > 0 && status < 500 ? [probe] : [{ Service, Port }];
-    }),
-  );
-  return answering.flat();
+  return job.IsRollback ? { Probes: [] } : await lookAtOldVersion(run);
 }
 
 /** While a manager is older, a rollback can only check the room. */
@@ -47,6 +37,17 @@ async function stageRollback(run: Run): Promise<void> {
   const step = run.job.StartedAt ? "stage" : "plan";
   const { Overwrites } = roomPlan(await replaceOnNodes(run, step, wayBack(run)));
   if (Overwrites && !run.job.Overwrite) throw lacksConsent(Overwrites);
+}
+
+/** Makes sure that the service's nodes can start its present image again without a registry. */
+async function holdImage(run: Run, service: Service): Promise<void> {
+  const { image = "", auth = "", nodes = [] } = heldImage(run.store, service) ?? {};
+  await onAllNodes(
+    run,
+    nodes,
+    ({ nodeId }, link) =>
+      callWithin(link, { nodeId, limitMs: PULL_MS }, UPDATE_CALLS["update-image"], { image, auth }),
+  );
 }
 
 /** Has the nodes that run the service pull its new image. */

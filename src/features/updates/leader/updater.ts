@@ -101,7 +101,7 @@ async function hasRolledNothingBack(run: Run): Promise<boolean> {
 }
 
 const STEPS: Readonly<Record<Job["Step"], (run: Run) => Promise<void>>> = {
-  prepare: async (run) => await report(run, { kind: "prepared", probes: await prepare(run) }),
+  prepare: async (run) => await report(run, { kind: "prepared", old: await prepare(run) }),
   async stop(run) {
     await whenStopped(run);
     await (run.job.IsRollback
@@ -110,8 +110,9 @@ const STEPS: Readonly<Record<Job["Step"], (run: Run) => Promise<void>>> = {
     await report(run, { kind: "saved" });
   },
   async judge(run) {
-    const failure = await verdict(run);
-    if (!failure) return await report(run, { kind: "passed" });
+    const found = await verdict(run);
+    if ("findings" in found) return await report(run, { kind: "passed", ...found });
+    const { failure } = found;
     // Without all parts of the checkpoint, the old version would meet new data.
     const lack = await onCheckpoints(run, "check").catch((error: unknown) => error);
     if (kindOf(lack) !== "not-found") return await report(run, { kind: "rejected", failure });

@@ -1,84 +1,146 @@
-/** Judges the new version: by its deployment's verdict, and by the answers at its ports. */
+/** Judges the new version: by its deployment's verdict, and by what this leader has observed. */
 import { sleep } from "../../../base/clock.ts";
 import { callNode } from "../../../model/call_node.ts";
 import { timeMs } from "../../../model/meta.ts";
+import type { Service } from "../../../model/service.ts";
+import { makesSameTasks } from "../../../model/significant_spec.ts";
 import type { Task } from "../../../model/task.ts";
+import { hasLooped } from "../../stacks/core/clean_exits.ts";
+import { stateOf } from "../../stacks/core/service_state.ts";
 import { currentDeployment } from "../../stacks/model/revival.ts";
-import { probesOfService, servingTask } from "../core/probes.ts";
-import { TRIAL_MS } from "../model/update.ts";
-import type { Failure, Probe } from "../model/update.ts";
-import { UPDATE_CALLS } from "../model/update_calls.ts";
-import type { Run } from "./run.ts";
+import type { Deployment, Progress } from "../../stacks/model/stack.ts";
+import { findingOf, isWorse } from "../core/findings.ts";
+import type { Sight } from "../core/findings.ts";
 import { sentence } from "../core/job.ts";
+import { probesOfService, servingTask } from "../core/probes.ts";
+import { servicesOf, withNetworkIds } from "../core/records.ts";
+import type { Failure, Finding, Probe } from "../model/update.ts";
+import { UPDATE_CALLS } from "../model/update_calls.ts";
+import { containerOf, portsOfTask, statusAt } from "./looks.ts";
+import type { Run } from "./run.ts";
 
 const LOOK_MS = 500;
+/** A new version must be seen to run for this long. Time in which nobody looks does not count. */
+const TRIAL_MS = 15_000;
+/** A deployment converges when its tasks have run for this long. Ports must then stay as long. */
+const STEADY_MS = 5_000;
 /** Proxies and apps answer with these while an app starts or migrates. */
 const NOT_YET = [502, 503, 504];
 /** Any other error fails the update once it has lasted this long. */
 const ERROR_MS = 15_000;
 
-const containerOf = ({ Status }: Task): string => Status.ContainerStatus?.ContainerID ?? "";
+export type Verdict = { readonly failure: Failure } | { readonly findings: readonly Finding[] };
 
-/** The HTTP status, 0 for any other answer, and null if nothing listens. */
-export async function statusAt(run: Run, probe: Probe): Promise<number | null> {
-  const task = servingTask(run.store, probe.Service);
-  if (!task) return null;
-  const args = { container: containerOf(task), probe };
-  return await callNode(run, task.NodeID!, UPDATE_CALLS["update-probe"], args, run) ?? null;
+interface Look {
+  readonly finding: Finding;
+  /** Changes with each start of a task. Undefined while the service is not seen to run. */
+  readonly runId: number | undefined;
+  readonly isError: boolean;
+  readonly isNew: boolean;
 }
 
-/** Returns undefined if the new version works. */
-export async function verdict(run: Run): Promise<Failure | undefined> {
+export async function verdict(run: Run): Promise<Verdict> {
   const { store, clock, stack, job, signal } = run;
-  const current = () => currentDeployment(store, stack);
-  let errorSinceMs = Infinity;
+  let [passesAtMs, errorSinceMs] = [clock.monotonic() + TRIAL_MS, Infinity];
+  let lastRuns: string | undefined;
+  const notBefore = (ms: number) => passesAtMs = Math.max(passesAtMs, clock.monotonic() + ms);
   for (;; await sleep(clock, LOOK_MS, signal)) {
-    const { Result, Reason, Services = [], ReachedAt } = current() ?? {};
-    if (Result !== "deploying" && Result !== "converged") {
-      const failed = Services.find(({ Reason, Trouble }) => Reason && Trouble);
-      const task = store.get("task", failed?.Trouble?.Task ?? "") ??
-        servingTask(store, Services.find(({ Reason }) => Reason)?.Name ?? "");
-      return {
-        Reason: Reason?.replaceAll("\n", "; ") || "it did not start",
-        Log: await logOf(run, task),
-      };
+    const deployment = currentDeployment(store, stack);
+    if (deployment?.Result === "deploying") {
+      notBefore(TRIAL_MS - STEADY_MS);
+      continue;
     }
-    if (Result === "deploying") continue;
-    const beganMs = clock.now();
-    const [silent] = await unanswered(run);
-    if (!silent) {
-      const hasLasted = beganMs >= timeMs(ReachedAt) + TRIAL_MS;
-      if (hasLasted && current()?.Result === "converged") return undefined;
+    if (deployment?.Result !== "converged") return { failure: await failureOf(run, deployment) };
+    const [beganMs, isLate] = [clock.monotonic(), clock.now() >= timeMs(job.JudgedUntil)];
+    const looks = (await Promise.all(
+      servicesOf(store, stack).map((service) => lookAt(run, service, deployment)),
+    )).filter((look) => look !== undefined);
+    const runs = looks.map(({ runId }) => runId).join();
+    const isSteady = runs === (lastRuns ?? runs) && looks.every(({ runId }) => runId !== undefined);
+    lastRuns = runs;
+    const failed = looks.filter(({ finding }) => finding.Result === "failed");
+    if (!isSteady || failed.length > 0) notBefore(isSteady ? STEADY_MS : TRIAL_MS);
+    if (beganMs >= passesAtMs && currentDeployment(store, stack)?.Result === "converged") {
+      return { findings: looks.filter(({ isNew }) => isNew).map(({ finding }) => finding) };
     }
-    const isError = !!silent?.status && !NOT_YET.includes(silent.status);
-    errorSinceMs = isError ? Math.min(errorSinceMs, beganMs) : Infinity;
-    if (!silent || beganMs < Math.min(errorSinceMs + ERROR_MS, timeMs(job.JudgedUntil))) continue;
-    const { probe: { Service, Port }, status } = silent;
-    return {
-      Reason: `${Service} ${
-        status ? `answers with status ${status}` : "does not answer"
-      } at port ${Port}`,
-      Log: await logOf(run, servingTask(store, Service)),
-    };
+    const wrong = failed.find(({ isError }) => isError);
+    errorSinceMs = wrong ? Math.min(errorSinceMs, beganMs) : Infinity;
+    if (beganMs < errorSinceMs + ERROR_MS && (!isLate || (isSteady && !failed[0]))) continue;
+    const { Service = stack, Why = "keeps restarting" } = (wrong ?? failed[0])?.finding ?? {};
+    const Log = await logOf(run, servingTask(store, Service));
+    return { failure: { Reason: `${Service} ${Why}`, Log } };
   }
 }
 
-/** The ports that answer worse than before, errors first. The new version may have dropped some. */
-async function unanswered(run: Run): Promise<{ probe: Probe; status: number | null }[]> {
-  const isKept = ({ Service, Port }: Probe) => {
-    const service = run.store.byName("service", Service);
-    return service && service.Spec.Mode?.Replicated?.Replicas !== 0 &&
-      probesOfService(service).some((one) => one.Port === Port);
+async function failureOf(run: Run, deployment: Deployment | undefined): Promise<Failure> {
+  const { Reason, Services = [] } = deployment ?? {};
+  const failed = Services.find(({ Reason, Trouble }) => Reason && Trouble);
+  const task = run.store.get("task", failed?.Trouble?.Task ?? "") ??
+    servingTask(run.store, Services.find(({ Reason }) => Reason)?.Name ?? "");
+  return {
+    Reason: Reason?.replaceAll("\n", "; ") || "it did not start",
+    Log: await logOf(run, task),
   };
-  const all = await Promise.all(
-    run.job.Probes.filter(isKept).map(async (probe) => (
-      { probe, status: await statusAt(run, probe).catch(() => null) }
-    )),
+}
+
+/** Undefined for a service that neither the update has changed, nor worked before. */
+async function lookAt(
+  run: Run,
+  service: Service,
+  { Services }: Deployment,
+): Promise<Look | undefined> {
+  const { store, job } = run;
+  const name = service.Spec.Name!;
+  const progress: Progress | undefined = Services.find(({ ID }) => ID === service.ID);
+  if (!progress && !job.Working.includes(name)) return undefined;
+  const old = job.Before.Services.find(({ Name }) => Name === name);
+  const isNew = !old || !makesSameTasks(withNetworkIds(store, old), service.Spec);
+  const { MinRunMs, Evidence: evidence } = progress ?? {};
+  const { sinceMs, isHealthy } = stateOf(store, service, false, progress ? MinRunMs : 0);
+  const task = servingTask(store, name);
+  const own = task && await portsOfTask(run, task).catch(() => "silent" as const);
+  const loops = [...store.tasksOfService(service.ID)].some((one) => hasLooped(one, MinRunMs));
+  const Why = own === "silent"
+    ? "cannot be checked, because its node does not answer"
+    : sinceMs === undefined || (own === "ended" && !loops)
+    ? "does not run"
+    : progress && !isHealthy
+    ? "is not healthy"
+    : undefined;
+  if (Why) {
+    const finding = { Service: name, Result: "failed", Why } as const;
+    return { finding, runId: undefined, isError: false, isNew };
+  }
+  const answers = await answersOf(run, service);
+  const finding = findingOf({
+    ...{ service: name, evidence, answers, runs: !!task || loops },
+    before: task && !loops ? job.Listened?.[name] ?? [] : [],
+    ports: typeof own === "object" ? own : loops ? NO_PORTS : undefined,
+  });
+  return { finding, runId: progress ? sinceMs : 0, isError: answers.some(isError), isNew };
+}
+
+const NO_PORTS = { Listening: [], Exposed: [], IsHealthy: false };
+
+const isError = (answer: Sight["answers"][number]): boolean =>
+  isWorse(answer) && !!answer.status && !NOT_YET.includes(answer.status);
+
+/** Errors first. The new version may have dropped some ports. */
+async function answersOf(run: Run, service: Service): Promise<Sight["answers"]> {
+  const { Name, Mode } = service.Spec;
+  const kept = Mode?.Replicated?.Replicas === 0 ? [] : probesOfService(service);
+  const ask = (probe: Probe) => statusAt(run, probe).catch(() => null);
+  const answers = await Promise.all(
+    run.job.Probes
+      .filter(({ Service, Port }) => Service === Name && kept.some((one) => one.Port === Port))
+      .map(async (probe) => {
+        const status = await ask(probe);
+        // The new version may have given up HTTPS for plain HTTP.
+        const plain = status === 0 && probe.Tls && await ask({ ...probe, Tls: false });
+        return { probe, status: plain && plain !== 400 ? plain : status };
+      }),
   );
-  const rank = ({ status }: { status: number | null }) => +(!status || NOT_YET.includes(status));
-  return all.filter(({ probe, status }) =>
-    status === null || (probe.Host !== undefined && (status === 0 || status >= 500))
-  ).sort((a, b) => rank(a) - rank(b));
+  return answers.sort((a, b) => +isError(b) - +isError(a));
 }
 
 async function logOf(run: Run, task: Task | undefined): Promise<string> {

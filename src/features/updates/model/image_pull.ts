@@ -1,6 +1,8 @@
 /** Which nodes pull an image while the app still runs, for an update, a rollback or a restore. */
 import { settingsOf } from "../../../model/container_settings.ts";
+import type { Service } from "../../../model/service.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
+import type { Task } from "../../../model/task.ts";
 import { isTerminal } from "../../../model/task_state.ts";
 import type { View } from "../../../model/view.ts";
 
@@ -20,9 +22,27 @@ export function imagePull(view: View, spec: ServiceSpec): ImagePull | undefined 
   const [image, old] = [next.Image ?? "", now?.Image ?? ""];
   // The task itself gets an image that has no digest, or a platform of its own.
   if (!service || image === old || !image.includes("@") || settingsOf(next).platform) return;
-  const ids = [...view.tasksOfService(service.ID)].filter(({ Status }) => !isTerminal(Status.State))
-    .flatMap(({ NodeID }) => NodeID ?? [])
-    .filter((id) => view.get("node", id)?.Status.State !== "down");
   const auth = (next.PullOptions ?? now?.PullOptions)?.RegistryAuth ?? "";
-  return { image, old, auth, nodes: [...new Set(ids)].map((nodeId) => ({ nodeId })) };
+  return {
+    image,
+    old,
+    auth,
+    nodes: nodesOf(view, service, ({ Status }) => !isTerminal(Status.State)),
+  };
+}
+
+/** The image that a way back needs, on the nodes that have run it. */
+export function heldImage(view: View, service: Service): Omit<ImagePull, "old"> | undefined {
+  const spec = service.Spec.TaskTemplate?.ContainerSpec ?? {};
+  const [image, auth] = [spec.Image ?? "", spec.PullOptions?.RegistryAuth ?? ""];
+  if (!image.includes("@") || settingsOf(spec).platform) return undefined;
+  const runsIt = ({ Status, Spec }: Task) =>
+    Status.State === "running" && Spec.ContainerSpec?.Image === image;
+  return { image, auth, nodes: nodesOf(view, service, runsIt) };
+}
+
+function nodesOf(view: View, { ID }: Service, counts: (task: Task) => boolean): ImagePull["nodes"] {
+  const ids = [...view.tasksOfService(ID)].filter(counts).flatMap(({ NodeID }) => NodeID ?? [])
+    .filter((id) => view.get("node", id)?.Status.State !== "down");
+  return [...new Set(ids)].map((nodeId) => ({ nodeId }));
 }

@@ -12,8 +12,6 @@ import type { View } from "../../../model/view.ts";
 
 export const KEPT_DAYS = 7;
 export const DEFAULT_MIN_AGE_MS = 3 * 24 * 3_600_000;
-/** The time in which a new version must work, after all its tasks have run for 5 s. */
-export const TRIAL_MS = 10_000;
 
 export const UpdateSettings = obj({
   /** Whether every deployment that replaces tasks is a safe update. */
@@ -54,8 +52,19 @@ export const Probe = obj({
   /** Set if the port must answer an HTTP request for this host and path. */
   Host: opt(str),
   Path: opt(str),
+  /** Set for HTTPS. Needs level 4. */
+  Tls: opt(bool),
 });
 export type Probe = Infer<typeof Probe>;
+
+/** The result of one service of a new version. */
+const Finding = obj({
+  Service: str,
+  Result: oneOf(["works", "failed", "not-checked"]),
+  /** What was observed, or why nothing could be. It continues the service's name. */
+  Why: str,
+});
+export type Finding = Infer<typeof Finding>;
 
 const Failure = obj({
   Reason: str,
@@ -93,8 +102,11 @@ const Job = obj({
   StartedAt: opt(str),
   /** A rollback's consent to keep nothing aside on a disk without room for it. */
   Overwrite: opt(bool),
+  /** The ports on which each service of the old version listened. */
+  Listened: opt(map(list(str))),
 });
 export type Job = Infer<typeof Job>;
+export type OldVersion = Pick<Job, "Probes" | "Listened">;
 
 const UpdateResult = obj({
   ID: str,
@@ -118,8 +130,15 @@ const UpdateResult = obj({
   ClosedMs: opt(int),
   /** After a way back: the replaced data that is not set aside whole. Needs level 4. */
   Note: opt(str),
+  /** After an update: the result of each service that has changed. Needs level 4. */
+  Findings: opt(list(Finding)),
 });
-export type UpdateResult = Infer<typeof UpdateResult>;
+export type StoredResult = Infer<typeof UpdateResult>;
+
+export type UpdateResult = StoredResult & {
+  /** After a way back, until the old version is seen to run. `Reason` is set if it has failed. */
+  readonly NotBack?: { readonly Reason?: string };
+};
 
 /** Its id is the stack's name. A job can hold secrets, so no route answers with this record. */
 export const StackUpdates = obj({
@@ -187,21 +206,30 @@ export function stepText({ Step, HasData, IsRollback }: NonNullable<UpdateStatus
   }[Step];
 }
 
+export const findingText = ({ Service, Why }: Finding): string => `${Service} ${Why}`;
+
 export function resultText(result: UpdateResult): string {
-  const { Outcome, Failure, HadData, WasDown, ClosedMs, Uncovered, Note } = result;
+  const { Outcome, Failure, HadData, WasDown, ClosedMs, Uncovered, Note, NotBack } = result;
   const closed = ClosedMs === undefined ? "" : `, after ${Math.round(ClosedMs / 1000)} s closed`;
   const lacked = uncoveredText(Uncovered ?? []);
   const isWhole = Uncovered?.length === 0;
-  const version = WasDown
+  const data = HadData ? ` with its ${isWhole ? "data" : "checkpoint"}` : "";
+  const version = NotBack?.Reason
+    ? `the old version does not run${data} (${NotBack.Reason})`
+    : NotBack
+    ? `the old version is starting${data}`
+    : WasDown
     ? `the stack is down as before, with its ${isWhole ? "old data" : "checkpoint"}`
     : `the old version${HadData ? ` and its ${isWhole ? "data" : "checkpoint"} are` : " is"} back`;
   const back = `${version}${lacked && `, but not the old data of ${lacked}`}${
     Note ? ` (${Note})` : ""
   }`;
+  const unchecked = (result.Findings ?? []).filter(({ Result }) => Result !== "works");
+  const updated = unchecked.length === 0
+    ? `works and serves${closed}`
+    : `runs${closed}, but is not checked: ${unchecked.map(findingText).join("; ")}`;
   return {
-    "updated": `the new version works and serves${closed}${
-      lacked && `; there is no way back for ${lacked}`
-    }`,
+    "updated": `the new version ${updated}${lacked && `; there is no way back for ${lacked}`}`,
     "unchanged": `nothing was changed: ${Failure?.Reason}`,
     "undone": `the update was undone, and ${back}: ${Failure?.Reason}`,
     "failed": `the update has failed, and was not undone: ${Failure?.Reason}`,

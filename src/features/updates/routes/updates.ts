@@ -56,7 +56,8 @@ export const updateRoutes: readonly Route[] = [
   route("GET /fleet/updates", "List the settings and results of the stacks' safe updates", {
     right: "see",
     dashboard: "read-only",
-    serve: (c, { backend }) => read(c, backend, (view) => [...view.all("update")].map(statusOf)),
+    serve: (c, { backend }) =>
+      read(c, backend, (view) => [...view.all("update")].map((one) => statusOf(view, one))),
   }),
   route("POST /fleet/stacks/:stack/update", "Take the newer images of a stack's tags, safely", {
     right: "deploy",

@@ -3,6 +3,7 @@ import type { NodeCalls } from "../../../roles/exchange/node_calls.ts";
 import { serveCalls } from "../../../roles/exchange/node_calls.ts";
 import type { Host } from "../../node_part.ts";
 import { lastLines, probe, volumePaths } from "../adapters/own_containers.ts";
+import { readOwnPorts } from "../adapters/own_ports.ts";
 import { UPDATE_CALLS } from "../model/update_calls.ts";
 
 export const updateCalls = ({ engine, tasks }: Pick<Host, "engine" | "tasks">): NodeCalls =>
@@ -13,5 +14,6 @@ export const updateCalls = ({ engine, tasks }: Pick<Host, "engine" | "tasks">): 
       return await volumePaths(engine, name, signal);
     },
     "update-probe": (args, { signal }) => probe(engine, args.container, args.probe, signal),
+    "update-ports": ({ container }, { signal }) => readOwnPorts(engine, container, signal),
     "update-log": ({ container }, { signal }) => lastLines(engine, container, signal),
   });

@@ -1,0 +1,40 @@
+/** Notes how the old version listens and answers, so that the new one can be compared with it. */
+import { retrying } from "../../volumes/model/job_link.ts";
+import { probesOf, servingTask } from "../core/probes.ts";
+import { servicesOf } from "../core/records.ts";
+import { hasLevel4 } from "../core/way_back.ts";
+import type { OldVersion, Probe } from "../model/update.ts";
+import { portsOfTask, statusAt } from "./looks.ts";
+import type { Run } from "./run.ts";
+
+export async function lookAtOldVersion(run: Run): Promise<OldVersion> {
+  const { store, stack } = run;
+  const probes = await Promise.all(probesOf(store, stack).map((probe) => answering(run, probe)));
+  if (!hasLevel4(store)) return { Probes: probes.flat() };
+  const listened = await Promise.all(
+    servicesOf(store, stack).map(async ({ Spec: { Name = "" } }) => {
+      // A task may be replaced meanwhile.
+      const ports = await retrying(run, "", async () => {
+        const task = servingTask(store, Name);
+        return task && await portsOfTask(run, task);
+      }).catch(() => undefined);
+      return [Name, typeof ports === "object" ? ports.Listening : []] as const;
+    }),
+  );
+  return { Probes: probes.flat(), Listened: Object.fromEntries(listened) };
+}
+
+/** The probe as the port answers it well now, if the port answers at all. */
+async function answering(run: Run, probe: Probe): Promise<Probe[]> {
+  const nodeId = servingTask(run.store, probe.Service)?.NodeID ?? "";
+  const ask = (one: Probe) => retrying(run, nodeId, () => statusAt(run, one));
+  const plain = await ask(probe);
+  if (plain === null) return [];
+  // An HTTPS server closes a plain connection, or answers it with an error or a redirect.
+  const mayBeTls = probe.Host !== undefined && (plain < 200 || plain >= 300) &&
+    hasLevel4(run.store);
+  const secure = { ...probe, Tls: true };
+  const status = mayBeTls && await ask(secure);
+  const [kept, answer] = status ? [secure, status] : [probe, plain];
+  return [answer > 0 && answer < 500 ? kept : { Service: probe.Service, Port: probe.Port }];
+}

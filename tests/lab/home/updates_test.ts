@@ -1,0 +1,55 @@
+/** Each kind of app gets a broken, a good and a slow update. */
+import assert from "node:assert/strict";
+import { App, type AppName } from "../support/home_server/apps.ts";
+import { withHomeServer } from "../support/home_server/home_server.ts";
+import { LabRegistry } from "../support/registry.ts";
+
+/** What a safe update says about each app's good releases, and about its broken one. */
+const EXPECTED: Readonly<Record<AppName, readonly [good: RegExp, broken: RegExp]>> = {
+  "Plex": [/works[^]*listens on port 32400/, /are back: .* no longer listens on port 32400/],
+  "Nextcloud": [/works[^]*answers at port 443/, /are back: .* status 500 at port 443/],
+  "dump sidecar": [/not checked: notes_dump [^]*notes_web answers/, /are back: notes_web/],
+  "Paperless": [/works[^]*is healthy/, /are back: .*unhealthy/],
+  "Pi-hole": [/works[^]*listens on ports 53/, /are back: pihole_dns/],
+  "Gitea": [/works[^]*gitea_migrate has completed/, /are back: gitea_migrate/],
+  "own app": [/works[^]*answers at port 80/, /is back: own_web/],
+  // Only a health check could tell that the tunnel's key is wrong.
+  "gluetun": [/not checked: gluetun_vpn/, /not checked: gluetun_vpn/],
+};
+
+for (
+  const names of [["Plex", "Nextcloud", "dump sidecar", "Paperless"], [
+    "Pi-hole",
+    "Gitea",
+    "own app",
+    "gluetun",
+  ]] as const
+) {
+  Deno.test(`no broken update is called working, and no good one is undone: ${names.join(", ")}`, async (t) => {
+    await withHomeServer("home-updates", {}, async (server) => {
+      await server.form();
+      const host = server.host("h1");
+      await host.sh("fleet policy set --devices");
+      const registry = await LabRegistry.start(host.labHost);
+      for (const name of names) {
+        await t.step(name, async () => {
+          const app = await App.install(host, name, registry);
+          const [good, broken] = EXPECTED[name];
+          await host.sh("fleet up", { cwd: app.folder });
+          await app.untilServes("first");
+          for (const release of ["good", "slow", "broken"] as const) {
+            await app.publish(release);
+            const timeout = release === "broken" ? 45 : 600;
+            const line = `fleet up --safe --pull always --wait-timeout ${timeout} 2>&1`;
+            const { stdout } = await host.try(line, { cwd: app.folder });
+            console.log(stdout);
+            assert.match(stdout, release === "broken" ? broken : good);
+            if (release !== "broken") await app.untilServes(release);
+            else if (name !== "gluetun") await app.untilServes("slow");
+          }
+          await host.sh("fleet down", { cwd: app.folder });
+        });
+      }
+    });
+  });
+}
