@@ -175,6 +175,22 @@ Deno.test("after an agent's restart, a restore that has replaced nothing can be 
   }
 });
 
+Deno.test("an interrupted node neither disturbs nor takes back the replacement on another one", async () => {
+  using world = await shopWithJobs();
+  const replaced = world.hold("h2 replace");
+  world.before.set("h3 replace", () => {
+    world.before.delete("h3 replace");
+    return Promise.reject(new FleetError("unavailable", "the agent restarts"));
+  });
+  await world.ask(`${SHOP}/restore`, {});
+  await world.run();
+  await world.clock.advance(5_000);
+  assert.deepEqual(world.seen.filter((what) => /untouched/.test(what)), ["h3 data-untouched"]);
+  await replaced();
+  assert.deepEqual(await world.run(), SERVERS);
+  assert.equal(world.seen.filter((what) => what === "h3 complete").length, 1);
+});
+
 Deno.test("services do not come back on data that may be restored in part", async () => {
   for (const end of ["cancel", "recovery"]) {
     using world = await shopWithJobs();

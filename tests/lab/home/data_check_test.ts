@@ -107,7 +107,7 @@ Deno.test("only data in danger keeps an app down", async (t) => {
           services: { app: idleService(`${disk}/films:/films:ro`) },
         });
         await sh(`mkdir -p ${disk}/films; touch ${disk}/films/one; fleet up`, folder);
-        await sh(`mv ${disk}/films ${disk}/late; fleet restart -d app`, folder);
+        await sh(`fleet stop app; mv ${disk}/films ${disk}/late; fleet start -d app`, folder);
         await until(
           "the folder is missed",
           async () =>

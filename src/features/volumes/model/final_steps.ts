@@ -36,45 +36,57 @@ export class FinalSteps {
   ): Promise<PartResult[] | undefined> {
     const wasStaged = this.#isStaged;
     this.#isStaged = false;
-    const parts = shares.flatMap(({ nodeId: NodeID, request }) =>
-      request.parts.map(({ name: Name }) => ({ Name, NodeID }))
-    );
-    const at = shares[0]?.request.at ?? "";
+    const plainly = () => replaceOnNodes(link, "replace", shares, { onChange });
+    if (this.#returns === MAX_RETURNS) return await plainly();
     let isInterrupted = false;
-    const beforeCall = async (isRepeat: boolean): Promise<void> => {
-      if ((wasStaged && !isRepeat) || this.#returns === MAX_RETURNS) return;
-      if (!await askUntouched(link, parts, at)) return;
+    // The question ends a node's running step, so it goes only to the node that is not in one.
+    const beforeCall = async (share: NodeShare, isRepeat: boolean): Promise<void> => {
+      if ((wasStaged && !isRepeat) || !await isUntouchedOn(link, share.nodeId, jobOf(share))) {
+        return;
+      }
       isInterrupted = true;
       throw new FleetError("canceled", "the replacement of the data was interrupted");
     };
     try {
       return await replaceOnNodes(link, "replace", shares, { onChange, beforeCall });
     } catch (error) {
-      // Another node may have begun since. Now all calls have ended.
-      if (!isInterrupted || !await isUntouchedOnNodes(link, parts, at)) throw error;
-      this.#returns++;
-      return undefined;
+      if (!isInterrupted) throw error;
     }
+    const answers = shares.map((share) =>
+      isUntouchedOn(link, share.nodeId, jobOf(share)).catch(() => false)
+    );
+    if ((await Promise.all(answers)).includes(false)) return await plainly();
+    this.#returns++;
+    return undefined;
   }
 }
 
-/** Whether every node confirms that the job has changed none of its data. Older nodes cannot. */
-export const isUntouchedOnNodes = (link: JobLink, parts: Parts, at: string): Promise<boolean> =>
-  askUntouched(link, parts, at).catch(() => false);
+const jobOf = ({ request: { at, parts } }: NodeShare): { at: string; names: string[] } => (
+  { at, names: parts.map(({ name }) => name) }
+);
 
-/** @throws FleetError if the result depends on a node that does not answer now */
-async function askUntouched(link: JobLink, parts: Parts, at: string): Promise<boolean> {
-  const call = BACKUP_CALLS["data-untouched"];
-  const answers = await Promise.allSettled(
-    [...Map.groupBy(parts, ({ NodeID }) => NodeID)].map(async ([nodeId, own]) =>
-      knowsCall(link.store.get("node", nodeId), call) &&
-      await callNode(link, nodeId, call, { at, names: own.map(({ Name }) => Name) }, link)
-    ),
+/** Whether every node confirms that the job has changed none of its data. Older nodes cannot. */
+export async function isUntouchedOnNodes(
+  link: JobLink,
+  parts: Parts,
+  at: string,
+): Promise<boolean> {
+  const answers = [...Map.groupBy(parts, ({ NodeID }) => NodeID)].map(([nodeId, own]) =>
+    isUntouchedOn(link, nodeId, { at, names: own.map(({ Name }) => Name) }).catch(() => false)
   );
-  if (answers.some((one) => one.status === "fulfilled" ? !one.value : !isTemporary(one.reason))) {
-    return false;
-  }
-  const silent = answers.find((one) => one.status === "rejected");
-  if (silent) throw silent.reason;
-  return true;
+  return !(await Promise.all(answers)).includes(false);
+}
+
+/** @throws FleetError if the node does not answer now */
+async function isUntouchedOn(
+  link: JobLink,
+  nodeId: string,
+  job: ReturnType<typeof jobOf>,
+): Promise<boolean> {
+  const call = BACKUP_CALLS["data-untouched"];
+  return knowsCall(link.store.get("node", nodeId), call) &&
+    await callNode(link, nodeId, call, job, link).catch((error: unknown) => {
+      if (isTemporary(error)) throw error;
+      return false;
+    });
 }

@@ -47,7 +47,7 @@ interface StepHooks {
   /** Runs once `replace` may have changed some data. */
   readonly onChange?: () => void;
   /** Runs before each call to a node, and fails in its place. */
-  readonly beforeCall?: (isRepeat: boolean) => Promise<void>;
+  readonly beforeCall?: (share: NodeShare, isRepeat: boolean) => Promise<void>;
 }
 
 /**
@@ -76,7 +76,7 @@ export async function replaceOnNodes(
       const needsStop = step === "complete" || step === "replace";
       let calls = 0;
       return retrying(link, nodeId, async () => {
-        await beforeCall?.(calls++ > 0);
+        await beforeCall?.({ nodeId, request }, calls++ > 0);
         return await (needsStop ? whenUnused(link, { nodeId, names }, once) : once());
       });
     };

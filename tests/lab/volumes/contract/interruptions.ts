@@ -54,12 +54,28 @@ const SIGNS = {
   "tidying up": newFile("replaced", ""),
 } as const;
 
-/** Freezes the engine when the node has all data, so that it cannot move the first file. */
-export async function holdBeforeFirstFile(host: HomeHost): Promise<End> {
+/** Moving the first file needs many more answers of the engine than fit into this time. */
+const SLICE_MS = 3;
+
+/**
+ * From when the node has all data, lets the engine run only in slices, until the job has passed its
+ * point of no return. The engine then stays frozen.
+ */
+export async function holdBeforeFirstFile(
+  host: HomeHost,
+  hasPassed: () => Promise<boolean>,
+): Promise<End> {
   const own = host.path(`${host.labHost.layout.folder}/docker/fleet-volumes`);
   const hasAll = newFile("untouched", "")({ own, dataDir: "", repository: "" })();
   await until("the node has all data", hasAll, STEP_MS, 2);
-  return await freezeEngine(host);
+  const thaw = await freezeEngine(host);
+  await until("the job has passed its point of no return", () => {
+    host.labHost.signal("dockerd", "SIGCONT");
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, SLICE_MS);
+    host.labHost.signal("dockerd", "SIGSTOP");
+    return hasPassed();
+  });
+  return thaw;
 }
 
 /** Kills the agent in each step, and starts it again. It can reach the next step while it starts. */

@@ -83,12 +83,12 @@ export const OPERATIONS = {
     const [h1, restore] = [server.host("h1"), `fleet stack restore --yes ${subject.stack}`];
     await subject.damage(h1);
     const damaged = await subject.print(h1);
-    const [held, command] = [holdBeforeFirstFile(h1), h1.try(restore)];
-    const thaw = await held;
-    await until("cancelling is refused", async () => {
+    const held = holdBeforeFirstFile(h1, async () => {
       const jobs = await server.lab.get<{ Cancel: { Refusal?: string } }[]>("h1", "/fleet/jobs");
       return jobs.some(({ Cancel }) => Cancel.Refusal);
     });
+    const command = h1.try(restore);
+    const thaw = await held;
     await h1.labHost.stop("agent", "SIGKILL");
     await Deno.rename(repository, `${repository}.gone`);
     await thaw();
