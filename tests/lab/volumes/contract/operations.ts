@@ -120,7 +120,7 @@ export const OPERATIONS = {
   async "a rollback with the data"(trial: Trial) {
     const { server, subject } = trial;
     const said = await subject.update(server.host("h1"), { labels: { good: crypto.randomUUID() } });
-    assert.match(said, /the new version works/);
+    assert.match(said, /the new version runs/);
     await subject.damage(server.host("h1"));
     await run(trial, `fleet stack rollback --data --yes ${subject.stack}`);
   },
