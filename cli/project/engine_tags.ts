@@ -1,7 +1,7 @@
 /** Updates pull by digest and leave the engine's tags behind, but Docker Compose starts those. */
 import { FleetError } from "../../src/base/errors.ts";
 import { ignoreMissing } from "../../src/client/client.ts";
-import { clusterImage } from "../../src/model/cluster_image.ts";
+import { clusterImage, copyOf } from "../../src/model/cluster_image.ts";
 import type { VerbContext } from "../verb.ts";
 
 interface EngineImage {
@@ -26,12 +26,17 @@ export async function advanceTags(
     if (!repo || !tag || !digest || clusterImage(image)) continue;
     const tagged = await find(`${repo}:${tag}`);
     if (tagged?.RepoDigests?.some((one) => one.endsWith(digest))) continue;
-    if (!await find(image)) {
+    // Only the cluster has an image that was built by hand.
+    const names = [image, copyOf(image) ?? []].flat();
+    let ran: EngineImage | undefined;
+    for (const name of names) ran ??= await find(name);
+    for (const name of names) {
+      if (ran) break;
       const variables = { DOCKER_HOST: client.host, DOCKER_CONTEXT: "" };
       const output = (text: string) => void env.stderr.write(text);
-      await env.runProgram("docker", ["pull", "-q", image], { variables, output });
+      await env.runProgram("docker", ["pull", "-q", name], { variables, output });
+      ran = await find(name);
     }
-    const ran = await find(image);
     if (tagged && !ran) {
       throw new FleetError(
         "unavailable",

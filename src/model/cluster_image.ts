@@ -53,3 +53,9 @@ export function storedAs(
   const { registry, name } = repositoryOf(image);
   return { name: `${registry.replace(":", "-")}/${name}`, reference: digest };
 }
+
+/** The name of the cluster's copy of an image that has a digest and another registry's name. */
+export function copyOf(image: string): string | undefined {
+  const stored = clusterImage(image) ? undefined : storedAs(image);
+  return stored && `${IMAGE_REGISTRY}/${stored.name}@${stored.reference}`;
+}

@@ -41,6 +41,7 @@ export function api(
     leaderNow = () => Date.UTC(2026, 0, 1),
     answer,
     reader,
+    publicImages,
     beforeCall,
   }: {
     readonly worker?: boolean;
@@ -54,6 +55,7 @@ export function api(
     /** Overrides the fake engine's response to a request. Return undefined to use the default. */
     readonly answer?: (...request: Parameters<EngineFetch>) => Response | undefined;
     readonly reader?: AppOptions["reader"];
+    readonly publicImages?: AppOptions["publicImages"];
     readonly beforeCall?: () => void;
   } = {},
 ) {
@@ -162,6 +164,7 @@ export function api(
     actor: "test",
     passwords,
     ...(reader && { reader }),
+    ...(publicImages && { publicImages }),
     recordSeal: fakeSeal,
     history: new EventHistory(backend, now, FEATURES),
     uiLinks: () => undefined,

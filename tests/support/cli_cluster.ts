@@ -101,6 +101,8 @@ export class CliCluster implements AsyncDisposable {
     const value = this.#options.engine?.(path);
     if (value !== undefined) return value instanceof Response ? value : Response.json(value);
     if (path === "/containers/json") return Response.json([]);
+    // Words without a known cause, so that a deployment leaves the pull to its tasks.
+    if (/^\/(distribution|images\/create)/.test(path)) return refusal(404, "no registry here");
     return ENGINE_PATH.test(path) ? refusal(404, "not found") : undefined;
   }
 

@@ -1,6 +1,8 @@
 import { abortable } from "../../base/abortable.ts";
 import { usualArchitecture } from "../../model/architecture.ts";
 import { messageOf } from "../../base/errors.ts";
+import { pullProblem } from "../../model/pull_problem.ts";
+import type { PullProblem } from "../../model/pull_problem.ts";
 import { registryOf } from "../../model/registry_login.ts";
 import { taggedImage } from "../../model/tagged_image.ts";
 import { limiter } from "./limiter.ts";
@@ -14,12 +16,7 @@ import {
   jsonLines,
 } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
-import {
-  clusterImage,
-  clusterReference,
-  IMAGE_REGISTRY,
-  storedAs,
-} from "../../model/cluster_image.ts";
+import { clusterImage, clusterReference, copyOf } from "../../model/cluster_image.ts";
 import type { ContainerSettings } from "../../model/container_settings.ts";
 import { StartError } from "../../core/task/controller.ts";
 import { sampling } from "../host/progress.ts";
@@ -31,14 +28,6 @@ import { PullProgress, REPORT_MS } from "./pull_progress.ts";
  */
 const FRESH_MS = 10_000;
 const MAX_REMEMBERED = 200;
-
-export type PullProblem =
-  | "not-found"
-  | "unauthorized"
-  | "unreachable"
-  | "platform"
-  | "never"
-  | "other";
 
 /** The pull of an image failed, and this node has no copy of the image. */
 export class PullError extends StartError {
@@ -304,9 +293,8 @@ export class Images {
     auth: string | undefined,
     { signal, report }: Pull,
   ): Promise<string | { readonly failure: string } | undefined> {
-    const stored = clusterImage(image) ? undefined : storedAs(image);
-    if (!stored) return undefined;
-    const copy = `${IMAGE_REGISTRY}/${stored.name}@${stored.reference}`;
+    const copy = copyOf(image);
+    if (!copy) return undefined;
     let found = await this.#find(copy, signal);
     if (!found) {
       try {
@@ -441,30 +429,6 @@ export class Images {
     const id = image.includes("@") ? undefined : (await this.#find(reference, signal))?.Id;
     if (id) this.#sources.pulled?.(id);
   }
-}
-
-/**
- * Classifies a failed pull by the engine's error message. The HTTP status says little, because it
- * is 500 for nearly every cause.
- */
-export function pullProblem({ status, message }: { status: number; message: string }): PullProblem {
-  if (/unauthorized|access denied|denied:|no basic auth|authentication required/i.test(message)) {
-    return "unauthorized";
-  }
-  // Amazon ECR answers an expired login with status 403, and the engine's message may contain
-  // nothing but that status.
-  if (/403 Forbidden|HTTP 403/.test(message)) return "unauthorized";
-  if (/no matching manifest for|no match for platform|specified platform/i.test(message)) {
-    return "platform";
-  }
-  if (status === 404 || /not found|manifest unknown|no such image/i.test(message)) {
-    return "not-found";
-  }
-  if (
-    /dial tcp|lookup |connection refused|i\/o timeout|no route to host|TLS handshake|x509|deadline exceeded|Client\.Timeout/i
-      .test(message)
-  ) return "unreachable";
-  return "other";
 }
 
 /** Splits an image reference into name and tag or digest; the default tag is `latest`. */

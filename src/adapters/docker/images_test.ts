@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { FakeEngine } from "../../../tests/support/fake_engine.ts";
 import { EngineError } from "./engine.ts";
-import { Images, PullError, pullProblem, splitTag } from "./images.ts";
+import { pullProblem } from "../../model/pull_problem.ts";
+import { Images, PullError, splitTag } from "./images.ts";
 
 const DIGEST = `sha256:${"a".repeat(64)}`;
 const never = new AbortController().signal;

@@ -46,6 +46,8 @@ export interface FeatureParts {
     ): Promise<Response | undefined>;
     /** Whether this node can pull an image with a digest from the cluster. */
     share(image: string, auth: string | undefined, signal: AbortSignal): Promise<boolean>;
+    /** Stores an image of this node's engine in the cluster, and returns its digest there. */
+    keep(id: string, as: { name: string; tag: string }, signal: AbortSignal): Promise<string>;
   };
 }
 

@@ -16,6 +16,7 @@ import { PACKED_LABEL } from "../../model/packed_files.ts";
 import { forgetHistory } from "./core/history_config.ts";
 import type { Host } from "../node_part.ts";
 import { findProjects } from "./adapters/compose_projects.ts";
+import { findImage } from "./adapters/find_image.ts";
 import { deploymentJobs } from "./core/running_jobs.ts";
 
 export const stacks: Feature<Pick<Host, "engine">> = {
@@ -42,6 +43,7 @@ export const stacks: Feature<Pick<Host, "engine">> = {
   nodeCalls: ({ engine }) =>
     serveCalls(STACK_CALLS, {
       "compose-projects": (_, { signal }) => findProjects(engine, signal),
+      "find-image": (args, { signal }) => findImage(engine, args, signal),
       "port-users": async ({ ports }) => Object.fromEntries(await portUsers(ports)),
     }),
   liveTables: ["deployment", "edit"],

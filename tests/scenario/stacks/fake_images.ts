@@ -3,6 +3,7 @@ import { taggedImage } from "../../../src/model/tagged_image.ts";
 interface Image {
   readonly Id: string;
   readonly Created: string;
+  Metadata?: { readonly LastTagTime: string };
   readonly RepoDigests: readonly string[];
   readonly Config: { readonly Volumes: Readonly<Record<string, object>> };
 }
@@ -18,6 +19,11 @@ export class FakeImages {
   isStopped = false;
   /** Reproducible builds all have one date. */
   hasOneDate = false;
+  /** containerd's store gives every image a digest, which it finds only under the image's tags. */
+  usesContainerd = false;
+  /** The engine's words for the names that it cannot get from the registry. */
+  failure: (name: string) => string | undefined = () => undefined;
+  #tags = 0;
 
   /** Moves a tag in the registry, and returns the reference with the new digest. */
   push(tag: string): string {
@@ -31,16 +37,25 @@ export class FakeImages {
     for (const key of [name, image.Id, `${tag}@${image.Id}`]) this.#engine.set(key, image);
   }
 
-  /** Moves a tag in the engine, and returns the image's id. */
-  build(tag: string): string {
-    const image = this.#make(tag, false);
+  /** Moves a tag in the engine, and returns the image's id. With `cached`, no image is made. */
+  build(tag: string, cached?: string): string {
+    const image = this.#engine.get(cached ?? "") ?? this.#make(tag, this.usesContainerd);
+    image.Metadata = { LastTagTime: new Date(Date.UTC(2026, 0, ++this.#tags)).toISOString() };
     this.#engine.set(tag, image).set(image.Id, image);
     return image.Id;
+  }
+
+  /** Gives an image of the engine a name, as a node's pull of the cluster's copy does. */
+  name(id: string, name: string): void {
+    this.#engine.set(name, this.#engine.get(id)!);
   }
 
   answer(target: string): Response | undefined {
     const { pathname, searchParams } = new URL(target, "http://engine");
     const [, kind, name = ""] = /\/(images|distribution)\/(.+)\/json$/.exec(pathname) ?? [];
+    const wanted = kind === "distribution" ? name : searchParams.get("fromImage");
+    const message = wanted && this.failure(wanted);
+    if (message) return Response.json({ message }, { status: 500 });
     if (kind === "distribution") {
       return Response.json({ Descriptor: { digest: this.#served(name).Id } });
     }

@@ -1,5 +1,7 @@
 /** Like Docker Compose, `fleet up` runs the image that the engine has under the file's tag. */
 import assert from "node:assert/strict";
+import { usedImages } from "../../../src/features/images/core/catalogue.ts";
+import { watchedTags } from "../../../src/features/updates/core/watched.ts";
 import { World } from "./world.ts";
 import { makeTask } from "../../support/make_task.ts";
 
@@ -41,8 +43,83 @@ Deno.test("fleet up does not go back to an older image of the engine", async () 
   await assertUnchanged(world);
 });
 
-Deno.test("fleet up runs each build of the same tag once", async () => {
+for (const usesContainerd of [false, true]) {
+  const store = usesContainerd ? "containerd's store" : "the classic store";
+  Deno.test(`with ${store}, the cluster keeps and runs each image of docker build`, async () => {
+    await using world = new World();
+    const { images } = world;
+    Object.assign(images, { usesContainerd, failure: () => "manifest unknown" });
+    world.write(FILES);
+    const runs = async (id: string, line = "up") => {
+      await world.fleet(line);
+      assert.equal(world.container("web").Image, `${TAG}@${id}`);
+    };
+    const first = images.build(TAG);
+    await world.fleet("up --dry-run");
+    assert.equal(world.store.count("image"), 0);
+    await runs(first);
+    await assertUnchanged(world);
+    assert.deepEqual((await world.deploy(await world.editor())).Plan.Changes, []);
+    assert.equal(watchedTags(world.store).size, 0, "a registry's image must not replace it");
+    const second = images.build(TAG);
+    await runs(second);
+    await runs(first, "stack rollback -y shop");
+    await runs(second);
+    await runs(images.build(TAG, first));
+    await world.fleet("down");
+    assert.equal(usedImages(world.store).size, 2);
+    await runs(images.build(TAG));
+    await assertUnchanged(world);
+  });
+}
+
+Deno.test("the cluster stores no image that its registry serves", async () => {
   await using world = await running();
+  world.images.push(TAG);
+  world.images.pull(TAG);
+  world.images.push(TAG);
+  await world.fleet("up");
+  assert.equal(world.store.count("image"), 0);
+});
+
+const MISTAKES = {
+  "manifest unknown": /does not exist, so nothing was changed: correct its name or tag/,
+  "pull access denied for app": /needs a login.*fleet registry login docker.io/,
+  "dial tcp: no such host": /is on no node, and docker.io cannot be reached \(dial tcp/,
+};
+
+Deno.test("an image that no node can get is refused before any change", async () => {
+  await using world = new World();
+  world.write({ "compose.yaml": "services: {db: {image: db}, web: {image: app:typo, scale: 2}}" });
+  for (const [words, cause] of Object.entries(MISTAKES)) {
+    world.images.failure = (name) => name.includes("typo") ? words : undefined;
+    for (const line of ["up", "compose up -d", "compose run web"]) {
+      const text = await world.refused(line);
+      assert.match(text, cause);
+      assert.match(text, /^(Pulling .*\n)*error: image app:typo of service shop_web[^\n]*\n$/);
+    }
+  }
+  world.write({ "compose.yaml": "services: {web: {image: app:1, pull_policy: never}}" });
+  assert.match(await world.refused("up"), /is on no node, and pull_policy is never/);
+});
+
+Deno.test("without a registry, an image of any node is enough", async () => {
+  await using world = new World();
+  world.write(FILES);
+  world.images.failure = () => "dial tcp: connection refused";
+  world.change((tx) => tx.create("node", { ...tx.get("node", "node1")!, ID: "node2" }));
+  await world.refused("up");
+  world.otherImage = "here";
+  await world.fleet("up");
+  world.otherImage = "nowhere";
+  world.write({ "compose.yaml": "services: {web: {image: app:2}}" });
+  world.images.pull("app:2");
+  await world.fleet("up");
+});
+
+Deno.test("fleet up runs each build once, also if the cluster cannot store it", async () => {
+  await using world = await running();
+  world.isFull = true;
   for (const count of [1, 2]) {
     const id = world.images.build(TAG);
     await world.fleet("up");
@@ -55,6 +132,7 @@ Deno.test("fleet up runs each build of the same tag once", async () => {
 
 Deno.test("an unchanged edit keeps an image that was built on the node", async () => {
   await using world = await running();
+  world.isFull = true;
   const id = world.images.build(TAG);
   await world.fleet("up");
   world.images.running = id;
@@ -75,15 +153,16 @@ Deno.test("fleet up does not go back to an older image that has the same date", 
 Deno.test("the first fleet up runs a local build, although a registry has its tag", async () => {
   await using world = new World();
   world.write(FILES);
-  world.images.running = world.images.build(TAG);
+  const id = world.images.build(TAG);
   await world.fleet("up");
-  assert.equal(world.container("web").Image, TAG);
+  assert.equal(world.container("web").Image, `${TAG}@${id}`);
   await assertUnchanged(world);
 });
 
 Deno.test("a stopped container does not stand for a service that runs on another node", async () => {
   await using world = new World();
   world.write(FILES);
+  world.isFull = true;
   world.images.running = world.images.build(TAG);
   await world.fleet("up");
   const ServiceID = world.store.byName("service", "shop_web")!.ID;

@@ -80,6 +80,10 @@ export class World implements AsyncDisposable {
   /** Has the containers of Docker Compose. */
   readonly engine = new FakeEngine();
   isSilent = false;
+  /** Whether the cluster's store of images has no room. */
+  isFull = false;
+  /** What other nodes answer when they are asked for an image. */
+  otherImage = "nowhere";
   /** Runs before each control call. It may throw, as the loss of the leader would. */
   beforeCall: (method: string) => void | Promise<void> = () => {};
   #nowMs = Date.UTC(2026, 0, 1);
@@ -91,6 +95,11 @@ export class World implements AsyncDisposable {
       method === "DELETE" && this.disk.delete(target.split("/volumes/")[1] ?? "")
         ? new Response(null, { status: 204 })
         : this.images.answer(target),
+    publicImages: {
+      lookUp: () => Promise.resolve(undefined),
+      share: () => Promise.resolve(false),
+      keep: (id, as) => this.#keep(id, as),
+    },
     backend: {
       call: (...given) => this.#call(...given),
       exchange: async ({ path }) => {
@@ -107,7 +116,7 @@ export class World implements AsyncDisposable {
     this.change((tx) => {
       const node = tx.get("node", "node1")!;
       const disk = hasDisk && { Volumes: { Level: DATA_LEVEL } };
-      const Description = { Hostname: "h1", Levels: levelsOf(FEATURES), ...disk };
+      const Description = { Hostname: "h1", Levels: levelsOf(FEATURES), Images: {}, ...disk };
       tx.update("node", { ...node, Description, Status: { State: "ready", Addr: "10.0.0.1" } });
     });
   }
@@ -116,7 +125,18 @@ export class World implements AsyncDisposable {
     this.disk.set(name, { name, isShared: false, isEmpty: false, birth: `b${++this.#ids}` });
   }
 
+  /** The digest of a stored image is its id in the engine. */
+  async #keep(Digest: string, { name: Name, tag: Tag }: { name: string; tag: string }) {
+    if (this.isFull) throw new FleetError("unavailable", "no room");
+    const MediaType = "application/vnd.oci.image.manifest.v1+json";
+    const image = { Name, Tag, Digest, MediaType, Size: 1, Blobs: [{ Digest, Size: 1 }] };
+    await this.#call("image.put", { image: { ...image, Manifests: [] }, nodeId: "node1" });
+    this.images.name(Digest, `127.0.0.1:2378/${Name}@${Digest}`);
+    return Digest;
+  }
+
   #answer({ pathname, searchParams }: URL): unknown {
+    if (pathname === "/find-image") return this.otherImage;
     if (pathname === "/volume-remove") return this.disk.delete(searchParams.get("name")!);
     if (pathname === "/data-aside") return { Aside: this.aside };
     if (pathname === "/data-users") return this.users;

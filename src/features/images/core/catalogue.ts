@@ -7,6 +7,7 @@ import type { Node } from "../../../model/node.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import { isTerminal } from "../../../model/task_state.ts";
 import type { View } from "../../../model/view.ts";
+import { isEngineTag, isFromEngine } from "../model/engine_copy.ts";
 import { clusterImage, storedAs } from "../../../model/cluster_image.ts";
 import { keptParts } from "../../stacks/model/parts.ts";
 
@@ -66,9 +67,15 @@ export function usedImages(view: View): Map<string, string[]> {
     use(Spec.TaskTemplate?.ContainerSpec?.Image, Spec.Name ?? ID);
     use(PreviousSpec?.TaskTemplate?.ContainerSpec?.Image, Spec.Name ?? ID);
   }
+  const fromEngines = new Set<string | undefined>();
+  for (const { Digest, Tags } of view.all("image")) {
+    if (Tags.some(isEngineTag)) fromEngines.add(Digest);
+  }
   for (const { Services } of keptParts(view)) {
     // Versions of stacks keep no copies of public images: their registries have the digests.
-    for (const { Name, Image } of Services) if (clusterImage(Image)) use(Image, Name);
+    for (const { Name, Image } of Services) {
+      if (clusterImage(Image) || fromEngines.has(Image.split("@")[1])) use(Image, Name);
+    }
   }
   return users;
 }
@@ -79,7 +86,8 @@ export function ownImages(view: View): OwnImage[] {
   for (const { Spec, PreviousSpec } of view.all("service")) {
     for (const spec of [Spec, PreviousSpec]) {
       const name = spec?.TaskTemplate?.ContainerSpec?.Image ?? "";
-      const parts = clusterImage(name) || pushedAs(name) ? imagesIn(view, name, Spec.Labels) : [];
+      const isOwn = clusterImage(name) || pushedAs(name) || isFromEngine(view, name);
+      const parts = isOwn ? imagesIn(view, name, Spec.Labels) : [];
       const [image] = parts;
       if (!image) continue;
       const others = found.get(image.Digest)?.services ?? [];

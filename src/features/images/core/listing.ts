@@ -1,5 +1,6 @@
 import { compareText } from "../../../base/compare_text.ts";
 import { FleetError } from "../../../base/errors.ts";
+import { isEngineTag } from "../model/engine_copy.ts";
 import type { Image, ListedImage } from "../model/image.ts";
 import { timeMs } from "../../../model/meta.ts";
 import { nodeName } from "../../../model/node.ts";
@@ -118,7 +119,7 @@ export function supersededImages(view: View, nodeId: string, beforeMs: number): 
  */
 export function unneededImages(view: View, all: boolean, beforeMs: number): ListedImage[] {
   return listImages(view).filter(({ ID, Tags, Services }) =>
-    Services.length === 0 && (all || Tags.length === 0) &&
+    Services.length === 0 && (all || Tags.every(isEngineTag)) &&
     timeMs(view.get("image", ID)?.UpdatedAt) <= beforeMs
   );
 }

@@ -3,6 +3,7 @@ import { inOnePiece } from "../../../base/one_piece.ts";
 import { findImage, isReachable } from "../core/catalogue.ts";
 import { MAX_MANIFEST_BYTES, readManifest } from "../core/manifest.ts";
 import { neededParts } from "../core/needed_parts.ts";
+import { isEngineTag } from "../model/engine_copy.ts";
 import type { Image, PushedImage } from "../model/image.ts";
 import type { View } from "../../../model/view.ts";
 import type { StoredFiles } from "../model/calls.ts";
@@ -90,11 +91,13 @@ export class PublicImages {
    */
   async ensure(image: string, auth: string | undefined): Promise<boolean> {
     const stored = storedAs(image);
-    if (!stored || !this.#isWorthIt()) return false;
+    if (!stored) return false;
     if (this.find(stored.name, stored.reference)) return true;
     const { store } = this.#options;
     const known = findImage(store, stored.name, stored.reference);
-    if (!known || !isReachable(store, known)) return await this.#begin(image, stored, auth);
+    const isThere = known !== undefined && isReachable(store, known);
+    if (!this.#isWorthIt()) return isThere && known.Tags.some(isEngineTag);
+    if (!isThere) return await this.#begin(image, stored, auth);
     // An incomplete copy still serves most nodes, so it stays in use if the registry fails.
     if (await this.#lacksParts(known) && this.#mayComplete(image)) {
       await this.#begin(image, stored, auth);

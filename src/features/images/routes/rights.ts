@@ -10,6 +10,7 @@ import {
 } from "../../../model/cluster_image.ts";
 import { coversStack } from "../../../model/person.ts";
 import type { Person } from "../../../model/person.ts";
+import { isEngineTag } from "../model/engine_copy.ts";
 
 /** Many host names lead to the loopback address, so the port identifies the cluster's registry. */
 const REGISTRY = new RegExp(`^[^/]+:0*${IMAGE_REGISTRY.split(":")[1]}/`);
@@ -67,6 +68,6 @@ function isFree(view: View, person: Person, stack: string, image: string): boole
   return !clusterImage(image) || (!builder && isPushed(view, name));
 }
 
-/** Copies from other registries have no tags. */
+/** Copies from other registries or from engines have no tags of a person. */
 const isPushed = (view: View, name: string): boolean =>
-  [...view.all("image")].some(({ Name, Tags }) => Name === name && Tags.length > 0);
+  [...view.all("image")].some(({ Name, Tags }) => Name === name && !Tags.every(isEngineTag));

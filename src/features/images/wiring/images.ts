@@ -7,14 +7,16 @@ import { serveLoopback } from "../adapters/loopback.ts";
 import type { LoopbackRegistry } from "../adapters/loopback.ts";
 import { disk } from "../../../adapters/health/machine.ts";
 import { IMAGE_CALLS } from "../model/image_calls.ts";
-import type { LocalImages } from "../routes/registry/ports.ts";
+import { pushByEngine } from "../adapters/engine_push.ts";
+import { importFromEngine } from "../routes/registry/import.ts";
+import type { ImportTarget, LocalImages } from "../routes/registry/ports.ts";
 import { registryApp } from "../routes/registry/registry.ts";
 import { parseHostPort } from "../../../base/addresses.ts";
 import { abortable } from "../../../base/abortable.ts";
 import { isImageReference } from "../../../model/image_reference.ts";
 import { LOOKUP_MS } from "../../../model/pinned_image.ts";
 import { registryOf } from "../../../model/registry_login.ts";
-import { FleetError } from "../../../base/errors.ts";
+import { FleetError, kindOf } from "../../../base/errors.ts";
 import { NodeImages } from "../node/node_images.ts";
 import { ImageCleanup } from "./image_cleanup.ts";
 import { ownCommand } from "../../../wiring/own_command.ts";
@@ -140,6 +142,19 @@ export class OwnImages {
    */
   async share(image: string, auth: string | undefined, signal: AbortSignal): Promise<boolean> {
     return await this.cluster.share(image, auth, signal);
+  }
+
+  /** Stores the image `id` of this node's engine in the cluster, and returns its digest there. */
+  async keep(id: string, target: ImportTarget, signal: AbortSignal): Promise<string> {
+    const { files, cluster } = this;
+    await importFromEngine({ files, cluster, local: this.#local }, id, target, signal)
+      .catch((error) => {
+        if (kindOf(error) !== "unimplemented") throw error;
+        return pushByEngine(this.#host.engine, id, target, signal);
+      });
+    const stored = await cluster.find(target.name, target.tag, signal);
+    if (!stored) throw new FleetError("unavailable", "it was removed at once");
+    return stored.Digest;
   }
 
   fetched(signal: AbortSignal): Promise<number> {

@@ -22,6 +22,12 @@ export function lastImages(view: View, stack: string): Map<string, string> {
   ]);
 }
 
+export const earlierImages = (view: View, stack: string): Set<string> =>
+  new Set(
+    historyOf(view, stack).flatMap(({ version }) => version.Parts?.Services ?? [])
+      .map(({ Image }) => Image),
+  );
+
 /** One warning for each service that gets an image whose last try was undone. */
 export function undoneImages(view: View, stack: string, specs: readonly ServiceSpec[]): string[] {
   const history = historyOf(view, stack);

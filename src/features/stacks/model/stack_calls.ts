@@ -1,4 +1,4 @@
-import { list, map, obj, oneOf, opt, str, uint } from "../../../model/json.ts";
+import { bool, list, map, obj, oneOf, opt, str, uint } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
 import { callTable, noArgs } from "../../../model/node_call.ts";
 import { FoundProject } from "./compose_projects.ts";
@@ -8,8 +8,18 @@ export const MAX_ASKED_PORTS = 50;
 const AskedPort = obj({ protocol: oneOf(["tcp", "udp"]), port: uint, addresses: opt(list(str)) });
 export type AskedPort = Infer<typeof AskedPort>;
 
+/** `refused` means that the registry answers, and wants a login. */
+const ImagePlace = oneOf(["here", "registry", "refused", "nowhere"]);
+export type ImagePlace = Infer<typeof ImagePlace>;
+
 export const STACK_CALLS = callTable("stacks", {
   "compose-projects": { level: 3, timeoutMs: 5_000, args: noArgs, answer: list(FoundProject) },
+  "find-image": {
+    level: 4,
+    timeoutMs: 10_000,
+    args: obj({ image: str, asksRegistry: bool }),
+    answer: ImagePlace,
+  },
   /** The programs that listen at these ports, by keys such as `tcp/80`. */
   "port-users": {
     level: 4,

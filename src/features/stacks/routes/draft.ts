@@ -19,7 +19,7 @@ import { servicesOf } from "../core/data_list.ts";
 import { FirstNodes } from "../core/first_nodes.ts";
 import { currentVersion } from "../core/history.ts";
 import { withMachines } from "../core/machines.ts";
-import { lastImages } from "../core/older_images.ts";
+import { earlierImages, lastImages } from "../core/older_images.ts";
 import { lostFile, placePaths } from "../core/paths.ts";
 import type { PlacedPaths } from "../core/paths.ts";
 import { plannedFile } from "../core/planned_files.ts";
@@ -61,6 +61,8 @@ export interface Draft {
   readonly current: Version | undefined;
   /** The image that each service has run last. */
   readonly ran: ReadonlyMap<string, string>;
+  /** The images of all versions of the stack. */
+  readonly earlier: ReadonlySet<string>;
   readonly notes: readonly string[];
 }
 
@@ -97,14 +99,14 @@ export function draftPlan(view: View, wish: Wish): Draft {
   const desired = { ...written, services, files };
   if (base) checkOldFiles(view, base, services, paths);
   const whole = planStack(desired, observed, Resolve, Repo ? { [REPO_LABEL]: Repo } : {});
-  const ran = lastImages(view, stack);
+  const [ran, earlier] = [lastImages(view, stack), earlierImages(view, stack)];
   if (request.Run) {
     const only = { Services: [request.Run.Service], Inactive: [], NoDeps: true };
     const plan = { ...selected(whole, observed, stack, only), gone: [] };
     const used = usedFiles(files, [plan.services[0]!.spec]);
     // No version keeps the file, so the rest of it needs no rights.
     const part = { files: used, whole: plan, plan, current: undefined };
-    return { desired, paths, observed, ran, notes: paths.notes, ...part };
+    return { desired, paths, observed, ran, earlier, notes: paths.notes, ...part };
   }
   const plan = Selection ? selected(whole, observed, stack, Selection) : whole;
   const [notes, current] = [[...spared.notes, ...machines.notes], currentVersion(view, stack)];
@@ -114,7 +116,7 @@ export function draftPlan(view: View, wish: Wish): Draft {
     !Selection?.Services.length || file.data !== undefined || file.entry.driver ||
     used.includes(file)
   );
-  return { desired, paths, files: known, observed, whole, plan, current, ran, notes };
+  return { desired, paths, files: known, observed, whole, plan, current, ran, earlier, notes };
 }
 
 /** A file of 0.2.0 names the secrets with the project's files, and somebody may have replaced one. */

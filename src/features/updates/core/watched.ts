@@ -8,6 +8,7 @@ import { PROXY_NAME } from "../../../model/proxy_folder.ts";
 import type { Service } from "../../../model/service.ts";
 import { taggedImage } from "../../../model/tagged_image.ts";
 import type { View } from "../../../model/view.ts";
+import { isFromEngine } from "../../images/model/engine_copy.ts";
 import { isVersion } from "./versions.ts";
 
 /** With `false`, these tell Watchtower, Diun and WUD to ignore a container. */
@@ -38,13 +39,15 @@ export const filterKey = ({ include, exclude }: TagFilter): string =>
 
 /** All services with an image from outside the cluster, including the skipped ones. */
 export const outsideImages = (view: View): Watched[] =>
-  [...view.all("service")].flatMap((service) => service.OneOff ? [] : watchedOf(service) ?? []);
+  [...view.all("service")].flatMap((service) =>
+    service.OneOff ? [] : watchedOf(view, service) ?? []
+  );
 
 /** The services to check, by their image. */
 export const watchedTags = (view: View): Map<string, Watched[]> =>
   Map.groupBy(outsideImages(view).filter(({ skipped }) => !skipped), ({ image }) => image);
 
-function watchedOf(service: Service): Watched | undefined {
+function watchedOf(view: View, service: Service): Watched | undefined {
   const { Name, Labels, TaskTemplate } = service.Spec;
   const { Image = "", Labels: own } = TaskTemplate?.ContainerSpec ?? {};
   if (Name === PROXY_NAME || clusterImage(Image) || !isImageReference(Image)) return undefined;
@@ -58,7 +61,7 @@ function watchedOf(service: Service): Watched | undefined {
   const skipped = optOut
     ? `it has the label ${optOut}=false`
     // Without a digest, the image may be a local build, and the registry's image somebody else's.
-    : !isDigest(digest)
+    : !isDigest(digest) || isFromEngine(view, Image)
     ? "its image has no digest from a registry"
     : tagOf(image) === ""
     ? "its image has no tag"

@@ -1,6 +1,5 @@
 /** Differences that are faults of fleet. Remove an entry with its mend. */
 import {
-  after,
   at,
   fails,
   had,
@@ -8,7 +7,6 @@ import {
   isCount,
   isDbTouched,
   isFor,
-  isKept,
   isReplaced,
   succeeds,
   wasRunning,
@@ -45,24 +43,6 @@ export const FAULTS: readonly Known[] = [
     example: "add web; compose up -d; compose stop; compose cp web:/etc/group .",
     explains: (d) =>
       fails(d) && at(d, "cp") && /is stopped and has no container/.test(d.said.fleet),
-  },
-  {
-    name: "up ignores a new image from docker build",
-    example: "add web own-image; compose up -d; rebuild-own-image; compose up -d",
-    explains: (d) =>
-      after(d, "rebuild-own-image") && had(d, "own-image") &&
-      (isKept(d) || d.detail === "OWN" || /No such image: p\d+-own/.test(d.said.fleet)),
-  },
-  {
-    name: "an image from docker build does not reach other nodes",
-    hosts: 2,
-    example: "add side folder; compose up -d; add web own-image; compose up -d",
-    explains: (d) => d.hosts === 2 && /No such image: p\d+-own/.test(d.said.fleet),
-  },
-  {
-    name: "up starts other services although an image does not exist",
-    example: "add db; add web unknown-tag; compose up -d",
-    explains: (d) => (isCount(d) || isReplaced(d)) && /app:typo: not found/.test(d.said.compose),
   },
   {
     name: "a failed post_start hook ends the container",

@@ -18,10 +18,6 @@ export interface Known {
 export const at = ({ step }: Difference, ...verbs: string[]): boolean =>
   verbs.includes(verbOf(step));
 
-/** Whether this step or an earlier one has one of these verbs. */
-export const after = ({ script }: Difference, ...verbs: string[]): boolean =>
-  script.some((step) => verbs.includes(verbOf(step)));
-
 export const hasFlag = ({ step }: { readonly step: Step }, ...flags: string[]): boolean =>
   step.kind === "compose" && step.args.some((arg) => flags.includes(arg));
 

@@ -4,6 +4,7 @@ import { importClassic } from "./import_classic.ts";
 import { importPacked } from "./import_packed.ts";
 import type { ImportTarget, RegistryParts } from "./ports.ts";
 import { IMAGE_REGISTRY } from "../../../../model/cluster_image.ts";
+import type { ImportedLayers } from "../../model/local_image.ts";
 import { withoutBuildTag } from "../../model/build_tag.ts";
 
 /**
@@ -18,14 +19,25 @@ export function importImage(
   signal: AbortSignal,
 ): Response {
   const { body, contentType } = resultLines(async () => {
-    const image = await parts.local.open(`${IMAGE_REGISTRY}/${target.name}:${target.tag}`, signal);
-    const { Digest, ...layers } = "layers" in image
-      ? await importClassic(parts, image, target, signal)
-      : await importPacked(parts, image, target, signal);
+    const source = `${IMAGE_REGISTRY}/${target.name}:${target.tag}`;
+    const { Digest, ...layers } = await importFromEngine(parts, source, target, signal);
     // A build cannot look its digest up, because the registry does not keep its private tag.
     return withoutBuildTag(target.tag) === target.tag ? layers : { ...layers, Digest };
   });
   return new Response(ReadableStream.from(body), { headers: { "content-type": contentType } });
+}
+
+/** @throws FleetError unimplemented if only the engine can read `source` */
+export async function importFromEngine(
+  parts: RegistryParts,
+  source: string,
+  target: ImportTarget,
+  signal: AbortSignal,
+): Promise<ImportedLayers> {
+  const image = await parts.local.open(source, signal);
+  return "layers" in image
+    ? await importClassic(parts, image, target, signal)
+    : await importPacked(parts, image, target, signal);
 }
 
 const MAX_BUILD_MS = 24 * 3_600_000;

@@ -1,0 +1,35 @@
+/**
+ * An image that an engine has and no registry serves, such as one of `docker build`. The cluster
+ * stores it where it would store a copy from that registry, and marks it with a tag.
+ */
+import { clusterImage, IMAGE_REGISTRY, storedAs } from "../../../model/cluster_image.ts";
+import type { View } from "../../../model/view.ts";
+
+const MARK = /^engine-[0-9a-f]{32}$/;
+
+/** The place in the cluster's registry for the image that has this name and this id in an engine. */
+export function engineCopy(image: string, id: string): { name: string; tag: string } | undefined {
+  const stored = storedAs(`${image}@${id}`);
+  return stored && { name: stored.name, tag: `engine-${id.replace("sha256:", "").slice(0, 32)}` };
+}
+
+export const isEngineTag = (tag: string): boolean => MARK.test(tag);
+
+/** Whether the cluster has this image from an engine, so that no registry can bring it back. */
+export function isFromEngine(view: View, image: string): boolean {
+  const stored = clusterImage(image) ? undefined : storedAs(image);
+  if (!stored) return false;
+  for (const { Name, Digest, Tags } of view.all("image")) {
+    if (Name === stored.name && Digest === stored.reference) return Tags.some(isEngineTag);
+  }
+  return false;
+}
+
+/**
+ * A second name for an engine's image that the cluster has not stored. containerd's store finds a
+ * digest only under the name of one of its tags, so this keeps `copyOf` alive when `image` moves on.
+ */
+export function heldName(image: string): string {
+  const { name } = storedAs(`${image}@sha256:${"0".repeat(64)}`)!;
+  return `${IMAGE_REGISTRY}/${name}:held-${image.slice(image.lastIndexOf(":") + 1).slice(0, 120)}`;
+}

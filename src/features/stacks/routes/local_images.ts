@@ -1,0 +1,205 @@
+/** Docker Compose runs the image that the engine has under a tag, whatever its registry has. */
+import { messageOf } from "../../../base/errors.ts";
+import { IMAGE_LABEL } from "../../../core/stack/naming.ts";
+import { withSpec } from "../../../core/stack/plan.ts";
+import type { ObservedStack, ServicePlan } from "../../../core/stack/plan.ts";
+import { lastPush } from "../../../core/stack/pushed_images.ts";
+import { clusterImage, clusterReference } from "../../../model/cluster_image.ts";
+import { settingLabels, settingsOf } from "../../../model/container_settings.ts";
+import { isImageReference } from "../../../model/image_reference.ts";
+import { pinnedSpec } from "../../../model/pinned_image.ts";
+import { pullProblem } from "../../../model/pull_problem.ts";
+import type { ServiceSpec } from "../../../model/service_spec.ts";
+import { taggedImage } from "../../../model/tagged_image.ts";
+import { engineCopy, heldName } from "../../images/model/engine_copy.ts";
+import { imageOf } from "../core/missing.ts";
+import type { DeployRequest } from "../model/request.ts";
+import type { Draft } from "./draft.ts";
+import { digestOf } from "./image_sources.ts";
+import type { EngineImage, ImageSources } from "./image_sources.ts";
+
+export type ImageHistory = Pick<Draft, "observed" | "ran" | "earlier">;
+
+interface Choice extends ImageHistory {
+  readonly sources: ImageSources;
+  readonly request: DeployRequest;
+  readonly warn: (line: string) => void;
+}
+
+/** An image of the engine, and the name that the file has for it. */
+interface Local {
+  readonly tag: string;
+  readonly image: EngineImage;
+}
+
+/** Gives a service the engine's image of its tag, unless the service has run a later one. */
+export async function withLocalImage(service: ServicePlan, choice: Choice): Promise<ServicePlan> {
+  const { sources, observed, request: { Folder, Takeover, Resolve, Selection } } = choice;
+  const tag = taggedImage(service.spec.Labels?.[IMAGE_LABEL] ?? imageOf(service.spec));
+  if (tag.includes("@") || !isImageReference(tag)) return service;
+  const changed = (spec: ServiceSpec): ServicePlan => (
+    { ...withSpec(service, spec, observed), resolveImage: false }
+  );
+  const pin = (digest: string) =>
+    changed(pinnedSpec(service.spec, tag, { Descriptor: { digest } }));
+  // A takeover keeps the version that ran, whatever the policy is.
+  const old = Takeover?.Containers.find((old) =>
+    old.Service === service.name && taggedImage(old.Image) === imageOf(service.spec)
+  );
+  if (old) {
+    const image = await sources.get<EngineImage>(`/images/${encodeURIComponent(old.ImageID)}/json`);
+    const digest = image && await lastingDigest({ tag, image }, choice);
+    return digest ? pin(digest) : service;
+  }
+  const { pull_policy: policy } = settingsOf(service.spec.TaskTemplate?.ContainerSpec);
+  const running = imageOf(service.current?.Spec);
+  const wasKept = !policy && running === tag &&
+    settingsOf(service.current?.Spec.TaskTemplate?.ContainerSpec).pull_policy === "missing";
+  const unchanged = wasKept ? withSpec(service, withoutPull(service.spec), observed) : service;
+  // After an edit, too, no pull may replace an image that only the engine has.
+  if (!Folder && wasKept) return unchanged;
+  if (!Selection || Resolve === "always" || policy === "always" || clusterImage(tag)) {
+    return service;
+  }
+  const image = await sources.inspect(tag);
+  if (!image || !running.startsWith(`${tag}@`) && await isPushed({ tag, image }, choice)) {
+    return service;
+  }
+  const local = { tag, image };
+  // A deployment pulls by digest, which leaves the engine's tag behind. Also after `down`, that
+  // older image must not start on the newer one's data.
+  const last = running.split("@", 1)[0] === tag ? running : choice.ran.get(service.name) ?? "";
+  if (running === tag) {
+    if (!await differsFromContainer(local, service, choice)) return unchanged;
+  } else if (last.startsWith(`${tag}@`)) {
+    const digest = last.split("@")[1]!;
+    if (digest === knownDigest(local, observed)) {
+      // A node that has joined since may need an image that only this engine has.
+      if (!await sources.isOnlyNode()) await lastingDigest(local, choice);
+      sources.know(last, image);
+      return pin(digest);
+    }
+    if (!await isLater(local, await sources.inspect(last), choice)) return pin(digest);
+  }
+  const digest = await lastingDigest(local, choice);
+  if (digest) return pin(digest);
+  // Without a digest, a pull could replace the image, and only a forced update starts it.
+  const spec = policy ? service.spec : withoutPull(service.spec);
+  return changed(running.split("@", 1)[0] === tag ? forced(spec, tag) : spec);
+}
+
+/** Whether a push to the cluster stands for the tag. A later build of the engine ends that. */
+async function isPushed({ tag, image }: Local, { sources, observed }: Choice): Promise<boolean> {
+  if (!lastPush(tag, observed.pushed)) return false;
+  const pushed = await sources.inspect(clusterReference(tag));
+  return !(Date.parse(image.Created ?? "") > Date.parse(pushed?.Created ?? ""));
+}
+
+function knownDigest({ tag, image }: Local, { pushed }: ObservedStack): string | undefined {
+  const place = engineCopy(tag, image.Id);
+  return (place && pushed?.(place.name, place.tag)) ?? digestOf(tag, image);
+}
+
+/**
+ * A digest by which every node gets the image, also after the engine's tag has moved on. The cluster
+ * stores the image if no registry serves it. Undefined if that fails, and the engine has no digest.
+ */
+async function lastingDigest(local: Local, choice: Choice): Promise<string | undefined> {
+  const { sources, observed, request, warn } = choice;
+  const { tag, image } = local;
+  const place = engineCopy(tag, image.Id);
+  let digest = knownDigest(local, observed);
+  if (request.DryRun) digest ??= image.Id;
+  else if (place && !(digest && observed.pushed?.(place.name, digest))) {
+    const origin = await originOf(local, sources);
+    // Without the registry's word, a copy is worth its room only if other nodes need it.
+    const stores = origin === "engine" || origin === "unknown" && !await sources.isOnlyNode();
+    const stored = stores &&
+      await sources.keep(image.Id, place).catch((error) =>
+        warn(`${tag} was not stored in the cluster, so only this node has it: ${messageOf(error)}`)
+      );
+    if (stored) digest = stored;
+    else if (digest && origin !== "registry") await sources.tag(image.Id, heldName(tag));
+  }
+  if (digest) sources.know(`${tag}@${digest}`, image);
+  return digest;
+}
+
+async function originOf(
+  { tag, image }: Local,
+  sources: ImageSources,
+): Promise<"registry" | "engine" | "unknown"> {
+  const digest = digestOf(tag, image);
+  if (!digest) return "engine";
+  // The classic store learns a digest only from a registry. In containerd's store it is the id.
+  if (digest !== image.Id) return "registry";
+  try {
+    const { Descriptor } = await sources.ofRegistry(tag);
+    if (Descriptor?.digest !== digest) await sources.ofRegistry(`${tag}@${digest}`);
+    return "registry";
+  } catch (error) {
+    const problem = pullProblem({ message: messageOf(error) });
+    return problem === "not-found" || problem === "unauthorized" ? "engine" : "unknown";
+  }
+}
+
+/** For a service without a digest, only its container tells which image it runs. */
+async function differsFromContainer(
+  local: Local,
+  { current }: ServicePlan,
+  choice: Choice,
+): Promise<boolean> {
+  const filters = JSON.stringify({ label: [`com.docker.swarm.service.id=${current!.ID}`] });
+  // A stopped container tells nothing while the service's tasks run on other nodes.
+  const all = current!.tasks === 0;
+  const [container] = await choice.sources.get<{ ImageID: string }[]>(
+    `/containers/json?all=${all}&filters=${encodeURIComponent(filters)}`,
+  ).catch(() => []) ?? [];
+  if (!container || container.ImageID === local.image.Id) return false;
+  return await isLater(local, await choice.sources.inspect(container.ImageID), choice);
+}
+
+/** Whether a pull or a build has moved the engine's tag since a service got the image `before`. */
+async function isLater(
+  local: Local,
+  before: EngineImage | undefined,
+  { sources, observed, earlier }: Choice,
+): Promise<boolean> {
+  const { tag, image } = local;
+  if (before?.Id === image.Id) return false;
+  const laterMs = Date.parse(image.Created ?? "") - Date.parse(before?.Created ?? "");
+  if (laterMs > 0) return true;
+  const place = engineCopy(tag, image.Id);
+  const isOwn = async () =>
+    Boolean(place && observed.pushed?.(place.name, place.tag)) ||
+    await originOf(local, sources) === "engine";
+  // A build from the cache has the date of its first time, but is tagged again.
+  const isRetagged = before && taggedAtMs(before) > 0 && taggedAtMs(image) > taggedAtMs(before);
+  if (isRetagged && await isOwn()) return true;
+  if (laterMs < 0) return false;
+  // Some builds have a fixed date, and the service may run on other nodes. A new build, and an
+  // image that the registry still names, are no step back.
+  const digest = knownDigest(local, observed);
+  if (!digest) return true;
+  const named = await sources.ofRegistry(tag).catch(() => undefined);
+  if (digest === named?.Descriptor?.digest) return true;
+  return !earlier.has(`${tag}@${digest}`) && (await isOwn() || !named && !before);
+}
+
+/** Not above 0 for an image that the classic store has only pulled. */
+const taggedAtMs = ({ Metadata }: EngineImage): number => Date.parse(Metadata?.LastTagTime ?? "");
+
+function withoutPull(spec: ServiceSpec): ServiceSpec {
+  const task = spec.TaskTemplate;
+  const Labels = { ...task?.ContainerSpec?.Labels, ...settingLabels({ pull_policy: "missing" }) };
+  return { ...spec, TaskTemplate: { ...task, ContainerSpec: { ...task?.ContainerSpec, Labels } } };
+}
+
+function forced(spec: ServiceSpec, Image: string): ServiceSpec {
+  const task = spec.TaskTemplate;
+  const [ContainerSpec, ForceUpdate] = [
+    { ...task?.ContainerSpec, Image },
+    (task?.ForceUpdate ?? 0) + 1,
+  ];
+  return { ...spec, TaskTemplate: { ...task, ContainerSpec, ForceUpdate } };
+}
