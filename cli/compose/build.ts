@@ -1,7 +1,9 @@
-import { mapValues } from "../../src/base/records.ts";
+import { filterValues, mapValues } from "../../src/base/records.ts";
+import { withContexts } from "../../src/core/stack/build_order.ts";
 import { buildImages, withSources } from "../../src/features/stacks/client/build.ts";
 import { defineVerb } from "../verb.ts";
 import { readProject, withDependencies } from "./project.ts";
+import { pushImages } from "./push_images.ts";
 
 const IN_FILE = "is no flag here: set it under build: in the compose file";
 
@@ -12,6 +14,7 @@ export const verb = defineVerb({
       .value("--build-on <node>", "Build on this node's engine")
       .flag("--no-cache", "Use no layers of earlier builds")
       .flag("--pull", "Look for newer versions of the base images")
+      .flag("--push", "Then push the images that have a name to their registries")
       .flag("-q, --quiet", "Print problems only")
       .list("--ssh <key>", "SSH agent or key for the builds, such as default")
       .flag("--with-dependencies", "Include the services that the named ones depend on")
@@ -21,7 +24,6 @@ export const verb = defineVerb({
       .refused("-m, --memory <bytes>", "is not possible with BuildKit: leave it out")
       .refused("--print", 'is not possible: "fleet compose config" shows the builds')
       .refused("--provenance <kind>", IN_FILE).refused("--sbom <kind>", IN_FILE)
-      .refused("--push", "is not possible: leave it out, because the cluster stores the images")
       .examples("fleet compose build", "fleet compose build --no-cache --pull web"),
   async run(context, keys, flags) {
     const { file: whole, name, lookup } = await readProject(context, keys);
@@ -30,20 +32,27 @@ export const verb = defineVerb({
       const [, name = text, value = null] = /^([^=]+)=(.*)$/s.exec(text) ?? [];
       return [name, value];
     }));
-    const chosen = Object.entries(whole.services)
-      .filter(([key, { build }]) => build && (keys.length === 0 || wanted.includes(key)));
-    const services = mapValues(Object.fromEntries(chosen), (entry) => ({
-      ...entry,
-      build: {
-        ...entry.build!,
-        args: { ...entry.build!.args, ...args },
-        ssh: [...entry.build!.ssh ?? [], ...flags.ssh ?? []],
-        ...(flags.noCache && { no_cache: true }),
-        ...(flags.pull && { pull: true }),
-      },
-    }));
+    const chosen = Object.keys(whole.services)
+      .filter((key) => whole.services[key]!.build && (keys.length === 0 || wanted.includes(key)));
+    const all = { ...whole.bases, ...whole.services };
+    const needed = withContexts(all, chosen);
+    const services = mapValues(
+      filterValues(all, (_, key) => needed.has(key)),
+      (entry) =>
+        !entry.build ? entry : ({
+          ...entry,
+          build: {
+            ...entry.build,
+            args: { ...entry.build.args, ...args },
+            ssh: [...entry.build.ssh ?? [], ...(flags.ssh ?? []).map((key) => key || "default")],
+            ...(flags.noCache && { no_cache: true }),
+            ...(flags.pull && { pull: true }),
+          },
+        }),
+    );
     if (chosen.length === 0) return context.warn("No services to build");
     const file = await withSources(context, { ...whole, services }, true);
-    await buildImages(context, name, file, { lookup, flags });
+    await buildImages(context, name, file, { lookup, flags, givesNames: true });
+    if (flags.push) return await pushImages(context, file, chosen, flags);
   },
 });

@@ -7,29 +7,37 @@ import { stackService } from "../../src/model/compose_labels.ts";
 import { awaitedServices } from "../../src/model/dependencies.ts";
 import { down } from "../project/down.ts";
 import { providing } from "../project/providers.ts";
+import { choice } from "../spec/values.ts";
 import { managersStack } from "../stack/stack_details.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { addTimeoutFlag, checkTimeout, stopServices } from "./lifecycle.ts";
 import { openProject, projectFlags } from "./project.ts";
 import type { Project } from "./project.ts";
+import { prepareImageRemoval } from "./remove_images.ts";
 
 export const verb = defineVerb({
   define: (command) =>
     addTimeoutFlag(command.argument("[service...]", "Only these services"))
       .flag("--remove-orphans", "Also remove services that are no longer in the file")
       .flag("-v, --volumes", "Also delete the services' named and anonymous volumes on all nodes")
-      .refused("--rmi <which>", 'is not possible: leave it out, and then use "fleet image prune"')
+      .value(
+        "--rmi <which>",
+        "Also remove images: local (those without image: in the file) or all",
+        choice("local", "all"),
+      )
       .examples("fleet compose down", "fleet compose down --volumes --remove-orphans"),
-  async run(context, keys, { timeout, removeOrphans, volumes }) {
+  async run(context, keys, { timeout, removeOrphans, volumes, rmi }) {
     const project = await openProject(context, keys, { givesBack: keys.length === 0, stops: true });
     const { name, file, deployed, orphans } = project;
     const prunes = keys.length === 0 &&
       (removeOrphans ?? /^(1|t|true|y)$/i.test(project.lookup("COMPOSE_REMOVE_ORPHANS") ?? ""));
     const services = [...project.services, ...prunes ? orphans : []];
     checkTimeout({ services }, timeout);
+    const removeImages = rmi && await prepareImageRemoval(context, project, { keys, which: rmi });
     const isWhole = keys.length === 0 && services.length === deployed.length;
     if (!isWhole && services.length === 0) {
-      return context.warn("None of these services is deployed.");
+      context.warn("None of these services is deployed.");
+      return await removeImages?.();
     }
     // The leader would stop an app and its database at the same time.
     if (timeout !== undefined || services.some(({ service }) => awaitedServices(service.Spec)[0])) {
@@ -48,6 +56,7 @@ export const verb = defineVerb({
       },
     );
     for (const one of code ? [] : project.providers) await providing(context, "down")(one);
+    if (!code) await removeImages?.();
     const staying = deployed.filter((one) => !services.includes(one)).map(({ key }) => key);
     if (keys.length === 0 && staying.length > 0) {
       context.warn(

@@ -7,7 +7,6 @@ export type GroupFlags = FlagsOf<typeof define>;
 /** What to use for the verbs of Docker Compose that fleet lacks. */
 const INSTEAD: Readonly<Record<string, string>> = {
   create: '"fleet compose up --no-start"',
-  push: '"docker push"; the nodes need no registry for the images of "fleet compose build"',
   watch: '"fleet compose up -d" after each change',
 };
 

@@ -68,7 +68,7 @@ ps -a
 start web
 rm
 rm -f
-down --rmi all
+down --rmi some
 --dry-run down
 watch
 up -d --exit-code-from web

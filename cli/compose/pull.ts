@@ -2,7 +2,7 @@ import { messageOf } from "../../src/base/errors.ts";
 import { ApiError } from "../../src/client/client.ts";
 import { runsBuiltImage } from "../../src/core/stack/naming.ts";
 import { stackPath } from "../../src/features/stacks/client/deployments.ts";
-import type { PullRequest } from "../../src/features/stacks/model/request.ts";
+import type { PullAnswer, PullRequest } from "../../src/features/stacks/model/request.ts";
 import { clusterImage } from "../../src/model/cluster_image.ts";
 import { EXIT } from "../exit_codes.ts";
 import { registryAuth } from "../registry_auth.ts";
@@ -14,11 +14,12 @@ import { readProject, withDependencies } from "./project.ts";
 export const verb = defineVerb({
   define: (command) =>
     command.argument("[service...]", "Only these services")
+      .flag("--ignore-buildable", "Leave out the images that can be built")
       .flag("--ignore-pull-failures", "Succeed even if an image cannot be pulled")
       .flag("--include-deps", "Include the services that the named ones depend on")
       .value("--policy <word>", "always or missing (default always)", choice("always", "missing"))
       .flag("-q, --quiet", "Print problems only")
-      .ignored("--ignore-buildable", "--no-parallel", "--parallel")
+      .ignored("--no-parallel", "--parallel")
       .examples("fleet compose pull", "fleet compose pull web"),
   async run(context, keys, flags) {
     const { client, env, warn } = context;
@@ -27,18 +28,24 @@ export const verb = defineVerb({
     const wanted = flags.includeDeps ? withDependencies(file, keys) : keys;
     const say = flags.quiet ? () => {} : warn;
     const done = new Set<string>();
+    const unpulled: string[] = [];
     let hasFailed = false;
     for (const [key, entry] of Object.entries(file.services)) {
       const { image: Image, platform: Platform = "", pull_policy: own, build } = entry;
       if (keys.length > 0 && !wanted.includes(key) || done.has(`${Image} ${Platform}`)) continue;
       // A published file often names sources that are not here. Its image is then pulled.
       const isBuilt = build ? await env.exists(build.context) : runsBuiltImage(entry, file);
-      if (Image === undefined || isBuilt || clusterImage(Image) || own === "never") {
-        say(`Skipping ${key}: ${isBuilt ? "its image is built" : "its image is not pulled"}`);
+      if (Image === undefined) {
+        say(`${key} Skipped No image to be pulled`);
+        continue;
+      }
+      const isLeftOut = isBuilt && (flags.ignoreBuildable || own === "build");
+      if (isLeftOut || clusterImage(Image) || own === "never") {
+        say(`Image ${Image} Skipped${isLeftOut ? " Image can be built" : ""}`);
         continue;
       }
       done.add(`${Image} ${Platform}`);
-      say(`Pulling ${Image}`);
+      say(`Image ${Image} Pulling`);
       const isLatest = !/[:@][^/]+$/.test(Image) || Image.endsWith(":latest");
       const IfMissing = (flags.policy ?? own) === "missing" && !isLatest;
       const body: PullRequest = {
@@ -47,11 +54,26 @@ export const verb = defineVerb({
         IfMissing,
         Login: await registryAuth(env, Image),
       };
-      await client.post(`${stackPath(name)}/pull`, { body }).catch((error) => {
+      try {
+        const answer = await client.post<PullAnswer | undefined>(`${stackPath(name)}/pull`, {
+          body,
+        });
+        const result = answer?.WasPresent ? "Skipped Image is already present locally" : "Pulled";
+        say(`Image ${Image} ${result}`);
+      } catch (error) {
         if (!(error instanceof ApiError)) throw error;
-        warn(`error: ${key}: ${messageOf(error)}`);
-        hasFailed = true;
-      });
+        // The next `up` builds such an image, so a script goes on.
+        warn(`${isBuilt ? "" : "error: "}${key}: ${messageOf(error)}`);
+        if (isBuilt) unpulled.push(key);
+        else hasFailed = true;
+      }
+    }
+    if (unpulled.length > 0) {
+      warn(
+        `Some service image(s) must be built from source by running: fleet compose build ${
+          unpulled.join(" ")
+        }`,
+      );
     }
     return hasFailed && !flags.ignorePullFailures ? EXIT.failed : EXIT.ok;
   },

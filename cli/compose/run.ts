@@ -241,7 +241,7 @@ function buildsOf(
   return (key) =>
     !Object.hasOwn(file.services, key) || !images.includes(imageOf(key))
       ? "never"
-      : isForced
+      : isForced || file.services[key]!.pull_policy === "build"
       ? "always"
       : "missing";
 }

@@ -1,7 +1,8 @@
 import { FleetError } from "../../src/base/errors.ts";
-import { builtImage } from "../../src/core/stack/naming.ts";
+import { builtImage, localImage } from "../../src/core/stack/naming.ts";
 import { storedImage } from "../../src/features/stacks/client/build.ts";
 import type { BuildFlags } from "../../src/features/stacks/client/build.ts";
+import { engineImage } from "../../src/features/stacks/client/existing_image.ts";
 import { unknownService } from "../../src/features/stacks/model/request.ts";
 import { taggedImage } from "../../src/model/tagged_image.ts";
 import { EXIT } from "../exit_codes.ts";
@@ -150,11 +151,12 @@ async function buildFlags(
     .filter((key) => services[key]!.build && wanted.some((one) => imageOf(one) === imageOf(key)));
   for (const key of noBuild ? needed : []) {
     if (await storedImage(client, imageOf(key))) continue;
+    if (await engineImage(client, localImage(name, key, services[key]!))) continue;
     if (services[key]!.image !== undefined) return { build: false, noBuild: true };
     throw new FleetError("not-found", `${key} has no image yet: run "fleet compose build"`);
   }
   const isForced = (key: string) => !noBuild && (build || services[key]!.pull_policy === "build");
   const builds = (key: string) =>
-    !needed.includes(key) ? "never" : isForced(key) ? "always" : "missing";
+    !needed.includes(key) ? "never" : isForced(key) ? "always" : noBuild ? "existing" : "missing";
   return { build: true, noBuild: false, builds };
 }

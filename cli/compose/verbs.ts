@@ -11,6 +11,7 @@ export const COMPOSE: Readonly<Record<string, Entry>> = {
   cp: { summary: "Copy files to or from a container", load: () => import("./cp.ts") },
   pull: { summary: "Pull images for the next up", load: () => import("./pull.ts") },
   build: { summary: "Build images for the next up", load: () => import("./build.ts") },
+  push: { summary: "Push built images to their registries", load: () => import("./push.ts") },
   restart: { summary: "Restart services", load: () => import("./restart.ts") },
   stop: { summary: "Stop services", load: () => import("./stop.ts") },
   start: { summary: "Start stopped services", load: () => import("./start.ts") },

@@ -94,6 +94,8 @@ const RELEASE_TESTS: readonly string[] = [
   "services/safe_update_faults",
   // CI has a few seeds, and the example of each known fault, in stacks/compose_judge.
   "stacks/compose_judge_seeds",
+  // CI has these rules in tests/scenario/stacks/images_test.ts, and builds in images/images.
+  "stacks/local_images",
   // CI has IPVS and ESP on Debian's kernel in vm/mesh_kernel.
   "vm/engines",
   "vm/service",

@@ -33,6 +33,7 @@ import type { EnvFile, ServiceEntry, StackFile } from "./stack_file.ts";
 import { parseYaml } from "./yaml_source.ts";
 import type { Path, Source, Value, Values } from "./yaml_source.ts";
 import { withLinkOrder } from "./convert_networks.ts";
+import { basesOf, checkContexts } from "./build_order.ts";
 import { checkNetworks } from "./check_networks.ts";
 import { filterValues, mapValues } from "../../base/records.ts";
 import { normalName } from "./naming.ts";
@@ -113,14 +114,18 @@ async function loadWith(
   const merged = await loader.readAll(texts);
   const { rules, unread } = loader.shared;
   const named = (options.services ?? []).flatMap((name) => merged.services[name]?.profiles ?? []);
+  const profiles = [...options.profiles ?? [], ...named];
+  const services = active(withLinkOrder(merged.services, rules), profiles);
   const file = {
     ...merged,
     ...(merged.name && rules === "compose" && { name: normalName(merged.name) }),
-    services: active(withLinkOrder(merged.services, rules), [...options.profiles ?? [], ...named]),
+    services,
+    ...basesOf(merged.services, services),
     extensions: { ...merged.extensions, ...rulesEntry(rules) },
   };
   for (const name of neededServices(file, options.needs)) unread.get(name)?.fail();
   checkReferences(file, loader.fail, loader.note);
+  if (options.interpolate !== false) checkContexts(file, loader.fail);
   checkNetworks(file, loader.fail, loader.note);
   // List the unset variables for the messages below. Check the specs only if interpolation is on:
   // without interpolation, the specs are incomplete.

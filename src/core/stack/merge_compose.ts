@@ -50,7 +50,8 @@ export function withoutUnusedFiles(file: StackFile): StackFile {
     all: Readonly<Record<string, FileEntry>>,
     of: (entry: ServiceEntry) => (string | undefined)[],
   ) => {
-    const keys = new Set(Object.values(file.services).flatMap(of));
+    const bases = Object.values(file.bases ?? {}).map(({ build }) => build ? { build } : {});
+    const keys = new Set([...Object.values(file.services), ...bases].flatMap(of));
     return Object.fromEntries(Object.entries(all).filter(([key]) => keys.has(key)));
   };
   const keys = (uses: readonly FileUse[] = []) => uses.map(({ source }) => source);

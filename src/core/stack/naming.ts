@@ -27,6 +27,10 @@ export function builtImage(stack: string, service: string, { image }: ServiceEnt
   return clusterReference(image ?? `${stack}/${service}`);
 }
 
+/** The name that Docker Compose gives a service's image in the engine. */
+export const localImage = (stack: string, service: string, { image }: ServiceEntry): string =>
+  image ?? `${stack}-${service}`.toLowerCase();
+
 /**
  * Whether a service runs an image that the stack builds. The `build` section may belong to another
  * service that uses the same image.

@@ -58,10 +58,7 @@ export function readBuild(at: Cursor, places: Places): Build {
 const unlessFalse = (at: Cursor) => at.scalar() === "false" ? undefined : at.scalar();
 
 function readContexts(at: Cursor, places: Places): Record<string, string> {
-  return mapValues(readTexts(at), (text) => {
-    if (!text.startsWith("service:")) return text.includes(":") ? text : sources(text, places);
-    return at.fail(`"${text}" is not supported: write docker-image:// and an image`);
-  });
+  return mapValues(readTexts(at), (text) => text.includes(":") ? text : sources(text, places));
 }
 
 function readSecret(at: Cursor): { source: string; target?: string } {

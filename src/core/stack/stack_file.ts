@@ -10,6 +10,8 @@ export interface StackFile {
   /** The top-level `name`, which is the stack's name unless the command line gives one. */
   readonly name?: string;
   readonly services: Readonly<Record<string, ServiceEntry>>;
+  /** Services of other profiles whose images the builds of `services` need. */
+  readonly bases?: Readonly<Record<string, ServiceEntry>>;
   readonly networks: Readonly<Record<string, NetworkEntry>>;
   readonly volumes: Readonly<Record<string, VolumeEntry>>;
   readonly secrets: Readonly<Record<string, FileEntry>>;

@@ -143,7 +143,7 @@ Deno.test("containers get the settings and devices of their compose file", async
       },
     );
 
-    await t.step("a failing post_start and a missing image fail their tasks", async () => {
+    await t.step("a failing post_start fails its task", async () => {
       await lab.tryWith("h1", ["secret", "create", "pin", "-"], "864213\n");
       const said = await deploy(
         `x-fleet-rules: compose
@@ -153,15 +153,13 @@ ${BASE}
     secrets: [pin]
     environment: {DB_PASSWORD: hunter2}
     post_start: [{command: "sh -c 'echo oh $$DB_PASSWORD, $$(cat /run/secrets/pin); exit 3'"}]
-  absent: {<<: *base, image: "localhost/absent:1"}
 secrets: {pin: {external: true}}`,
         "-d",
         "f",
       );
       assert.doesNotMatch(said, /Pulling/);
       await says("f_hook", "post_start hook 1 exited with code 3: oh (hidden), (hidden)");
-      await says("f_absent", "pull_policy is never");
-      await lab.fleet("h1", "service", "rm", "f_hook", "f_absent");
+      await lab.fleet("h1", "service", "rm", "f_hook");
     });
 
     await t.step("tasks go to the node with their device at the first try, or wait", async () => {

@@ -96,7 +96,10 @@ Deno.test("an image that no node can get is refused before any change", async ()
     for (const line of ["up", "compose up -d", "compose run web"]) {
       const text = await world.refused(line);
       assert.match(text, cause);
-      assert.match(text, /^(Pulling .*\n)*error: image app:typo of service shop_web[^\n]*\n$/);
+      assert.match(
+        text,
+        /^(Pulling .*\n)*Error response from daemon: image app:typo of service shop_web[^\n]*\n$/,
+      );
     }
   }
   world.write({ "compose.yaml": "services: {web: {image: app:1, pull_policy: never}}" });

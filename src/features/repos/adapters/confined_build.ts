@@ -5,7 +5,7 @@ import type { RepoFiles } from "./repo_files.ts";
 
 /** Addresses that need no login of the manager. docker takes any unknown form for a path. */
 const REMOTE = /^((https?|git):\/\/[\w[]|github\.com\/)/;
-const IMAGE_CONTEXT = /^docker-image:\/\//;
+const IMAGE_CONTEXT = /^(docker-image:\/\/|service:)/;
 const IMAGE_CACHE = /^(type=registry,ref=)?\w[\w.:/@-]*$/;
 /** A name without the characters that separate the fields of docker's options. */
 const NAME = /^[\w.:/@-]+$/;

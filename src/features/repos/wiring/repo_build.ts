@@ -48,6 +48,8 @@ export async function buildRepoImages(
   return await buildImages({ ...tools, env }, stack, file, {
     lookup: (name) => values.find(([key]) => key === name)?.[1],
     flags: { quiet: true },
+    // A repository must not replace the images of the manager.
+    givesNames: false,
     log: tools.log,
     runBuild: (job, variables) => runRepoBuild(job, { ...tools, readFile, variables }),
   });

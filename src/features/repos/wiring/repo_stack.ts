@@ -9,6 +9,7 @@ import { MAX_ANSWER_CHARS, tooLarge } from "../../../adapters/reader/protocol.ts
 import { FleetError, messageOf } from "../../../base/errors.ts";
 import type { Lookup } from "../../../core/stack/interpolate.ts";
 import type { Rules } from "../../../core/stack/rules.ts";
+import { withContexts } from "../../../core/stack/build_order.ts";
 import type { ServiceEntry, StackFile } from "../../../core/stack/stack_file.ts";
 import { withoutValues } from "../../../core/stack/without_values.ts";
 import type { FoundStack } from "../model/repo.ts";
@@ -65,7 +66,11 @@ async function read({ root, stack, ageKey, rules }: RepoStackPlace): Promise<Rea
   const used = recorded(env, lookup);
   let chars = 0;
   const services: Record<string, ServiceEntry> = {};
-  for (const [name, entry] of Object.entries(file.services)) {
+  const all = { ...file.bases, ...file.services };
+  const built = Object.keys(all).filter((name) => all[name]!.build);
+  for (const name of withContexts(all, built)) {
+    const entry = all[name]!;
+    services[name] = entry;
     if (!entry.build) continue;
     const build = await confinedBuild(name, entry.build, files);
     for (const [key, value] of Object.entries(build.args ?? {})) {
@@ -84,7 +89,7 @@ async function read({ root, stack, ageKey, rules }: RepoStackPlace): Promise<Rea
   }
   return {
     request,
-    file: { ...file, services, configs: {}, extensions: {} },
+    file: { ...file, services, bases: {}, configs: {}, extensions: {} },
     aborted: abortedText(input),
     contents: [...used.contents],
     variables: [...used.variables],

@@ -12,6 +12,7 @@ import type { RepoJob, RepoTools } from "../leader/tools.ts";
 import { fileReader } from "../../../wiring/file_reader.ts";
 import type { Host } from "../../node_part.ts";
 import type { readRepoStack } from "./repo_stack.ts";
+import { filterValues } from "../../../base/records.ts";
 import { BuildLog } from "../../../core/stack/build_log.ts";
 import {
   deploymentSource,
@@ -161,7 +162,7 @@ export class OwnRepos implements RepoTools {
       const read = await fileReader.run({ name: access.id, signal }, "readRepoStack", place);
       File = read.aborted;
       Warnings.push(...read.request.Warnings ?? []);
-      const built = Object.keys(read.file.services);
+      const built = Object.keys(filterValues(read.file.services, ({ build }) => !!build));
       const context = { client, print: () => {}, warn: (line: string) => void Warnings.push(line) };
       const tools = { ...context, log, output, signal, files: new RepoFiles(root, stack.folder) };
       const Built = DryRun || built.length === 0

@@ -1,7 +1,12 @@
 import { FleetError } from "../../../base/errors.ts";
 import { requireProgram } from "../../../base/installed.ts";
 import type { Lookup } from "../../../core/stack/interpolate.ts";
-import { builtImage } from "../../../core/stack/naming.ts";
+import { mapValues } from "../../../base/records.ts";
+import { buildOrder, contextService, withContexts } from "../../../core/stack/build_order.ts";
+import { builtImage, localImage } from "../../../core/stack/naming.ts";
+import { rulesOf } from "../../../core/stack/rules.ts";
+import { clusterImage } from "../../../model/cluster_image.ts";
+import { isImageReference } from "../../../model/image_reference.ts";
 import type { Build, ServiceEntry, StackFile } from "../../../core/stack/stack_file.ts";
 import type { Distribution } from "../../../model/pinned_image.ts";
 import { taggedImage } from "../../../model/tagged_image.ts";
@@ -11,7 +16,8 @@ import type { BuildContext } from "./build_context.ts";
 import { platformsToBuild } from "./build_platforms.ts";
 import { cacheArguments, canReuseBuilds } from "./earlier_build.ts";
 import type { FileContext } from "./file_context.ts";
-import { noteBuild, storeBuild } from "./store_build.ts";
+import { engineImage, laterImage } from "./existing_image.ts";
+import { noteBuild, storeBuild, tagImage } from "./store_build.ts";
 import { withBuildTag } from "../../images/model/build_tag.ts";
 import { BuildLog } from "../../../core/stack/build_log.ts";
 import type { ApiService } from "../../../client/api_types.ts";
@@ -38,7 +44,10 @@ export async function withSources(
   for (const [name, entry] of Object.entries(file.services)) {
     const { build, ...rest } = entry;
     services[name] = entry;
-    if (!build || (isWanted && await env.exists(build.context))) continue;
+    // The builder fetches a context that is an address.
+    if (!build || isWanted && (isAddress(build.context) || await env.exists(build.context))) {
+      continue;
+    }
     if (entry.image === undefined) {
       throw new FleetError(
         "invalid",
@@ -55,11 +64,16 @@ export async function withSources(
   return { ...file, services };
 }
 
+const isAddress = (context: string): boolean => !/^(\/|[a-zA-Z]:)/.test(context);
+
 export interface BuildFlags {
   readonly build?: boolean;
   readonly buildOn?: string;
-  /** When to build a service's image; always by default. `missing` prefers the cluster's. */
-  readonly builds?: (service: string) => "always" | "missing" | "never";
+  /**
+   * When to build a service's image; always by default. `missing` prefers an image of the cluster or
+   * the engine, unless the person has removed it there. `existing` prefers it even then.
+   */
+  readonly builds?: (service: string) => "always" | "missing" | "existing" | "never";
   readonly quiet?: boolean;
 }
 
@@ -94,63 +108,123 @@ export async function buildImages(
     lookup,
     flags,
     log = new BuildLog(),
+    givesNames = rulesOf(file) === "compose",
     runBuild = (job, variables) => runDocker(context, job, variables),
   }: {
     readonly lookup: Lookup;
     readonly flags: BuildFlags;
     readonly runBuild?: RunBuild | undefined;
     readonly log?: BuildLog;
+    /** Whether the engine gets the images under their names in the file, as with Docker Compose. */
+    readonly givesNames?: boolean;
   },
 ): Promise<BuiltImages> {
-  const found = new Map<string, BuiltImages[string]>();
-  const services: [string, ServiceEntry][] = [];
-  for (const [name, entry] of Object.entries(file.services)) {
-    const when = entry.build ? flags.builds?.(name) ?? "always" : "never";
-    const image = taggedImage(builtImage(stack, name, entry));
-    const stored = when === "missing" && await storedImage(context.client, image);
-    if (stored) found.set(image, stored).set(stackService(stack, name), stored);
-    else if (when !== "never") services.push([name, entry]);
-  }
-  if (services.length === 0) return Object.fromEntries(found);
-  requireProgram("docker");
-  const hasBuildx = await context.env.runHelper("docker", ["buildx", "version"], "") !== undefined;
-  const hasBuildKit = await buildsWithBuildKit(context, hasBuildx);
-  const builder = await chooseBuilder(context, flags.buildOn);
+  const all = { ...file.bases, ...file.services };
+  const wanted = Object.keys(file.services).filter((name) =>
+    all[name]!.build && flags.builds?.(name) !== "never"
+  );
+  if (wanted.length === 0) return {};
   const say = flags.quiet ? () => {} : context.print;
+  const query = { filters: filtersText([], stackFilter(stack)) };
+  const current = await context.client.get<ApiService[]>("/services", { query });
+  const namesOf = (name: string): ImageNames => {
+    const stored = taggedImage(builtImage(stack, name, all[name]!));
+    const now = current.find(({ Spec }) => Spec.Name === stackService(stack, name))
+      ?.Spec.TaskTemplate?.ContainerSpec?.Image;
+    const running = now?.startsWith(`${stored}@`) ? now : undefined;
+    return { stored, running, local: localImage(stack, name, all[name]!) };
+  };
+  const found = new Map<string, BuiltImages[string]>();
+  const note = (name: string, image: BuiltImages[string]) =>
+    found.set(namesOf(name).stored, image).set(stackService(stack, name), image);
+  const builder = await chooseBuilder(context, flags.buildOn);
   try {
+    const missing: string[] = [];
+    for (const name of wanted) {
+      const when = flags.builds?.(name) ?? "always";
+      const image = when !== "always" &&
+        await existingImage(context.client, builder, namesOf(name), { when, say });
+      if (image) note(name, image);
+      else missing.push(name);
+    }
+    if (missing.length === 0) return Object.fromEntries(found);
+    requireProgram("docker");
+    const hasBuildx =
+      await context.env.runHelper("docker", ["buildx", "version"], "") !== undefined;
+    const hasBuildKit = await buildsWithBuildKit(context, hasBuildx);
     const canReuse = hasBuildKit && await canReuseBuilds(builder.client);
-    const query = { filters: filtersText([], stackFilter(stack)) };
-    const current = await context.client.get<ApiService[]>("/services", { query });
-    for (const [name, entry] of services) {
-      const image = taggedImage(builtImage(stack, name, entry));
+    const needed = withContexts(all, missing);
+    // Without names in the engine, a `FROM` finds the images of this run only as contexts.
+    const siblings: Record<string, string> = {};
+    for (const name of buildOrder(all).filter((name) => needed.has(name) && all[name]!.build)) {
+      const [given, { stored: image, local, running }] = [all[name]!.build!, namesOf(name)];
       say(`Building ${name}`);
       log.add(`Building ${name}\n`);
-      await hideValues(context, log, { build: entry.build!, file, lookup });
+      await hideValues(context, log, { build: given, file, lookup });
       const built = withBuildTag(image, crypto.randomUUID().slice(0, 8));
-      const now = current.find(({ Spec }) => Spec.Name === stackService(stack, name))
-        ?.Spec.TaskTemplate?.ContainerSpec?.Image;
-      const running = now?.startsWith(`${image}@`) ? now : undefined;
       const tools = { client: builder.client, hasBuildx };
-      const platforms = await platformsToBuild(context, tools, name, entry.build!.platforms ?? []);
+      const platforms = await platformsToBuild(context, tools, name, given.platforms ?? []);
       // Embed the build cache in the image only for single-platform builds. An embedded cache can
       // change the digest of an unchanged image. `sameInCluster` still recognizes such an image as
       // unchanged, but it cannot compare multi-platform images.
       const reuses = canReuse && platforms.length <= 1;
       const cache = reuses ? await cacheArguments(builder.agent, running ?? image) : [];
+      const contexts = mapValues(given.additional_contexts ?? {}, (text) => {
+        const other = contextService(text);
+        if (other === undefined) return text;
+        return `docker-image://${all[other]!.build ? namesOf(other).stored : all[other]!.image}`;
+      });
+      const isName = isImageReference(local) && !local.includes("@") && !clusterImage(local);
+      const tags = [...givesNames && isName ? [local] : [], ...given.tags ?? []];
       const beganMs = performance.now();
       await build(runBuild, builder, {
         ...{ name, image: built, file, lookup, flags, hasBuildKit, log },
-        build: { ...entry.build!, platforms: [...platforms] },
+        build: {
+          ...{ ...given, platforms: [...platforms], tags },
+          additional_contexts: { ...siblings, ...contexts },
+        },
         cache,
       }).finally(() => noteBuild(builder, built, performance.now() - beganMs));
       const stored = await storeBuild(builder, built, { running, compares: reuses, say });
-      const distribution = await describe(context.client, stored);
-      found.set(image, distribution).set(stackService(stack, name), distribution);
+      note(name, await describe(context.client, stored));
+      if (!givesNames && isName && hasBuildx && all[name]!.image) {
+        siblings[local.replace(/:latest$/, "")] = `docker-image://${image}`;
+      }
+      say(`Image ${local} Built`);
     }
   } finally {
     builder.close();
   }
   return Object.fromEntries(found);
+}
+
+interface ImageNames {
+  /** In the cluster, with a tag. */
+  readonly stored: string;
+  /** In the engine. */
+  readonly local: string;
+  /** The digest of `stored` that the service runs, with its name. */
+  readonly running: string | undefined;
+}
+
+/** The image that makes a build needless. If only the engine has it, the cluster stores it. */
+async function existingImage(
+  client: ApiClient,
+  builder: Builder,
+  names: ImageNames,
+  { when, say }: { readonly when: string; readonly say: (line: string) => void },
+): Promise<BuiltImages[string] | undefined> {
+  const { local, running } = names;
+  const stored = await storedImage(client, names.stored);
+  if (stored) {
+    const later = await laterImage(builder, names);
+    if (later === "removed" && when === "missing" && !running) return undefined;
+    if (later !== "local") return stored;
+  } else if (!await engineImage(builder.client, local)) return undefined;
+  const built = withBuildTag(names.stored, crypto.randomUUID().slice(0, 8));
+  await tagImage(builder.client, local, built);
+  const compares = await canReuseBuilds(builder.client);
+  return await describe(client, await storeBuild(builder, built, { running, compares, say }));
 }
 
 /** Keeps the secrets and arguments of a build out of its recorded output. */
@@ -245,7 +319,7 @@ export function buildArguments(
     const text = value ?? lookup(name);
     return text === undefined ? [] : [[name, text] as const];
   });
-  const isRemote = !build.context.startsWith("/") && !/^[a-zA-Z]:/.test(build.context);
+  const isRemote = isAddress(build.context);
   const dockerfile = build.dockerfile_inline !== undefined
     ? "-"
     : build.dockerfile === undefined || isRemote || build.dockerfile.startsWith("/")

@@ -35,6 +35,7 @@ interface EarlierBuild {
   readonly digest: string;
   /** Undefined for an image with several platforms. */
   readonly content: Content | undefined;
+  readonly created?: string | undefined;
 }
 
 /**
@@ -51,7 +52,8 @@ export async function earlierBuild(
     const manifest = await response.json() as { readonly config?: { readonly digest: string } };
     const digest = response.headers.get("docker-content-digest")!;
     if (!manifest.config) return { digest, content: undefined };
-    const { os, architecture, variant, rootfs, config } = await client.get<{
+    const { os, architecture, variant, rootfs, config, created } = await client.get<{
+      readonly created?: string;
       readonly os?: string;
       readonly architecture?: string;
       readonly variant?: string;
@@ -59,7 +61,7 @@ export async function earlierBuild(
       readonly config?: Settings;
     }>(`/v2/${name}/blobs/${manifest.config.digest}`);
     const platform = [os, architecture, variant];
-    return { digest, content: { platform, layers: rootfs.diff_ids, settings: config } };
+    return { digest, created, content: { platform, layers: rootfs.diff_ids, settings: config } };
   } catch {
     return undefined;
   }

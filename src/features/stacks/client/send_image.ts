@@ -6,7 +6,7 @@ import type { ImportedLayers } from "../../images/model/local_image.ts";
 import { ApiError } from "../../../client/client.ts";
 import type { ApiClient } from "../../../client/client.ts";
 import type { Builder } from "./engines.ts";
-import { IMAGE_REGISTRY } from "../../../model/cluster_image.ts";
+import { clusterImage, IMAGE_REGISTRY } from "../../../model/cluster_image.ts";
 import { withoutBuildTag } from "../../images/model/build_tag.ts";
 
 const LINE_LIMIT: LineLimit = {
@@ -67,12 +67,21 @@ async function importByAgent(
   }
 }
 
-async function pushByEngine(client: ApiClient, name: string, tag: string): Promise<ImportedLayers> {
+/** The cluster's registry needs no login, but the engine requires one anyway. */
+const NO_LOGIN = btoa("{}");
+
+/** @throws FleetError with the engine's reason */
+export async function pushByEngine(
+  client: ApiClient,
+  name: string,
+  tag: string,
+  login: string = NO_LOGIN,
+): Promise<ImportedLayers> {
   const response = await client.request("POST", `/images/${name}/push`, {
     query: { tag },
-    // The cluster's registry needs no login, but the engine requires this header anyway.
-    headers: { "X-Registry-Auth": btoa("{}") },
+    headers: { "X-Registry-Auth": login },
   });
+  const isOwn = clusterImage(name) !== undefined;
   let [sent, known] = [0, 0];
   let digest: string | undefined;
   for await (const text of readLines(response.body ?? [], LINE_LIMIT)) {
@@ -82,7 +91,7 @@ async function pushByEngine(client: ApiClient, name: string, tag: string): Promi
     if (failure) {
       throw new FleetError(
         "unavailable",
-        `${name}:${withoutBuildTag(tag)} was not stored: ${withReason(failure)}`,
+        `${name}:${withoutBuildTag(tag)} was not stored: ${isOwn ? withReason(failure) : failure}`,
       );
     }
     digest ??= /: digest: (sha256:\w+)/.exec(line.status ?? "")?.[1];

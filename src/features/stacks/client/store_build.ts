@@ -61,7 +61,7 @@ async function push(
   return digest ?? literal?.digest;
 }
 
-async function tagImage(engine: ApiClient, source: string, target: string): Promise<void> {
+export async function tagImage(engine: ApiClient, source: string, target: string): Promise<void> {
   const colon = target.lastIndexOf(":");
   const query = { repo: target.slice(0, colon), tag: target.slice(colon + 1) };
   for (let attempt = 1;; attempt++) {

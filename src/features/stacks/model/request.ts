@@ -192,6 +192,11 @@ export const PullRequest = obj({
 });
 export type PullRequest = Infer<typeof PullRequest>;
 
+export interface PullAnswer {
+  /** Whether `IfMissing` has made the pull needless. */
+  readonly WasPresent: boolean;
+}
+
 /** A volume or folder that a service finds again after `fleet down`. */
 export interface KeptData {
   readonly Name: string;

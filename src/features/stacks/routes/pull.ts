@@ -6,7 +6,7 @@ import { readLines } from "../../../base/lines.ts";
 import { maybeJson } from "../../../base/parse_json.ts";
 import { isImageReference } from "../../../model/image_reference.ts";
 import { taggedImage } from "../../../model/tagged_image.ts";
-import type { PullRequest } from "../model/request.ts";
+import type { PullAnswer, PullRequest } from "../model/request.ts";
 
 const PULL_TIMEOUT_MS = 30 * 60_000;
 const MAX_LINE_CHARS = 64 * 1024;
@@ -16,7 +16,7 @@ export async function pullImage(
   { own, ownEngine }: RouteParts,
   { Image, Platform: platform = "", IfMissing, Login }: PullRequest,
   given: AbortSignal,
-): Promise<void> {
+): Promise<PullAnswer> {
   if (!isImageReference(Image)) {
     throw new FleetError("invalid", `"${Image}" is no name of an image`);
   }
@@ -28,7 +28,7 @@ export async function pullImage(
       signal,
     });
     await known.body?.cancel();
-    if (known.ok) return;
+    if (known.ok) return { WasPresent: true };
   }
   const path = `/images/create?${new URLSearchParams({ fromImage: taggedImage(Image), platform })}`;
   const response = await askWithLogins(
@@ -46,4 +46,5 @@ export async function pullImage(
   if (reason !== undefined) {
     throw new FleetError("unavailable", `${Image} cannot be pulled: ${reason}`);
   }
+  return { WasPresent: false };
 }

@@ -213,8 +213,8 @@ export const stackRoutes: readonly Route[] = [
     right: "deploy",
     body: [PullRequest, "image"],
     async serve(c, parts) {
-      await (await import("./pull.ts")).pullImage(parts, parts.body, c.req.raw.signal);
-      return c.body(null, 204);
+      const { pullImage } = await import("./pull.ts");
+      return c.json(await pullImage(parts, parts.body, c.req.raw.signal));
     },
   }),
   route("POST /fleet/stacks/:stack/cancel", "Cancel the deployment that is under way", {

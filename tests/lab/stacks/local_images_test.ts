@@ -1,0 +1,115 @@
+/** Images of `docker build` and `fleet compose build`, with both image stores. */
+import assert from "node:assert/strict";
+import { PROJECTS, withHomeServer } from "../support/home_server/home_server.ts";
+import { registryOf, startRegistry } from "../support/judge/outsider.ts";
+
+const LASTS = { command: ["sleep", "9999"], stop_grace_period: "0s" };
+const on = (host: string) => ({ placement: { constraints: [`node.hostname==${host}`] } });
+
+for (const usesContainerd of [true, false]) {
+  const engineSettings = { features: { "containerd-snapshotter": usesContainerd } };
+  Deno.test(`local images with ${usesContainerd ? "containerd's" : "the classic"} store`, (t) =>
+    withHomeServer("local", { hosts: 3, engineSettings }, async (server) => {
+      const [h1, h2, h3] = [server.host("h1"), server.host("h2"), server.host("h3")];
+      await startRegistry(h3);
+      const registry = registryOf(h3);
+      await h1.sh(`fleet init --advertise-addr ${h1.address}`);
+      const project = async (name: string, services: object) => {
+        const cwd = `${PROJECTS}/${name}`;
+        await h1.writeProject(cwd, { services });
+        return { cwd };
+      };
+      const marks = async (host: typeof h1, name: string) =>
+        (await host.sh(`for id in $(docker ps -q -f label=com.docker.compose.project=${name}); do
+  docker exec $id printenv MARK
+done`)).trim();
+      const build = (image: string, mark: string) =>
+        h1.sh(`docker build -q -t ${image} -`, { stdin: `FROM busybox\nENV MARK=${mark}\n` });
+
+      await t.step("up runs each image of docker build, also after down", async () => {
+        // One registry lacks its image, and the other cannot be reached.
+        const images = [`${registry}/mine`, `${h3.address}:1/mine`];
+        const [a, b] = images.map((image) => ({ ...LASTS, image }));
+        const at = await project("own", { a, b });
+        for (const [mark, line] of [["1", "up"], ["2", "up"], ["3", "down; fleet up"]] as const) {
+          for (const image of images) await build(image, mark);
+          await h1.sh(`fleet ${line} -d`, at);
+          assert.equal(await marks(h1, "own"), `${mark}\n${mark}`);
+        }
+        assert.doesNotMatch(await h1.sh("fleet up -d", at), /Updating/);
+        for (const image of images) await build(image, "4");
+        await h1.sh("fleet service update -q --force own_a; fleet service update -q --force own_b");
+        assert.equal(await marks(h1, "own"), "3\n3");
+        await h1.sh("fleet compose down --rmi all", at);
+        assert.doesNotMatch(
+          await h1.sh("docker images --format '{{.Repository}}:{{.Tag}}'"),
+          /mine:\w/,
+        );
+      });
+
+      await t.step("a build has its name in the engine, for the builds after it", async () => {
+        const inline = (dockerfile_inline: string, more = {}) => ({ dockerfile_inline, ...more });
+        const at = await project("made", {
+          app: { ...LASTS, depends_on: ["base"], build: inline("FROM base") },
+          base: {
+            ...{ ...LASTS, image: "base" },
+            build: inline("FROM root", { additional_contexts: { root: "service:root" } }),
+          },
+          root: { profiles: ["never"], build: inline("FROM busybox\nARG M=1\nENV MARK=$$M") },
+        });
+        await h1.sh("fleet compose up -d", at);
+        assert.equal(await marks(h1, "made"), "1\n1");
+        await h1.sh("fleet compose build --build-arg M=2; fleet compose up -d", at);
+        assert.equal(await marks(h1, "made"), "2\n2");
+        await build("made-app", "3");
+        await h1.sh("fleet compose up -d", at);
+        assert.deepEqual((await marks(h1, "made")).split("\n").sort(), ["2", "3"]);
+        assert.doesNotMatch(
+          await h1.sh("fleet compose up -d 2>&1", at),
+          /Updating|Building|Stored/,
+        );
+        await h1.sh("fleet compose down --rmi local", at);
+        await h1.sh("! docker image inspect made-app && docker image inspect base");
+        assert.doesNotMatch(await h1.sh("fleet image ls"), /made\/app/);
+      });
+
+      await t.step("build --push sends an image to its registry", async () => {
+        const image = `${registry}/sent:1`;
+        const at = await project("sent", {
+          a: { image, build: { dockerfile_inline: "FROM base" } },
+        });
+        await h1.sh("fleet compose build --push; fleet compose push; fleet compose pull", at);
+        await h1.sh(`curl -fs http://${registry}/v2/sent/tags/list | grep '"1"'`);
+      });
+
+      await t.step("an image of docker build reaches another node", async () => {
+        const token = (await h1.sh("fleet join-token -q worker")).trim();
+        await h2.sh(`fleet join --token ${token} ${h1.address}`);
+        const image = `${h3.address}:1/far`;
+        const at = await project("far", { a: { ...LASTS, image, deploy: on("h2") } });
+        for (const mark of ["1", "2"]) {
+          await build(image, mark);
+          await h1.sh("fleet up -d", at);
+          assert.equal(await marks(h2, "far"), mark);
+        }
+        assert.doesNotMatch(await h1.sh("fleet up -d", at), /Updating/);
+      });
+
+      await t.step("only an image that no node has or can get is refused", async () => {
+        const db = { ...LASTS, image: `${registry}/app:1` };
+        const at = await project("typo", { db, web: { ...LASTS, image: `${registry}/app:typo` } });
+        const { code, stderr } = await h1.try("fleet compose up -d", at);
+        assert.equal(code, 1);
+        assert.match(stderr, /app:typo of service typo_web does not exist, so nothing was changed/);
+        assert.doesNotMatch(await h1.sh("fleet service ls"), /typo/);
+        const image = `${h3.address}:1/there`;
+        await project("typo", { web: { ...LASTS, image, deploy: on("h2") } });
+        assert.match(
+          (await h1.try("fleet up", at)).stderr,
+          /is on no node, and .* cannot be reached/,
+        );
+        await h2.sh(`docker tag busybox ${image}`);
+        await h1.sh("fleet up -d", at);
+      });
+    }));
+}
