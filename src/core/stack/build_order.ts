@@ -45,17 +45,15 @@ export function checkContexts({ services, bases }: StackFile, fail: Fail): void 
  * whose images its `FROM` may name.
  */
 export function buildOrder(services: Services): string[] {
-  const after = (keys: string[], before: (entry: ServiceEntry) => string[]): string[] => {
-    const [seen, order] = [new Set<string>(), [] as string[]];
-    const visit = (key: string): void => {
-      if (seen.has(key) || !Object.hasOwn(services, key)) return;
-      seen.add(key);
-      before(services[key]!).forEach(visit);
-      order.push(key);
-    };
-    keys.forEach(visit);
-    return order;
-  };
-  const started = after(Object.keys(services), (entry) => Object.keys(entry.depends_on ?? {}));
-  return after(started, contextsOf);
+  const waiting = new Set(Object.keys(services));
+  const isFree = (before: readonly string[]) => !before.some((key) => waiting.has(key));
+  const order: string[] = [];
+  while (waiting.size > 0) {
+    const able = [...waiting].filter((key) => isFree(contextsOf(services[key])));
+    const best = able.find((key) => isFree(Object.keys(services[key]!.depends_on ?? {})));
+    const next = best ?? able[0] ?? [...waiting][0]!;
+    waiting.delete(next);
+    order.push(next);
+  }
+  return order;
 }

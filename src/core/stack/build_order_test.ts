@@ -16,7 +16,7 @@ Deno.test("a build follows its contexts, also of other profiles, and its depende
     c: {${from("d")}, depends_on: [e]}, d: {build: ., profiles: [p]}, e: {${from("c")}},
     f: {build: ., profiles: [p]}`);
   assert.deepEqual([Object.keys(bases!), "d" in services], [["d"], false]);
-  assert.deepEqual(buildOrder({ ...services, ...bases }), ["d", "c", "e", "b", "a"]);
+  assert.deepEqual(buildOrder({ ...services, ...bases }), ["d", "c", "b", "a", "e"]);
 });
 
 Deno.test("a context must be another service", async () => {

@@ -44,10 +44,7 @@ export async function withSources(
   for (const [name, entry] of Object.entries(file.services)) {
     const { build, ...rest } = entry;
     services[name] = entry;
-    // The builder fetches a context that is an address.
-    if (!build || isWanted && (isAddress(build.context) || await env.exists(build.context))) {
-      continue;
-    }
+    if (!build || (isWanted && await env.exists(build.context))) continue;
     if (entry.image === undefined) {
       throw new FleetError(
         "invalid",
@@ -63,8 +60,6 @@ export async function withSources(
   }
   return { ...file, services };
 }
-
-const isAddress = (context: string): boolean => !/^(\/|[a-zA-Z]:)/.test(context);
 
 export interface BuildFlags {
   readonly build?: boolean;
@@ -319,7 +314,7 @@ export function buildArguments(
     const text = value ?? lookup(name);
     return text === undefined ? [] : [[name, text] as const];
   });
-  const isRemote = isAddress(build.context);
+  const isRemote = !build.context.startsWith("/") && !/^[a-zA-Z]:/.test(build.context);
   const dockerfile = build.dockerfile_inline !== undefined
     ? "-"
     : build.dockerfile === undefined || isRemote || build.dockerfile.startsWith("/")
