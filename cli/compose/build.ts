@@ -5,6 +5,7 @@ import { defineVerb } from "../verb.ts";
 import { readProject, withDependencies } from "./project.ts";
 import { pushImages } from "./push_images.ts";
 
+const INTERRUPTED = 130;
 const IN_FILE = "is no flag here: set it under build: in the compose file";
 
 export const verb = defineVerb({
@@ -52,7 +53,10 @@ export const verb = defineVerb({
     );
     if (chosen.length === 0) return context.warn("No services to build");
     const file = await withSources(context, { ...whole, services }, true);
-    await buildImages(context, name, file, { lookup, flags, givesNames: true });
+    const options = { lookup, flags: { ...flags, buildOutput: context.env.stdout } };
+    // Docker's client gets the same signal, and cancels the build.
+    const stopListening = context.env.onInterrupt(() => context.env.exit(INTERRUPTED));
+    await buildImages(context, name, file, { ...options, givesNames: true }).finally(stopListening);
     if (flags.push) return await pushImages(context, file, chosen, flags);
   },
 });

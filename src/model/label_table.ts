@@ -45,6 +45,7 @@ export const KNOWN_LABELS: readonly KnownLabel[] = [
   ...set(["container"], "fleet.socket"),
   ...written(["service"], "io.fleet.folders", "io.fleet.machine", "io.fleet.avoid"),
   ...written(["container"], "io.fleet.relabel", "io.fleet.container-name", "io.fleet.pushed"),
+  ...written(["container"], "io.fleet.pushed-mounts"),
   ...written(["secret"], "io.fleet.file"),
   ...written(["secret", "config"], "io.fleet.stack-project"),
   ...written(["container"], "io.fleet.secret-env"),

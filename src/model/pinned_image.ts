@@ -3,6 +3,8 @@ import type { Platform, ServiceSpec } from "./service_spec.ts";
 
 /** Container label: the digest of the last push under the name of an image that is not pinned. */
 export const PUSHED_LABEL = "io.fleet.pushed";
+/** Container label: the digests of the last pushes or builds of the images that it mounts. */
+export const PUSHED_MOUNTS_LABEL = "io.fleet.pushed-mounts";
 
 /**
  * How long the lookup of a tag with one login waits for the leader, and then for the engine. The

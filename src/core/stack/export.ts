@@ -34,7 +34,7 @@ import { exportOptions, exportPorts } from "./export_networks.ts";
 import { PORTS_LABEL } from "../../model/port_addresses.ts";
 import { driverOptionsOf } from "../../model/endpoint_options.ts";
 import { resumedSpec } from "../../model/stopped.ts";
-import { PUSHED_LABEL } from "../../model/pinned_image.ts";
+import { PUSHED_LABEL, PUSHED_MOUNTS_LABEL } from "../../model/pinned_image.ts";
 import { AVOID_LABEL, MACHINE_LABEL } from "../../model/bind_settings.ts";
 
 /** The objects of a running stack. Networks are referred to by name, not by id. */
@@ -154,7 +154,12 @@ function serviceEntry(stack: string, spec: ServiceSpec, keys: Keys): ServiceEntr
     command: container.Args?.slice(),
     entrypoint: container.Command?.slice(),
     environment: environment(container.Env),
-    labels: without(container.Labels, [PORTS_LABEL, PUSHED_LABEL, STACK_LABEL]),
+    labels: without(container.Labels, [
+      PORTS_LABEL,
+      PUSHED_LABEL,
+      PUSHED_MOUNTS_LABEL,
+      STACK_LABEL,
+    ]),
     hostname: container.Hostname,
     user: container.User,
     group_add: container.Groups?.slice(),

@@ -1,7 +1,8 @@
 /** Services that name a pushed image by its own name. Their image has no digest that could change. */
 import { clusterImage, clusterReference } from "../../model/cluster_image.ts";
-import { PUSHED_LABEL } from "../../model/pinned_image.ts";
+import { PUSHED_LABEL, PUSHED_MOUNTS_LABEL } from "../../model/pinned_image.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
+import { rulesOfServices } from "./rules.ts";
 
 /** The digest that a tag of the cluster's registry points to. */
 export type PushedDigest = (name: string, tag: string) => string | undefined;
@@ -15,8 +16,27 @@ export function lastPush(image: string, pushed: PushedDigest | undefined): strin
   return stored && pushed?.(stored.name, stored.reference);
 }
 
-/** Labels the containers with the last push, so that another push replaces them. */
-export function withLastPush(
+/** Labels the containers with the last pushes, so that another push or build replaces them. */
+export const withLastPush = (
+  spec: ServiceSpec,
+  current: ServiceSpec | undefined,
+  pushed: PushedDigest | undefined,
+): ServiceSpec => withPushedMounts(withPushedImage(spec, current, pushed), current, pushed);
+
+function withPushedMounts(
+  spec: ServiceSpec,
+  current: ServiceSpec | undefined,
+  pushed: PushedDigest | undefined,
+): ServiceSpec {
+  const images = (spec.TaskTemplate?.ContainerSpec?.Mounts ?? [])
+    .flatMap(({ Type, Source = "" }) => Type === "image" && !Source.includes("@") ? [Source] : []);
+  if (images.length === 0 || rulesOfServices([spec]) !== "compose") return spec;
+  const digests = images.flatMap((image) => lastPush(image, pushed) ?? []).join(",") ||
+    current?.TaskTemplate?.ContainerSpec?.Labels?.[PUSHED_MOUNTS_LABEL];
+  return digests ? withLabel(spec, PUSHED_MOUNTS_LABEL, digests) : spec;
+}
+
+function withPushedImage(
   spec: ServiceSpec,
   current: ServiceSpec | undefined,
   pushed: PushedDigest | undefined,
@@ -26,9 +46,12 @@ export function withLastPush(
   // The removal of an image must not replace the tasks that still run it.
   const digest = lastPush(image, pushed) ??
     (image === imageOf(current) ? markOf(current) : undefined);
-  if (digest === undefined) return spec;
+  return digest === undefined ? spec : withLabel(spec, PUSHED_LABEL, digest);
+}
+
+function withLabel(spec: ServiceSpec, name: string, value: string): ServiceSpec {
   const container = spec.TaskTemplate?.ContainerSpec;
-  const ContainerSpec = { ...container, Labels: { ...container?.Labels, [PUSHED_LABEL]: digest } };
+  const ContainerSpec = { ...container, Labels: { ...container?.Labels, [name]: value } };
   return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec } };
 }
 

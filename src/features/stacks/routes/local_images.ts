@@ -40,6 +40,10 @@ export async function withLocalImage(service: ServicePlan, choice: Choice): Prom
   const changed = (spec: ServiceSpec): ServicePlan => (
     { ...withSpec(service, spec, observed), resolveImage: false }
   );
+  // An id names one image of one engine, and no registry knows it.
+  if (tag.startsWith("sha256:")) {
+    return Selection ? { ...service, resolveImage: false } : service;
+  }
   const pin = (digest: string) =>
     changed(pinnedSpec(service.spec, tag, { Descriptor: { digest } }));
   // A takeover keeps the version that ran, whatever the policy is.
