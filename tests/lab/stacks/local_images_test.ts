@@ -21,7 +21,7 @@ for (const usesContainerd of [true, false]) {
       };
       const marks = async (host: typeof h1, name: string) =>
         (await host.sh(`for id in $(docker ps -q -f label=com.docker.compose.project=${name}); do
-  docker exec $id printenv MARK
+  docker exec $id sh -c 'echo $MARK'
 done`)).trim();
       const build = (image: string, mark: string) =>
         h1.sh(`docker build -q -t ${image} -`, { stdin: `FROM busybox\nENV MARK=${mark}\n` });
