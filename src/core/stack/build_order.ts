@@ -51,7 +51,10 @@ export function buildOrder(services: Services): string[] {
   while (waiting.size > 0) {
     const able = [...waiting].filter((key) => isFree(contextsOf(services[key])));
     const best = able.find((key) => isFree(Object.keys(services[key]!.depends_on ?? {})));
-    const next = best ?? able[0] ?? [...waiting][0]!;
+    // Otherwise a context depends on a service that is built from it.
+    const isContext = (key: string) =>
+      [...waiting].some((one) => contextsOf(services[one]).includes(key));
+    const next = best ?? able.find(isContext) ?? [...waiting][0]!;
     waiting.delete(next);
     order.push(next);
   }
