@@ -1,9 +1,23 @@
-/** The conditions of `depends_on`, which Docker Compose checks at each `up`, even for a service that runs. */
+/** The conditions of `depends_on`, which Docker Compose checks at each start, even for a service that runs. */
+import { FleetError } from "../../src/base/errors.ts";
 import { dependenciesOf, isOptional } from "../../src/model/dependencies.ts";
 import type { Condition } from "../../src/model/dependencies.ts";
 import { poorHealth } from "../../src/model/task_health.ts";
+import { replicasOf } from "../../src/model/service.ts";
+import type { VerbContext } from "../verb.ts";
 import type { Container } from "./containers.ts";
+import type { Project, ProjectService } from "./project.ts";
+import { startFailure } from "./started.ts";
+import { watch } from "./watch.ts";
 import type { Look } from "./watch.ts";
+
+/** The services that a command has started, and the time of the first change. */
+interface Started {
+  readonly services: readonly ProjectService[];
+  readonly since: string;
+}
+
+const MAX_WAIT_MS = 600_000;
 
 interface Unmet {
   readonly isRequired: boolean;
@@ -20,6 +34,34 @@ export const unmetConditions = ({ services, containers }: Look): Unmet[] =>
         .map((lack) => ({ ...lack, isRequired: !isOptional(Spec, name) }))
     )
   );
+
+/** @throws FleetError unavailable if a required condition between these services fails, timeout */
+export async function untilConditionsMet(
+  context: VerbContext,
+  project: Pick<Project, "name" | "services">,
+  started?: Started,
+): Promise<void> {
+  const awaited = project.services.flatMap(({ service }) => dependenciesOf(service.Spec))
+    .filter(({ condition }) => condition !== "service_started").map(({ name }) => name);
+  if (awaited.length === 0) return;
+  const untilMs = context.env.now() + MAX_WAIT_MS;
+  await watch(context, project, (seen) => {
+    // The result of a service's earlier run says nothing.
+    const isRenewed = ({ key, service: { Spec } }: ProjectService) =>
+      !awaited.includes(Spec.Name!) || replicasOf(Spec) === 0 ||
+      !started?.services.some((one) => one.key === key) ||
+      seen.containers.some(({ key: own, task }) =>
+        own === key && task && Date.parse(task.CreatedAt) >= Date.parse(started.since)
+      );
+    const unmet = seen.services.every(isRenewed) ? unmetConditions(seen) : undefined;
+    if (unmet?.every(({ isRequired, failure }) => failure && !isRequired)) return true;
+    const failure = (started && startFailure(seen, started.since)) ??
+      unmet?.find(({ isRequired, failure }) => isRequired && failure)?.failure;
+    if (failure) throw new FleetError("unavailable", failure);
+    if (context.env.now() < untilMs) return undefined;
+    throw new FleetError("timeout", 'a dependency is not ready: see "fleet compose ps --all"');
+  }, { isCurrent: true });
+}
 
 function lackOf(
   { key, name, state, exitCode, task }: Container,

@@ -16,6 +16,7 @@ import type { ProjectFlags } from "../project/project_flags.ts";
 import { getService, putService } from "../service/shared.ts";
 import { parseUint } from "../spec/values.ts";
 import type { VerbContext } from "../verb.ts";
+import { untilConditionsMet } from "./conditions.ts";
 import type { Container } from "./containers.ts";
 import type { Project, ProjectService } from "./project.ts";
 import { crashLines, haveStarted, startFailure } from "./started.ts";
@@ -153,7 +154,7 @@ export async function startServices(
   const resting = services.filter((one) =>
     isStopped(one.service.Spec) || one.service.Spec.Mode?.Replicated && hasEnded(one, containers)
   );
-  if (resting.length === 0) return;
+  if (resting.length === 0) return await untilConditionsMet(context, project);
   const edited = source &&
     await sendEditedFiles(context, resting.map(({ service }) => service), source);
   // The cluster holds each task back until its dependencies are ready.
@@ -167,6 +168,7 @@ export async function startServices(
     });
     since ??= (await getService(context, service.ID)).UpdatedAt;
   }
+  await untilConditionsMet(context, project, { services: resting, since: since! });
   await untilRunning(context, { ...project, services: resting }, since!);
   for (const { service } of resting) context.warn(`${service.Spec.Name} started`);
 }

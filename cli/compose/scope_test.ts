@@ -205,16 +205,19 @@ Deno.test("what only an unused service lacks blocks no command", async () => {
   }
 });
 
-Deno.test("up -d fails with the migration of a service that has not changed", async () => {
+Deno.test("up and start fail with the migration of a service that has not changed", async () => {
   await using cluster = composeCluster({ answer: noLogs });
   const file = (image: string) =>
     `services:
   migrate: {image: ${image}}
   web: {image: x, depends_on: {migrate: {condition: service_completed_successfully}}}`;
   assert.equal((await typing(cluster)("up -d", file("done"))).code, 0);
-  const { code, err } = await typing(cluster)("up -d", file("crashes"));
-  assert.equal(code, 1);
-  assert.match(err, /service "migrate" didn't complete successfully: exit 4/);
+  assert.equal((await typing(cluster)("start", file("done"))).code, 0);
+  for (const line of ["up -d", "up -d --no-recreate", "start"]) {
+    const { code, err } = await typing(cluster)(line, file("crashes"));
+    assert.equal(code, 1, line);
+    assert.match(err, /service "migrate" didn't complete successfully: exit 4/);
+  }
 });
 
 Deno.test("up refuses a shared container name, unless it runs already", async () => {
