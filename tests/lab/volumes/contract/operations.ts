@@ -95,7 +95,8 @@ export const OPERATIONS = {
     await h1.labHost.startAgent();
     await command;
     await untilIdle(server);
-    await subject.expect(h1, damaged);
+    // A mount point has held the work folder, so its own time has changed.
+    await subject.expect(h1, damaged, /\/data(\/child)?\/\.' /);
     await Deno.rename(`${repository}.gone`, repository);
     await run(trial, restore);
   },

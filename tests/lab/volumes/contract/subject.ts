@@ -114,7 +114,7 @@ export class Subject {
   }
 
   /** Checks that the app runs on this host, with exactly this data. */
-  async expect(host: HomeHost, wanted: readonly string[]): Promise<void> {
+  async expect(host: HomeHost, wanted: readonly string[], ignored?: RegExp): Promise<void> {
     await until(
       `${this.stack} runs on ${host.name}`,
       async () => (await this.containers(host)).length === this.#mounts.length,
@@ -126,7 +126,8 @@ export class Subject {
           }`,
         )
       );
-    const [found, all] = [new Set(await this.print(host)), new Set(wanted)];
+    const setOf = (lines: readonly string[]) => new Set(lines.filter((one) => !ignored?.test(one)));
+    const [found, all] = [setOf(await this.print(host)), setOf(wanted)];
     assert.deepEqual(
       [...found.difference(all)].slice(0, 20),
       [...all.difference(found)].slice(0, 20),
