@@ -24,6 +24,24 @@ export async function confirm(
   }
 }
 
+/** Whether a person is there, and wants to be asked. */
+export const mayAsk = (
+  { stdin, stdout }: CliEnvironment,
+  { yes, dryRun }: { readonly yes?: boolean; readonly dryRun?: boolean },
+): boolean => stdin.isTTY && stdout.isTTY && !yes && !dryRun;
+
+/**
+ * Offers the safer of two ways on a terminal. Enter takes it.
+ * @throws FleetError canceled at the end of the input
+ */
+export async function offer(env: CliEnvironment, question: string): Promise<boolean> {
+  const answer = await env.stdin.readLine({ prompt: `${question} [Y/n] ` });
+  if (answer === undefined || !/^(y|yes|no?|)$/i.test(answer.trim())) {
+    throw new FleetError("canceled", "nothing was changed");
+  }
+  return !/n/i.test(answer);
+}
+
 /**
  * Like {@link confirm}, but skips the prompt if there is no terminal. Use it for verbs that never
  * prompt in Docker's client, so that existing scripts keep working.

@@ -150,10 +150,11 @@ export interface CliEnvironment extends FileEnvironment, BuildEnvironment {
   /** Whether this machine has both the host name and the address. */
   readonly isMachine?: (hostname: string, address: string) => boolean;
   /**
-   * Replaces a whole file on disk. By default, only the owner can read the new file.
+   * Replaces a whole file on disk. By default, only the owner can read the new file. With `same`,
+   * it keeps the mode and the owner of the old file or else of its folder, and a link stays one.
    * @throws when it cannot be written
    */
-  replaceFile(path: string, bytes: Uint8Array, mode?: number): Promise<void>;
+  replaceFile(path: string, bytes: Uint8Array, mode?: number | "same"): Promise<void>;
   readonly build: BuildInfo;
   /** Milliseconds since 1970. */
   now(): number;

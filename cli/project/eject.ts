@@ -7,6 +7,7 @@ import { readStackInput } from "../../src/features/stacks/client/stack_input.ts"
 import type { EjectPlan, EjectRequest } from "../../src/features/stacks/model/eject.ts";
 import type { Volume } from "../../src/model/volume.ts";
 import { confirm } from "../confirm.ts";
+import { settleFiles } from "../stack/left_behind.ts";
 import { thisMachine } from "../stack/machine.ts";
 import { managersStack } from "../stack/stack_details.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
@@ -47,12 +48,13 @@ export const verb = defineVerb({
         "Docker Compose needs the project's files beside its data: copy the project to a manager, and run fleet eject in its folder there",
       );
     }
-    const input = await readStackInput(context, flags.projectName, composeFlags(flags));
-    const stack = input.desired.name;
+    const read = await readStackInput(context, flags.projectName, composeFlags(flags));
+    const stack = read.desired.name;
     const details = await managersStack(client, stack);
+    const { input, consent } = await settleFiles(context, read, details, flags);
     const Folder = await thisMachine(context, input, details, { dryRun: true });
     const Deploy = {
-      ...input.request,
+      ...{ ...input.request, ...consent },
       Folder: { ...Folder, Logins: {} },
       Resolve: "never" as const,
     };

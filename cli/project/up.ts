@@ -48,7 +48,7 @@ export const addUpFlags = <F>(command: FleetCommand<F>) =>
       (text) => parseDuration(/^\d+$/.test(text) ? `${text}s` : text),
     )
     .flag("--with-registry-auth", "Send your registry login to the nodes")
-    .flag("-y, --yes", "Take the project over from Docker Compose without asking");
+    .flag("-y, --yes", "Do not ask, also before a takeover from Docker Compose");
 
 const define = (command: FleetCommand) =>
   addUpFlags(addProjectFlags(command))

@@ -1,7 +1,9 @@
 import { FleetError, kindOf } from "../../src/base/errors.ts";
 import type { CliEnvironment } from "../environment.ts";
+import { confirmOnTerminal } from "../confirm.ts";
 import { defineVerb } from "../verb.ts";
 import { factsText, inspectBackup, sizeText } from "./facts.ts";
+import { isStackName } from "./named_stack.ts";
 import { addPassphraseFlag, passphrase, passphraseHeader } from "./passphrase.ts";
 import { passphraseWarning } from "../../src/model/passphrase.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
@@ -16,7 +18,7 @@ export const verb = defineVerb({
         "after",
         "\nThe file contains all services, networks, secrets and configs, the nodes, the root CA and the join\n" +
           "tokens, all from the same moment; the cluster keeps running. The file is encrypted with the passphrase\n" +
-          "and checked by reading it back. It does not contain volumes: fleet volume backup saves them.",
+          "and checked by reading it back. It does not contain the data of apps: fleet stack backup saves that.",
       )
       .examples(
         "fleet backup cluster.backup",
@@ -30,8 +32,17 @@ export const verb = defineVerb({
       if (flags.format === "json") return printJson({ print }, facts);
       return env.stdout.write(factsText(facts, env.now()));
     }
+    const isStack = await isStackName(client, file);
+    if (isStack) {
+      warn(
+        `This writes the cluster's settings to a file named ${file}, without any data of the stack ${file}. To back up the stack's data: fleet stack backup ${file}`,
+      );
+    }
     if (!flags.force && await exists(env, file)) {
       throw new FleetError("conflict", `${file} exists: choose another name, or add --force`);
+    }
+    if (isStack && flags.passphraseFile === undefined) {
+      await confirmOnTerminal(env, "Write that file?", false);
     }
     const word = await passphrase(env, flags, "new");
     const weak = passphraseWarning(word);
@@ -49,6 +60,7 @@ export const verb = defineVerb({
     if (flags.quiet) return;
     env.stdout.write(factsText(facts, env.now()));
     print(`\nWritten to ${file} (${sizeText(bytes.length)}) and read back successfully.`);
+    print("It has no volumes or folders of your apps: fleet stack backup saves those.");
     print("Store the passphrase in another place; the backup cannot be opened without it.");
   },
 });

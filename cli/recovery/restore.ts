@@ -9,6 +9,7 @@ import { defineVerb } from "../verb.ts";
 import { confirm } from "../confirm.ts";
 import { factsText, inspectBackup } from "./facts.ts";
 import type { BackupFacts } from "../../src/model/backup.ts";
+import { isStackName } from "./named_stack.ts";
 import { addPassphraseFlag, passphrase, passphraseHeader } from "./passphrase.ts";
 import { leavable } from "../jobs/follow.ts";
 
@@ -48,7 +49,14 @@ export const verb = defineVerb({
         "fleet restore --advertise-addr 192.168.10.9 cluster.backup",
       ),
   async run(context, [file = ""], flags) {
-    const { client, env, print } = context;
+    const { client, env, print, warn } = context;
+    if (await isStackName(client, file)) {
+      const sentence =
+        `fleet restore brings back a whole cluster from a file or repository, and not the stack ${file}: for its data, use fleet stack restore ${file}`;
+      const isFile = await env.readFile(file).then(() => true, () => false);
+      if (!isFile && !await isRepository(env, file)) throw new FleetError("not-found", sentence);
+      warn(sentence);
+    }
     if (flags.passwordFile !== undefined || await isRepository(env, file)) {
       const passwordFile = flags.passwordFile ?? flags.passphraseFile;
       return await restoreFromRepository(context, file, {

@@ -1,6 +1,8 @@
 import { FleetError } from "../../src/base/errors.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import { isImageReference } from "../../src/model/image_reference.ts";
+import { STACK_LABEL } from "../../src/core/stack/naming.ts";
+import { writtenSources } from "../../src/model/task_data.ts";
 import { registryAuth } from "../registry_auth.ts";
 import { withValue } from "../spec/environment_file.ts";
 import type { ResolvedReferences } from "../../src/core/stack/references.ts";
@@ -57,6 +59,13 @@ export const verb: Verb<UpdateFlags> = {
           ? { "X-Registry-Auth": await registryAuth(env, image) }
           : {},
       });
+      const stack = spec.Labels?.[STACK_LABEL];
+      const isNewImage = image !== service.Spec.TaskTemplate?.ContainerSpec?.Image;
+      if (stack && isNewImage && writtenSources(spec.TaskTemplate).length > 0) {
+        context.warn(
+          `${reference} gets another image without a checkpoint of its data, and ${stack}'s file lacks it: for a safe update, change the file and deploy it with --safe.`,
+        );
+      }
     }
     context.print(reference);
     if (flags.detach) return;

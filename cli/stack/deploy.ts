@@ -16,7 +16,7 @@ import type {
   ShownPlan,
 } from "../../src/features/stacks/model/request.ts";
 import type { Deployment } from "../../src/features/stacks/model/stack.ts";
-import { confirmOnTerminal } from "../confirm.ts";
+import { confirmOnTerminal, mayAsk } from "../confirm.ts";
 import { EXIT } from "../exit_codes.ts";
 import { findTakeover, takeOver } from "../project/takeover.ts";
 import { checkTakeover, takeoverLines, takeoverRequest } from "../project/takeover_plan.ts";
@@ -25,10 +25,11 @@ import { defineVerb, type VerbContext } from "../verb.ts";
 import { warningOnce } from "../warning_once.ts";
 import { addComposeFlags } from "./compose_flags.ts";
 import { followDeployment } from "./follow.ts";
+import { settleFiles } from "./left_behind.ts";
 import { ACCEPT_DATA, START_EMPTY, submitter } from "./lost_data.ts";
 import { thisMachine } from "./machine.ts";
 import { managersStack } from "./stack_details.ts";
-import { SAFE, showUpdate } from "./follow_update.ts";
+import { offerSafe, SAFE, showUpdate, unsafeNote } from "./follow_update.ts";
 
 export interface DeployFlags extends ComposeFlags, BuildFlags {
   readonly detach?: boolean;
@@ -69,7 +70,7 @@ export const verb = defineVerb({
       .list(...ACCEPT_DATA)
       .value("--timeout <duration>", "Time to wait for the services (default 10m)", parseDuration)
       .flag("--with-registry-auth", "Send your registry login to the nodes")
-      .flag("-y, --yes", "Take the project over from Docker Compose without asking")
+      .flag("-y, --yes", "Do not ask, also before a takeover from Docker Compose")
       .examples(
         "fleet stack deploy -c compose.yaml shop",
         "fleet stack deploy -c compose.yaml -c production.yaml --prune shop",
@@ -94,7 +95,7 @@ export function readByItsRules(
 /** Builds a project's images, submits its files and follows the deployment. */
 export async function deployFiles(
   given: VerbContext,
-  input: StackInput,
+  read: StackInput,
   flags: DeployFlags,
   { selection, show }: {
     readonly selection?: Selection;
@@ -106,21 +107,23 @@ export async function deployFiles(
   const { client, warn } = context;
   const { dryRun, quiet, prune = false, timeout } = flags;
   const say = quiet ? () => {} : context.print;
-  const stack = input.desired.name;
+  const stack = read.desired.name;
   const details = await managersStack(client, stack);
+  const takeover = await findTakeover(context, read.desired, details);
+  // These keep the images that run.
+  const { input, consent } = takeover || selection?.NoRecreate
+    ? { input: read, consent: {} }
+    : await settleFiles(context, read, details, flags);
   if (prune && input.desired.services.length === 0 && details.Services.length > 0) {
     throw new FleetError("invalid", wholeStackPruned(stack));
   }
-  const [Folder, takeover] = await Promise.all([
-    thisMachine(context, input, details, flags),
-    findTakeover(context, input.desired, details),
-  ]);
+  const Folder = await thisMachine(context, input, details, flags);
   if (takeover && flags.safe) {
     throw new FleetError("invalid", "a takeover keeps the images that run: leave out --safe");
   }
   const submit = submitter(context, stack, flags);
   const unbuilt: DeployRequest = {
-    ...{ ...input.request, Folder, Prune: prune },
+    ...{ ...input.request, ...consent, Folder, Prune: prune },
     Resolve: flags.resolveImage ?? "always",
     SendLogins: flags.withRegistryAuth === true,
     Goal: flags.until ?? "stable",
@@ -136,9 +139,17 @@ export async function deployFiles(
     });
   }
   const { Built, ...log } = await build(context, input, flags);
-  const request = { ...unbuilt, ...log, Folder: { ...Folder, Built } };
+  let request: DeployRequest = { ...unbuilt, ...log, Folder: { ...Folder, Built } };
   const send = async (DryRun: boolean): Promise<DeployAnswer> => {
-    let answer = await submit({ ...request, DryRun, Pull: false });
+    const OfferSafe = !DryRun && flags.safe === undefined && mayAsk(context.env, flags);
+    let answer = await submit({ ...request, DryRun, Pull: false, ...(OfferSafe && { OfferSafe }) });
+    if (flags.safe === undefined && answer.NewImages && !answer.IsSafe) {
+      if (OfferSafe) {
+        for (const warning of answer.Warnings) warn(warning);
+        request = { ...request, Safe: await offerSafe(context, answer.NewImages) };
+        answer = await submit({ ...request, Pull: false });
+      } else if (!quiet) warn(unsafeNote(answer.NewImages));
+    }
     if (answer.Pulls.length > 0 && !dryRun) {
       for (const image of answer.Pulls) say(`Pulling ${image}`);
       answer = await submit({ ...request, DryRun, Pull: true });

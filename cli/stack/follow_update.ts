@@ -9,6 +9,7 @@ import {
   stepText,
 } from "../../src/features/updates/model/update.ts";
 import type { UpdateResult, UpdateStatus } from "../../src/features/updates/model/update.ts";
+import { offer } from "../confirm.ts";
 import { EXIT } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
 import { followDeployment } from "./follow.ts";
@@ -21,6 +22,25 @@ export const SAFE = [
   "--safe",
   "Make a checkpoint of the data first, and go back to it if the new version fails (default the stack's setting)",
 ] as const;
+
+const newImagesText = (names: readonly string[]): string =>
+  `${names.join(", ")} ${
+    names.length === 1 ? "gets" : "get"
+  } another image, which may change the data`;
+
+/** Asks whether a deployment that gives these services other images is a safe update. */
+export function offerSafe({ env, warn }: VerbContext, names: readonly string[]): Promise<boolean> {
+  warn(
+    `${
+      newImagesText(names)
+    }. A safe update (--safe) makes a checkpoint first, closes the app for a trial, and goes back if that fails.`,
+  );
+  return offer(env, "Make it a safe update?");
+}
+
+/** For a deployment that could not ask. */
+export const unsafeNote = (names: readonly string[]): string =>
+  `${newImagesText(names)}; with --safe, fleet could go back to a checkpoint.`;
 
 interface Flags {
   readonly quiet?: boolean | undefined;

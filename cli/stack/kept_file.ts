@@ -1,16 +1,25 @@
 import { parseDuration } from "../../src/base/duration.ts";
 import { FleetError } from "../../src/base/errors.ts";
-import { confirm } from "../confirm.ts";
+import { printableLine } from "../../src/base/printable.ts";
+import { originText } from "../../src/features/stacks/model/behind.ts";
+import { confirm, mayAsk } from "../confirm.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { segment } from "../../src/client/query.ts";
 import type { VerbContext } from "../verb.ts";
 import { warningOnce } from "../warning_once.ts";
-import type { StackDetails, StackVersion } from "../../src/features/stacks/model/request.ts";
+import type {
+  DeployAnswer,
+  StackDetails,
+  StackVersion,
+} from "../../src/features/stacks/model/request.ts";
 import { followDeployment } from "./follow.ts";
 import { ACCEPT_DATA, START_EMPTY, submitter } from "./lost_data.ts";
-import { SAFE, showUpdate } from "./follow_update.ts";
+import { offerSafe, SAFE, showUpdate, unsafeNote } from "./follow_update.ts";
 
-type Plan = Record<"Lines" | "Notes" | "Missing", string[]> & { Lost?: unknown[] };
+type Plan =
+  & Record<"Lines" | "Notes" | "Missing", string[]>
+  & { Lost?: unknown[] }
+  & Pick<DeployAnswer, "NewImages" | "IsSafe">;
 
 export type KeptFlags = FlagsOf<typeof addKeptFlags>;
 
@@ -51,14 +60,14 @@ export async function deployKept(
   stack: string,
   text: string,
   flags: KeptFlags,
-  { Versions }: StackDetails,
+  details: StackDetails,
   from?: number,
 ): Promise<number | void> {
   const { client, env, print, warn } = warningOnce(context);
   const path = `/fleet/stacks/${segment(stack)}`;
   const body = {
     // Somebody may deploy while the editor or the question is open.
-    After: Versions[0]?.Version ?? 0,
+    After: details.Versions[0]?.Version ?? 0,
     ...{ File: text, Prune: flags.prune === true, ...(from && { From: from }) },
     ...(flags.safe !== undefined && { Safe: flags.safe }),
     ...(flags.timeout && { TimeoutMs: Math.ceil(flags.timeout / 1e6) }),
@@ -68,11 +77,19 @@ export async function deployKept(
     { body },
   );
   if (plan.Missing.length > 0) throw new FleetError("invalid", plan.Missing.join("\n"));
+  const unguarded = !plan.IsSafe && flags.safe === undefined && plan.NewImages;
+  if (unguarded && mayAsk(env, flags)) {
+    const safe = await offerSafe(context, unguarded);
+    return await deployKept(context, stack, text, { ...flags, safe }, details, from);
+  }
+  if (unguarded && !flags.quiet) warn(unsafeNote(unguarded));
   const submit = submitter(context, stack, flags);
   // The question about lost data, or its refusal, comes before the question about the plan.
   if (plan.Lost?.length) await submit({ ...body, DryRun: true, Pull: false });
   for (const note of plan.Notes) warn(note);
   if (!flags.quiet) { for (const line of plan.Lines) print(line); }
+  const origin = originText(details);
+  if (origin && !flags.quiet) print(printableLine(origin));
   await confirm(env, `Deploy ${stack}?`, flags.yes);
   const { Version, Warnings, Deployment, Update } = await submit(body);
   for (const warning of Warnings) warn(warning);

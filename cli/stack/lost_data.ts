@@ -5,7 +5,7 @@ import { lostSentence, startWithout } from "../../src/features/stacks/model/lost
 import type { LostData } from "../../src/features/stacks/model/lost_data.ts";
 import type { DeployAnswer, DeployRequest } from "../../src/features/stacks/model/request.ts";
 import { cleanPath } from "../../src/model/task_data.ts";
-import { confirm } from "../confirm.ts";
+import { confirm, mayAsk } from "../confirm.ts";
 import type { VerbContext } from "../verb.ts";
 
 export const START_EMPTY = [
@@ -32,17 +32,16 @@ interface Flags {
 export function submitter(
   { client, env, warn }: VerbContext,
   stack: string,
-  { acceptData = [], startEmpty = [], yes, dryRun }: Flags,
+  { acceptData = [], startEmpty = [], ...flags }: Flags,
 ): (request: DeployRequest) => Promise<DeployAnswer> {
   const names = [...acceptData, ...startEmpty].map((name) =>
     /^[./]/.test(name) ? cleanPath(name.startsWith("/") ? name : `${env.cwd()}/${name}`) : name
   );
   const send = (request: DeployRequest) =>
     submit(client, stack, { ...request, ...(names.length > 0 && { StartEmpty: names }) });
-  const mayAsk = env.stdin.isTTY && env.stdout.isTTY && !yes && !dryRun;
   return (body) =>
     send(body).catch(async (error) => {
-      if (!mayAsk || kindOf(error) !== "conflict") throw error;
+      if (!mayAsk(env, flags) || kindOf(error) !== "conflict") throw error;
       const plan = await client.post<{ Lost: LostData[] }>(`${stackPath(stack)}/plan`, { body });
       const lost = plan.Lost.filter(({ Name }) =>
         !names.some((given) => Name === given || Name === `${stack}_${given}`)

@@ -45,11 +45,14 @@ export const verb = defineVerb({
     warnOfUnchecked(context, all);
     if (flags.format) return;
     if (rows.some(({ Step }) => Step === "major")) print(MAJOR_ADVICE);
-    const times = all.flatMap(({ CheckedAt, Problem }) => Problem ? [] : CheckedAt ?? []).sort();
+    const times = all.flatMap(({ CheckedAt, Problem, Pending }) =>
+      Problem || Pending ? [] : CheckedAt ?? []
+    ).sort();
     if (times.length === 0) return rows.length > 0 ? undefined : print("No image was checked.");
     const services = `${times.length} ${times.length === 1 ? "service" : "services"}`;
+    const isWhole = all.every(({ Problem, Pending }) => !Problem && !Pending);
     print(
-      `${rows.length === 0 ? "Nothing is newer. " : ""}Checked ${services} ${
+      `${rows.length === 0 && isWhole ? "Nothing is newer. " : ""}Checked ${services} ${
         ago(times[0], env.now()).toLowerCase()
       }${flags.refresh ? "" : "; --refresh checks again"}.`,
     );
@@ -68,6 +71,7 @@ export async function checked(
   { client, env, warn }: VerbContext,
   Stacks: readonly string[],
   refresh: boolean,
+  scope: { readonly OnlyDigests?: true } = {},
 ): Promise<ServiceUpdates[]> {
   const read = async () =>
     (await client.get<ServiceUpdates[]>("/fleet/outdated"))
@@ -76,7 +80,9 @@ export async function checked(
   let all = await read();
   if (!refresh && !waits(all)) return all;
   try {
-    await client.post("/fleet/outdated/check", { body: refresh ? { Stacks } : { OnlyNew: true } });
+    await client.post("/fleet/outdated/check", {
+      body: refresh ? { Stacks, ...scope } : { OnlyNew: true },
+    });
   } catch (error) {
     // A viewer, or a manager without a quorum, still gets the stored results.
     if (refresh || !["forbidden", "unavailable"].includes(kindOf(error))) throw error;
@@ -95,7 +101,7 @@ export function warnOfUnchecked({ warn }: VerbContext, all: readonly ServiceUpda
   }
 }
 
-function noteOf({ Skipped, Problem, Pending }: ServiceUpdates): string | undefined {
+function noteOf({ Skipped, Problem, Pending, Unchecked }: ServiceUpdates): string | undefined {
   if (Skipped) return `not checked, because ${Skipped}`;
-  return Pending ? "not checked yet" : Problem;
+  return Pending ? "not checked yet" : Unchecked ? `not checked: ${Problem}` : Problem;
 }

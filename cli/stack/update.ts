@@ -9,6 +9,7 @@ import {
   stepText,
 } from "../../src/features/updates/model/update.ts";
 import type { UpdateAnswer, UpdateStatus } from "../../src/features/updates/model/update.ts";
+import type { ServiceUpdates } from "../../src/features/updates/model/outdated.ts";
 import { confirmOnTerminal } from "../confirm.ts";
 import { defineVerb } from "../verb.ts";
 import type { VerbContext } from "../verb.ts";
@@ -68,7 +69,8 @@ export const verb = defineVerb({
     if (isSetting) await client.post(`${path}/settings`, { body: settings });
     if (isSetting || flags.status) return await printStatus(context, stack);
     await checkStack(context, stack);
-    warnOfUnchecked(context, await checked(context, [stack], true));
+    const found = await checked(context, [stack], true, { OnlyDigests: true });
+    warnOfUnchecked(context, found);
     const body = {
       Major: flags.major === true,
       ...(flags.timeout && { TimeoutMs: Math.ceil(flags.timeout / NS_PER_MS) }),
@@ -77,7 +79,7 @@ export const verb = defineVerb({
     const say = flags.quiet ? () => {} : print;
     for (const line of plan.Lines) say(printableLine(line));
     for (const line of plan.Warnings) warn(printableLine(line));
-    if (!plan.Changes) return say(`${stack} has no newer image to take.`);
+    if (!plan.Changes) return say(nothingToTake(stack, found));
     if (flags.dryRun) return;
     await confirmOnTerminal(env, `Update ${stack}?`, flags.yes);
     const { ID } = await client.post<UpdateAnswer>(path, { body });
@@ -86,6 +88,24 @@ export const verb = defineVerb({
       : await showUpdate(context, stack, ID, flags);
   },
 });
+
+/** @throws FleetError unavailable if a registry has not answered */
+function nothingToTake(stack: string, found: readonly ServiceUpdates[]): string {
+  const unchecked = found.filter(({ Unchecked }) => Unchecked).map(({ Service }) => Service);
+  if (unchecked.length > 0) {
+    throw new FleetError(
+      "unavailable",
+      `${stack} was not updated, because fleet could not check ${
+        unchecked.join(", ")
+      } for a newer image: try again later`,
+    );
+  }
+  const count = found.filter(({ Skipped }) => !Skipped).length;
+  if (count === 0) return `No image of ${stack} was checked.`;
+  return `${stack} has no newer image to take${
+    count < found.length ? ", of those that were checked" : ""
+  }.`;
+}
 
 async function printStatus(context: VerbContext, stack: string): Promise<void> {
   const all = await context.client.get<UpdateStatus[]>("/fleet/updates");

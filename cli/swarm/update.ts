@@ -8,14 +8,21 @@ import { addExternalCaFlag, addSettingsFlags, changedSettings, withCaFiles } fro
 export const verb = defineVerb({
   define: (command) =>
     addExternalCaFlag(addSettingsFlags(command, false))
+      .allowExcessArguments()
       .addHelpText(
         "after",
         "\nThese are the settings of Swarm; fleet policy has fleet's own. For a new version of fleet: fleet upgrade.\n" +
           "For new images of an app: fleet stack update.",
       )
       .examples("fleet update --task-history-limit 2", "fleet update --autolock=false"),
-  async run(context, _args, flags) {
+  async run(context, [name], flags) {
     const { client, env } = context;
+    if (name !== undefined) {
+      throw new FleetError(
+        "invalid",
+        `this command changes the cluster's settings, and takes no name: for newer images of a stack, use fleet stack update ${name}`,
+      );
+    }
     if (Object.keys(flags).length === 0) {
       throw new FleetError("invalid", "nothing to update: name at least one setting");
     }

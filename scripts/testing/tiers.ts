@@ -19,6 +19,7 @@ const RELEASE_TESTS: readonly string[] = [
   // CI has the same routes in tests/scenario.
   "browser/dashboard_stack_data",
   "browser/dashboard_update",
+  "browser/dashboard_versions",
   // CI has the stock client, other clients and Compose, without Swarm beside them.
   "clients/comparison",
   // CI has the proxy under load in domains/domains.

@@ -26,7 +26,8 @@ export interface RemoteRepository {
   blob(digest: string): AsyncIterable<Uint8Array>;
   /** An image's configuration. */
   config(digest: string): Promise<Uint8Array>;
-  tags(): Promise<readonly string[]>;
+  /** The tags that pass `keeps`. Some repositories have 200,000 others. */
+  tags(keeps: (tag: string) => boolean): Promise<readonly string[]>;
 }
 
 const platformFields = { architecture: opt(str), os: opt(str), variant: opt(str) };
@@ -39,6 +40,7 @@ const Manifest = obj({
 
 const ImageConfig = obj({
   ...platformFields,
+  created: opt(str),
   config: opt(obj({ Env: opt(list(str)), Labels: opt(labels) })),
 });
 export type ImageConfig = Infer<typeof ImageConfig>;

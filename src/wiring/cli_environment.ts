@@ -122,13 +122,27 @@ function output(
   });
 }
 
-async function replaceFile(path: string, bytes: Uint8Array, mode = 0o600): Promise<void> {
-  await Deno.mkdir((await nodePath()).dirname(path), { recursive: true });
-  const part = `${path}.new`;
+async function replaceFile(
+  given: string,
+  bytes: Uint8Array,
+  mode: number | "same" = 0o600,
+): Promise<void> {
+  const path = mode === "same" ? await Deno.realPath(given).catch(() => given) : given;
+  const folder = (await nodePath()).dirname(path);
+  await Deno.mkdir(folder, { recursive: true });
+  // A person may have a compose.yaml.new of their own.
+  const part = `${path}.${mode === "same" ? "fleet-" : ""}new`;
   {
-    using file = await Deno.open(part, { write: true, create: true, truncate: true, mode });
+    const first = mode === "same" ? 0o600 : mode;
+    using file = await Deno.open(part, { write: true, create: true, truncate: true, mode: first });
     await writeAll(file, bytes);
     await file.sync();
+  }
+  if (mode === "same" && Deno.build.os !== "windows") {
+    const old = await Deno.stat(path).catch(() => Deno.stat(folder));
+    // Only root can give a file away.
+    await Deno.chown(part, old.uid, old.gid).catch(() => {});
+    await Deno.chmod(part, old.mode! & (old.isFile ? 0o777 : 0o644));
   }
   await Deno.rename(part, path);
 }

@@ -191,10 +191,10 @@ test("newer versions come from all pages, and labels of other tools are obeyed",
     Name: "built",
     TaskTemplate: { ContainerSpec: { Image: `${w.registry.address}/built:1` } },
   });
+  const date = ["GET app/manifests/…", "GET app/blobs/…"];
   assert.deepEqual(await w.after(0), [
-    "HEAD app/manifests/1.11",
-    ...Array(3).fill("GET app/tags/list"),
-    "HEAD app/manifests/1.2",
+    ...["HEAD app/manifests/1.11", ...Array(3).fill("GET app/tags/list"), ...date],
+    ...["HEAD app/manifests/1.2", ...date],
   ]);
   await w.registry.pushSingle("app", ["1.2"], { env: ["REBUILT=1"] });
   await w.after(DAY);
@@ -217,9 +217,9 @@ test("newer versions come from all pages, and labels of other tools are obeyed",
 test("a bad pattern, and an image that is gone, hide nothing of other services", async () => {
   await using w = await world();
   const old = await w.registry.pushSingle("app", ["1.0"]);
-  await w.registry.pushSingle("app", ["1.1", "a".repeat(100)], { env: ["NEW=1"] });
+  await w.registry.pushSingle("app", ["1.1", `1.1-${"x".repeat(100)}`], { env: ["NEW=1"] });
   await w.run("a", "app:1.0", old, { Labels: { "wud.tag.include": "(" } });
-  await w.run("b", "app:1.0", old, { Labels: { "wud.tag.include": "(a+)+b" } });
+  await w.run("b", "app:1.0", old, { Labels: { "wud.tag.include": "(x+)+b" } });
   await w.run("c", "app:1.0", old);
   await w.after(0);
   const bad = "a pattern of tags in its labels for Diun or WUD is invalid or too slow";
@@ -247,7 +247,10 @@ test("status 429 pauses the whole registry, and scarce pulls are left to deploym
   assert.deepEqual(await w.after(0), ["HEAD a/manifests/latest"]);
   await w.newLeader();
   const { err } = await w.cluster.fleet("stack outdated --refresh");
-  assert.match(err, /^a, b: \S+ has had too many requests: fleet waits until .* UTC\n$/);
+  assert.match(
+    err,
+    /^a, b: not checked: \S+ has had too many requests: fleet waits until .* UTC\n$/,
+  );
   assert.deepEqual(await w.after(HOUR), []);
 
   w.registry.intercept = () => undefined;
@@ -258,6 +261,63 @@ test("status 429 pauses the whole registry, and scarce pulls are left to deploym
   w.registry.headers["ratelimit-remaining"] = "51;w=21600";
   await w.after(6 * HOUR);
   assert.deepEqual(w.found(), ["a | new image, 16.1 to 17.0 (major)", "b"]);
+});
+
+test("a higher number from years ago is not offered, and each date is read once", async () => {
+  await using w = await world();
+  const push = (tags: string[], year: number) =>
+    w.registry.pushSingle("qb", tags, { created: `${year}-01-05T00:00:00Z` });
+  await push(["14.3.9", "20.04.1"], 2021);
+  await push(["5.1.2"], 2026);
+  await w.run("a", "qb:5.0.4", await push(["5.0.4", "sha-12ab34c"], 2025));
+  await w.after(0);
+  assert.deepEqual(w.found(), ["a | 5.1.2"]);
+  await w.newLeader();
+  assert.deepEqual(await w.after(DAY), ["HEAD qb/manifests/5.0.4", "GET qb/tags/list"]);
+
+  await push(["6.0.0", "7.0.0"], 2027);
+  w.registry.headers = { "ratelimit-limit": "100", "ratelimit-remaining": "9" };
+  assert.equal((await w.after(DAY)).length, 2);
+  assert.match(w.found()[0]!, /^a \| 5.1.2 \| to save pulls/);
+  w.registry.headers = {};
+  await w.run("b", "qb:sha-12ab34c", await push(["5.0.4"], 2025));
+  await w.after(6 * HOUR);
+  assert.equal(w.found()[0], "a | 5.1.2 | 6.0.0 (major)");
+  assert.match(w.found()[1]!, /^b \| its tag is no version .* not checked$/);
+});
+
+test("fleet stack update reads no list of tags, and calls no unchecked image current", async () => {
+  await using w = await world();
+  w.digests.set("app:1.0", await w.registry.pushSingle("app", ["1.0", "1.1"]));
+  const files = { "compose.yaml": `services:\n  app:\n    image: ${w.registry.address}/app:1.0` };
+  await w.cluster.fleet("up", { files });
+  await w.after(0);
+  const update = async () => {
+    const { code, out, err } = await w.cluster.fleet("stack update work");
+    return { code, out, err, asked: w.registry.take().map(({ path }) => path) };
+  };
+  const { DueAt } = [...w.store.all("tag")][0]!;
+  await w.after(HOUR);
+  const first = await update();
+  assert.deepEqual([first.code, first.asked], [0, ["app/manifests/1.0"]]);
+  assert.match(first.err, /for 1.1, write image: .* fleet up --safe/);
+  assert.equal([...w.store.all("tag")][0]!.DueAt, DueAt, "the daily check keeps its time");
+
+  let refusals = 1;
+  w.registry.intercept = () => refusals-- > 0 ? new Response(null, { status: 429 }) : undefined;
+  assert.deepEqual((await update()).out, "work has no newer image to take.\n");
+  w.registry.intercept = () =>
+    new Response(null, { status: 429, headers: { "retry-after": "90" } });
+  for (const { code, out, err } of [await update(), await update()]) {
+    assert.deepEqual([code, out], [1, ""]);
+    assert.match(err, /work was not updated, because fleet could not check work_app/);
+  }
+  w.registry.intercept = (_, path) =>
+    path.endsWith("list") ? new Response(null, { status: 502 }) : undefined;
+  await w.after(HOUR);
+  const last = await update();
+  assert.deepEqual([last.code, last.asked], [0, ["app/manifests/1.0"]]);
+  assert.match(w.found()[0]!, /status 502/, "the versions are still unchecked");
 });
 
 test("a private registry gets the service's login, and then the cluster's", async () => {
@@ -301,7 +361,7 @@ test("a channel gets one summary of what is new, at most once a day", async () =
     "Updates: 2 services have newer images",
     "a, a:1.0: 1.1; 2.0 (major)",
     "b, b:1.0: new image",
-    "fleet stack outdated lists all, with what to change.",
+    "Update on the app's card is a safe update, which undoes a bad version with its data. So is fleet up --safe after a change of the tag: fleet stack outdated names the lines and commands.",
   ].join("\n")]);
   await w.newLeader();
   await w.registry.pushSingle("c", ["1.1"]);
@@ -352,11 +412,11 @@ test("the command checks new images at once, and names the line to change", asyn
       .map((line) => line.split(/ {2,}/).filter((_, i) => i !== 3).join(" | "));
   };
   assert.deepEqual((await lines("fleet stack outdated work")).slice(1, -1), [
-    "work_app | R/app:v1.2-slim | v1.3-slim | set APP_VERSION=v1.3 (line 7 of the compose file)",
+    "work_app | R/app:v1.2-slim | v1.3-slim | set APP_VERSION=v1.3 (line 7 of the compose file), and run fleet up --safe",
     "work_cache | R/cache:latest | new image | fleet stack update work",
-    "work_db | R/db:16.4 | 16.6 | write image: R/db:16.6 in line 2 of the compose file",
-    "work_db | R/db:16.4 | 17.2 (major) | write image: R/db:17.2 in line 2 of the compose file",
-    "work_fixed | R/fixed:latest | new image | write image: R/fixed:latest@sha256:… in line 3 of compose.override.yaml",
+    "work_db | R/db:16.4 | 16.6 | write image: R/db:16.6 in line 2 of the compose file, and run fleet up --safe",
+    "work_db | R/db:16.4 | 17.2 (major) | write image: R/db:17.2 in line 2 of the compose file, and run fleet up --safe",
+    "work_fixed | R/fixed:latest | new image | write image: R/fixed:latest@sha256:… in line 3 of compose.override.yaml, and run fleet up --safe",
     "A major version may change or refuse the app's data: read its release notes, and make a backup first.",
   ]);
   w.registry.take();
@@ -377,7 +437,10 @@ test("nothing is checked or stored while a manager is older", async () => {
   await w.run("web", "app:1", await w.registry.pushSingle("app", ["1"]));
   assert.deepEqual(await w.after(DAY), []);
   assert.match((await w.cluster.fleet("stack outdated --refresh")).err, /upgrade it first/);
-  assert.match((await w.cluster.fleet("stack outdated")).err, /web: a manager is older/);
+  assert.match(
+    (await w.cluster.fleet("stack outdated")).err,
+    /web: not checked: a manager is older/,
+  );
   assert.equal(w.store.count("tag"), 0);
 });
 

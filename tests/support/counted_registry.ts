@@ -18,6 +18,7 @@ export interface CountedRequest {
 
 interface Variant {
   readonly env?: readonly string[];
+  readonly created?: string;
   /** A tar archive. */
   readonly layer?: Uint8Array;
 }
@@ -111,9 +112,15 @@ export class CountedRegistry implements AsyncDisposable {
   }
 
   async #putImage(name: string, architecture: string, variant: Variant, tag?: string) {
-    const { env: Env = [], layer } = variant;
+    const { env: Env = [], layer, created } = variant;
     const rootfs = { type: "layers", diff_ids: layer ? [digestOf(layer)] : [] };
-    const settings = json({ architecture, os: "linux", config: { Env, Labels: null }, rootfs });
+    const settings = json({
+      created,
+      architecture,
+      os: "linux",
+      config: { Env, Labels: null },
+      rootfs,
+    });
     const config = await this.#putBlob(name, "config.v1+json", settings);
     const layers = layer ? [await this.#putBlob(name, "layer.v1.tar+gzip", gzipSync(layer))] : [];
     return await this.#putManifest(name, "manifest", { config, layers }, tag);

@@ -4,7 +4,11 @@ import { MAJOR_ADVICE } from "../../src/features/updates/model/outdated.ts";
 import type { ServiceRow } from "../../src/api/ui/rows.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import { resumedSpec, stoppedSpec } from "../../src/model/stopped.ts";
-import { send } from "../api.ts";
+import { mayDeploy, send } from "../api.ts";
+import { draftImages } from "../editor/draft_images.ts";
+import { useApps } from "../parts/app_facts.tsx";
+import { Check } from "../parts/field.tsx";
+import { currentFile } from "../stack_rows.ts";
 import { mergedLines } from "../merged_lines.ts";
 import { Dialog, VERBATIM, Warnings } from "../parts/basics.tsx";
 import { SpecDifference } from "../parts/spec_difference.tsx";
@@ -274,17 +278,29 @@ function Change(props: Props) {
   const replaces = JSON.stringify(rest) !== JSON.stringify(was);
   const image = next.TaskTemplate?.ContainerSpec?.Image;
   const isNewImage = image !== full.Spec.TaskTemplate?.ContainerSpec?.Image;
+  const stack = useApps().apps.find(({ path }) => path === `stack/${service.stack}`);
+  const file = stack?.volumes[0] && !stack.kept?.Repo && mayDeploy(stack.name) &&
+    currentFile(stack);
+  const [wantsSafe, setWantsSafe] = useState(true);
+  const isSafe = isNewImage && file && wantsSafe;
+  const hasMore = FIELDS.some(([name]) => name !== "image" && fields[name] !== newest[name]);
+  const notInFile = isSafe && hasMore
+    ? "A safe update from here changes only the image: make the other changes apart."
+    : "";
   return (
     <Dialog
       title={`Change ${service.name}`}
-      confirm="Update"
+      confirm={isSafe ? "Show the plan" : "Update"}
+      keepOpen={Boolean(isSafe)}
       wide
-      missing={fault || (same ? "Nothing is changed yet." : "")}
+      missing={fault || notInFile || (same ? "Nothing is changed yet." : "")}
       onClose={onClose}
       // For a new image name, the manager asks the registry for the current digest, so that all
       // nodes run the same image.
       onConfirm={() =>
-        update(props, next, `&registryAuthFrom=spec${isNewImage ? "&resolveImage=true" : ""}`)}
+        isSafe
+          ? draftImages(service.stack, file, [[service.name, image!]])
+          : update(props, next, `&registryAuthFrom=spec${isNewImage ? "&resolveImage=true" : ""}`)}
     >
       <div class="form">
         {FIELDS.map(([name, label, example, rows]) => {
@@ -319,7 +335,14 @@ function Change(props: Props) {
           );
         })}
       </div>
-      {!same && !fault && (
+      {isNewImage && file && (
+        <Check
+          label="Safe update: write the image into the stack's file, and make a checkpoint first"
+          value={wantsSafe}
+          onChange={setWantsSafe}
+        />
+      )}
+      {!same && !fault && !isSafe && (
         <div class="plan">
           <FieldChanges before={newest} after={fieldsOf(next)} />
           <p class="soft">

@@ -5,6 +5,7 @@ import { draftKeyOf, dropDraft, keepDraft, readDraft } from "../draft.ts";
 import { Failure, forgetFile, Skeleton, unreadable } from "../parts/basics.tsx";
 import { currentFile, useStacks } from "../stack_rows.ts";
 import type { StackProject } from "../../src/model/stack_project.ts";
+import { originText } from "../../src/features/stacks/model/behind.ts";
 import { lostSentence, startWithout } from "../../src/features/stacks/model/lost_data.ts";
 import type { LostData } from "../../src/features/stacks/model/lost_data.ts";
 import type { Mirror } from "../editor/code_mirror.ts";
@@ -20,6 +21,7 @@ interface Plan {
   readonly Notes: readonly string[];
   readonly Missing: readonly string[];
   readonly Lost: readonly LostData[];
+  readonly NewImages?: readonly string[];
 }
 
 /** Debounce delay before the typed text is compared with the cluster. */
@@ -57,6 +59,9 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
   const [prune, setPrune] = useState(false);
   /** The lost data that the person gives up. */
   const [givenUp, setGivenUp] = useState<readonly string[]>([]);
+  /** Whether the last plan has offered a safe update. An error leaves the choice on the page. */
+  const [isOffered, setOffered] = useState(false);
+  const [Safe, setSafe] = useState(true);
   const [plan, setPlan] = useState<Plan>();
   const [error, setError] = useState("");
   const [busy, setBusy] = useState(false);
@@ -81,6 +86,7 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
     File: text,
     Prune: prune,
     Project: project && mapProject(project, (all) => all.filter((one) => one.Name || one.Value)),
+    ...(isOffered && { Safe }),
     ...(version ? { From: Number(version) } : {}),
   };
   const isNamed = NAME.test(name);
@@ -91,7 +97,12 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
     let over = false;
     const timer = setTimeout(() => {
       send<Plan>("POST", `/api/fleet/stacks/${name}/plan`, body).then(
-        (found) => over || setPlan(found),
+        (found) => {
+          if (over) return;
+          // A new offer changes the request, so its plan follows.
+          if (Boolean(found.NewImages) === isOffered) setPlan(found);
+          else setOffered(!isOffered);
+        },
         (failure) => over || setError(String(failure.message)),
       );
     }, PAUSE_MS);
@@ -99,7 +110,7 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
       over = true;
       clearTimeout(timer);
     };
-  }, [name, text, project, prune, newest?.Version, row?.kept?.Differences.join()]);
+  }, [name, text, project, prune, isOffered, Safe, newest?.Version, row?.kept?.Differences.join()]);
   const deploy = async () => {
     setBusy(true);
     setError("");
@@ -135,6 +146,7 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
     : version
     ? `Roll ${stack} back to version ${version}`
     : `Edit ${stack}`;
+  const origin = row?.kept && originText(row.kept);
   const ready = plan !== undefined && plan.Missing.length === 0 && !busy &&
     plan.Lost.every(({ Name }) => givenUp.includes(Name));
   return (
@@ -225,6 +237,14 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
                   : "Enter a name and a compose file. Nothing changes before you press Deploy."}
               </p>
             )}
+          {origin && <p class="soft" data-origin>{origin}</p>}
+          {isOffered && (
+            <Check
+              label="Safe update: make a checkpoint first, and go back with the data if the new image fails"
+              value={Safe}
+              onChange={setSafe}
+            />
+          )}
           <Check
             label="Remove services that are no longer in the file"
             value={prune}

@@ -10,6 +10,7 @@ import { Problems } from "../parts/attention.tsx";
 import { USAGE_HEAD, usageCells, useUsage } from "../parts/usage.tsx";
 import { StackData } from "../backups/stack_data.tsx";
 import { RecentHistory } from "./history.tsx";
+import { NewVersions } from "./new_versions.tsx";
 import { StackChange } from "./stack_changes.tsx";
 import { ServiceCells } from "./services.tsx";
 import { StackEditor } from "./stack_editor.tsx";
@@ -98,7 +99,7 @@ export function Stack(
   if (asked === "edit" && mayDeploy(name)) {
     return <StackEditor key={version} stack={name} version={version} />;
   }
-  const { Versions: files = [], Differences = [] } = stack.kept ?? {};
+  const { Versions: files = [], Differences = [], Edited, Folder, Repo } = stack.kept ?? {};
   const shown = files.find((file) => String(file.Version) === version) ?? files[0];
   const record = shown && <Deployment key={shown.Version} stack={name} file={shown} />;
   const isUrgent = shown === files[0] && shown?.Result && shown.Result !== "converged";
@@ -125,6 +126,15 @@ export function Stack(
         <p class="banner" data-differences>
           <strong>This stack differs from its file:</strong>{" "}
           {Differences.join("; ")}. The next deployment undoes that, unless you change the file too.
+        </p>
+      )}
+      {Edited && (
+        <p class="banner" data-behind>
+          <strong>
+            {Repo ? `The repository ${Repo}` : `The files in ${Folder}`} may lack an edit
+          </strong>{" "}
+          by {Edited.Author}.{" "}
+          {Repo ? "Commit it there too." : "fleet up in that folder offers to write it into them."}
         </p>
       )}
       {isUrgent && record}
@@ -156,6 +166,13 @@ export function Stack(
           status={update}
           asked={asked}
           updates={stack.updates}
+        />
+      )}
+      {asked === "versions" && mayDeploy(name) && (
+        <NewVersions
+          stack={stack}
+          updates={stack.updates ?? []}
+          onClose={() => backTo(`#/stack/${name}`)}
         />
       )}
       <StackData name={name} asked={asked} />

@@ -23,7 +23,7 @@ import type { Upkeep } from "../stack_upkeep.ts";
 import { store } from "../store.ts";
 import { Dot } from "./basics.tsx";
 import { Icon } from "./icon.tsx";
-import { AppUpdates, hasNewImage, useUpdates } from "./updates.tsx";
+import { AppUpdates, hasNewImage, hasNewVersion, useUpdates } from "./updates.tsx";
 
 const VOLUMES_EVERY_MS = 5_000;
 const ICONS = { start: Play, restart: RotateCw, stop: CircleStop };
@@ -120,8 +120,12 @@ export function AppActions(
       <a class={look} href={`#/logs/${path}`} aria-label={`Logs of ${name}`}>
         <Icon of={ScrollText} />Logs
       </a>
-      {quiet && kept && hasNewImage(updates) && mayDeploy(name) && (
-        <a class={look} href={`#/${path}/update`} aria-label={`Update ${name}`}>
+      {quiet && kept && (hasNewImage(updates) || hasNewVersion(updates)) && mayDeploy(name) && (
+        <a
+          class={look}
+          href={`#/${path}/${hasNewImage(updates) ? "update" : "versions"}`}
+          aria-label={`Update ${name}`}
+        >
           <Icon of={CircleArrowUp} />Update…
         </a>
       )}

@@ -13,7 +13,7 @@ import { useOverwrite } from "../backups/overwrite.tsx";
 import { ago, dateTime } from "../format.ts";
 import { backTo, useLoaded, useStore } from "../hooks.ts";
 import { Dialog, Facts, Warnings, WhenLoaded } from "./basics.tsx";
-import { AppUpdates, hasNewImage } from "./updates.tsx";
+import { AppUpdates, hasNewImage, hasNewVersion } from "./updates.tsx";
 
 const DAY_MS = 24 * 3_600_000;
 
@@ -60,7 +60,9 @@ export function SafeUpdates(
       <Card status={status} updates={updates} />
       {mayDeploy(name) && (
         <>
-          {asked === "update" && <Update {...props} isMajor={isMajor} />}
+          {asked === "update" && (
+            <Update {...props} isMajor={isMajor} hasVersions={hasNewVersion(updates)} />
+          )}
           {asked === "undo-update" && <Undo {...props} />}
           {asked === "update-settings" && <Settings {...props} />}
         </>
@@ -100,6 +102,7 @@ function Card({ status, updates }: { status: UpdateStatus; updates: readonly Ser
         <div class="buttons">
           {Job && (Job.Step !== "undo" || Job.Problem) && link("cancel", "Stop the update")}
           {!Job && hasNewImage(updates) && link("update", "Update")}
+          {!Job && hasNewVersion(updates) && link("versions", "Take a new version")}
           {!Job && isKept && link("undo-update", "Go back with the data")}
           {link("update-settings", "Settings")}
         </div>
@@ -133,7 +136,12 @@ function usePlan(path: string, body: object) {
   ] as const;
 }
 
-function Update({ status: { Stack: name }, isMajor, onClose }: Props & { isMajor: boolean }) {
+function Update(
+  { status: { Stack: name }, isMajor, hasVersions, onClose }: Props & {
+    isMajor: boolean;
+    hasVersions: boolean;
+  },
+) {
   const [Major, setMajor] = useState(false);
   const [isReady, shown] = usePlan(pathOf(name), { Major });
   return (
@@ -146,6 +154,11 @@ function Update({ status: { Stack: name }, isMajor, onClose }: Props & { isMajor
       onConfirm={() => send("POST", pathOf(name), { Major })}
     >
       {shown}
+      {hasVersions && (
+        <p>
+          This keeps the tags. <a href={`#/stack/${name}/versions`}>Take a new version…</a>
+        </p>
+      )}
       {isMajor && (
         <label class="check">
           <input

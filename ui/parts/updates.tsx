@@ -31,6 +31,10 @@ export function useUpdates(): ReadonlyMap<string, ServiceUpdates> {
 export const hasNewImage = (updates: readonly ServiceUpdates[] = []): boolean =>
   updates.some(({ Updates }) => Updates.some(({ Command }) => Command));
 
+/** Whether a change of the stack's files has something to take. */
+export const hasNewVersion = (updates: readonly ServiceUpdates[] = []): boolean =>
+  updates.some(({ Updates }) => Updates.some(({ Change }) => Change));
+
 /** For an app's card. */
 export function AppUpdates({ of }: { of: readonly ServiceUpdates[] }) {
   return (
@@ -55,18 +59,21 @@ export function NewerImage({ service: { id, stack } }: { service: ServiceRow }) 
   return (
     <>
       {Updates.map((update) => {
-        const { Kind, Image, Step, Change } = update;
-        const page = isKept ? `#/stack/${stack}/update` : `#/service/${id}/renew`;
+        const { Kind, Image, Step, Change, Undone } = update;
+        const page = isKept
+          ? `#/stack/${stack}/${Change ? "versions" : "update"}`
+          : `#/service/${id}/renew`;
         return (
           <p class="problem-way" key={Image}>
             <span>
               {Kind === "digest" ? "There is a newer " : "There is a newer version, "}
               <code>{Image}</code>
               {update.From !== update.To && `, version ${update.To} instead of ${update.From}`}.
+              {Undone && " An update to it was undone."}
               {Change && ` To take it, ${changeText(Change)}.`}
               {Step === "major" && <strong>{` ${MAJOR_ADVICE}`}</strong>}
             </span>
-            {Kind === "digest" && !Change && mayDeploy(stack) && (
+            {(Change ? isKept : Kind === "digest") && mayDeploy(stack) && (
               <button
                 type="button"
                 onClick={() => showPage(page)}

@@ -52,7 +52,7 @@ export async function openPublic(
   return {
     hasMirror: registry === HUB && Boolean(IndexConfigs[HUB]?.Mirrors?.length),
     head: (tag) => upstream.head(repository, tag, signal),
-    tags: () => upstream.tags(repository, signal),
+    tags: (keeps) => upstream.tags(repository, keeps, signal),
     config: (digest) => upstream.config(repository, digest, signal),
     manifest: (digest) => upstream.manifest(repository, digest, signal),
     blob: (digest) => upstream.blob(repository, digest, signal),

@@ -1,13 +1,16 @@
 import { createHash } from "node:crypto";
 import { abortable } from "../../base/abortable.ts";
+import type { Clock } from "../../base/clock.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { isDigest } from "../../model/cluster_image.ts";
 import { tagsIn, tokenIn } from "../../model/remote_image.ts";
 import type { FetchedManifest, TagHead } from "../../model/remote_image.ts";
 import { HUB } from "../../model/registry_login.ts";
+import { realClock } from "../host/real_clock.ts";
 import { fetchOutside } from "../outgoing/fetch_outside.ts";
 import type { OutsideRequest } from "../outgoing/fetch_outside.ts";
 import { addressesOf, isOffLimits } from "./local_targets.ts";
+import { withinLimit } from "./rate_limit.ts";
 
 /** The host of Docker Hub's registry API. */
 const HUB_HOST = "registry-1.docker.io";
@@ -26,11 +29,9 @@ const MAX_TOKEN_BYTES = 64 * 1024;
 const MAX_REDIRECTS = 10;
 const REDIRECTS = [301, 302, 303, 307, 308];
 const TAGS_PER_PAGE = 1_000;
-const MAX_PAGES = 200;
+const MAX_PAGES = 1_000;
 const MAX_TAGS = 200_000;
 const MAX_AUTHORIZATIONS = 1_000;
-/** The pause after status 429: if the registry names none, and the shortest and longest. */
-const PAUSE_MS = { usual: 3_600_000, least: 60_000, most: 86_400_000 };
 const CERTIFICATES = "/etc/docker/certs.d";
 
 /** One repository of a registry, with the login for it. */
@@ -52,8 +53,10 @@ export class Upstream {
    */
   readonly #authorization = new Map<string, { readonly login: string; readonly header: string }>();
   readonly #resolve: typeof addressesOf;
+  readonly #clock: Clock;
 
-  constructor(resolve: typeof addressesOf = addressesOf) {
+  constructor(resolve: typeof addressesOf = addressesOf, clock: Clock = realClock) {
+    this.#clock = clock;
     this.#resolve = resolve;
   }
 
@@ -90,12 +93,16 @@ export class Upstream {
    * Reads all pages, because some registries list the oldest tags first.
    * @throws FleetError unavailable, unauthorized, not-found
    */
-  async tags(repository: Repository, signal: AbortSignal): Promise<string[]> {
+  async tags(
+    repository: Repository,
+    keeps: (tag: string) => boolean,
+    signal: AbortSignal,
+  ): Promise<string[]> {
     let tags: string[] = [];
     let query = `n=${TAGS_PER_PAGE}`;
     for (let page = 0; page < MAX_PAGES; page++) {
       const { bytes, headers } = await this.#read(repository, `tags/list?${query}`, signal);
-      tags = tags.concat(tagsIn(bytes));
+      tags = tags.concat(tagsIn(bytes).filter(keeps));
       if (tags.length > MAX_TAGS) break;
       // Only the link's query counts, so that the login goes to no other address.
       const next = /<[^<>?]*\?([^<>]*)>\s*;\s*rel="?next/.exec(headers.get("link") ?? "")?.[1];
@@ -200,7 +207,11 @@ export class Upstream {
     for (const protocol of isInsecure ? ["https", "http"] : ["https"]) {
       const home = `${protocol}://${host}`;
       const send: Send = (url, init) =>
-        this.#fetch(new URL(home), new URL(url), { ...init, signal, ...trust });
+        withinLimit(
+          registry,
+          () => this.#fetch(new URL(home), new URL(url), { ...init, signal, ...trust }),
+          { clock: this.#clock, signal },
+        );
       const ask = (authorization: string | undefined) =>
         send(`${home}/v2/${name}/${path}`, {
           method,
@@ -219,7 +230,6 @@ export class Upstream {
         }
         if (response.ok) return response;
         await response.body?.cancel();
-        checkLimit(registry, response);
         const { status } = response;
         const kind = status === 404
           ? "not-found"
@@ -239,19 +249,6 @@ export class Upstream {
 
 const digestOf = (bytes: Uint8Array): string =>
   `sha256:${createHash("sha256").update(bytes).digest("hex")}`;
-
-/** @throws FleetError unavailable after status 429, with the pause that the registry asks for */
-function checkLimit(registry: string, { status, headers }: Response): void {
-  if (status !== 429) return;
-  const asked = headers.get("retry-after") ?? "";
-  const askedMs = /^\d+$/.test(asked) ? Number(asked) * 1000 : Date.parse(asked) - Date.now();
-  const retryAfterMs = Number.isNaN(askedMs)
-    ? PAUSE_MS.usual
-    : Math.min(Math.max(askedMs, PAUSE_MS.least), PAUSE_MS.most);
-  throw new FleetError("unavailable", `${registry} answers 429 Too Many Requests`, {
-    facts: { retryAfterMs },
-  });
-}
 
 /**
  * Returns the `Authorization` header that a registry's challenge asks for (RFC 7235): the login
@@ -281,7 +278,6 @@ async function authorize(
   const response = await send(url, basic ? { headers: { authorization: basic } } : {});
   if (!response.ok) {
     await response.body?.cancel();
-    checkLimit(registry, response);
     throw new FleetError("unauthorized", `${registry} refuses the login (${response.status})`);
   }
   return `Bearer ${tokenIn(await bodyOf(registry, response, MAX_TOKEN_BYTES))}`;

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { needing } from "../../../tests/support/needs.ts";
 import { selfSigned } from "../../../tests/support/self_signed.ts";
+import type { Clock } from "../../base/clock.ts";
+import { factsOf } from "../../base/errors.ts";
 import { Upstream } from "./upstream.ts";
 
 const { signal } = new AbortController();
@@ -123,7 +125,7 @@ const challenge = (text: string) =>
 Deno.test("a registry's tags and tokens have bounded sizes", async () => {
   let answer = (_: URL) => Response.json({ tags: ["1.0", "1".repeat(129), "a b", "-", "v2_x"] });
   await using server = serve((url) => answer(url));
-  const tags = () => new Upstream().tags(at(server), signal);
+  const tags = () => new Upstream().tags(at(server), () => true, signal);
   assert.deepEqual(await tags(), ["1.0", "v2_x"]);
   answer = () => Response.json({ tags: Array(200_001).fill("1") });
   await assert.rejects(tags(), /too many tags/);
@@ -132,6 +134,41 @@ Deno.test("a registry's tags and tokens have bounded sizes", async () => {
       ? Response.json({ token: "t", more: "x".repeat(100_000) })
       : challenge(`Bearer realm="${origin}/token"`);
   await assert.rejects(tags(), /too long an answer/);
+});
+
+Deno.test("tags that are of no interest do not count towards the bound", async () => {
+  await using server = serve(() => Response.json({ tags: [...Array(200_001).fill("pr"), "v2"] }));
+  assert.deepEqual(await new Upstream().tags(at(server), (tag) => tag !== "pr", signal), ["v2"]);
+});
+
+Deno.test("status 429 is tried again briefly, unless the registry asks for a long wait", async () => {
+  let [refusals, asked] = [0, ""];
+  await using server = serve(({ origin, pathname }, headers) =>
+    refusals-- > 0
+      ? new Response(null, { status: 429, headers: asked ? { "retry-after": asked } : {} })
+      : pathname === "/token"
+      ? Response.json({ token: "t" })
+      : headers.has("authorization")
+      ? new Response("{}")
+      : (refusals = 1, challenge(`Bearer realm="${origin}/token"`))
+  );
+  const outcome = async (count: number, wait: string) => {
+    [refusals, asked] = [count, wait];
+    const waits: number[] = [];
+    const clock = {
+      now: () => 0,
+      after: (ms: number, run: () => void) => (waits.push(ms), queueMicrotask(run), () => {}),
+    } as unknown as Clock;
+    const pause = await new Upstream(undefined, clock).manifest(at(server), DIGEST, signal)
+      .then(() => "read", (error) => factsOf(error)?.retryAfterMs);
+    return [...waits, pause];
+  };
+  assert.deepEqual(await outcome(0, ""), [100, "read"], "the token's address is limited too");
+  assert.deepEqual(await outcome(2, "1.2ms"), [100, 400, 100, "read"]);
+  assert.deepEqual(await outcome(1, "1"), [1000, 1000, "read"]);
+  assert.deepEqual(await outcome(9, ""), [100, 400, 1000, 2000, 60_000]);
+  assert.deepEqual(await outcome(9, "7200"), [7_200_000]);
+  assert.deepEqual(await outcome(9, new Date(600_000).toUTCString()), [600_000]);
 });
 
 Deno.test("a registry elsewhere cannot send the leader to its own loopback", async () => {

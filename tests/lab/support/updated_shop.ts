@@ -33,6 +33,8 @@ export class UpdatedShop implements AsyncDisposable {
   readonly acknowledged: number[] = [];
   answering = 0;
   pushed = 0;
+  /** The tag in the compose file. */
+  tag = "latest";
   /** The longest time between two acknowledged rows. */
   longestGapMs = 0;
   /** The host on which commands run, and through which the visitor comes. */
@@ -48,9 +50,13 @@ export class UpdatedShop implements AsyncDisposable {
   }
 
   /** The registry is on `desk`, where the commands run. The database is on `data`. */
-  static async start(lab: FleetLab, { desk = "h1", data = "h2", labels = "" } = {}) {
+  static async start(
+    lab: FleetLab,
+    { desk = "h1", data = "h2", labels = "", tag = "latest" } = {},
+  ) {
     await loadPostgresImage(lab.lab.hosts);
     const shop = new UpdatedShop(lab, await LabRegistry.start(lab.host(desk)), desk);
+    shop.tag = tag;
     const login = ["registry", "login", "-u", USER, "--password-stdin", shop.#registry.address];
     assert.equal((await lab.tryWith(desk, login, PASSWORD)).code, 0);
     await shop.push("good");
@@ -81,7 +87,7 @@ volumes: {db: {}, files: {}}
   }
 
   get image(): string {
-    return `${this.#registry.address}/app:latest`;
+    return `${this.#registry.address}/app:${this.tag}`;
   }
 
   /** A folder for `docker --config`. */
@@ -93,8 +99,9 @@ volumes: {db: {}, files: {}}
     return `http://${this.#lab.host(this.desk).address}:${PORT}`;
   }
 
-  /** Moves the tag to a new version. On the engines, the tag keeps the first one. */
-  async push(kind: Kind): Promise<void> {
+  /** Moves a tag to a new version. On the engines, the tag keeps the first one. */
+  async push(kind: Kind, tag: string = this.tag): Promise<void> {
+    const image = `${this.#registry.address}/app:${tag}`;
     const [[start, status], number] = [KINDS[kind], ++this.pushed];
     const context = `${this.folder}/image`;
     await Deno.mkdir(context, { recursive: true });
@@ -121,11 +128,11 @@ volumes: {db: {}, files: {}}
     };
     const id = await docker("create", POSTGRES_IMAGE, "/www/cgi-bin/start");
     await docker("cp", `${context}/.`, `${id}:/www/cgi-bin`);
-    const known = await docker("images", "-q", this.image);
-    await docker("commit", id, this.image);
-    await docker("push", "-q", this.image);
+    const known = await docker("images", "-q", image);
+    await docker("commit", id, image);
+    await docker("push", "-q", image);
     await docker("rm", id);
-    if (known !== "") await docker("tag", known, this.image);
+    if (known !== "") await docker("tag", known, image);
   }
 
   /** Runs a command in the project's folder. */

@@ -61,6 +61,7 @@ class InFolder extends FakeEnvironment {
     Deno.readFile(path.startsWith("/") ? path : `${this.folder}/${path}`).catch(() => {
       throw new FleetError("not-found", `no such file: ${path}`);
     });
+  override replaceFile = (path: string, bytes: Uint8Array) => Deno.writeFile(path, bytes);
   override exists = (path: string) => Deno.stat(path).then(() => true, () => false);
   examinePath = (path: string, packs: boolean) =>
     examinePath(path, packs ? Deno.readFile : undefined);

@@ -47,7 +47,7 @@ function world(Nodes: string[], refusal?: FleetError) {
       opened.push(image);
       if (image.startsWith("gone")) return Promise.reject(new FleetError("not-found", "404"));
       return Promise.resolve({
-        ...{ head: assert.fail, config: assert.fail, tags: assert.fail },
+        ...{ head: assert.fail, config: assert.fail, tags: () => assert.fail() },
         manifest: () => {
           const [config, layer] = ["c", "b"].map((letter) => ({ digest: digest(letter), size: 5 }));
           const bytes = new TextEncoder().encode(JSON.stringify({ config, layers: [layer] }));

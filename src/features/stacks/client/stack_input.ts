@@ -4,6 +4,7 @@ import type { DesiredStack } from "../../../core/stack/desired.ts";
 import type { Lookup } from "../../../core/stack/interpolate.ts";
 import { checkStackName } from "../../../core/stack/naming.ts";
 import { wholeText } from "../../../core/stack/pasted.ts";
+import { absolutePath } from "../../../core/stack/paths.ts";
 import type { ProjectPath } from "../../../core/stack/project_paths.ts";
 import { rulesOf } from "../../../core/stack/rules.ts";
 import type { StackFile } from "../../../core/stack/stack_file.ts";
@@ -12,7 +13,7 @@ import { neededServices } from "../../../core/stack/unread_files.ts";
 import { stackService } from "../../../model/compose_labels.ts";
 import type { DeployRequest } from "../model/request.ts";
 import { withSources } from "./build.ts";
-import type { FileContext } from "./file_context.ts";
+import type { FileContext, FileEnvironment } from "./file_context.ts";
 import { ownSource } from "./own_source.ts";
 import { readCompose } from "./read_compose.ts";
 import type { ComposeFlags } from "./read_compose.ts";
@@ -32,6 +33,10 @@ export interface StackInput {
   readonly inactive: readonly string[];
   /** By Swarm's rules, the project's paths are not sent: they are paths on the nodes. */
   readonly unsent: readonly ProjectPath[];
+  /** The absolute paths of the compose files, none for standard input, and of the variables' file. */
+  readonly paths: { readonly compose: readonly string[]; readonly variables: string };
+  /** Reads the same files again, and repeats no warning. */
+  readAgain(env: FileEnvironment): Promise<StackInput>;
 }
 
 /** A request has at most this much data of secrets and configs, in base64. Many can have one file. */
@@ -85,7 +90,18 @@ export async function readStackInput(
     ...(checkout && { Checkout: checkout }),
   };
   const request = { ...source, Folder, Warnings: warnings };
-  return { request, file, desired, lookup, inactive, unsent: isSent ? [] : paths };
+  const absolute = (path: string) => absolutePath(path, { folder: context.env.cwd(), home });
+  const compose = read.texts.filter((one) => one !== flags.override).map(({ name }) =>
+    absolute(name)
+  );
+  return {
+    ...{ request, file, desired, lookup, inactive, unsent: isSent ? [] : paths },
+    paths: {
+      compose: flags.composeFile?.includes("-") ? [] : compose,
+      variables: absolute(flags.envFile?.at(-1) ?? `${folder}/.env`),
+    },
+    readAgain: (env) => readStackInput({ env, warn() {} }, stack, flags),
+  };
 }
 
 /** The text for the record of a deployment that was not made. It needs no other file. */

@@ -8,8 +8,13 @@ import { keepScaled } from "../../../model/scaling.ts";
 import { keepStopped } from "../../../model/stopped.ts";
 import { isCronjob } from "../../../model/schedule_labels.ts";
 import type { View } from "../../../model/view.ts";
-import type { Edit, Version } from "../model/stack.ts";
+import { managerBelow } from "../../../model/levels.ts";
+import { REPO_LABEL } from "../../../model/repo_names.ts";
+import type { Origin } from "../model/request.ts";
+import { storedVersion } from "../model/revival.ts";
+import type { Edit, Source, Version } from "../model/stack.ts";
 import { servicesOf } from "./data_list.ts";
+import { historyOf, runsTheSame } from "./history.ts";
 import { stackOf } from "./old_versions.ts";
 import type { PlannedFile } from "./writes.ts";
 
@@ -127,6 +132,34 @@ export function undoneChanges(
     return `${kind} ${name}: ${author} has changed its data, and this deployment undoes that`;
   });
   return [...services, ...rotated];
+}
+
+/** The `Base` of a version that is made in the cluster. Undefined if no files on disk lack anything. */
+export function baseOf(view: View, current: Version | undefined, next: Source): number | undefined {
+  if (!current?.Folder || managerBelow(view, "stacks", 4)) return undefined;
+  const number = current.Base ?? current.Number;
+  const base = storedVersion(view, current.Stack, number);
+  return base && runsTheSame(next, base) ? undefined : number;
+}
+
+const sourceOf = ({ Parts: _, ...source }: Version): Source => source;
+
+/** Where a stack's files are, and what they lack. */
+export function originOf(view: View, current: Version): Origin {
+  const { Stack, Folder, Base, Number: Version } = current;
+  const Repo = servicesOf(view, Stack).map(({ Spec }) => Spec.Labels?.[REPO_LABEL]).find(Boolean);
+  const edits = historyOf(view, Stack).filter(({ version }) => version.Base !== undefined);
+  // An update of the images repeats the files, and is not their edit.
+  const { Author } =
+    edits.map(({ version }) => version).findLast((one) =>
+      one.Base === Base && runsTheSame(sourceOf(one), current)
+    ) ?? current;
+  const hasEdits = edits.length > 0 || [...view.all("edit")].some((one) => one.Stack === Stack);
+  return {
+    ...Repo ? { Repo } : Folder && { Folder: Folder.Path },
+    ...(Base && storedVersion(view, Stack, Base) && { Edited: { Base, Version, Author } }),
+    ...(Folder && hasEdits && { HasEdits: true }),
+  };
 }
 
 const directChanges = (view: View, service: string) =>

@@ -13,7 +13,7 @@ import type { Kept } from "./history.ts";
 import { stackOf } from "./old_versions.ts";
 import { keptParts } from "../model/parts.ts";
 
-export type NewVersion = Source & Pick<Version, "Warnings" | "Output" | "Aborted">;
+export type NewVersion = Source & Pick<Version, "Warnings" | "Output" | "Aborted" | "Base">;
 
 const MAX_WARNINGS = 100;
 export const MAX_SENTENCE_CHARS = 2_000;
@@ -62,6 +62,7 @@ export function keepVersion(
   if (
     ran && isIdle && newest?.Parts && tx.get("version", newest.ID) &&
     runsTheSame(newest, content) && newest.Folder?.Path === version.Folder?.Path &&
+    newest.Base === version.Base &&
     version.Warnings.every((warning) => newest.Warnings.includes(warning))
   ) return newest.Number;
   const Number = (newest?.Number ?? 0) + 1;

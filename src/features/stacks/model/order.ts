@@ -47,7 +47,13 @@ export const DeploymentOrder = obj({
   /** The newest version that has run, as the plan has seen it. */
   basedOn: opt(int),
   author: str,
-  version: obj({ ...sourceFields, Warnings: list(str), Output: str, Aborted: opt(str) }),
+  version: obj({
+    ...sourceFields,
+    Warnings: list(str),
+    Output: str,
+    Aborted: opt(str),
+    Base: opt(int),
+  }),
   /** The services to wait for. */
   services: list(obj({ Name: str, Changed: bool, Held: opt(str) })),
   /** The services of the file that the deployment leaves out. */

@@ -54,6 +54,16 @@ export function* keptParts(view: View): Iterable<Parts & { readonly Stack: strin
   }
 }
 
+/** The images of each service in the stored versions, newest first. */
+export const triedImages = (view: View): Map<string, { Image: string; Undone: boolean }[]> =>
+  Map.groupBy(
+    [...view.all("version")].sort((a, b) => b.Number - a.Number).flatMap(({ ID, Parts }) => {
+      const Undone = view.get("deployment", ID)?.Undone === true;
+      return Parts?.Services.map(({ Name, Image }) => ({ Name, Image, Undone })) ?? [];
+    }),
+    ({ Name }) => Name,
+  );
+
 /** The current version, which `up` starts after a `down`, and the target of a rollback. */
 const RECENT_VERSIONS = 2;
 

@@ -107,6 +107,10 @@ export const DeployRequest = obj({
   StartEmpty: opt(list(str)),
   /** Whether this is a safe update. By default, the stack's setting says so. */
   Safe: opt(bool),
+  /** With `true`, an answer with `NewImages` and without `IsSafe` has deployed nothing. */
+  OfferSafe: opt(bool),
+  /** Consent that the files' images are older than those that an edit has started on the data. */
+  GoesBack: opt(bool),
   ...logFields,
 });
 export type DeployRequest = Infer<typeof DeployRequest>;
@@ -144,6 +148,10 @@ export interface DeployAnswer {
   readonly Pulls: readonly string[];
   /** The conditions of `depends_on` that can never be met. Their services are not started. */
   readonly Failures?: readonly string[];
+  /** The services that get another image, if the stack has data for a checkpoint. */
+  readonly NewImages?: readonly string[];
+  /** Whether the plan is that of a safe update. */
+  readonly IsSafe?: boolean;
   /** Absent if nothing was deployed, or nothing yet. */
   readonly Deployment?: Deployment;
   /** The id of the safe update that will make the deployment. */
@@ -246,7 +254,17 @@ export interface DeploymentRecord extends StackVersion {
   readonly Reason?: string;
 }
 
-export interface ListedStack {
+export interface Origin {
+  /** The Git repository that deploys the stack, or else the folder in which a client has read it. */
+  readonly Repo?: string;
+  readonly Folder?: string;
+  /** Set while the files there lack an edit: the changes from the version `Base` to `Version`. */
+  readonly Edited?: { readonly Base: number; readonly Version: number; readonly Author: string };
+  /** Whether anything was changed in the cluster that a deployment from the files could undo. */
+  readonly HasEdits?: boolean;
+}
+
+export interface ListedStack extends Origin {
   readonly Name: string;
   /** Newest first, with the aborted ones. */
   readonly Versions: readonly StackVersion[];

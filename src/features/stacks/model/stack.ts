@@ -69,6 +69,8 @@ export const Version = obj({
   LostProject: opt(str),
   /** Set if it only has the own files of a version that 0.2.0 has stored as one merged text. */
   Repeats: opt(bool),
+  /** For an edit that the files in `Folder` lack: the last version that came from them. Level 4. */
+  Base: opt(int),
   /** The images, configs and secrets that ran. 0.1.0 did not keep them. */
   Parts: opt(obj({
     Services: list(obj({ Name: str, Image: str, Platforms: list(str) })),

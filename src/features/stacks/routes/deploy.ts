@@ -18,7 +18,7 @@ import { NETWORK_LABEL } from "../../../model/network.ts";
 import { hasEntries } from "../../../model/stack_project.ts";
 import type { View } from "../../../model/view.ts";
 import { checkCheckpointRoom } from "../../volumes/model/checkpoint_room.ts";
-import { editsOf } from "../core/edits.ts";
+import { baseOf, editsOf } from "../core/edits.ts";
 import { currentVersion, findVersion } from "../core/history.ts";
 import { bounded, bytesOf, MAX_VERSION_BYTES } from "../core/keep_version.ts";
 import { checkManagersDeploy } from "../core/methods.ts";
@@ -39,7 +39,14 @@ import { Images } from "./images.ts";
 import { clientOf, KEEP_MS } from "../core/one_offs.ts";
 import type { RunRequest } from "../model/one_off.ts";
 import { replicasOf } from "../../../model/service.ts";
-import { olderImages, refuseRepeat, undoneImages } from "../core/older_images.ts";
+import {
+  newImages,
+  olderImages,
+  refuseBehind,
+  refuseRepeat,
+  undoneImages,
+} from "../core/older_images.ts";
+import type { OlderImage } from "../core/older_images.ts";
 import { safeUpdatesOf } from "../core/safe_updates.ts";
 import { specsOf } from "../core/writes.ts";
 import { checkOwnData } from "../../../api/access/feature.ts";
@@ -69,7 +76,8 @@ interface Planned {
   readonly unconsented: FleetError | undefined;
   readonly args: ControlArgs<"stack.deploy">;
   readonly draft: Draft;
-  readonly isSafe: boolean;
+  /** The older images that only files which an edit has left behind ask for. */
+  readonly behind: readonly OlderImage[];
 }
 
 /**
@@ -85,8 +93,11 @@ export async function deployStack(
   const plan = await planner(parts, stack, request, signal);
   for (let attempt = 1;; attempt++) {
     try {
-      const { answer, refusals, args, draft, isSafe } = await plan();
+      const { answer, refusals, args, draft, behind } = await plan();
+      const { IsSafe: isSafe, NewImages } = answer;
       if (refusals.length > 0) throw together(refusals);
+      if (!request.DryRun && !request.GoesBack) refuseBehind(behind);
+      if (request.OfferSafe && NewImages && !isSafe) return answer;
       if (request.DryRun && isSafe) return await withRoom(parts, args, answer, signal);
       if (request.DryRun || answer.Pulls.length > 0) return answer;
       if (request.Run) {
@@ -250,8 +261,9 @@ async function planner(
     const notes = Folder ? [] : read.notes;
     const specs = specsOf({ writes });
     // A takeover, a one-off container and a start without lost data have no checkpoint to make.
-    const isWanted = Takeover || request.Run || checked.givenUp.length > 0 ? false : request.Safe;
-    const [safe, older] = await look((view) => {
+    const canBeSafe = !Takeover && !request.Run && checked.givenUp.length === 0;
+    const isWanted = canBeSafe && request.Safe;
+    const [safe, undone, older, offered] = await look((view) => {
       // The file or the tag still names an undone image, which must not meet the data unguarded.
       const undone = undoneImages(view, stack, specs);
       const safe = safeUpdatesOf(view)?.plan(
@@ -264,21 +276,28 @@ async function planner(
         safeUpdatesOf(view)!.checkUnattended(view, stack, specs);
       }
       checkOwnData(view, person, stack, safe?.Data ?? []);
-      return [safe, [...undone, ...olderImages(view, stack, specs)]] as const;
+      const offered = canBeSafe ? newImages(view, stack, specs) : [];
+      const hasData = offered.length > 0 && safeUpdatesOf(view)?.shares(view, stack, specs).length;
+      // A one-off container has another name, but meets the data of its service.
+      const starting = request.Run ? services.map(({ spec }) => spec) : specs;
+      return [safe, undone, olderImages(view, stack, starting), hasData ? offered : []] as const;
     });
     const Warnings = [
       ...new Set([
         ...notes,
         ...images.warnings,
         ...checked.warnings,
-        ...older,
+        ...undone,
+        ...older.map(({ warning }) => warning),
         ...safe?.Warnings ?? [],
       ]),
     ];
     const isNeeded = Project && (hasEntries(Project) || read.paths.length > 0);
     const { Project: _, ...rest } = source;
+    const kept = { ...rest, File: read.kept, ...(isNeeded && { Project }) };
+    const Base = !Folder && await look((view) => baseOf(view, current, kept));
     const version = bounded({
-      ...{ ...rest, File: read.kept, ...(isNeeded && { Project }) },
+      ...{ ...kept, ...(Base && { Base }) },
       ...(place?.Paths && { Folder: { ...place, Paths: paths.kept } }),
       Warnings: [...request.Warnings ?? [], ...Warnings],
       Output: request.Output ?? "",
@@ -313,14 +332,12 @@ async function planner(
     const Pulls = [...images.lacking];
     const lost = checked.lost.map(({ nodeId: _, services: __, ...shown }) => shown);
     const answer = {
-      Version: 0,
-      Services: [],
-      Warnings,
-      Plan,
-      Pulls,
+      ...{ Version: 0, Services: [], Warnings, Plan, Pulls },
+      ...{ ...(offered.length > 0 && { NewImages: offered }), ...(safe && { IsSafe: true }) },
       ...(checked.failures.length > 0 && { Failures: checked.failures }),
     };
-    return { refusals, lost, unconsented, args, answer, draft, isSafe: safe !== undefined };
+    const behind = Folder && !Takeover ? older.filter((one) => one.behind) : [];
+    return { refusals, lost, unconsented, args, answer, draft, behind };
   };
 }
 

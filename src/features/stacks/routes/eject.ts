@@ -8,6 +8,7 @@ import { dataTitle, isUnlisted } from "../../../model/task_data.ts";
 import { DATA_CALLS } from "../../volumes/model/data_calls.ts";
 import { withOneOffs } from "../core/data_list.ts";
 import { planEject, refuseEject } from "../core/eject_plan.ts";
+import { refuseBehind } from "../core/older_images.ts";
 import type { EjectPlan, EjectRequest, Homecoming } from "../model/eject.ts";
 import { quickPlan, readAs } from "./deploy.ts";
 
@@ -21,13 +22,18 @@ async function stored(
 ) {
   const { nodeId } = parts.own.localState();
   // What speaks against a deployment does not keep a stack from leaving.
-  const { Mounts: mounts } = (await quickPlan(parts, stack, request.Deploy, signal)).answer.Plan;
+  const { answer: { Plan: { Mounts: mounts } }, behind } = await quickPlan(
+    parts,
+    stack,
+    request.Deploy,
+    signal,
+  );
   return await readAs(parts, (view) => {
     const plan = planEject(view, { stack, nodeId, request, mounts });
     const places = new Map(
       plan.Data.map(({ Name, NodeID }) => [Name, placeOn(view.get("volume", Name), NodeID)!]),
     );
-    return { plan, places, nodeId, isDown: withOneOffs(view, stack).length === 0 };
+    return { plan, places, nodeId, behind, isDown: withOneOffs(view, stack).length === 0 };
   }, signal);
 }
 
@@ -41,7 +47,8 @@ export async function checkedEject(
   request: EjectRequest,
   given: AbortSignal,
 ): Promise<EjectPlan> {
-  const { plan, places, nodeId } = await stored(parts, stack, request, given);
+  const { plan, places, nodeId, behind } = await stored(parts, stack, request, given);
+  if (!request.Deploy.GoesBack) refuseBehind(behind);
   const signal = AbortSignal.any([given, AbortSignal.timeout(ASK_TIMEOUT_MS)]);
   const dataOn = async (id: string, names: readonly string[]) => {
     const answer = await callNode(nodeLink(parts.own), id, DATA_CALLS.data, {

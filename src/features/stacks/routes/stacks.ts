@@ -15,7 +15,7 @@ import { SecretSpec } from "../../../model/secret.ts";
 import { ServiceSpec } from "../../../model/service_spec.ts";
 import type { View } from "../../../model/view.ts";
 import { rulesOfStack, servicesOf } from "../core/data_list.ts";
-import { deployedBy, differencesOf } from "../core/edits.ts";
+import { deployedBy, differencesOf, originOf } from "../core/edits.ts";
 import {
   currentVersion,
   findVersion,
@@ -71,7 +71,8 @@ function listed(view: View, Name: string): ListedStack {
   const current = currentVersion(view, Name);
   const Differences = current ? differencesOf(view, current) : [];
   const Deployed = current ? deployedBy(view, current) : [];
-  return { Name, Versions: versionsOf(view, Name, true), Differences, Deployed };
+  const origin = current && originOf(view, current);
+  return { Name, Versions: versionsOf(view, Name, true), Differences, Deployed, ...origin };
 }
 
 function details(view: View, name: string, NodeID: string): StackDetails {
@@ -140,10 +141,11 @@ export const stackRoutes: readonly Route[] = [
     async serve(c, parts) {
       const { quickPlan } = await import("./deploy.ts");
       const plan = await quickPlan(parts, stackIn(c), parts.body, c.req.raw.signal);
-      const { answer: { Plan: { Lines }, Warnings: Notes }, lost: Lost } = plan;
+      const { answer: { Plan: { Lines }, Warnings: Notes, NewImages, IsSafe }, lost: Lost } = plan;
       const refusals = plan.refusals.filter((one) => one !== plan.unconsented);
       const Missing = [...new Set(refusals.map(({ message }) => message))];
-      return c.json({ Lines, Notes, Missing, Lost });
+      const Behind = plan.behind.length > 0 ? plan.behind.map((one) => one.behind!) : undefined;
+      return c.json({ Lines, Notes, Missing, Lost, NewImages, IsSafe, Behind });
     },
   }),
   route("POST /fleet/stacks/:stack/deploy", "Deploy a compose file", {

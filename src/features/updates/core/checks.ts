@@ -11,10 +11,13 @@ import type { Watched } from "./watched.ts";
 export const DAY_MS = 86_400_000;
 /** After a failure, or while pulls are scarce. This is the window of Docker Hub's limit. */
 const RETRY_MS = 6 * 3_600_000;
+/** After status 429, only a person's wish is tried again sooner. */
+const LIMITED_MS = 3_600_000;
 /** A tag without services stays this long, so that `down` and `up` keep its dates. */
 const UNUSED_MS = 30 * DAY_MS;
 /** Of each tag, besides the digests that services run. */
 const MAX_DIGESTS = 30;
+const MAX_DATES = 50;
 export const MAX_TAGS = 1_000;
 /** After so many checks without a result, the check itself may be what ends the leaders. */
 export const MAX_TRIES = 3;
@@ -27,10 +30,21 @@ export interface Finding {
   readonly versions: Map<string, readonly { Tag: string; IsMajor: boolean }[] | "broken">;
   /** An image was not read, to leave the registry's remaining pulls to deployments. */
   isDeferred?: boolean;
-  failure?: { readonly reason: string; readonly retryAfterMs?: number | undefined };
+  /** The dates that the choice of `versions` has used. */
+  readonly builtMs?: Map<string, number>;
+  /** The list of tags was not due. */
+  readonly isShort?: boolean;
+  failure?: {
+    readonly reason: string;
+    readonly retryAfterMs?: number | undefined;
+    readonly onlyVersions?: boolean;
+  };
 }
 
 export const mayCheck = (view: View): boolean => !managerBelow(view, "updates", 3);
+
+/** An older manager would drop the fields of level 4. */
+export const hasLevel4 = (view: View): boolean => !managerBelow(view, "updates", 4);
 
 /** No wait is longer than a day, unless the clock was set back. */
 const isAhead = (time: string | undefined, nowMs: number): boolean =>
@@ -48,9 +62,21 @@ export const hasRoom = (view: View, image: string): boolean =>
 /** Whether the next check cannot wait until it is due. */
 export function isPending(tag: Tag | undefined, { digest, filter }: Watched): boolean {
   return !tag || tag.Wanted === true || tag.Tries !== undefined ||
-    !tag.Digests.some(({ Digest }) => Digest === digest) ||
-    (filter !== undefined && !tag.Versions.some(({ Filter }) => Filter === filterKey(filter)));
+    !tag.Digests.some(({ Digest }) => Digest === digest) || lacksVersions(tag, filter);
 }
+
+const lacksVersions = ({ Versions }: Tag, filter: Watched["filter"]): boolean =>
+  filter !== undefined && !Versions.some(({ Filter }) => Filter === filterKey(filter));
+
+/** Whether a check may leave out the list of tags, which can have hundreds of pages. */
+export const isShortCheck = (
+  tag: Tag | undefined,
+  users: readonly Watched[],
+  nowMs: number,
+): boolean =>
+  tag?.OnlyDigest === true && isAhead(tag.DueAt, nowMs) && tag.Tries === undefined &&
+  (!tag.Failure || tag.Failure.OnlyVersions === true) &&
+  !users.some(({ filter }) => lacksVersions(tag, filter));
 
 /** The images to check now, with their services, sorted by name. */
 export function dueTags(view: View, nowMs: number): [string, Watched[]][] {
@@ -82,7 +108,7 @@ export function ensureTag(tx: Transaction, ID: string): Tag {
 /** Records a try before the registry is asked. A wish from now on gets a check of its own. */
 export function beginCheck(tx: Transaction, image: string): void {
   if (!mayCheck(tx) || !hasRoom(tx, image)) return;
-  const { Wanted: _, ...tag } = ensureTag(tx, image);
+  const { Wanted: _, OnlyDigest: __, ...tag } = ensureTag(tx, image);
   tx.update("tag", { ...tag, Tries: (tag.Tries ?? 0) + 1 });
 }
 
@@ -99,6 +125,23 @@ export function storeFinding(
   const [now, after] = [timeText(tx.nowMs), (ms: number) => timeText(tx.nowMs + ms)];
   const filters = new Set(users.flatMap(({ filter }) => filter ? [filterKey(filter)] : []));
   const earlier = known?.Versions.flatMap(({ Tags }) => Tags) ?? [];
+  const waitMs = failure?.retryAfterMs
+    ? Math.max(failure.retryAfterMs, LIMITED_MS)
+    : failure || isDeferred
+    ? RETRY_MS
+    : DAY_MS;
+  const isNewLevel = hasLevel4(tx);
+  // A short check says nothing about the versions: it neither delays their check nor mends it.
+  const unasked = finding.isShort && filters.size > 0 ? known : undefined;
+  const Failure = failure
+    ? {
+      ...{ Reason: failure.reason, Since: known?.Failure?.Since ?? now },
+      ...(failure.onlyVersions && isNewLevel && { OnlyVersions: true }),
+    }
+    : unasked?.Failure?.OnlyVersions && unasked.Failure;
+  const dates = Object.entries(failure ? known?.BuiltMs ?? {} : {}).concat([
+    ...finding.builtMs ?? [],
+  ]);
   const fields = {
     ID: image,
     Digests: digestsAfter(known, users, finding, now),
@@ -112,8 +155,9 @@ export function storeFinding(
       const seenAt = (tag: string) => earlier.find(({ Tag }) => Tag === tag)?.SeenAt ?? now;
       return { Filter, Tags: found.map((one) => ({ ...one, SeenAt: seenAt(one.Tag) })) };
     }),
-    DueAt: after(failure?.retryAfterMs ?? (failure || isDeferred ? RETRY_MS : DAY_MS)),
-    ...(failure && { Failure: { Reason: failure.reason, Since: known?.Failure?.Since ?? now } }),
+    ...(dates.length > 0 && isNewLevel && { BuiltMs: Object.fromEntries(dates.slice(-MAX_DATES)) }),
+    DueAt: unasked && unasked.DueAt < after(waitMs) ? unasked.DueAt : after(waitMs),
+    ...(Failure && { Failure }),
     ...(failure?.retryAfterMs && { PausedUntil: after(failure.retryAfterMs) }),
   };
   if (!known) return void tx.create("tag", fields);

@@ -300,10 +300,10 @@ export function restoreServices(context: ControlContext, stack: string, job: Job
 
 /** A new version with the files of another. */
 export const repeated = (
-  { File, Project, Overrides, Folder }: Version,
+  { File, Project, Overrides, Folder, Base }: Version,
   Output: string,
 ): Wish["version"] => ({
-  ...{ File, Warnings: [], Output },
+  ...{ File, Warnings: [], Output, ...(Base && { Base }) },
   ...{ ...(Project && { Project }), ...(Overrides && { Overrides }), ...(Folder && { Folder }) },
 });
 

@@ -4,7 +4,7 @@ import { STACK_LABEL } from "../../../core/stack/naming.ts";
 import { timeMs, timeText } from "../../../model/meta.ts";
 import { coversStack } from "../../../model/person.ts";
 import type { Person } from "../../../model/person.ts";
-import { ensureTag, hasRoom, isPending } from "./checks.ts";
+import { ensureTag, hasLevel4, hasRoom, isPending } from "./checks.ts";
 import { watchedTags } from "./watched.ts";
 
 /** Deployers get one check of a tag in this time. */
@@ -14,10 +14,15 @@ interface Methods {
   /**
    * Makes the leader check the images of these stacks now; of all services if none is named. With
    * `onlyNew`, only the images that have had no check yet. Those are due anyway, so a `deployer`
-   * also gets them for other stacks.
+   * also gets them for other stacks. With `onlyDigests`, lists of tags wait until they are due.
    */
   "outdated.check": {
-    args: { stacks: readonly string[]; onlyNew: boolean; deployer?: Pick<Person, "stacks"> };
+    args: {
+      stacks: readonly string[];
+      onlyNew: boolean;
+      onlyDigests?: boolean;
+      deployer?: Pick<Person, "stacks">;
+    };
     result: null;
   };
 }
@@ -27,21 +32,24 @@ declare module "../../../core/control/methods.ts" {
 }
 
 export const methods: Handlers<keyof Methods> = {
-  "outdated.check"({ tx, nowMs }, { stacks, onlyNew, deployer }) {
+  "outdated.check"({ tx, nowMs }, { stacks, onlyNew, onlyDigests, deployer }) {
     checkManagersKnow(tx, "updates", "checks for newer images", 3);
     for (const [ID, users] of watchedTags(tx)) {
       const meant = users.map(({ service }) => service.Spec.Labels?.[STACK_LABEL] ?? "")
         .filter((stack) => stacks.length === 0 || stacks.includes(stack));
       if (meant.length === 0 || !hasRoom(tx, ID)) continue;
       const known = tx.get("tag", ID);
-      if (deployer && known?.Wanted) continue;
+      const isCovered = known?.Wanted && (onlyDigests || !known.OnlyDigest);
+      if (deployer && isCovered) continue;
       const isNew = !known?.Tries && users.some((user) => isPending(known, user));
       const isRecent = Math.abs(nowMs - timeMs(known?.WantedAt)) < DEPLOYER_GAP_MS;
       const mayRepeat = !deployer ||
         (!isRecent && meant.some((stack) => coversStack(deployer, stack)));
       if (!isNew && (onlyNew || !mayRepeat)) continue;
       const stamp = deployer && !isNew && { WantedAt: timeText(nowMs) };
-      tx.update("tag", { ...ensureTag(tx, ID), Wanted: true, ...stamp });
+      const { OnlyDigest, ...tag } = ensureTag(tx, ID);
+      const isShort = onlyDigests && (OnlyDigest || !tag.Wanted) && hasLevel4(tx);
+      tx.update("tag", { ...tag, Wanted: true, ...(isShort && { OnlyDigest: true }), ...stamp });
     }
     return null;
   },

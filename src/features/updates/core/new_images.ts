@@ -61,7 +61,8 @@ export function newImages(view: View, stack: string, choice: Choice): NewImages 
       skipped.push(`${name} stays (it is stopped, so its new image cannot be tried)`);
     } else if (update) {
       taken.push([one.service, `${update.Image}@${update.Digest}`]);
-      lines.push(`${name}: ${update.Image}, ${updateText(update)}`);
+      const marked = Updates.find(({ Digest }) => Digest === update.Digest) ?? update;
+      lines.push(`${name}: ${update.Image}, ${updateText(marked)}`);
     }
   }
   const wish = taken.length === 0 ? undefined : {

@@ -4,6 +4,7 @@ import { timeMs } from "../../../model/meta.ts";
 import type { Notice, Problem } from "../../../model/problem.ts";
 import { registryOf } from "../../../model/registry_login.ts";
 import type { View } from "../../../model/view.ts";
+import { triedImages } from "../../stacks/model/parts.ts";
 import { updateText } from "../model/outdated.ts";
 import type { ServiceUpdates, Update } from "../model/outdated.ts";
 import type { SeenDigest, Tag } from "../model/tag.ts";
@@ -17,16 +18,20 @@ import {
   mayCheck,
   pauses,
 } from "./checks.ts";
+import { stepBetween } from "./versions.ts";
 import { filterKey, outsideImages, platformsOf, tagOf, watchedTags } from "./watched.ts";
 import type { Watched } from "./watched.ts";
 
 /** A registry's outage passes by itself, so only checks that fail for this long are a problem. */
 const FAILING_DAYS = 3;
+const UNREADABLE =
+  "its tag is no version that fleet can compare, so newer versions are not checked";
 const BROKEN = "a pattern of tags in its labels for Diun or WUD is invalid or too slow";
 
 /** Every service with an image from outside the cluster, sorted by name. */
 export function listUpdates(view: View, nowMs: number): ServiceUpdates[] {
   const [paused, isKnown] = [pauses(view, nowMs), mayCheck(view)];
+  const tried = triedImages(view);
   return outsideImages(view).map((watched): ServiceUpdates => {
     const { service: { ID, Spec }, image: Image, skipped, filter } = watched;
     const named = { ID, Service: Spec.Name ?? "", Stack: Spec.Labels?.[STACK_LABEL] ?? "", Image };
@@ -41,14 +46,22 @@ export function listUpdates(view: View, nowMs: number): ServiceUpdates[] {
     const moved = tag && movedTag(view, tag, watched);
     const versions = tag?.Versions.find(({ Filter }) => filter && Filter === filterKey(filter));
     const waits = isPending(tag, watched);
-    const Problem = obstacle && (waits || tag?.PausedUntil)
-      ? obstacle
-      : tag?.Failure?.Reason ?? (versions?.IsBroken ? BROKEN : moved?.problem);
+    const Problem = obstacle && (waits || tag?.PausedUntil) ? obstacle : tag?.Failure?.Reason ??
+      (versions?.IsBroken ? BROKEN : moved?.problem ?? (watched.isUnreadable && UNREADABLE));
+    const marked = (update: Update): Update => {
+      const last = tried.get(named.Service)?.find(({ Image }) =>
+        update.Digest ? Image.endsWith(`@${update.Digest}`) : Image.split("@")[0] === update.Image
+      );
+      return last?.Undone ? { ...update, Undone: true } : update;
+    };
     return {
       ...named,
-      Updates: [...moved?.update ? [moved.update] : [], ...versionTags(Image, versions)],
+      Updates: [...moved?.update ? [moved.update] : [], ...versionTags(Image, versions)].map(
+        marked,
+      ),
       ...(tag?.CheckedAt && { CheckedAt: tag.CheckedAt }),
       ...(waits && !obstacle && { Pending: true }),
+      ...((waits || tag?.Failure && !tag.Failure.OnlyVersions) && { Unchecked: true }),
       ...(Problem && { Problem }),
     };
   }).sort((a, b) => a.Service < b.Service ? -1 : 1);
@@ -83,11 +96,7 @@ export function movedTag(
       parts(runs, name).every((part) => parts(newest, name).includes(part));
     if (used.length > 0 && used.every(isSame)) return {};
   }
-  const Step = !runs.Major || !newest.Major
-    ? "unknown"
-    : runs.Major === newest.Major
-    ? "minor"
-    : "major";
+  const Step = stepBetween(runs, newest);
   return {
     update: {
       ...{ Kind: "digest", Image: image, Digest: newest.Digest, Step, SeenAt: newest.SeenAt },
@@ -126,7 +135,8 @@ export function notice(view: View, sinceMs: number, nowMs: number): Notice | und
     Lines: news.map(({ Service, Image, Updates }) =>
       `${Service}, ${Image.split("/").at(-1)}: ${Updates.map(updateText).join("; ")}`
     ),
-    WayOut: "fleet stack outdated lists all, with what to change.",
+    WayOut:
+      "Update on the app's card is a safe update, which undoes a bad version with its data. So is fleet up --safe after a change of the tag: fleet stack outdated names the lines and commands.",
   };
 }
 

@@ -1,33 +1,18 @@
 /** Which tags are newer versions, and which steps are major. */
 import type { ImageConfig } from "../../../model/remote_image.ts";
 import type { Content } from "../model/tag.ts";
+import { compareNumbers, compareVersions, isDated, tagVersion } from "../model/tag_version.ts";
+import type { TagVersion } from "../model/tag_version.ts";
 
-/** Numbers, then a variant such as `-alpine`. Alpine's `-r1` and LinuxServer's `-ls123` count builds. */
-const VERSION = /^v?(\d{1,14}(?:\.\d{1,14}){0,4})(?:-r(\d{1,9}))?(-[\w.-]*?)??(?:-ls(\d{1,9}))?$/;
 /** These databases change their files with the second number, too. */
 const TWO_NUMBERS = ["mariadb", "mysql", "mongo"];
 const LABEL = "org.opencontainers.image.";
+/** Each candidate can cost a pull for its date. */
+const MAX_CANDIDATES = { minor: 3, major: 10 };
+/** An old branch gets its last fixes after the next one, so a newer version can be a bit older. */
+const MAX_OLDER_MS = 90 * 86_400_000;
 
-interface Version {
-  readonly numbers: readonly number[];
-  /** Only tags of the same form are compared. */
-  readonly form: string;
-}
-
-function versionOf(tag: string): Version | undefined {
-  const [, dotted, release, variant = "", build] = VERSION.exec(tag) ?? [];
-  if (dotted === undefined) return undefined;
-  const own = dotted.split(".");
-  return {
-    numbers: [...own, ...[release, build].filter(Boolean)].map(Number),
-    form: `${own.length} ${Boolean(release)} ${variant} ${Boolean(build)}`,
-  };
-}
-
-export const isVersion = (tag: string): boolean => versionOf(tag) !== undefined;
-
-const compare = (a: Version, b: Version): number =>
-  a.numbers.map((number, i) => number - b.numbers[i]!).find(Boolean) ?? 0;
+export const isVersion = (tag: string): boolean => tagVersion(tag) !== undefined;
 
 function majorOf(program: string, [first, second]: readonly number[]): string {
   const hasTwo = first === 0 || TWO_NUMBERS.includes(program) ||
@@ -37,28 +22,65 @@ function majorOf(program: string, [first, second]: readonly number[]): string {
 
 const programOf = (repository: string): string => repository.split("/").at(-1)!;
 
-/** The newest tag of the same major version as `tag`, and the newest of a later one. */
-export function newerTags(
+/** The step between two images of a tag. */
+export function stepBetween(from: Content, to: Content): "major" | "minor" | "unknown" {
+  if (!from.Major || !to.Major) return "unknown";
+  const areDated = [from, to].every(({ Version = "" }) => isDated(Version.split(".").map(Number)));
+  return from.Major === to.Major || areDated ? "minor" : "major";
+}
+
+/**
+ * The tags that may follow `tag`, best first: the newest of its major version, and the newest of
+ * each later major version from the next one on, because apps such as Nextcloud cannot skip one.
+ */
+export function candidates(
   repository: string,
   tag: string,
   all: readonly string[],
-): { Tag: string; IsMajor: boolean }[] {
-  const own = versionOf(tag);
-  if (!own) return [];
-  const major = ({ numbers }: Version) => majorOf(programOf(repository), numbers);
+): Record<"minor" | "major", string[]> {
+  const own = tagVersion(tag);
+  if (!own) return { minor: [], major: [] };
+  const major = ({ numbers }: TagVersion) =>
+    isDated(numbers) ? "dated" : majorOf(programOf(repository), numbers);
   // A much longer first number is a date or a commit, such as alpine:20250108 beside alpine:3.
-  const digits = ({ numbers }: Version) => String(numbers[0]).length;
+  const digits = ({ numbers }: TagVersion) => String(numbers[0]).length;
+  // A major version may bring another count of numbers, as Jellyfin's 12.0 after 10.11.11.
+  const distance = ({ numbers }: TagVersion) => Math.abs(numbers.length - own.numbers.length);
+  const follows = (one: TagVersion) =>
+    one.form === own.form && digits(one) <= digits(own) + 1 &&
+    (one.stage === Infinity || own.stage !== Infinity) && compareVersions(one, own) > 0 &&
+    (distance(one) === 0 ||
+      major(one) !== major(own) && Math.min(one.numbers.length, own.numbers.length) > 1);
+  const hasOwnParts = ({ parts }: TagVersion) => +(compareNumbers(parts, own.parts) === 0);
   const isLike = (other: string) => +(other.startsWith("v") === tag.startsWith("v"));
   const newer = all.flatMap((Tag) => {
-    const version = versionOf(Tag);
-    const fits = version?.form === own.form && digits(version) <= digits(own) + 1;
-    return fits && compare(version, own) > 0 ? [{ Tag, version }] : [];
-  }).sort((a, b) => compare(b.version, a.version) || isLike(b.Tag) - isLike(a.Tag));
-  return [false, true].flatMap((IsMajor) => {
-    const found = newer.find(({ version }) => (major(version) !== major(own)) === IsMajor);
-    return found ? [{ Tag: found.Tag, IsMajor }] : [];
-  });
+    const version = tagVersion(Tag);
+    return version && follows(version) && compareNumbers(version.parts, own.parts) >= 0
+      ? [{ Tag, ...version }]
+      : [];
+  }).sort((a, b) =>
+    distance(a) - distance(b) || compareVersions(b, a) || hasOwnParts(b) - hasOwnParts(a) ||
+    compareNumbers(a.parts, b.parts) || isLike(b.Tag) - isLike(a.Tag)
+  );
+  const byMajor = Map.groupBy(newer, major);
+  const minor = byMajor.get(major(own)) ?? [];
+  byMajor.delete(major(own));
+  const later = [...byMajor.values()].map(([best]) => best!).sort(compareVersions);
+  return {
+    minor: minor.slice(0, MAX_CANDIDATES.minor).map(({ Tag }) => Tag),
+    major: later.slice(0, MAX_CANDIDATES.major).map(({ Tag }) => Tag),
+  };
 }
+
+/** When an image was built, or 0. Reproducible builds tell a fixed date from before Docker. */
+export function builtMs({ created = "" }: ImageConfig): number {
+  const ms = Date.parse(created);
+  return ms > Date.UTC(2013, 0) ? ms : 0;
+}
+
+/** Whether a higher number is left from an earlier scheme, as qBittorrent's `20.04.1` of 2021. */
+export const isLeftOver = (candidateMs: number, runningMs: number): boolean =>
+  candidateMs > 0 && candidateMs < runningMs - MAX_OLDER_MS;
 
 /** The version that an image tells. A database counts first, also in an image that builds on it. */
 export function versionIn(repository: string, { config }: ImageConfig): Content {

@@ -30,6 +30,8 @@ export interface Watched {
   readonly wantsDigests: boolean;
   /** Undefined if other tags are of no interest. */
   readonly filter: TagFilter | undefined;
+  /** The tag has numbers, but no version that fleet can compare, such as a commit. */
+  readonly isUnreadable: boolean;
 }
 
 export const tagOf = (image: string): string => /:([^/:]+)$/.exec(image)?.[1] ?? "";
@@ -69,7 +71,9 @@ function watchedOf(view: View, service: Service): Watched | undefined {
   const filter = isVersion(tagOf(image)) && !isOff("diun.watch_repo")
     ? { include: patterns("include"), exclude: patterns("exclude") }
     : undefined;
-  return { service, image, digest, skipped, wantsDigests: !isOff("wud.watch.digest"), filter };
+  const isUnreadable = !filter && !isOff("diun.watch_repo") && /\d/.test(tagOf(image));
+  const wantsDigests = !isOff("wud.watch.digest");
+  return { service, image, digest, skipped, wantsDigests, filter, isUnreadable };
 }
 
 /** The platforms on which a service runs, such as `linux/amd64`. Without tasks, those of all nodes. */

@@ -1,16 +1,17 @@
 /** How to take an update. Lines are found in the text, because the agent loads no YAML parser. */
 import { IMAGE_LABEL } from "../../../core/stack/naming.ts";
+import { imageVariable } from "../../../model/image_variable.ts";
+import { REPO_LABEL } from "../../../model/repo_names.ts";
 import { taggedImage } from "../../../model/tagged_image.ts";
 import type { View } from "../../../model/view.ts";
 import { currentVersions } from "../../stacks/model/parts.ts";
+import { storedStack } from "../../stacks/model/revival.ts";
 import type { Version } from "../../stacks/model/stack.ts";
-import type { FileChange, ServiceUpdates, Update } from "../model/outdated.ts";
-import { tagOf } from "./watched.ts";
+import type { ServiceUpdates, Update } from "../model/outdated.ts";
 
 /** Longer lines are ignored. */
 const MAX_LINE_CHARS = 1_000;
 const KEY = /^( *)["']?([\w.-]+)["']?:(?:\s+(?:&\S+\s+)?["']?([^\s"']*)|$)/;
-const LAST_VARIABLE = /^(.*)\$(?:\{(\w+)[^{}]*\}|(\w+))([\w.-]*)$/;
 
 interface ImageLine {
   readonly File?: string;
@@ -28,7 +29,8 @@ export function withWays(view: View, all: readonly ServiceUpdates[]): ServiceUpd
     if (one.Updates.length === 0) return one;
     const { Stack, Service, ID } = one;
     const version = current.get(Stack);
-    const written = view.get("service", ID)?.Spec.Labels?.[IMAGE_LABEL];
+    const labels = view.get("service", ID)?.Spec.Labels;
+    const written = labels?.[IMAGE_LABEL];
     if (!read.has(Stack)) read.set(Stack, version ? imageLines(version) : []);
     const key = Service.slice(Stack.length + 1);
     const changed = (update: Update): Update => {
@@ -37,7 +39,10 @@ export function withWays(view: View, all: readonly ServiceUpdates[]): ServiceUpd
       if (written && (Kind === "tag" || taggedImage(written) !== Image)) {
         const line = lineOf(read.get(Stack)!, `services ${key}`, written);
         const Value = Digest && written.includes("@") ? `${Image}@${Digest}` : Image;
-        return { ...update, Change: line ? changeOf(line, Value) : { Value } };
+        const place = line && { ...(line.File && { File: line.File }), Line: line.Line };
+        const Command = version && !labels?.[REPO_LABEL] && safeCommand(view, version);
+        const Change = { ...place, Value, ...imageVariable(line?.value ?? "", Value) };
+        return { ...update, Change: { ...Change, ...(Command && { Command }) } };
       }
       const Command = version
         ? `fleet stack update ${update.Step === "major" ? "--major " : ""}${Stack}`
@@ -88,16 +93,10 @@ function linesIn(text: string): ImageLine[] {
   return found;
 }
 
-function changeOf({ File, Line, value }: ImageLine, image: string): FileChange {
-  const whole = { ...(File && { File }), Line, Value: image };
-  const [, before, braced, bare, after = ""] = LAST_VARIABLE.exec(value) ?? [];
-  const Variable = braced ?? bare;
-  if (before === undefined || !Variable) return whole;
-  if (before + after === "") return { ...whole, Variable };
-  const [start, tag] = [/:([\w.-]*)$/.exec(before)?.[1], tagOf(image)];
-  const fits = start !== undefined && !image.includes("@") && tag.startsWith(start) &&
-    tag.endsWith(after);
-  return fits
-    ? { ...whole, Variable, Value: tag.slice(start.length, tag.length - after.length) }
-    : whole;
+/** Deploys the files safely, in the way in which they came. */
+function safeCommand(view: View, { Stack, Folder }: Version): string {
+  if (!Folder) return `fleet stack edit --safe ${Stack}`;
+  return storedStack(view, Stack)?.Rules === "swarm"
+    ? `fleet stack deploy --safe ${Stack}`
+    : "fleet up --safe";
 }

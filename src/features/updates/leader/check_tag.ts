@@ -1,5 +1,5 @@
 /** Asks a registry about one tag, one request at a time. */
-import { factsOf, kindOf, messageOf } from "../../../base/errors.ts";
+import { factsOf, FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import { printableSentence } from "../../../base/printable.ts";
 import { isDigest } from "../../../model/cluster_image.ts";
 import { repositoryOf } from "../../../model/registry_login.ts";
@@ -7,7 +7,7 @@ import { configIn, manifestIn } from "../../../model/remote_image.ts";
 import type { ImageConfig, RemoteRepository } from "../../../model/remote_image.ts";
 import type { View } from "../../../model/view.ts";
 import type { Finding } from "../core/checks.ts";
-import { newerTags, versionIn } from "../core/versions.ts";
+import { builtMs, candidates, isLeftOver, isVersion, versionIn } from "../core/versions.ts";
 import { filterKey, platformsOf, tagOf } from "../core/watched.ts";
 import type { TagFilter, Watched } from "../core/watched.ts";
 import type { Content } from "../model/tag.ts";
@@ -30,6 +30,8 @@ export interface Check {
   readonly users: readonly Watched[];
   /** The tags of the repository that was read last, which the next check may need again. */
   readonly lists: Map<string, readonly string[]>;
+  /** Only the tag's own image is checked. */
+  readonly isShort: boolean;
 }
 
 /** Tries a service's login and then the cluster's, as a pull does. Rejects only after an abort. */
@@ -38,12 +40,32 @@ export async function checkTag(
   check: Check,
   signal: AbortSignal,
 ): Promise<Finding> {
-  const finding: Finding = { contents: new Map(), versions: new Map() };
+  const finding: Finding = {
+    contents: new Map(),
+    versions: new Map(),
+    builtMs: new Map(),
+    isShort: check.isShort,
+  };
+  let onlyVersions = false;
   const given = check.users
     .map(({ service }) => service.Spec.TaskTemplate?.ContainerSpec?.PullOptions?.RegistryAuth)
     .find(Boolean);
-  const askWith = async (auth: string | undefined) =>
-    await ask(await registries.open(check.image, auth, signal), registries, check, finding);
+  const askWith = async (auth: string | undefined) => {
+    onlyVersions = false;
+    const remote = await registries.open(check.image, auth, signal);
+    // If the publisher has removed the tag, newer versions matter even more.
+    let missing: unknown;
+    const isScarce = await readDigests(remote, check, finding).catch((error: unknown) => {
+      if (kindOf(error) !== "not-found") throw error;
+      missing = error;
+      return false;
+    });
+    onlyVersions = !missing;
+    if (!check.isShort) {
+      await readVersions({ remote, isScarce, match: registries.match }, check, finding);
+    }
+    if (missing) throw missing;
+  };
   try {
     await askWith(given).catch((error: unknown) => {
       if (given === undefined || !REFUSALS.includes(kindOf(error))) throw error;
@@ -58,73 +80,109 @@ export async function checkTag(
       : kindOf(error) === "not-found"
       ? `${registry} no longer has ${check.image}`
       : said;
-    finding.failure = { reason, retryAfterMs: factsOf(error)?.retryAfterMs };
+    finding.failure = { reason, retryAfterMs: factsOf(error)?.retryAfterMs, onlyVersions };
   }
   return finding;
 }
 
-async function ask(
-  remote: RemoteRepository,
-  { match }: Registries,
-  check: Check,
-  finding: Finding,
-): Promise<void> {
-  const { image, users, lists } = check;
-  const { name } = repositoryOf(image);
-  // If the publisher has removed the tag, newer versions matter even more.
-  let missing: unknown;
-  await readDigests(remote, check, finding).catch((error: unknown) => {
-    if (kindOf(error) !== "not-found") throw error;
-    missing = error;
-  });
-  for (const { filter } of users) {
-    if (!filter || finding.versions.has(filterKey(filter))) continue;
-    const tags = lists.get(name) ?? await remote.tags().catch((error: unknown) => {
-      // Some registries keep no list of tags.
-      if (missing || kindOf(error) !== "not-found") throw error;
-      return [];
-    });
-    lists.clear();
-    lists.set(name, tags);
-    const passed = filterKey(filter) === "" ? tags : await match(tags, filter);
-    finding.versions.set(
-      filterKey(filter),
-      passed ? newerTags(name, tagOf(image), passed) : "broken",
-    );
-  }
-  if (missing) throw missing;
+interface Source extends Pick<Registries, "match"> {
+  readonly remote: RemoteRepository;
+  readonly isScarce: boolean;
 }
 
-/** Reads an image only if the tag has moved, and then once. */
+async function readVersions(source: Source, check: Check, finding: Finding): Promise<void> {
+  const { image, users, lists } = check;
+  const { name } = repositoryOf(image);
+  for (const { filter, digest } of users) {
+    if (!filter || finding.versions.has(filterKey(filter))) continue;
+    // Some registries keep no list of tags.
+    const tags = lists.get(name) ?? await source.remote.tags(isVersion).catch(ifGone) ?? [];
+    lists.clear();
+    lists.set(name, tags);
+    const passed = filterKey(filter) === "" ? tags : await source.match(tags, filter);
+    const dateOf = (reference: string) => readDate(source, check, finding, reference);
+    const found: { Tag: string; IsMajor: boolean }[] = [];
+    for (const [step, best] of Object.entries(candidates(name, tagOf(image), passed ?? []))) {
+      for (const Tag of best) {
+        const runningMs = await dateOf(digest);
+        if (runningMs > 0 && isLeftOver(await dateOf(Tag), runningMs)) continue;
+        found.push({ Tag, IsMajor: step === "major" });
+        break;
+      }
+    }
+    finding.versions.set(filterKey(filter), passed ? found : "broken");
+  }
+}
+
+/** When the image of a tag or a digest was built, or 0. Each is read once. */
+async function readDate(
+  { remote, isScarce }: Source,
+  { view, image, users }: Check,
+  finding: Finding,
+  reference: string,
+): Promise<number> {
+  let ms = finding.builtMs?.get(reference) ?? view.get("tag", image)?.BuiltMs?.[reference];
+  if (ms === undefined) {
+    if (isScarce) {
+      throw new FleetError(
+        "unavailable",
+        "to save pulls, fleet has not looked at its newer versions yet",
+      );
+    }
+    const digest = isDigest(reference)
+      ? reference
+      : (await remote.head(reference).catch(ifGone))?.digest;
+    // Any platform tells the date, and old images often have only this one.
+    const platforms = [
+      "linux/amd64",
+      ...users.flatMap(({ service }) => platformsOf(view, service)),
+    ];
+    const read = digest
+      ? await readImage(remote, digest, platforms).catch((error) =>
+        kindOf(error) === "invalid" ? undefined : ifGone(error)
+      )
+      : undefined;
+    ms = builtMs(read?.settings ?? {});
+  }
+  finding.builtMs?.set(reference, ms);
+  return ms;
+}
+
+/** Reads an image only if the tag has moved, and then once. Returns whether pulls are scarce. */
 async function readDigests(
   remote: RemoteRepository,
   { view, image, users }: Check,
   finding: Finding,
-): Promise<void> {
+): Promise<boolean> {
   const { digest: newest, isScarce } = await remote.head(tagOf(image));
   finding.newest = newest;
   const behind = users.filter(({ digest, wantsDigests }) => wantsDigests && digest !== newest);
-  if (behind.length === 0) return;
+  if (behind.length === 0) return isScarce;
   const known = view.get("tag", image)?.Digests ?? [];
   const unread = [...new Set([newest, ...behind.map(({ digest }) => digest)])]
     .filter((digest) => !known.some(({ Digest, Platforms }) => Digest === digest && Platforms));
-  if (isScarce && unread.length > 0) return void (finding.isDeferred = true);
+  if (isScarce && unread.length > 0) return finding.isDeferred = true;
   const platforms = behind.flatMap(({ service }) => platformsOf(view, service));
   for (const digest of unread) {
-    const content = await readContent(remote, image, digest, platforms).catch((error: unknown) => {
-      if (kindOf(error) !== "not-found") throw error;
-      return { Platforms: [] };
+    const { Platforms = [], settings } = await readImage(remote, digest, platforms).catch(ifGone) ??
+      {};
+    finding.contents.set(digest, {
+      Platforms,
+      ...settings && versionIn(repositoryOf(image).name, settings),
     });
-    finding.contents.set(digest, content);
   }
+  return isScarce;
 }
 
-async function readContent(
+function ifGone(error: unknown): undefined {
+  if (kindOf(error) !== "not-found") throw error;
+}
+
+async function readImage(
   remote: RemoteRepository,
-  image: string,
   digest: string,
   used: readonly string[],
-): Promise<Content> {
+): Promise<Pick<Content, "Platforms"> & { readonly settings?: ImageConfig }> {
   const read = async (digest: string) => manifestIn((await remote.manifest(digest)).bytes);
   const top = await read(digest);
   const listed = top.manifests?.flatMap(({ digest, platform }) => platformIn(platform, digest))
@@ -133,10 +191,7 @@ async function readContent(
   const { config } = part ? await read(part.Digest) : top;
   if (!config) return { Platforms: listed ?? [] };
   const settings = configIn(await remote.config(config.digest));
-  return {
-    Platforms: listed ?? platformIn(settings, digest),
-    ...versionIn(repositoryOf(image).name, settings),
-  };
+  return { Platforms: listed ?? platformIn(settings, digest), settings };
 }
 
 /** Empty for an attestation, whose platform is unknown/unknown, and for texts unfit to be stored. */

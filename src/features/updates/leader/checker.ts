@@ -3,7 +3,14 @@ import { Rest, untilBeat } from "../../../base/clock.ts";
 import { messageOf } from "../../../base/errors.ts";
 import { registryOf } from "../../../model/registry_login.ts";
 import type { Leader } from "../../../roles/manager/cluster_work.ts";
-import { beginCheck, dueTags, MAX_TRIES, storeFinding, unusedTags } from "../core/checks.ts";
+import {
+  beginCheck,
+  dueTags,
+  isShortCheck,
+  MAX_TRIES,
+  storeFinding,
+  unusedTags,
+} from "../core/checks.ts";
 import type { Finding } from "../core/checks.ts";
 import type { Watched } from "../core/watched.ts";
 import { checkTag } from "./check_tag.ts";
@@ -62,9 +69,13 @@ async function checkDue(
     const lists = new Map<string, readonly string[]>();
     for (const [image, users] of due) {
       const tries = store.get("tag", image)?.Tries ?? 0;
-      await writer.write((tx) => beginCheck(tx, image), signal);
+      let isShort = false;
+      await writer.write((tx) => {
+        isShort = isShortCheck(tx.get("tag", image), users, tx.nowMs);
+        beginCheck(tx, image);
+      }, signal);
       const finding = tries < MAX_TRIES
-        ? await checkTag(registries, { view: store, image, users, lists }, signal)
+        ? await checkTag(registries, { view: store, image, users, lists, isShort }, signal)
         : failed(`its check was interrupted ${MAX_TRIES} times`);
       const keep = (one: Finding) =>
         writer.write((tx) => storeFinding(tx, image, users, one), signal);

@@ -8,6 +8,8 @@ export interface FileChange {
   /** The variable in that line that needs `Value`. Without it, `Value` is the whole image. */
   readonly Variable?: string;
   readonly Value: string;
+  /** The command that deploys the change as a safe update. A stack from Git has none. */
+  readonly Command?: string;
 }
 
 export interface Update {
@@ -23,6 +25,8 @@ export interface Update {
   readonly To?: string;
   /** When fleet first saw the digest or the tag. */
   readonly SeenAt: string;
+  /** It was tried, and its checkpoint has come back. */
+  readonly Undone?: true;
   /** The way to take it: a change of the files, or else a command. */
   readonly Change?: FileChange;
   readonly Command?: string;
@@ -39,6 +43,8 @@ export interface ServiceUpdates {
   readonly CheckedAt?: string;
   /** The first check, or one that a person has asked for, has not ended. */
   readonly Pending?: true;
+  /** The registry has not told, or not at the last try, whether the tag has a new image. */
+  readonly Unchecked?: true;
   /** Why the image is never checked. */
   readonly Skipped?: string;
   /** Why the last check was not complete. */
@@ -46,17 +52,21 @@ export interface ServiceUpdates {
 }
 
 /** For example `17.2 (major)`, or `new image, 16.4 to 16.6`. */
-export function updateText({ Kind, Image, Step, From, To }: Update): string {
+export function updateText({ Kind, Image, Step, From, To, Undone }: Update): string {
   const versions = From && To && From !== To ? `, ${From} to ${To}` : "";
   const what = Kind === "tag" ? Image.slice(Image.lastIndexOf(":") + 1) : `new image${versions}`;
-  return Step === "major" ? `${what} (major)` : what;
+  const marks = [Step === "major" && "major", Undone && "was undone"].filter(Boolean);
+  return marks.length > 0 ? `${what} (${marks.join(", ")})` : what;
 }
 
 export function changeText(
-  { File = "the compose file", Line, Variable, Value }: FileChange,
+  { File = "the compose file", Line, Variable, Value, Command }: FileChange,
 ): string {
   const place = Line ? `line ${Line} of ${File}` : File;
-  return Variable ? `set ${Variable}=${Value} (${place})` : `write image: ${Value} in ${place}`;
+  const edit = Variable
+    ? `set ${Variable}=${Value} (${place})`
+    : `write image: ${Value} in ${place}`;
+  return Command ? `${edit}, and run ${Command}` : edit;
 }
 
 export const MAJOR_ADVICE =

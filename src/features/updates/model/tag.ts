@@ -1,5 +1,5 @@
 /** What the cluster has learned about the tags that its services run. */
-import { bool, int, list, obj, opt, str } from "../../../model/json.ts";
+import { bool, int, list, map, obj, opt, str } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
 import { metaFields } from "../../../model/meta.ts";
 
@@ -41,15 +41,24 @@ export const Tag = obj({
     IsBroken: opt(bool),
     Tags: list(obj({ Tag: str, IsMajor: bool, SeenAt: str })),
   })),
+  /** When the running images and the candidates were built, by digest or tag; 0 if unknown. Level 4. */
+  BuiltMs: opt(map(int)),
   DueAt: str,
   /** A person waits for the next check. */
   Wanted: opt(bool),
+  /** That person needs only the tag's digest, not the list of tags. Level 4. */
+  OnlyDigest: opt(bool),
   /** When a deployer last asked for a check. */
   WantedAt: opt(str),
   /** The checks that have begun since the last result. */
   Tries: opt(int),
   /** Why the last check was not complete, and since when checks fail. Viewers see it. */
-  Failure: opt(obj({ Reason: str, Since: str })),
+  Failure: opt(obj({
+    Reason: str,
+    Since: str,
+    /** The tag's own image was checked. Level 4. */
+    OnlyVersions: opt(bool),
+  })),
   /** After status 429, no tag of this registry is checked until then. */
   PausedUntil: opt(str),
 });

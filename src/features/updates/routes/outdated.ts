@@ -15,16 +15,17 @@ export const outdatedRoutes: readonly Route[] = [
   }),
   route("POST /fleet/outdated/check", "Ask the registries for newer images now", {
     right: "files",
-    body: [obj({ Stacks: opt(list(str)), OnlyNew: opt(bool) }), "stacks"],
+    body: [obj({ Stacks: opt(list(str)), OnlyNew: opt(bool), OnlyDigests: opt(bool) }), "stacks"],
     async serve(c, { own, unaudited, person, body }) {
-      const { Stacks: stacks = [], OnlyNew: onlyNew = false } = body;
+      const { Stacks: stacks = [], OnlyNew: onlyNew = false, OnlyDigests } = body;
+      const wish = { stacks, onlyNew, ...(OnlyDigests && { onlyDigests: true }) };
       const { signal } = c.req.raw;
       if (person && person.role !== "administrator") {
         for (const stack of stacks) checkStack(person, stack);
         const deployer = person.stacks ? { stacks: person.stacks } : {};
         // An entry in the audit log would make each repeated request a write.
-        await unaudited.call("outdated.check", { stacks, onlyNew, deployer }, signal);
-      } else await own.call("outdated.check", { stacks, onlyNew }, signal);
+        await unaudited.call("outdated.check", { ...wish, deployer }, signal);
+      } else await own.call("outdated.check", wish, signal);
       return c.body(null, 204);
     },
   }),
