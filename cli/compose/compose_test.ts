@@ -27,7 +27,10 @@ Deno.test("stop begins with the dependents, and only compose up starts them agai
   await using cluster = composeCluster();
   const fleet = typing(cluster);
   await fleet("compose up -d");
-  assert.equal((await fleet("compose stop")).err, "work_web stopped\nwork_db stopped\n");
+  assert.equal(
+    (await fleet("compose stop")).err,
+    "Container work-web-1 Stopped\nContainer work-db-1 Stopped\n",
+  );
   await fleet("up -d");
   assert.deepEqual(namesOf(cluster, isStopped), ["work_db", "work_web"]);
   await fleet("compose up -d db");

@@ -1,6 +1,6 @@
 /** Shows the tasks of a project as Docker Compose shows containers: one for each replica. */
 import { FleetError } from "../../src/base/errors.ts";
-import type { ApiTask } from "../../src/client/api_types.ts";
+import type { ApiService, ApiTask } from "../../src/client/api_types.ts";
 import type { ApiClient } from "../../src/client/client.ts";
 import { filtersText } from "../../src/client/query.ts";
 import { IMAGE_LABEL } from "../../src/core/stack/naming.ts";
@@ -13,6 +13,7 @@ import { isTerminal } from "../../src/model/task_state.ts";
 import type { FleetCommand } from "../fleet_command.ts";
 import { parseUint } from "../spec/values.ts";
 import type { Project, ProjectService } from "./project.ts";
+import { hasContainer, isOnlyCreated, keepsContainers } from "../../src/model/kept_containers.ts";
 
 export interface Container extends ProjectService {
   /** Such as `shop-db-1`. */
@@ -23,7 +24,7 @@ export interface Container extends ProjectService {
   /** Empty if no engine has a container for it. */
   readonly id: string;
   readonly exitCode: number;
-  /** The replica's newest task. A stopped service has none. */
+  /** The replica's newest task. A stopped service has none unless it keeps its containers. */
   readonly task?: ApiTask;
 }
 
@@ -61,10 +62,14 @@ export function containersOf(
     );
     const length = resumedSpec(service.Spec)?.Mode?.Replicated?.Replicas;
     if (length !== undefined) {
-      return Array.from(
-        { length },
-        (_, i) => ({ ...named(i + 1), state: "exited", id: "", exitCode: 0 }),
-      );
+      const kept = stoppedTasks(service, tasks);
+      const slots = new Set(kept.keys());
+      for (let slot = 1; slots.size < length; slot++) slots.add(slot);
+      const state = isOnlyCreated(service) ? "created" : "exited";
+      return [...slots].sort((a, b) => a - b).map((slot) => {
+        const task = kept.get(slot);
+        return { ...named(slot), ...task ? ofTask(task) : { state, id: "", exitCode: 0 } };
+      });
     }
     const kept = tasks.filter((one) =>
       one.ServiceID === service.ID && one.DesiredState !== "remove"
@@ -77,14 +82,28 @@ export function containersOf(
           one.DesiredState === "running" && stateOf(one) === "running"
         ) ??
           newest.find(({ DesiredState }) => DesiredState !== "shutdown") ?? newest[0]!;
-        const { ContainerID: id = "", ExitCode: exitCode = 0 } = task.Status.ContainerStatus ?? {};
         const index = typeof slot === "number" && slot > 0 ? slot : i + 1;
-        return { ...named(index), state: stateOf(task), id, exitCode, task };
+        return { ...named(index), ...ofTask(task) };
       });
   });
 }
 
-function stateOf({ Status, RestartsAt }: ApiTask): Container["state"] {
+/** The task with the container of each slot of a stopped service. */
+function stoppedTasks({ ID, Spec }: ApiService, tasks: readonly ApiTask[]): Map<number, ApiTask> {
+  const own = tasks.filter((one) =>
+    one.ServiceID === ID && keepsContainers(Spec) && (hasContainer(one) || one.CreateOnly)
+  );
+  own.sort((a, b) => Date.parse(a.CreatedAt) - Date.parse(b.CreatedAt));
+  return new Map(own.map((task) => [task.Slot ?? 0, task]));
+}
+
+function ofTask(task: ApiTask): Omit<Container, "name" | "index" | keyof ProjectService> {
+  const { ContainerID: id = "", ExitCode: exitCode = 0 } = task.Status.ContainerStatus ?? {};
+  return { state: stateOf(task), id, exitCode, task };
+}
+
+function stateOf({ Status, RestartsAt, CreateOnly }: ApiTask): Container["state"] {
+  if (CreateOnly) return "created";
   if (isDown(Status)) return shownState(Status) === "exited" ? "exited" : "restarting";
   if (Status.State === "running") return "running";
   return isTerminal(Status.State) ? "exited" : RestartsAt ? "restarting" : "created";

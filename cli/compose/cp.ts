@@ -3,7 +3,7 @@ import { dockerAccess } from "../../src/features/stacks/client/engines.ts";
 import { isStopped } from "../../src/model/stopped.ts";
 import { EXIT } from "../exit_codes.ts";
 import { defineVerb } from "../verb.ts";
-import { addIndexFlag, runningOf } from "./containers.ts";
+import { addIndexFlag, listContainers, runningOf } from "./containers.ts";
 import { openProject } from "./project.ts";
 
 /** `web:/etc/hosts` is in a service. `./a:b` and `/a:b` are on this machine. */
@@ -29,7 +29,10 @@ export const verb = defineVerb({
       throw new FleetError("invalid", "write exactly one of the two paths as SERVICE:PATH");
     }
     const project = await openProject(context, [key]);
-    if (project.services.some(({ service }) => isStopped(service.Spec))) {
+    const containers = await listContainers(context.client, project);
+    if (
+      containers.length > 0 && containers.every(({ id, service }) => !id && isStopped(service.Spec))
+    ) {
       const tar = from.key ? "c FOLDER >files.tar" : "x -C FOLDER <files.tar";
       throw new FleetError(
         "conflict",

@@ -6,7 +6,6 @@ export type GroupFlags = FlagsOf<typeof define>;
 
 /** What to use for the verbs of Docker Compose that fleet lacks. */
 const INSTEAD: Readonly<Record<string, string>> = {
-  create: '"fleet compose up --no-start"',
   watch: '"fleet compose up -d" after each change',
 };
 

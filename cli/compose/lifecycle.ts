@@ -21,6 +21,8 @@ import type { Container } from "./containers.ts";
 import type { Project, ProjectService } from "./project.ts";
 import { crashLines, haveStarted, startFailure } from "./started.ts";
 import { look, watch } from "./watch.ts";
+import { isOnlyCreated } from "../../src/model/kept_containers.ts";
+import { poorHealth } from "../../src/model/task_health.ts";
 
 type Chosen = Pick<Project, "name" | "services">;
 
@@ -99,7 +101,7 @@ export async function stopServices(context: VerbContext, project: Chosen, second
     const changed = group.filter(({ service }) => !isStopped(service.Spec));
     for (const { service } of changed) await putService(context, service, withStop(service.Spec));
     await untilEnded(context, { ...project, services: group }, seconds);
-    for (const { service } of changed) context.warn(`${service.Spec.Name} stopped`);
+    say(context, containers, group, "Stopped");
   }
 }
 
@@ -170,7 +172,43 @@ export async function startServices(
   }
   await untilConditionsMet(context, project, { services: resting, since: since! });
   await untilRunning(context, { ...project, services: resting }, since!);
-  for (const { service } of resting) context.warn(`${service.Spec.Name} started`);
+}
+
+/** Prints Compose's line of progress for each container of the services. */
+export function say(
+  { warn }: VerbContext,
+  containers: readonly Container[],
+  services: readonly ProjectService[],
+  word: string,
+): void {
+  for (const { key, name } of containers) {
+    if (services.some((one) => one.key === key)) warn(`Container ${name} ${word}`);
+  }
+}
+
+/**
+ * Waits until the services that were created without a start have their containers.
+ * @throws FleetError unavailable if a container cannot be created, timeout
+ */
+export async function untilCreated(context: VerbContext, project: Chosen): Promise<void> {
+  const untilMs = context.env.now() + START_MS;
+  const { services, containers } = await watch(context, project, (seen) => {
+    const open = seen.containers.filter(({ id, task }) => task?.CreateOnly && !id);
+    const refused = open.find(({ task }) => task!.Status.Err);
+    if (refused) {
+      throw new FleetError(
+        "unavailable",
+        `${refused.name} cannot be created: ${refused.task!.Status.Err}`,
+      );
+    }
+    if (open.every(({ task }) => isTerminal(task!.Status.State))) return seen;
+    if (context.env.now() < untilMs) return;
+    throw new FleetError(
+      "timeout",
+      'some containers do not exist yet: see "fleet compose ps --all"',
+    );
+  });
+  say(context, containers, services.filter(({ service }) => isOnlyCreated(service)), "Created");
 }
 
 /**
@@ -182,7 +220,8 @@ export async function untilRunning(context: VerbContext, project: Chosen, since:
   const { env, warn } = context;
   const untilMs = env.now() + START_MS;
   const { containers } = await watch(context, project, (seen) => {
-    if (haveStarted(seen)) return seen;
+    const hasHookFailed = seen.containers.some(({ task }) => task?.HookError);
+    if (haveStarted(seen) && !(hasHookFailed && startFailure(seen, since))) return seen;
     const paused = seen.services.find(({ service }) => isPaused(service));
     const failure = startFailure(seen, since) ??
       (paused &&
@@ -194,5 +233,25 @@ export async function untilRunning(context: VerbContext, project: Chosen, since:
       'some containers have not started: see "fleet compose ps --all"',
     );
   }, { isCurrent: true });
+  say(context, containers, project.services, "Started");
   for (const line of crashLines(containers)) warn(line);
+}
+
+/** @throws FleetError unavailable if a container is unhealthy or has ended, timeout */
+export async function untilHealthy(context: VerbContext, project: Chosen): Promise<void> {
+  const untilMs = context.env.now() + START_MS;
+  const { containers } = await watch(context, project, (seen) => {
+    const healthOf = ({ state, task }: Container) =>
+      state === "running" && task ? poorHealth(task.Status) : state;
+    const open = seen.containers.filter(healthOf);
+    if (open.length === 0) return seen;
+    const lost = open.find((one) => ["unhealthy", "exited"].includes(healthOf(one)!));
+    if (!lost && context.env.now() < untilMs) return;
+    const { name, key } = lost ?? open[0]!;
+    throw new FleetError(
+      lost ? "unavailable" : "timeout",
+      `${name} is not healthy, so the services that need it have not restarted: see "fleet compose logs ${key}"`,
+    );
+  }, { isCurrent: true });
+  say(context, containers, project.services, "Healthy");
 }

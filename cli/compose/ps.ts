@@ -134,7 +134,7 @@ function healthOf({ state, task }: Container): string {
 }
 
 function statusText({ state, exitCode, task }: Container, health: string, nowMs: number): string {
-  if (!task) return "Exited (stopped)";
+  if (!task) return state === "created" ? "Created" : "Exited (stopped)";
   const { Timestamp = "", Err } = task.Status;
   if (state === "created") return Err ? `Created (${Err})` : "Created";
   if (state !== "running") {

@@ -1,8 +1,10 @@
 import { restartServices } from "../everyday/restart.ts";
 import { getService } from "../service/shared.ts";
 import { defineVerb } from "../verb.ts";
-import { addTimeoutFlag, checkTimeout, untilRunning } from "./lifecycle.ts";
+import { addTimeoutFlag, checkTimeout, say, untilHealthy, untilRunning } from "./lifecycle.ts";
 import { openProject, projectFlags } from "./project.ts";
+import { dependenciesOf } from "../../src/model/dependencies.ts";
+import { listContainers } from "./containers.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -18,11 +20,15 @@ export const verb = defineVerb({
       .filter(({ Schedule }) => keys.length > 0 || !Schedule);
     await restartServices(context, services, {
       ...{ quiet: true, noDeps, project: projectFlags(context), stopsFirst: true },
-      async wait(id) {
-        const { UpdatedAt } = await getService(context, id);
+      async wait(id, later) {
+        const { UpdatedAt, Spec: { Name } } = await getService(context, id);
         const services = project.deployed.filter(({ service }) => service.ID === id);
-        await untilRunning(context, { ...project, services }, UpdatedAt);
-        return true;
+        const own = { ...project, services };
+        say(context, await listContainers(context.client, own), services, "Restarting");
+        await untilRunning(context, own, UpdatedAt);
+        const isAwaited = later.flatMap(({ Spec }) => dependenciesOf(Spec))
+          .some(({ name, condition }) => name === Name && condition === "service_healthy");
+        if (isAwaited) await untilHealthy(context, own);
       },
     });
   },

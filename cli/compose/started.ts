@@ -25,11 +25,14 @@ export const haveStarted = ({ services, tasks }: Look): boolean =>
   });
 
 /**
- * Why a container will not start soon. One refusal can pass, so it takes two, or a last one.
+ * Why a container will not start soon, or not as it should. One refusal can pass, so it takes two, or a last one.
  * @param since earlier tasks do not count
  */
 export function startFailure({ containers, tasks }: Look, since: string): string | undefined {
   for (const { name, task, state } of containers) {
+    if (task?.HookError && Date.parse(task.CreatedAt) >= Date.parse(since)) {
+      return `${name} runs, but its ${task.HookError}`;
+    }
     if (!task || hasRun(task)) continue;
     const refused = tasks.filter((one) =>
       one.ServiceID === task.ServiceID && one.Slot === task.Slot && !hasRun(one) &&

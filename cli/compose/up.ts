@@ -11,7 +11,7 @@ import { addUpFlags, up } from "../project/up.ts";
 import { putService } from "../service/shared.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { Attachment } from "./attachment.ts";
-import { addTimeoutFlag, checkTimeout, startServices } from "./lifecycle.ts";
+import { addTimeoutFlag, checkTimeout, startServices, untilCreated } from "./lifecycle.ts";
 import { findProject, projectFlags, withDependencies } from "./project.ts";
 import type { Project } from "./project.ts";
 import { untilRemoved } from "./until_removed.ts";
@@ -105,6 +105,11 @@ export const verb = defineVerb({
     if (!code && !dryRun) {
       const services = [...existing, ...project.orphans];
       await untilRemoved(context, { ...project, services }).catch(fail);
+    }
+    if (flags.noStart && !dryRun && !code) {
+      const { deployed } = await findProject(given, keys, { needsFile: true });
+      const services = deployed.filter(({ key }) => wanted.includes(key));
+      await untilCreated(context, { ...project, services });
     }
     return attachment ? await attachment.end(!code) : code ? EXIT.failed : EXIT.ok;
   },

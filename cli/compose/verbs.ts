@@ -12,6 +12,7 @@ export const COMPOSE: Readonly<Record<string, Entry>> = {
   pull: { summary: "Pull images for the next up", load: () => import("./pull.ts") },
   build: { summary: "Build images for the next up", load: () => import("./build.ts") },
   push: { summary: "Push built images to their registries", load: () => import("./push.ts") },
+  create: { summary: "Create the services, but start none", load: () => import("./create.ts") },
   restart: { summary: "Restart services", load: () => import("./restart.ts") },
   stop: { summary: "Stop services", load: () => import("./stop.ts") },
   start: { summary: "Start stopped services", load: () => import("./start.ts") },

@@ -8,6 +8,7 @@ import type { VerbContext } from "../verb.ts";
 import { containersOf, tasksOf } from "./containers.ts";
 import type { Container } from "./containers.ts";
 import type { Project, ProjectService } from "./project.ts";
+import { isOnlyCreated } from "../../src/model/kept_containers.ts";
 
 /** The pause between two looks doubles, because `logs -f` can run for days. */
 const [FIRST_PAUSE_MS, MAX_PAUSE_MS] = [50, 500];
@@ -65,7 +66,9 @@ export async function watch<T>(
 
 /** Whether nothing runs or is about to. A service that has just changed may have no task yet. */
 export const haveEnded = ({ services, containers }: Look): boolean =>
-  containers.every(({ state }) => state === "exited") &&
+  containers.every(({ state, service }) =>
+    state === (isOnlyCreated(service) ? "created" : "exited")
+  ) &&
   services.every(({ key, service }) =>
     replicasOf(service.Spec) === 0 || containers.some((one) => one.key === key)
   );

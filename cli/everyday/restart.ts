@@ -21,6 +21,7 @@ import { workingSchedule } from "../../src/model/schedule.ts";
 import { isSameStack } from "../../src/model/sharing_group.ts";
 import { STACK_LABEL } from "../../src/core/stack/naming.ts";
 import { withFiles } from "../../src/features/stacks/model/request.ts";
+import { keepsContainers } from "../../src/model/kept_containers.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -34,6 +35,7 @@ export const verb = defineVerb({
         "\nEach new task runs before the old one stops, whatever the service's update order. With ports in\n" +
           "host mode the old task stops first, because only one task on a node can have the port. With a writable\n" +
           "volume or bind mount it stops first too, unless the service's update order is start-first.\n" +
+          "A service of a Compose project that stops first keeps its containers.\n" +
           "In a project's folder, its services get their edited files.\n" +
           "--node moves no data: fleet volume move does, and the service follows.",
       )
@@ -66,10 +68,13 @@ interface Options {
   readonly nodeId?: string | undefined;
   /** How to find the project whose edited files the services get. */
   readonly project?: ProjectFlags;
-  /** Whether an old task ends before its successor starts, unless the service names an order. */
+  /** Whether an old task ends before its successor starts, unless Swarm's rules have another order. */
   readonly stopsFirst?: boolean;
-  /** Replaces the wait until a service is stable. Returns false if the person interrupts it. */
-  readonly wait?: (id: string) => Promise<boolean>;
+  /**
+   * Replaces the wait until a service is stable, and says when it is. Gets the services that restart
+   * later.
+   */
+  readonly wait?: (id: string, later: readonly ApiService[]) => Promise<void>;
 }
 
 /** Restarts the services one by one, and then those that restart with them. Leaves out jobs. */
@@ -78,7 +83,7 @@ export async function restartServices(
   given: readonly ApiService[],
   options: Options,
 ): Promise<void> {
-  const { noDeps, nodeId, project = {} } = options;
+  const { noDeps, nodeId, quiet, wait, project = {} } = options;
   const named = given.filter(({ Spec }) => !isJobMode(modeOf(Spec)));
   const services = inOrder(noDeps ? named : await withDependents(context, named));
   const { sendEditedFiles } = await import("./edited_files.ts");
@@ -87,7 +92,12 @@ export async function restartServices(
     const { ID, Spec: { Name } } = service;
     const files = edited.find((one) => one.Name === Name && one.Edited.length > 0);
     if (files) context.print(`${Name} gets the edited ${files.Edited.join(", ")}`);
-    if (await restart(context, ID, named.includes(service) ? nodeId : undefined, options, files)) {
+    await restart(context, ID, named.includes(service) ? nodeId : undefined, options, files);
+    if (wait) {
+      await wait(ID, services.slice(i + 1));
+      continue;
+    }
+    if (await waitForService(context, ID, { quiet })) {
       context.print(`${Name} restarted`);
       continue;
     }
@@ -133,19 +143,16 @@ function inOrder(services: readonly ApiService[]): ApiService[] {
   return ordered;
 }
 
-/**
- * Restarts a service's tasks and waits for the result. Returns false if the user interrupts the
- * wait; the managers continue the restart.
- */
+/** Begins the restart of a service's tasks, which the managers continue. */
 async function restart(
   context: VerbContext,
   id: string,
   nodeId: string | undefined,
-  { quiet, stopsFirst, wait }: Options,
+  { stopsFirst }: Options,
   files: ServiceFiles | undefined,
-): Promise<boolean> {
+): Promise<void> {
   const service = await getService(context, id);
-  const order = stopsFirst && !service.Spec.UpdateConfig?.Order
+  const order = stopsFirst && (keepsContainers(service.Spec) || !service.Spec.UpdateConfig?.Order)
     ? "stop-first"
     : restartOrder(service.Spec);
   // An older leader does not warn.
@@ -156,7 +163,6 @@ async function restart(
   }
   const spec = restartedSpec(service.Spec, nodeId);
   await putService(context, service, files ? withFiles(spec, files) : spec, { query: { order } });
-  return await (wait?.(id) ?? waitForService(context, id, { quiet }));
 }
 
 /**

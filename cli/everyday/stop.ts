@@ -12,7 +12,7 @@ export const verb = defineVerb({
       .flag("-d, --detach", "Do not wait until the tasks have ended")
       .addHelpText(
         "after",
-        "\nThe services stay, with no replicas. Deployments and rollbacks leave them stopped until fleet start.",
+        "\nThe services stay, with no replicas. Those of a Compose project keep their containers.\nDeployments and rollbacks leave them stopped until fleet start.",
       )
       .examples("fleet stop web", "fleet stop --all 'test-*'"),
   async run(context, patterns, { all = false, detach }) {

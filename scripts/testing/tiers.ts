@@ -97,6 +97,8 @@ const RELEASE_TESTS: readonly string[] = [
   "stacks/compose_judge_seeds",
   // CI has these rules in tests/scenario/stacks/images_test.ts, and builds in images/images.
   "stacks/local_images",
+  // CI has the rules in tests/scenario, and stop, start and restart in stacks/compose_lines.
+  "home/kept_containers",
   // CI has IPVS and ESP on Debian's kernel in vm/mesh_kernel.
   "vm/engines",
   "vm/service",

@@ -39,8 +39,11 @@ export type ApiNode = Omit<Node, "Role"> & {
   readonly ClosedPorts?: readonly string[];
 };
 
-/** `RestartsAt` is set while the task waits out the delay of a restart. */
-export type ApiTask = Task & { readonly RestartsAt?: string };
+/**
+ * `RestartsAt` is set while the task waits out the delay of a restart, and `HookError` if its
+ * container runs although a `post_start` hook has failed.
+ */
+export type ApiTask = Task & { readonly RestartsAt?: string; readonly HookError?: string };
 export type ApiSecret = Secret;
 export type ApiConfig = Config;
 export type ApiNetwork = ShownNetwork;

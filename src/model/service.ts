@@ -127,6 +127,11 @@ export const Service = obj({
    * level 3.
    */
   Hold: opt(oneOf(["fixed", "closed", "stopped"])),
+  /**
+   * Internal: each value of `ForceUpdate` above this one stands for a restart, which needs no new
+   * container under Compose's rules. Needs level 4.
+   */
+  RestartsFrom: opt(int),
 });
 export type Service = Infer<typeof Service>;
 

@@ -80,7 +80,11 @@ export function ownerTasks(view: View, owner: Service): Task[] {
 /** Whether the task's container has started, and is meant to run. */
 const isStarted = ({ Status, DesiredState }: Task): boolean =>
   (DesiredState === "running" || DesiredState === "complete") &&
-  (Status.State === "running" || (Status.State === "starting" && !!Status.ContainerStatus));
+  (Status.State === "running" || (Status.State === "starting" && hasProcess(Status)));
+
+/** A revived task has its container's id from the beginning. */
+const hasProcess = ({ ContainerStatus, RevivedAt }: Task["Status"]): boolean =>
+  RevivedAt ? !!ContainerStatus?.PID : !!ContainerStatus;
 
 export const hasNamespaces = (task: Task): boolean => isStarted(task) && !isDown(task.Status);
 

@@ -25,6 +25,8 @@ export const Fault = obj({
   Path: opt(str),
   /** Why the node holds back the start. The task has not ended. */
   Wait: opt(Wait),
+  /** Why a `post_start` hook has failed, if the container runs all the same. Needs level 4. */
+  Hook: opt(str),
 });
 export type Fault = Infer<typeof Fault>;
 
@@ -55,6 +57,8 @@ export const TaskStatus = obj({
   PortStatus: opt(obj({ Ports: opt(list(PortConfig)) })),
   /** Internal: when the leader stored the status, by the leader's clock. */
   AppliedAt: opt(str),
+  /** Internal: when the leader last let the ended task run again. It names this life of the task. */
+  RevivedAt: opt(str),
 });
 export type TaskStatus = Infer<typeof TaskStatus>;
 
@@ -165,6 +169,12 @@ export const Task = obj({
   Regroup: opt(bool),
   /** The source of a pending task's `Status.Err`. Absent while a manager lacks level 3. */
   Wait: opt(Wait),
+  /** Internal: the container and the addresses outlive the task's end; see `kept_containers.ts`. */
+  Kept: opt(bool),
+  /** Internal: the scheduler's mark on a pending task that gets a kept container once that stops. */
+  AwaitsContainer: opt(bool),
+  /** The task ends once its container is created. Needs level 4, like the two before. */
+  CreateOnly: opt(bool),
 });
 export type Task = Infer<typeof Task>;
 

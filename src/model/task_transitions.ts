@@ -22,7 +22,8 @@ import type { Task } from "./task.ts";
  * not heard, and removes the successor that has no node (`core/orchestrator/returned.ts`).
  *
  * An observed state never goes back. Once a task is in a final state (any state after `running`),
- * only the agent can still report a later state.
+ * only the agent can still report a later state. An ended task that has kept its container can begin
+ * another life in the place of its successor (`core/scheduler/revival.ts`); these rules hold for each.
  */
 export type TaskActor =
   | "orchestrator"

@@ -15,6 +15,8 @@ export interface FakeProgram {
   state: "created" | "running" | "ended";
   exit: Exit;
   starts: number;
+  /** The `RevivedAt` of the task for which the program was last prepared. */
+  life?: string | undefined;
   /** Tells the controller that waits for the program's end. */
   onEnd?: (exit: Exit) => void;
 }
@@ -124,6 +126,10 @@ class FakeController implements Controller {
 
   async prepare(signal: AbortSignal): Promise<void> {
     this.node.mustBeUp();
+    const { RevivedAt } = this.task.Status;
+    if (this.#program?.state === "ended" && RevivedAt && this.#program.life !== RevivedAt) {
+      Object.assign(this.#program, { state: "created", life: RevivedAt });
+    }
     if (this.#program) return;
     await this.node.beforePrepare(this.task, signal);
     this.node.mustBeUp();
@@ -131,6 +137,7 @@ class FakeController implements Controller {
       state: "created",
       exit: { code: 0 },
       starts: 0,
+      life: RevivedAt,
     });
   }
 

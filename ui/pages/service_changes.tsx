@@ -16,6 +16,7 @@ import { useValuesShown } from "../parts/variables.tsx";
 import { withoutValue } from "../../src/model/hidden_values.ts";
 import { fieldsOf, withFields } from "../spec_fields.ts";
 import type { SpecFields } from "../spec_fields.ts";
+import { restartsInPlace } from "../../src/model/kept_containers.ts";
 
 /** A service as returned by Docker's API. */
 export interface FullService {
@@ -148,17 +149,18 @@ export function forced(spec: ServiceSpec): ServiceSpec {
 function Restart(props: Props) {
   const { service, full, running, onClose } = props;
   const next = forced(full.Spec);
+  const isInPlace = restartsInPlace(full.Spec);
   return (
     <Dialog
       title={`Restart ${service.name}`}
       confirm="Restart"
       onClose={onClose}
-      onConfirm={() => update(props, next)}
+      onConfirm={() => update(props, next, isInPlace ? "&order=stop-first" : "")}
     >
       <p class="plan">
-        All {running} {noun(running)}{" "}
-        will be replaced by new ones of the same spec, as the service's update settings say:{" "}
-        {updateSettings(full.Spec)}.
+        All {running} {noun(running)} will{" "}
+        {isInPlace ? "stop and start again" : "be replaced by new ones of the same spec"}, as the
+        service's update settings say: {updateSettings(full.Spec)}.
       </p>
       <Warnings of={[service.updateWarning]} />
     </Dialog>

@@ -4,7 +4,7 @@ import { TemporaryError } from "../../core/task/controller.ts";
 import { FleetError } from "../../base/errors.ts";
 import { ATTACHMENT_LABEL } from "../../model/network.ts";
 import type { Task } from "../../model/task.ts";
-import type { ContainerParts } from "./container_controller.ts";
+import type { ContainerParts } from "./container_parts.ts";
 import { EngineError, engineGet, filtersQuery } from "./engine.ts";
 
 /** How often to check that the container still exists. */

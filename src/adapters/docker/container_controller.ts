@@ -7,11 +7,9 @@ import { FleetError, messageOf } from "../../base/errors.ts";
 import { NS_PER_MS } from "../../base/duration.ts";
 import { taskName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
-import { endpointSettings } from "./container_networks.ts";
-import type { ContainerEndpoint, ContainerNetworks } from "./container_networks.ts";
-import { exitOf, factsOf, KILLED } from "./container_facts.ts";
+import { connect, connectMissing, reconnect } from "./connections.ts";
+import { exitOf, factsOf, KILLED, reportedFacts } from "./container_facts.ts";
 import { containerRequest } from "./container_request.ts";
-import type { MountedFile } from "./container_request.ts";
 import {
   engineCall,
   EngineError,
@@ -20,15 +18,11 @@ import {
   takesAllNetworks,
   tolerateGone,
 } from "./engine.ts";
-import type { EngineApi } from "./engine.ts";
 import { withShares } from "./joined_containers.ts";
-import type { ContainerEvents } from "./events.ts";
 import { endedBy, engineBegan } from "./ending.ts";
-import { areHandedOver, isPortTaken, refuseResolversPort } from "./host_ports.ts";
-import type { Logger } from "../../base/log.ts";
+import { isPortTaken, waitForPorts } from "./host_ports.ts";
 import { settingsOf } from "../../model/container_settings.ts";
 import { hookLimitMs, runHooks } from "./hooks.ts";
-import type { Images } from "./images.ts";
 import { hasEnded, healthOf } from "./inspection.ts";
 import { engineSentence, unhealthySentence } from "./container_text.ts";
 import type { Inspection } from "./inspection.ts";
@@ -36,19 +30,15 @@ import { LABEL } from "./labels.ts";
 import { endPreStart, runPreStart } from "./pre_start.ts";
 import { inPlace } from "./relabel.ts";
 import type { Limited } from "./limiter.ts";
-import type { LogLimit } from "./log_limit.ts";
-import type { TemplateNode } from "../../model/task_template.ts";
 import { checkComposeWriters } from "./compose_check.ts";
 import { checkBirths, checkVolumes } from "./volume_check.ts";
 import type { WantedMount } from "./volume_check.ts";
 import { writtenSources } from "../../model/task_data.ts";
 import { keepsUnhealthy } from "../../model/task_health.ts";
-import type { NodeNetworks } from "./node_networks.ts";
-import type { SavedLogs } from "./saved_logs.ts";
 import { labelledContainers } from "./strays.ts";
-import type { Strays } from "./strays.ts";
 import { timeMs } from "../../model/meta.ts";
-import { eachPort } from "../../model/port_ranges.ts";
+import { followsCompose } from "../../model/compose_labels.ts";
+import type { ContainerParts } from "./container_parts.ts";
 
 const DEFAULT_GRACE_MS = 10_000;
 /**
@@ -57,8 +47,6 @@ const DEFAULT_GRACE_MS = 10_000;
  */
 const STOP_MARGIN_MS = 30_000;
 const FACTS_TIMEOUT_MS = 10_000;
-/** How long to wait for a port that is in use by other tasks, which must drain and stop first. */
-const PORT_WAIT_MS = 60_000;
 /**
  * How many times a stopped container is inspected to see whether it is running again, as it would
  * be after `docker restart`.
@@ -67,37 +55,6 @@ const RESTART_LOOKS = 8;
 const RESTART_LOOK_MS = 250;
 const REPLACED = "another program, such as Watchtower or Portainer, replaced the container, " +
   "and fleet stopped the replacement";
-
-export interface ContainerParts {
-  readonly engine: EngineApi;
-  readonly logger?: Logger;
-  readonly events: ContainerEvents;
-  readonly strays: Strays;
-  readonly images: Images;
-  readonly node: () => TemplateNode;
-  /** Writes the task's secrets and configs to the host's tmpfs. */
-  readonly prepareFiles: (task: Task, node: TemplateNode) => Promise<MountedFile[]>;
-  /** Writes the files of a prepared task again if they are gone. */
-  readonly restoreFiles: (task: Task, node: TemplateNode) => Promise<void>;
-  /** Writes the files again that a task has in memory. */
-  readonly resumeFiles: (task: Task, node: TemplateNode) => Promise<unknown>;
-  readonly removeFiles: (taskId: string) => Promise<void>;
-  /**
-   * Waits until the task's networks are ready on this node.
-   * @throws Error saying why a network cannot be used
-   */
-  readonly networks: (task: Task, signal: AbortSignal) => Promise<ContainerNetworks>;
-  readonly nodeNetworks?: NodeNetworks;
-  readonly logLimit?: LogLimit;
-  readonly savedLogs?: SavedLogs | undefined;
-  /**
-   * Concurrency limits for creating, starting and stopping containers. The engine slows down when
-   * it handles too many calls at once.
-   */
-  readonly creating: Limited;
-  readonly starting: Limited;
-  readonly stopping: Limited;
-}
 
 /**
  * Runs one task as one container. Each step first checks what exists already, so that a task
@@ -113,6 +70,9 @@ export class ContainerController implements Controller {
    * it.
    */
   #fresh = false;
+  /** Whether this agent has prepared the task, and whether it has started the container since. */
+  #start: "unknown" | "due" | "done" = "unknown";
+  #failedHook: string | undefined;
   /** A step that is tried again does not repeat its hooks. */
   readonly #hooksDone = new Set<"pre_start" | "post_start" | "pre_stop">();
   /** Whether a signal through the engine has ended the last run. */
@@ -147,6 +107,7 @@ export class ContainerController implements Controller {
   }
 
   async prepare(signal: AbortSignal, report?: (sentence: string) => void): Promise<void> {
+    this.#start = "due";
     const before = await this.#inspect(signal, true);
     if (before) return await this.#finishMaking(before, signal);
     const { images, engine, creating, logLimit } = this.#parts;
@@ -185,45 +146,45 @@ export class ContainerController implements Controller {
           // unrelated container has the same name.
           const found = await this.#inspect(signal);
           if (!found) throw error;
-          return await this.#connectMissing(networks, found);
+          return await connectMissing(engine, found, networks.endpoints.slice(1));
         }
-        if (several) return;
-        for (const endpoint of networks.endpoints.slice(1)) await this.#connect(endpoint);
+        if (!several) await connect(engine, this.#id!, networks.endpoints.slice(1));
       })
     );
   }
 
-  /**
-   * Connects the container to any missing networks. Networks can be missing if the agent crashed
-   * just after creating the container.
-   */
+  /** Completes a container that an earlier agent or an earlier life of the task has created. */
   async #finishMaking(found: Inspection, signal: AbortSignal): Promise<void> {
-    if (found.State.Status !== "created") return;
-    const networks = await this.#parts.networks(this.#task, signal);
-    await this.#talk(() => this.#connectMissing(networks, found));
+    const { engine, networks, nodeNetworks } = this.#parts;
+    const isKept = this.#isKept(found);
+    if (!isKept && found.State.Status !== "created") return;
+    if (isKept) await this.#talk(async () => await nodeNetworks?.ensure(this.#task, signal));
+    const { endpoints } = await networks(this.#task, signal);
+    await this.#talk(() =>
+      isKept
+        ? reconnect(engine, found, endpoints, signal)
+        : connectMissing(engine, found, endpoints.slice(1))
+    );
   }
 
-  async #connectMissing(
-    { endpoints }: ContainerNetworks,
-    { NetworkSettings }: Inspection,
-  ): Promise<void> {
-    const has = NetworkSettings.Networks ?? {};
-    for (const endpoint of endpoints.slice(1)) {
-      if (!(endpoint.network in has)) await this.#connect(endpoint);
+  /** Whether the container is from an earlier life of the task, and has yet to start in this one. */
+  #isKept(found: Inspection): boolean {
+    const { RevivedAt, State, Timestamp } = this.#task.Status;
+    if (!RevivedAt || this.#start === "done" || State === "running" || !hasEnded(found)) {
+      return false;
     }
-  }
-
-  async #connect(endpoint: ContainerEndpoint): Promise<void> {
-    const path = `/networks/${encodeURIComponent(endpoint.network)}/connect`;
-    await engineCall(this.#parts.engine, "POST", path, {
-      body: { Container: this.#id, EndpointConfig: endpointSettings(endpoint) },
-    });
+    // An earlier agent may have started it since the task's last step.
+    return this.#start === "due" || !(timeMs(found.State.StartedAt) >= timeMs(Timestamp));
   }
 
   async start(signal: AbortSignal, runs?: (facts: TaskFacts) => void): Promise<void> {
-    const { restoreFiles, node } = this.#parts;
+    const { restoreFiles, prepareFiles, node } = this.#parts;
     if (await this.#spareVolumes()) await this.prepare(signal);
     const before = this.#fresh ? undefined : await this.#mustInspect(signal);
+    if (before && this.#isKept(before)) {
+      await prepareFiles(this.#task, node(), before);
+      return await this.#runAgain(signal, runs);
+    }
     if (before === undefined || before.State.Status === "created") {
       // Restore the task's files: they are on a tmpfs, so a reboot wipes them while the container
       // survives.
@@ -254,8 +215,13 @@ export class ContainerController implements Controller {
         this.#parts.events.expectStart(this.#id ?? "");
         try {
           await engineCall(engine, "POST", `/containers/${this.#id}/start`);
+          this.#start = "done";
         } catch (error) {
-          if (isPortTaken(error)) await this.#waitForPorts(error, signal);
+          if (!isPortTaken(error)) throw error;
+          await waitForPorts(engine, this.#task, {
+            error,
+            sinceMs: this.#portsSinceMs ??= Date.now(),
+          }, signal);
           throw error;
         }
       })
@@ -265,7 +231,10 @@ export class ContainerController implements Controller {
   /** Runs the hooks of a start, and waits for the health check if the task needs that. */
   async #untilServing(signal: AbortSignal, runs?: (facts: TaskFacts) => void): Promise<void> {
     await this.#runHooks("post_start", signal).catch(async (error: unknown) => {
-      if (!signal.aborted && !(error instanceof TemporaryError)) await this.#stopQuietly();
+      if (signal.aborted || error instanceof TemporaryError) throw error;
+      this.#failedHook = messageOf(error);
+      if (followsCompose(this.#task.ServiceAnnotations?.Labels)) return;
+      await this.#stopQuietly();
       throw error;
     });
     let isKnown = false;
@@ -283,18 +252,23 @@ export class ContainerController implements Controller {
   }
 
   async resume(signal: AbortSignal, births: Readonly<Record<string, string>>): Promise<void> {
-    const { engine, networks, resumeFiles, node } = this.#parts;
-    await this.#mustInspect(signal);
-    if (writtenSources(this.#task.Spec).length > 0) await this.#stopStrays(signal);
+    const container = await this.#mustInspect(signal);
     await checkBirths(births);
+    await this.#parts.resumeFiles(this.#task, this.#parts.node(), container);
+    this.#portsSinceMs = undefined;
+    await this.#runAgain(signal);
+  }
+
+  async #runAgain(signal: AbortSignal, runs?: (facts: TaskFacts) => void): Promise<void> {
+    const { engine, networks, node } = this.#parts;
+    if (writtenSources(this.#task.Spec).length > 0) await this.#stopStrays(signal);
     await this.#talk(() => checkComposeWriters(engine, this.#task, node().hostname, signal));
     await networks(this.#task, signal);
-    await resumeFiles(this.#task, node());
     this.#hooksDone.clear();
-    this.#portsSinceMs = undefined;
+    this.#failedHook = undefined;
     await this.#launch(signal);
     try {
-      await this.#untilServing(signal);
+      await this.#untilServing(signal, runs);
     } catch (error) {
       signal.throwIfAborted();
       // A program that ends during its hooks or health checks has crashed again: `wait` says how.
@@ -302,26 +276,6 @@ export class ContainerController implements Controller {
       const by = now && hasEnded(now) && await this.#talk(() => endedBy(engine, now, signal));
       if (by !== "itself") throw error;
     }
-  }
-
-  /**
-   * Decides whether to retry a start that failed because a port is taken.
-   * @throws TemporaryError to request a retry, if the ports may soon be free (see
-   * {@link areHandedOver}) and the task has waited no longer than {@link PORT_WAIT_MS}
-   */
-  async #waitForPorts(error: unknown, signal: AbortSignal): Promise<void> {
-    this.#portsSinceMs ??= Date.now();
-    if (Date.now() - this.#portsSinceMs > PORT_WAIT_MS) return;
-    const ports = eachPort(this.#task.EndpointSpec?.Ports).flatMap((port) => {
-      const { PublishMode, PublishedPort = 0, Protocol = "tcp" } = port;
-      const protocol = Protocol as "tcp" | "udp" | "sctp";
-      return PublishMode === "host" && PublishedPort > 0 ? [{ protocol, port: PublishedPort }] : [];
-    });
-    if (ports.length === 0) return;
-    if (await areHandedOver(this.#parts.engine, ports, signal)) {
-      throw new TemporaryError(messageOf(error));
-    }
-    await refuseResolversPort(ports);
   }
 
   /**
@@ -398,7 +352,10 @@ export class ContainerController implements Controller {
 
   async shutdown(signal: AbortSignal, maxGraceMs = Infinity): Promise<void> {
     await this.#stop(signal, maxGraceMs);
-    if (maxGraceMs === Infinity) await this.#spareVolumes().catch(() => {});
+    if (maxGraceMs < Infinity) return;
+    await this.#spareVolumes().catch(() => {});
+    const kept = this.#task.Kept && await this.#inspect(signal);
+    if (kept) await this.#parts.standInFiles?.(this.#task, this.#parts.node(), kept);
   }
 
   /** Returns true if the task's container may be gone afterwards; see {@link spareFromPrune}. */
@@ -484,12 +441,7 @@ export class ContainerController implements Controller {
   }
 
   #factsOf(container: Inspection): TaskFacts {
-    const facts = factsOf(container);
-    if (!this.#keepsUnhealthy || hasEnded(container)) return facts;
-    const state = healthOf(container);
-    if (state === "starting") return { ...facts, health: { state } };
-    if (state !== "unhealthy") return facts;
-    return { ...facts, health: { state, reason: unhealthySentence(container) } };
+    return reportedFacts(this.#task, container, this.#failedHook);
   }
 
   async #runHooks(moment: "post_start" | "pre_stop", signal: AbortSignal): Promise<void> {

@@ -1,9 +1,11 @@
 /** What a container's inspection says about its task. */
 import type { Exit, TaskFacts } from "../../core/task/controller.ts";
 import { timeMs } from "../../model/meta.ts";
-import { engineSentence } from "./container_text.ts";
-import { publishedPorts } from "./inspection.ts";
+import { engineSentence, unhealthySentence } from "./container_text.ts";
+import { hasEnded, healthOf, publishedPorts } from "./inspection.ts";
 import type { Inspection } from "./inspection.ts";
+import type { Task } from "../../model/task.ts";
+import { keepsUnhealthy } from "../../model/task_health.ts";
 
 /**
  * The exit code of a killed process. fleet also reports this code for containers that were removed
@@ -15,6 +17,18 @@ export function factsOf(container: Inspection): TaskFacts {
   const ports = publishedPorts(container);
   const { Id: ContainerID, State: { Pid: PID, ExitCode } } = container;
   return { container: { ContainerID, PID, ExitCode }, ...(ports.length > 0 ? { ports } : {}) };
+}
+
+/** Also has the troubles in spite of which the task's container runs on. */
+export function reportedFacts(task: Task, container: Inspection, failedHook?: string): TaskFacts {
+  if (hasEnded(container)) return factsOf(container);
+  const state = keepsUnhealthy(task.Spec.ContainerSpec) && healthOf(container);
+  return {
+    ...factsOf(container),
+    ...(failedHook && { failedHook }),
+    ...(state === "starting" && { health: { state } }),
+    ...(state === "unhealthy" && { health: { state, reason: unhealthySentence(container) } }),
+  };
 }
 
 export function exitOf({ State, Config }: Inspection): Exit {

@@ -15,7 +15,7 @@ import { AttachmentController } from "./attachment_controller.ts";
 import { containerNetworks } from "./container_networks.ts";
 import type { OverlayNetworks } from "./container_networks.ts";
 import { ContainerController } from "./container_controller.ts";
-import type { ContainerParts } from "./container_controller.ts";
+import type { ContainerParts } from "./container_parts.ts";
 import { containerRoot, describeEngine, labelsFiles } from "./description.ts";
 import type { EngineInfo } from "./description.ts";
 import { engineCall, engineFind, engineGet, tolerateGone } from "./engine.ts";
@@ -89,14 +89,19 @@ export class DockerExecutor implements Executor {
     this.#options = options;
     const { engine, logger, files, nodeId } = options;
     this.#events = new ContainerEvents(engine, logger, { label: `${LABEL.owner}=${nodeId}` });
-    const prepareFiles = async (task: Task, node: TemplateNode, hasRun = false) => {
+    const prepareFiles = async (
+      task: Task,
+      node: TemplateNode,
+      container?: Inspection,
+      hasRun = false,
+    ) => {
       if (!files.hasAny(task)) return [];
       // Ask the engine each time: it may have restarted with other settings.
       const info = await engineInfo(engine, AbortSignal.timeout(INFO_TIMEOUT_MS))
         .catch((error: unknown) => {
           throw new TemporaryError(messageOf(error));
         });
-      const mounted = await files.prepare(task, node, containerRoot(info), hasRun);
+      const mounted = await files.prepare(task, node, containerRoot(info), hasRun, container);
       return labelsFiles(info)
         ? mounted.map((file) => ({ ...file, relabel: !file.isSocket }))
         : mounted;
@@ -122,7 +127,14 @@ export class DockerExecutor implements Executor {
       restoreFiles: async (task, node) => {
         if (!await files.isPrepared(task.ID)) await prepareFiles(task, node);
       },
-      resumeFiles: (task, node) => prepareFiles(task, node, true),
+      resumeFiles: (task, node, container) => prepareFiles(task, node, container, true),
+      standInFiles: (task, node, container) =>
+        files.standIn(task, node, container).catch((error: unknown) =>
+          logger.log("warn", "docker cp can fail on a stopped container", {
+            task: task.ID,
+            error: messageOf(error),
+          })
+        ),
       removeFiles: (taskId) => files.remove(taskId),
       networks: (task, signal) => containerNetworks(task, options.overlays, signal),
       logLimit: new LogLimit(engine, nodeId, () => this.#events.breaks),

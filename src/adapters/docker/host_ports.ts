@@ -1,4 +1,4 @@
-import { StartError } from "../../core/task/controller.ts";
+import { StartError, TemporaryError } from "../../core/task/controller.ts";
 import { isResolved, takenPortAdvice } from "../../model/network_problem.ts";
 import { portUsers } from "../host/port_users.ts";
 import type { UsedPort } from "../host/port_users.ts";
@@ -6,6 +6,9 @@ import { engineGet } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 import { LABEL } from "./labels.ts";
 import type { ListedContainer } from "./inspection.ts";
+import { messageOf } from "../../base/errors.ts";
+import { eachPort } from "../../model/port_ranges.ts";
+import type { Task } from "../../model/task.ts";
 
 /**
  * Matches the engine's error for a port that a container or another program is using. The wording
@@ -43,7 +46,7 @@ export async function taskPorts(engine: EngineApi, signal: AbortSignal): Promise
  * held by another task or the routing mesh. A port held in this way may be moving from one service
  * to another. In that case, it becomes free once the old service's tasks have stopped.
  */
-export async function areHandedOver(
+async function areHandedOver(
   engine: EngineApi,
   ports: readonly UsedPort[],
   signal: AbortSignal,
@@ -61,7 +64,7 @@ export async function areHandedOver(
  * The engine's error does not say that the machine's own resolver has port 53.
  * @throws StartError with advice, if systemd-resolved listens at one of the ports
  */
-export async function refuseResolversPort(ports: readonly UsedPort[]): Promise<void> {
+async function refuseResolversPort(ports: readonly UsedPort[]): Promise<void> {
   const user = [...(await portUsers(ports)).values()].find(isResolved);
   if (user === undefined) return;
   throw new StartError(
@@ -70,4 +73,29 @@ export async function refuseResolversPort(ports: readonly UsedPort[]): Promise<v
       NodeOnly: true,
     },
   );
+}
+
+/** How long to wait for a port that is in use by other tasks, which must drain and stop first. */
+const PORT_WAIT_MS = 60_000;
+
+/**
+ * Decides whether to retry a start that has failed since `sinceMs` because a port is taken.
+ * @throws TemporaryError to request a retry, if the ports may soon be free (see
+ * {@link areHandedOver}) and the task has waited no longer than {@link PORT_WAIT_MS}
+ */
+export async function waitForPorts(
+  engine: EngineApi,
+  task: Task,
+  { error, sinceMs }: { readonly error: unknown; readonly sinceMs: number },
+  signal: AbortSignal,
+): Promise<void> {
+  if (Date.now() - sinceMs > PORT_WAIT_MS) return;
+  const ports = eachPort(task.EndpointSpec?.Ports).flatMap((port) => {
+    const { PublishMode, PublishedPort = 0, Protocol = "tcp" } = port;
+    const protocol = Protocol as "tcp" | "udp" | "sctp";
+    return PublishMode === "host" && PublishedPort > 0 ? [{ protocol, port: PublishedPort }] : [];
+  });
+  if (ports.length === 0) return;
+  if (await areHandedOver(engine, ports, signal)) throw new TemporaryError(messageOf(error));
+  await refuseResolversPort(ports);
 }

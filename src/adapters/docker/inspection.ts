@@ -34,7 +34,7 @@ export interface Inspection {
   readonly NetworkSettings: {
     readonly Ports?: Readonly<Record<string, readonly PortBinding[] | null>> | null;
     /** By network name; also present before the container's first start. */
-    readonly Networks?: Readonly<Record<string, unknown>> | null;
+    readonly Networks?: Readonly<Record<string, { readonly NetworkID?: string }>> | null;
   };
 }
 

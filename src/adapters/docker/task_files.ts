@@ -8,6 +8,8 @@ import { expandPayload } from "../../model/task_template.ts";
 import type { TemplateNode } from "../../model/task_template.ts";
 import type { MountedFile } from "./container_request.ts";
 import type { FileAssignment } from "../../model/session.ts";
+import { cleanPath } from "../../model/task_data.ts";
+import type { Inspection } from "./inspection.ts";
 
 /** Secrets and configs that the managers have sent to this node, by id. Data is base64. */
 export interface FileObjects {
@@ -99,7 +101,8 @@ export class TaskFiles {
    * Writes the task's secrets and configs. Idempotent. `root` is the host user to which the
    * container's root user is mapped. The uid and gid of `root` are added to those that the spec
    * gives each file, so that the file has the right owner inside the container. With `hasRun`,
-   * only the missing files are written and returned.
+   * only the missing files are written and returned. The files of an existing `container` keep
+   * their names, which have the ids of their first versions.
    * @throws FleetError not-found when a secret or config has not arrived, unavailable without a
    * tmpfs, invalid for an owner that is not a number or a template that cannot be expanded
    */
@@ -108,6 +111,7 @@ export class TaskFiles {
     node: TemplateNode,
     root: HostUser = ROOT,
     hasRun = false,
+    container?: Pick<Inspection, "Mounts">,
   ): Promise<MountedFile[]> {
     const wanted = wantedFiles(task);
     if (!this.hasAny(task)) return [];
@@ -124,14 +128,13 @@ export class TaskFiles {
     // After a crash the files are still there, and an agent without a manager may lack the secrets.
     const kept = hasRun ? await namesIn(folder) : [];
     for (const [i, item] of wanted.entries()) {
-      const file = `${item.kind}-${item.id}-${i}`;
+      const file = mountedName(container, item) ?? `${item.kind}-${item.id}-${i}`;
       if (kept.includes(file)) continue;
       const found = this.#find(item);
       const source = `${folder}/${file}`;
       const data = found.template ? this.#expanded(found, item, wanted, task, node) : found.data;
       await writeAs(source, data, item, root);
-      const name = item.file?.Name || item.name || found.name;
-      mounted.push({ source, target: name.startsWith("/") ? name : item.folder + name });
+      mounted.push({ source, target: targetOf(item, found.name) });
     }
     if (this.#folders?.isFor(task)) mounted.push(await this.#folders.prepare(task, folder));
     const secret = (id: string) => this.#find({ kind: "secret", id }).data;
@@ -140,6 +143,24 @@ export class TaskFiles {
       if (mounts.isFor(task)) mounted.push(...await mounts.prepare(task, { secret, root }));
     }
     return mounted;
+  }
+
+  /**
+   * The engine copies from and to a stopped container only if all its mounts exist. A node gets no
+   * secrets for an ended task, so the files are empty until the next start.
+   */
+  async standIn(
+    task: Task,
+    node: TemplateNode,
+    container: Pick<Inspection, "Mounts">,
+  ): Promise<void> {
+    if (!this.hasAny(task) || await this.isPrepared(task.ID)) return;
+    await this.ensureInMemory();
+    await Deno.mkdir(`${this.#folder}/${task.ID}`, { mode: 0o700 });
+    for (const name of wantedFiles(task).flatMap((item) => mountedName(container, item) ?? [])) {
+      await Deno.writeTextFile(`${this.#folder}/${task.ID}/${name}`, "", { mode: 0o600 });
+    }
+    await this.prepare(task, node, ROOT, true, container);
   }
 
   #find({ kind, id }: Pick<Wanted, "kind" | "id">): Content {
@@ -222,6 +243,21 @@ export async function namesIn(folder: string): Promise<string[]> {
     if (error instanceof Deno.errors.NotFound) return [];
     throw error;
   }
+}
+
+function targetOf({ file, name, folder }: Wanted, ownName = ""): string {
+  const chosen = file?.Name || name || ownName;
+  return chosen.startsWith("/") ? chosen : folder + chosen;
+}
+
+function mountedName(
+  container: Pick<Inspection, "Mounts"> | undefined,
+  item: Wanted,
+): string | undefined {
+  const target = cleanPath(targetOf(item));
+  const { Source = "" } = container?.Mounts?.find(({ Destination }) => Destination === target) ??
+    {};
+  return /\/((?:secret|config)-\w+-\d+)$/.exec(Source)?.[1];
 }
 
 function wantedFiles(task: Task): Wanted[] {

@@ -17,6 +17,10 @@ const MAX_RETRY_MS = 30_000;
 
 const pidOf = ({ Status }: Task): number | undefined => Status.ContainerStatus?.PID;
 
+/** Changes whenever the ended log of a revived task can go on. */
+const stageOf = ({ Status: { RevivedAt, State } }: Task): string =>
+  RevivedAt ? `${RevivedAt} ${State}` : "";
+
 /** New lines of one task; reading from the task pauses until these lines are consumed. */
 interface Waiting {
   readonly lines: readonly LogLine[];
@@ -33,11 +37,11 @@ export async function* followed(gathering: Gathering): AsyncGenerator<Uint8Array
   const { backend, selection, query, seen, failures, signal } = gathering;
   const waiting: Waiting[] = [];
   /**
-   * Tasks whose log is being read, and tasks whose log has ended. A removed task is deleted from
-   * both sets.
+   * Tasks whose log is being read, and tasks whose log has ended, with their {@link stageOf}. A removed
+   * task is deleted from both.
    */
   const reading = new Set<string>();
-  const ended = new Set<string>();
+  const ended = new Map<string, string>();
   /**
    * Tasks that are waiting to retry a failed log request, each with a controller that ends the
    * wait, and with the process whose log has ended.
@@ -98,14 +102,14 @@ export async function* followed(gathering: Gathering): AsyncGenerator<Uint8Array
       waitMs = Math.min(2 * waitMs, MAX_RETRY_MS);
     } while ((failures.has(task.ID) || await mayRestart(task)) && await mayRetry(task, waitMs));
     reading.delete(task.ID);
-    ended.add(task.ID);
+    ended.set(task.ID, stageOf(task));
     lookAgain();
   };
   const begin = async () => {
     const tasks = await withContainers(gathering);
     for (const task of tasks) {
       const { ID } = task;
-      if (reading.has(ID) || ended.has(ID) || reading.size >= MAX_TASKS) continue;
+      if (reading.has(ID) || ended.get(ID) === stageOf(task) || reading.size >= MAX_TASKS) continue;
       reading.add(ID);
       void pump(task);
     }

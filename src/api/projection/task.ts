@@ -5,6 +5,7 @@ import type { NetworkAttachment, Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
 import { networkJson } from "./network.ts";
 import { taskSpecJson } from "./task_spec.ts";
+import { shownDesiredState } from "../../model/kept_containers.ts";
 
 /** The template of the task. Docker only names the runtime when it is not the default. */
 function specJson({ Spec }: Task): Record<string, unknown> {
@@ -26,7 +27,7 @@ function meshFirst(view: View, attachments: readonly NetworkAttachment[]) {
 export function taskJson(view: View, task: Task): Record<string, unknown> {
   const wait = restartWait(task);
   const note = task.Status.Err === undefined ? dataNote(view, task) : undefined;
-  const { AppliedAt: _, Fault: __, ContainerStatus: container, ...status } = task.Status;
+  const { AppliedAt: _, Fault, RevivedAt: __, ContainerStatus: container, ...status } = task.Status;
   return {
     ID: task.ID,
     Version: task.Version,
@@ -53,7 +54,9 @@ export function taskJson(view: View, task: Task): Record<string, unknown> {
         : {}),
       PortStatus: status.PortStatus ?? {},
     },
-    DesiredState: task.DesiredState,
+    DesiredState: shownDesiredState(view, task),
+    ...(task.CreateOnly ? { CreateOnly: true } : {}),
+    ...(Fault?.Hook ? { HookError: Fault.Hook } : {}),
     ...(wait === undefined ? {} : { RestartsAt: task.NotBefore }),
     ...((task.Wait || task.Status.Fault) && waitOf(task) ? { Wait: waitOf(task)! } : {}),
     ...(task.NetworksAttachments

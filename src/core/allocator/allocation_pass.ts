@@ -27,6 +27,7 @@ import type { Network } from "../../model/network.ts";
 import { takenMessage } from "./fixed_addresses.ts";
 import { managerBelow } from "../../model/levels.ts";
 import { isOldAddress, renumberCommand } from "../../model/renumbering.ts";
+import { followsCompose } from "../../model/compose_labels.ts";
 
 /** What the allocator remembers between passes. */
 interface Memory {
@@ -226,7 +227,8 @@ export class AllocationPass {
     const nodes = new Set<string>();
     for (const task of tasksOnNetwork(this.#view, networkId)) {
       if (!task.NodeID) continue;
-      if (isOnNode(task.Status.State)) nodes.add(task.NodeID);
+      // A kept container has its node's address as its name server.
+      if (isOnNode(task.Status.State) || task.Kept) nodes.add(task.NodeID);
       else if (followed(task) && pool.used < WARN_AT * pool.capacity) {
         nodes.add(task.NodeID);
         // The successor may be on other networks, so its progress would not make this one due.
@@ -290,14 +292,26 @@ export class AllocationPass {
     return attachments;
   }
 
-  /** The address that a task brings along. On a full LAN, that of the task whose end it awaits. */
+  /**
+   * The address that a task brings along. On a full LAN, that of the task whose end it awaits. On
+   * any full network, that of the stopped container of its slot.
+   */
   #asked(task: Task, attachment: NetworkAttachment): string | undefined {
     const { NetworkID, Addresses, OnNode } = attachment;
-    const inherits = OnNode && task.DesiredState === "ready" && this.#free(NetworkID) === 0;
-    const old = inherits ? this.#view.get("task", task.Replaces ?? "") : undefined;
+    const inherits = OnNode && task.DesiredState === "ready";
+    const old = this.#free(NetworkID) > 0 ? undefined : this.#stoppedIn(task) ??
+      (inherits ? this.#view.get("task", task.Replaces ?? "") : undefined);
     const asked = Addresses?.[0] ?? optionsOf(attachment).ipv4_address ??
       (old && TASKS.claims(old).find(({ networkId }) => networkId === NetworkID)?.address);
     return asked && withoutLength(asked);
+  }
+
+  #stoppedIn({ ServiceID = "", Slot, NodeID, ServiceAnnotations }: Task): Task | undefined {
+    if (!followsCompose(ServiceAnnotations?.Labels)) return undefined;
+    return [...this.#view.tasksOfService(ServiceID)].find((other) =>
+      other.Kept && isTerminal(other.Status.State) &&
+      (other.Slot ?? other.NodeID) === (Slot ?? NodeID)
+    );
   }
 
   #gatewaysOf(networkId: string): Gateways | undefined {

@@ -30,8 +30,8 @@ export const gatewayOwner = (nodeId: string) => `node ${nodeId}`;
 
 export const TASKS: Holders<Task> = {
   claims: (task) => {
-    // An ended task has no container that could use its addresses.
-    if (isTerminal(task.Status.State)) return [];
+    // Only a kept container can use the addresses of an ended task again.
+    if (isTerminal(task.Status.State) && !task.Kept) return [];
     return (task.NetworksAttachments ?? []).flatMap(({ NetworkID, Addresses }) =>
       (Addresses ?? []).map((address) => ({
         networkId: NetworkID,

@@ -12,6 +12,8 @@ import { checkPublishedPorts, endpointWithPorts } from "./published_ports.ts";
 import { withCheckedDomains } from "../../model/checked_labels.ts";
 import { keepStopped } from "../../model/stopped.ts";
 import { checkNetworkSettings } from "./network_settings.ts";
+import { keepsContainers, managersKeep } from "../../model/kept_containers.ts";
+import type { View } from "../../model/view.ts";
 
 type SpecContext = Pick<ControlContext, "tx" | "nowMs" | "trace" | "newId">;
 
@@ -33,7 +35,7 @@ export function storeNewSpec(
   spec: ServiceSpec,
   order?: UpdateOrder,
 ): readonly string[] {
-  const { UpdateStatus: _, Trace: __, Domains: ___, ...rest } = service;
+  const { UpdateStatus: _, Trace: __, Domains: ___, RestartsFrom: ____, ...rest } = service;
   const { stored, warnings } = settleFeatures(
     { tx, newId },
     withCheckedDomains(spec, service),
@@ -44,6 +46,7 @@ export function storeNewSpec(
     Spec: spec,
     Endpoint: { ...service.Endpoint, ...endpointWithPorts(tx, spec, service) },
     ...stored,
+    ...restartsField(tx, service, spec, order),
     ...(trace === undefined ? {} : { Trace: trace }),
   };
   // The proxy reaches tasks over the mesh's network. When a service gets its first domain, its
@@ -84,12 +87,25 @@ export function storeNewSpec(
   return warnings;
 }
 
+const forced = ({ TaskTemplate }: ServiceSpec): number => TaskTemplate?.ForceUpdate ?? 0;
+
+/** A forced update that asks to stop first is a restart. Any other one asks for new containers. */
+function restartsField(
+  view: View,
+  { Spec: before, RestartsFrom }: Service,
+  spec: ServiceSpec,
+  order: UpdateOrder | undefined,
+): Pick<Service, "RestartsFrom"> {
+  if (forced(before) === forced(spec)) return RestartsFrom === undefined ? {} : { RestartsFrom };
+  const isRestart = order === "stop-first" && keepsContainers(spec) && managersKeep(view);
+  return isRestart ? { RestartsFrom: Math.min(RestartsFrom ?? Infinity, forced(before)) } : {};
+}
+
 /**
  * True if the update starts a new run of the job. If either the old or the new spec has a schedule,
  * only a forced update starts a run.
  */
 function startsRun(before: ServiceSpec, spec: ServiceSpec): boolean {
-  const forced = ({ TaskTemplate }: ServiceSpec) => TaskTemplate?.ForceUpdate ?? 0;
   return forced(before) !== forced(spec) || !(workingSchedule(spec) ?? workingSchedule(before));
 }
 

@@ -190,6 +190,7 @@ function sameForNode(a: Assignment, b: Assignment): boolean {
 
 function sameTask(a: Task, b: Task): boolean {
   if (a.DesiredState !== b.DesiredState || !sameValue(a.Spec, b.Spec)) return false;
+  if (a.Status.RevivedAt !== b.Status.RevivedAt) return false;
   // Compare addresses only for a standalone container, which can get a new address each time it
   // starts. A service's task keeps its addresses.
   return !a.Spec.NetworkAttachmentSpec || sameValue(a.NetworksAttachments, b.NetworksAttachments);

@@ -11,6 +11,7 @@ import { poorHealth } from "../../model/task_health.ts";
 import { isDown } from "../../model/task_restarts.ts";
 import { MAX_SENTENCE } from "../../model/bounded_reports.ts";
 import { rejoined } from "./rejoined.ts";
+import { isLaterLife, nodeKeeps } from "../../model/kept_containers.ts";
 
 /** A node reported a container as belonging to one task, but another task already owns it. */
 export interface RefusedClaim {
@@ -46,6 +47,8 @@ export function applyStatusUpdates(
   for (const { taskId, status: said } of updates) {
     const task = changed.get(taskId) ?? view.get("task", taskId);
     if (!task || task.NodeID !== nodeId) continue;
+    // A node that has gone back to an older version knows no lives, and reports the task's end.
+    if (isLaterLife(task.Status, said) && nodeKeeps(view, nodeId)) continue;
     const key = containerKey({ Status: said });
     const owner = key && key !== containerKey(task) ? ownerOf(key) : undefined;
     const isTaken = owner !== undefined && owner.ID !== taskId;
@@ -102,7 +105,7 @@ function trimmed(view: View, { Fault, Restarts, ...status }: TaskStatus): TaskSt
 /** Whether the reported status `a` adds nothing to the stored status `b`. */
 export function isKnown(a: TaskStatus, b: TaskStatus): boolean {
   const isSameMessage = a.Message === b.Message || (progressOf(a) === undefined && !isDown(a));
-  return a.State === b.State && isSameMessage && a.Err === b.Err &&
+  return a.State === b.State && isSameMessage && a.Err === b.Err && a.RevivedAt === b.RevivedAt &&
     poorHealth(a) === poorHealth(b) &&
     a.Restarts?.Count === b.Restarts?.Count && a.Restarts?.At === b.Restarts?.At &&
     a.ContainerStatus?.ContainerID === b.ContainerStatus?.ContainerID &&

@@ -3,6 +3,7 @@ import { modeOf } from "../../model/service.ts";
 import { Draft } from "./draft.ts";
 import { reconcileGlobal } from "./global.ts";
 import { reconcileGlobalJob, reconcileReplicatedJob } from "./jobs.ts";
+import { createContainers, markKept } from "./kept.ts";
 import type { Outcome, Situation } from "./outcome.ts";
 import { reconcileReplicated } from "./replicated.ts";
 import type { StoredFeature } from "../../model/objects.ts";
@@ -35,7 +36,7 @@ export function orchestrate(situation: Situation, serviceId: string): Outcome {
   const mode = modeOf(service.Spec);
   switch (mode) {
     case "replicated":
-      reconcileReplicated(draft);
+      if (!createContainers(draft)) reconcileReplicated(draft);
       break;
     case "global":
       reconcileGlobal(draft);
@@ -50,6 +51,7 @@ export function orchestrate(situation: Situation, serviceId: string): Outcome {
       unreachable(mode, "service mode");
   }
   for (const feature of features) feature.afterTasks?.(draft);
+  markKept(draft);
   return draft.outcome();
 }
 

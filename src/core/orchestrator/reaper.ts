@@ -4,12 +4,13 @@ import type { Service } from "../../model/service.ts";
 import { compareStates, isTerminal } from "../../model/task_state.ts";
 import type { Task } from "../../model/task.ts";
 import { clusterOf } from "../../model/view.ts";
-import type { Change } from "../../model/view.ts";
+import type { Change, View } from "../../model/view.ts";
 import { outcomeOf } from "./outcome.ts";
 import type { Outcome, Situation } from "./outcome.ts";
 import { iterationOf, lastBeforeRestart } from "./runs.ts";
 import { isGone, isLive, isWanted, slotsOf } from "./slots.ts";
 import { countsAsFailure } from "./update.ts";
+import { keepsContainers } from "../../model/kept_containers.ts";
 
 /**
  * Deletes a service's tasks from the store:
@@ -18,7 +19,7 @@ import { countsAsFailure } from "./update.ts";
  * - a scheduled job's ended tasks, if the job's history no longer lists their run.
  *
  * The live task counts towards the history limit. The limit does not depend on the restart policy.
- * A negative limit keeps all history.
+ * A negative limit keeps all history. A task that keeps its container for the slot always stays.
  */
 export function reap(situation: Situation, serviceId: string): Outcome {
   const changes: Change[] = [];
@@ -43,7 +44,9 @@ export function reap(situation: Situation, serviceId: string): Outcome {
     // Always keep the slot's newest task. That task records whether the slot has done its work, and
     // how often the slot's tasks were restarted.
     const needed = service && lastBeforeRestart(service, tasks);
-    const history = tasks.slice(1).filter((task) => task !== needed && isHistory(service, task));
+    const history = tasks.slice(1).filter((task) =>
+      task !== needed && !isKept(view, service, task) && isHistory(service, task)
+    );
     const surplus = Math.min(tasks.length - limit, history.length);
     for (const task of surplus > 0 ? history.slice(-surplus) : []) {
       changes.push({ op: "remove", table: "task", id: task.ID });
@@ -95,9 +98,13 @@ function runKey(task: Task): string {
  */
 function mayForget({ view }: Situation, service: Service | undefined, task: Task): boolean {
   if (task.DesiredState !== "remove") return task.Status.State === "orphaned" && !service;
+  if (isKept(view, service, task)) return false;
   if (task.NodeID === undefined || compareStates(task.Status.State, "assigned") < 0) return true;
   return isTerminal(task.Status.State) || isGone(view.get("node", task.NodeID));
 }
+
+const isKept = (view: View, service: Service | undefined, { Kept, NodeID = "" }: Task): boolean =>
+  !!Kept && !!service && keepsContainers(service.Spec) && view.get("node", NodeID) !== undefined;
 
 /** Whether a task is kept only as history, so that the history limit may delete it. */
 function isHistory(service: Service | undefined, task: Task): boolean {

@@ -10,6 +10,7 @@ import { createWaiting, isInUse, superviseSlot } from "./supervise.ts";
 import type { SlotState } from "./supervise.ts";
 import { planUpdate } from "./update.ts";
 import { isDown, isUp } from "../../model/task_restarts.ts";
+import { isPutAway } from "../../model/kept_containers.ts";
 
 /**
  * Brings a replicated service's tasks in line with its spec: replaces tasks that ended or were
@@ -51,8 +52,8 @@ export function reconcileReplicated(draft: Draft): void {
 }
 
 /**
- * Creates missing tasks in the lowest free slots. Returns the slots that were reused, that is,
- * those that already had tasks in the past.
+ * Creates missing tasks in the slots with stopped containers, and then in the lowest free slots.
+ * Returns the slots that were reused, that is, those that already had tasks in the past.
  */
 function fillUp(
   draft: Draft,
@@ -64,9 +65,16 @@ function fillUp(
   let missing = replicas - inUse.length;
   if (missing <= 0) return reused;
   const byKey = new Map(slots.map((slot) => [slot.key, slot]));
+  const stopped = slots.filter((slot) => !isInUse(slot) && slot.tasks.some(isPutAway));
+  for (const slot of stopped.slice(0, missing)) {
+    if (draft.isFull) break;
+    reused.add(slot);
+    createWaiting(draft, slot, { slot: Number(slot.key) }, {});
+    missing--;
+  }
   for (let number = 1; missing > 0 && !draft.isFull; number++) {
     const slot = byKey.get(String(number));
-    if (slot && isInUse(slot)) continue;
+    if (slot && (isInUse(slot) || reused.has(slot))) continue;
     if (slot) reused.add(slot);
     createWaiting(draft, slot ?? NO_PAST, { slot: number }, {});
     missing--;

@@ -362,7 +362,7 @@ function holdsRoom({ Spec, EndpointSpec }: Task): boolean {
 }
 
 function isPrepared(task: Task): boolean {
-  return compareStates(task.Status.State, "ready") >= 0;
+  return compareStates(task.Status.State, "ready") >= 0 || task.AwaitsContainer === true;
 }
 
 /**

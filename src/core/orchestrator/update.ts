@@ -121,9 +121,10 @@ function failedTask(draft: Draft, stages: readonly Stage[], config: Config): Tas
 /**
  * True if the task failed before it reached the running state, or within `withinMs` of reaching it,
  * even if its node has restarted it. A successful exit also counts as a failure if the restart
- * condition is "any".
+ * condition is "any", and so does a failed hook if the service has its own update settings.
  */
 function isFailure(service: Service, task: Task, withinMs: number): boolean {
+  if (task.Status.Fault?.Hook && service.Spec.UpdateConfig) return true;
   if (task.CrashedAt && timeMs(task.CrashedAt) - timeMs(task.RunningAt) < withinMs) return true;
   const { State } = task.Status;
   const early = State === "complete" && restartPolicyOf(service.Spec).Condition === "any";

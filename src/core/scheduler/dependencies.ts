@@ -10,6 +10,7 @@ import type { View } from "../../model/view.ts";
 import { keepsUnhealthy, poorHealth } from "../../model/task_health.ts";
 import type { Wait } from "../../model/wait.ts";
 import { isDown } from "../../model/task_restarts.ts";
+import { isPutAway } from "../../model/kept_containers.ts";
 
 /**
  * Returns why a service's tasks must not start yet; undefined if they may.
@@ -38,6 +39,10 @@ export function waitsFor(view: View, serviceId: string | undefined): Wait | unde
   return unmet.length > 0 ? waitsForServices(unmet) : undefined;
 }
 
+/** A service that was stopped begins anew: it waits again, and must complete again. */
+const tasksOf = (view: View, { ID }: Service): Task[] =>
+  [...view.tasksOfService(ID)].filter((task) => !isPutAway(task));
+
 type Unmet = { readonly name: string; readonly why: string };
 
 export const waitsForServices = (unmet: readonly Unmet[]): Wait => ({
@@ -53,7 +58,7 @@ function hasNoReplicas({ Spec }: Service): boolean {
 /** Whether Docker Compose would stop waiting for a dependency that is not required. */
 function isGivenUp(view: View, service: Service | undefined, condition: Condition): boolean {
   if (!service || hasNoReplicas(service)) return true;
-  const tasks = [...view.tasksOfService(service.ID)]
+  const tasks = tasksOf(view, service)
     .filter((task) => isCurrent(service, task) && hasSpecOf(service, task));
   // An earlier failure does not count once the service is updated, or started again.
   const newest = tasks.filter(({ SpecVersion }) =>
@@ -68,7 +73,7 @@ function isGivenUp(view: View, service: Service | undefined, condition: Conditio
 }
 
 function hasRun(view: View, service: Service): boolean {
-  for (const { Status, RunningAt } of view.tasksOfService(service.ID)) {
+  for (const { Status, RunningAt } of tasksOf(view, service)) {
     if (["running", "complete", "failed"].includes(Status.State)) return true;
     // The state `shutdown` does not prove that the task ran: a task that was replaced before it
     // started has this state too. So also check `RunningAt`.
@@ -84,7 +89,7 @@ function hasRun(view: View, service: Service): boolean {
 function hasRunAsIs(view: View, service: Service): boolean {
   const versionOf = (task: Task) => task.SpecVersion?.Index ?? 0;
   let newest: Task | undefined;
-  for (const task of view.tasksOfService(service.ID)) {
+  for (const task of tasksOf(view, service)) {
     if (task.RunningAt === undefined || !isCurrent(service, task)) continue;
     if (!newest || versionOf(task) > versionOf(newest)) newest = task;
   }
@@ -93,7 +98,7 @@ function hasRunAsIs(view: View, service: Service): boolean {
 
 /** Describes how far the service is from meeting the condition; undefined if it is met. */
 function lackOf(view: View, service: Service, condition: Condition): string | undefined {
-  const tasks = [...view.tasksOfService(service.ID)].filter((task) => isCurrent(service, task));
+  const tasks = tasksOf(view, service).filter((task) => isCurrent(service, task));
   if (condition === "service_completed_successfully") {
     const done = tasks.filter((task) =>
       task.Status.State === "complete" && hasSpecOf(service, task)

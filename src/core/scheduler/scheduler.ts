@@ -18,6 +18,9 @@ import { managerBelow } from "../../model/levels.ts";
 import { sentenceOf } from "../../model/wait.ts";
 import type { Wait } from "../../model/wait.ts";
 import { MACHINE_LABEL } from "../../model/bind_settings.ts";
+import { keepsContainers, managersKeep, nodeKeeps } from "../../model/kept_containers.ts";
+import { isTerminal } from "../../model/task_state.ts";
+import { isInPlace, keepersOf, nearKeeper, revival } from "./revival.ts";
 
 /** The result of one scheduling pass. */
 export interface Schedule {
@@ -119,7 +122,10 @@ export class Scheduler {
     if (!info) return;
     if (isBooked(task)) return info.book(task);
     info.unbook(task.ID);
-    if (isNodeFailure(task) && previous?.Status.State !== task.Status.State) info.noteFailure(task);
+    // A pending task that has failed is the record of a revived task's failure, which has counted.
+    const isNews = previous?.Status.State !== task.Status.State &&
+      previous?.Status.State !== "pending";
+    if (isNodeFailure(task) && isNews) info.noteFailure(task);
   }
 
   /** Returns a node, and notes that it is about to change. */
@@ -164,6 +170,7 @@ export class Scheduler {
       );
     let isKnown: boolean | undefined;
     const mayStoreWait = () => isKnown ??= managerBelow(view, "kernel", 3) === undefined;
+    let mayKeep: boolean | undefined;
     const placed: Pick<Placed, "info" | "task">[] = [];
     const claims = new Claims(view, nowMs);
     const together = new Together(nodes.infos, this.#nodes);
@@ -171,7 +178,10 @@ export class Scheduler {
     this.#dependent = false;
     for (const { tasks } of queue) {
       tasks.sort((a, b) => (a.Slot ?? 0) - (b.Slot ?? 0) || (a.ID < b.ID ? -1 : 1));
-      const unready = waitsFor(view, tasks[0]!.ServiceID);
+      const service = view.get("service", tasks[0]!.ServiceID ?? "");
+      const unready = tasks[0]!.CreateOnly ? undefined : waitsFor(view, service?.ID);
+      const keeps = service && keepsContainers(service.Spec) && (mayKeep ??= managersKeep(view));
+      const keeperOf = keeps ? keepersOf(view, service) : undefined;
       const shares = isSharing(view, tasks[0]!);
       this.#dependent ||= shares || unready !== undefined;
       const group = new PlacementGroup(view, nodes.infos, this.#nodes, tasks[0]!, nowMs, nodes);
@@ -182,16 +192,24 @@ export class Scheduler {
           wakeAtMs = nowMs;
           break;
         }
-        const result = unready ?? (shares ? together.place(task, pass) : placeWithData(task, pass));
+        const keeper = keeperOf?.(task);
+        const wish = keeper ? nearKeeper(task, keeper) : task;
+        const result = unready ?? (shares ? together.place(wish, pass) : placeWithData(wish, pass));
         if ("untilMs" in result) {
           wakeAtMs = Math.min(wakeAtMs, result.untilMs);
         } else if (!("Kind" in result)) {
-          const object = assigned(task, result, now);
+          const object = assigned(task, result, now, keeps && nodeKeeps(view, result.info.node.ID));
+          const old = keeper && isInPlace(keeper, object) ? keeper : undefined;
+          if (old && !isTerminal(old.Status.State)) {
+            if (!task.AwaitsContainer) changes.push(awaitingContainer(task, now));
+            continue;
+          }
           claims.add(object);
           result.info.count(object, 1);
           nodes.changed(result.info);
           placed.push({ info: result.info, task: object });
-          changes.push({ op: "update", table: "task", object });
+          if (old) changes.push(...revival(old, object, nowMs));
+          else changes.push({ op: "update", table: "task", object });
         } else if (task.DesiredState === "ready" && task.Status.Err === undefined && isEarly()) {
           // A node that has not reconnected yet may have room, so don't record an error yet. The
           // orchestrator would take the error to mean that no node has room. If this task replaces
@@ -252,10 +270,11 @@ function isUnwanted(task: Task): boolean {
   return task.DesiredState === "shutdown" || task.DesiredState === "remove";
 }
 
-function assigned(task: Task, { info, generic, joins }: Placed, now: string): Task {
-  const { Wait: _, Status: { Err: __, ...status }, ...rest } = task;
+function assigned(task: Task, { info, generic, joins }: Placed, now: string, Kept = false): Task {
+  const { Wait: _, AwaitsContainer: ___, Status: { Err: __, ...status }, ...rest } = task;
   const object: Task = {
     ...rest,
+    ...(Kept && { Kept }),
     NodeID: info.node.ID,
     ...(joins ? { Joins: joins } : {}),
     ...(generic.length > 0 ? { GenericResources: generic } : {}),
@@ -271,6 +290,15 @@ function assigned(task: Task, { info, generic, joins }: Placed, now: string): Ta
   };
   assertTransition("scheduler", task, object);
   return object;
+}
+
+/** Tells the orchestrator that the old task can stop. Its node's limits bound the wait. */
+function awaitingContainer(
+  { Wait: _, Status: { Err: __, ...status }, ...task }: Task,
+  now: string,
+): Change {
+  const Status = { ...status, Timestamp: now, Message: "waits for its container to stop" };
+  return { op: "update", table: "task", object: { ...task, Status, AwaitsContainer: true } };
 }
 
 /** An unchanged sentence keeps its time, which tells how long the task has waited. */

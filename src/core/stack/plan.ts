@@ -62,6 +62,8 @@ export interface ServicePlan {
   readonly changes: readonly FieldChange[];
   /** Number of running tasks that are replaced. */
   readonly replaces: number;
+  /** Set if the tasks only start again, so that they can keep their containers. */
+  readonly isRestart?: true;
   /** Whether the registry is asked for the image's digest. */
   readonly resolveImage: boolean;
   /**

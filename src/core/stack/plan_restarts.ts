@@ -42,6 +42,7 @@ function restarted(service: ServicePlan, reason: string): ServicePlan {
   return {
     ...service,
     step: "update",
+    isRestart: true,
     spec: { ...spec, TaskTemplate: { ...spec.TaskTemplate, ForceUpdate } },
     changes: [...changes, { field: "restart", before: "", after: reason, replaces: true }],
     replaces: current?.tasks ?? 0,

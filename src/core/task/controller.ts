@@ -44,6 +44,8 @@ export interface TaskFacts {
   readonly down?: { readonly reason?: string };
   /** Set if the container runs although it is not healthy. */
   readonly health?: { readonly state: PoorHealth; readonly reason?: string };
+  /** Set if the container runs although a `post_start` hook has failed. */
+  readonly failedHook?: string;
   /** The engine has restarted since a signal ended the program, so the signal may be its own. */
   readonly isEngineNewer?: true;
 }
@@ -62,6 +64,7 @@ export interface Controller {
   /**
    * Starts the program and, if it has a health check, waits until it is healthy. That wait can take
    * minutes, so the container's details are passed to the `runs` callback before the wait begins.
+   * A revived task starts the container of its earlier life, with the files of its present spec.
    */
   start(signal: AbortSignal, runs?: (facts: TaskFacts) => void): Promise<void>;
   /**

@@ -70,8 +70,8 @@ export async function step(
   if (compareStates(task.DesiredState, "shutdown") >= 0) {
     if (state === "running") await options.drain?.(task, status, signal);
     await controller.shutdown(signal);
-    const mayHaveRun = compareStates(state, "starting") >= 0;
-    return next("shutdown", "shutdown", mayHaveRun ? await factsOf(controller) : {});
+    const hasFacts = compareStates(state, task.CreateOnly ? "ready" : "starting") >= 0;
+    return next("shutdown", "shutdown", hasFacts ? await factsOf(controller) : {});
   }
   switch (state) {
     case "new":
@@ -161,8 +161,11 @@ async function factsOf(controller: Controller): Promise<Partial<TaskStatus>> {
   }
 }
 
-function inStatus({ container, ports, health, down }: TaskFacts): Partial<TaskStatus> {
+function inStatus(
+  { container, ports, health, down, failedHook }: TaskFacts,
+): Partial<TaskStatus> {
   return {
+    ...(failedHook ? { Err: failedHook, Fault: { Hook: failedHook } } : {}),
     ...(down ? { Message: DOWN.waiting } : {}),
     ...(down?.reason ? { Err: down.reason } : {}),
     ...(health ? { Message: HEALTH_MESSAGES[health.state] } : {}),

@@ -232,6 +232,7 @@ export class Agent {
       logger,
       onStatus: (taskId, status) => {
         this.#reporter.put(taskId, status);
+        if (status.State === "accepted") draining?.forget(taskId);
         this.#resumption?.refresh();
         if (!this.#isAssigned) this.#followOwnTask(taskId, status);
       },

@@ -73,6 +73,11 @@ export class Draining {
     this.#waiting.get(taskId)?.();
   }
 
+  /** Drops the confirmation from an earlier life of the task. */
+  forget(taskId: string): void {
+    this.#out.delete(taskId);
+  }
+
   /**
    * Resolves when the task may be stopped.
    * @throws the signal's reason

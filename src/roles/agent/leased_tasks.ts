@@ -29,8 +29,8 @@ interface Parts extends Runtime {
  */
 export class LeasedTasks {
   readonly #parts: Parts;
-  /** The controllers of the tasks with data, until the tasks are removed. */
-  readonly #guards = new Set<Guard>();
+  /** The controllers of the tasks with data by task id, until the tasks are removed. */
+  readonly #guards = new Map<string, Guard>();
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -40,14 +40,14 @@ export class LeasedTasks {
     return wrappedExecutor(executor, (task, controller) => {
       if (dataNames(task).length === 0) return controller;
       const guard: Guard = new Guard(task, controller, this.#parts, this.#guards);
-      this.#guards.add(guard);
+      this.#guards.set(task.ID, guard);
       return guard;
     });
   }
 
   /** Begins to stop each task whose data has just been banned. */
   enforce(): void {
-    for (const guard of this.#guards) guard.enforce();
+    for (const guard of this.#guards.values()) guard.enforce();
   }
 }
 
@@ -56,14 +56,14 @@ class Guard implements Controller {
   readonly #names: readonly string[];
   readonly #inner: Controller;
   readonly #parts: Parts;
-  readonly #all: Set<Guard>;
+  readonly #all: Map<string, Guard>;
   /** The ban that has stopped the task. It stays when the lease returns, as the cause of the end. */
   #ban: Ban | undefined;
   #isStarting = false;
   #isStopping = false;
   readonly resume?: NonNullable<Controller["resume"]>;
 
-  constructor(task: Task, inner: Controller, parts: Parts, all: Set<Guard>) {
+  constructor(task: Task, inner: Controller, parts: Parts, all: Map<string, Guard>) {
     this.#taskId = task.ID;
     this.#names = dataNames(task);
     this.#inner = inner;
@@ -149,7 +149,7 @@ class Guard implements Controller {
 
   async remove(signal: AbortSignal): Promise<void> {
     await this.#inner.remove(signal);
-    this.#all.delete(this);
+    this.#all.delete(this.#taskId);
   }
 
   facts(): Promise<TaskFacts> {

@@ -2,7 +2,7 @@ import type { Clock } from "../../base/clock.ts";
 import { Sleeper } from "../../base/clock.ts";
 import { MAX_STATUS_BATCH } from "../../model/session.ts";
 import type { FromAgent, TaskStatusUpdate } from "../../model/session.ts";
-import { compareStates } from "../../model/task_state.ts";
+import { compareStatuses } from "../../model/kept_containers.ts";
 import type { TaskStatus } from "../../model/task.ts";
 import { boundedStatus } from "../../model/bounded_reports.ts";
 
@@ -35,7 +35,7 @@ export class StatusReporter {
 
   put(taskId: string, status: TaskStatus): void {
     const waiting = this.#unsent.get(taskId);
-    if (waiting && compareStates(waiting.State, status.State) > 0) return;
+    if (waiting && compareStatuses(waiting, status) > 0) return;
     this.#unsent.set(taskId, boundedStatus(status));
     this.#wake();
   }
@@ -117,7 +117,7 @@ export class StatusReporter {
     for (const { updates } of this.#inFlight.splice(0).reverse()) {
       for (const { taskId, status } of updates) {
         const newer = this.#unsent.get(taskId);
-        if (!newer || compareStates(newer.State, status.State) < 0) this.put(taskId, status);
+        if (!newer || compareStatuses(newer, status) < 0) this.put(taskId, status);
       }
     }
   }

@@ -9,6 +9,8 @@ import type { Task, TaskStatus } from "../../model/task.ts";
 import type { Runtime } from "../runtime.ts";
 import type { AfterExit } from "../../core/task/step.ts";
 import type { DownTask, Restarts } from "./restarts.ts";
+import { isLaterLife } from "../../model/kept_containers.ts";
+import { timeText } from "../../model/meta.ts";
 
 /** Pause before a failed step is repeated. */
 const RETRY_MS = 1_000;
@@ -22,7 +24,8 @@ const MUST_STOP = new DOMException("the task must stop", "AbortError");
 const AGENT_STOPS = new DOMException("the agent stops", "AbortError");
 
 export interface TaskManagerOptions extends Runtime {
-  readonly controller: Controller;
+  /** Creates the controller for one life of the task. */
+  readonly controllerOf: (task: Task, status: TaskStatus) => Controller;
   readonly onStatus: (status: TaskStatus) => void;
   /** Resolves once it is safe to stop a running task. Implemented in `draining.ts`. */
   readonly drain?: (task: Task, status: TaskStatus, signal: AbortSignal) => Promise<void>;
@@ -36,6 +39,7 @@ export interface TaskManagerOptions extends Runtime {
 export class TaskManager {
   #task: Task;
   #status: TaskStatus;
+  #controller: Controller;
   readonly #options: TaskManagerOptions;
   #closed = false;
   /** Aborts the current step. Steps share it until one is aborted or fails. */
@@ -49,6 +53,7 @@ export class TaskManager {
     this.#task = task;
     this.#status = status;
     this.#options = options;
+    this.#controller = options.controllerOf(task, status);
     this.#done = this.#run();
   }
 
@@ -63,19 +68,28 @@ export class TaskManager {
   /** Whether the task must stop, but its program may still run. */
   get isStopping(): boolean {
     const { State } = this.#status;
-    return (shallStop(this.#task) || this.#closed) && !isTerminal(State);
+    return (this.#shallStop || this.#closed) && !isTerminal(State);
+  }
+
+  /** The managers count a task as ended while it still stops, so its next life can come early. */
+  get #shallStop(): boolean {
+    return compareStates(this.#task.DesiredState, "shutdown") >= 0 || this.#isRevived;
+  }
+
+  get #isRevived(): boolean {
+    return isLaterLife(this.#task.Status, this.#status);
   }
 
   /**
-   * Accepts a newer version of the task; only its desired state and its restart policy matter here.
+   * Accepts a newer version of the task; only its desired state, restart policy and life matter here.
    * The current step is aborted only if the task must stop. Permission to start, for example, does
    * not interrupt the task's preparation.
    */
   update(task: Task): void {
-    const mustStop = shallStop(task) && !shallStop(this.#task);
+    const wasStopping = this.#shallStop;
     this.#task = task;
     this.#changed = true;
-    if (mustStop) this.#interrupt.abort(MUST_STOP);
+    if (this.#shallStop && !wasStopping) this.#interrupt.abort(MUST_STOP);
     this.#wake();
   }
 
@@ -89,7 +103,7 @@ export class TaskManager {
 
   /** Stops the container outside the task's steps, as after the end of the task. */
   async stopAgain(signal: AbortSignal): Promise<void> {
-    await this.#options.controller.shutdown(signal);
+    await this.#controller.shutdown(signal);
   }
 
   /**
@@ -98,12 +112,12 @@ export class TaskManager {
    */
   async remove(signal: AbortSignal): Promise<void> {
     await this.close();
-    const { controller, clock, logger } = this.#options;
+    const { clock, logger } = this.#options;
     for (let delayMs = RETRY_MS;; delayMs = Math.min(2 * delayMs, LAST_REMOVAL_RETRY_MS)) {
       const beganMs = clock.monotonic();
       try {
-        await controller.shutdown(signal);
-        await controller.remove(signal);
+        await this.#controller.shutdown(signal);
+        await this.#controller.remove(signal);
         return;
       } catch (error) {
         if (signal.aborted) throw error;
@@ -115,14 +129,20 @@ export class TaskManager {
   }
 
   async #run(): Promise<void> {
-    const { controller, clock, logger, drain, untilFree } = this.#options;
+    const { clock, logger, drain, untilFree } = this.#options;
+    // A reboot may have taken what a stopped container mounts, and a shutdown puts that in order.
+    let isUnchecked = this.#task.Kept && isTerminal(this.#status.State);
     while (!this.#closed) {
+      if (this.#isRevived && isTerminal(this.#status.State)) this.#beginLife();
+      const task: Task = this.#isRevived ? { ...this.#task, DesiredState: "shutdown" } : this.#task;
       if (this.#interrupt.signal.aborted) this.#interrupt = new AbortController();
       this.#changed = false;
       const { signal } = this.#interrupt;
       const beganMs = clock.monotonic();
       try {
-        const next = await step(this.#task, this.#status, controller, {
+        if (isUnchecked && isTerminal(this.#status.State)) await this.#controller.shutdown(signal);
+        isUnchecked = false;
+        const next = await step(task, this.#status, this.#controller, {
           now: () => clock.now(),
           signal,
           report: (sentence) => this.#describe(sentence),
@@ -156,10 +176,17 @@ export class TaskManager {
     }
   }
 
+  #beginLife(): void {
+    const { clock, controllerOf, onStatus } = this.#options;
+    this.#status = { ...beginning(this.#task), Timestamp: timeText(clock.now()) };
+    this.#controller = controllerOf(this.#task, this.#status);
+    onStatus(this.#status);
+  }
+
   async #restart(exit: Exit, signal: AbortSignal): Promise<AfterExit> {
-    const { restarts, controller, untilFree } = this.#options;
+    const { restarts, untilFree } = this.#options;
     const own: DownTask = {
-      controller,
+      controller: this.#controller,
       now: () => ({ task: this.#task, status: this.#status }),
       report: (status) => this.#add(status),
       untilFree: async (inner) => await untilFree?.(this.#task, inner),
@@ -199,6 +226,10 @@ export class TaskManager {
 
 const isEqual = (a: TaskStatus, b: TaskStatus) => JSON.stringify(a) === JSON.stringify(b);
 
-function shallStop(task: Task): boolean {
-  return compareStates(task.DesiredState, "shutdown") >= 0;
+/**
+ * The initial status of a task on this node. An ended task stays ended. Any other task begins at
+ * `assigned`, which is safe because the steps of the life cycle are idempotent.
+ */
+export function beginning(task: Task): TaskStatus {
+  return isTerminal(task.Status.State) ? task.Status : { ...task.Status, State: "assigned" };
 }

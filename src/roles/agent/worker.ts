@@ -9,7 +9,7 @@ import { FileObjects } from "./file_objects.ts";
 import type { FileObject } from "./file_objects.ts";
 import { untilLastWritersEnd } from "./last_writers.ts";
 import { StatusJournal } from "./status_journal.ts";
-import { TaskManager } from "./task_manager.ts";
+import { beginning, TaskManager } from "./task_manager.ts";
 import type { TaskStore } from "./task_store.ts";
 import type { Runtime } from "../runtime.ts";
 import type { TaskManagerOptions } from "./task_manager.ts";
@@ -161,10 +161,8 @@ export class Worker {
       task.ID,
       new TaskManager(task, status, {
         // The node knows the task's container, and the managers how far it had come before.
-        controller: executor.controller({
-          ...task,
-          Status: { ...status, State: task.Status.State },
-        }),
+        controllerOf: (now, own) =>
+          executor.controller({ ...now, Status: { ...own, State: now.Status.State } }),
         clock,
         logger: logger.with(fields),
         ...(drain ? { drain } : {}),
@@ -287,12 +285,4 @@ export class Worker {
     this.#options.store.replace([], managers.map(({ task }) => task.ID));
     await this.sweep(signal);
   }
-}
-
-/**
- * The initial status of a task on this node. An ended task stays ended. Any other task begins at
- * `assigned`, which is safe because the steps of the life cycle are idempotent.
- */
-function beginning(task: Task): TaskStatus {
-  return isTerminal(task.Status.State) ? task.Status : { ...task.Status, State: "assigned" };
 }

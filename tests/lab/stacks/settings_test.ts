@@ -143,7 +143,7 @@ Deno.test("containers get the settings and devices of their compose file", async
       },
     );
 
-    await t.step("a failing post_start fails its task", async () => {
+    await t.step("a failing post_start shows in its task", async () => {
       await lab.tryWith("h1", ["secret", "create", "pin", "-"], "864213\n");
       const said = await deploy(
         `x-fleet-rules: compose

@@ -38,6 +38,7 @@ import {
   type PortForm,
   RANGES_HEADER,
 } from "../../../model/port_ranges.ts";
+import { shownDesiredState } from "../../../model/kept_containers.ts";
 
 /** The first API version whose service lists include task counts. */
 const STATUS_VERSION = "1.41";
@@ -192,7 +193,7 @@ export function serviceRoutes(app: Hono, backend: Backend, engine: EngineFetch):
           label: (t, value) => labelMatches(t.ServiceAnnotations?.Labels, value),
           service: (t) => services.has(t.ServiceID ?? ""),
           node: (t) => nodes.has(t.NodeID ?? ""),
-          "desired-state": (t, value) => t.DesiredState === value,
+          "desired-state": (t, value) => shownDesiredState(view, t) === value,
           "_up-to-date": (t, value) => isUpToDate(view, t) === (value !== "false"),
         })
       ).map((task) => taskJson(view, task));

@@ -104,6 +104,8 @@ function ofTask({ object, previous }: Applied<"task">, view: View): News[] {
   const health = poorHealth(now);
   if (!hasFailed && !health && !now.Restarts) return [];
   if (!object.ServiceID || (previous && !isWanted(previous))) return [];
+  // The record of a revived task's earlier failure, which has its entry already.
+  if (before?.State === "pending") return [];
   const news = (Kind: News["Kind"], Reason = now.Err, At = now.Timestamp): News => ({
     At: At ?? object.UpdatedAt,
     Kind,

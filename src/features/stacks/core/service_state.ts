@@ -50,7 +50,8 @@ export function stateOf(
       : runsSince(service, tasks, wanted),
     isHealthy: !wanted.some(({ Status }) => poorHealth(Status)),
     hasOldTasks: isRollingOut(service) && all.filter(isWanted).length > wanted.length,
-    failure: (isChanged ? updateFailure(service) : undefined) ?? taskFailure(view, service, tasks),
+    failure: (isChanged ? updateFailure(service) ?? hookFailure(wanted) : undefined) ??
+      taskFailure(view, service, tasks),
     sickness: healthFailure(tasks),
   };
 }
@@ -74,6 +75,9 @@ function hasCompleted({ Spec, Schedule }: Service, tasks: Task[]): boolean {
   if (job) return done.length >= (job.TotalCompletions ?? job.MaxConcurrent ?? 1);
   return done.length > 0 && tasks.every((task) => done.some((one) => one.NodeID === task.NodeID));
 }
+
+const hookFailure = (tasks: readonly Task[]): string | undefined =>
+  tasks.find(({ Status }) => Status.Fault?.Hook)?.Status.Fault?.Hook;
 
 function updateFailure({ UpdateStatus }: Service): string | undefined {
   const { State, Message = "" } = UpdateStatus ?? {};

@@ -8,6 +8,7 @@ import type { NetworkSpec } from "../../../model/network.ts";
 import type { View } from "../../../model/view.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import type { Write } from "../model/order.ts";
+import { restartsInPlace } from "../../../model/kept_containers.ts";
 
 export type { Write };
 
@@ -42,9 +43,10 @@ export function writesOf(
     ...gone.map(({ ID: id }): Write => ({ method: "service.remove", args: { id } })),
     ...networks.map((spec): Write => ({ method: "network.create", args: { spec } })),
     ...files.flatMap((file) => fileWrite(stack, file, own) ?? []),
-    ...inPortOrder(services).flatMap(({ step, current, spec }): Write[] => {
+    ...inPortOrder(services).flatMap(({ step, current, spec, isRestart }): Write[] => {
       if (!current) return [{ method: "service.create", args: { spec } }];
-      const args = { id: current.ID, version: current.Version.Index, spec };
+      const order = isRestart && restartsInPlace(spec) && { order: "stop-first" as const };
+      const args = { id: current.ID, version: current.Version.Index, spec, ...order };
       return step === "none" ? [] : [{ method: "service.update", args }];
     }),
   ];

@@ -17,6 +17,7 @@ import { NetworkSpec } from "../../../model/network.ts";
 import { SecretSpec } from "../../../model/secret.ts";
 import { ServiceSpec } from "../../../model/service_spec.ts";
 import { Goal, sourceFields, Stack } from "./stack.ts";
+import { UPDATE_ORDERS } from "../../../model/service.ts";
 
 const call = <const M extends string, A extends Parameters<typeof obj>[0]>(method: M, args: A) =>
   obj({ method: oneOf([method]), args: obj(args) });
@@ -26,7 +27,7 @@ const rotation = { ...existing, data: str, labels: opt(labels), except: list(str
 /** One change of a deployment. Services name their networks, secrets and configs, without ids. */
 const Write = variant("method", [
   call("service.create", { spec: ServiceSpec }),
-  call("service.update", { ...existing, spec: ServiceSpec }),
+  call("service.update", { ...existing, spec: ServiceSpec, order: opt(oneOf(UPDATE_ORDERS)) }),
   call("service.remove", { id: str }),
   call("network.create", { spec: NetworkSpec }),
   call("network.remove", { id: str }),

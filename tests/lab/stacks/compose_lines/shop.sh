@@ -33,8 +33,9 @@ compose logs web #> web-1 | ready web-1 | reloaded
 compose restart db && eventually 2 starts_of web #> 2
 GREETING=hi compose up -d --no-recreate web && variable web GREETING #> hello
 GREETING=hi compose up -d web && variable web GREETING #> hi
+compose exec web cp /etc/group /tmp/kept && compose restart web && compose exec web ls /tmp/kept #> /tmp/kept
 compose stop web db && compose ps --services --status exited #> db web
-compose start web && compose ps --services #> db web worker
+compose cp web:/tmp/kept . && compose start web && compose ps --services #> db web worker
 compose kill worker && compose ps -a --format '{{.State}}' worker #> exited
 compose rm -f >/dev/null && compose ps -a --services #> db web
 compose stop -t 0 web && compose up -d && compose exec web ls /uploads #> dump.gz later once

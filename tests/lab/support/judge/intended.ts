@@ -11,6 +11,7 @@ import {
   isFor,
   isKept,
   isReplaced,
+  isRestarted,
   succeeds,
   wasRunning,
 } from "./known.ts";
@@ -56,11 +57,11 @@ export const INTENDED: readonly (Known & { readonly reason: string })[] = [
       !(at(d, "up", "restart") && isFor(d, d.service) && !hasFlag(d, "--no-recreate")),
   },
   {
-    name: "up replaces a container whose mounted file was edited",
-    reason: "A task's copy of the project's files never changes, so the edit needs a new task.",
+    name: "up restarts a container whose mounted file was edited",
+    reason: "A container's copy of the project's files changes only while it is stopped.",
     example: "add web secret; compose up -d; edit secret.txt; compose up -d",
     explains: (d) =>
-      isReplaced(d) && at(d, "up") &&
+      isRestarted(d) && at(d, "up") &&
       (isEdited(d, "app.conf") && had(d, "config-file") ||
         isEdited(d, "secret.txt") && had(d, "secret")),
   },

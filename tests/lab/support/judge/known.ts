@@ -61,9 +61,12 @@ export const hasNew = (difference: Difference, ...traits: Trait[]): boolean =>
 export const isEdited = (difference: Difference, file: Editable): boolean =>
   notYetApplied(difference).some((step) => step.kind === "edit" && step.file === file);
 
-/** Whether a step since that `up` can have changed db. */
-export const isDbTouched = (difference: Difference): boolean =>
-  notYetApplied(difference).some((step) => verbOf(step) !== "up" || mentions(step, "db"));
+/** Whether a container has restarted where Compose's has not, and so has lost its files in memory. */
+export function isRestarted({ aspect, detail, compose, fleet }: Difference): boolean {
+  return aspect === "container"
+    ? fleet.includes("restarted") && compose.includes("untouched")
+    : aspect === "file" && detail!.startsWith("/memory/") && fleet.includes("none");
+}
 
 /** Whether a container is new where Compose's is not, or has lost its own files for that reason. */
 export function isReplaced({ aspect, detail, compose, fleet }: Difference): boolean {

@@ -1,0 +1,150 @@
+/** Lets a new task run in the container that its slot has kept; see `src/model/kept_containers.ts`. */
+import { optionsOf } from "../../model/endpoint_options.ts";
+import { hasContainer, nodeKeeps } from "../../model/kept_containers.ts";
+import { timeMs, timeText } from "../../model/meta.ts";
+import { withoutLength } from "../../model/network.ts";
+import { partOf } from "../../model/packed_files.ts";
+import { servicesOnNetwork, tasksOnNetwork } from "../../model/relations.ts";
+import { isOldAddress } from "../../model/renumbering.ts";
+import { generationOf } from "../../model/data_records.ts";
+import type { Service } from "../../model/service.ts";
+import type { TaskSpec } from "../../model/service_spec.ts";
+import { endpointText, significant } from "../../model/significant_spec.ts";
+import { isEvicted } from "../../model/task.ts";
+import type { Task } from "../../model/task.ts";
+import { dataNames } from "../../model/task_data.ts";
+import { isTerminal } from "../../model/task_state.ts";
+import type { Change, View } from "../../model/view.ts";
+import { placeOn } from "../data/home.ts";
+
+const placeOf = ({ Slot, NodeID }: Task): number | string | undefined => Slot ?? NodeID;
+
+/** Returns a function that finds the task whose container suits a pending task of the service. */
+export function keepersOf(view: View, service: Service): (task: Task) => Task | undefined {
+  const newest = new Map<ReturnType<typeof placeOf>, Task>();
+  for (const task of view.tasksOfService(service.ID)) {
+    const isNewer = task.CreatedAt > (newest.get(placeOf(task))?.CreatedAt ?? "");
+    if (isNewer && hasContainer(task)) newest.set(placeOf(task), task);
+  }
+  return (task) => {
+    const old = newest.get(placeOf(task));
+    if (!old?.Kept || !nodeKeeps(view, old.NodeID)) return undefined;
+    const isBeside = task.DesiredState !== "ready" && !isTerminal(old.Status.State) &&
+      old.DesiredState === "running";
+    const suits = !isBeside && isSameContainer(service, old, task) && hasItsAddresses(view, old) &&
+      hasItsData(view, old);
+    return suits ? old : undefined;
+  };
+}
+
+/**
+ * The task as it asks for a node: it may use the room of `old`, and prefers its node unless it moves
+ * or that node has refused the last start.
+ */
+export function nearKeeper(task: Task, old: Task): Task {
+  const isRefused = task.NotBefore !== undefined && old.RunningAt === undefined;
+  const PreferredNodeID = task.PreferredNodeID ?? (isRefused || old.Relocate ? "" : old.NodeID);
+  return {
+    ...task,
+    ...(PreferredNodeID && { PreferredNodeID }),
+    ...(!isTerminal(old.Status.State) && { Replaces: old.ID, DesiredState: "ready" }),
+  };
+}
+
+/** Whether the container of `old` is where the placed task would create its own. */
+export const isInPlace = (old: Task, placed: Task): boolean => placeText(old) === placeText(placed);
+
+const placeText = ({ NodeID, Joins = [], GenericResources = [] }: Task): string =>
+  JSON.stringify([NodeID, Joins.map(({ ContainerID }) => ContainerID), GenericResources]);
+
+/**
+ * The ended task `old` takes the place of `placed`, because the container's name, labels and
+ * addresses are those of `old`. If `old` had failed, `placed` becomes the record of that failure.
+ */
+export function revival(old: Task, placed: Task, nowMs: number): Change[] {
+  const { ID, Version, NetworksAttachments, Status: { ContainerStatus, ...end } } = old;
+  const hasFailed = ["failed", "rejected"].includes(end.State) && !isEvicted(old);
+  const revived: Task = {
+    ...placed,
+    ...{ ID, Version, ...(NetworksAttachments && { NetworksAttachments }) },
+    ...(hasFailed && placed.Replaces === ID && { Replaces: placed.ID }),
+    Status: {
+      ...placed.Status,
+      RevivedAt: timeText(Math.max(nowMs, (timeMs(end.RevivedAt) || 0) + 1)),
+      ContainerStatus: { ContainerID: ContainerStatus!.ContainerID! },
+    },
+  };
+  const { Kept: _, NetworksAttachments: __, ...past } = old;
+  const record: Task = {
+    ...{ ...past, ID: placed.ID, Version: placed.Version },
+    DesiredState: old.DesiredState === "remove" ? "remove" : "shutdown",
+    Status: { ...end, ContainerStatus: { ExitCode: ContainerStatus!.ExitCode ?? 0 } },
+  };
+  return [
+    { op: "update", table: "task", object: revived },
+    hasFailed
+      ? { op: "update", table: "task", object: record }
+      : { op: "remove", table: "task", id: placed.ID },
+  ];
+}
+
+function isSameContainer({ RestartsFrom = Infinity }: Service, old: Task, task: Task): boolean {
+  const counts = [old, task].map(({ Spec }) => Spec.ForceUpdate ?? 0);
+  return (counts[0] === counts[1] || Math.min(...counts) >= RestartsFrom) &&
+    containerText(old) === containerText(task);
+}
+
+const containerText = ({ Spec, EndpointSpec, NetworksAttachments = [] }: Task): string =>
+  JSON.stringify([
+    significant({ ...withoutContents(Spec), ForceUpdate: 0 }, true),
+    endpointText(EndpointSpec),
+    NetworksAttachments.map(({ NetworkID }) => NetworkID),
+  ]);
+
+/** Each start writes the files anew, so only their places belong to the container. */
+function withoutContents(spec: TaskSpec): TaskSpec {
+  const { Secrets = [], Configs = [], ...container } = spec.ContainerSpec ?? {};
+  return {
+    ...spec,
+    ContainerSpec: {
+      ...container,
+      Secrets: Secrets.filter(({ File }) => !partOf(File?.Name)?.part)
+        .map((use) => use.File?.Name ? { File: use.File } : use),
+      Configs: Configs.map((use) => use.File?.Name ? { File: use.File } : use),
+    },
+  };
+}
+
+/** A new subnet takes the addresses of an ended task, and so does a request for one of them. */
+function hasItsAddresses(view: View, { ServiceID, NetworksAttachments = [] }: Task): boolean {
+  return NetworksAttachments.every(({ NetworkID, Addresses: [address] = [] }) => {
+    if (address === undefined) return true;
+    const network = view.get("network", NetworkID);
+    if (!network || network.Next || isOldAddress(network, address)) return false;
+    const isAsked = [...servicesOnNetwork(view, NetworkID)].some(({ ID, Spec }) =>
+      ID !== ServiceID &&
+      Spec.TaskTemplate?.Networks?.some((use) =>
+        use.Target === NetworkID && optionsOf(use).ipv4_address === withoutLength(address)
+      )
+    );
+    return !isAsked &&
+      ![...tasksOnNetwork(view, NetworkID)].some((other) =>
+        other.ServiceID !== ServiceID && !isTerminal(other.Status.State) &&
+        other.NetworksAttachments?.some((on) =>
+          on.NetworkID === NetworkID && on.Addresses?.includes(address)
+        )
+      );
+  });
+}
+
+/**
+ * False if a restore or a move has given the node other data since the task's end. A container can
+ * hold a part of the old data, such as the write-ahead log of an SQLite file that is mounted alone.
+ */
+function hasItsData(view: View, old: Task): boolean {
+  if (!isTerminal(old.Status.State)) return true;
+  return dataNames(old).every((name) => {
+    const users = placeOn(view.get("volume", name), old.NodeID!)?.Users ?? [];
+    return generationOf(users) <= (old.Status.AppliedAt ?? "");
+  });
+}

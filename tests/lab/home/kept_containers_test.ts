@@ -1,0 +1,119 @@
+/** Under Compose's rules a container lives until a change needs another one. */
+import assert from "node:assert/strict";
+import { until } from "../../support/until.ts";
+import { reboot } from "../support/home_server/events.ts";
+import { PROJECTS, withHomeServer } from "../support/home_server/home_server.ts";
+import { idleService, loadToolsImage, TOOLS_IMAGE } from "../support/home_server/images.ts";
+
+const cwd = `${PROJECTS}/notes`;
+const WAIT_MS = 180_000;
+
+/** Keeps the database open and is killed, so the rows of each run stay in the write-ahead log. */
+const WRITER = "echo started; (echo \"insert into rows values ('run');\"; exec sleep 100000) |" +
+  " sqlite3 /data/app.db";
+const PROJECT = {
+  services: {
+    app: {
+      ...idleService("./app.db:/data/app.db", "./app.conf:/etc/app.conf:ro"),
+      ...{ image: TOOLS_IMAGE, command: ["sh", "-c", WRITER], secrets: ["token"] },
+    },
+    web: { ...idleService(), depends_on: ["app"] },
+    hooked: { ...idleService(), profiles: ["more"], post_start: [{ command: "false" }] },
+  },
+  secrets: { token: { file: "./token" } },
+};
+
+Deno.test("kept containers", async (t) => {
+  await withHomeServer("kept-containers", {}, async (server) => {
+    await server.form();
+    const h1 = server.host("h1");
+    const sh = async (script: string) => (await h1.sh(script, { cwd })).trim();
+    const ids = () => sh("fleet compose ps -aq");
+    const states = () => sh("fleet compose ps -a --format '{{.Service}} {{.State}}'");
+    const inApp = (command: string) => sh(`fleet compose exec -T app ${command}`);
+    let runs = 0;
+    const hasRunAgain = async () => {
+      runs++;
+      const count = "sqlite3 -readonly /data/app.db 'select count(*) from rows'";
+      await until(
+        `${runs} rows`,
+        async () => await inApp(count).catch(() => "") === `${runs}`,
+        WAIT_MS,
+      );
+      assert.equal(await ids(), first);
+    };
+    await loadToolsImage(h1);
+    await h1.writeProject(cwd, PROJECT);
+    await sh(`sqlite3 app.db "pragma journal_mode=wal; create table rows (text)"
+      echo one >app.conf; echo one >token; fleet compose create`);
+    const first = await ids();
+
+    await t.step("create makes the containers that start runs", async () => {
+      assert.equal(await states(), "app created\nweb created");
+      await sh("echo copied >note; fleet compose cp note web:/note; fleet compose start");
+      await hasRunAgain();
+      assert.equal(await sh("fleet compose exec -T web cat /note"), "copied");
+    });
+
+    await t.step("ps, logs and cp work on a stopped container", async () => {
+      await sh("fleet compose stop");
+      assert.equal(await states(), "app exited\nweb exited");
+      assert.equal(await ids(), first);
+      assert.equal(await sh("fleet compose logs --no-log-prefix app"), "started");
+      assert.equal(await sh("fleet compose cp web:/note back; cat back"), "copied");
+      assert.equal(await sh("sqlite3 'file:app.db?immutable=1' 'select count(*) from rows'"), "0");
+    });
+
+    await t.step("no committed row is lost, and edited files arrive", async () => {
+      for (
+        const command of ["compose start", "compose restart", "restart -q app", "compose up -d"]
+      ) {
+        await sh(`echo ${command} | tee app.conf >token; fleet ${command}`);
+        await hasRunAgain();
+        assert.equal(await inApp("cat /etc/app.conf /run/secrets/token"), `${command}\n${command}`);
+      }
+    });
+
+    await t.step(
+      "a reboot and pruned networks leave the containers stopped and whole",
+      async () => {
+        await sh("fleet compose kill; docker network prune -f");
+        await reboot(h1);
+        await until(
+          "a manager",
+          async () => await states().catch(() => "") === "app exited\nweb exited",
+          WAIT_MS,
+        );
+        await sh("fleet compose cp app:/data/app.db-wal wal; fleet compose up -d");
+        await hasRunAgain();
+        await sh("fleet compose exec -T web ping -c1 notes-app-1");
+      },
+    );
+
+    await t.step("a start waits while the data is missing", async () => {
+      await sh("fleet compose stop app; mv app.db elsewhere.db");
+      assert.notEqual((await h1.try("fleet compose start app", { cwd })).code, 0);
+      await sh("mv elsewhere.db app.db");
+      await hasRunAgain();
+    });
+
+    await t.step("pause shows, and a failed hook leaves its container running", async () => {
+      await sh("fleet compose pause web");
+      assert.equal(await states(), "app running\nweb paused");
+      await sh("fleet compose unpause");
+      const { code, stderr } = await h1.try("fleet compose up -d hooked", { cwd });
+      assert.equal(code, 1);
+      assert.match(stderr, /post_start hook 1 exited with code 1/);
+      assert.equal(await states(), "app running\nhooked running\nweb running");
+    });
+
+    await t.step("a removed container is made anew, and down leaves none", async () => {
+      await sh(
+        "fleet compose stop web; docker rm $(fleet compose ps -aq web); fleet compose start web",
+      );
+      await sh("fleet compose exec -T web test ! -e /note; fleet compose stop; fleet down");
+      const left = () => sh("docker ps -aq --filter label=com.docker.swarm.task.id");
+      await until("no container", async () => await left() === "", WAIT_MS);
+    });
+  });
+});
