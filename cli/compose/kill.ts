@@ -15,7 +15,7 @@ export const verb = defineVerb({
     const orphans = removeOrphans && keys.length === 0 ? found.orphans : [];
     const project = { ...found, services: [...found.services, ...orphans] };
     // A node would start a killed container again.
-    if (/^((SIG)?KILL|9)$/i.test(signal)) return await stopServices(context, project, 0);
+    if (/^((SIG)?KILL|9)$/i.test(signal)) return await stopServices(context, project, "kill");
     if (/^((SIG)?HUP|1)$/i.test(signal)) warnOfCopies(context, project);
     for (const { id, name } of (await listContainers(context.client, project)).filter(isRunning)) {
       await signalContainer(context, id, signal);

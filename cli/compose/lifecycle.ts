@@ -17,12 +17,14 @@ import { getService, putService } from "../service/shared.ts";
 import { parseUint } from "../spec/values.ts";
 import type { VerbContext } from "../verb.ts";
 import { untilConditionsMet } from "./conditions.ts";
+import { isRunning } from "./containers.ts";
 import type { Container } from "./containers.ts";
 import type { Project, ProjectService } from "./project.ts";
 import { crashLines, haveStarted, startFailure } from "./started.ts";
 import { look, watch } from "./watch.ts";
 import { isOnlyCreated } from "../../src/model/kept_containers.ts";
 import { poorHealth } from "../../src/model/task_health.ts";
+import { settingsOf } from "../../src/model/container_settings.ts";
 
 type Chosen = Pick<Project, "name" | "services">;
 
@@ -85,9 +87,14 @@ export async function signalContainer({ client }: VerbContext, id: string, signa
  * Stops the services, dependents first, and returns when their containers have ended. A service that
  * has ended by itself stays as it is, with its log and exit code.
  * @param seconds when to kill the containers, if that is before their grace period ends
- * @throws FleetError invalid for a global service or a job, before any change; timeout
+ * @throws FleetError invalid for a global service or a job, before any change; unavailable after a
+ * failed `pre_stop` hook; timeout
  */
-export async function stopServices(context: VerbContext, project: Chosen, seconds?: number) {
+export async function stopServices(
+  context: VerbContext,
+  project: Chosen,
+  seconds?: number | "kill",
+) {
   const { services, containers } = await look(context, project);
   const running = services.filter((one) => !hasEnded(one, containers));
   const other = running.find(({ service }) => !service.Spec.Mode?.Replicated)?.key;
@@ -97,21 +104,36 @@ export async function stopServices(context: VerbContext, project: Chosen, second
       `${other} is a global service or a job, which cannot be stopped: name the others, or use "fleet compose down ${other}"`,
     );
   }
-  for (const group of seconds === 0 ? [running] : inOrder(running).reverse()) {
+  for (
+    const group of seconds === 0 || seconds === "kill" ? [running] : inOrder(running).reverse()
+  ) {
     const changed = group.filter(({ service }) => !isStopped(service.Spec));
     for (const { service } of changed) await putService(context, service, withStop(service.Spec));
-    await untilEnded(context, { ...project, services: group }, seconds);
+    const ended = await untilEnded(context, { ...project, services: group }, seconds);
     say(context, containers, group, "Stopped");
+    const failed = ended.find(({ task, state, id }) =>
+      task?.HookError && state === "exited" &&
+      containers.some((one) => one.id === id && isRunning(one))
+    );
+    if (!failed || seconds === "kill") continue;
+    throw new FleetError(
+      "unavailable",
+      `${failed.name} has stopped, but its ${failed.task!.HookError}; repeat the command to go on`,
+    );
   }
 }
 
-async function untilEnded(context: VerbContext, project: Chosen, seconds = Infinity) {
+async function untilEnded(
+  context: VerbContext,
+  project: Chosen,
+  seconds: number | "kill" = Infinity,
+): Promise<readonly Container[]> {
   const { client, env, warn } = context;
   const beganMs = env.now();
   const limitMs = Math.max(0, ...project.services.map(({ service }) => graceMs(service))) +
     STOP_MARGIN_MS;
   const killed = new Set<string>();
-  await watch(context, project, async ({ tasks }) => {
+  return await watch(context, project, async ({ tasks, containers }) => {
     const open = tasks.filter(({ Status, NodeID }) => NodeID && !isTerminal(Status.State));
     const nodes = open.length > 0 ? await client.get<ApiNode[]>("/nodes") : [];
     const nodeOf = ({ NodeID }: ApiTask) => nodes.find(({ ID }) => ID === NodeID);
@@ -122,7 +144,7 @@ async function untilEnded(context: VerbContext, project: Chosen, seconds = Infin
       ) {
         warn(`${name} is down: its containers of ${project.name} stop when it is back`);
       }
-      return true;
+      return containers;
     }
     if (env.now() - beganMs > limitMs) {
       throw new FleetError(
@@ -130,8 +152,12 @@ async function untilEnded(context: VerbContext, project: Chosen, seconds = Infin
         `tasks have not stopped: see "fleet stack ps ${project.name}"`,
       );
     }
-    if (env.now() - beganMs < seconds * 1000) return;
-    for (const id of live.flatMap(({ Status }) => Status.ContainerStatus?.ContainerID || [])) {
+    if (seconds !== "kill" && env.now() - beganMs < seconds * 1000) return;
+    // Under Compose the time begins after the hooks, and only the node knows when that is.
+    const due = live.filter(({ Spec }) =>
+      seconds === "kill" || !settingsOf(Spec.ContainerSpec).pre_stop
+    );
+    for (const id of due.flatMap(({ Status }) => Status.ContainerStatus?.ContainerID || [])) {
       if (killed.has(id)) continue;
       killed.add(id);
       await signalContainer(context, id, "SIGKILL").catch((error) => {

@@ -30,7 +30,7 @@ export const haveStarted = ({ services, tasks }: Look): boolean =>
  */
 export function startFailure({ containers, tasks }: Look, since: string): string | undefined {
   for (const { name, task, state } of containers) {
-    if (task?.HookError && Date.parse(task.CreatedAt) >= Date.parse(since)) {
+    if (state === "running" && task?.HookError && Date.parse(task.CreatedAt) >= Date.parse(since)) {
       return `${name} runs, but its ${task.HookError}`;
     }
     if (!task || hasRun(task)) continue;

@@ -41,7 +41,7 @@ export type ApiNode = Omit<Node, "Role"> & {
 
 /**
  * `RestartsAt` is set while the task waits out the delay of a restart, and `HookError` if its
- * container runs although a `post_start` hook has failed.
+ * container runs, or was stopped, although a hook has failed.
  */
 export type ApiTask = Task & { readonly RestartsAt?: string; readonly HookError?: string };
 export type ApiSecret = Secret;

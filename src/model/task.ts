@@ -25,7 +25,7 @@ export const Fault = obj({
   Path: opt(str),
   /** Why the node holds back the start. The task has not ended. */
   Wait: opt(Wait),
-  /** Why a `post_start` hook has failed, if the container runs all the same. Needs level 4. */
+  /** Why a hook has failed, if the container runs or was stopped all the same. Needs level 4. */
   Hook: opt(str),
 });
 export type Fault = Infer<typeof Fault>;

@@ -9,6 +9,7 @@ import { taskName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import { connect, connectMissing, reconnect } from "./connections.ts";
 import { exitOf, factsOf, KILLED, reportedFacts } from "./container_facts.ts";
+import type { FailedHooks } from "./container_facts.ts";
 import { containerRequest } from "./container_request.ts";
 import {
   engineCall,
@@ -72,7 +73,7 @@ export class ContainerController implements Controller {
   #fresh = false;
   /** Whether this agent has prepared the task, and whether it has started the container since. */
   #start: "unknown" | "due" | "done" = "unknown";
-  #failedHook: string | undefined;
+  #failedHooks: FailedHooks = {};
   /** A step that is tried again does not repeat its hooks. */
   readonly #hooksDone = new Set<"pre_start" | "post_start" | "pre_stop">();
   /** Whether a signal through the engine has ended the last run. */
@@ -232,7 +233,7 @@ export class ContainerController implements Controller {
   async #untilServing(signal: AbortSignal, runs?: (facts: TaskFacts) => void): Promise<void> {
     await this.#runHooks("post_start", signal).catch(async (error: unknown) => {
       if (signal.aborted || error instanceof TemporaryError) throw error;
-      this.#failedHook = messageOf(error);
+      this.#failedHooks.post_start = messageOf(error);
       if (followsCompose(this.#task.ServiceAnnotations?.Labels)) return;
       await this.#stopQuietly();
       throw error;
@@ -265,7 +266,7 @@ export class ContainerController implements Controller {
     await this.#talk(() => checkComposeWriters(engine, this.#task, node().hostname, signal));
     await networks(this.#task, signal);
     this.#hooksDone.clear();
-    this.#failedHook = undefined;
+    this.#failedHooks = {};
     await this.#launch(signal);
     try {
       await this.#untilServing(signal, runs);
@@ -379,6 +380,7 @@ export class ContainerController implements Controller {
     if (maxGraceMs === Infinity) {
       await this.#runHooks("pre_stop", signal).catch((error: unknown) => {
         signal.throwIfAborted();
+        this.#failedHooks.pre_stop = messageOf(error);
         this.#parts.logger?.faults?.note("hook-failed", taskName(this.#task));
         this.#parts.logger?.log("warn", "stopping a task whose hook failed", {
           task: taskName(this.#task),
@@ -441,7 +443,7 @@ export class ContainerController implements Controller {
   }
 
   #factsOf(container: Inspection): TaskFacts {
-    return reportedFacts(this.#task, container, this.#failedHook);
+    return reportedFacts(this.#task, container, this.#failedHooks);
   }
 
   async #runHooks(moment: "post_start" | "pre_stop", signal: AbortSignal): Promise<void> {

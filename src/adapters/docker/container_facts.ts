@@ -6,6 +6,7 @@ import { hasEnded, healthOf, publishedPorts } from "./inspection.ts";
 import type { Inspection } from "./inspection.ts";
 import type { Task } from "../../model/task.ts";
 import { keepsUnhealthy } from "../../model/task_health.ts";
+import { followsCompose } from "../../model/compose_labels.ts";
 
 /**
  * The exit code of a killed process. fleet also reports this code for containers that were removed
@@ -19,10 +20,15 @@ export function factsOf(container: Inspection): TaskFacts {
   return { container: { ContainerID, PID, ExitCode }, ...(ports.length > 0 ? { ports } : {}) };
 }
 
-/** Also has the troubles in spite of which the task's container runs on. */
-export function reportedFacts(task: Task, container: Inspection, failedHook?: string): TaskFacts {
-  if (hasEnded(container)) return factsOf(container);
-  const state = keepsUnhealthy(task.Spec.ContainerSpec) && healthOf(container);
+/** Why the hooks of the container's last run have failed. */
+export type FailedHooks = Partial<Record<"post_start" | "pre_stop", string>>;
+
+/** Also has the troubles in spite of which the task's container runs, or was stopped. */
+export function reportedFacts(task: Task, container: Inspection, hooks: FailedHooks): TaskFacts {
+  const failedHook = followsCompose(task.ServiceAnnotations?.Labels) &&
+    hooks[hasEnded(container) ? "pre_stop" : "post_start"];
+  const state = !hasEnded(container) && keepsUnhealthy(task.Spec.ContainerSpec) &&
+    healthOf(container);
   return {
     ...factsOf(container),
     ...(failedHook && { failedHook }),

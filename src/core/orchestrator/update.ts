@@ -124,7 +124,7 @@ function failedTask(draft: Draft, stages: readonly Stage[], config: Config): Tas
  * condition is "any", and so does a failed hook if the service has its own update settings.
  */
 function isFailure(service: Service, task: Task, withinMs: number): boolean {
-  if (task.Status.Fault?.Hook && service.Spec.UpdateConfig) return true;
+  if (isUp(task.Status) && task.Status.Fault?.Hook && service.Spec.UpdateConfig) return true;
   if (task.CrashedAt && timeMs(task.CrashedAt) - timeMs(task.RunningAt) < withinMs) return true;
   const { State } = task.Status;
   const early = State === "complete" && restartPolicyOf(service.Spec).Condition === "any";

@@ -44,7 +44,7 @@ export interface TaskFacts {
   readonly down?: { readonly reason?: string };
   /** Set if the container runs although it is not healthy. */
   readonly health?: { readonly state: PoorHealth; readonly reason?: string };
-  /** Set if the container runs although a `post_start` hook has failed. */
+  /** Set if the container runs, or was stopped, although a hook has failed. */
   readonly failedHook?: string;
   /** The engine has restarted since a signal ended the program, so the signal may be its own. */
   readonly isEngineNewer?: true;

@@ -55,7 +55,7 @@ export async function step(
   const { Err: _, ...healthy } = status;
   const base = poorHealth(status) ? { ...healthy, Message: "started" } : released(status);
   const next = (to: TaskState, message: string, more: Partial<TaskStatus> = {}): TaskStatus => ({
-    ...base,
+    ...withoutHook(base),
     Message: message,
     ...more,
     State: to,
@@ -128,6 +128,12 @@ export async function step(
 export function released(status: TaskStatus): TaskStatus {
   const { Err: _, Fault: __, ...rest } = status;
   return holdOf(status) ? rest : status;
+}
+
+/** The controller says with each step whether a hook has failed. */
+function withoutHook(status: TaskStatus): TaskStatus {
+  const { Err: _, Fault, ...rest } = status;
+  return Fault?.Hook ? rest : status;
 }
 
 async function attempt<T>(

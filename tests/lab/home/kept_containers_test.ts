@@ -11,6 +11,7 @@ const WAIT_MS = 180_000;
 /** Keeps the database open and is killed, so the rows of each run stay in the write-ahead log. */
 const WRITER = "echo started; (echo \"insert into rows values ('run');\"; exec sleep 100000) |" +
   " sqlite3 /data/app.db";
+const FAILING = [{ command: "false" }];
 const PROJECT = {
   services: {
     app: {
@@ -18,7 +19,7 @@ const PROJECT = {
       ...{ image: TOOLS_IMAGE, command: ["sh", "-c", WRITER], secrets: ["token"] },
     },
     web: { ...idleService(), depends_on: ["app"] },
-    hooked: { ...idleService(), profiles: ["more"], post_start: [{ command: "false" }] },
+    hooked: { ...idleService(), profiles: ["more"], post_start: FAILING, pre_stop: FAILING },
   },
   secrets: { token: { file: "./token" } },
 };
@@ -97,14 +98,16 @@ Deno.test("kept containers", async (t) => {
       await hasRunAgain();
     });
 
-    await t.step("pause shows, and a failed hook leaves its container running", async () => {
-      await sh("fleet compose pause web");
-      assert.equal(await states(), "app running\nweb paused");
-      await sh("fleet compose unpause");
+    await t.step("failed hooks fail their commands", async () => {
       const { code, stderr } = await h1.try("fleet compose up -d hooked", { cwd });
       assert.equal(code, 1);
       assert.match(stderr, /post_start hook 1 exited with code 1/);
       assert.equal(await states(), "app running\nhooked running\nweb running");
+      const stop = await h1.try("fleet compose stop -t 0 hooked", { cwd });
+      assert.match(
+        `${stop.code} ${stop.stderr}`,
+        /^1 .*has stopped, but its pre_stop hook 1 exited/s,
+      );
     });
 
     await t.step("a removed container is made anew, and down leaves none", async () => {

@@ -77,7 +77,7 @@ function hasCompleted({ Spec, Schedule }: Service, tasks: Task[]): boolean {
 }
 
 const hookFailure = (tasks: readonly Task[]): string | undefined =>
-  tasks.find(({ Status }) => Status.Fault?.Hook)?.Status.Fault?.Hook;
+  tasks.find(({ Status }) => isUp(Status) && Status.Fault?.Hook)?.Status.Fault?.Hook;
 
 function updateFailure({ UpdateStatus }: Service): string | undefined {
   const { State, Message = "" } = UpdateStatus ?? {};
