@@ -14,6 +14,7 @@ import { addTimeoutFlag, checkTimeout, stopServices } from "./lifecycle.ts";
 import { openProject, projectFlags } from "./project.ts";
 import type { Project } from "./project.ts";
 import { prepareImageRemoval } from "./remove_images.ts";
+import { settingsOf } from "../../src/model/container_settings.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -39,8 +40,11 @@ export const verb = defineVerb({
       context.warn("None of these services is deployed.");
       return await removeImages?.();
     }
-    // The leader would stop an app and its database at the same time.
-    if (timeout !== undefined || services.some(({ service }) => awaitedServices(service.Spec)[0])) {
+    // The leader would stop an app and its database at the same time, and tell of no failed hook.
+    const needsCare = services.some(({ service: { Spec } }) =>
+      awaitedServices(Spec)[0] || settingsOf(Spec.TaskTemplate?.ContainerSpec).pre_stop
+    );
+    if (timeout !== undefined || needsCare) {
       await checkMayRemove(context, name);
       const replicated = services.filter(({ service }) => service.Spec.Mode?.Replicated);
       await stopServices(context, { name, services: replicated }, timeout);

@@ -13,6 +13,7 @@ import { workingSchedule } from "../../../model/schedule.ts";
 import { isUp } from "../../../model/task_restarts.ts";
 import { withoutLoop } from "./clean_exits.ts";
 import { startedMs } from "./task_start.ts";
+import { isOnlyCreated } from "../../../model/kept_containers.ts";
 
 export interface ServiceState {
   /** The tasks of the current spec and run, without those on nodes that are down. */
@@ -47,6 +48,8 @@ export function stateOf(
     tasks,
     sinceMs: isJobMode(modeOf(service.Spec))
       ? (hasCompleted(service, tasks) ? 0 : undefined)
+      : isOnlyCreated(service) && getsTasks(view, service)
+      ? undefined
       : runsSince(service, tasks, wanted),
     isHealthy: !wanted.some(({ Status }) => poorHealth(Status)),
     hasOldTasks: isRollingOut(service) && all.filter(isWanted).length > wanted.length,
@@ -100,6 +103,12 @@ export function isRefusedEverywhere(tasks: readonly Task[], sinceMs: number): bo
   });
 }
 
+/** The orchestrator may not have seen the new spec yet. */
+function getsTasks(view: View, service: Service): boolean {
+  const situation = { view, nowMs: timeMs(service.UpdatedAt), newId: () => "next" };
+  return orchestrate(situation, service.ID).changes.some(({ op }) => op === "create");
+}
+
 function taskFailure(view: View, service: Service, tasks: Task[]): string | undefined {
   const stuck = tasks.find(waitsForPerson);
   if (stuck) return "it cannot get at its data";
@@ -107,9 +116,7 @@ function taskFailure(view: View, service: Service, tasks: Task[]): string | unde
   if (isRollingOut(service) || service.Schedule) return undefined;
   const failed = failedForGood(service.Spec, tasks);
   if (!failed) return undefined;
-  // The orchestrator may not have seen the new spec yet.
-  const situation = { view, nowMs: timeMs(service.UpdatedAt), newId: () => "next" };
-  if (orchestrate(situation, service.ID).changes.some(({ op }) => op === "create")) return;
+  if (getsTasks(view, service)) return;
   return `${
     failed.Status.Err ?? "a task failed"
   }, and its restart policy allows no other try: mend the cause, then use "fleet service update --force ${service.Spec.Name}"`;
