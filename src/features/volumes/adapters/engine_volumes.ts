@@ -16,6 +16,7 @@ import { LABEL } from "../../../adapters/docker/labels.ts";
 import { hasInheritedLabels } from "../../../adapters/docker/strays.ts";
 import { inPlace, lastingLabels, whileInPlace } from "../../../adapters/docker/relabel.ts";
 import type { VolumeSettings } from "../../../adapters/docker/volume_check.ts";
+import { pause } from "../../../base/abortable.ts";
 
 /** A volume of the local driver, whose data is in a folder on this machine. */
 export interface LocalVolume {
@@ -40,6 +41,7 @@ const NOTHING_TO_DO = /is not running|is not paused|is already being removed/;
 const ALREADY_PAUSED = /is already paused/;
 /** With cgroup v1, runc gives up if a process does not get the processor in time. */
 const TOO_BUSY = /unable to freeze/;
+const [LEAVE_LOOKS, LEAVE_LOOK_MS] = [100, 200];
 const MAX_FREEZES = 5;
 
 export class EngineVolumes {
@@ -119,6 +121,15 @@ export class EngineVolumes {
       if (error instanceof EngineError && error.status === 404) return true;
       if (error instanceof EngineError && error.status === 409) return false;
       throw error;
+    }
+  }
+
+  /** Waits, for a limited time, until no container of a task refers to the volume. */
+  async untilTasksLeave(name: string, signal: AbortSignal): Promise<void> {
+    const path = `/containers/json?all=1&${filtersQuery({ volume: [name], label: [LABEL.owner] })}`;
+    for (let looks = LEAVE_LOOKS; looks > 0; looks--) {
+      if ((await engineGet<unknown[]>(this.#engine, path, signal)).length === 0) return;
+      await pause(LEAVE_LOOK_MS, signal);
     }
   }
 

@@ -174,7 +174,10 @@ export class OwnVolumes {
       "volume-flush": ({ name }, { signal }) => volumes.flush(name, signal),
       "volume-drop": ({ name, store, last }, { signal }) =>
         volumes.received.drop(name, store, signal, last),
-      "volume-remove": ({ name }, { signal }) => volumes.remove(name, signal),
+      "volume-remove": async ({ name, afterTasks }, { signal }) => {
+        if (afterTasks) await volumes.engine.untilTasksLeave(name, signal);
+        await volumes.remove(name, signal);
+      },
       "volume-clear": (_, { signal }) => volumes.received.removeAside(signal),
     });
   }
