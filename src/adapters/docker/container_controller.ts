@@ -156,10 +156,13 @@ export class ContainerController implements Controller {
 
   /** Completes a container that an earlier agent or an earlier life of the task has created. */
   async #finishMaking(found: Inspection, signal: AbortSignal): Promise<void> {
-    const { engine, networks, nodeNetworks } = this.#parts;
+    const { engine, networks, node, nodeNetworks } = this.#parts;
     const isKept = this.#isKept(found);
     if (!isKept && found.State.Status !== "created") return;
-    if (isKept) await this.#talk(async () => await nodeNetworks?.ensure(this.#task, signal));
+    if (isKept) {
+      await this.#talk(async () => await nodeNetworks?.ensure(this.#task, signal));
+      await this.#talk(() => checkComposeWriters(engine, this.#task, node().hostname, signal));
+    }
     const { endpoints } = await networks(this.#task, signal);
     await this.#talk(() =>
       isKept
@@ -184,7 +187,7 @@ export class ContainerController implements Controller {
     const before = this.#fresh ? undefined : await this.#mustInspect(signal);
     if (before && this.#isKept(before)) {
       await prepareFiles(this.#task, node(), before);
-      return await this.#runAgain(signal, runs);
+      if (before.State.Status !== "created") return await this.#runAgain(signal, runs);
     }
     if (before === undefined || before.State.Status === "created") {
       // Restore the task's files: they are on a tmpfs, so a reboot wipes them while the container

@@ -81,7 +81,12 @@ export const DATA_CALLS = callTable("volumes", {
   "volume-flush": { level: 1, timeoutMs, args: obj({ name }), answer: noAnswer },
   "volume-drop": { level: 1, timeoutMs, args: obj({ name, store, last: flag }), answer: noAnswer },
   /** With `afterTasks`, the services that used the volume are removed, and their containers go soon. */
-  "volume-remove": { level: 1, timeoutMs, args: obj({ name, afterTasks: opt(bool) }), answer: noAnswer },
+  "volume-remove": {
+    level: 1,
+    timeoutMs,
+    args: obj({ name, afterTasks: opt(bool) }),
+    answer: noAnswer,
+  },
   "volume-clear": { level: 1, timeoutMs: UNLIMITED, args: noArgs, answer: noAnswer },
 
   "data": { level: 2, timeoutMs, args: obj({ folders: texts }), answer: list(NodeData) },

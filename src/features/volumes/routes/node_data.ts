@@ -31,7 +31,10 @@ export const nodesData = (backend: Backend, signal: AbortSignal): NodesData => (
   plainUsers: (question) => plainUsers(backend, question, signal),
   async remove(name, nodeId) {
     const waiting = AbortSignal.any([signal, AbortSignal.timeout(REMOVE_TIMEOUT_MS)]);
-    await callNode(nodeLink(backend), nodeId, DATA_CALLS["volume-remove"], { name, afterTasks: true }, {
+    await callNode(nodeLink(backend), nodeId, DATA_CALLS["volume-remove"], {
+      name,
+      afterTasks: true,
+    }, {
       signal: waiting,
     }).catch((error) => {
       if (kindOf(error) !== "not-found") throw error;
