@@ -50,8 +50,9 @@ export function shownDesiredState(view: View, task: Task): TaskState {
 }
 
 /** Whether the service was created as a stopped one, and gets its containers without a start. */
-export const isOnlyCreated = ({ Spec, PreviousSpec }: Service): boolean =>
-  PreviousSpec === undefined && isStopped(Spec) && keepsContainers(Spec);
+export const isOnlyCreated = (
+  { Spec, PreviousSpec }: Pick<Service, "Spec" | "PreviousSpec">,
+): boolean => PreviousSpec === undefined && isStopped(Spec) && keepsContainers(Spec);
 
 /** Whether `a` is from a later life of its task than `b`. */
 export const isLaterLife = (a: TaskStatus, b: TaskStatus): boolean =>
