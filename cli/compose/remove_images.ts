@@ -89,8 +89,14 @@ async function removeStored(
   stored: string,
   going: readonly string[],
 ): Promise<void> {
-  const path = `/fleet/images/${stored}`;
-  const image = await client.get<ListedImage>(path).catch(ignoreMissing);
-  if (!image?.Services.every((name) => going.includes(name))) return;
-  await client.remove(path, { query: { force: "1" } });
+  const [, name, tag = ""] = /^(.+):([^:]+)$/.exec(stored) ?? [];
+  const all = await client.get<ListedImage[]>("/fleet/images");
+  for (const { Name, Digest, Tags, Services } of all) {
+    if (Name !== name || !Services.every((one) => going.includes(one))) continue;
+    // An earlier build has lost the tag.
+    const reference = Tags.includes(tag) ? stored : Tags.length === 0 && `${name}@${Digest}`;
+    if (!reference) continue;
+    await client.remove(`/fleet/images/${reference}`, { query: { force: "1" } })
+      .catch(ignoreMissing);
+  }
 }

@@ -73,6 +73,22 @@ for (const usesContainerd of [false, true]) {
   });
 }
 
+Deno.test("without a registry's answer, a build with the date of the last one runs", async () => {
+  await using world = new World();
+  Object.assign(world.images, {
+    usesContainerd: true,
+    hasOneDate: true,
+    failure: () => "dial tcp",
+  });
+  world.write(FILES);
+  for (const _ of [1, 2]) {
+    const id = world.images.build(TAG);
+    await world.fleet("up");
+    assert.equal(world.container("web").Image, `${TAG}@${id}`);
+    world.images.name(id, `${TAG}@${id}`);
+  }
+});
+
 Deno.test("the cluster stores no image that its registry serves", async () => {
   await using world = await running();
   world.images.push(TAG);

@@ -96,7 +96,7 @@ export async function withLocalImage(service: ServicePlan, choice: Choice): Prom
 async function isPushed({ tag, image }: Local, { sources, observed }: Choice): Promise<boolean> {
   if (!lastPush(tag, observed.pushed)) return false;
   const pushed = await sources.inspect(clusterReference(tag));
-  return !(Date.parse(image.Created ?? "") > Date.parse(pushed?.Created ?? ""));
+  return !pushed || pushed.Id === image.Id || !isTaggedAfter(image, pushed);
 }
 
 function knownDigest({ tag, image }: Local, { pushed }: ObservedStack): string | undefined {
@@ -173,13 +173,17 @@ async function isLater(
   if (before?.Id === image.Id) return false;
   const laterMs = Date.parse(image.Created ?? "") - Date.parse(before?.Created ?? "");
   if (laterMs > 0) return true;
-  const place = engineCopy(tag, image.Id);
-  const isOwn = async () =>
-    Boolean(place && observed.pushed?.(place.name, place.tag)) ||
-    await originOf(local, sources) === "engine";
-  // A build from the cache has the date of its first time, but is tagged again.
-  const isRetagged = before && taggedAtMs(before) > 0 && taggedAtMs(image) > taggedAtMs(before);
-  if (isRetagged && await isOwn()) return true;
+  const isStored = ({ Id }: EngineImage) => {
+    const place = engineCopy(tag, Id);
+    return Boolean(place && observed.pushed?.(place.name, place.tag));
+  };
+  const isOwn = async () => isStored(image) || await originOf(local, sources) === "engine";
+  // A build from the cache, or one that adds no file, has an old date. But it is tagged anew.
+  const isRetagged = before !== undefined && isTaggedAfter(image, before);
+  if (isRetagged) {
+    const wasOwn = isStored(before) || (await sources.inspect(heldName(tag)))?.Id === before.Id;
+    if (wasOwn || await isOwn()) return true;
+  }
   if (laterMs < 0) return false;
   // Some builds have a fixed date, and the service may run on other nodes. A new build, and an
   // image that the registry still names, are no step back.
@@ -187,11 +191,14 @@ async function isLater(
   if (!digest) return true;
   const named = await sources.ofRegistry(tag).catch(() => undefined);
   if (digest === named?.Descriptor?.digest) return true;
-  return !earlier.has(`${tag}@${digest}`) && (await isOwn() || !named && !before);
+  return !earlier.has(`${tag}@${digest}`) && (!named && (!before || isRetagged) || await isOwn());
 }
 
-/** Not above 0 for an image that the classic store has only pulled. */
-const taggedAtMs = ({ Metadata }: EngineImage): number => Date.parse(Metadata?.LastTagTime ?? "");
+/** The classic store has no such time for an image that it has only pulled. */
+function isTaggedAfter(one: EngineImage, other: EngineImage): boolean {
+  const [ms, otherMs] = [one, other].map(({ Metadata }) => Date.parse(Metadata?.LastTagTime ?? ""));
+  return otherMs! > 0 && ms! > otherMs!;
+}
 
 function withoutPull(spec: ServiceSpec): ServiceSpec {
   const task = spec.TaskTemplate;
