@@ -78,7 +78,8 @@ Deno.test("an existing network with other settings is reported", async () => {
 
 Deno.test("a network's new label is reported too", async () => {
   await using cluster = new CliCluster();
-  const file = (value: string) => `services: {web: {image: x}}\nnetworks: {default: {labels: [a=${value}]}}`;
+  const file = (value: string) =>
+    `services: {web: {image: x}}\nnetworks: {default: {labels: [a=${value}]}}`;
   await deployText(cluster, file("old"));
   assert.match((await deployText(cluster, file("new"))).err, /label a is old, but new in the file/);
 });

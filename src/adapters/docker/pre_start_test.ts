@@ -10,7 +10,9 @@ const { signal } = new AbortController();
 const Labels = settingLabels({
   pre_start: [{ command: ["first"], environment: { B: "2" } }, { command: ["second"] }],
 });
-const task = makeTask("t1", { Spec: { ContainerSpec: { Image: "busybox", Env: ["A=1"], Labels } } });
+const task = makeTask("t1", {
+  Spec: { ContainerSpec: { Image: "busybox", Env: ["A=1"], Labels } },
+});
 
 interface Body {
   readonly Cmd?: readonly string[];

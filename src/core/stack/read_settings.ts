@@ -92,16 +92,16 @@ function securityOption(option: string, places: Places): string {
 }
 
 const hookReaders = (rules: Rules): Readers<Hook> => ({
-    command: (value) => readCommand(value, rules),
-    environment: (value) =>
-      Object.fromEntries(
-        readPairs(value).map((
-          [name, text],
-        ) => [name, text ?? value.fail(`${name} has no value: write ${name}=\${${name}}`)]),
-      ),
-    privileged: flag,
-    user: text,
-    working_dir: text,
+  command: (value) => readCommand(value, rules),
+  environment: (value) =>
+    Object.fromEntries(
+      readPairs(value).map((
+        [name, text],
+      ) => [name, text ?? value.fail(`${name} has no value: write ${name}=\${${name}}`)]),
+    ),
+  privileged: flag,
+  user: text,
+  working_dir: text,
 });
 
 const readHook = (at: Cursor, rules: Rules): Hook => (

@@ -44,7 +44,9 @@ function differencesOf(wanted: NetworkRequest, { Spec, IPAMOptions }: Network): 
   }
   for (const [name, value] of Object.entries(wanted.Labels ?? {})) {
     // A network from an import or an older version can lack fleet's own labels.
-    if (!/^(com\.docker|io\.fleet)\./.test(name)) compare(`label ${name}`, Spec.Labels?.[name], value);
+    if (!/^(com\.docker|io\.fleet)\./.test(name)) {
+      compare(`label ${name}`, Spec.Labels?.[name], value);
+    }
   }
   const subnets = IPAMOptions?.Config?.map(({ Subnet }) => Subnet);
   for (const { Subnet } of wanted.IPAM?.Config ?? []) {

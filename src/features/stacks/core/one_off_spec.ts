@@ -40,7 +40,12 @@ export function oneOffPlan(
   const ContainerSpec = {
     ...task.ContainerSpec,
     Labels: {
-      ...without(task.ContainerSpec?.Labels, CONTAINER_NAME_LABEL, `${SETTING_PREFIX}pre_start`, !run.Ports && PORTS_LABEL),
+      ...without(
+        task.ContainerSpec?.Labels,
+        CONTAINER_NAME_LABEL,
+        `${SETTING_PREFIX}pre_start`,
+        !run.Ports && PORTS_LABEL,
+      ),
       ...(!run.Detach && { [ATTACHED_LABEL]: size }),
     },
     Mounts: withNewUnnamed(spec, file.services[run.Service]?.volumes ?? []),
