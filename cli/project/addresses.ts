@@ -1,9 +1,9 @@
 import type { ListedDomain } from "../../src/features/domains/model/listed_domain.ts";
 import type { PortConfig } from "../../src/model/service_spec.ts";
 import type { ApiNode, ApiService, ApiTask } from "../../src/client/api_types.ts";
-import type { ApiClient } from "../../src/client/client.ts";
+import { ApiError } from "../../src/client/client.ts";
 import { ownNodeId } from "../../src/client/fleet_info.ts";
-import { filtersText } from "../../src/client/query.ts";
+import { filtersText, segment } from "../../src/client/query.ts";
 import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
 import { portUrl } from "../../src/model/port_url.ts";
 import { isLoopback, portAddresses } from "../../src/model/port_addresses.ts";
@@ -12,39 +12,65 @@ import { inRanges } from "../../src/model/port_ranges.ts";
 import { servedPorts } from "../../src/model/served_ports.ts";
 import { portKey } from "../../src/model/free_ports.ts";
 import { hostname } from "../../src/client/nodes.ts";
+import type { Served, Sighting } from "../../src/features/domains/model/served.ts";
+import type { VerbContext } from "../verb.ts";
 
 /** A range of ports would fill the screen. */
 const MAX_PER_SERVICE = 8;
+/** How long a program gets to open its port, and a new proxy to be pulled and to start. */
+const PORT_WAIT_MS = 3_000;
+const PROXY_WAIT_MS = 30_000;
+const POLL_MS = 250;
+const UNCHECKED: Sighting = { State: "unchecked" };
 
-/** One line for each domain and published port of the stack that answers. */
-export async function addressLines(client: ApiClient, stack: string): Promise<string[]> {
+type Context = Pick<VerbContext, "client" | "env">;
+
+/**
+ * One line for each domain and published port of the stack: its address if it is served, and
+ * otherwise why not.
+ * @param waits whether to give ports and the proxy a moment
+ */
+export async function addressLines(
+  context: Context,
+  stack: string,
+  waits: boolean,
+): Promise<string[]> {
+  const { client } = context;
   const query = { filters: filtersText([], stackFilter(stack)) };
-  const [services, tasks, nodes, own] = await Promise.all([
+  const [all, tasks] = await Promise.all([
     client.get<ApiService[]>("/services", { query }),
     client.get<ApiTask[]>("/tasks", { query }),
-    client.get<ApiNode[]>("/nodes"),
-    ownNodeId(client),
   ]);
   const domains = await client.get<ListedDomain[]>("/fleet/domains");
-  const ready = nodes.filter(({ Status }) => Status.State === "ready");
-  const rows = services.flatMap((service) => {
-    const { ID, Spec } = service;
-    // With --detach, a task may still wait for its first health check.
-    const running = tasks.filter(({ ServiceID, Status, DesiredState }) =>
-      ServiceID === ID && DesiredState === "running" &&
+  // With --detach, a task may still wait for its first health check.
+  const runningOf = (id: string) =>
+    tasks.filter(({ ServiceID, Status, DesiredState }) =>
+      ServiceID === id && DesiredState === "running" &&
       ["starting", "running"].includes(Status.State)
     );
-    if (running.length === 0) return [];
-    const all = [
+  const domainsOf = (id: string) => domains.filter(({ ServiceID }) => ServiceID === id);
+  const services = all.filter((one) =>
+    runningOf(one.ID).length > 0 && servedPorts(one).length + domainsOf(one.ID).length > 0
+  );
+  const seen = await Promise.all(services.map(({ ID }) => look(context, ID, waits)));
+  const [nodes, own] = await Promise.all([client.get<ApiNode[]>("/nodes"), ownNodeId(client)]);
+  const ready = nodes.filter(({ Status }) => Status.State === "ready");
+  const rows = services.flatMap((service, i) => {
+    const { ID, Spec } = service;
+    const { Ports = [], Domains = domainsOf(ID).map((one) => ({ ...one, ...UNCHECKED })) } =
+      seen[i] ?? {};
+    const sighting = ({ Protocol, Count, TargetPort }: PortConfig) =>
+      (Protocol || "tcp") === "tcp" && !Count &&
+        Ports.find(({ Target }) => Target === TargetPort) || UNCHECKED;
+    const texts = [
       ...new Set([
-        ...domains.filter(({ ServiceID }) => ServiceID === ID).map(({ Name, Signer, Problem }) =>
-          `${Signer || Problem ? "https" : "http"}://${Name}`
-        ),
-        ...portPlaces(service, running, ready, own),
+        ...Domains.map((one) => told(`${one.Signer ? "https" : "http"}://${one.Name}`, one)),
+        ...portPlaces(service, runningOf(ID), ready, own)
+          .map(({ port, place }) => told(place, sighting(port))),
       ]),
     ];
-    const more = all.splice(MAX_PER_SERVICE).length;
-    return [...all, ...more > 0 ? [`and ${more} more`] : []].map((text) => ({
+    const more = texts.splice(MAX_PER_SERVICE).length;
+    return [...texts, ...more > 0 ? [`and ${more} more`] : []].map((text) => ({
       name: (Spec.Name ?? "").slice(stack.length + 1),
       text,
     }));
@@ -53,16 +79,45 @@ export async function addressLines(client: ApiClient, stack: string): Promise<st
   return rows.map(({ name, text }) => `  ${name.padEnd(width)}  ${text}`);
 }
 
+/** Undefined if the manager cannot tell, as one of 0.3.0 cannot. */
+async function look(
+  { client, env }: Context,
+  id: string,
+  waits: boolean,
+): Promise<Served | undefined> {
+  for (const beganMs = env.now();; await env.sleep(POLL_MS)) {
+    const served = await client.get<Served>(`/fleet/services/${segment(id)}/served`)
+      .catch((error: unknown) => error instanceof ApiError ? undefined : Promise.reject(error));
+    if (!served || !waits) return served;
+    const limitMs = served.Domains.some(({ IsNew }) => IsNew)
+      ? PROXY_WAIT_MS
+      : [...served.Ports, ...served.Domains].some(({ State }) => State === "pending")
+      ? PORT_WAIT_MS
+      : 0;
+    if (env.now() - beganMs >= limitMs) return served;
+  }
+}
+
+/** Only a served address is shown as a link. */
+function told(url: string, { State, Why, On }: Sighting & { On?: readonly string[] }): string {
+  const name = url.replace(/^https?:\/\//, "");
+  if (State === "unchecked") return `${name} (not checked)`;
+  if (State !== "served") {
+    return `${name} is not served${State === "pending" ? " yet" : ""}: ${Why}`;
+  }
+  return [On ? `${url} only on ${On.join(", ")}` : url, Why].filter(Boolean).join(": ");
+}
+
 /** Where the ports of a service answer. A port of all nodes is shown at one, if possible at `own`. */
 export function portPlaces(
   service: Pick<ApiService, "Spec" | "Endpoint">,
   running: readonly ApiTask[],
   nodes: readonly ApiNode[],
   own: string | undefined,
-): string[] {
+): { port: PortConfig; place: string }[] {
   const { Spec } = service;
   const boundTo = portAddresses(Spec);
-  const at = (port: PortConfig, serving: readonly ApiNode[], limit: number): string[] => {
+  const places = (port: PortConfig, serving: readonly ApiNode[], limit: number): string[] => {
     const open = serving.filter(({ ClosedPorts }) => !ClosedPorts?.includes(portKey(port)));
     const shown = open.toSorted((a, b) => Number(b.ID === own) - Number(a.ID === own));
     const bound = boundTo(port);
@@ -77,6 +132,8 @@ export function portPlaces(
       return owner && !open.includes(owner) ? [] : url;
     });
   };
+  const at = (port: PortConfig, serving: readonly ApiNode[], limit: number) =>
+    places(port, serving, limit).map((place) => ({ port, place }));
   const nodesOf = (tasks: readonly ApiTask[]) =>
     nodes.filter(({ ID }) => tasks.some(({ NodeID }) => NodeID === ID));
   const withTask = nodesOf(running);

@@ -23,7 +23,7 @@ function places(Labels: Record<string, string>, bound?: string, closedOn = 0): s
     nodes as unknown as ApiNode[],
     "1",
   )
-    .join();
+    .map(({ place }) => place).join();
 }
 
 Deno.test("up prints a port only where it answers", () => {

@@ -114,7 +114,8 @@ export async function up(
     selection,
   });
   if (code || given.dryRun || given.quiet) return code;
-  for (const line of await addressLines(context.client, stack)) context.print(line);
+  const waits = flags.until === "healthy";
+  for (const line of await addressLines(context, stack, waits)) context.print(line);
 }
 
 export function parseScale(text: string): [string, number] {

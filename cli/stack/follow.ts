@@ -69,7 +69,7 @@ export async function followDeployment(
   for (const { Name, State, Reason, Trouble } of bad) {
     warn(`${Name}: ${State === "rolled-back" ? "rolled back" : "failed"}: ${Reason}`);
     if (!Trouble) continue;
-    warn(`    task ${Trouble.Task}: ${Trouble.Err}`);
+    if (!Reason!.includes(Trouble.Err)) warn(`    task ${Trouble.Task}: ${Trouble.Err}`);
     for (const line of await logOf(context, Trouble.Task)) warn(`    | ${line}`);
   }
   warn(`Stack ${stack} did not converge: ${bad.map(({ Name }) => Name).join(", ")}`);

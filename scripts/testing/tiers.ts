@@ -40,7 +40,10 @@ const RELEASE_TESTS: readonly string[] = [
   "home/frozen",
   // CI has reboots in networks/without_manager, and a full disk in services/bad_input.
   "home/hard_times",
-  "home/journey_faults",
+  // CI has a web server on port 80 in guides/quick_start.
+  "home/addresses",
+  // CI has these rules in tests/scenario/hopeless_test.ts.
+  "home/mistakes",
   "home/parts",
   // CI has these rules in the simulator.
   "home/placement",

@@ -19,7 +19,7 @@ import type { FeatureParts } from "../api/routes/parts.ts";
 
 export type RunningTasks =
   & Pick<Agent, "worker" | "waitingTasks" | "contact">
-  & Pick<DockerExecutor, "fetchImage">;
+  & Pick<DockerExecutor, "fetchImage" | "describe">;
 
 /** The part of the agent's machine that features use. */
 export interface HostEnvironment {

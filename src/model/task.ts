@@ -13,7 +13,10 @@ const State = oneOf(TASK_STATES);
 export const ContainerStatus = obj({ ContainerID: opt(str), PID: opt(int), ExitCode: opt(int) });
 export type ContainerStatus = Infer<typeof ContainerStatus>;
 
-/** What the node knows about the cause of a failed start, beside the sentence in `Err`. */
+/**
+ * What the node knows about the cause of a failed start, beside the sentence in `Err`. It is empty
+ * for any other refusal of the engine, and absent if the program itself has failed.
+ */
 export const Fault = obj({
   /** The cause is on this node only: a taken port, a full disk, a missing device. */
   NodeOnly: opt(bool),
@@ -251,4 +254,11 @@ export const INTERRUPTED = "interrupted";
 export function isEvicted({ Status: { State, Message } }: Task): boolean {
   return (State === "rejected" && Message === REJECTED_BY_ENFORCER) ||
     (State === "failed" && Message === INTERRUPTED);
+}
+
+/** Whether the node or its engine has refused to start the task's program. */
+export function wasRefused(task: Task): boolean {
+  const { State, Fault } = task.Status;
+  if (isEvicted(task)) return false;
+  return State === "rejected" || (State === "failed" && Fault !== undefined && !task.RunningAt);
 }

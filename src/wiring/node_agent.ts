@@ -152,6 +152,8 @@ export async function startAgent(
     worker: agent.worker,
     waitingTasks: () => agent.waitingTasks(),
     contact: () => agent.contact(),
+    // The managers must learn what the caller learns.
+    describe: (signal) => (agent.describeAgain(), executor.describe(signal)),
     fetchImage: (...args) => executor.fetchImage(...args),
   };
   await agent.start();

@@ -557,7 +557,7 @@ Deno.test("judge: a port that is taken on every node fails the deployment at onc
   taken.add("n2");
   const { ok, seconds } = await run(world, web("app:2"), UP);
   assert(!ok && seconds < 20, `${seconds} s`);
-  assert.match(reason(world, 2), /no node can start it: port 80 is in use on node n\d/);
+  assert.match(reason(world, 2), /^shop_web: port 80 is in use on node n\d$/);
   taken.clear();
   assert((await run(world, web("app:2"), UP)).ok, "the same file succeeds once the port is free");
 });
@@ -569,7 +569,7 @@ Deno.test("judge: fleet up does not wait for a host port that another service ke
   assert((await run(world, file({ old }), UP)).ok);
   const { ok, seconds } = await run(world, file({ old, web: one }), UP);
   assert(!ok && seconds < 20, `${seconds} s`);
-  assert.match(reason(world, 2), /no node can start it: .*port 80/);
+  assert.match(reason(world, 2), /^shop_web: no suitable node .*port 80/);
   const freed = file({ old: { ...old, ports: [] }, web: one });
   assert((await run(world, freed, UP)).ok, "the same deployment can free the port");
 });

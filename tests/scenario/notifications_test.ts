@@ -210,8 +210,25 @@ Deno.test("a node that comes and goes for hours stays within the allowance", asy
     await c.clock.advance(MINUTE);
   }
   const titles = await c.titles(15 * MINUTE);
-  assert(titles.length <= 20 + 20, `${titles.length} messages`);
+  assert(titles.length <= 30 + 20, `${titles.length} messages`);
   assert.match(titles.at(-1)!, /over/i);
+});
+
+Deno.test("warnings that have used up the allowance do not delay a lost node", async () => {
+  const c = await cluster("ntfy");
+  storeWith({ service: [service("web")], task: [task("running", {}, { ID: "t" })] }, c.store);
+  const warn = (Message: string) => c.set("task", "t", { Status: { State: "running", Message } });
+  for (let i = 0; i < 50; i++) {
+    warn(i % 2 ? "started" : "unhealthy");
+    await c.clock.advance((i % 2 ? 6 : 1) * MINUTE);
+  }
+  // The channel has just sent the message that it had waited for.
+  await c.within(0);
+  warn("unhealthy");
+  while ((await c.within(10_000)).length === 0);
+  c.setNode("down");
+  const [message] = await c.within(40_000);
+  assert.match(`${message?.title} ${message?.text}`, /h2: Node does not answer/);
 });
 
 Deno.test("pings cost no writes, and stop while problems cannot be queued", async () => {

@@ -6,6 +6,9 @@ import { isSecretFile } from "./task_files.ts";
 const MAX_CHARS = 200;
 /** The engine wraps the cause in several prefixes, so its errors are long. */
 const MAX_ERROR_CHARS = 1_000;
+/** The layers between the engine and the cause of a refused start, which tell a person nothing. */
+const RUNTIME_LAYERS =
+  /^failed to create (?:task for container|shim task): .*?unable to start container process: (?:error during container init: )?/;
 
 /** @param more further secret values */
 export function textFrom(
@@ -44,7 +47,7 @@ export const engineSentence = (
   { Env, Labels }: Inspection["Config"],
   error: string,
 ): string =>
-  shownText(error, secretValues(Env ?? [], Labels ?? undefined), {
+  shownText(error.replace(RUNTIME_LAYERS, ""), secretValues(Env ?? [], Labels ?? undefined), {
     maxChars: MAX_ERROR_CHARS,
     keep: "end",
   }) ||

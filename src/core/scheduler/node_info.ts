@@ -3,7 +3,7 @@ import { timeMs } from "../../model/meta.ts";
 import type { Node } from "../../model/node.ts";
 import type { GenericResource, PortConfig } from "../../model/service_spec.ts";
 import { compareStates, isTerminal } from "../../model/task_state.ts";
-import { isEvicted } from "../../model/task.ts";
+import { isEvicted, wasRefused } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import { eachPort } from "../../model/port_ranges.ts";
 
@@ -196,9 +196,8 @@ export class NodeInfo {
     const key = versionKey(task);
     this.#failures ??= new Map();
     const times = this.#failures.get(key) ?? [];
-    // If only this node is at fault, record the failure `MANY_FAILURES` times, so that the
-    // scheduler prefers other nodes at once.
-    for (let left = task.Status.Fault?.NodeOnly ? MANY_FAILURES : 1; left > 0; left--) {
+    // A refused start counts `MANY_FAILURES` times, so that the scheduler prefers other nodes at once.
+    for (let left = wasRefused(task) ? MANY_FAILURES : 1; left > 0; left--) {
       times.push(atMs);
     }
     while (times.length > MAX_FAILURES_KEPT) times.shift();

@@ -28,6 +28,8 @@ export interface ObservedService {
   readonly tasks: number;
   /** Whether a task has failed, and the restart policy does not replace it. */
   readonly hasFailed?: boolean;
+  /** Whether nothing runs, because a node has refused the last start. */
+  readonly isRefused?: boolean;
   /** Set if all its tasks have done their work: where, and when by that node's clock. */
   readonly finished?: readonly { readonly nodeId: string; readonly atMs: number }[];
 }

@@ -1,6 +1,6 @@
 import { restartsWith } from "../../model/dependencies.ts";
 import { workingSchedule } from "../../model/schedule.ts";
-import { resumes } from "../../model/task_endings.ts";
+import { resumes, runsAtMostOnce } from "../../model/task_endings.ts";
 import type { ServicePlan, StackPlan } from "./plan.ts";
 
 /**
@@ -32,6 +32,8 @@ function restartReason(
 ): string | undefined {
   if (!current || workingSchedule(spec)) return undefined;
   if (current.hasFailed && resumes(spec)) return "it has failed";
+  // The next try by itself can be minutes away.
+  if (current.isRefused && !runsAtMostOnce(spec)) return "its last start was refused";
   const cause = restartsWith(spec).find((name) => replaced.has(name));
   return cause && `${cause} is replaced`;
 }

@@ -156,7 +156,7 @@ async function attempt<T>(
 
 const failure = (error: unknown): Partial<TaskStatus> => ({
   Err: error instanceof Error ? error.message : String(error),
-  ...(error instanceof StartError && error.fault ? { Fault: error.fault } : {}),
+  ...(error instanceof StartError ? { Fault: error.fault ?? {} } : {}),
 });
 
 async function factsOf(controller: Controller): Promise<Partial<TaskStatus>> {

@@ -10,7 +10,7 @@ import { stackRestorer } from "./core/revival.ts";
 import { stackReconcilers } from "./leader/loops.ts";
 import { keptParts } from "./model/parts.ts";
 import { Deployment, Edit, Stack, Version } from "./model/stack.ts";
-import { STACK_CALLS } from "./model/stack_calls.ts";
+import { equipmentText, STACK_CALLS } from "./model/stack_calls.ts";
 import { stackRoutes } from "./routes/stacks.ts";
 import { PACKED_LABEL } from "../../model/packed_files.ts";
 import { forgetHistory } from "./core/history_config.ts";
@@ -19,7 +19,7 @@ import { findProjects } from "./adapters/compose_projects.ts";
 import { findImage } from "./adapters/find_image.ts";
 import { deploymentJobs } from "./core/running_jobs.ts";
 
-export const stacks: Feature<Pick<Host, "engine">> = {
+export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   name: "stacks",
   level: 4,
   tables: { stack: Stack, version: Version, deployment: Deployment, edit: Edit },
@@ -39,11 +39,12 @@ export const stacks: Feature<Pick<Host, "engine">> = {
   news: { deployment: deploymentNews },
   reconcilers: stackReconcilers,
   routes: stackRoutes,
-  open: ({ engine }) => ({ engine }),
-  nodeCalls: ({ engine }) =>
+  open: ({ engine, tasks }) => ({ engine, tasks }),
+  nodeCalls: ({ engine, tasks }) =>
     serveCalls(STACK_CALLS, {
       "compose-projects": (_, { signal }) => findProjects(engine, signal),
       "find-image": (args, { signal }) => findImage(engine, args, signal),
+      "equipment": async (_, { signal }) => equipmentText(await tasks()?.describe(signal)),
       "port-users": async ({ ports }) => Object.fromEntries(await portUsers(ports)),
     }),
   liveTables: ["deployment", "edit"],

@@ -2,6 +2,11 @@ import { listDomains, secureHosts } from "../model/listed_domain.ts";
 import { shellWord } from "../../../base/shell_words.ts";
 import { authorityOf } from "../model/certificate.ts";
 import { nodeLevel } from "../../../model/levels.ts";
+import { timeMs } from "../../../model/meta.ts";
+import { isClosed } from "../../../model/service.ts";
+import { proxyOf } from "../../../model/service_domains.ts";
+import { poorHealth } from "../../../model/task_health.ts";
+import { isUp } from "../../../model/task_restarts.ts";
 import { nodeName } from "../../../model/node.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
@@ -11,6 +16,8 @@ import { ALLOW_LEVEL } from "../../../model/domain.ts";
 
 /** At most this many working domains are listed. */
 const MAX_NAMED = 50;
+/** The default time for which a deployment waits. */
+const START_MS = 600_000;
 
 export function* problems(view: View, nowMs: number): Iterable<Check> {
   // The record of a removed domain stays until its certificate ends.
@@ -30,18 +37,22 @@ export function* problems(view: View, nowMs: number): Iterable<Check> {
   yield* olderProxies(view);
   const told = new Set(failed.map((certificate) => certificate.Problem));
   let named = 0;
-  for (const { Name, Problem, Reason, To, Service, Port, Until } of listDomains(view, nowMs)) {
+  for (
+    const { Name, Problem, Reason, To, Service, ServiceID, Port, Until } of listDomains(view, nowMs)
+  ) {
     if (Problem && Reason === "closed-port") {
       yield {
         ...problemOf(Name, Problem),
         Kind: "domain-port",
         Title: "A domain leads to a closed port",
+        ...(mayStillOpen(view, ServiceID, Port, nowMs) && { Severity: "notice" }),
+        Services: [Service],
         WayOut:
           `give the domain the program's port (${Name}:PORT), or let the program listen on 0.0.0.0:${Port}`,
       };
     } else if (Problem && !told.has(Problem)) {
-      // A service without tasks was stopped, or has a problem of its own.
-      const isNotice = Reason === "no-task" || Reason === "certificate-pending";
+      // A service without tasks, like the proxy, was stopped or has a problem of its own.
+      const isNotice = Reason !== undefined && !(Reason === "no-proxy" && isProxyOff(view));
       const Services = Service ? [Service] : [];
       yield { ...problemOf(Name, Problem), Severity: isNotice ? "notice" : "warning", Services };
     }
@@ -50,6 +61,26 @@ export function* problems(view: View, nowMs: number): Iterable<Check> {
     yield fine(`domain ${Name}`, `leads to ${To ?? `${Service}:${Port}`}${until}`);
   }
 }
+
+/**
+ * A port that a starting program has not opened yet is no fault. A program starts for as long as a
+ * deployment waits for it: until its health check has a result, and during a safe update.
+ */
+function mayStillOpen(view: View, id: string, port: number, nowMs: number): boolean {
+  const service = view.get("service", id)!;
+  if (isClosed(service)) return true;
+  // The program has opened the port, at an address that the proxy cannot reach.
+  if (service.SeenPorts?.Listening?.some((socket) => socket.endsWith(`:${port}`))) return false;
+  return [...view.tasksOfService(id)].every(({ Status }) =>
+    !isUp(Status) || poorHealth(Status) === "starting" ||
+    nowMs - timeMs(Status.Timestamp) < START_MS
+  );
+}
+
+/** No task of the proxy is on its way, so the list has no problem of that service. */
+const isProxyOff = (view: View): boolean =>
+  ![...view.tasksOfService(proxyOf(view)?.ID ?? "")]
+    .some(({ DesiredState }) => ["ready", "running"].includes(DesiredState));
 
 const problemOf = (name: string, Sentence: string): Problem => ({
   Kind: "domain-unserved",

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { checked, service, task } from "../../../../tests/support/problem_state.ts";
+import { ago, checked, service, task } from "../../../../tests/support/problem_state.ts";
 import { TestCluster } from "../../../../tests/support/test_cluster.ts";
 import { problems } from "./problems.ts";
 
@@ -14,12 +14,13 @@ Deno.test("the command for a wildcard domain can be pasted into a shell", () => 
   assert.deepEqual(checked({ certificate }).ways, [], "a removed domain has no problem");
 });
 
-Deno.test("a domain that waits for a task or a certificate is a notice, and a closed port is not", () => {
+Deno.test("a domain that waits for a task or a certificate is a notice, like the closed port of a start", () => {
+  let web: object = { SeenPorts: { Closed: [80] } };
   const found = (Plain: boolean, ...tasks: object[]) => {
     const Domains = [{ Host: "a.example.com", Port: 80, Plain }];
     const { problems } = checked({
       cluster: [{ ID: "c", Spec: {}, Web: { ServiceID: "proxy" } }],
-      service: [service("proxy"), service("web", {}, { Domains, SeenPorts: { Closed: [80] } })],
+      service: [service("proxy"), service("web", {}, { Domains, ...web })],
       task: [task("running", {}, { ServiceID: "proxy" }), ...tasks],
     });
     return problems.filter(({ Subject }) => Subject === "domain a.example.com")
@@ -27,6 +28,13 @@ Deno.test("a domain that waits for a task or a certificate is a notice, and a cl
   };
   assert.deepEqual(found(true), ["notice domain-unserved"]);
   assert.deepEqual(found(false), ["notice domain-unserved"]);
+  const old = (Message = "started") => task("running", { Timestamp: ago(601), Message });
+  assert.deepEqual(found(true, task("running")), ["notice domain-port"]);
+  assert.deepEqual(found(true, old("health: starting")), ["notice domain-port"]);
+  assert.deepEqual(found(true, old()), ["warning domain-port"]);
+  web = { ...web, Hold: "closed" };
+  assert.deepEqual(found(true, old()), ["notice domain-port"]);
+  web = { SeenPorts: { Closed: [80], Listening: ["127.0.0.1:80"] } };
   assert.deepEqual(found(true, task("running")), ["warning domain-port"]);
 });
 

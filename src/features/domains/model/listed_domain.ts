@@ -27,7 +27,7 @@ export interface ListedDomain {
   /** What is wrong with the domain, and how to solve it. */
   readonly Problem?: string;
   /** Set for some kinds of `Problem`. */
-  readonly Reason?: "closed-port" | "no-task" | "certificate-pending";
+  readonly Reason?: "closed-port" | "no-task" | "no-proxy" | "certificate-pending";
 }
 
 type Trouble = Pick<ListedDomain, "Problem" | "Reason"> | undefined;
@@ -92,7 +92,7 @@ function proxyProblem(view: View, id: string): Trouble {
   for (const { Status } of view.tasksOfService(id)) {
     if (Status.State === "running") return undefined;
   }
-  return plain(`no node answers: fleet service ps ${proxy.Spec.Name}`);
+  return { Problem: `no node answers: fleet service ps ${proxy.Spec.Name}`, Reason: "no-proxy" };
 }
 
 function taskProblem(view: View, { ID, Spec }: Service): Trouble {

@@ -5,7 +5,8 @@ import { NO_SILENT_PEERS } from "../../../core/network/peers/detector.ts";
 import type { SilentPeers } from "../../../core/network/peers/detector.ts";
 import { applyToPicture, EMPTY_PICTURE } from "../../../core/network/picture.ts";
 import type { Picture } from "../../../core/network/picture.ts";
-import { TemporaryError } from "../../../core/task/controller.ts";
+import { StartError, TemporaryError } from "../../../core/task/controller.ts";
+import { THE_AGENT } from "../../../model/network_problem.ts";
 import type { ProxyTask, WebServer, WebState } from "../core/state.ts";
 import type { Assignments, WebAssignment } from "../../../model/session.ts";
 import type { Task } from "../../../model/task.ts";
@@ -28,6 +29,8 @@ export interface ProxyHost {
 export interface WebProxyOptions extends Runtime {
   readonly host: ProxyHost;
   readonly tasks: () => readonly LocalTask[];
+  /** The programs that listen at the proxy's ports, by keys such as `tcp/80`. */
+  readonly portUsers?: () => Promise<ReadonlyMap<string, string>>;
 }
 
 /** How often the proxy's state is compared with the desired one. */
@@ -131,6 +134,7 @@ export class WebProxy {
   /**
    * Writes the files that a proxy task needs at startup.
    * @throws TemporaryError if the managers have not sent the domains yet
+   * @throws StartError if another program has port 80 or 443
    * @throws FleetError forbidden if the task does not belong to the cluster's proxy service
    */
   async prepare({ ID: taskId, ServiceID }: Task, signal: AbortSignal): Promise<void> {
@@ -143,7 +147,19 @@ export class WebProxy {
         this.#isTold ? "no domains have arrived yet" : "no session with the managers yet",
       );
     }
+    if (this.#tasks().every((task) => task.taskId === taskId)) await this.#refuseTakenPorts();
     await this.#options.host.apply({ taskId }, state, signal);
+  }
+
+  /** HAProxy would only end, and cannot name the program. The mesh gives its ports up by itself. */
+  async #refuseTakenPorts(): Promise<void> {
+    const users = [...await this.#options.portUsers?.() ?? []];
+    const [key, user] = users.find(([, name]) => name !== THE_AGENT) ?? [];
+    if (key === undefined) return;
+    throw new StartError(
+      `${user} has port ${key.split("/")[1]} on this node: stop it, or give it another port`,
+      { NodeOnly: true },
+    );
   }
 
   /**

@@ -13,6 +13,7 @@ import { read } from "../../../api/routes/read.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
 import { PROXY_CALLS } from "../model/proxy_calls.ts";
+import { servedRoute } from "./served.ts";
 
 const SettingsBody = obj({
   Email: opt(str),
@@ -33,6 +34,7 @@ export const domainRoutes: readonly Route[] = [
     dashboard: "read-only",
     serve: (c, { backend }) => read(c, backend, (view) => listDomains(view, Date.now())),
   }),
+  servedRoute,
   route("GET /fleet/domains/settings", "Show the settings of domains", {
     serve: (c, { backend }) => read(c, backend, settings),
   }),

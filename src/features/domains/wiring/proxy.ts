@@ -10,6 +10,8 @@ import type { Host } from "../../node_part.ts";
 import type { NodeCalls } from "../../../roles/exchange/node_calls.ts";
 import { realClock } from "../../../adapters/host/real_clock.ts";
 import { FleetError } from "../../../base/errors.ts";
+import { portUsers } from "../../../adapters/host/port_users.ts";
+import { WEB_PORTS } from "../../../model/service_domains.ts";
 import { textOrEmpty } from "../../../adapters/host/maybe_file.ts";
 
 const PREPARE_TIMEOUT_MS = 30_000;
@@ -46,6 +48,7 @@ export class OwnProxy {
     const proxy = this.#proxy = new WebProxy({
       host: proxyHost(engine, taskFolder),
       tasks: () => tasks()?.worker.localTasks() ?? [],
+      portUsers: () => portUsers(WEB_PORTS.map((port) => ({ protocol: "tcp", port }))),
       clock: realClock,
       logger,
     });

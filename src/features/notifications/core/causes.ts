@@ -14,8 +14,8 @@ const FAILING = ["tasks-fail", "image-missing", "update-paused", "tasks-missing"
 const WAITING = ["data-wait", "node-wait"];
 const RUNS = ["run-failed", "run-missed", "run-skipped"];
 const DEPLOYMENTS = ["deployment-failed", "repo-stack"];
-/** One cause can pass through the kinds of a family. */
-const FAMILIES = [LOST, FAILING, WAITING, RUNS, DEPLOYMENTS];
+/** One cause can pass through the kinds of a family, and lasts while it is only a notice. */
+const FAMILIES = [LOST, FAILING, WAITING, RUNS, DEPLOYMENTS, ["domain-port"]];
 
 export type Described = Cause & Pick<News, "Text" | "WayOut">;
 

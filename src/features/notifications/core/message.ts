@@ -31,6 +31,9 @@ export function senderName(view: View, nodeId: string): string {
   return shortened(node ? nodeName(node) : nodeId, MAX_SENDER_CHARS);
 }
 
+export const isAlarm = ({ Type, Severity }: News): boolean =>
+  Type === "problem" && Severity === "error";
+
 const titleOf = ({ Type, Subject, Title }: News): string =>
   Type === "over" ? `Over: ${Subject} (${Title})` : `${Subject}: ${Title}`;
 
@@ -45,14 +48,16 @@ export function messageFor(news: readonly News[], sender: string): Message {
   return { title, text: `${body}\n\nfleet on ${sender}, ${time} UTC`, sender, news };
 }
 
-/** Tells the last state of each cause, lasting causes first. */
+/** Tells the last state of each cause, lasting causes first, and errors before warnings. */
 function summary(news: readonly News[]): [title: string, body: string] {
   const latest = [...new Map(news.map((one) => [one.Key, one])).values()];
   const { problem = [], over = [], notice = [] } = Object.groupBy(latest, ({ Type }) => Type);
   const count = ({ length }: News[], state: string) =>
     length === 0 ? [] : [`${length} ${length === 1 ? "problem is" : "problems are"} ${state}`];
   const parts = [
-    ...problem.map((one) => `${titleOf(one)}\n${bodyOf(one)}`),
+    ...problem.toSorted((a, b) => +isAlarm(b) - +isAlarm(a)).map((one) =>
+      `${titleOf(one)}\n${bodyOf(one)}`
+    ),
     ...over.map(titleOf),
     ...notice.map((one) => `${titleOf(one)}\n${one.WayOut}`),
   ];

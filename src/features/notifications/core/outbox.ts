@@ -2,6 +2,7 @@
 import { timeMs, timeText } from "../../../model/meta.ts";
 import type { Cause, Channel, News } from "../model/channel.ts";
 import type { Described } from "./causes.ts";
+import { isAlarm } from "./message.ts";
 import type { Refusal } from "./message.ts";
 import { subjectOf } from "./problems.ts";
 import type { Judgement } from "./sightings.ts";
@@ -11,8 +12,10 @@ const MAX_OPEN = 500;
 const MAX_OUTBOX = 100;
 /** If more news wait, they share one message. */
 const MAX_SINGLE = 3;
-/** A channel sends 20 messages in a row, and then one per 10 minutes: at most 164 a day. */
+/** A channel sends 20 messages in a row, and then one per 10 minutes: at most 174 a day. */
 const BURST = 20;
+/** Only a new error gets these further messages, so that warnings cannot delay it. */
+const RESERVE = 10;
 const REFILL_MS = 600_000;
 const FIRST_RETRY_MS = 10_000;
 const LAST_RETRY_MS = 600_000;
@@ -78,8 +81,9 @@ export function dueNews(channel: Channel, nowMs: number): readonly News[] {
   if (!first || isPaused(channel, nowMs)) return [];
   if (Spec.Kind === "webhook") return [first];
   const allowance = BURST - Math.max(0, timeMs(RestedAt) - nowMs) / REFILL_MS;
-  // The allowance is below zero only after the clock was set back.
-  if (allowance >= 0 && allowance < 1) return [];
+  const needed = Outbox.some(isAlarm) ? 1 - RESERVE : 1;
+  // The allowance is below the reserve only after the clock was set back.
+  if (allowance >= -RESERVE && allowance < needed) return [];
   if (Outbox.length > Math.min(MAX_SINGLE, allowance)) return Outbox;
   const other = Outbox.findIndex(({ Kind, Text }) => Kind !== first.Kind || Text !== first.Text);
   return other < 0 ? Outbox : Outbox.slice(0, other);
@@ -98,7 +102,7 @@ export function afterAttempt(
     ...channel,
     Outbox: channel.Outbox.filter(({ ID }) => !tried.has(ID)),
     SentAt: timeText(nowMs),
-    RestedAt: timeText(nowMs + Math.min(usedMs, BURST * REFILL_MS)),
+    RestedAt: timeText(nowMs + Math.min(usedMs, (BURST + RESERVE) * REFILL_MS)),
   };
   if (!refusal) return sent;
   const before = refusal.isPartial ? 0 : Failure?.Count ?? 0;

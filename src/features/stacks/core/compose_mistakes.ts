@@ -1,6 +1,8 @@
 /** The mistakes in a file at which `docker compose up` fails. */
 import { withSpec } from "../../../core/stack/plan.ts";
 import type { ObservedStack, ServicePlan } from "../../../core/stack/plan.ts";
+import type { StackFile } from "../../../core/stack/stack_file.ts";
+import { stackService } from "../../../model/compose_labels.ts";
 import { awaitedServices, dependenciesOf, isOptional } from "../../../model/dependencies.ts";
 import { replicasOf } from "../../../model/service.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
@@ -23,6 +25,23 @@ export function sharedContainerNames(services: readonly ServicePlan[]): string[]
       ? `${users} cannot both have the container name "${name}": change one container_name`
       : `the replicas of ${users} cannot all have the container name "${name}": remove container_name`;
   });
+}
+
+/**
+ * New services whose `depends_on` names no service. The reader's remark has the name and the place.
+ * @param inactive the services whose profiles are not selected
+ */
+export function unknownDependencies(
+  stack: string,
+  { services }: StackFile,
+  planned: readonly ServicePlan[],
+  inactive: readonly string[],
+): string[] {
+  const isKnown = (key: string) => Object.hasOwn(services, key) || inactive.includes(key);
+  return Object.entries(services).filter(([key, { depends_on = {} }]) =>
+    Object.entries(depends_on).some(([other, { required }]) => required && !isKnown(other)) &&
+    planned.some(({ name, current }) => name === stackService(stack, key) && !current)
+  ).map(([key]) => `service ${key} depends on a service that the file lacks: correct depends_on`);
 }
 
 /** Whether the spec has a health check. Undefined if its image decides. */

@@ -3,6 +3,7 @@ import { awaitedServices } from "../../../model/dependencies.ts";
 import { timeMs } from "../../../model/meta.ts";
 import { servicesOnNetwork } from "../../../model/relations.ts";
 import type { Service } from "../../../model/service.ts";
+import type { Task } from "../../../model/task.ts";
 import { isDown } from "../../../model/task_restarts.ts";
 import type { View } from "../../../model/view.ts";
 import type { Deployment } from "../model/stack.ts";
@@ -10,6 +11,8 @@ import { stateOf } from "./service_state.ts";
 
 /** The pauses between so many short runs add up to 13 s. */
 const MAX_SHORT_RUNS = 8;
+/** The default delays between so many tasks add up to 15 s. */
+const MAX_SHORT_TASKS = 4;
 /** A service without a health check may need this long to answer. */
 const SLOW_START_MS = 180_000;
 /** A check can pass too early, as `pg_isready` does while the database is created. */
@@ -49,8 +52,10 @@ export function hopelessLoops(view: View, job: Deployment): Set<string> {
 /** When the last run of the service's crash loop began; Infinity without a loop. */
 function lastTryMs(view: View, service: Service, minRunMs?: number): number {
   if (service.Schedule) return Infinity;
+  const { tasks } = stateOf(view, service, false, minRunMs);
   return Math.min(
-    ...stateOf(view, service, false, minRunMs).tasks.flatMap(({ Status, DesiredState }) => {
+    ...Map.groupBy(tasks, ({ Slot, NodeID }) => Slot ?? NodeID).values().map(lastTaskOfLoopMs),
+    ...tasks.flatMap(({ Status, DesiredState }) => {
       const { InARow = 0, At, RanMs = 0 } = Status.Restarts ?? {};
       const isLoop = DesiredState === "running" && isDown(Status) && InARow >= MAX_SHORT_RUNS;
       return isLoop ? timeMs(At) - RanMs : [];
@@ -58,9 +63,19 @@ function lastTryMs(view: View, service: Service, minRunMs?: number): number {
   );
 }
 
-/** From when on the service is expected to answer, or has done its work. */
+/** Under Swarm's rules, each run is a task of its own. */
+function lastTaskOfLoopMs(slot: readonly Task[]): number {
+  const [last] = slot.filter(({ Status, RunningAt }) => RunningAt || Status.State === "failed")
+    .sort((a, b) => timeMs(b.CreatedAt) - timeMs(a.CreatedAt));
+  const next = slot.find(({ Replaces }) => last && Replaces === last.ID);
+  const isLoop = last?.Status.State === "failed" && (next?.RestartCount ?? 0) >= MAX_SHORT_TASKS;
+  return isLoop ? timeMs(last.RunningAt ?? last.CreatedAt) : Infinity;
+}
+
+/** From when on the service is expected to answer, has done its work, or has failed for good. */
 function answersMs(view: View, service: Service): number {
-  const { tasks, sinceMs, isHealthy } = stateOf(view, service, false);
+  const { tasks, sinceMs, isHealthy, failure } = stateOf(view, service, false);
+  if (failure) return 0;
   if (sinceMs === undefined || !isHealthy) return Infinity;
   const [check = "NONE"] = service.Spec.TaskTemplate?.ContainerSpec?.Healthcheck?.Test ?? [];
   const startMs = check === "NONE" ? SLOW_START_MS : AFTER_HEALTHY_MS;

@@ -1,5 +1,5 @@
 /** The one verdict on a deployment, whoever has started it and whether or not a client waits. */
-import { isEvicted, waitOf } from "../../../model/task.ts";
+import { isEvicted, wasRefused } from "../../../model/task.ts";
 import { awaitedBy, dependenciesOf, isOptional } from "../../../model/dependencies.ts";
 import { timeMs, timeText } from "../../../model/meta.ts";
 import { isJobMode, isRollingOut, modeOf } from "../../../model/service.ts";
@@ -9,9 +9,9 @@ import { mayFinish } from "../../../model/task_endings.ts";
 import type { View } from "../../../model/view.ts";
 import type { Deployment, Progress } from "../model/stack.ts";
 import { hopelessLoops } from "./crash_loops.ts";
+import { hopelessCause } from "./hopeless.ts";
 import { MAX_SENTENCE_CHARS } from "./keep_version.ts";
-import { placementProblem } from "./placement.ts";
-import { isRefusedEverywhere, stateOf } from "./service_state.ts";
+import { stateOf } from "./service_state.ts";
 import type { ServiceState } from "./service_state.ts";
 import { startedMs } from "./task_start.ts";
 import { evidenceOf } from "./evidence.ts";
@@ -45,6 +45,8 @@ interface Look {
   /** Set if it has failed, and the client need not wait for it. */
   readonly warning?: string;
   readonly sickness?: string | undefined;
+  /** Set if it cannot start, so that the verdict need not wait for the others. */
+  readonly isHopeless?: boolean;
 }
 
 /** Returns the record as it should be now, and when time alone can change it. */
@@ -89,7 +91,8 @@ export function judge(
   if (!failed && (isWatch || stableMs <= nowMs)) {
     return end(isWatch ? before : { ...fine, ...watch, Result: "converged" });
   }
-  const isDecided = failed && (open.ReachedAt || before.FailsFast ||
+  const isHopeless = looks.some((one) => one.isHopeless);
+  const isDecided = failed && (open.ReachedAt || before.FailsFast || isHopeless ||
     looks.every((one) => hasFailed(one) || one.readyMs <= nowMs));
   // A deployment that has met its goal gets the time to become stable.
   const isLate = nowMs >= untilMs && !(open.ReachedAt && looks.every((one) => one.runsWell));
@@ -135,11 +138,8 @@ function lookAt(
     tasks.some(({ DesiredState }) => DesiredState === "running");
   const sinceMs = isUnfinished ? Infinity : state.sinceMs ?? Infinity;
   const update = before.Changed ? service.UpdateStatus?.State : undefined;
-  // The person may have freed the port since an earlier attempt. A takeover has its own limit.
-  const isRefused = job.Step === "judge" && !job.FailsFast && !service.Schedule &&
-    (isRefusedEverywhere(tasks, timeMs(job.Until) - job.TimeoutMs) ||
-      job.Goal !== "stable" && lacksHostPort(view, service, tasks));
-  const failure = state.failure ?? (isRefused ? "no node can start it" : undefined) ??
+  const hopeless = hopelessCause(view, job, service, tasks);
+  const failure = hopeless ?? state.failure ??
     (loops.has(service.ID) ? KEEPS_FAILING : crashOf(job, before, service, state, nowMs));
   const needs = job.Goal === "started" ? allNeeds : [];
   const needsHealth = job.Goal !== "started" ||
@@ -175,9 +175,11 @@ function lookAt(
     : readyMs <= nowMs
     ? "ready"
     : "waiting";
-  const troubled = State === "ready"
+  // A refused start soon passes or gives the verdict, which then tells its cause once.
+  const told = nowMs < timeMs(job.Until) ? tasks.filter((task) => !wasRefused(task)) : tasks;
+  const troubled = State === "ready" || hopeless
     ? undefined
-    : newestError(withCrashes(Reason ? view.tasksOfService(service.ID) : tasks));
+    : newestError(withCrashes(Reason ? view.tasksOfService(service.ID) : told));
   const Trouble = troubled &&
     { Task: troubled.ID, Err: troubled.Status.Err!.slice(0, MAX_SENTENCE_CHARS) };
   const progress: Progress = {
@@ -190,13 +192,9 @@ function lookAt(
   const awaited = tasks.filter(({ DesiredState }) => DesiredState !== "shutdown").flatMap(awaitedBy)
     .filter((name) => !isOptional(service.Spec, name));
   const runsWell = isHealthy && sinceMs < Infinity;
-  return { progress, readyMs, stableMs, runsWell, awaited, sickness: state.sickness };
+  const isHopeless = hopeless !== undefined;
+  return { progress, readyMs, stableMs, runsWell, awaited, isHopeless, sickness: state.sickness };
 }
-
-/** Whether a task waits for a host port that no update or ending task will free. */
-const lacksHostPort = (view: View, service: Service, tasks: readonly Task[]): boolean =>
-  tasks.some((task) => waitOf(task)?.Kind === "host-port") &&
-  placementProblem(view, service) !== undefined;
 
 /**
  * Until the goal is met, one crash decides nothing: many apps end until their database answers.

@@ -13,12 +13,14 @@ import { isBooked, NodeInfo } from "../../../core/scheduler/node_info.ts";
 import { dependenciesOf } from "../../../model/dependencies.ts";
 import { timeMs } from "../../../model/meta.ts";
 import { isAwaited } from "../../../model/node.ts";
+import type { Node } from "../../../model/node.ts";
 import { isJobMode, modeOf, replicasOf } from "../../../model/service.ts";
 import type { Service } from "../../../model/service.ts";
 import type { Task } from "../../../model/task.ts";
 import { dataNames } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
 import { sentenceOf } from "../../../model/wait.ts";
+import type { Wait } from "../../../model/wait.ts";
 import { reservationOf } from "../../../core/data/reservation.ts";
 
 /** Further replicas count as placed. */
@@ -26,20 +28,62 @@ const MAX_TRIED = 1_000;
 /** The trial takes place this long after the service's change, when new data no longer waits. */
 const SETTLED_MS = 10_000;
 
+interface Unplaced {
+  readonly wait: Wait;
+  readonly sentence: string;
+  /** Whether the service would have no task at all. */
+  readonly isTotal: boolean;
+}
+
 /**
  * Says why some of the service's tasks would get no node. Whatever time may resolve counts in the
  * service's favour: dependencies, tasks that will end, data on its way, nodes that reconnect.
  */
-export function placementProblem(view: View, service: Service): string | undefined {
+export const placementProblem = (view: View, service: Service): string | undefined =>
+  trial(view, service, (node) => node)?.sentence;
+
+/** Whether the task waits because nodes do not suit it, rather than for data or other services. */
+export const isAboutFit = (wait: Wait | undefined): boolean =>
+  wait !== undefined && wait.Kind !== "dependency" &&
+  (wait.Kind === "data-no-room" || !wait.Kind.startsWith("data-"));
+
+const returned = (node: Node): Node => ({ ...node, Status: { ...node.Status, State: "ready" } });
+const activated = (node: Node): Node => (
+  { ...returned(node), Spec: { ...node.Spec, Availability: "active" } }
+);
+
+/** Whether some task would get no node even after all lost nodes have returned. */
+export const lacksNodeForGood = (view: View, service: Service): boolean =>
+  isAboutFit(trial(view, service, returned)?.wait);
+
+/** Says why no task of the service would get a node, even if all nodes were up and active. */
+export function fitsNowhere(view: View, service: Service): string | undefined {
+  const { wait, sentence, isTotal } = trial(view, service, activated) ?? {};
+  return isTotal && (isAboutFit(wait) || wait?.Kind === "data-barred") ? sentence : undefined;
+}
+
+/** A global service gets no task on a node that it does not belong on, so no task has the reason. */
+export function lacksNodeOfGlobal(view: View, service: Service): string | undefined {
+  if (!modeOf(service.Spec).startsWith("global")) return undefined;
+  const [nodes, constraints] = [[...view.all("node")], constraintsOf(service)];
+  const mayRun = (node: Node) => !node.Description || belongsOn(node, constraints);
+  return nodes.length === 0 || nodes.some(mayRun)
+    ? undefined
+    : "no active node meets its constraints: change them, or the labels of a node";
+}
+
+function trial(view: View, service: Service, asIf: (node: Node) => Node): Unplaced | undefined {
   const nodes = [...view.all("node")].sort((a, b) => a.ID < b.ID ? -1 : 1);
   if (nodes.some(isAwaited)) return undefined;
-  const infos = nodes.map((node) => new NodeInfo(node));
+  const isGlobal = modeOf(service.Spec).startsWith("global");
+  const infos = nodes.map((node) => new NodeInfo(isGlobal ? node : asIf(node)));
   const byId = new Map(infos.map((info) => [info.node.ID, info]));
   for (const task of lastingTasks(view, service)) byId.get(task.NodeID!)?.book(task);
   const nowMs = timeMs(service.UpdatedAt) + SETTLED_MS;
   const claims = new Claims(view, nowMs);
   let group: PlacementGroup | undefined;
-  for (const [i, place] of openPlaces(view, service, infos).entries()) {
+  const places = openPlaces(view, service, infos);
+  for (const [i, place] of places.entries()) {
     const made = newTask({ view, nowMs, newId: () => `trial${i}` }, service, place, {});
     const task = allocated(view, made);
     group ??= new PlacementGroup(view, infos, byId, task, nowMs);
@@ -50,7 +94,12 @@ export function placementProblem(view: View, service: Service): string | undefin
     const result = isDecided ? withData : group.place(task);
     if ("Kind" in result) {
       const which = place.nodeId ? `on ${nameOfNode(view, place.nodeId)}` : `task ${task.Slot}`;
-      return `service ${service.Spec.Name} cannot start ${which}: ${sentenceOf(result)}`;
+      return {
+        wait: result,
+        sentence: `service ${service.Spec.Name} cannot start ${which}: ${sentenceOf(result)}`,
+        isTotal: i === 0 && (!isGlobal || places.length === 1) &&
+          !currentTasks(view, service).some((task) => isBooked(task) && isLive(task)),
+      };
     }
     const placed = { ...task, NodeID: result.info.node.ID, GenericResources: result.generic };
     claims.add(placed);

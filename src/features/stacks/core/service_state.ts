@@ -89,20 +89,6 @@ function updateFailure({ UpdateStatus }: Service): string | undefined {
   return State === "rollback_completed" ? Message : undefined;
 }
 
-/**
- * Whether a taken port, a full disk or the like has stopped a slot twice on one node. The scheduler
- * returns to such a node only if it has no other.
- */
-export function isRefusedEverywhere(tasks: readonly Task[], sinceMs: number): boolean {
-  const slots = Map.groupBy(tasks, ({ Slot, NodeID }) => Slot ?? NodeID);
-  return slots.values().some((slot) => {
-    const nodes = slot.filter(({ Status, CreatedAt }) =>
-      Status.Fault?.NodeOnly && timeMs(CreatedAt) >= sinceMs
-    ).map(({ NodeID }) => NodeID);
-    return new Set(nodes).size < nodes.length && !slot.some(({ RunningAt }) => RunningAt);
-  });
-}
-
 /** The orchestrator may not have seen the new spec yet. */
 function getsTasks(view: View, service: Service): boolean {
   const situation = { view, nowMs: timeMs(service.UpdatedAt), newId: () => "next" };

@@ -1,5 +1,6 @@
 import { bool, list, map, obj, oneOf, opt, str, uint } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
+import type { NodeDescription } from "../../../model/node.ts";
 import { callTable, noArgs } from "../../../model/node_call.ts";
 import { FoundProject } from "./compose_projects.ts";
 
@@ -12,6 +13,15 @@ export type AskedPort = Infer<typeof AskedPort>;
 const ImagePlace = oneOf(["here", "registry", "refused", "nowhere"]);
 export type ImagePlace = Infer<typeof ImagePlace>;
 
+/** What a node has that a person can add at any moment, and that tasks can need. */
+export const equipmentText = ({ Equipment = {}, Engine, Overlay }: NodeDescription = {}): string =>
+  JSON.stringify([
+    Object.entries(Equipment).sort(),
+    Engine?.Plugins?.map(({ Name }) => Name),
+    Overlay?.Interfaces,
+    Overlay?.Problem,
+  ]);
+
 export const STACK_CALLS = callTable("stacks", {
   "compose-projects": { level: 3, timeoutMs: 5_000, args: noArgs, answer: list(FoundProject) },
   "find-image": {
@@ -20,6 +30,8 @@ export const STACK_CALLS = callTable("stacks", {
     args: obj({ image: str, asksRegistry: bool }),
     answer: ImagePlace,
   },
+  /** The node also reports its description now. */
+  "equipment": { level: 4, timeoutMs: 5_000, args: noArgs, answer: str },
   /** The programs that listen at these ports, by keys such as `tcp/80`. */
   "port-users": {
     level: 4,

@@ -18,7 +18,11 @@ import { commonMounts, dataTitle } from "../../../model/task_data.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
 import { changedNetworks } from "../core/changed_networks.ts";
-import { sharedContainerNames, withoutEndlessWaits } from "../core/compose_mistakes.ts";
+import {
+  sharedContainerNames,
+  unknownDependencies,
+  withoutEndlessWaits,
+} from "../core/compose_mistakes.ts";
 import { volumeEntries } from "../core/data_list.ts";
 import { doubles } from "../core/doubles.ts";
 import { undoneChanges } from "../core/edits.ts";
@@ -37,7 +41,7 @@ import { outsideUser } from "../core/own_data.ts";
 import { newlyWritten, secondWriters } from "../core/second_writers.ts";
 import type { UsersByNode } from "../../../model/plain_user.ts";
 import { lostRefusal, startWithout } from "../model/lost_data.ts";
-import { placementProblem } from "../core/placement.ts";
+import { fitsNowhere, placementProblem } from "../core/placement.ts";
 import { missingData, notRestored } from "../core/planned_files.ts";
 import { writesOf } from "../core/writes.ts";
 import type { Draft, Wish } from "./draft.ts";
@@ -70,6 +74,8 @@ export interface CheckedPlan extends Pick<Rehearsal, "writes" | "warnings" | "do
   readonly givenUp: readonly DataOnNode[];
   /** The refusal for lost data without consent. It is the last of `refusals`. */
   readonly unconsented: FleetError | undefined;
+  /** Whether some task would get no node. */
+  readonly lacksNode: boolean;
 }
 
 /** Each trial looks at all other services. Further services count as placed. */
@@ -174,6 +180,9 @@ function checkWrites(
     : plan.services.filter(({ step }) => step !== "none").slice(0, MAX_TRIED_SERVICES);
   const unplaced = tried
     .flatMap(({ name }) => placementProblem(after, after.byName("service", name)!) ?? []);
+  const misfits = unplaced.length > 0 && request.Selection
+    ? tried.flatMap(({ name }) => fitsNowhere(after, after.byName("service", name)!) ?? [])
+    : [];
   const first = new FirstNodes(after, Date.now());
   const as = (kind: FleetError["kind"], sentences: readonly (string | undefined)[]) =>
     sentences.flatMap((sentence) => sentence === undefined ? [] : new FleetError(kind, sentence));
@@ -186,6 +195,9 @@ function checkWrites(
       // A dry run of the command line comes before its builds.
       ...fromFiles && DryRun ? [] : missingImages(plan, observed),
       ...found.lacking,
+      ...request.Selection && !Run
+        ? unknownDependencies(stack, wish.read.file, plan.services, request.Selection.Inactive)
+        : [],
       ...request.Selection?.Start === undefined ? [] : sharedContainerNames(plan.services),
       plan.services.length === 0 && applied.gone.length > 0 ? wholeStackPruned(stack) : undefined,
       ...plan.services.map((one) => mountOfCheckout(one, Folder?.Checkout)),
@@ -202,9 +214,9 @@ function checkWrites(
   const refusals = [
     ...as("forbidden", forbidden.map(withFlags)),
     ...missing.length > 0 ? missing : impossible,
-    // A service may wait for its node, but a takeover has stopped the app by then, and a person
-    // waits for a one-off container.
-    ...as("conflict", Run || Takeover?.Containers.length ? unplaced : []),
+    // A stack may wait for its nodes, but a takeover has stopped the app by then, and a person
+    // waits for `fleet up` or a one-off container.
+    ...as("conflict", Run || Takeover?.Containers.length ? unplaced : misfits),
     ...as("conflict", secondWriters(after, written, found.users, { stack, folder, takenOverOn })),
     ...as("conflict", doubles(after, written, plan, { stack, folder })),
     ...unconsented ? [unconsented] : [],
@@ -234,8 +246,9 @@ function checkWrites(
   const placed = plan.services.map((one) =>
     tried.includes(one) ? { ...one, newData: first.newData(one) } : one
   );
+  const lacksNode = unplaced.length > 0;
   const shown = { ...plan, services: placed, startsProxy };
-  return { plan: shown, held, writes, refusals, failures, warnings, doubted, ...data };
+  return { plan: shown, held, writes, refusals, failures, warnings, doubted, lacksNode, ...data };
 }
 
 /**

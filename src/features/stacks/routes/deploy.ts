@@ -33,6 +33,7 @@ import type { UsersByNode } from "../../../model/plain_user.ts";
 import { checkPlan } from "./checks.ts";
 import { draftPlan } from "./draft.ts";
 import type { Draft, Wish } from "./draft.ts";
+import { refreshEquipment } from "./equipment.ts";
 import { missingVolumes } from "./external_volumes.ts";
 import { takenPorts } from "./taken_ports.ts";
 import { Images } from "./images.ts";
@@ -237,6 +238,10 @@ async function planner(
         Takeover?.Subnets.includes(subnet);
       if (!isGoing && await isStillOn(own, checked.doubted[0], signal)) break;
       freed.push({ nodeId, subnet });
+      checked = await check();
+    }
+    if (checked.lacksNode && !isQuick) {
+      await refreshEquipment(own, signal);
       checked = await check();
     }
     // A takeover starts on this node, where Compose still has its ports.

@@ -32,6 +32,7 @@ import type { DeployRequest } from "../model/request.ts";
 import type { Version } from "../model/stack.ts";
 import { inRanges } from "../../../model/port_ranges.ts";
 import { usedFiles } from "../../../core/stack/references.ts";
+import { isRefused } from "../core/hopeless.ts";
 import { finishedOf } from "../core/repeats.ts";
 
 /** A request, with what was found out about it before the plan. */
@@ -148,6 +149,7 @@ function observe(view: View, wish: Wish, files: readonly PlannedFile[]): Observe
       tasks: [...view.tasksOfService(ID)]
         .filter(({ DesiredState }) => DesiredState === "running").length,
       hasFailed: failedForGood(Spec, view.tasksOfService(ID)) !== undefined,
+      isRefused: isRefused([...view.tasksOfService(ID)]),
       ...finishedOf(view, view.get("service", ID)!),
     })),
     networks: new Set(networks.map(({ Spec }) => Spec.Name ?? "")),

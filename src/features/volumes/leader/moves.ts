@@ -1,7 +1,9 @@
 import { sleep } from "../../../base/clock.ts";
 import { compareText } from "../../../base/compare_text.ts";
-import { FleetError, messageOf } from "../../../base/errors.ts";
+import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
+import { nameOfNode } from "../../../core/data/reasons.ts";
 import { callNode } from "../../../model/call_node.ts";
+import { settingsOf } from "../../../model/container_settings.ts";
 import type { Task } from "../../../model/task.ts";
 import { dataNames, dataTitle, isFolder } from "../../../model/task_data.ts";
 import type { VolumeMove } from "../../../model/volume.ts";
@@ -185,8 +187,8 @@ export class VolumeMoves {
       for (const nodeId of [from, to]) {
         await refuseOtherNames(running.work, { nodeId, names }, running.signal);
       }
-      sent = await this.#copy(running);
       await this.#fetchImages(running);
+      sent = await this.#copy(running);
       if (move.Stack !== undefined) await this.#whenAllCopied(running);
       if (!await perform("volume.progress", { id, move: { Phase: "switch" } })) return;
     }
@@ -318,21 +320,42 @@ export class VolumeMoves {
   }
 
   /**
-   * Makes the target node pull the images of all tasks that use the moving volumes. The tasks can
-   * then start on the target as soon as the move is done.
+   * Makes the target node pull the images of all tasks that run with the moving volumes. The tasks
+   * can then start on the target as soon as the move is done.
+   * @throws FleetError if the target cannot get one, because the move would stop the app for good
    */
-  async #fetchImages({ names, move: { From, To }, signal, work }: Running): Promise<void> {
-    const specs = names.flatMap((name) => this.#tasksWith(name, From))
-      .map(({ Spec }) => Spec.ContainerSpec);
+  async #fetchImages(running: Running): Promise<void> {
+    const { names, move: { From, To }, signal, work } = running;
+    const tasks = names.flatMap((name) => this.#tasksWith(name, From));
+    const byImage = Map.groupBy(tasks, ({ Spec }) => Spec.ContainerSpec?.Image ?? "");
     const limit = AbortSignal.any([signal, AbortSignal.timeout(IMAGE_TIMEOUT_MS)]);
-    for (const spec of specs.slice(0, MAX_IMAGES)) {
+    for (const [image, [task]] of [...byImage].slice(0, MAX_IMAGES)) {
+      const { ContainerSpec: spec } = task!.Spec;
       const auth = spec?.PullOptions?.RegistryAuth;
-      const query = { image: spec?.Image ?? "", ...(auth === undefined ? {} : { auth }) };
-      // Only log the failure: the task itself will report why its image is missing.
-      await callNode(work.options, To, DATA_CALLS["volume-image"], query, { signal: limit })
-        .catch((error: unknown) =>
-          noteFailure(this.#work.options, "the target of a move cannot get an image", error)
+      const query = { image, ...(auth === undefined ? {} : { auth }) };
+      try {
+        await callWithRetries(
+          { ...linkOf(running), signal: limit },
+          To,
+          DATA_CALLS["volume-image"],
+          query,
         );
+      } catch (error) {
+        signal.throwIfAborted();
+        // The call asks for the node's own platform, and the task for another.
+        if (settingsOf(spec).platform) continue;
+        const [node, service] = [
+          nameOfNode(work.options.store, To),
+          task!.ServiceAnnotations?.Name,
+        ];
+        // A stored sentence is cut at its end, and a registry's error is long.
+        throw new FleetError(
+          kindOf(error),
+          `${node} cannot get the image of ${service}; bring it there, or stop the service first: ${
+            messageOf(error)
+          }`,
+        );
+      }
     }
   }
 }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { controlContext } from "../../../../tests/support/control_context.ts";
 import { ManualClock } from "../../../../tests/support/manual_clock.ts";
+import { storeWith, task } from "../../../../tests/support/problem_state.ts";
 import { FleetError } from "../../../base/errors.ts";
 import { resultLines } from "../../../base/http/result_lines.ts";
 import { silentLogger } from "../../../base/log.ts";
@@ -54,7 +55,8 @@ function world(
       const [what = "", query] = path.split("?");
       const asked = new URLSearchParams(query);
       const name = asked.get("name") ??
-        JSON.parse(asked.get("names") ?? "null")?.[0] ?? JSON.parse(asked.get("parts")!)[0].name;
+        JSON.parse(asked.get("names") ?? "null")?.[0] ??
+        JSON.parse(asked.get("parts") ?? "null")?.[0].name;
       const result = await answer(nodeId, what, name, asked);
       if (what === "data-offer") return OFFER;
       return what === "data-fetch" ? { Bytes: 1, Labels: [] } : result ?? null;
@@ -113,6 +115,27 @@ Deno.test("the pause of a move counts from the stop of the tasks, also after a c
   const pauseMs = volume()?.LastMove?.PauseMs ?? 0;
   assert(pauseMs >= 39_000 && pauseMs <= 41_000, `${pauseMs} ms`);
   stopNext();
+});
+
+Deno.test("a move fails before any copy if the target cannot get a task's image", async () => {
+  const asked: string[] = [];
+  const { clock, lead, volume, beginMove, store } = world((_, what) => {
+    asked.push(what);
+    return what === "volume-image" ? Promise.reject(new Error("No such image")) : Promise.resolve();
+  });
+  const Mounts = [{ Type: "volume", Source: "data", Target: "/data" }];
+  const running = task("running", {}, {
+    ...{ NodeID: "node1", ServiceAnnotations: { Name: "web" } },
+    Spec: { ContainerSpec: { Image: "own:1", Mounts } },
+  });
+  storeWith({ task: [running] }, store);
+  const stop = lead();
+  await beginMove("node2");
+  await clock.advance(1_000);
+  assert.match(volume()?.LastMove?.Problem ?? "", /^node2 cannot get the image of web; .*No such/);
+  assert.deepEqual(volume()?.Places.map(({ NodeID }) => NodeID), ["node1"]);
+  assert(!asked.includes("data-offer"));
+  stop();
 });
 
 Deno.test("a move goes on after its end could not be stored", async () => {

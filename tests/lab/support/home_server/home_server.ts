@@ -73,7 +73,7 @@ export class HomeServer {
 
   /** For a test that makes the cluster itself. */
   async deployNeighbours(): Promise<void> {
-    if (this.#has("backup stack")) await NEIGHBOURS["backup stack"](this.host("h1"));
+    if (this.has("backup stack")) await NEIGHBOURS["backup stack"](this.host("h1"));
   }
 
   /** @throws FleetError not-found */
@@ -85,18 +85,18 @@ export class HomeServer {
     await this.lab.down();
   }
 
-  #has(part: Part): boolean {
+  has(part: Part): boolean {
     return this.#options.parts?.includes(part) ?? false;
   }
 
   async #furnish(host: HomeHost): Promise<void> {
     const cliPluginsExtraDirs = [`${engineFolder("sid")}/cli-plugins`];
     await host.write(DOCKER_SETTINGS, JSON.stringify({ cliPluginsExtraDirs }));
-    if (this.#has("data disk")) {
+    if (this.has("data disk")) {
       await addDataDisk(host, { mib: DATA_DISK_MIB, ...this.#options.dataDisk });
     }
     await Deno.mkdir(host.path(PROJECTS));
-    const gets = (part: Part) => this.#has(part) && (host.name === "h1" || part === "engine dns");
+    const gets = (part: Part) => this.has(part) && (host.name === "h1" || part === "engine dns");
     for (const layout of ALL_LAYOUTS.filter(gets)) await addLayout(host, layout);
     for (const neighbour of ALL_NEIGHBOURS.filter(gets)) {
       if (neighbour !== "backup stack") await NEIGHBOURS[neighbour](host);

@@ -6,37 +6,17 @@ import { blocksOf, QUICK_START } from "../../../support/guide_blocks.ts";
 import { until } from "../../../support/until.ts";
 import { runBlock, type Shell } from "../guide_runner.ts";
 import { loadProxyImage } from "../proxy_image.ts";
-import type { RunOptions } from "./home_host.ts";
-import { type HomeServer, type Part, PROJECTS } from "./home_server.ts";
+import type { HomeHost } from "./home_host.ts";
+import { type HomeServer, PROJECTS } from "./home_server.ts";
 import { runCronJobs } from "./neighbours.ts";
-
-export interface Fault {
-  readonly part: Part;
-  /** What a person sees. */
-  readonly seen: string;
-  /** Matches the error of {@link followQuickStart}. */
-  readonly error: RegExp;
-}
-
-/** The parts with which the quick start fails, each by a fault of fleet. */
-export const BREAKS_JOURNEY: readonly Fault[] = [
-  {
-    part: "web server",
-    seen: "fleet up prints https://hello.lan, and the proxy keeps failing",
-    error: /web +https:\/\/hello\.lan[^]*hello\.lan port 443[^]*fleet-proxy: 1 of 2 run/,
-  },
-];
 
 /**
  * Runs the page's blocks in the projects' folder, and the cron jobs after each. Needs two hosts.
- * `options` apply to each block. An error ends with what `fleet doctor` says.
+ * An error ends with what `fleet doctor` says.
  */
-export async function followQuickStart(
-  server: HomeServer,
-  options: RunOptions = {},
-): Promise<void> {
+export async function followQuickStart(server: HomeServer): Promise<void> {
   try {
-    await runBlocks(server, (name, script) => server.host(name).run(["sh", "-c", script], options));
+    await runBlocks(server, (name, script) => server.host(name).run(["sh", "-c", script]));
   } catch (cause) {
     const { stdout } = await server.lab.try("h1", "doctor", "--quiet");
     throw new Error(`${messageOf(cause)}\nfleet doctor says:\n${stdout}`, { cause });
@@ -56,6 +36,9 @@ async function runBlocks(server: HomeServer, shell: Shell): Promise<void> {
       await until("the second machine serves the app", async () => /first page/.test(await page()));
     }
     if (block.hosts.length === 0) continue;
+    if (block.script.includes("x-domains") && server.has("web server")) {
+      await meetWebServer(h1, block.script);
+    }
     const said = await runBlock(server.lab, block, PROJECTS, shell);
     if (block.script.startsWith("fleet init")) {
       join = /fleet join .*/.exec(said)?.[0];
@@ -64,4 +47,16 @@ async function runBlocks(server: HomeServer, shell: Shell): Promise<void> {
     await runCronJobs(h1);
   }
   assert.match(await h1.sh("fleet node ls"), /h2 +Ready/);
+}
+
+/** `fleet up` names the program at port 80, and the person ends it, as the page says. */
+async function meetWebServer(host: HomeHost, script: string): Promise<void> {
+  const cwd = `${PROJECTS}/hello`;
+  await host.sh(script.slice(0, script.indexOf("fleet up")), { cwd });
+  await until("fleet up names the web server", async () => {
+    const said = await host.sh("fleet up", { cwd });
+    assert.doesNotMatch(said, /https:\/\/hello\.lan\n/);
+    return /nginx \(pid \d+\) has port 80 on node h1: stop it/.test(said);
+  }, 120_000);
+  await host.sh("kill $(cat /run/nginx/pid)");
 }

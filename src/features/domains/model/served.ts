@@ -1,0 +1,20 @@
+/** What the nodes say now about the addresses of a service. */
+import type { ListedDomain } from "./listed_domain.ts";
+
+export interface Sighting {
+  /** `pending` can pass by itself, and `closed` needs a person. */
+  readonly State: "served" | "pending" | "closed" | "unchecked";
+  /** Why it is not served, with the way out. Beside `served`, the nodes that do not serve it. */
+  readonly Why?: string;
+}
+
+export interface Served {
+  /** The TCP ports of the container that are published one by one. */
+  readonly Ports: readonly (Sighting & { readonly Target: number })[];
+  readonly Domains: readonly (Sighting & Pick<ListedDomain, "Name" | "Signer"> & {
+    /** The nodes that serve it, if some proxy does not. */
+    readonly On?: readonly string[];
+    /** Set while the proxy or the certificate is on its way. */
+    readonly IsNew?: true;
+  })[];
+}

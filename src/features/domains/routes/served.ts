@@ -1,0 +1,51 @@
+import { nodeLink } from "../../../api/node_answer.ts";
+import { route } from "../../../api/routes/route.ts";
+import type { Route } from "../../../api/routes/route.ts";
+import { FleetError } from "../../../base/errors.ts";
+import { callNode } from "../../../model/call_node.ts";
+import type { Service } from "../../../model/service.ts";
+import type { View } from "../../../model/view.ts";
+import { servedOf, whomToAsk } from "../core/served.ts";
+import { PROXY_CALLS } from "../model/proxy_calls.ts";
+import type { Served } from "../model/served.ts";
+
+function serviceOf(view: View, id: string): Service {
+  const service = view.get("service", id) ?? view.byName("service", id);
+  if (service) return service;
+  throw new FleetError("not-found", `service ${id} not found`);
+}
+
+export const servedRoute: Route = route(
+  "GET /fleet/services/:id/served",
+  "Check which ports and domains of a service are served now",
+  {
+    right: "see",
+    async serve(c, { backend }) {
+      const [id, { signal }, link] = [c.req.param("id") ?? "", c.req.raw, nodeLink(backend)];
+      const { value: asked } = await backend.read(
+        (view) => whomToAsk(view, serviceOf(view, id)),
+        signal,
+      );
+      const proxies = new Map<string, string[]>();
+      const [sockets] = await Promise.all([
+        Promise.all(
+          asked.tasks.map(({ ID: task, NodeID }) =>
+            callNode(link, NodeID!, PROXY_CALLS["task-ports"], { task }, { signal })
+              .then(({ Listening }) => Listening, () => undefined)
+          ),
+        ),
+        Promise.allSettled(asked.proxies.map(async (nodeId) => {
+          const counts = await callNode(link, nodeId, PROXY_CALLS["proxy-requests"], {}, {
+            signal,
+          });
+          proxies.set(nodeId, Object.keys(counts));
+        })),
+      ]);
+      const { value } = await backend.read(
+        (view): Served => servedOf(view, serviceOf(view, id), { sockets, proxies }, Date.now()),
+        signal,
+      );
+      return c.json(value);
+    },
+  },
+);
