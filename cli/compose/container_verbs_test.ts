@@ -107,3 +107,12 @@ Deno.test("events has the project's containers of this node and of the others", 
   );
   assert.match((await shop.fleet("events wbe")).err, /has no service wbe/);
 });
+
+Deno.test("quiet progress silences up and pull", async () => {
+  await using shop = await deployed();
+  assert.equal((await shop.fleet("--progress quiet pull")).err, "");
+  const variables = { COMPOSE_PROGRESS: "quiet" };
+  const { code, err } = await shop.cluster.fleet("compose up -d", { files, variables });
+  assert.equal(code, 0);
+  assert.doesNotMatch(err, /unchanged|converged/);
+});

@@ -11,7 +11,8 @@ const INSTEAD: Readonly<Record<string, string>> = {
 
 export function define(group: FleetCommand) {
   const command = addProjectFlags(group).flag("--dry-run", "With up, only show the changes")
-    .ignored("--ansi <when>", "--compatibility", "--parallel <number>", "--progress <kind>")
+    .value("--progress <kind>", "With quiet, up, run and pull print no progress")
+    .ignored("--ansi <when>", "--compatibility", "--parallel <number>")
     .ignored("--all-resources", "--no-ansi");
   return command.usage("[options] COMMAND")
     .version(group.parent?.version() ?? "", "-v, --version", "Print version and quit")

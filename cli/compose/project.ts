@@ -49,6 +49,10 @@ export interface Project {
 /** The flags before the verb. */
 export const projectFlags = ({ groupFlags = {} }: VerbContext): GroupFlags => groupFlags;
 
+/** Whether a verb prints only problems and results. */
+export const isQuiet = (context: VerbContext, { quiet }: { readonly quiet?: boolean }): boolean =>
+  quiet ?? (projectFlags(context).progress ?? context.env.variable("COMPOSE_PROGRESS")) === "quiet";
+
 async function read(
   context: VerbContext,
   keys: readonly string[],

@@ -9,7 +9,7 @@ import { registryAuth } from "../registry_auth.ts";
 import { choice } from "../spec/values.ts";
 import { managersStack } from "../stack/stack_details.ts";
 import { defineVerb } from "../verb.ts";
-import { readProject, withDependencies } from "./project.ts";
+import { isQuiet, readProject, withDependencies } from "./project.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -26,7 +26,7 @@ export const verb = defineVerb({
     const { file, name } = await readProject(context, keys);
     await managersStack(client, name);
     const wanted = flags.includeDeps ? withDependencies(file, keys) : keys;
-    const say = flags.quiet ? () => {} : warn;
+    const say = isQuiet(context, flags) ? () => {} : warn;
     const done = new Set<string>();
     const unpulled: string[] = [];
     let hasFailed = false;

@@ -20,7 +20,7 @@ import { thisMachine } from "../stack/machine.ts";
 import { managersStack } from "../stack/stack_details.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { warningOnce } from "../warning_once.ts";
-import { findProject, projectFlags, withDependencies } from "./project.ts";
+import { findProject, isQuiet, projectFlags, withDependencies } from "./project.ts";
 import { folderTargets, folderWarner, withFolderAdvice } from "./run_folders.ts";
 import { overrideText } from "./run_override.ts";
 import { followRun, sizeOf } from "./run_streams.ts";
@@ -76,7 +76,8 @@ const define = (command: FleetCommand) =>
 export const verb = defineVerb({
   define,
   /** Resolves to the command's own exit code. */
-  async run(given, [key = "", ...words], flags) {
+  async run(given, [key = "", ...words], typed) {
+    const flags = { ...typed, quiet: isQuiet(given, typed) };
     const { env, client } = given;
     // Standard output belongs to the command.
     const context = warningOnce({ ...given, print: flags.quiet ? () => {} : given.warn });

@@ -12,7 +12,7 @@ import { putService } from "../service/shared.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { Attachment } from "./attachment.ts";
 import { addTimeoutFlag, checkTimeout, startServices, untilCreated } from "./lifecycle.ts";
-import { findProject, projectFlags, withDependencies } from "./project.ts";
+import { findProject, isQuiet, projectFlags, withDependencies } from "./project.ts";
 import type { Project } from "./project.ts";
 import { untilRemoved } from "./until_removed.ts";
 import { untilStarted } from "./until_started.ts";
@@ -46,7 +46,8 @@ const define = (command: FleetCommand) =>
 
 export const verb = defineVerb({
   define,
-  async run(given, keys, flags) {
+  async run(given, keys, typed) {
+    const flags = { ...typed, quiet: isQuiet(given, typed) };
     checkFlags(flags);
     const project = await findProject(given, keys, { needsFile: true });
     const all = Object.keys(project.file!.services);
