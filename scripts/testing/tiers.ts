@@ -48,7 +48,8 @@ const RELEASE_TESTS: readonly string[] = [
   // CI has these rules in the simulator.
   "home/placement",
   // CI has the verdicts in tests/scenario/trial_test.ts, and real ones in stacks/safe_update.
-  "home/updates",
+  "home/updates_daemons",
+  "home/updates_servers",
   // CI has the rule in data_guard_test.ts, in the simulator and in volumes/volumes.
   "home/data_check",
   // CI has the reserve, the spare files and unknown memory in unit tests, and a full disk and a

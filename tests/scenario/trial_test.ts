@@ -122,7 +122,9 @@ Deno.test("the old version is called back only when it runs", async () => {
   assert.deepEqual(world.problems().filter(({ Kind }) => Kind === "update-failed"), []);
   await world.pass(60, () => world.runs() === 1);
   report(world, "shop_app", { Message: "unhealthy" });
-  await world.pass(8);
+  await world.pass(60);
+  assert.match(said(world), /is starting/);
+  await world.pass(600);
   const { Severity, Sentence } = world.problems().find(({ Kind }) => Kind === "update-failed")!;
   assert.equal(Severity, "error");
   assert.match(Sentence, /the old version does not run with its data \(shop_app: .*unhealthy/);

@@ -155,8 +155,8 @@ function lookAt(
         .slice(0, MAX_SENTENCE_CHARS),
     };
   }
-  // A safe update holds its services. Its app may migrate until the timeout, healthy or not.
-  const isSick = job.ReachedAt || (needsHealth && !service.Hold);
+  // A safe update holds its services. In it and on its way back, an app may migrate until the timeout.
+  const isSick = job.ReachedAt || (needsHealth && !service.Hold && !job.IsWayBack);
   const Reason = failure ?? (isSick ? state.sickness : undefined);
   const monitorMs = (service.Spec.UpdateConfig?.Monitor ?? 0) / 1e6 || STABLE_MS;
   const isUpdating = before.Changed && isRollingOut(service);

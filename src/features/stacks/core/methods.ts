@@ -131,7 +131,8 @@ export const methods: Handlers<keyof Methods> = {
       const loop = MinRunMs !== undefined && keepsEvidence(tx) && { MinRunMs };
       return [{ ...one, ID: service.ID, Spec, ...loop, ...was, State: "waiting" }];
     });
-    const job = { ...newJob(tx, name, args.job), Services };
+    const wayBack = args.undoesAfter !== undefined && keepsEvidence(tx) && { IsWayBack: true };
+    const job = { ...newJob(tx, name, args.job), ...wayBack, Services };
     return { number, deployment: start(tx, { ID, ...job }, args.data) };
   },
   "stack.deploy-safely": (context, args) => safeUpdatesOf(context.tx)!.begin(context, args),

@@ -133,6 +133,8 @@ export const Deployment = obj({
   Goal,
   /** Set for a takeover, during which the app is down. */
   FailsFast: opt(bool),
+  /** Set for the old version after a safe update. Needs level 4. */
+  IsWayBack: opt(bool),
   Services: list(Progress),
   /** The ids of the networks that go once the tasks have stopped. */
   Networks: opt(list(str)),
