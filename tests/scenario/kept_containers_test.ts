@@ -4,6 +4,7 @@ import { isLive } from "../../src/core/orchestrator/slots.ts";
 import { timeText } from "../../src/model/meta.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import { resumedSpec, withStop } from "../../src/model/stopped.ts";
+import { REJECTED_BY_ENFORCER } from "../../src/model/task.ts";
 import type { Task } from "../../src/model/task.ts";
 import { StackWorld } from "../sim/control/stacks/world.ts";
 
@@ -273,4 +274,29 @@ Deno.test("a service that is only created has its container before its first sta
     created!.ID,
     "running",
   ]]);
+});
+
+Deno.test("the stop of a safe update or a backup keeps the container, even if it is still stopping", async () => {
+  const [started, before] = await deployed(file({ volumes: ["data:/data"] }));
+  await using world = started;
+  const hold = (isHeld: boolean) =>
+    world.passWhile(world.managers.write((tx) => {
+      const { Hold: _, ...free } = tx.get("service", service(world).ID)!;
+      tx.update("service", isHeld ? { ...free, Hold: "stopped" } : free);
+    }));
+  await hold(true);
+  await world.pass(30);
+  assert.deepEqual(world.nodes[0]!.executor.running(), []);
+  await hold(false);
+  await world.pass(30);
+  assert.deepEqual(running(world), before);
+  world.programs["app:1"] = () => ({ stop: 8 });
+  await world.passWhile(world.managers.write((tx) => {
+    const task = tx.get("task", tasks(world)[0]!.ID)!;
+    const Status = { ...task.Status, State: "rejected", Message: REJECTED_BY_ENFORCER } as const;
+    tx.update("task", { ...task, Status });
+  }));
+  await world.pass(30);
+  assert.deepEqual(running(world), before);
+  assert.equal(programOf(world, tasks(world)[0]!)!.starts, 3);
 });
