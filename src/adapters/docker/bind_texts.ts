@@ -19,13 +19,22 @@ export async function withBindTexts(body: Json, task: Task, isOldEngine: boolean
   );
   if (moved.length === 0) return body;
   const Binds = [...host.Binds ?? []];
-  for (const { Source = "", Target = "", ReadOnly, BindOptions } of moved) {
-    if (!BindOptions?.CreateMountpoint && !await Deno.stat(Source).catch(() => undefined)) {
-      throw new StartError(`bind source path does not exist: ${Source}`, { Path: Source });
-    }
+  for (const mount of moved) {
+    await checkBindSource(mount);
+    const { Source = "", Target = "", ReadOnly, BindOptions } = mount;
     const options = [ReadOnly ? "ro" : "rw", relabel?.get(Target), BindOptions?.Propagation];
     Binds.push(`${Source}:${Target}:${options.filter(Boolean).join(",")}`);
   }
   const Mounts = host.Mounts!.filter((mount) => !moved.includes(mount));
   return { ...body, HostConfig: { ...host, Mounts, Binds } };
+}
+
+/**
+ * The engine makes this check only for `Mounts`, and only when it creates a container.
+ * @throws StartError for a missing path that must not be created
+ */
+export async function checkBindSource({ Type, Source = "", BindOptions }: Mount): Promise<void> {
+  if (Type !== "bind" || BindOptions?.CreateMountpoint) return;
+  if (await Deno.stat(Source).catch(() => undefined)) return;
+  throw new StartError(`bind source path does not exist: ${Source}`, { Path: Source });
 }

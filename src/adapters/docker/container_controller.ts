@@ -1,6 +1,6 @@
 import { pause } from "../../base/abortable.ts";
 import { anonymousVolumes, spareFromPrune } from "./anonymous_volumes.ts";
-import { withBindTexts } from "./bind_texts.ts";
+import { checkBindSource, withBindTexts } from "./bind_texts.ts";
 import { exitSentence, TemporaryError } from "../../core/task/controller.ts";
 import type { Controller, Exit, TaskFacts } from "../../core/task/controller.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
@@ -40,6 +40,7 @@ import { labelledContainers } from "./strays.ts";
 import { timeMs } from "../../model/meta.ts";
 import { followsCompose } from "../../model/compose_labels.ts";
 import type { ContainerParts } from "./container_parts.ts";
+import type { Mount } from "../../model/container_spec.ts";
 
 const DEFAULT_GRACE_MS = 10_000;
 /**
@@ -110,6 +111,7 @@ export class ContainerController implements Controller {
   async prepare(signal: AbortSignal, report?: (sentence: string) => void): Promise<void> {
     this.#start = "due";
     const before = await this.#inspect(signal, true);
+    if (before && this.#isKept(before)) return await this.#prepareAgain(before, signal);
     if (before) return await this.#finishMaking(before, signal);
     const { images, engine, creating, logLimit } = this.#parts;
     const spec = this.#task.Spec.ContainerSpec;
@@ -154,21 +156,27 @@ export class ContainerController implements Controller {
     );
   }
 
-  /** Completes a container that an earlier agent or an earlier life of the task has created. */
+  /** Completes a container that an earlier agent has created. */
   async #finishMaking(found: Inspection, signal: AbortSignal): Promise<void> {
-    const { engine, networks, node, nodeNetworks } = this.#parts;
-    const isKept = this.#isKept(found);
-    if (!isKept && found.State.Status !== "created") return;
-    if (isKept) {
-      await this.#talk(async () => await nodeNetworks?.ensure(this.#task, signal));
-      await this.#talk(() => checkComposeWriters(engine, this.#task, node().hostname, signal));
-    }
-    const { endpoints } = await networks(this.#task, signal);
+    if (found.State.Status !== "created") return;
+    const { endpoints } = await this.#parts.networks(this.#task, signal);
+    await this.#talk(() => connectMissing(this.#parts.engine, found, endpoints.slice(1)));
+  }
+
+  /** Gives a kept container the networks, the files and the checks of a new one. */
+  async #prepareAgain(found: Inspection, signal: AbortSignal): Promise<void> {
+    const [{ engine, nodeNetworks }, task, node] = [this.#parts, this.#task, this.#parts.node()];
+    await this.#talk(async () => await nodeNetworks?.ensure(task, signal));
+    const networks = await this.#parts.networks(task, signal);
+    const files = await this.#parts.prepareFiles(task, node, found);
+    const body = containerRequest(task, node, files, networks);
+    const { Mounts } = body["HostConfig"] as { Mounts: readonly Mount[] };
+    await this.#talk(() => checkComposeWriters(engine, task, node.hostname, signal));
     await this.#talk(() =>
-      isKept
-        ? reconnect(engine, found, endpoints, signal)
-        : connectMissing(engine, found, endpoints.slice(1))
+      checkVolumes(engine, task, Mounts as readonly WantedMount[], node.hostname, signal)
     );
+    for (const mount of Mounts) await checkBindSource(mount);
+    await this.#talk(() => reconnect(engine, found, networks.endpoints, signal));
   }
 
   /** Whether the container is from an earlier life of the task, and has yet to start in this one. */
@@ -182,11 +190,11 @@ export class ContainerController implements Controller {
   }
 
   async start(signal: AbortSignal, runs?: (facts: TaskFacts) => void): Promise<void> {
-    const { restoreFiles, prepareFiles, node } = this.#parts;
+    const { restoreFiles, node } = this.#parts;
     if (await this.#spareVolumes()) await this.prepare(signal);
     const before = this.#fresh ? undefined : await this.#mustInspect(signal);
     if (before && this.#isKept(before)) {
-      await prepareFiles(this.#task, node(), before);
+      if (this.#start !== "due") await this.#prepareAgain(before, signal);
       if (before.State.Status !== "created") return await this.#runAgain(signal, runs);
     }
     if (before === undefined || before.State.Status === "created") {

@@ -291,3 +291,26 @@ Deno.test("the engine's own errors show no secret value, and keep their cause", 
     assert.equal(exitOf(container as never).reason, hidden);
   }
 });
+
+Deno.test("a revived task starts its container again, but not without the paths that it mounts", async () => {
+  const engine = new FakeEngine();
+  const { signal } = new AbortController();
+  const Source = await Deno.makeTempDir();
+  const Mounts = [{ Type: "bind", Source, Target: "/films", ReadOnly: true }] as const;
+  const first = makeTask("t1", { Spec: { ContainerSpec: { Image: "busybox", Mounts } } });
+  const controller = controllerOn(engine, first);
+  await controller.prepare(signal);
+  await controller.start(signal);
+  await controller.shutdown(signal);
+  const { ContainerID } = (await controller.facts()).container!;
+  const Status = { State: "assigned", RevivedAt: "2026-01-02T00:00:00.000Z" } as const;
+  const revived = controllerOn(engine, { ...first, Status });
+  await Deno.remove(Source);
+  await assert.rejects(revived.prepare(signal), { fault: { Path: Source } });
+  await Deno.mkdir(Source);
+  await revived.prepare(signal);
+  await Deno.remove(Source);
+  await revived.start(signal);
+  const { container } = await revived.facts();
+  assert.deepEqual([container!.ContainerID, container!.PID! > 0], [ContainerID, true]);
+});
