@@ -5,6 +5,7 @@ import { STACK_LABEL } from "../../src/core/stack/naming.ts";
 import { stackPath } from "../../src/features/stacks/client/deployments.ts";
 import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
 import type { DownAnswer, DownRequest } from "../../src/features/stacks/model/request.ts";
+import { PLACEHOLDER_LABEL } from "../../src/model/compose_labels.ts";
 import type { VerbContext } from "../verb.ts";
 import { labelled } from "./compose_project.ts";
 import { followJob, leavable } from "../jobs/follow.ts";
@@ -63,6 +64,9 @@ export async function removeServices(
     const running = await labelled<Listed>(client, "/containers/json", `${STACK_LABEL}=${stack}`);
     const left = running.flatMap(({ Labels }) => Labels["com.docker.swarm.service.id"] ?? []);
     if (left.some((id) => names.length === 0 || ids.includes(id))) continue;
+    // Compose also needs its containers' names, which the node frees last.
+    const held = `${PLACEHOLDER_LABEL}=${stack}`;
+    if (names.length === 0 && (await labelled(client, "/containers/json", held, true))[0]) continue;
     return { ...begun, services: all.filter(({ ID }) => ids.includes(ID)) };
   }
   throw new FleetError(

@@ -9,7 +9,7 @@ import type { VerbContext } from "../verb.ts";
 import { oldContainers, oldNetworks } from "./compose_project.ts";
 import { removeServices } from "./remove_services.ts";
 import { spareVolumes } from "./spare_volumes.ts";
-import { takeoverOf } from "./takeover_plan.ts";
+import { habitLines, takeoverOf } from "./takeover_plan.ts";
 import { NO_TAKEOVER, readTakeover, writeTakeover } from "./takeover_record.ts";
 import type { Takeover } from "./takeover_record.ts";
 import { awaitJob } from "../jobs/follow.ts";
@@ -84,6 +84,7 @@ export async function takeOver(
     stopListening();
   }
   await spareVolumes(context, stack, takeover);
+  for (const line of habitLines(stack)) context.print(line);
 }
 
 /** Rethrows all errors but the answer with this status. */

@@ -125,3 +125,10 @@ export function takeoverLines(
     'The new containers have other names: in scripts, such as backups, use "fleet exec SERVICE".',
   ];
 }
+
+/** What a person must do differently after a takeover. */
+export const habitLines = (stack: string): string[] => [
+  `fleet runs ${stack} now, and "docker compose" no longer sees it or may start it.`,
+  'From now on, type "fleet compose" in its place, also in scripts and cron jobs: "fleet compose up -d", "fleet compose ps".',
+  '"fleet eject" hands the project back to Docker Compose.',
+];

@@ -65,6 +65,7 @@ export const KNOWN_LABELS: readonly KnownLabel[] = [
   ...written(["config"], "io.fleet.stack-result", "io.fleet.stack-reason"),
   ...written(["config"], "io.fleet.stack-warnings", "io.fleet.stack-parts"),
   ...written([], "io.fleet.node", "io.fleet.network", `io.fleet.attachment.ID`),
+  ...written([], "io.fleet.placeholder"),
 ];
 
 const BY_NAME = new Map(KNOWN_LABELS.map((label) => [label.name, label]));

@@ -67,6 +67,20 @@ export const ImageSupport = obj({
 });
 export type ImageSupport = Infer<typeof ImageSupport>;
 
+/** The last container of Docker Compose that a node has stopped as a copy of a service. */
+const StoppedCopy = obj({
+  ServiceID: str,
+  Container: str,
+  /** The volume or folder that both have. */
+  Data: str,
+  At: str,
+  /** It ran beside the task. */
+  HasRun: bool,
+  /** It was not removed, because it is older than the task's container. */
+  Stays: bool,
+});
+export type StoppedCopy = Infer<typeof StoppedCopy>;
+
 /** Whether the node can move and copy volumes; absent if its version of fleet cannot. */
 export const VolumeSupport = obj({
   /** Why the node cannot move or copy volumes; absent when it can. */
@@ -75,6 +89,7 @@ export const VolumeSupport = obj({
   BackupProblem: opt(str),
   /** See `DATA_LEVEL` in `volume.ts`. */
   Level: opt(int),
+  StoppedCopies: opt(list(StoppedCopy)),
 });
 export type VolumeSupport = Infer<typeof VolumeSupport>;
 

@@ -38,7 +38,7 @@ const programOf = (image: string): string => image.replace(/@.*/, "").replace(/.
 
 const startsServer = ({ command = "" }: Writer): boolean => SERVER_COMMAND.test(command);
 
-const isDatabaseServer = (writer: Writer): boolean =>
+export const isDatabaseServer = (writer: Writer): boolean =>
   DATABASE_PROGRAM.test(programOf(writer.image)) && startsServer(writer);
 
 /**
@@ -76,6 +76,27 @@ export const holdsOwnDatabase = (
   { otherData = [] }: Writer,
   holds: (name: string) => boolean,
 ): boolean => holds(name) && !otherData.some(holds);
+
+/**
+ * Whether a container of Docker Compose on the same data is certainly a copy of the service. fleet
+ * stops such a container, so this is narrower than {@link isSecondWriter}.
+ */
+export function isCopy(own: Writer, other: Writer, facts: {
+  readonly isOwnProject: boolean;
+  /** The container comes from `docker compose run`, as a person's shell or dump does. */
+  readonly isOneOff: boolean;
+  /** The service is the server of a database in this data. */
+  readonly isServer: boolean;
+  readonly holdsDatabase: boolean;
+}): boolean {
+  if (other.isPart || own.service === undefined || own.service !== other.service) return false;
+  if (facts.isOwnProject && !facts.isOneOff) return true;
+  if (other.command === undefined) return false;
+  const isSame = programOf(own.image) === programOf(other.image) &&
+    printableLine(own.command ?? "") === printableLine(other.command);
+  if (facts.isServer) return isSame || isDatabaseServer(other);
+  return isSame && !facts.isOneOff && facts.holdsDatabase && isSameService(own, other);
+}
 
 /** Two apps of one image have different names, or differ in their other data, such as settings. */
 function isSameService(a: Writer, b: Writer): boolean {

@@ -5,6 +5,7 @@ import type { AgentHost } from "../roles/node/node_options.ts";
 import type { RunningAgent } from "../roles/node/running.ts";
 import { tracedExecutor } from "./tracing.ts";
 import { DockerExecutor } from "../adapters/docker/executor.ts";
+import { Placeholders } from "../adapters/docker/placeholders.ts";
 import { SeenContainers } from "../adapters/docker/seen_containers.ts";
 import { TaskFiles } from "../adapters/docker/task_files.ts";
 import { inboundConnections } from "../adapters/host/connections.ts";
@@ -93,6 +94,7 @@ export async function startAgent(
     ...ports,
   });
   if (local.tracer) tracedExecutor(executor, host.nodeId, local.tracer);
+  const placeholders = new Placeholders(engine, logger, host.nodeId);
   const look = new SeenContainers(engine);
   const attached = new AttachedContainers({
     look,
@@ -125,7 +127,12 @@ export async function startAgent(
     proxy,
     attached: async (signal) => {
       const watching = webPorts.watch(() => agent.describeAgain(), signal);
-      await Promise.all([look.run(signal), attached.run(signal), watching]);
+      await Promise.all([
+        look.run(signal),
+        attached.run(signal),
+        watching,
+        placeholders.run(signal),
+      ]);
     },
     dialEngine: () => engine.dial(),
     connections: { inbound: inboundConnections, remembered: networks.remembered },
@@ -188,7 +195,7 @@ export async function startAgent(
       const signal = AbortSignal.timeout(30_000);
       try {
         try {
-          await executor.removeAll(signal);
+          await executor.removeAll(signal).finally(() => placeholders.removeAll(signal));
         } finally {
           await networks.sync.removeAll(signal);
         }

@@ -9,6 +9,8 @@ import { machineFamily, missingOf } from "../base/installed.ts";
 import { installCommand, programsOfNode } from "../base/programs.ts";
 import type { Program } from "../base/programs.ts";
 import type { Engine } from "../adapters/docker/engine.ts";
+import type { Inspection } from "../adapters/docker/inspection.ts";
+import { isPlaceholder } from "../model/compose_labels.ts";
 import { inspect } from "../adapters/crypto/certificates.ts";
 import { engineFind, engineGet } from "../adapters/docker/engine.ts";
 import {
@@ -171,8 +173,9 @@ export function kernelCalls(parts: Parts): NodeCalls {
     "usage": ({ quick }) => usage.now(quick === 1),
     "has-container": async ({ name }, { signal }) => {
       const path = `/containers/${encodeURIComponent(name)}/json`;
+      const found = await engineFind<Inspection & { Name?: string }>(engine, path, signal);
       // The engine also takes the name for the start of an id.
-      return (await engineFind<{ Name?: string }>(engine, path, signal))?.Name === `/${name}`;
+      return found?.Name === `/${name}` && !isPlaceholder(found.Config.Labels);
     },
     "saved-logs": ({ name }) => parts.savedLogs.list(name),
     "saved-log": async ({ task }) => ReadableStream.from([await parts.savedLogs.read(task)]),

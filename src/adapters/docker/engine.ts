@@ -60,6 +60,8 @@ export const isDiskFull = (error: unknown): boolean =>
 
 export interface EngineCall {
   readonly body?: unknown;
+  /** A body that is not JSON. */
+  readonly bytes?: Uint8Array<ArrayBuffer>;
   readonly headers?: Readonly<Record<string, string>>;
   readonly signal?: AbortSignal;
 }
@@ -150,11 +152,11 @@ export class Engine implements EngineApi {
   }
 
   async request(method: string, path: string, options: EngineCall = {}): Promise<Response> {
-    const { body, headers = {}, signal } = options;
+    const { body, bytes, headers = {}, signal } = options;
     const init = {
       method,
       headers: body === undefined ? headers : { "content-type": "application/json", ...headers },
-      ...(body === undefined ? {} : { body: JSON.stringify(body) }),
+      body: body === undefined ? bytes ?? null : JSON.stringify(body),
     };
     const prefix = await abortable(this.#prefix(), signal);
     let response = await this.#send(`${prefix}${path}`, init, signal);

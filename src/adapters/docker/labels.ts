@@ -24,7 +24,7 @@ export const LABEL = {
  * Makes updaters skip a container, because their replacement would be a second writer. These win
  * over the service's labels, which may date from the time under Compose.
  */
-const NO_UPDATES = {
+export const NO_UPDATES = {
   "com.centurylinklabs.watchtower.enable": "false",
   "com.getarcaneapp.arcane.updater": "false",
   "com.ouroboros.enable": "false",

@@ -11,6 +11,7 @@ import { OwnVolumes } from "./wiring/volumes.ts";
 import { leadVolumes } from "./leader/leader_volumes.ts";
 import { figures, problems } from "./core/problems.ts";
 import { gapProblems } from "./core/gap_problems.ts";
+import { copyProblems } from "./core/copy_problems.ts";
 import { backupEvent } from "./core/backup_event.ts";
 import { dataEvent } from "./core/data_event.ts";
 import { performNoted } from "../../core/control/audit.ts";
@@ -37,7 +38,12 @@ export const volumes: Feature<OwnVolumes> = {
   problems: (
     view,
     nowMs,
-  ) => [...problems(view, nowMs), ...stackProblems(view, nowMs), ...gapProblems(view)],
+  ) => [
+    ...problems(view, nowMs),
+    ...stackProblems(view, nowMs),
+    ...gapProblems(view),
+    ...copyProblems(view),
+  ],
   figures: [...figures, ...stackFigures],
   tables: { volume: Volume, backup: StackBackups },
   methods,
@@ -74,7 +80,7 @@ export const volumes: Feature<OwnVolumes> = {
   ports: (own) => ({
     volumeSupport: () => own.support(),
     listVolumes: (signal) => own.names(signal),
-    data: own.guard,
+    data: own.agentData(),
     routeParts: { recordSeal },
     witnessDoor: () => own.witnessDoor(),
   }),

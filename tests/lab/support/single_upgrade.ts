@@ -72,12 +72,14 @@ ADDRESS=${host.address} DOMAIN='${isFirst ? "" : "--domain web.lan:80"}'\n`;
   await run("old backup old.backup");
 
   await t.step("the old command line upgrades and unlocks it, and containers stay", async () => {
-    const before = await host.docker(["ps", "-aq"]);
+    // The new agent adds placeholders, which never start.
+    const list = ["ps", "-aq", "-f", "label=com.docker.swarm.task.id"];
+    const before = await host.docker(list);
     await run(`old upgrade --yes ${force} ${isFirst ? "" : "--unsigned"} --from "${BINARY}"`);
     await run("old unlock <key");
     await works();
     await run("new doctor");
-    assert.equal((await host.docker(["ps", "-aq"])).stdout, before.stdout);
+    assert.equal((await host.docker(list)).stdout, before.stdout);
   });
 
   if (isBefore(release, "b97e407")) {

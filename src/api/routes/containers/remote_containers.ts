@@ -5,7 +5,7 @@ import type { OpenRequest } from "../../../base/http/exec.ts";
 import { parseJson } from "../../../base/parse_json.ts";
 import { controlFeatures } from "../../../core/control/feature.ts";
 import { callNode } from "../../../model/call_node.ts";
-import { CONTAINER_NAME_LABEL } from "../../../model/compose_labels.ts";
+import { CONTAINER_NAME_LABEL, isPlaceholder } from "../../../model/compose_labels.ts";
 import { KERNEL_CALLS } from "../../../model/kernel_calls.ts";
 import { nodeName } from "../../../model/node.ts";
 import { taskName } from "../../../model/task.ts";
@@ -32,8 +32,8 @@ const EXEC_ID = /^[0-9a-f]{64}$/;
 
 /**
  * Finds the task of a container on another node, by the container's id or name. Returns undefined
- * for a local container, and always on a worker, which only knows its own containers. No engine
- * knows a `container_name` of a compose file, so that finds a task on any node.
+ * for a local container, and always on a worker, which only knows its own containers. No task's
+ * container has the `container_name` of its compose file, so that finds a task on any node.
  *
  * The local engine is asked first, for two reasons. Each node reports its own container ids, so
  * another node could falsely claim a local container. And requests for local containers then do not
@@ -121,15 +121,17 @@ function remoteTasks(view: View, reference: string, nodeId: string): Task[] {
   return found.length > 0 ? found : named;
 }
 
-/** Whether this node's engine answers that it has no such container. */
+/** Whether this node's engine answers that it has no such container, or only a placeholder. */
 async function isUnknownHere(engine: EngineFetch, reference: string): Promise<boolean> {
   try {
     const response = await engine(`/containers/${encodeURIComponent(reference)}/json`, {
       method: "GET",
       signal: AbortSignal.timeout(ENGINE_TIMEOUT_MS),
     });
-    await response.body?.cancel();
-    return response.status === 404;
+    const text = await response.text();
+    if (!response.ok) return response.status === 404;
+    type Found = { readonly Config?: { readonly Labels?: Record<string, string> | null } };
+    return isPlaceholder((parseJson(text) as Found).Config?.Labels);
   } catch {
     return false;
   }

@@ -6,6 +6,7 @@ import type { TableName } from "../../../model/objects.ts";
 import { replicasOf } from "../../../model/service.ts";
 import type { Service } from "../../../model/service.ts";
 import { isStopped } from "../../../model/stopped.ts";
+import { copyFate, stoppedCopies } from "../../../model/stopped_copies.ts";
 import { DATA_MOVES, INTERRUPTED } from "../../../model/task.ts";
 import type { Task } from "../../../model/task.ts";
 import { poorHealth } from "../../../model/task_health.ts";
@@ -63,7 +64,7 @@ export function newsInState(view: View): News[] {
 function ofObject(change: Applied, view: View): News[] {
   if (change.op === "remove" || change.table === "service" || change.table === "audit") return [];
   if (change.table === "task") return ofTask(change, view);
-  if (change.table === "node") return ofNode(change, view);
+  if (change.table === "node") return [...ofNode(change, view), ...ofCopies(change, view)];
   return hooksOf(view)[change.table]?.(change as never, view) ?? [];
 }
 
@@ -150,4 +151,22 @@ function ofNode({ object, previous }: Applied<"node">, view: View): News[] {
   if (now === "ready" && before !== "ready") return news("node-back");
   const isDrained = object.Spec.Availability === "drain" && previous.Spec.Availability !== "drain";
   return isDrained ? news("node-drained") : [];
+}
+
+/** An entry with `Data` is about a copy of the service. A new kind would need a new level. */
+function ofCopies({ object, previous }: Applied<"node">, view: View): News[] {
+  const known = previous?.Description?.Volumes?.StoppedCopies ?? [];
+  return stoppedCopies(view, object)
+    .filter(({ copy }) =>
+      !known.some((old) => old.ServiceID === copy.ServiceID && old.At === copy.At)
+    )
+    .map(({ copy, service: { Spec } }) => ({
+      At: copy.At,
+      Kind: "unstarted",
+      Apps: [appOf(Spec)],
+      Service: Spec.Name ?? "",
+      Node: nodeName(object),
+      Data: copy.Data,
+      Reason: copyFate(copy),
+    }));
 }

@@ -117,5 +117,6 @@ function add(own: Happening[], news: News, newId: () => string): void {
 /** The engine's reasons for a failed start often have an id that differs each time. */
 const isRepeat = (old: News, news: News): boolean =>
   old.Kind === news.Kind && old.Service === news.Service && old.Node === news.Node &&
-  (old.Reason === news.Reason || news.Kind !== "crashed") &&
+  old.Data === news.Data &&
+  (old.Reason === news.Reason || (news.Kind !== "crashed" && !news.Data)) &&
   timeMs(news.At) - lastOf(old) < REPEAT_MS;

@@ -14,6 +14,7 @@ export function sentenceOf(news: News): string {
     case "crashed":
       return `${Service} ${why ? `crashed${where}${why}` : `ended${where} with exit code 0`}`;
     case "unstarted":
+      if (news.Data) return `a second copy of ${Service} was stopped${where}${why}`;
       return `${Service} failed to start${where}${why}`;
     case "unhealthy":
       return `${Service} became unhealthy${where}${why}`;

@@ -1,5 +1,7 @@
 import { engineFind } from "../../../adapters/docker/engine.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
+import type { ListedContainer } from "../../../adapters/docker/inspection.ts";
+import type { Mount } from "../../../model/container_spec.ts";
 import { composeServiceOf, PROJECT_LABEL } from "../../../model/compose_labels.ts";
 import { isLasting } from "../../../model/second_writer.ts";
 import { isDataName, isFolder, overlaps } from "../../../model/task_data.ts";
@@ -15,12 +17,32 @@ interface Program {
   readonly Cmd?: readonly string[] | null;
 }
 
-interface Inspected {
+export interface Inspected {
+  readonly Id: string;
+  readonly Created: string;
   /** The image's id. */
   readonly Image: string;
-  readonly Config: Program & { readonly Image: string };
-  readonly State: { readonly Running: boolean };
-  readonly HostConfig: { readonly RestartPolicy?: { readonly Name?: string } };
+  readonly Config: Program & {
+    readonly Image: string;
+    readonly Env?: readonly string[] | null;
+    readonly Labels?: Readonly<Record<string, string>> | null;
+  };
+  readonly State: {
+    readonly Running: boolean;
+    readonly StartedAt: string;
+    readonly FinishedAt: string;
+  };
+  readonly HostConfig: {
+    readonly RestartPolicy?: { readonly Name?: string };
+    readonly Mounts?: readonly Mount[] | null;
+  };
+}
+
+/** One mount of a container outside fleet. */
+interface Use {
+  readonly user: PlainUser;
+  readonly inspected: Inspected;
+  readonly mayWrite: boolean;
 }
 
 /** The running containers outside fleet that mount these volumes and folders; with `all`, the others too. */
@@ -29,8 +51,18 @@ export async function plainUsers(
   { names, all }: { readonly names: readonly string[]; readonly all: boolean },
   signal: AbortSignal,
 ): Promise<PlainUser[]> {
+  const containers = await new EngineVolumes(engine).containers(all, signal);
+  return (await plainUses(engine, containers, names, signal)).map(({ user }) => user);
+}
+
+/** Like {@link plainUsers}, among the given containers. */
+export async function plainUses(
+  engine: EngineApi,
+  containers: readonly ListedContainer[],
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<Use[]> {
   const volumes = new EngineVolumes(engine);
-  const containers = await volumes.containers(all, signal);
   const taskIds = await Promise.all(containers.map((each) => volumes.taskOf(each, signal)));
   const others = containers.filter((_, i) => taskIds[i] === undefined)
     .flatMap((container) => (container.Mounts ?? []).map((mount) => ({ container, mount })));
@@ -46,7 +78,7 @@ export async function plainUsers(
     return isFolder(path) ? (await resolvePath(path, mounts).catch(() => ({ path }))).path : path;
   };
   const places = await Promise.all(names.map(placeOf));
-  const found: PlainUser[] = [];
+  const found: Use[] = [];
   for (const { container: { Id, Names, Labels, Mounts }, mount } of others) {
     const place = await placeOf(mount.Name || mount.Source || "");
     const same = names.filter((_, i) =>
@@ -65,7 +97,7 @@ export async function plainUsers(
     const otherData = (Mounts ?? []).filter((one) => one.RW && one !== mount)
       .map(({ Name, Source }) => dataName(Name || Source || ""))
       .filter((name) => isDataName(name) && !isAnonymous(name));
-    found.push(...same.map((data) => ({
+    const users = same.map((data): PlainUser => ({
       ...{ data, container: (Names?.[0] ?? Id).replace(/^\//, ""), ...(project && { project }) },
       ...{ image: more.Config.Image, target: mount.Destination ?? "" },
       ...(image && { command: ownCommand(more.Config, image.Config ?? {}) }),
@@ -73,7 +105,8 @@ export async function plainUsers(
       writes: more.State.Running && mount.RW === true,
       isLasting: isLasting(Labels, more.HostConfig.RestartPolicy?.Name),
       ...(places[names.indexOf(data)] !== place && { isPart: true }),
-    })));
+    }));
+    found.push(...users.map((user) => ({ user, inspected: more, mayWrite: mount.RW === true })));
   }
   return found;
 }

@@ -35,7 +35,7 @@ export async function secondWriters(
 }
 
 /** Data on network file systems counts, because two writers damage a database anywhere. */
-function writtenMounts(task: Task): { name: string; own: Writer; isDatabase: boolean }[] {
+export function writtenMounts(task: Task): { name: string; own: Writer; isDatabase: boolean }[] {
   const { Name, Labels } = task.ServiceAnnotations ?? {};
   return (task.Spec.ContainerSpec?.Mounts ?? []).flatMap((mount) => {
     const Spec = { ContainerSpec: { Mounts: [mount] } };

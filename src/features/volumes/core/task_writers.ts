@@ -47,7 +47,7 @@ export function waitsForDouble(task: Task, running: Iterable<Task>): Wait | unde
 }
 
 /** Two databases can each have a folder of their own in one volume. */
-function partOf(
+export function partOf(
   { ContainerSpec: { Mounts = [], Env = [] } = {} }: Task["Spec"],
   target: string,
 ): string {

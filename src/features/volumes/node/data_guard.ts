@@ -259,8 +259,11 @@ export class DataGuard implements AgentData {
   }
 
   async #secondWriters(tasks: readonly Task[], signal: AbortSignal): Promise<SecondWriter[]> {
-    const holdsDatabase = (name: string) => !!this.#ledger.last(name)?.traits?.IsDatabase;
-    return await this.#ports.secondWriters(tasks, holdsDatabase, signal);
+    return await this.#ports.secondWriters(tasks, (name) => this.holdsDatabase(name), signal);
+  }
+
+  holdsDatabase(name: string): boolean {
+    return !!this.#ledger.last(name)?.traits?.IsDatabase;
   }
 
   /** Records the data as the task has left it. */

@@ -6,12 +6,15 @@ import type { NodeVolumes } from "../adapters/node_volumes.ts";
 import { ensureFolder, exists } from "../adapters/folders.ts";
 import { readNote } from "../adapters/own_folder.ts";
 import { secondWriters } from "../adapters/second_writers.ts";
+import { stopCopies, watchCopies } from "../adapters/compose_copies.ts";
+import { CopyGuard } from "../node/copy_guard.ts";
 import { DataGuard } from "../node/data_guard.ts";
 import type { Entries } from "../node/ledger.ts";
 import { silentMounts } from "../adapters/silent_mounts.ts";
 import { onNetwork } from "../adapters/mounts.ts";
 
 const LOOK_TIMEOUT_MS = 10_000;
+const STOP_TIMEOUT_MS = 60_000;
 
 export function openDataGuard(engine: EngineApi, volumes: NodeVolumes, logger: Logger): DataGuard {
   const limited = (signal: AbortSignal) =>
@@ -45,5 +48,20 @@ export function openDataGuard(engine: EngineApi, volumes: NodeVolumes, logger: L
     checkMounts: (folders) => silentMounts.check(folders),
     secondWriters: (tasks, isDatabase, signal) =>
       secondWriters(engine, tasks, isDatabase, limited(signal)),
+  });
+}
+
+export function openCopyGuard(engine: EngineApi, data: DataGuard, logger: Logger): CopyGuard {
+  return new CopyGuard({
+    clock: realClock,
+    logger,
+    watch: (wake, signal) => watchCopies(engine, wake, signal),
+    stop: (tasks, signal) =>
+      stopCopies(
+        engine,
+        tasks,
+        (name) => data.holdsDatabase(name),
+        AbortSignal.any([signal, AbortSignal.timeout(STOP_TIMEOUT_MS)]),
+      ),
   });
 }

@@ -15,7 +15,9 @@ import { OwnState } from "./state_backups.ts";
 import type { NodeCalls } from "../../../roles/exchange/node_calls.ts";
 import type { Host } from "../../node_part.ts";
 import type { DataGuard } from "../node/data_guard.ts";
-import { openDataGuard } from "./data_guard.ts";
+import type { CopyGuard } from "../node/copy_guard.ts";
+import type { AgentData } from "../../../roles/agent/agent.ts";
+import { openCopyGuard, openDataGuard } from "./data_guard.ts";
 import { Checkpoints } from "../adapters/checkpoints.ts";
 
 const LIST_TIMEOUT_MS = 15_000;
@@ -24,6 +26,7 @@ const EXPIRE_EVERY_MS = 60 * 60_000;
 /** Handles the leader's requests about this node's volumes. */
 export class OwnVolumes {
   readonly guard: DataGuard;
+  readonly #copies: CopyGuard;
   readonly state: OwnState;
   readonly #volumes: NodeVolumes;
   readonly #engine: Host["engine"];
@@ -43,6 +46,7 @@ export class OwnVolumes {
     this.#volumes = new NodeVolumes(engine, dataDir, logger);
     this.#checkpoints = new Checkpoints(this.#volumes);
     this.guard = openDataGuard(engine, this.#volumes, logger);
+    this.#copies = openCopyGuard(engine, this.guard, logger);
     this.#backups = new OwnBackups(engine, this.#volumes, this.guard, dataDir, logger.faults);
   }
 
@@ -87,10 +91,23 @@ export class OwnVolumes {
    */
   support(): VolumeSupport {
     const missing = missingOf(programsOf("agent").filter(({ name }) => name === "rsync"));
-    const support = { ...backupSupport(), Level: DATA_LEVEL };
+    const StoppedCopies = this.#copies.stopped();
+    const copies = StoppedCopies.length > 0 && { StoppedCopies };
+    const support = { ...backupSupport(), Level: DATA_LEVEL, ...copies };
     if (missing.length === 0) return support;
     const Problem = `rsync is not installed: ${installCommand(missing, machineFamily())}`;
     return { Problem, ...support };
+  }
+
+  /** Both guards of the tasks' data. */
+  agentData(): AgentData {
+    return {
+      apply: (assignments) => this.guard.apply(assignments),
+      guard: (task, inner) => this.guard.guard(task, this.#copies.guard(task, inner)),
+      run: async (executor, signal) => {
+        await Promise.all([this.guard.run(executor, signal), this.#copies.run(signal)]);
+      },
+    };
   }
 
   calls(): NodeCalls {

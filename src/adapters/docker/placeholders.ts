@@ -1,0 +1,161 @@
+/**
+ * Stopped containers that hold the names which Docker Compose would give to a stack's services.
+ * Compose does not take them for its own, so `docker compose up` fails before it starts anything.
+ */
+import { pause } from "../../base/abortable.ts";
+import { messageOf } from "../../base/errors.ts";
+import type { Logger } from "../../base/log.ts";
+import {
+  CONTAINER_NAME_LABEL,
+  isPlaceholder,
+  PLACEHOLDER_LABEL,
+  PROJECT_LABEL,
+  SERVICE_LABEL,
+} from "../../model/compose_labels.ts";
+import { ONE_OFF_LABEL } from "../../model/one_off.ts";
+import { isDataName } from "../../model/task_data.ts";
+import { engineCall, EngineError, engineFind, tolerateGone } from "./engine.ts";
+import type { EngineApi } from "./engine.ts";
+import { followEvents } from "./event_stream.ts";
+import type { EngineEvent } from "./event_stream.ts";
+import type { ListedContainer } from "./inspection.ts";
+import { LABEL, NO_UPDATES } from "./labels.ts";
+import { labelledContainers } from "./strays.ts";
+
+/** An image without files. `docker ps -a` shows its name, and `docker start` quotes the command. */
+const IMAGE = "use-fleet-compose";
+const COMMAND = "fleet runs this service: type fleet compose in place of docker compose";
+/** One taken name stops Compose, so further replicas get no placeholder. */
+const MAX_REPLICAS = 10;
+/** The pause between two passes, so that one pass covers a burst of events. */
+const GAP_MS = 50;
+const RETRY_MS = 5_000;
+const PASS_TIMEOUT_MS = 2 * 60_000;
+
+const nameOf = ({ Names }: ListedContainer): string => Names?.[0]?.slice(1) ?? "";
+
+/** The names that Compose would give to a task's container. None under Swarm's rules. */
+export function composeNames(
+  { Labels, Mounts }: Pick<ListedContainer, "Labels" | "Mounts">,
+): string[] {
+  const { [PROJECT_LABEL]: project, [SERVICE_LABEL]: key, ...labels } = Labels ?? {};
+  const isOfProject = project !== undefined && labels[LABEL.serviceName] === `${project}_${key}`;
+  if (!isOfProject || labels[ONE_OFF_LABEL] !== undefined) return [];
+  if (labels[CONTAINER_NAME_LABEL]) return [labels[CONTAINER_NAME_LABEL]];
+  const slot = Number(labels[LABEL.taskName]?.split(".")[1]);
+  const names = [...new Set([1, slot <= MAX_REPLICAS && slot || 1])].map((n) =>
+    `${project}-${key}-${n}`
+  );
+  // Compose 1 and `--compatibility` use underscores. Only data is worth a second placeholder.
+  const hasData = Mounts?.some(({ RW, Name, Source }) => RW && isDataName(Name || Source || ""));
+  return hasData ? [...names, `${project}_${key}_1`] : names;
+}
+
+/** Keeps a placeholder for each name while a container of its service exists on this node. */
+export class Placeholders {
+  readonly #engine: EngineApi;
+  readonly #logger: Logger;
+  readonly #nodeId: string;
+  /** The stacks that had containers at the last pass. */
+  #stacks = new Set<string>();
+
+  constructor(engine: EngineApi, logger: Logger, nodeId: string) {
+    this.#engine = engine;
+    this.#logger = logger;
+    this.#nodeId = nodeId;
+  }
+
+  /** Follows the engine's events until `signal` is aborted. */
+  async run(signal: AbortSignal): Promise<void> {
+    let rung = Promise.withResolvers<void>();
+    const ring = () => rung.resolve();
+    const onEvent = (event: EngineEvent) => void (this.#matters(event) && ring());
+    const filters = { type: ["container"], event: ["create", "destroy", "rename"] };
+    const following = followEvents(this.#engine, filters, { onEvent, onGap: ring }, signal)
+      .finally(ring);
+    for (await rung.promise; !signal.aborted; await rung.promise) {
+      rung = Promise.withResolvers();
+      try {
+        await this.settle(AbortSignal.any([signal, AbortSignal.timeout(PASS_TIMEOUT_MS)]));
+        await pause(GAP_MS, signal);
+      } catch (error) {
+        this.#logger.log("debug", "cannot hold Compose's names yet", { error: messageOf(error) });
+        // The engine refuses at once while a prune removes the image, and for long on a full disk.
+        await Promise.race([
+          rung.promise.then(() => pause(GAP_MS, signal)),
+          pause(RETRY_MS, signal),
+        ]);
+        ring();
+      }
+    }
+    await following;
+  }
+
+  #matters({ Action, Actor }: EngineEvent): boolean {
+    const labels = Actor?.Attributes ?? {};
+    if (isPlaceholder(labels)) return Action !== "create";
+    const project = labels[PROJECT_LABEL];
+    return project !== undefined &&
+      (labels[LABEL.owner] === this.#nodeId || this.#stacks.has(project));
+  }
+
+  /** Creates the missing placeholders, and removes those whose service has left this node. */
+  async settle(signal: AbortSignal): Promise<void> {
+    const own = await this.#list(signal);
+    const wanted = new Map(
+      own.flatMap((one) => composeNames(one).map((name) => [name, one.Labels![PROJECT_LABEL]!])),
+    );
+    this.#stacks = new Set(wanted.values());
+    const held = own.filter(({ Labels }) => isPlaceholder(Labels));
+    const kept = held.filter((one) => wanted.get(nameOf(one)) === one.Labels![PLACEHOLDER_LABEL]);
+    await this.#remove(held.filter((one) => !kept.includes(one)), wanted.size === 0, signal);
+    for (const one of kept) wanted.delete(nameOf(one));
+    if (wanted.size === 0) return;
+    if (!await engineFind(this.#engine, `/images/${IMAGE}/json`, signal)) {
+      // Two blocks of zeros are an empty tar archive.
+      const call = { bytes: new Uint8Array(1024), signal };
+      await engineCall(this.#engine, "POST", `/images/create?fromSrc=-&repo=${IMAGE}`, call);
+    }
+    for (const [name, stack] of wanted) await this.#create(name, stack, signal);
+  }
+
+  /** For a node that leaves its cluster. */
+  async removeAll(signal: AbortSignal): Promise<void> {
+    const held = (await this.#list(signal)).filter(({ Labels }) => isPlaceholder(Labels));
+    await this.#remove(held, true, signal);
+  }
+
+  #list(signal: AbortSignal): Promise<ListedContainer[]> {
+    const label = [`${LABEL.owner}=${this.#nodeId}`];
+    return labelledContainers(this.#engine, { label, all: true }, signal);
+  }
+
+  async #create(name: string, stack: string, signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted();
+    const body = {
+      Image: IMAGE,
+      Cmd: [COMMAND],
+      Labels: { ...NO_UPDATES, [LABEL.owner]: this.#nodeId, [PLACEHOLDER_LABEL]: stack },
+      HostConfig: { NetworkMode: "none" },
+    };
+    const path = `/containers/create?name=${encodeURIComponent(name)}`;
+    // Without the signal, because a node that leaves must not overtake this call.
+    await engineCall(this.#engine, "POST", path, { body }).catch((error: unknown) => {
+      // Another container has the name, or no container can have it.
+      if (!(error instanceof EngineError && [400, 409].includes(error.status))) throw error;
+    });
+  }
+
+  async #remove(
+    placeholders: readonly ListedContainer[],
+    areLast: boolean,
+    signal: AbortSignal,
+  ): Promise<void> {
+    for (const { Id } of placeholders) {
+      await tolerateGone(engineCall(this.#engine, "DELETE", `/containers/${Id}`, { signal }));
+    }
+    if (!areLast || placeholders.length === 0) return;
+    // Another agent on this engine may still use the image.
+    await engineCall(this.#engine, "DELETE", `/images/${IMAGE}`, { signal }).catch(() => {});
+  }
+}

@@ -1,0 +1,141 @@
+/** Finds the containers of Docker Compose that are copies of tasks, and stops them. */
+import {
+  engineCall,
+  EngineError,
+  engineFind,
+  tolerateGone,
+} from "../../../adapters/docker/engine.ts";
+import type { EngineApi } from "../../../adapters/docker/engine.ts";
+import { followEvents } from "../../../adapters/docker/event_stream.ts";
+import type { EngineEvent } from "../../../adapters/docker/event_stream.ts";
+import { LABEL } from "../../../adapters/docker/labels.ts";
+import { composeServiceOf, PROJECT_LABEL } from "../../../model/compose_labels.ts";
+import { timeMs } from "../../../model/meta.ts";
+import type { StoppedCopy } from "../../../model/node.ts";
+import {
+  holdsOwnDatabase,
+  isCopy,
+  isDatabaseServer,
+  nameInFile,
+} from "../../../model/second_writer.ts";
+import type { CopyStop } from "../../../model/stopped_copies.ts";
+import type { Task } from "../../../model/task.ts";
+import { partOf } from "../core/task_writers.ts";
+import { EngineVolumes } from "./engine_volumes.ts";
+import { plainUses } from "./plain_users.ts";
+import type { Inspected } from "./plain_users.ts";
+import { writtenMounts } from "./second_writers.ts";
+
+type Fate = Pick<StoppedCopy, "HasRun" | "Stays">;
+
+/** Calls `wake` when Compose creates a container, and when a container of a project starts. */
+export function watchCopies(
+  engine: EngineApi,
+  wake: () => void,
+  signal: AbortSignal,
+): Promise<void> {
+  const filters = { type: ["container"], event: ["create", "start"], label: [PROJECT_LABEL] };
+  const onEvent = ({ Action, Actor }: EngineEvent) => {
+    if (Action === "start" || composeServiceOf(Actor?.Attributes) !== undefined) wake();
+  };
+  return followEvents(engine, filters, { onEvent, onGap: wake }, signal);
+}
+
+/**
+ * Stops the copies of those tasks whose containers run. The only writer of some data is left alone.
+ * @throws the first failure, after trying all copies
+ */
+export async function* stopCopies(
+  engine: EngineApi,
+  tasks: readonly Task[],
+  holdsDatabase: (name: string) => boolean,
+  signal: AbortSignal,
+): AsyncIterable<CopyStop> {
+  const containers = await new EngineVolumes(engine).containers(true, signal);
+  const written = tasks.flatMap(writtenMounts);
+  const stopOf = async (task: Task): Promise<CopyStop[]> => {
+    const namesakes = containers.filter(({ Labels }) =>
+      composeServiceOf(Labels)?.replaceAll(".", "-") === nameInFile(task.ServiceAnnotations)
+    );
+    const listed = containers.find(({ Labels }) => Labels?.[LABEL.taskId] === task.ID);
+    if (namesakes.length === 0 || !listed) return [];
+    const mounts = writtenMounts(task);
+    const [first, uses] = await Promise.all([
+      engineFind<Inspected>(engine, `/containers/${listed.Id}/json`, signal),
+      plainUses(engine, namesakes, mounts.map(({ name }) => name), signal),
+    ]);
+    if (!first?.State.Running) return [];
+    const stack = task.ServiceAnnotations?.Labels?.["com.docker.stack.namespace"];
+    const copies = uses.flatMap(({ user, inspected, mayWrite }) =>
+      mounts.filter(({ name }) => mayWrite && name === user.data).flatMap((mount) => {
+        const { name, own } = mount;
+        // A backup tool can mount a server's files at their usual path.
+        const isSidecar = !isDatabaseServer(own) &&
+          written.some((other) => other.name === name && isDatabaseServer(other.own));
+        const isServer = mount.isDatabase && !isSidecar;
+        const isSamePart = partIn(first, own.target) === partIn(inspected, user.target);
+        const isDatabase = isServer || (holdsOwnDatabase(name, own, holdsDatabase) && !isSidecar);
+        const isOne = isCopy(own, user, {
+          isOwnProject: user.project === stack,
+          isOneOff: inspected.Config.Labels?.["com.docker.compose.oneoff"] === "True",
+          isServer: isServer && isSamePart,
+          holdsDatabase: isDatabase && isSamePart,
+        });
+        return isOne ? [{ user, inspected, isDatabase }] : [];
+      })
+    );
+    const byContainer = Map.groupBy(copies, ({ inspected }) => inspected.Id);
+    const stops = await Promise.all([...byContainer.values()].map(async (all) => {
+      const { user, inspected, isDatabase } = all.find((one) => one.isDatabase) ?? all[0]!;
+      const fate = await stopCopy(engine, inspected, first, signal).catch(noteFailure);
+      if (!fate) return [];
+      return [{ task, isDatabase, copy: { Container: user.container, Data: user.data, ...fate } }];
+    }));
+    return stops.flat();
+  };
+  const failures: unknown[] = [];
+  const noteFailure = (error: unknown): undefined => void failures.push(error);
+  // The copies end side by side, and each one is reported without waiting for the later ones.
+  for (const stops of tasks.map((task) => stopOf(task).catch(noteFailure))) {
+    yield* await stops ?? [];
+  }
+  if (failures.length > 0) throw failures[0];
+}
+
+const partIn = ({ Config, HostConfig }: Inspected, target: string): string =>
+  partOf(
+    { ContainerSpec: { Env: [...Config.Env ?? []], Mounts: [...HostConfig.Mounts ?? []] } },
+    target,
+  );
+
+/**
+ * Never asks the program to stop: a database would then write its own view over the task's files.
+ * Returns undefined if there was nothing to do. The copy's volumes always stay.
+ */
+async function stopCopy(
+  engine: EngineApi,
+  copy: Inspected,
+  first: Inspected,
+  signal: AbortSignal,
+): Promise<Fate | undefined> {
+  const path = `/containers/${copy.Id}`;
+  const call = (method: string, rest: string, body?: unknown) =>
+    tolerateGone(engineCall(engine, method, path + rest, { body, signal }));
+  const isConflict = (error: unknown): true => {
+    if (error instanceof EngineError && error.status === 409) return true;
+    throw error;
+  };
+  // A takeover that fails needs the old containers again.
+  if (timeMs(copy.Created) < timeMs(first.Created)) {
+    if (!copy.State.Running) return undefined;
+    await call("POST", "/kill").catch(isConflict);
+    // With `restart: always`, the engine would start it at the next boot, before the task.
+    await call("POST", "/update", { RestartPolicy: { Name: "no" } });
+    return { HasRun: true, Stays: true };
+  }
+  // The engine refuses the first removal if Compose has started the container meanwhile.
+  const runs = copy.State.Running || await call("DELETE", "").then(() => false, isConflict);
+  if (runs) await call("DELETE", "?force=true");
+  const ranBefore = Date.parse(copy.State.FinishedAt) > timeMs(first.State.StartedAt);
+  return { HasRun: runs || ranBefore, Stays: false };
+}
