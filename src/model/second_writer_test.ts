@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import {
   holdsOwnDatabase,
+  isCopy,
   isLasting,
   isSecondWriter,
   keepsDatabase,
@@ -84,4 +85,26 @@ Deno.test("a database's file among the media is not that of an app whose setting
 Deno.test("a container lasts if it has a restart policy, or is a service of Compose", () => {
   assert.ok(isLasting({}, "always") && isLasting({ "com.docker.compose.oneoff": "False" }, "no"));
   assert.ok(!isLasting({ "com.docker.compose.oneoff": "True" }, ""));
+});
+
+Deno.test("only a container that is certainly the same service is a copy", () => {
+  const none = { isOwnProject: false, isOneOff: false, isServer: false, holdsDatabase: false };
+  const server = { ...db, service: "db" };
+  const run = { isOwnProject: true, isOneOff: true };
+  const cases: [string, boolean, Writer, Partial<Writer>, Partial<typeof none>][] = [
+    ["up after an edit", true, app, { image: "x", command: "y" }, { isOwnProject: true }],
+    ["run of the server", true, server, {}, { ...run, isServer: true }],
+    ["another project's server", true, server, { command: "-c fsync=on" }, { isServer: true }],
+    ["another project on the app's SQLite file", true, app, {}, { holdsDatabase: true }],
+    ["a dump", false, server, { command: "pg_dump" }, { ...run, isServer: true }],
+    ["a backup image", false, server, { image: "postgres-backup" }, { isServer: true }],
+    ["a sidecar of the project", false, server, { service: "dump" }, { isOwnProject: true }],
+    ["a folder around the data", false, server, { isPart: true }, { isServer: true }],
+    ["run of an app", false, app, {}, { ...run, holdsDatabase: true }],
+    ["the same image on shared media", false, app, {}, {}],
+    ["an app with its own settings", false, app, other, { holdsDatabase: true }],
+  ];
+  for (const [name, expected, own, change, facts] of cases) {
+    assert.equal(isCopy(own, { ...own, ...change }, { ...none, ...facts }), expected, name);
+  }
 });

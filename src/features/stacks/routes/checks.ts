@@ -17,6 +17,7 @@ import type { ServiceSpec } from "../../../model/service_spec.ts";
 import { commonMounts, dataTitle } from "../../../model/task_data.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
+import { apartData } from "../core/apart_data.ts";
 import { changedNetworks } from "../core/changed_networks.ts";
 import {
   sharedContainerNames,
@@ -214,6 +215,7 @@ function checkWrites(
   const refusals = [
     ...as("forbidden", forbidden.map(withFlags)),
     ...missing.length > 0 ? missing : impossible,
+    ...as("conflict", Run ? [] : apartData(view, after, tried.map(({ name }) => name), Date.now())),
     // A stack may wait for its nodes, but a takeover has stopped the app by then, and a person
     // waits for `fleet up` or a one-off container.
     ...as("conflict", Run || Takeover?.Containers.length ? unplaced : misfits),

@@ -97,6 +97,13 @@ export const INTENDED: readonly (Known & { readonly reason: string })[] = [
       anyHad(d, "network-of-db") && anyHad(d, "folder", "shared-folder"),
   },
   {
+    name: "up refuses services that come to need one node while their data is on two",
+    reason: "A move stops an app for a time that its data decides, and no rollback takes it back.",
+    hosts: 2,
+    example: "add db volume; add web volume; compose up -d; add web network-of-db; compose up -d",
+    explains: (d) => fails(d) && /needs one node, .* run "fleet volume move /.test(d.said.fleet),
+  },
+  {
     name: "a further replica does not write to the data of the first",
     reason: "A second copy of a service on the same files can destroy them.",
     example: "add web volume; compose up -d; compose up -d --scale web=2",

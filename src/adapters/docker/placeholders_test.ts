@@ -1,0 +1,50 @@
+import assert from "node:assert/strict";
+import { FakeEngine } from "../../../tests/support/fake_engine.ts";
+import { until } from "../../../tests/support/until.ts";
+import { silentLogger } from "../../base/log.ts";
+import { CONTAINER_NAME_LABEL, PROJECT_LABEL, SERVICE_LABEL } from "../../model/compose_labels.ts";
+import { ONE_OFF_LABEL } from "../../model/one_off.ts";
+import { engineCall } from "./engine.ts";
+import { LABEL } from "./labels.ts";
+import { composeNames, Placeholders } from "./placeholders.ts";
+
+const labels = (slot: number | string, more = {}) => ({
+  ...{ [PROJECT_LABEL]: "shop", [SERVICE_LABEL]: "db", [LABEL.owner]: "n1" },
+  ...{ [LABEL.serviceName]: "shop_db", [LABEL.taskName]: `shop_db.${slot}.t1`, ...more },
+});
+
+Deno.test("a task's container tells the names that Compose would use", () => {
+  const names = (...given: Parameters<typeof labels>) => composeNames({ Labels: labels(...given) });
+  assert.deepEqual(names(2), ["shop-db-1", "shop-db-2"]);
+  for (const slot of [1, 11, "nodeid"]) assert.deepEqual(names(slot), ["shop-db-1"]);
+  assert.deepEqual(names(1, { [CONTAINER_NAME_LABEL]: "pg" }), ["pg"]);
+  assert.deepEqual(names(1, { [ONE_OFF_LABEL]: "shop_db.1" }), []);
+  // An image that Compose has built brings the labels of its project.
+  assert.deepEqual(names(1, { [LABEL.serviceName]: "blog_db" }), []);
+  const Mounts = [{ Source: "/srv/shop/db", RW: true }];
+  assert.deepEqual(composeNames({ Labels: labels(1), Mounts }), ["shop-db-1", "shop_db_1"]);
+});
+
+Deno.test("a name is held whenever it is free, until the service's last container goes", async () => {
+  const [engine, stop] = [new FakeEngine(), new AbortController()];
+  engine.images.add("use-fleet-compose");
+  const create = (name: string, Labels: object) =>
+    engineCall(engine, "POST", `/containers/create?name=${name}`, {
+      body: { Image: "busybox", Labels },
+    });
+  const holder = () => engine.byName("shop-db-1");
+  await create("shop-db-1", { [PROJECT_LABEL]: "shop" });
+  await create("task", labels(1));
+  const placeholders = new Placeholders(engine, silentLogger, "n1");
+  await placeholders.settle(stop.signal);
+  assert.equal(holder()!.body.Image, "busybox");
+  const runs = placeholders.run(stop.signal);
+  for (const removed of ["Compose's container", "the placeholder"]) {
+    engine.destroy(holder()!);
+    await until(`${removed} is replaced`, () => holder()?.body.Image === "use-fleet-compose");
+  }
+  engine.destroy(engine.byName("task")!);
+  await until("the name is free", () => engine.containers.size === 0);
+  stop.abort();
+  await runs;
+});
