@@ -1,6 +1,7 @@
 /** The copies of services that Docker Compose has started on a node, and that the node has stopped. */
 import { printableLine } from "../base/printable.ts";
-import type { Node, StoppedCopy } from "./node.ts";
+import { managerBelow } from "./levels.ts";
+import type { Node, NodeDescription, StoppedCopy } from "./node.ts";
 import type { Service } from "./service.ts";
 import type { Task } from "./task.ts";
 import { dataTitle } from "./task_data.ts";
@@ -14,6 +15,14 @@ export interface CopyStop {
   readonly copy: Omit<StoppedCopy, "ServiceID" | "At">;
   /** The data that both have is the task's database. */
   readonly isDatabase: boolean;
+}
+
+/** The description without its copies while a manager cannot store them. */
+export function withKnownCopies(view: View, description: NodeDescription): NodeDescription {
+  const { StoppedCopies, ...Volumes } = description.Volumes ?? {};
+  return StoppedCopies && managerBelow(view, "kernel", 4)
+    ? { ...description, Volumes }
+    : description;
 }
 
 /** A node can report only on services that have tasks on it. */

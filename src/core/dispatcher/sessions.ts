@@ -4,6 +4,7 @@ import { timeMs, timeText } from "../../model/meta.ts";
 import type { Node, NodeDescription } from "../../model/node.ts";
 import { hostNames } from "../../model/node_names.ts";
 import { nodeRemoval } from "../../model/node_removal.ts";
+import { withKnownCopies } from "../../model/stopped_copies.ts";
 import { compareStates } from "../../model/task_state.ts";
 import type { Task } from "../../model/task.ts";
 import { assertTransition, isOnNode } from "../../model/task_transitions.ts";
@@ -187,7 +188,7 @@ export class Sessions {
       MayReturn: _returned,
       ...rest
     } = node;
-    const { Hostname: said, ...others } = description;
+    const { Hostname: said, ...others } = withKnownCopies(view, description);
     const { hostname, reported } = hostNames(view, node, said);
     const next: Node = {
       ...rest,

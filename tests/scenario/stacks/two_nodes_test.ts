@@ -41,7 +41,7 @@ for (const web of [`${FILES}, network_mode: "service:db"`, 'volumes: ["files:/f"
     world.write(file(web));
     assert.match(
       await world.refused("up"),
-      /needs one node, but .* run "fleet volume move (shop_files h1|shop_rows h2)" first/,
+      /needs one node, but .* run "fleet volume move .*(shop_files h1|shop_rows h2)" first/,
     );
     placeFiles(world, "node1");
     await world.fleet("up");

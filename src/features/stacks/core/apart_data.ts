@@ -1,5 +1,6 @@
 /** Finds the services that a deployment would tie to data on two nodes. */
 import { matesTasks } from "../../../core/data/companions.ts";
+import { moveTargets, obstacle } from "../../../core/data/obstacles.ts";
 import { apart } from "../../../core/data/reasons.ts";
 import { nextTaskOf } from "../../../core/data/task_data.ts";
 import { Claims } from "../../../core/scheduler/claims.ts";
@@ -11,8 +12,8 @@ import type { View } from "../../../model/view.ts";
 
 /**
  * One refusal for each move that must come first. The deployment would stop these services, and
- * could not start them again. Under Swarm's rules they wait, and so they do if only the new specs
- * allow the move.
+ * could not start them again. Under Swarm's rules they wait, and so they do if no move that is
+ * possible now would help.
  * @param after the cluster after the deployment's writes
  */
 export function apartData(
@@ -34,10 +35,15 @@ export function apartData(
       return [];
     }
     const other = others.find((one) => !isOn(one, first.places[0]!.NodeID))!;
-    const [now, then] = [before, after].map((view) => apart(view, task, [first, other], nowMs));
-    if (now!.Kind !== "data-apart" || !now!.Command || now!.Command !== then!.Command) return [];
+    const way = ([[first, other], [other, first]] as const).find(([home, away]) =>
+      moveTargets(before, away.data.name, away.places[0]!.NodeID).some((node) =>
+        node.ID === home.places[0]!.NodeID && group.every((one) => !obstacle(after, one, node))
+      )
+    );
+    const wait = way && apart(before, task, way, nowMs);
+    if (wait?.Kind !== "data-apart") return [];
     const services = group.map((one) => one.ServiceAnnotations?.Name).join(" with ");
-    return `service ${services} needs one node, but ${now!.Problem}: run "${now!.Command}" first`;
+    return `service ${services} needs one node, but ${wait.Problem}: run "${wait.Command}" first`;
   });
   return [...new Set(sentences)];
 }

@@ -1,6 +1,4 @@
 /** Differences that are faults of fleet. Remove an entry with its mend. */
-import { fails } from "./known.ts";
 import type { Known } from "./known.ts";
 
-export const FAULTS: readonly Known[] = [
-];
+export const FAULTS: readonly Known[] = [];
