@@ -292,7 +292,7 @@ export class FakeEngine implements EngineApi {
     const line = JSON.stringify({
       Type: "container",
       Action: action,
-      Actor: { ID: container.id, Attributes: container.body.Labels },
+      Actor: { ID: container.id, Attributes: { ...container.body.Labels, name: container.name } },
     });
     this.#history.push({ id: container.id, action, line });
     for (const stream of this.#streams) {

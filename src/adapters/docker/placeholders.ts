@@ -6,11 +6,13 @@ import { pause } from "../../base/abortable.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import {
+  composeServiceOf,
   CONTAINER_NAME_LABEL,
   isPlaceholder,
   PLACEHOLDER_LABEL,
   PROJECT_LABEL,
   SERVICE_LABEL,
+  stackService,
 } from "../../model/compose_labels.ts";
 import { ONE_OFF_LABEL } from "../../model/one_off.ts";
 import { isDataName } from "../../model/task_data.ts";
@@ -27,10 +29,15 @@ const IMAGE = "use-fleet-compose";
 const COMMAND = "fleet runs this service: type fleet compose in place of docker compose";
 /** One taken name stops Compose, so further replicas get no placeholder. */
 const MAX_REPLICAS = 10;
-/** The pause between two passes, so that one pass covers a burst of events. */
+/** Limit for the names that were freed between two passes. */
+const MAX_FREED = 1_000;
+const STACK_LABEL = "com.docker.stack.namespace";
+/** The least pause between two passes, so that one pass covers a burst of events. */
 const GAP_MS = 50;
 const RETRY_MS = 5_000;
 const PASS_TIMEOUT_MS = 2 * 60_000;
+
+type Labels = Readonly<Record<string, string>>;
 
 const nameOf = ({ Names }: ListedContainer): string => Names?.[0]?.slice(1) ?? "";
 
@@ -51,6 +58,28 @@ export function composeNames(
   return hasData ? [...names, `${project}_${key}_1`] : names;
 }
 
+/**
+ * A stack under Swarm's rules need not be a project of Compose. So it holds only the names that it
+ * has got from Compose's containers of its services, as in a takeover.
+ * @returns each name with its stack
+ */
+function inheritedNames(
+  own: readonly ListedContainer[],
+  holders: readonly (readonly [name: string, labels: Labels])[],
+): (readonly [string, string])[] {
+  const ofSwarm = own.map(({ Labels }) => Labels ?? {})
+    .filter((labels) => STACK_LABEL in labels && labels[PROJECT_LABEL] !== labels[STACK_LABEL]);
+  return holders.flatMap(([name, labels]) => {
+    const stack = labels[PLACEHOLDER_LABEL] ?? labels[PROJECT_LABEL] ?? "";
+    const service = labels["com.docker.compose.oneoff"] === "False" &&
+      stackService(stack, composeServiceOf(labels) ?? "");
+    const isNeeded = ofSwarm.some((one) =>
+      one[STACK_LABEL] === stack && (isPlaceholder(labels) || one[LABEL.serviceName] === service)
+    );
+    return isNeeded ? [[name, stack] as const] : [];
+  });
+}
+
 /** Keeps a placeholder for each name while a container of its service exists on this node. */
 export class Placeholders {
   readonly #engine: EngineApi;
@@ -58,6 +87,8 @@ export class Placeholders {
   readonly #nodeId: string;
   /** The stacks that had containers at the last pass. */
   #stacks = new Set<string>();
+  /** The labels of the containers that were removed since the last pass, by name. */
+  readonly #freed = new Map<string, Labels>();
 
   constructor(engine: EngineApi, logger: Logger, nodeId: string) {
     this.#engine = engine;
@@ -69,15 +100,24 @@ export class Placeholders {
   async run(signal: AbortSignal): Promise<void> {
     let rung = Promise.withResolvers<void>();
     const ring = () => rung.resolve();
-    const onEvent = (event: EngineEvent) => void (this.#matters(event) && ring());
+    const onEvent = (event: EngineEvent) => {
+      if (!this.#matters(event)) return;
+      const { Action, Actor: { Attributes: labels = {} } = {} } = event;
+      if (Action === "destroy" && labels["name"] && this.#freed.size < MAX_FREED) {
+        this.#freed.set(labels["name"], labels);
+      }
+      ring();
+    };
     const filters = { type: ["container"], event: ["create", "destroy", "rename"] };
     const following = followEvents(this.#engine, filters, { onEvent, onGap: ring }, signal)
       .finally(ring);
     for (await rung.promise; !signal.aborted; await rung.promise) {
       rung = Promise.withResolvers();
+      const beganMs = Date.now();
       try {
         await this.settle(AbortSignal.any([signal, AbortSignal.timeout(PASS_TIMEOUT_MS)]));
-        await pause(GAP_MS, signal);
+        // A node with many containers spends at most half of its time here.
+        await pause(Math.min(RETRY_MS, Math.max(GAP_MS, Date.now() - beganMs)), signal);
       } catch (error) {
         this.#logger.log("debug", "cannot hold Compose's names yet", { error: messageOf(error) });
         // The engine refuses at once while a prune removes the image, and for long on a full disk.
@@ -94,29 +134,34 @@ export class Placeholders {
   #matters({ Action, Actor }: EngineEvent): boolean {
     const labels = Actor?.Attributes ?? {};
     if (isPlaceholder(labels)) return Action !== "create";
-    const project = labels[PROJECT_LABEL];
-    return project !== undefined &&
-      (labels[LABEL.owner] === this.#nodeId || this.#stacks.has(project));
+    if (labels[LABEL.owner] === this.#nodeId) return STACK_LABEL in labels;
+    return this.#stacks.has(labels[PROJECT_LABEL] ?? "");
   }
 
   /** Creates the missing placeholders, and removes those whose service has left this node. */
   async settle(signal: AbortSignal): Promise<void> {
+    const freed = [...this.#freed];
     const own = await this.#list(signal);
-    const wanted = new Map(
-      own.flatMap((one) => composeNames(one).map((name) => [name, one.Labels![PROJECT_LABEL]!])),
-    );
-    this.#stacks = new Set(wanted.values());
+    this.#stacks = new Set(own.flatMap(({ Labels }) => Labels?.[STACK_LABEL] ?? []));
     const held = own.filter(({ Labels }) => isPlaceholder(Labels));
+    const wanted = new Map([
+      ...inheritedNames(own, [...freed, ...held.map((one) => [nameOf(one), one.Labels!] as const)]),
+      ...own.flatMap((one) =>
+        composeNames(one).map((name) => [name, one.Labels![PROJECT_LABEL]!] as const)
+      ),
+    ]);
     const kept = held.filter((one) => wanted.get(nameOf(one)) === one.Labels![PLACEHOLDER_LABEL]);
     await this.#remove(held.filter((one) => !kept.includes(one)), wanted.size === 0, signal);
     for (const one of kept) wanted.delete(nameOf(one));
-    if (wanted.size === 0) return;
-    if (!await engineFind(this.#engine, `/images/${IMAGE}/json`, signal)) {
+    if (wanted.size > 0 && !await engineFind(this.#engine, `/images/${IMAGE}/json`, signal)) {
       // Two blocks of zeros are an empty tar archive.
       const call = { bytes: new Uint8Array(1024), signal };
       await engineCall(this.#engine, "POST", `/images/create?fromSrc=-&repo=${IMAGE}`, call);
     }
     for (const [name, stack] of wanted) await this.#create(name, stack, signal);
+    for (const [name, labels] of freed) {
+      if (this.#freed.get(name) === labels) this.#freed.delete(name);
+    }
   }
 
   /** For a node that leaves its cluster. */

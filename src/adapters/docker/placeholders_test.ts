@@ -8,8 +8,9 @@ import { engineCall } from "./engine.ts";
 import { LABEL } from "./labels.ts";
 import { composeNames, Placeholders } from "./placeholders.ts";
 
+const STACK_LABEL = "com.docker.stack.namespace";
 const labels = (slot: number | string, more = {}) => ({
-  ...{ [PROJECT_LABEL]: "shop", [SERVICE_LABEL]: "db", [LABEL.owner]: "n1" },
+  ...{ [PROJECT_LABEL]: "shop", [SERVICE_LABEL]: "db", [LABEL.owner]: "n1", [STACK_LABEL]: "shop" },
   ...{ [LABEL.serviceName]: "shop_db", [LABEL.taskName]: `shop_db.${slot}.t1`, ...more },
 });
 
@@ -25,26 +26,36 @@ Deno.test("a task's container tells the names that Compose would use", () => {
   assert.deepEqual(composeNames({ Labels: labels(1), Mounts }), ["shop-db-1", "shop_db_1"]);
 });
 
-Deno.test("a name is held whenever it is free, until the service's last container goes", async () => {
-  const [engine, stop] = [new FakeEngine(), new AbortController()];
-  engine.images.add("use-fleet-compose");
-  const create = (name: string, Labels: object) =>
-    engineCall(engine, "POST", `/containers/create?name=${name}`, {
-      body: { Image: "busybox", Labels },
+for (const rules of ["Compose", "Swarm"]) {
+  Deno.test(`under ${rules}'s rules, a free name is held until the last container goes`, async () => {
+    const [engine, stop] = [new FakeEngine(), new AbortController()];
+    engine.images.add("use-fleet-compose");
+    const create = (name: string, Labels: object) =>
+      engineCall(engine, "POST", `/containers/create?name=${name}`, {
+        body: { Image: "busybox", Labels },
+      });
+    const holder = () => engine.byName("shop-db-1");
+    await create("shop-db-1", {
+      [PROJECT_LABEL]: "shop",
+      [SERVICE_LABEL]: "db",
+      "com.docker.compose.oneoff": "False",
     });
-  const holder = () => engine.byName("shop-db-1");
-  await create("shop-db-1", { [PROJECT_LABEL]: "shop" });
-  await create("task", labels(1));
-  const placeholders = new Placeholders(engine, silentLogger, "n1");
-  await placeholders.settle(stop.signal);
-  assert.equal(holder()!.body.Image, "busybox");
-  const runs = placeholders.run(stop.signal);
-  for (const removed of ["Compose's container", "the placeholder"]) {
-    engine.destroy(holder()!);
-    await until(`${removed} is replaced`, () => holder()?.body.Image === "use-fleet-compose");
-  }
-  engine.destroy(engine.byName("task")!);
-  await until("the name is free", () => engine.containers.size === 0);
-  stop.abort();
-  await runs;
-});
+    await create("task", labels(1, rules === "Swarm" ? { [PROJECT_LABEL]: undefined } : {}));
+    const placeholders = new Placeholders(engine, silentLogger, "n1");
+    const isListed = Promise.withResolvers<void>();
+    engine.beforeAnswer = (_, path) =>
+      void (path.startsWith("/containers/json") && isListed.resolve());
+    const runs = placeholders.run(stop.signal);
+    await isListed.promise;
+    await placeholders.settle(stop.signal);
+    assert.equal(holder()!.body.Image, "busybox");
+    for (const removed of ["Compose's container", "the placeholder"]) {
+      engine.destroy(holder()!);
+      await until(`${removed} is replaced`, () => holder()?.body.Image === "use-fleet-compose");
+    }
+    engine.destroy(engine.byName("task")!);
+    await until("the name is free", () => engine.containers.size === 0);
+    stop.abort();
+    await runs;
+  });
+}

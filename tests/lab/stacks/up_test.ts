@@ -231,6 +231,10 @@ Deno.test("fleet up takes a project over from Docker Compose and keeps its data"
         );
         assert.match(await read("image/starts"), /^(\w+\n){3}$/);
         assert.equal((await lab.tasks("resting_db")).length, 2);
+        await until(
+          "a placeholder has the name",
+          async () => (await h1.docker(["inspect", "resting-db-1"])).code === 0,
+        );
         await fleet("down", "-p", "resting");
       },
     );
