@@ -12,8 +12,11 @@ import { loadPostgresImage, POSTGRES_IMAGE } from "../support/postgres_image.ts"
 const cwd = `${PROJECTS}/shop`;
 const DATA = "/var/lib/postgresql/data";
 const SLOW_MS = 120_000;
+/** Some versions of Compose stumble over the cluster's network, which would hide a second copy. */
+const NO_NETWORK = { network_mode: "none" };
 /** Without an entry point, the server reaches its files sooner than that of the usual image. */
 const database = (source: string) => ({
+  ...NO_NETWORK,
   image: POSTGRES_IMAGE,
   user: "999",
   restart: "always",
@@ -27,8 +30,12 @@ const initdb = (source: string) =>
 const SHOP = {
   services: {
     db: database("./db"),
-    web: { ...idleService(), depends_on: ["db"], deploy: { replicas: 2 } },
-    files: { ...idleService("files:/files", "./media:/media"), container_name: "my-files" },
+    web: { ...idleService(), ...NO_NETWORK, depends_on: ["db"], deploy: { replicas: 2 } },
+    files: {
+      ...idleService("files:/files", "./media:/media"),
+      ...NO_NETWORK,
+      container_name: "my-files",
+    },
   },
   volumes: { files: {} },
 };
@@ -89,7 +96,6 @@ class Rows {
     const starts = await this.host.sh(
       `docker events --since ${since} --until ${Date.now() / 1000} -f event=start ${labels}`,
     );
-    console.log(`${command}: ${starts === "" ? "no copy has started" : "a copy has started"}`);
     if (starts !== "") await this.restarts(before);
     await this.surviveCrash();
   }
@@ -111,7 +117,7 @@ Deno.test("docker compose starts no second database beside fleet's", async (t) =
       const before = await running();
       const { code, stderr } = await host.try(command, { cwd });
       assert.notEqual(code, 0, command);
-      assert.match(stderr, /is already in use/, command);
+      assert.match(stderr, /is already in use/, `${command}: ${stderr}`);
       assert.equal(await running(), before, command);
     };
     const rows = new Rows(h1, "shop_db");
@@ -156,7 +162,7 @@ Deno.test("docker compose starts no second database beside fleet's", async (t) =
         const all = await server.lab.get<HistoryEntry[]>("h1", "/fleet/history?app=shop");
         return all.some(({ Sentence }) => /^a second copy of shop_db was stopped/.test(Sentence));
       });
-      console.log((await h1.try("fleet doctor | grep -A2 -i compose; fleet history shop")).stdout);
+      assert.match((await h1.try("fleet doctor")).stdout, /Docker Compose's container/);
     });
 
     await t.step("backups, shells and other apps on the same folders keep running", async () => {

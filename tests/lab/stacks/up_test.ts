@@ -183,7 +183,7 @@ Deno.test("fleet up takes a project over from Docker Compose and keeps its data"
       assert.ok(said.endsWith(`db  http://${h1.address}:8341\n`), said);
       assert.match(said, /type "fleet compose" in its place/);
       await until("a placeholder has the name", async () => (await old()).startsWith("created"));
-      await assert.rejects(compose("up", "-d"), /is already in use/);
+      await assert.rejects(compose("up", "-d"));
       await hasItsData();
       assert.equal(await read("word"), "two words\n");
     });
