@@ -109,8 +109,8 @@ class Rows {
 Deno.test("docker compose starts no second database beside fleet's", async (t) => {
   await withHomeServer("home-habit", { hosts: 2 }, async (server) => {
     await server.form({ managers: 1 });
-    await loadPostgresImage(server.lab.lab.hosts);
     const [h1, h2] = [server.host("h1"), server.host("h2")];
+    await loadPostgresImage([h1.labHost]);
     const sh = (script: string) => h1.sh(script, { cwd });
     const isRefused = async (host: HomeHost, command: string) => {
       const running = () => host.sh("docker ps -q -f label=com.docker.compose.oneoff");
@@ -213,6 +213,9 @@ Deno.test("docker compose starts no second database beside fleet's", async (t) =
       const project = { services: { db }, volumes: { rows: {} } };
       await h1.writeProject(`${PROJECTS}/second`, project);
       await h2.writeProject(cwd, project);
+      // Two imports would give two different images.
+      const toH2 = `docker -H unix://${h2.labHost.layout.engineSocket} load`;
+      await h1.sh(`docker save ${POSTGRES_IMAGE} | ${toH2}`);
       await h2.sh(initdb("far_rows"));
       await h1.sh("fleet up -p far", { cwd: `${PROJECTS}/second` });
       await until("the database takes a row", () => far.add(), SLOW_MS);
@@ -238,6 +241,8 @@ Deno.test("docker compose starts no second database beside fleet's", async (t) =
       await sh("fleet up --yes");
       await holds(h1, "shop-db-1");
       await rows.surviveCrash();
+      await sh("fleet compose stop");
+      await isRefused(h1, "docker compose up -d");
       await sh("fleet compose down");
       assert.deepEqual(await held(h1), []);
       await sh("docker compose up -d db");
