@@ -234,7 +234,9 @@ export interface FleetRoutes {
   /** Remove a Git repository. */
   "DELETE /fleet/repos/{name}": { input: { params: { name: string } }; answer: undefined };
   /** List domains. */
-  "GET /fleet/domains": { input: object; answer: ReadonlyArray<{ Allow?: ReadonlyArray<string>; HasLogin?: true; Name: string; Port: number; Problem?: string; Reason?: "certificate-pending" | "closed-port" | "no-task"; Service: string; ServiceID: string; Signer?: "cluster" | "own" | "public"; To?: string; Until?: string }> };
+  "GET /fleet/domains": { input: object; answer: ReadonlyArray<{ Allow?: ReadonlyArray<string>; HasLogin?: true; Name: string; Port: number; Problem?: string; Reason?: "certificate-pending" | "closed-port" | "no-proxy" | "no-task"; Service: string; ServiceID: string; Signer?: "cluster" | "own" | "public"; To?: string; Until?: string }> };
+  /** Check which ports and domains of a service are served now. */
+  "GET /fleet/services/{id}/served": { input: { params: { id: string } }; answer: { Domains: ReadonlyArray<{ IsNew?: true; Name: string; On?: ReadonlyArray<string>; Signer?: "cluster" | "own" | "public"; State: "closed" | "pending" | "served" | "unchecked"; Why?: string }>; Ports: ReadonlyArray<{ State: "closed" | "pending" | "served" | "unchecked"; Target: number; Why?: string }> } };
   /** Show the settings of domains. */
   "GET /fleet/domains/settings": { input: object; answer: { Authority: string; Config: string; DnsHook: string; Email: string; TrustedProxies?: ReadonlyArray<string> } };
   /** Change the settings of domains. */
