@@ -71,8 +71,8 @@ Deno.test("a pinned tag is updated safely from its card, and fleet up takes it i
     assert.deepEqual(await shop.serving(), { version: 2, lost: [], isMigrated: false });
     await page.waitForSelector("[data-behind]", { state: "detached" });
 
-    await page.click("a:text-is('shop_app')");
-    await page.click("text=Change…");
+    const { ID } = await lab.get<{ ID: string }>("h1", "/services/shop_app");
+    await open(page, `#/service/${ID}/change`);
     await page.fill("dialog label:has-text('Image') input", shop.image.replace(/1\.0$/, "2.0"));
     await look("service", "dialog label:has-text('Safe update') input:checked");
     await page.click("dialog[open] .buttons button:last-child");
