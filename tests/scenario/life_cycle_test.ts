@@ -80,7 +80,7 @@ for (
     ["restart_policy: {condition: on-failure}, mode: global", "completes", /^converged$/],
     ["restart_policy: {max_attempts: 2}, mode: replicated-job", "fails", /no other try/],
     ["restart_policy: {condition: none}, mode: global-job", "fails", /no other try/],
-    ["restart_policy: {condition: on-failure}", "fails", /^$/],
+    ["restart_policy: {condition: on-failure}", "fails", /^its tasks keep failing$/],
     ["replicas: 1", "completes", /^$/],
   ] as const
 ) {

@@ -18,7 +18,7 @@ Deno.test("the engine's refusal of a container becomes the cause in the task's s
     'invalid mount config for type "bind": bind source path does not exist: /srv/a': {
       Path: "/srv/a",
     },
-    "exec: no such file or directory": undefined,
+    "exec: no such file or directory": {},
   };
   for (const [message, fault] of Object.entries(cases)) {
     for (const state of ["preparing", "starting"] as const) {

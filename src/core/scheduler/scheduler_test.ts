@@ -488,9 +488,9 @@ Deno.test("the progress of a dependency triggers a new pass", () => {
   assert.deepEqual(seen, [true, true]);
 });
 
-Deno.test("a port in use by another program sends the task elsewhere at once", () => {
-  const choose = (Fault: { NodeOnly?: boolean }) => {
-    const failed = { State: "failed" as const, Fault, Timestamp: timeText(NOW) };
+Deno.test("a refused start sends the task elsewhere at once, and a crash does not", () => {
+  const choose = (Fault?: { NodeOnly?: boolean }) => {
+    const failed = { State: "failed" as const, ...(Fault && { Fault }), Timestamp: timeText(NOW) };
     const store = storeOf(
       node("a"),
       node("b"),
@@ -500,7 +500,8 @@ Deno.test("a port in use by another program sends the task elsewhere at once", (
     );
     return decisions(schedule(store, NOW + 1_000).changes);
   };
-  assert.deepEqual(choose({}), ["second>a"]);
+  assert.deepEqual(choose(), ["second>a"]);
+  assert.deepEqual(choose({}), ["second>b"]);
   assert.deepEqual(choose({ NodeOnly: true }), ["second>b"]);
 });
 
