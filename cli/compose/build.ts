@@ -2,7 +2,7 @@ import { filterValues, mapValues } from "../../src/base/records.ts";
 import { withContexts } from "../../src/core/stack/build_order.ts";
 import { buildImages, withSources } from "../../src/features/stacks/client/build.ts";
 import { defineVerb } from "../verb.ts";
-import { readProject, withDependencies } from "./project.ts";
+import { isQuiet, readProject, withDependencies } from "./project.ts";
 import { pushImages } from "./push_images.ts";
 
 const INTERRUPTED = 130;
@@ -53,7 +53,7 @@ export const verb = defineVerb({
     );
     if (chosen.length === 0) return context.warn("No services to build");
     const file = await withSources(context, { ...whole, services }, true);
-    const options = { lookup, flags: { ...flags, buildOutput: context.env.stdout } };
+    const options = { lookup, flags: { ...flags, quiet: isQuiet(context, flags) } };
     // Docker's client gets the same signal, and cancels the build.
     const stopListening = context.env.onInterrupt(() => context.env.exit(INTERRUPTED));
     await buildImages(context, name, file, { ...options, givesNames: true }).finally(stopListening);

@@ -11,9 +11,9 @@ const INSTEAD: Readonly<Record<string, string>> = {
 
 export function define(group: FleetCommand) {
   const command = addProjectFlags(group).flag("--dry-run", "With up, only show the changes")
-    .value("--progress <kind>", "With quiet, up, run and pull print no progress")
+    .value("--progress <kind>", "With quiet, up, run, build and pull print no progress")
     .ignored("--ansi <when>", "--compatibility", "--parallel <number>")
-    .ignored("--all-resources", "--no-ansi");
+    .ignored("--all-resources", "--no-ansi", "--verbose");
   return command.usage("[options] COMMAND")
     .version(group.parent?.version() ?? "", "-v, --version", "Print version and quit")
     .hook("preSubcommand", (_, verb) => {

@@ -94,7 +94,6 @@ export const verb = defineVerb({
           noDeps: true,
           scale: (flags.scale ?? []).filter(([key]) => deployed.includes(key)),
         }),
-        buildOutput: given.env.stdout,
         ...await buildFlags(context, project, deployed, flags),
         start: !flags.noStart,
         async follow(deployment) {

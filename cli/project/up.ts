@@ -16,7 +16,7 @@ import { SAFE } from "../stack/follow_update.ts";
 export const RESOLVE = { always: "always", missing: "changed", never: "never" } as const;
 
 /** `fleet compose up` sets the fields that are no flags. */
-type UpFlags = FlagsOf<typeof define> & Pick<DeployFlags, "buildOutput" | "builds" | "follow"> & {
+type UpFlags = FlagsOf<typeof define> & Pick<DeployFlags, "builds" | "follow"> & {
   readonly start?: boolean;
   readonly alwaysRecreateDeps?: boolean;
   /** The named services are missing, and all others must stay as they are. */

@@ -30,7 +30,8 @@ const readers = (places: Places): Readers<Build> => ({
   secrets: (at) => at.items().map(readSecret),
   shm_size: bytes,
   ssh: (at) =>
-    at.isMap ? at.entries().map(([name, path]) => `${name}=${path.text()}`) : at.stringOrList(),
+    (at.isMap ? at.entries().map(([name, path]) => `${name}=${path.text()}`) : at.stringOrList())
+      .map((entry) => withKeyPaths(entry, places)),
   tags: strings,
   target: text,
   ulimits: readUlimits,
@@ -59,6 +60,13 @@ const unlessFalse = (at: Cursor) => at.scalar() === "false" ? undefined : at.sca
 
 function readContexts(at: Cursor, places: Places): Record<string, string> {
   return mapValues(readTexts(at), (text) => text.includes(":") ? text : sources(text, places));
+}
+
+/** `ID=PATH,PATH` names its keys from the project's folder, and docker runs elsewhere. */
+function withKeyPaths(entry: string, places: Places): string {
+  const [, id, paths] = /^([^=]*)=(.+)$/s.exec(entry) ?? [];
+  if (paths === undefined) return entry;
+  return `${id}=${paths.split(",").map((path) => path && absolutePath(path, places)).join(",")}`;
 }
 
 function readSecret(at: Cursor): { source: string; target?: string } {

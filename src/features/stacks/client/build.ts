@@ -70,8 +70,6 @@ export interface BuildFlags {
    */
   readonly builds?: (service: string) => "always" | "missing" | "existing" | "never";
   readonly quiet?: boolean;
-  /** Receives the output of `docker build`, in place of standard error. */
-  readonly buildOutput?: { write(text: string): void };
 }
 
 /** The image with this tag in the cluster, if there is one. */
@@ -379,7 +377,7 @@ async function runDocker(
   const code = await env.runProgram("docker", args, {
     output(text) {
       log?.add(text);
-      if (!flags.quiet) (flags.buildOutput ?? env.stderr).write(text);
+      if (!flags.quiet) env.stderr.write(text);
     },
     variables,
     ...(build.dockerfile_inline === undefined ? {} : { input: build.dockerfile_inline }),

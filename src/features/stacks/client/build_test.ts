@@ -33,6 +33,7 @@ services:
       cache_from: [x/web]
       extra_hosts: ["a.lan=10.0.0.1", "b.lan=[::1]"]
       pull: true
+      ssh: [default, deploy=./key]
 secrets:
   token: {file: ./token.txt}
   pass: {environment: PASS}
@@ -46,6 +47,7 @@ secrets:
     ...["--build-context", "lib=/lib", "--cache-from", "x/web"],
     // The oldest supported Docker client accepts only `name:address`, not `name=address`.
     ...["--add-host", "a.lan:10.0.0.1", "--add-host", "b.lan:::1"],
+    ...["--ssh", "default", "--ssh", "deploy=/work/key"],
     ...["--secret", "id=token,src=/work/token.txt", "--secret", "id=p,env=PASS", "--pull"],
     "/work/web",
   ]);
