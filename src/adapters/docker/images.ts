@@ -207,8 +207,8 @@ export class Images {
     attempt.done.then(
       (name) => {
         // A pushed image is not remembered, because the next push can follow at once.
-        const isPushed = name !== image && !image.includes("@");
-        attempt.finishedAt = isPushed ? -Infinity : this.#now();
+        // Nor is a digest, which containerd's store forgets when a build moves its tag.
+        attempt.finishedAt = name !== image || image.includes("@") ? -Infinity : this.#now();
       },
       // Do not cache a failure: it affects only the tasks already waiting, and the next task
       // retries.
