@@ -6,6 +6,9 @@ import { timeMs, timeText } from "./meta.ts";
 import { DATA_MOVES } from "./task.ts";
 import type { Task, TaskStatus } from "./task.ts";
 
+/** A run of this length resets the back-off, as under Docker. */
+export const LONG_RUN_MS = 10_000;
+
 export const DOWN = {
   /** The gap is shorter than a change of all nodes' balancers, so the task keeps its traffic. */
   restarting: "restarting",
@@ -23,6 +26,10 @@ export const isDown = ({ State, Message }: Said): boolean =>
 
 /** Whether the task's program runs. */
 export const isUp = (status: Said): boolean => status.State === "running" && !isDown(status);
+
+/** When the task's present or last run began. */
+export const startedMs = ({ RunningAt, Status }: Task): number =>
+  timeMs(Status.Restarts && isUp(Status) ? Status.Timestamp : RunningAt ?? Status.Timestamp);
 
 export const takesTraffic = (status: Said): boolean =>
   isUp(status) || (status.State === "running" && status.Message === DOWN.restarting);

@@ -1,4 +1,5 @@
 /** When a node starts a task's container again, instead of ending the task. */
+import { LONG_RUN_MS } from "../../model/task_restarts.ts";
 import { NS_PER_MS } from "../../base/duration.ts";
 import { followsCompose } from "../../model/compose_labels.ts";
 import { restartPolicyOf } from "../../model/defaults.ts";
@@ -13,7 +14,6 @@ import type { Exit } from "./controller.ts";
 /** Docker's back-off: the pause doubles up to a limit, and a long run resets it. */
 const FIRST_PAUSE_MS = 100;
 const MAX_PAUSE_MS = 60_000;
-export const LONG_RUN_MS = 10_000;
 
 export const specOf = ({ Spec, ServiceAnnotations }: Task): ServiceSpec => ({
   Labels: ServiceAnnotations?.Labels ?? {},

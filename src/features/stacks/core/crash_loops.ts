@@ -7,7 +7,7 @@ import type { Task } from "../../../model/task.ts";
 import { isDown } from "../../../model/task_restarts.ts";
 import type { View } from "../../../model/view.ts";
 import type { Deployment } from "../model/stack.ts";
-import { stateOf } from "./service_state.ts";
+import { stateOf } from "../../../core/orchestrator/service_state.ts";
 
 /** The pauses between so many short runs add up to 13 s. */
 const MAX_SHORT_RUNS = 8;

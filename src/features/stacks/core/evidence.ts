@@ -3,7 +3,7 @@ import { managerBelow } from "../../../model/levels.ts";
 import type { Service } from "../../../model/service.ts";
 import type { View } from "../../../model/view.ts";
 import type { Progress } from "../model/stack.ts";
-import type { ServiceState } from "./service_state.ts";
+import type { ServiceState } from "../../../core/orchestrator/service_state.ts";
 
 /** Whether all managers keep a deployment's `Evidence` and `MinRunMs`. */
 export const keepsEvidence = (view: View): boolean => !managerBelow(view, "stacks", 4);

@@ -11,11 +11,10 @@ import type { Deployment, Progress } from "../model/stack.ts";
 import { hopelessLoops } from "./crash_loops.ts";
 import { hopelessCause } from "./hopeless.ts";
 import { MAX_SENTENCE_CHARS } from "./keep_version.ts";
-import { stateOf } from "./service_state.ts";
-import type { ServiceState } from "./service_state.ts";
-import { startedMs } from "./task_start.ts";
+import { stateOf } from "../../../core/orchestrator/service_state.ts";
+import type { ServiceState } from "../../../core/orchestrator/service_state.ts";
 import { evidenceOf } from "./evidence.ts";
-import { withCrashes } from "../../../model/task_restarts.ts";
+import { startedMs, withCrashes } from "../../../model/task_restarts.ts";
 
 /** Tasks must run for this long, unless the service has a monitor time. */
 const STABLE_MS = 5_000;

@@ -11,7 +11,7 @@ import type { View } from "../../../model/view.ts";
 import { DEFAULT_TIMEOUT_MS, recordId } from "../model/stack.ts";
 import type { Deployment, Progress, StackData } from "../model/stack.ts";
 import { noteOneOffVolumes, storeStack, withOneOffs } from "./data_list.ts";
-import { firstRunMs, usualRunMs } from "./clean_exits.ts";
+import { firstRunMs, usualRunMs } from "../../../model/clean_exits.ts";
 import { keepsEvidence } from "./evidence.ts";
 import { settleEdits } from "./edits.ts";
 import { currentVersion, findVersion, historyOf } from "./history.ts";

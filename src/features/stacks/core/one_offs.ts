@@ -17,7 +17,7 @@ import { sentenceOf } from "../../../model/wait.ts";
 import type { RunEnd } from "../model/one_off.ts";
 import { spareParts } from "./keep_version.ts";
 import { stackOf } from "./old_versions.ts";
-import { stateOf } from "./service_state.ts";
+import { stateOf } from "../../../core/orchestrator/service_state.ts";
 
 /** A one-off container outlives the manager that has its client by at most this time. */
 export const LEASE_MS = 60_000;

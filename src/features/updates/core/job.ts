@@ -20,7 +20,7 @@ import type { Task } from "../../../model/task.ts";
 import { isUp } from "../../../model/task_restarts.ts";
 import { isTerminal } from "../../../model/task_state.ts";
 import type { View } from "../../../model/view.ts";
-import { usualRunMs } from "../../stacks/core/clean_exits.ts";
+import { usualRunMs } from "../../../model/clean_exits.ts";
 import { storedStack, storedVersion, versionInUse } from "../../stacks/model/revival.ts";
 import { DEFAULT_TIMEOUT_MS } from "../../stacks/model/stack.ts";
 import type { Version } from "../../stacks/model/stack.ts";

@@ -1,19 +1,18 @@
 /** How far one service of a deployment has come. */
-import { orchestrate } from "../../../core/orchestrator/orchestrate.ts";
-import { isDirty } from "../../../core/orchestrator/dirty.ts";
-import { waitsForPerson } from "../../../model/data_waits.ts";
-import { timeMs } from "../../../model/meta.ts";
-import { isJobMode, isRollingOut, modeOf, replicasOf } from "../../../model/service.ts";
-import type { Service } from "../../../model/service.ts";
-import type { Task } from "../../../model/task.ts";
-import { failedForGood, finishedTasks, lastTasks } from "../../../model/task_endings.ts";
-import { healthFailure, poorHealth } from "../../../model/task_health.ts";
-import type { View } from "../../../model/view.ts";
-import { workingSchedule } from "../../../model/schedule.ts";
-import { isUp } from "../../../model/task_restarts.ts";
-import { withoutLoop } from "./clean_exits.ts";
-import { startedMs } from "./task_start.ts";
-import { isOnlyCreated } from "../../../model/kept_containers.ts";
+import { orchestrate } from "./orchestrate.ts";
+import { isDirty } from "./dirty.ts";
+import { waitsForPerson } from "../../model/data_waits.ts";
+import { timeMs } from "../../model/meta.ts";
+import { isJobMode, isRollingOut, modeOf, replicasOf } from "../../model/service.ts";
+import type { Service } from "../../model/service.ts";
+import type { Task } from "../../model/task.ts";
+import { failedForGood, finishedTasks, lastTasks } from "../../model/task_endings.ts";
+import { healthFailure, poorHealth } from "../../model/task_health.ts";
+import type { View } from "../../model/view.ts";
+import { workingSchedule } from "../../model/schedule.ts";
+import { isUp, startedMs } from "../../model/task_restarts.ts";
+import { withoutLoop } from "../../model/clean_exits.ts";
+import { isOnlyCreated } from "../../model/kept_containers.ts";
 
 export interface ServiceState {
   /** The tasks of the current spec and run, without those on nodes that are down. */

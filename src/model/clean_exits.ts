@@ -1,12 +1,10 @@
 /** Tells a program that exits with 0 as it always did, such as a dump in a loop, from a crash. */
-import { LONG_RUN_MS } from "../../../core/task/restart.ts";
-import { followsCompose } from "../../../model/compose_labels.ts";
-import type { Service } from "../../../model/service.ts";
-import type { Task } from "../../../model/task.ts";
-import { mayFinish } from "../../../model/task_endings.ts";
-import { isDown, isUp } from "../../../model/task_restarts.ts";
-import type { View } from "../../../model/view.ts";
-import { startedMs } from "./task_start.ts";
+import { followsCompose } from "./compose_labels.ts";
+import type { Service } from "./service.ts";
+import type { Task } from "./task.ts";
+import { mayFinish } from "./task_endings.ts";
+import { isDown, isUp, LONG_RUN_MS, startedMs } from "./task_restarts.ts";
+import type { View } from "./view.ts";
 
 const mayLoop = ({ Spec }: Service): boolean => followsCompose(Spec.Labels) && !mayFinish(Spec);
 
