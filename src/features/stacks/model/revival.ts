@@ -27,6 +27,9 @@ export const currentDeployment = (view: View, stack: string): Deployment | undef
 export const storedVersion = (view: View, stack: string, number: number): Version | undefined =>
   view.get("version", recordId(stack, number));
 
+export const deploymentOf = (view: View, stack: string, number: number): Deployment | undefined =>
+  view.get("deployment", recordId(stack, number));
+
 /** When the stack's last `fleet down` began, or 0. */
 export function takenDownMs(view: View, stack: string): number {
   const down = view.get("deployment", recordId(stack, "down"));

@@ -6,7 +6,7 @@ import type { Config } from "../../../model/config.ts";
 import type { Service } from "../../../model/service.ts";
 import { VERSION_LABEL } from "../../../model/stack_version.ts";
 import type { View } from "../../../model/view.ts";
-import { recordId } from "../../stacks/model/stack.ts";
+import { deploymentOf } from "../../stacks/model/revival.ts";
 import type { Job, StackUpdates, UpdateResult, UpdateStatus } from "../model/update.ts";
 import type { Settled } from "../../../core/control/feature.ts";
 import { fileIds } from "../../../model/file_versions.ts";
@@ -48,7 +48,7 @@ export const checkpointsOf = (view: View) =>
 /** The last result. A way back is judged as any deployment, so that verdict belongs to it. */
 export function lastResult(view: View, { ID, Last }: StackUpdates): UpdateResult | undefined {
   if (Last?.Outcome !== "undone" && Last?.Outcome !== "rolled-back") return Last;
-  const back = view.get("deployment", recordId(ID, Last.StackVersion ?? 0));
+  const back = deploymentOf(view, ID, Last.StackVersion ?? 0);
   if (Last.WasDown || !back) return Last;
   if (back.Result === "deploying") return { ...Last, NotBack: {} };
   if (back.Result === "converged" || (back.Result !== "failed" && back.ReachedAt)) return Last;
