@@ -115,15 +115,14 @@ function variablesText(model: Value, format: Flags["format"]): string {
     .map((all) => all.find((one) => one.Required || one.DefaultValue) ?? all[0]!).toArray()
     .sort((a, b) => a.Name < b.Name ? -1 : 1);
   const byName = Object.fromEntries(uses.map((use) => [use.Name, use]));
-  if (format === "json") return `${jsonText(byName, 2)}\n`;
+  if (format === "json") return `${jsonText(byName, 4)}\n`;
   if (format === "yaml") {
-    return yamlText(
-      mapValues(
-        byName,
-        (use) =>
-          Object.fromEntries(Object.entries(use).map(([key, value]) => [key.toLowerCase(), value])),
-      ),
+    const lowered = mapValues(
+      byName,
+      (use) =>
+        Object.fromEntries(Object.entries(use).map(([key, value]) => [key.toLowerCase(), value])),
     );
+    return yamlText(lowered, 4);
   }
   return renderTable([
     ["NAME", "REQUIRED", "DEFAULT VALUE", "ALTERNATE VALUE"],

@@ -85,7 +85,12 @@ export const verb = defineVerb({
     const tty = !flags.noTty && !Detach && env.stdin.isTTY && env.stdout.isTTY;
     const streams = { tty, input: !Detach && flags.interactive !== false };
     const command = words[0] === "--" ? words.slice(1) : words;
-    const input = await readProject(context, key, { ...flags, ...streams, command });
+    const input = await readProject(context, key, {
+      ...flags,
+      tty,
+      input: flags.interactive !== false,
+      command,
+    });
     const stack = input.desired.name;
     const Size = tty && sizeOf(env);
     const request: RunRequest = {

@@ -35,3 +35,9 @@ Deno.test("run does not advise moving the folder of --volume to the data", async
   assert.match(err, /\(a on h2, \/b on h1\): add :ro .* through a pipe/);
   assert.match((await cluster.fleet("compose run other", { files })).err, /fleet volume move/);
 });
+
+Deno.test("run --detach keeps the input open, so that a shell stays", async () => {
+  await using cluster = composeCluster();
+  await cluster.fleet("compose run -d --name shell other sh", { files });
+  assert.equal(cluster.service("work_shell")!.Spec.TaskTemplate!.ContainerSpec!.OpenStdin, true);
+});

@@ -37,7 +37,7 @@ export function configDocument(file: StackFile, interpolated = true): Record<str
 }
 
 /** YAML that Docker's parser reads as the same value. */
-export function yamlText(document: unknown): string {
+export function yamlText(document: unknown, indent: number = 2): string {
   const yaml = new Document(document, {
     aliasDuplicateObjects: false,
     schema: "yaml-1.1",
@@ -49,7 +49,7 @@ export function yamlText(document: unknown): string {
       node.type = "QUOTE_DOUBLE";
     },
   });
-  const write = () => yaml.toString({ lineWidth: 0 });
+  const write = () => yaml.toString({ lineWidth: 0, indent });
   const text = write();
   if (printable(text) === text) return text;
   // Write control characters as escapes, so that they cannot act on a terminal. YAML allows escapes
