@@ -110,7 +110,7 @@ export class Attachment {
     const [context, { project, exits }] = [this.#context, this.#begun!];
     const { exitCodeFrom, timeout } = this.#options;
     const watched = among(project, this.#watched(project.file!));
-    let [cause, chosen]: (Exit | undefined)[] = [];
+    const found: { cause?: Exit | undefined; chosen?: Exit | undefined } = {};
     const say = (ends: readonly Exit[]) => {
       for (const one of ends) {
         context.print(exitLine(logName(one.container, one.container.index), one));
@@ -119,9 +119,9 @@ export class Attachment {
     // The last ends are printed after the last lines.
     const judge = (seen: Look): Exit[] | undefined => {
       const ends = exits.take(seen.containers);
-      cause = ends.find((one) => this.#aborts(one, project.file!));
-      chosen ??= ends.find(({ container }) => container.key === exitCodeFrom);
-      return cause || !haveStarted || haveEnded(seen) ? ends : void say(ends);
+      found.cause = ends.find((one) => this.#aborts(one, project.file!));
+      found.chosen ??= ends.find(({ container }) => container.key === exitCodeFrom);
+      return found.cause || !haveStarted || haveEnded(seen) ? ends : void say(ends);
     };
     const last = !haveStarted && !this.interrupted.aborted
       ? judge(await look(context, watched, true))
@@ -129,6 +129,7 @@ export class Attachment {
         .catch((error) => {
           if (!this.interrupted.aborted) throw error;
         });
+    const { cause, chosen } = found;
     if (!last || cause) {
       context.warn(last ? "Aborting on container exit" : "Stopping the services");
       const named = among(project, this.#keys.length > 0 ? this.#keys : this.#wanted);
