@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { DeployRequest } from "../../src/features/stacks/model/request.ts";
-import { TAKEOVER_LABEL } from "../../src/model/compose_labels.ts";
+import { PLACEHOLDER_LABEL, TAKEOVER_LABEL } from "../../src/model/compose_labels.ts";
 import { isStopped } from "../../src/model/stopped.ts";
 import type { CliCluster } from "../../tests/support/cli_cluster.ts";
 import { composeCluster, logAnswer } from "../../tests/support/compose_cluster.ts";
@@ -95,7 +95,10 @@ Deno.test("a project that Docker Compose runs is not reported as stopped", async
     "/containers/json": [{ Id: "c", Labels }],
     "/containers/c/json": found,
   };
-  await using cluster = composeCluster({ engine: (path) => answers[path] });
+  await using cluster = composeCluster({
+    engine: (path) => answers[path],
+    answer: ({ query }) => query["filters"]?.includes(PLACEHOLDER_LABEL) ? [] : undefined,
+  });
   for (const line of ["stop", "down", "down -v", "down db"]) {
     const { code, err } = await typing(cluster)(`compose ${line}`);
     assert.equal(code, 1, line);
