@@ -117,7 +117,8 @@ export class World implements AsyncDisposable {
     this.change((tx) => {
       const node = tx.get("node", "node1")!;
       const disk = hasDisk && { Volumes: { Level: DATA_LEVEL } };
-      const Description = { Hostname: "h1", Levels: levelsOf(FEATURES), Images: {}, ...disk };
+      const own = { Hostname: "h1", Resources: { MemoryBytes: 2 ** 30 } };
+      const Description = { ...own, Levels: levelsOf(FEATURES), Images: {}, ...disk };
       tx.update("node", { ...node, Description, Status: { State: "ready", Addr: "10.0.0.1" } });
     });
   }
