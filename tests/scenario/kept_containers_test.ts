@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { isLive } from "../../src/core/orchestrator/slots.ts";
 import { timeText } from "../../src/model/meta.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
+import { SHARING_LABELS } from "../../src/model/sharing.ts";
 import { resumedSpec, withStop } from "../../src/model/stopped.ts";
 import { REJECTED_BY_ENFORCER } from "../../src/model/task.ts";
 import type { Task } from "../../src/model/task.ts";
@@ -229,6 +230,30 @@ Deno.test("starts that fail lose no container", async () => {
   await world.pass(120);
   assert.deepEqual(running(world), before);
   assert.equal(executor.programs.size, 1);
+});
+
+Deno.test("a member of a container outside fleet gets a new container once its own does not start", async () => {
+  const [started, before] = await deployed(file({ restart: "always" }));
+  await using world = started;
+  await stop(world);
+  const { executor } = world.nodes[0]!;
+  executor.beforeStart = () => {
+    executor.beforeStart = () => {};
+    throw new Error("No such container");
+  };
+  await world.passWhile(world.managers.write((tx) => {
+    const [task] = tasks(world);
+    const joining = ({ ContainerSpec, ...spec }: Task["Spec"] = {}) => {
+      const Labels = { ...ContainerSpec?.Labels, [SHARING_LABELS.pid]: "container:vpn" };
+      return { ...spec, ContainerSpec: { ...ContainerSpec, Labels } };
+    };
+    const [rest, Spec] = [service(world), resumedSpec(service(world).Spec)!];
+    tx.update("task", { ...task!, Spec: joining(task!.Spec) });
+    tx.update("service", { ...rest, Spec: { ...Spec, TaskTemplate: joining(Spec.TaskTemplate) } });
+  }));
+  await world.pass(30);
+  assert.equal(running(world).length, 1);
+  assert.notDeepEqual(running(world), before);
 });
 
 Deno.test("a service that restarts with a replaced dependency keeps its container", async () => {

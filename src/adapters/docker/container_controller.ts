@@ -19,6 +19,7 @@ import {
   takesAllNetworks,
   tolerateGone,
 } from "./engine.ts";
+import { freeName } from "./taken_name.ts";
 import { withShares } from "./joined_containers.ts";
 import { endedBy, engineBegan } from "./ending.ts";
 import { isPortTaken, waitForPorts } from "./host_ports.ts";
@@ -114,6 +115,7 @@ export class ContainerController implements Controller {
     if (before && this.#isKept(before)) return await this.#prepareAgain(before, signal);
     if (before) return await this.#finishMaking(before, signal);
     const { images, engine, creating, logLimit } = this.#parts;
+    if (this.#task.Status.RevivedAt) await this.#talk(() => freeName(engine, this.#task, signal));
     const spec = this.#task.Spec.ContainerSpec;
     const settings = settingsOf(spec);
     const wanted = spec?.Image ?? "";

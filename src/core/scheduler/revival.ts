@@ -9,6 +9,7 @@ import { isOldAddress } from "../../model/renumbering.ts";
 import { generationOf } from "../../model/data_records.ts";
 import type { Service } from "../../model/service.ts";
 import type { TaskSpec } from "../../model/service_spec.ts";
+import { sharesOf } from "../../model/sharing.ts";
 import { endpointText, significant } from "../../model/significant_spec.ts";
 import { isEvicted } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
@@ -29,6 +30,9 @@ export function keepersOf(view: View, service: Service): (task: Task) => Task | 
   return (task) => {
     const old = newest.get(placeOf(task));
     if (!old?.Kept || !nodeKeeps(view, old.NodeID)) return undefined;
+    // The container refers to one outside fleet by an id, and that one may have been replaced.
+    const joinsPlain = sharesOf(old.Spec.ContainerSpec).some(({ kind }) => kind === "container");
+    if (joinsPlain && !old.RunningAt && ["failed", "rejected"].includes(old.Status.State)) return;
     const isBeside = task.DesiredState !== "ready" && !isTerminal(old.Status.State) &&
       old.DesiredState === "running";
     const suits = !isBeside && isSameContainer(service, old, task) && hasItsAddresses(view, old) &&

@@ -3,7 +3,8 @@ import { printableSentence } from "../../../../base/printable.ts";
 import { dataWait } from "../../../../model/data_waits.ts";
 import { timeText } from "../../../../model/meta.ts";
 import type { Task } from "../../../../model/task.ts";
-import { dataNames, dataTitle } from "../../../../model/task_data.ts";
+import { dataNames, dataTitle, isFolder } from "../../../../model/task_data.ts";
+import { isTerminal } from "../../../../model/task_state.ts";
 import { isOnNode } from "../../../../model/task_transitions.ts";
 import type { View } from "../../../../model/view.ts";
 import type { Volume, VolumePlace } from "../../../../model/volume.ts";
@@ -33,6 +34,11 @@ export function forgetVolume(
   { tx }: ControlContext,
   { name, nodeId }: ControlArgs<"volume.forget">,
 ): null {
+  // The engine fills a volume with the image's files only for a new container.
+  for (const { Kept, ...task } of isFolder(name) ? [] : [...tx.tasksOfNode(nodeId)]) {
+    const isStopped = Kept && isTerminal(task.Status.State);
+    if (isStopped && dataNames(task).includes(name)) tx.update("task", task);
+  }
   const volume = tx.get("volume", name);
   if (!volume) return null;
   // Once a user has removed the volume from its last node, drop its backup and copy plans.
