@@ -133,6 +133,13 @@ async function stopCopy(
     await call("POST", "/update", { RestartPolicy: { Name: "no" } });
     return { HasRun: true, Stays: true };
   }
+  // It has run while the task did not, so it may hold a part of the data.
+  const endedMs = Date.parse(copy.State.FinishedAt);
+  if (!copy.State.Running && endedMs > 0 && endedMs <= timeMs(first.State.StartedAt)) {
+    if (copy.HostConfig.RestartPolicy?.Name !== "always") return undefined;
+    await call("POST", "/update", { RestartPolicy: { Name: "no" } });
+    return undefined;
+  }
   // The engine refuses the first removal if Compose has started the container meanwhile.
   const runs = copy.State.Running || await call("DELETE", "").then(() => false, isConflict);
   if (runs) await call("DELETE", "?force=true");
