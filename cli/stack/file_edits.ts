@@ -16,6 +16,8 @@ export interface KeptSource extends StackProject {
 const MAX_SHOWN_LINES = 200;
 /** Only an edit of an existing file may go to a hidden name, such as `.git/config` or `.bashrc`. */
 const HIDDEN = /(^|\/)\./;
+/** The command line would read these by itself, although no manager has checked them. */
+const COMPOSE_FILE = /(^|\/)(docker-)?(compose|stack)[^/]*\.ya?ml$/;
 
 const valueOf = (entries: readonly ProjectEntry[], name: string): string | undefined =>
   entries.find(({ Name }) => Name === name)?.Value;
@@ -70,7 +72,9 @@ export class FileEdits {
     for (const { Name, Value } of edited.Files) {
       const [from, path] = [valueOf(base.Files, Name), `${request.Folder.Path}/${Name}`];
       if (Value === from && Value !== undefined || Name.split("/").includes("..")) continue;
-      if (Value === undefined || from === undefined && HIDDEN.test(Name)) {
+      const isUnchecked = COMPOSE_FILE.test(Name) &&
+        !overrides.some((one) => one.endsWith(`/${Name}`));
+      if (Value === undefined || from === undefined && (HIDDEN.test(Name) || isUnchecked)) {
         if (!await this.#env.exists(path)) this.withheld.push(Name);
         continue;
       }
@@ -82,7 +86,11 @@ export class FileEdits {
       const [from, to] = [base, edited].map(({ Variables }) => valueOf(Variables, name));
       if (edited.Variables.some(({ Name, Secret }) => Name === name && Secret)) {
         if (lookup(name) === undefined) this.withheld.push(name);
-      } else if (from !== to && lookup(name) === from) await this.#setVariable(name, to);
+      } else if (from !== to && lookup(name) === from) {
+        // These choose the files that are read, or reach the program of a provider.
+        if (name.startsWith("COMPOSE_") || this.#input.hasProviders) this.withheld.push(name);
+        else await this.#setVariable(name, to);
+      }
     }
   }
 

@@ -134,7 +134,10 @@ Deno.test("a deployer cannot run or mount an image that another stack built", as
   storeImage("tools", ["latest"]);
   const built = "127.0.0.1:2378/example.com/app";
   await root("POST", "/services/create", specOf("bank_app", "bank", { Image: built }));
+  const Image = "127.0.0.1:2378/bank/api";
+  await root("POST", "/services/create", specOf("bank_api", "bank", { Image }));
   const names = [built, `example.com/app@${DIGEST}`, "localhost:2378/bank/web", DIGEST];
+  names.push("bank-api", "docker.io/library/bank-api:latest");
   for (const Image of names) {
     await gives(403, change("deployer", set({ Image })), /the image/);
     const Mounts = [{ Type: "image", Source: Image, Target: "/x" }];

@@ -159,3 +159,14 @@ Deno.test("backup, restore and update with a stack's name point to the stack's c
   assert.match(await world.refused("restore shop"), /use fleet stack restore shop/);
   assert.match(await world.refused("update shop"), /use fleet stack update shop/);
 });
+
+Deno.test("a compose file that no manager has checked is neither read nor written", async () => {
+  await using world = await running();
+  const Value = "services: {x: {provider: {type: program}}}\n";
+  const kept = await world.editor();
+  const Project = { Variables: [], Files: [{ Name: "compose.override.yaml", Value }] };
+  await world.deploy({ ...kept, File: kept.File.replace("A=1", "A=2"), Project }, "dora");
+  assert.doesNotMatch(await world.fleet("up", { types: "y\ny\n" }), /Running program/);
+  assert.match(onDisk(world), /A=2/);
+  assert.throws(() => onDisk(world, "compose.override.yaml"));
+});

@@ -50,9 +50,17 @@ export function checkImages(
  * stacks that run it or can roll back to it. That includes `acme/web` if there is no stack `acme`.
  */
 function isFree(view: View, person: Person, stack: string, image: string): boolean {
+  const services = [...view.all("service")];
+  // As under Compose, the engine knows a build as `STACK-SERVICE`.
+  const local = image.replace(/^(docker\.io\/)?(library\/)?|[:@].*$/g, "");
+  const isOthersBuild = services.some(({ Spec }) => {
+    const owner = stackOf(Spec.Labels);
+    return clusterImage(imagesOf(Spec)[0]!)?.name.replace("/", "-") === local &&
+      local.startsWith(`${owner}-`) && !coversStack(person, owner);
+  });
+  if (isOthersBuild) return false;
   const name = storedAs(image)?.name;
   if (name === undefined) return true;
-  const services = [...view.all("service")];
   const isNamedFor = (one: string) => image.startsWith(`${clusterReference(one)}/`);
   const [, builder] = /^([\w-]+)\/[^/]+$/.exec(clusterImage(image)?.name ?? "") ?? [];
   if (builder) {

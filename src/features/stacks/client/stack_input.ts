@@ -15,6 +15,7 @@ import type { DeployRequest } from "../model/request.ts";
 import { withSources } from "./build.ts";
 import type { FileContext, FileEnvironment } from "./file_context.ts";
 import { ownSource } from "./own_source.ts";
+import type { Provide } from "./providers.ts";
 import { readCompose } from "./read_compose.ts";
 import type { ComposeFlags } from "./read_compose.ts";
 import { readData } from "./read_data.ts";
@@ -35,6 +36,8 @@ export interface StackInput {
   readonly unsent: readonly ProjectPath[];
   /** The absolute paths of the compose files, none for standard input, and of the variables' file. */
   readonly paths: { readonly compose: readonly string[]; readonly variables: string };
+  /** Whether a program of a `provider` has run, with the project's variables. */
+  readonly hasProviders: boolean;
   /** Reads the same files again, and repeats no warning. */
   readAgain(env: FileEnvironment): Promise<StackInput>;
 }
@@ -49,7 +52,16 @@ export async function readStackInput(
   flags: ComposeFlags & { readonly build?: boolean },
 ): Promise<StackInput> {
   if (name !== undefined) checkStackName(name);
-  const read = await readCompose(context, flags, { stack: name });
+  const provided = new Map<string, Awaited<ReturnType<Provide>>>();
+  const providing = (provide: Provide) => flags.provide ? { ...flags, provide } : flags;
+  const once: Provide = async (one) =>
+    provided.set(one.key, await flags.provide!(one)).get(one.key)!;
+  // The files may have a deployer's edits by then, so reading them again runs no program.
+  const again: Provide = ({ key }) =>
+    provided.has(key)
+      ? Promise.resolve(provided.get(key)!)
+      : Promise.reject(new FleetError("invalid", `an edit adds the provider ${key}`));
+  const read = await readCompose(context, providing(once), { stack: name });
   const { lookup, project, inactive = [], folder, home, warnings } = read;
   const warn = (line: string) => {
     warnings.push(line);
@@ -100,7 +112,8 @@ export async function readStackInput(
       compose: flags.composeFile?.includes("-") ? [] : compose,
       variables: absolute(flags.envFile?.at(-1) ?? `${folder}/.env`),
     },
-    readAgain: (env) => readStackInput({ env, warn() {} }, stack, flags),
+    readAgain: (env) => readStackInput({ env, warn() {} }, stack, providing(again)),
+    hasProviders: provided.size > 0,
   };
 }
 
