@@ -129,3 +129,21 @@ Deno.test("the old version is called back only when it runs", async () => {
   assert.equal(Severity, "error");
   assert.match(Sentence, /the old version does not run with its data \(shop_app: .*unhealthy/);
 });
+
+Deno.test("a leader that begins after the timeout waits for the node to come back", async () => {
+  using world = await withShop();
+  await update(world, 2);
+  await converged(world);
+  const { portsOf } = world;
+  world.portsOf = () => {
+    throw new FleetError("unavailable", "no power");
+  };
+  const JudgedUntil = timeText(world.clock.now());
+  world.write((tx) =>
+    tx.update("update", { ...world.state()!, Job: { ...world.state()!.Job!, JudgedUntil } })
+  );
+  world.lead();
+  await world.pass(30);
+  world.portsOf = portsOf;
+  assert.equal(await world.ended(), "updated");
+});

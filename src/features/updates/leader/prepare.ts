@@ -23,7 +23,9 @@ export async function prepare(run: Run): Promise<OldVersion> {
   const { job, store, stack } = run;
   const specs = job.IsRollback ? job.Before.Services : specsOf(wishOf(job));
   await checkMounts(run, specs);
-  for (const service of servicesOf(store, stack)) await holdImage(run, service);
+  for (const service of job.IsRollback ? [] : servicesOf(store, stack)) {
+    await holdImage(run, service);
+  }
   for (const spec of specs) await pull(run, spec);
   await onCheckpoints(run, job.IsRollback ? "check" : "copy");
   if (job.IsRollback) await stageRollback(run);

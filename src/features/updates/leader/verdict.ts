@@ -28,6 +28,8 @@ const STEADY_MS = 5_000;
 const NOT_YET = [502, 503, 504];
 /** Any other error fails the update once it has lasted this long. */
 const ERROR_MS = 15_000;
+/** A leader that begins after the timeout gives the nodes and the app this long to come back. */
+const RETURN_MS = 2 * 60_000;
 
 export type Verdict = { readonly failure: Failure } | { readonly findings: readonly Finding[] };
 
@@ -42,6 +44,8 @@ interface Look {
 export async function verdict(run: Run): Promise<Verdict> {
   const { store, clock, stack, job, signal } = run;
   let [passesAtMs, errorSinceMs] = [clock.monotonic() + TRIAL_MS, Infinity];
+  const untilMs = timeMs(job.JudgedUntil);
+  const lateMs = clock.now() < untilMs ? untilMs : clock.now() + RETURN_MS;
   let lastRuns: string | undefined;
   const notBefore = (ms: number) => passesAtMs = Math.max(passesAtMs, clock.monotonic() + ms);
   for (;; await sleep(clock, LOOK_MS, signal)) {
@@ -51,7 +55,7 @@ export async function verdict(run: Run): Promise<Verdict> {
       continue;
     }
     if (deployment?.Result !== "converged") return { failure: await failureOf(run, deployment) };
-    const [beganMs, isLate] = [clock.monotonic(), clock.now() >= timeMs(job.JudgedUntil)];
+    const [beganMs, isLate] = [clock.monotonic(), clock.now() >= lateMs];
     const looks = (await Promise.all(
       servicesOf(store, stack).map((service) => lookAt(run, service, deployment)),
     )).filter((look) => look !== undefined);
