@@ -1,6 +1,7 @@
 /** The waits of a service that only a person can end. DESIGN.md lists those that pass. */
 import { awaitedBy, dependenciesOf, isOptional } from "../../../model/dependencies.ts";
 import { timeMs } from "../../../model/meta.ts";
+import { REPO_LABEL } from "../../../model/repo_names.ts";
 import { isRollingOut } from "../../../model/service.ts";
 import type { Service } from "../../../model/service.ts";
 import { waitOf, wasRefused } from "../../../model/task.ts";
@@ -29,7 +30,11 @@ export function hopelessCause(
   if (job.Step !== "judge" || job.FailsFast || service.Schedule) return undefined;
   // The person may have mended the cause since an earlier attempt.
   const sinceMs = timeMs(job.Until) - job.TimeoutMs;
-  const fresh = tasks.filter(({ CreatedAt }) => timeMs(CreatedAt) >= sinceMs);
+  // A commit often comes before its image.
+  const awaitsImage = service.Spec.Labels?.[REPO_LABEL] !== undefined;
+  const fresh = tasks.filter(({ CreatedAt, Status }) =>
+    timeMs(CreatedAt) >= sinceMs && !(awaitsImage && Status.Fault?.Pull)
+  );
   const refused = Map.groupBy(fresh, ({ Slot, NodeID }) => Slot ?? NodeID).values()
     .map(lastRefusal).find(Boolean) ?? onlyTry(service, fresh);
   const cause = refused?.Status.Err ?? unplaced(view, service, tasks) ??

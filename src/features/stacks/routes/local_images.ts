@@ -191,7 +191,7 @@ async function isLater(
   if (!digest) return true;
   const named = await sources.ofRegistry(tag).catch(() => undefined);
   if (digest === named?.Descriptor?.digest) return true;
-  return !earlier.has(`${tag}@${digest}`) && (!named && (!before || isRetagged) || await isOwn());
+  return !earlier.has(`${tag}@${digest}`) && (!named && isRetagged || await isOwn());
 }
 
 /** The classic store has no such time for an image that it has only pulled. */
