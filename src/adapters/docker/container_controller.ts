@@ -23,6 +23,7 @@ import { freeName } from "./taken_name.ts";
 import { withShares } from "./joined_containers.ts";
 import { endedBy, engineBegan } from "./ending.ts";
 import { isPortTaken, waitForPorts } from "./host_ports.ts";
+import { sharesOf } from "../../model/sharing.ts";
 import { settingsOf } from "../../model/container_settings.ts";
 import { hookLimitMs, runHooks } from "./hooks.ts";
 import { hasEnded, healthOf } from "./inspection.ts";
@@ -178,6 +179,8 @@ export class ContainerController implements Controller {
       checkVolumes(engine, task, Mounts as readonly WantedMount[], node.hostname, signal)
     );
     for (const mount of Mounts) await checkBindSource(mount);
+    // The engine lets a member of another container's network join one, and then never starts it.
+    if (sharesOf(task.Spec.ContainerSpec).some(({ key }) => key === "network_mode")) return;
     await this.#talk(() => reconnect(engine, found, networks.endpoints, signal));
   }
 

@@ -33,6 +33,9 @@ Deno.test("a project begins where it can run", async (t) => {
       await h1.sh("mkdir vpn client; fleet up", { cwd });
       const names = await Promise.all([h1, h2].map((one) => one.sh("docker ps -qf name=vpn_")));
       assert.deepEqual(names.map((ids) => ids.match(/\n/g)?.length ?? 0).sort(), [0, 2]);
+      await h1.sh("fleet compose stop; fleet compose start; fleet compose restart client", { cwd });
+      const again = await Promise.all([h1, h2].map((one) => one.sh("docker ps -qf name=vpn_")));
+      assert.deepEqual(again, names);
     });
   });
 });
