@@ -2,6 +2,7 @@ import { assert } from "../../src/base/assert.ts";
 import { matches, parseConstraints } from "../../src/model/constraint.ts";
 import { updateConfigOf } from "../../src/model/defaults.ts";
 import { modeOf, replicasOf } from "../../src/model/service.ts";
+import { isLaterLife } from "../../src/model/kept_containers.ts";
 import type { Service } from "../../src/model/service.ts";
 import type { GenericResource } from "../../src/model/service_spec.ts";
 import { compareStates, isTerminal } from "../../src/model/task_state.ts";
@@ -67,6 +68,10 @@ export class OrchestrationChecker {
     }
     if (table !== "task" || !previous) return;
     const [task, before] = [object, previous];
+    // A task that has ended begins a new life in its kept container.
+    if (isTerminal(before.Status.State) && isLaterLife(task.Status, before.Status)) {
+      return void this.#strays.delete(task.ID);
+    }
     assert(
       compareStates(before.Status.State, task.Status.State) <= 0,
       `${task.ID} went back from ${before.Status.State} to ${task.Status.State}`,

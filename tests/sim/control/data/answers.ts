@@ -252,6 +252,7 @@ async function save(request: Request) {
   const { machine } = request;
   const { name = "", others = [], slots = {}, quiet } = backupRequest(request);
   const names = [name, ...others];
+  await machine.guard!.checkSource(names, request.signal);
   if (quiet === "unused") { for (const each of names) refuseUsed(machine, each); }
   await transferTime(request);
   machine.disk.write();
