@@ -42,8 +42,10 @@ export interface View {
 /** A change to one object. Decision functions return these; see {@link View}. */
 export type Change =
   | { readonly [T in TableName]: { op: "create"; table: T; object: Objects[T] } }[TableName]
-  /** `object.Version` must be the version that was read. */
-  | { readonly [T in TableName]: { op: "update"; table: T; object: Objects[T] } }[TableName]
+  /** `object.Version` must be the version that was read. Only `createdAt` changes an object's age. */
+  | {
+    readonly [T in TableName]: { op: "update"; table: T; object: Objects[T]; createdAt?: string };
+  }[TableName]
   | { readonly op: "remove"; readonly table: TableName; readonly id: string };
 
 /** An applied change, as watchers see it. `table` determines the type of its objects. */

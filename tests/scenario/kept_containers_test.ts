@@ -213,6 +213,10 @@ Deno.test("up runs a finished or failed program in its container, and keeps the 
       tasks(world).flatMap(({ Status }) => Status.Err ?? []),
       code ? ["task: non-zero exit (3)"] : [],
     );
+    const { executor } = world.nodes[0]!;
+    executor.end(tasks(world).find(({ Kept }) => Kept)!.ID, { code: 0 });
+    await world.pass(10);
+    assert.deepEqual(running(world), [], "the finished program must not run again");
   }
 });
 

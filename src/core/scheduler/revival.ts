@@ -84,10 +84,11 @@ export function revival(old: Task, placed: Task, nowMs: number): Change[] {
     DesiredState: old.DesiredState === "remove" ? "remove" : "shutdown",
     Status: { ...end, ContainerStatus: { ExitCode: ContainerStatus!.ExitCode ?? 0 } },
   };
+  // The two also exchange their ages, because the newest task says what a slot has done.
   return [
-    { op: "update", table: "task", object: revived },
+    { op: "update", table: "task", object: revived, createdAt: placed.CreatedAt },
     hasFailed
-      ? { op: "update", table: "task", object: record }
+      ? { op: "update", table: "task", object: record, createdAt: old.CreatedAt }
       : { op: "remove", table: "task", id: placed.ID },
   ];
 }

@@ -224,13 +224,14 @@ export class Transaction implements View {
    * Replaces the object with the same id. `object.Version` must be the stored one.
    * @throws FleetError not-found, out-of-sequence (another writer was first), conflict (name taken)
    */
-  update<T extends TableName>(table: T, object: Objects[T]): Objects[T] {
+  update<T extends TableName>(table: T, object: Objects[T], createdAt?: string): Objects[T] {
     const current = this.get(table, object.ID);
     if (!current) throw new FleetError("not-found", `${table} ${object.ID} not found`);
     if (current.Version.Index !== object.Version.Index) {
       throw new FleetError("out-of-sequence", "update out of sequence");
     }
-    const full = { ...object, CreatedAt: current.CreatedAt, UpdatedAt: timeText(this.#nowMs) };
+    const CreatedAt = createdAt ?? current.CreatedAt;
+    const full = { ...object, CreatedAt, UpdatedAt: timeText(this.#nowMs) };
     this.#checkName(table, full);
     this.#record({ op: "update", table, object: full } as unknown as Change);
     return full;
@@ -246,7 +247,7 @@ export class Transaction implements View {
   perform(change: Change): void {
     if (change.op === "remove") this.remove(change.table, change.id);
     else if (change.op === "create") this.create(change.table, change.object as Objects["task"]);
-    else this.update(change.table, change.object as Objects["task"]);
+    else this.update(change.table, change.object as Objects["task"], change.createdAt);
   }
 
   /** Adds the changes of a nested transaction that succeeded. */
