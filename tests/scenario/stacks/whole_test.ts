@@ -140,12 +140,12 @@ Deno.test("a deployer cannot deploy or take down another's stack", async () => {
   }
 });
 
-Deno.test("a placement that is impossible is a warning, but refuses a takeover", async () => {
+Deno.test("a placement that is impossible refuses fleet up and a takeover", async () => {
   await using world = new World();
   const files = two("deploy: {placement: {constraints: [node.labels.gpu==yes]}}");
   const sentence = /service shop_last cannot start/;
   world.write(files);
-  assert.match(await world.fleet("up --dry-run"), sentence);
+  assert.match(await world.refused("up --dry-run"), sentence);
   const Containers = [{ Service: "shop_last", Image: "app:1", ImageID: "sha256:1" }];
   const Takeover = { Containers, Networks: [], Subnets: [], Volumes: {} };
   await assert.rejects(
