@@ -13,6 +13,8 @@ volumes: {rows: {}, notes: {}}
 };
 
 const ENGINE: Readonly<Record<string, unknown>> = {
+  pause: {},
+  unpause: {},
   top: { Titles: ["UID", "PID", "CMD"], Processes: [["root", "7", "serve"]] },
   stats: {
     cpu_stats: { cpu_usage: { total_usage: 30 }, system_cpu_usage: 200, online_cpus: 2 },
@@ -73,7 +75,18 @@ down --rmi some
 watch
 up -d --exit-code-from web
 down
-up -d --no-start db`.split("\n");
+up -d --no-start db
+create web
+scale web=2
+pause web
+unpause web
+volumes
+push web
+attach migrate
+commit migrate
+export migrate
+events wbe
+wait wbe`.split("\n");
 
 Deno.test("the output of fleet compose matches the golden file", async () => {
   await using cluster = composeCluster({

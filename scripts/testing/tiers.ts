@@ -102,7 +102,7 @@ const RELEASE_TESTS: readonly string[] = [
   // CI has a few seeds, and the example of each known fault, in stacks/compose_judge.
   "stacks/compose_judge_seeds",
   // CI has these rules in tests/scenario/stacks/images_test.ts, and builds in images/images.
-  "stacks/local_images",
+  "home/local_images",
   // CI has the rules in tests/scenario, and stop, start and restart in stacks/compose_lines.
   "home/kept_containers",
   // CI has IPVS and ESP on Debian's kernel in vm/mesh_kernel.
