@@ -1,3 +1,4 @@
+import { ownAndComingTasks } from "../../../core/data/coming_tasks.ts";
 import { fnv32 } from "../../../base/fnv.ts";
 import type { OwnImage } from "../../../core/control/feature.ts";
 import { mayStandIn, pushedAs } from "./stand_in.ts";
@@ -5,7 +6,6 @@ import type { EarlyUpload, Image } from "../model/image.ts";
 import { timeMs } from "../../../model/meta.ts";
 import type { Node } from "../../../model/node.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
-import { isTerminal } from "../../../model/task_state.ts";
 import type { View } from "../../../model/view.ts";
 import { isEngineTag, isFromEngine } from "../model/engine_copy.ts";
 import { clusterImage, storedAs } from "../../../model/cluster_image.ts";
@@ -130,8 +130,9 @@ export function imagesOfServices(view: View): string[] {
 
 /** Whether the node's tasks with this image, which has no digest, may run a pushed image. */
 export function offersPushed(view: View, nodeId: string, image: string): boolean {
-  const tasks = [...view.tasksOfNode(nodeId)]
-    .filter(({ Spec, Status }) => Spec.ContainerSpec?.Image === image && !isTerminal(Status.State));
+  const tasks = ownAndComingTasks(view, nodeId).filter(({ Spec }) =>
+    Spec.ContainerSpec?.Image === image
+  );
   return tasks.length > 0 &&
     tasks.every((task) => imagesIn(view, image, task.ServiceAnnotations?.Labels).length > 0);
 }
@@ -145,12 +146,11 @@ function imagesIn(view: View, reference = "", labels?: ServiceSpec["Labels"]): I
 
 /**
  * True if the worker `nodeId` may fetch the image file with this digest. A worker may only fetch
- * the files of images that its tasks use. An attacker who controls a worker therefore learns
- * nothing about other images, even by claiming to have pushed them.
+ * the files of images that its tasks use, or those that move to it. An attacker who controls a
+ * worker therefore learns nothing about other images, even by claiming to have pushed them.
  */
 export function mayHave(view: View, nodeId: string, digest: string): boolean {
-  for (const task of view.tasksOfNode(nodeId)) {
-    if (isTerminal(task.Status.State)) continue;
+  for (const task of ownAndComingTasks(view, nodeId)) {
     const images = imagesIn(view, task.Spec.ContainerSpec?.Image, task.ServiceAnnotations?.Labels);
     if (images.some((image) => filesOf(view, image).has(digest))) return true;
   }

@@ -1,3 +1,4 @@
+import { ownAndComingTasks } from "../../../core/data/coming_tasks.ts";
 import { factsOf, FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import type { Group } from "../../../base/group.ts";
 import { callNode } from "../../../model/call_node.ts";
@@ -24,7 +25,6 @@ import {
   registryOf,
   repositoryOf,
 } from "../../../model/registry_login.ts";
-import { isTerminal } from "../../../model/task_state.ts";
 import type { PullLogin, RegistryLogin } from "../../../model/registry_login.ts";
 import type { Task } from "../../../model/task.ts";
 import type { RpcContext, RpcStream } from "../../../model/rpc.ts";
@@ -300,10 +300,7 @@ export class LeaderImages {
   #uses(nodeId: string, isIt: (spec: Task["Spec"]) => boolean): boolean {
     const { store } = this.#options;
     if (store.get("node", nodeId)?.Role === "manager") return true;
-    for (const { Spec, Status } of store.tasksOfNode(nodeId)) {
-      if (!isTerminal(Status.State) && isIt(Spec)) return true;
-    }
-    return false;
+    return ownAndComingTasks(store, nodeId).some(({ Spec }) => isIt(Spec));
   }
 
   #find(nodeId: string, name: string, reference: string): FoundImage | undefined {
