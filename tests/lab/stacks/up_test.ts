@@ -201,8 +201,8 @@ Deno.test("fleet up takes a project over from Docker Compose and keeps its data"
         File,
       });
       assert.equal(`${Lines.join("\n")}\n`, same);
-      // The second task of db has freed its anonymous volumes of the engine's mark.
-      assert.equal((await lab.tasks("mydiary_db")).length, 2);
+      // The task of db has started twice, to free its anonymous volumes of the engine's mark.
+      assert.equal((await lab.tasks("mydiary_db")).length, 1);
       assert.equal((await lab.tasks("mydiary_once")).length, 1);
     });
 

@@ -106,8 +106,11 @@ export async function reusesEarlierBuild(lab: FleetLab, folder: string): Promise
     return await shell(host, folder, "fleet stack deploy -d -c far.yaml again");
   };
   await deploy("");
-  assert.match(await deploy(""), /layers sent: 0,.*\nService again_web is unchanged/);
-  assert.match(await deploy("HEALTHCHECK CMD true"), /layers sent: 0,.*\nUpdating service/);
+  assert.match(await deploy(""), /layers sent: 0,.*\n.* Built\nService again_web is unchanged/);
+  assert.match(
+    await deploy("HEALTHCHECK CMD true"),
+    /layers sent: 0,.*\n.* Built\nUpdating service/,
+  );
 
   // Wrap `docker` in a script that points the tag at another image just before the build, as a
   // concurrent deployment could.
