@@ -369,25 +369,18 @@ Deno.test("overlay networks connect containers of several hosts", async (t) => {
       await asItShouldBe();
       const before = await kernelState(lab, "h2");
       const device = before.devices.find((name) => name.startsWith("flx-"))!;
-      await lab.host("h2").exec([
-        "sh",
-        "-c",
-        `ip link del ${device}; nft delete table ip fleet`,
-      ]);
-      await until(
-        "the same state again",
-        async () => {
-          const now = await kernelState(lab, "h2");
-          return JSON.stringify(now) === JSON.stringify(before);
-        },
-        60_000,
-        200,
-      );
-      await insideMust(lab, "client", "h2", "curl -sS -m 5 http://web/");
-      await until(
-        "the repair is in the log",
-        async () => /had been changed; repaired/.test(await lab.host("h2").log("agent")),
-      );
+      // A pass that is under way fails, and the next one has no earlier state to compare with.
+      await until("a repair is in the log", async () => {
+        await lab.host("h2").exec(["sh", "-c", `ip link del ${device}; nft delete table ip fleet`]);
+        await until(
+          "the same state again",
+          async () => JSON.stringify(await kernelState(lab, "h2")) === JSON.stringify(before),
+          60_000,
+          200,
+        );
+        await insideMust(lab, "client", "h2", "curl -sS -m 5 http://web/");
+        return /had been changed; repaired/.test(await lab.host("h2").log("agent"));
+      }, 180_000);
     });
 
     /**
