@@ -19,7 +19,7 @@ const ALL_MS = 5_000;
 export const inspect = (client: ApiClient, id: string, signal?: AbortSignal): Promise<Inspected> =>
   client.get(`/containers/${segment(id)}/json`, signal && { signal });
 
-/** By id. Leaves out the containers whose node is silent, and all that the person may not inspect. */
+/** Maps ids to containers. One is missing if its node does not answer, or the person lacks the right. */
 export async function inspectRunning(
   client: ApiClient,
   containers: readonly Container[],
