@@ -1,7 +1,7 @@
 /** Checks every command that the manual names, in a block or in a sentence, against the parser. */
 import assert from "node:assert/strict";
 import { fromRoot } from "../scripts/run.ts";
-import { blocksOf, guidePages, linesOf } from "../tests/support/guide_blocks.ts";
+import { blocksOf, guidePages, hasCommands, linesOf } from "../tests/support/guide_blocks.ts";
 import { COMMANDS } from "./commands.ts";
 import { FleetCommand } from "./fleet_command.ts";
 import type { Entry } from "./verb.ts";
@@ -57,7 +57,7 @@ Deno.test("every command and flag in the manual exists", async () => {
   let count = 0;
   for (const page of [...await guidePages(), "CONTRIBUTING.md", "THREATS.md"]) {
     const text = await Deno.readTextFile(fromRoot(page));
-    const blocks = blocksOf(page, text).filter(({ language }) => /^(sh|console)$/.test(language));
+    const blocks = blocksOf(page, text).filter(hasCommands);
     const spans = [...text.matchAll(/`((?:sudo )?fleet [^`\n]+)`/g)].map(([, span]) => span!);
     for (const line of [...blocks.flatMap(linesOf), ...spans]) {
       for (const words of commandsIn(line)) {

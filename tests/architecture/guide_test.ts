@@ -1,10 +1,20 @@
 /**
  * Checks that every block of commands in the guide is either run by a test or has a comment that
- * explains why it is not tested.
+ * explains why it is not tested, and that the compose loader accepts every YAML block.
  */
 import assert from "node:assert/strict";
+import { parse } from "yaml";
 import { fromRoot } from "../../scripts/run.ts";
-import { type Block, blocksOf, guidePages, hasLine, linesOf } from "../support/guide_blocks.ts";
+import { messageOf } from "../../src/base/errors.ts";
+import { loadStack } from "../../src/core/stack/load.ts";
+import {
+  type Block,
+  blocksOf,
+  guidePages,
+  hasCommands,
+  hasLine,
+  linesOf,
+} from "../support/guide_blocks.ts";
 import { isLeftOut } from "../support/left_out.ts";
 
 /**
@@ -12,6 +22,8 @@ import { isLeftOut } from "../support/left_out.ts";
  * untested block a deliberate decision.
  */
 const MAX_BY_HAND = 3;
+/** For output, and for files other than compose files. */
+const OTHER_LANGUAGES = ["text", "json", "ini", "nginx"];
 
 async function allBlocks(): Promise<Block[]> {
   const pages = await guidePages();
@@ -23,8 +35,28 @@ async function allBlocks(): Promise<Block[]> {
   return blocks;
 }
 
+/** Only a block for a `compose.yaml` must be whole. Another one can be a part of a file. */
+async function composeComplaint({ file, script }: Block): Promise<string | undefined> {
+  try {
+    const names = Object.keys(parse(script, { merge: true })?.services ?? {});
+    const services = Object.fromEntries(names.map((name) => [name, { image: "x" }]));
+    const rest = file?.endsWith("compose.yaml") ? [] : [JSON.stringify({ services })];
+    const { remarks } = await loadStack([...rest, script].map((text) => ({ name: "YAML", text })), {
+      places: { folder: "/work", home: "/root" },
+      lookup: (name) => name.startsWith("COMPOSE_") ? undefined : "1",
+      readText: () => Promise.resolve(""),
+    });
+    return [...remarks.notes, ...remarks.unsupported.keys()].map((text) => `causes: ${text}`)[0];
+  } catch (error) {
+    return `is no compose file: ${messageOf(error)}`;
+  }
+}
+
 async function complaint(block: Block): Promise<string | undefined> {
-  if (!/^(sh|console)$/.test(block.language)) return "has no language (sh or console)";
+  if (block.language === "yaml") return await composeComplaint(block);
+  if (!hasCommands(block)) {
+    return OTHER_LANGUAGES.includes(block.language) ? undefined : "has no language that we know";
+  }
   const lines = linesOf(block);
   if (lines.length === 0) return "has no command";
   // Reject a line that ends in `|| true`: it can never fail, so running it tests nothing.
@@ -65,6 +97,10 @@ Deno.test("a block of the guide that no test can run is found", async () => {
   const self = "tests/architecture/guide_test.ts";
   const cases: [string, RegExp | undefined][] = [
     ["```\nfleet version\n```", /has no language/],
+    [page("", "```bash", "fleet version"), /has no language/],
+    [page("", "```yaml", "services: {web: {image: x, prots: []}}"), /unknown key/],
+    [page("", "```yaml", "services: {web: {ports: [80]}}"), undefined],
+    [page("<!-- file: compose.yaml -->\n", "```yaml", "services: {web: {ports: [80]}}"), /image/],
     [page("", "```sh", "fleet version"), /does not say where/],
     [page("<!-- on: h1 -->\n", "```sh", "fleet version || true"), /cannot fail/],
     [page("<!-- on: h1 -->\n", "```console", "output only"), /has no command/],

@@ -1,11 +1,11 @@
-/** Finds the blocks of commands in the guide: README.md and docs/. */
+/** Finds the code blocks of the manual: README.md and docs/. */
 import { fromRoot } from "../../scripts/run.ts";
 
 /** This page runs on the home server. The other pages share a plain lab. */
 export const QUICK_START = "docs/quick-start.md";
 
 /**
- * A block of commands. The comment above it says how it is tested:
+ * A code block. The comment above a block of commands (`sh` or `console`) says how it is tested:
  *
  * - `on: h1 h2, expect: REGEXP`: run on these hosts of a lab, one after the other (`here`: on the
  *   machine with the lab). The whole output must match the expression.
@@ -13,6 +13,9 @@ export const QUICK_START = "docs/quick-start.md";
  *   WORD is a placeholder, which the test replaces by another text.
  * - `tasks`: each line is a task of deno.json.
  * - `by hand: REASON`: not run.
+ *
+ * A block of any other language needs no comment. With `file: PATH`, the lab writes it to that file
+ * on h1. The compose loader reads every `yaml` block.
  */
 export interface Block {
   readonly page: string;
@@ -24,6 +27,8 @@ export interface Block {
   /** Placeholders in the block's lines. The test named by `runBy` substitutes its own values. */
   readonly where: readonly string[];
   readonly tasks: boolean;
+  /** Relative to the folder in which the page's earlier commands have ended. */
+  readonly file: string | undefined;
   readonly byHand: string | undefined;
   /**
    * The commands to type. In a `console` block, these are the lines that start with a prompt; the
@@ -37,9 +42,20 @@ export interface Block {
  * relative to the repository root.
  */
 export async function guidePages(): Promise<string[]> {
-  const docs = (await Array.fromAsync(Deno.readDir(fromRoot("docs"))))
-    .map(({ name }) => name).filter((name) => name.endsWith(".md")).sort();
-  return ["README.md", ...docs.map((name) => `docs/${name}`)];
+  return ["README.md", ...(await pagesIn("docs")).sort()];
+}
+
+async function pagesIn(folder: string): Promise<string[]> {
+  const pages: string[] = [];
+  for await (const { name, isDirectory } of Deno.readDir(fromRoot(folder))) {
+    if (isDirectory) pages.push(...await pagesIn(`${folder}/${name}`));
+    else if (name.endsWith(".md")) pages.push(`${folder}/${name}`);
+  }
+  return pages;
+}
+
+export function hasCommands({ language }: Block): boolean {
+  return language === "sh" || language === "console";
 }
 
 /** All fenced blocks of a page, including those without a language. */
@@ -58,6 +74,7 @@ export function blocksOf(page: string, text: string): Block[] {
       runBy,
       where: where.split(" ").filter((word) => word !== ""),
       tasks: note === "tasks",
+      file: /^file: (\S+)$/.exec(note)?.[1],
       byHand: /^by hand: (.+)$/.exec(note)?.[1],
       script: language === "console" ? typed(body) : body,
     };
