@@ -4,8 +4,8 @@
  *     deno task engines [--table | --all]
  *
  * First runs `tests/lab/engines/engines_test.ts` on a cluster with all engine versions, and writes the
- * results into the table of docs/engines.md. Then runs the main lab tests with each engine alone.
- * `--table` only writes the table; `--all` runs all of tests/lab with each engine.
+ * results into the table of docs/reference/engines.md. Then runs the main lab tests with each
+ * engine alone. `--table` only writes the table; `--all` runs all of tests/lab with each engine.
  */
 import { compile } from "./compile.ts";
 import { fetchEngine, SUITES } from "./fetch_engine.ts";
@@ -15,13 +15,13 @@ import { ENGINE_TESTS, onEngines, realJob, realTests, usesMachines } from "./tes
 import { finish, runJobs } from "./testing/session.ts";
 
 const MAIN = [...ENGINE_TESTS, "images/images", "images/images_full_disk", "images/images_import"];
-const PAGE = fromRoot("docs/engines.md");
+const PAGE = fromRoot("docs/reference/engines.md");
 const BEGIN = "<!-- written by deno task engines -->";
 const END = "<!-- end -->";
 
 /**
- * Writes the results table into docs/engines.md, with a row for each capability and a column for
- * each engine version.
+ * Writes the results table into docs/reference/engines.md, with a row for each capability and a
+ * column for each engine version.
  */
 async function writeTable(results: Record<string, Record<string, boolean>>): Promise<void> {
   const versions = [...new Set(Object.values(results).flatMap((worked) => Object.keys(worked)))]

@@ -1,4 +1,6 @@
-/** All labels of fleet. A test compares the table with the code and with docs/reference.md. */
+/**
+ * All labels of fleet. A test compares the table with the code and with docs/reference/labels.md.
+ */
 import { isOwnLabel, otherSpelling } from "./own_labels.ts";
 import { isSettingLabel, SETTING_PREFIX } from "./container_settings.ts";
 

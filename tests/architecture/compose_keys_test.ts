@@ -1,4 +1,6 @@
-/** Compares the tables of docs/compose-keys.md with what the reader does with each key. */
+/**
+ * Compares the tables of docs/reference/compose-keys.md with what the reader does with each key.
+ */
 import assert from "node:assert/strict";
 import { messageOf } from "../../src/base/errors.ts";
 import { FILE_KEYS } from "../../src/core/stack/keys.ts";
@@ -14,7 +16,7 @@ import { load } from "../../src/core/stack/test_support.ts";
 import { fromRoot } from "./source_files.ts";
 
 const SERVICE = "services.NAME";
-const PAGE = await Deno.readTextFile(fromRoot("docs/compose-keys.md"));
+const PAGE = await Deno.readTextFile(fromRoot("docs/reference/compose-keys.md"));
 
 const ROWS = [...PAGE.matchAll(/^\| (.+?) \| (.+?) \| (honoured|refused|no effect) \|/gm)]
   .flatMap(({ 1: under = "", 2: keys = "", 3: state, index }) => {

@@ -56,7 +56,7 @@ Deno.test("the table has every label of the code, and no other", () => {
 });
 
 Deno.test("the reference puts each label on the objects of the table", async () => {
-  const lines = (await Deno.readTextFile(fromRoot("docs/reference.md"))).split("\n");
+  const lines = (await Deno.readTextFile(fromRoot("docs/reference/labels.md"))).split("\n");
   for (const { name, on } of KNOWN_LABELS.filter(({ on }) => on.length > 0)) {
     const rows = lines.map((line) => line.split(" | "))
       .filter(([first, second]) => second && first!.includes(`\`${name}\``));

@@ -1,5 +1,5 @@
 /**
- * docs/reference.md contains every label, flag, variable and exit code, and its limits match the
+ * docs/reference/ contains every label, flag, variable and exit code, and its limits match the
  * code.
  */
 import assert from "node:assert/strict";
@@ -11,10 +11,11 @@ import { verb as updateVerb } from "../../cli/swarm/update.ts";
 import { fromRoot, sourceFiles } from "./source_files.ts";
 import { REPO_LIMITS } from "./repos/limits.ts";
 
-const PAGE = await Deno.readTextFile(fromRoot("docs/reference.md"));
+const PAGE = ["command-line", "labels", "settings", "ports", "limits"]
+  .map((name) => Deno.readTextFileSync(fromRoot(`docs/reference/${name}.md`))).join("\n");
 
 /**
- * Environment variables that fleet sets for itself or for other programs. docs/reference.md does
+ * Environment variables that fleet sets for itself or for other programs. The reference does
  * not have to list them.
  */
 const OWN_VARIABLES = new Set([
@@ -24,7 +25,7 @@ const OWN_VARIABLES = new Set([
   "FLEET_LAB_ROLE",
 ]);
 
-/** Each limit as a pair: its text in the source code, and its text in docs/reference.md. */
+/** Each limit as a pair: its text in the source code, and its text in docs/reference/limits.md. */
 const LIMITS: readonly (readonly [code: string, words: string])[] = [
   ["MAX_REPLICAS = 50_000", "| 50,000 |"],
   ["{ secret: 500 * 1024, config: 1000 * 1024 }", "less than 500 KiB, less than 1,000 KiB"],
@@ -76,7 +77,7 @@ const LIMITS: readonly (readonly [code: string, words: string])[] = [
 /** The cells of all table rows in a section and its sub-sections. */
 function rows(heading: string): string[][] {
   const [, section = ""] = PAGE.split(`\n${heading}\n`);
-  const end = new RegExp(`^${heading.split(" ")[0]} `, "m").exec(section)?.index;
+  const end = new RegExp(`^#{1,${heading.indexOf(" ")}} `, "m").exec(section)?.index;
   return section.slice(0, end).split("\n").filter((line) => /^\| [^-]/.test(line))
     .map((line) => line.slice(2, -2).split(" | ").map((cell) => cell.trim()));
 }
@@ -102,7 +103,7 @@ Deno.test("the reference names every label that fleet reads or writes", async ()
       found.add((own ?? other)!.replace(/\.$/, ""));
     }
   }
-  const named = rows("## Labels").flatMap(([label]) => codes(label))
+  const named = rows("# Labels").flatMap(([label]) => codes(label))
     .map((label) => label.replace(/\.[A-Z]+$/, ""));
   assert.deepEqual([...new Set(named)].sort(), [...found].sort());
 });
@@ -151,7 +152,10 @@ Deno.test("the reference has all exit codes", () => {
 Deno.test("the limits of the reference are those of the code", async () => {
   const all = (await sources()).join("\n");
   for (const [code, words] of LIMITS) {
-    assert(all.includes(code), `the code no longer has "${code}": change docs/reference.md, too`);
-    assert(PAGE.includes(words), `docs/reference.md no longer has "${words}"`);
+    assert(
+      all.includes(code),
+      `the code no longer has "${code}": change docs/reference/limits.md, too`,
+    );
+    assert(PAGE.includes(words), `docs/reference/limits.md no longer has "${words}"`);
   }
 });

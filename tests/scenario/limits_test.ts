@@ -1,6 +1,6 @@
 /**
- * The worst input for each limit of docs/reference.md that an account can reach, at an eighth of its
- * size. `limits/full_size.ts` runs the whole size.
+ * The worst input for each limit of docs/reference/limits.md that an account can reach, at an
+ * eighth of its size. `limits/full_size.ts` runs the whole size.
  */
 import assert from "node:assert/strict";
 import { HIDDEN } from "../../src/model/hidden_values.ts";

@@ -19,8 +19,8 @@ const EVERYONE = { viewer: "all", maintainer: "all", deployer: "all" } as const;
 
 /**
  * What people with accounts may do. Requests that no action covers are for administrators only.
- * The table in `docs/accounts.md` has the same rows; a test compares them, and tries every API
- * request with every role.
+ * The table in `docs/reference/accounts.md` has the same rows; a test compares them, and tries
+ * every API request with every role.
  */
 export const ACTIONS: readonly Action[] = [
   {

@@ -13,7 +13,7 @@ import { loadNetworkImage, NETWORK_IMAGE } from "../support/network_image.ts";
 import { loadProxyImage } from "../support/proxy_image.ts";
 import { checkMeshIsolation } from "../support/mesh_isolation.ts";
 
-/** INIT, RUN and OPEN are the first three commands of docs/domains.md. */
+/** INIT, RUN and OPEN are the first three commands of docs/reference/domains.md. */
 const INIT = "fleet init --advertise-addr 203.0.113.5";
 const RUN =
   "fleet run -r photos --domain photos.example.com:8000 busybox:latest sh -c 'echo hello >/index.html; exec httpd -f -p 8000 -h /'";

@@ -1,7 +1,7 @@
 /**
  * Tests fleet's main capabilities on every host of a cluster whose hosts run different Docker
  * Engine versions. By default, only the newest and the oldest version are tested.
- * `deno task engines` tests every version and writes the results into docs/engines.md.
+ * `deno task engines` tests every version and writes the results into docs/reference/engines.md.
  */
 import assert from "node:assert/strict";
 import { testEngines } from "../../../scripts/fetch_engine.ts";
@@ -23,7 +23,7 @@ const SLEEP = ["sleep", "100000"];
 
 type Capability = (lab: FleetLab, host: LabHost) => Promise<void>;
 
-/** The tests, each paired with its name in the table in docs/engines.md. */
+/** The tests, each paired with its name in the table in docs/reference/engines.md. */
 const CAPABILITIES: readonly (readonly [string, Capability])[] = [
   ["Services find one another by name", findByName],
   ["Tasks on several networks are reached from every node", severalNetworks],

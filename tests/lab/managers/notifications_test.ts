@@ -1,6 +1,7 @@
 /**
- * The commands of docs/notifications.md. `browser/journey` has a real problem reach a channel, and
- * `tests/scenario/notifications_test.ts` has grouping and changes of leader in virtual time.
+ * The commands of docs/reference/notifications.md. `browser/journey` has a real problem reach a
+ * channel, and `tests/scenario/notifications_test.ts` has grouping and changes of leader in virtual
+ * time.
  */
 import assert from "node:assert/strict";
 import { withSharedCluster } from "../support/shared_cluster.ts";

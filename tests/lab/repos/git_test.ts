@@ -1,6 +1,6 @@
 /**
  * Tests deploying stacks from a real Git server over HTTP and SSH, using the commands in
- * docs/git.md.
+ * docs/reference/git.md.
  */
 import assert from "node:assert/strict";
 import { withFleetLab } from "../support/fleet_lab.ts";

@@ -1,4 +1,7 @@
-/** Tests the commands for whole stacks in docs/backups.md, with lost nodes and a lost leader. */
+/**
+ * Tests the commands for whole stacks in docs/reference/backups.md, with lost nodes and a lost
+ * leader.
+ */
 import assert from "node:assert/strict";
 import type { StackDataStatus } from "../../../src/features/volumes/model/stack_backup.ts";
 import { quickRepository } from "../../support/quick_repository.ts";

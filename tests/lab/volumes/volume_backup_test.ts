@@ -1,6 +1,6 @@
 /**
- * Tests the commands in docs/backups.md: backing up a database while it is under load, and
- * restoring a whole cluster on a new machine.
+ * Tests the commands in docs/reference/backups.md: backing up a database while it is under load,
+ * and restoring a whole cluster on a new machine.
  */
 import assert from "node:assert/strict";
 import { withFleetLab } from "../support/fleet_lab.ts";

@@ -49,7 +49,10 @@ export function lastKnown(own: Home, seen: Seen | undefined): Seen {
 export const isKnown = (own: Home, last: Seen): boolean =>
   !!(last.birth ?? own.Birth) || !!own.Filled || last.isFilled;
 
-/** The rule of `docs/volumes.md`. Data without a flaw starts, even if it was replaced or emptied. */
+/**
+ * The rule of `docs/reference/volumes.md`. Data without a flaw starts, even if it was replaced or
+ * emptied.
+ */
 export function flawOf(own: Home, last: Seen, look: Look): Flaw | undefined {
   const { found, isUsed, removed } = look;
   if (found?.isShared || last.traits?.IsOnRam) return undefined;
