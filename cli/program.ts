@@ -7,7 +7,7 @@ import type { CliEnvironment } from "./environment.ts";
 import { EXIT, EXIT_CODES_HELP, exitCodeOf, InterruptedError } from "./exit_codes.ts";
 import { FleetCommand } from "./fleet_command.ts";
 import { clientTls } from "../src/client/client_tls.ts";
-import type { Entry, Verb, VerbContext } from "./verb.ts";
+import type { Entries, Verb, VerbContext } from "./verb.ts";
 import { versionText } from "./version_text.ts";
 import { withHeadings } from "./help_groups.ts";
 
@@ -26,8 +26,6 @@ function once(act: () => void): () => void {
     act();
   };
 }
-
-type Entries = Readonly<Record<string, Entry>>;
 
 /** Parses `argv` (without the executable), runs the chosen verb, and resolves to the exit code. */
 export async function runProgram(argv: readonly string[], env: CliEnvironment): Promise<number> {

@@ -9,7 +9,7 @@ export interface VerbContext {
   /** SSH destination `user@machine[:port]` when the agent is reached over SSH. */
   readonly via?: string;
   /** The full command table, used to generate the manual. */
-  readonly commands: Readonly<Record<string, Entry>>;
+  readonly commands: Entries;
   /** The flags before the verb, if its group has any. */
   readonly groupFlags?: object;
   /** Writes one line to standard output. */
@@ -33,7 +33,7 @@ export interface Entry {
   readonly summary: string;
   readonly aliases?: readonly string[];
   readonly load?: () => Promise<{ verb: Verb<never> }>;
-  readonly verbs?: Readonly<Record<string, Entry>>;
+  readonly verbs?: Entries;
   /** Adds the flags of a group, which come before its verbs. Only for top-level entries. */
   readonly group?: () => Promise<(command: FleetCommand) => unknown>;
   /** The one exit code of all errors, for a top-level entry that imitates another program. */
@@ -45,6 +45,9 @@ export interface Entry {
    */
   readonly local?: true;
 }
+
+/** One level of the command table, by name. */
+export type Entries = Readonly<Record<string, Entry>>;
 
 /** A verb whose `run` gets the flags that `define` adds, with their types. */
 export function defineVerb<F>(verb: {

@@ -1,6 +1,6 @@
-import type { Entry } from "../verb.ts";
+import type { Entries } from "../verb.ts";
 
-export const COMPOSE: Readonly<Record<string, Entry>> = {
+export const COMPOSE: Entries = {
   up: { summary: "Create and start the services", load: () => import("./up.ts") },
   down: { summary: "Remove the services and networks", load: () => import("./down.ts") },
   ps: { summary: "List the project's containers", load: () => import("./ps.ts") },

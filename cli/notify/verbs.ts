@@ -1,6 +1,6 @@
-import type { Entry } from "../verb.ts";
+import type { Entries } from "../verb.ts";
 
-export const NOTIFY: Readonly<Record<string, Entry>> = {
+export const NOTIFY: Entries = {
   add: { summary: "Add a channel, and send it a test message", load: () => import("./add.ts") },
   ls: { summary: "List channels", aliases: ["list"], load: () => import("./ls.ts") },
   test: { summary: "Send a test message", load: () => import("./send_test_message.ts") },

@@ -1,6 +1,6 @@
-import type { Entry } from "../verb.ts";
+import type { Entries } from "../verb.ts";
 
-export const REPO: Readonly<Record<string, Entry>> = {
+export const REPO: Entries = {
   add: {
     summary: "Deploy the stacks of a Git repository, now and at each change",
     load: () => import("./add.ts"),

@@ -1,0 +1,18 @@
+import type { Entries } from "../verb.ts";
+
+export const FLOATING: Entries = {
+  add: {
+    summary: "Give the cluster an address that a healthy node holds",
+    load: () => import("./add.ts"),
+  },
+  ls: {
+    summary: "List floating addresses and their nodes",
+    aliases: ["list"],
+    load: () => import("./ls.ts"),
+  },
+  rm: {
+    summary: "Remove floating addresses",
+    aliases: ["remove"],
+    load: () => import("./rm.ts"),
+  },
+};

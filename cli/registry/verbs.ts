@@ -1,0 +1,14 @@
+import type { Entries } from "../verb.ts";
+
+export const REGISTRY: Entries = {
+  login: {
+    summary: "Give all nodes a login for a registry",
+    load: () => import("./login.ts"),
+  },
+  ls: {
+    summary: "List registry logins",
+    aliases: ["list"],
+    load: () => import("./ls.ts"),
+  },
+  logout: { summary: "Remove a registry login", load: () => import("./logout.ts") },
+};

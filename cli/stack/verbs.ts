@@ -1,0 +1,60 @@
+import type { Entries } from "../verb.ts";
+
+export const STACK: Entries = {
+  deploy: {
+    summary: "Deploy or update a stack",
+    aliases: ["up"],
+    load: () => import("./deploy.ts"),
+  },
+  diff: { summary: "Show what a deployment would change", load: () => import("./diff.ts") },
+  ls: { summary: "List stacks", aliases: ["list"], load: () => import("./ls.ts") },
+  ps: { summary: "List the tasks of a stack", load: () => import("./ps.ts") },
+  services: { summary: "List the services of a stack", load: () => import("./services.ts") },
+  config: { summary: "Show the merged compose files", load: () => import("./config.ts") },
+  export: {
+    summary: "Print the compose file of a running stack",
+    load: () => import("./export.ts"),
+  },
+  outdated: {
+    summary: "List the services that have newer images or versions",
+    load: () => import("./outdated.ts"),
+  },
+  update: {
+    summary: "Take newer images safely: if they fail, the old version and its data come back",
+    load: () => import("./update.ts"),
+  },
+  history: {
+    summary: "List the compose files that a stack was deployed from, or print one",
+    load: () => import("./history.ts"),
+  },
+  edit: {
+    summary: "Change the compose file that the cluster keeps, and deploy it",
+    load: () => import("./edit.ts"),
+  },
+  cancel: {
+    summary: "Stop the work that is under way on a stack",
+    load: () => import("./cancel.ts"),
+  },
+  rollback: {
+    summary: "Deploy an earlier compose file of a stack again",
+    load: () => import("./rollback.ts"),
+  },
+  backup: {
+    summary: "Back up all data of stacks at one moment, now or on a schedule",
+    load: () => import("./backup.ts"),
+  },
+  backups: { summary: "List the backups of stacks", load: () => import("./backups.ts") },
+  restore: {
+    summary: "Bring back a stack's data and its version from a backup",
+    load: () => import("./restore.ts"),
+  },
+  move: {
+    summary: "Move all data of a stack, and its services, to a node",
+    load: () => import("./move.ts"),
+  },
+  rm: {
+    summary: "Remove stacks",
+    aliases: ["remove", "down"],
+    load: () => import("./rm.ts"),
+  },
+};
