@@ -1,0 +1,105 @@
+/** Creates a task's container, or makes an existing one ready to start. */
+import { settingsOf } from "../../model/container_settings.ts";
+import type { Mount } from "../../model/container_spec.ts";
+import { sharesOf } from "../../model/sharing.ts";
+import { taskName } from "../../model/task.ts";
+import { anonymousVolumes } from "./anonymous_volumes.ts";
+import { checkBindSource, withBindTexts } from "./bind_texts.ts";
+import { checkComposeWriters } from "./compose_check.ts";
+import { connect, connectMissing, reconnect } from "./connections.ts";
+import { containerRequest } from "./container_request.ts";
+import { EngineError, engineJson, takesAllNetworks } from "./engine.ts";
+import type { Inspection } from "./inspection.ts";
+import { withShares } from "./joined_containers.ts";
+import { inPlace } from "./relabel.ts";
+import { freeName } from "./taken_name.ts";
+import type { TaskContainer } from "./task_container.ts";
+import { checkVolumes } from "./volume_check.ts";
+import type { WantedMount } from "./volume_check.ts";
+
+/** Pulls the image, checks the task's data, and creates the container on all of its networks. */
+export async function createContainer(
+  container: TaskContainer,
+  signal: AbortSignal,
+  report?: (sentence: string) => void,
+): Promise<void> {
+  const { task, parts } = container;
+  const { images, engine, creating, logLimit } = parts;
+  if (task.Status.RevivedAt) await container.talk(() => freeName(engine, task, signal));
+  const spec = task.Spec.ContainerSpec;
+  const settings = settingsOf(spec);
+  const wanted = spec?.Image ?? "";
+  const image = await container.talk(() =>
+    images.ensure(wanted, spec?.PullOptions?.RegistryAuth, signal, report, settings)
+  );
+  await container.talk(async () => await parts.nodeNetworks?.ensure(task, signal));
+  const networks = await parts.networks(task, signal);
+  const node = parts.node();
+  const files = await parts.prepareFiles(task, node);
+  const several = await container.talk(() => takesAllNetworks(engine));
+  const plain = containerRequest(task, node, files, networks, several);
+  const own = await container.talk(async () => await logLimit?.add(plain, image) ?? plain);
+  const body = await container.talk(() => withShares(engine, task, own, signal));
+  const name = encodeURIComponent(taskName(task));
+  const { Mounts = [] } = body["HostConfig"] as { Mounts?: readonly WantedMount[] };
+  await container.talk(() => checkComposeWriters(engine, task, node.hostname, signal));
+  await container.talk(() => checkVolumes(engine, task, Mounts, node.hostname, signal));
+  await container.talk(() =>
+    creating(async () => {
+      if (anonymousVolumes(task).length > 0) await inPlace(engine);
+      signal.throwIfAborted();
+      try {
+        const platform = settings.platform ? `&platform=${settings.platform}` : "";
+        const path = `/containers/create?name=${name}${platform}`;
+        const Image = await images.familiarName(wanted, image, signal);
+        const request = { body: { ...await withBindTexts(body, task, !several), Image } };
+        container.own((await engineJson<{ Id: string }>(engine, "POST", path, request)).Id);
+        container.isFresh = true;
+      } catch (error) {
+        if (!(error instanceof EngineError && error.status === 409)) throw error;
+        // The name is in use. Either this task's container was created before a crash, or an
+        // unrelated container has the same name.
+        const found = await container.inspect(signal);
+        if (!found) throw error;
+        return await connectMissing(engine, found, networks.endpoints.slice(1));
+      }
+      if (!several) await connect(engine, container.id!, networks.endpoints.slice(1));
+    })
+  );
+}
+
+/** Completes a container that an earlier agent has created. */
+export async function finishCreating(
+  container: TaskContainer,
+  found: Inspection,
+  signal: AbortSignal,
+): Promise<void> {
+  const { task, parts } = container;
+  if (found.State.Status !== "created") return;
+  const { endpoints } = await parts.networks(task, signal);
+  await container.talk(() => connectMissing(parts.engine, found, endpoints.slice(1)));
+}
+
+/** Gives a kept container the networks, the files and the checks of a new one. */
+export async function prepareAgain(
+  container: TaskContainer,
+  found: Inspection,
+  signal: AbortSignal,
+): Promise<void> {
+  const { task, parts } = container;
+  const { engine, nodeNetworks } = parts;
+  const node = parts.node();
+  await container.talk(async () => await nodeNetworks?.ensure(task, signal));
+  const networks = await parts.networks(task, signal);
+  const files = await parts.prepareFiles(task, node, found);
+  const body = containerRequest(task, node, files, networks);
+  const { Mounts } = body["HostConfig"] as { Mounts: readonly Mount[] };
+  await container.talk(() => checkComposeWriters(engine, task, node.hostname, signal));
+  await container.talk(() =>
+    checkVolumes(engine, task, Mounts as readonly WantedMount[], node.hostname, signal)
+  );
+  for (const mount of Mounts) await checkBindSource(mount);
+  // The engine lets a member of another container's network join one, and then never starts it.
+  if (sharesOf(task.Spec.ContainerSpec).some(({ key }) => key === "network_mode")) return;
+  await container.talk(() => reconnect(engine, found, networks.endpoints, signal));
+}

@@ -1,0 +1,97 @@
+/** Stops and removes a task's container. */
+import { NS_PER_MS } from "../../base/duration.ts";
+import { messageOf } from "../../base/errors.ts";
+import { taskName } from "../../model/task.ts";
+import type { Task } from "../../model/task.ts";
+import type { ContainerHooks } from "./container_hooks.ts";
+import { engineCall, tolerateGone } from "./engine.ts";
+import { hookLimitMs } from "./hooks.ts";
+import type { Limited } from "./limiter.ts";
+import { endPreStart } from "./pre_start.ts";
+import type { TaskContainer } from "./task_container.ts";
+
+const DEFAULT_GRACE_MS = 10_000;
+/**
+ * The timeout of a stop request is the container's grace period plus this margin. After a timeout,
+ * the shutdown is retried.
+ */
+const STOP_MARGIN_MS = 30_000;
+
+export async function stopContainer(
+  container: TaskContainer,
+  hooks: ContainerHooks,
+  signal: AbortSignal,
+  maxGraceMs = Infinity,
+): Promise<void> {
+  const { task, parts } = container;
+  const stepMs = Math.min(graceMs(task), maxGraceMs);
+  await container.talk(() => endPreStart(parts.engine, task, stepMs, signal));
+  const found = await container.inspect(signal);
+  if (!found && container.id !== undefined) {
+    await container.stopStrays(signal, maxGraceMs < Infinity);
+  }
+  if (!found || !(found.State.Running || found.State.Restarting)) return;
+  // A deadline protects data that fails over to another node, so it leaves no time for hooks.
+  if (maxGraceMs === Infinity) {
+    await hooks.runOnce("pre_stop", signal).catch((error: unknown) => {
+      signal.throwIfAborted();
+      hooks.failed.pre_stop = messageOf(error);
+      parts.logger?.faults?.note("hook-failed", taskName(task));
+      parts.logger?.log("warn", "stopping a task whose hook failed", {
+        task: taskName(task),
+        error: messageOf(error),
+      });
+    });
+  }
+  const grace = Math.min(graceMs(task), Math.floor(maxGraceMs / 1000) * 1000);
+  const path = `/containers/${found.Id}/stop?t=${Math.ceil(grace / 1000)}`;
+  // A stop with a long grace period bypasses the concurrency limit. It may take minutes or hours,
+  // and must not block the stops of other tasks. A stop with a deadline must not wait for them.
+  const isDirect = grace > DEFAULT_GRACE_MS || maxGraceMs < Infinity;
+  const limited: Limited = isDirect ? (run) => run() : parts.stopping;
+  await container.talk(() =>
+    limited(async () => {
+      signal.throwIfAborted();
+      container.forgetInspection();
+      const bounded = AbortSignal.any([signal, AbortSignal.timeout(grace + STOP_MARGIN_MS)]);
+      await tolerateGone(engineCall(parts.engine, "POST", path, { signal: bounded }));
+    })
+  );
+}
+
+export async function removeContainer(
+  container: TaskContainer,
+  signal: AbortSignal,
+): Promise<void> {
+  const { task, parts } = container;
+  await container.talk(() => endPreStart(parts.engine, task, 0, signal));
+  const found = await container.inspect(signal);
+  if (found) {
+    const path = `/containers/${found.Id}?force=true&v=true`;
+    await container.talk(() =>
+      parts.stopping(async () => {
+        signal.throwIfAborted();
+        container.forgetInspection();
+        await parts.savedLogs?.save(found);
+        await tolerateGone(engineCall(parts.engine, "DELETE", path, { signal }));
+      })
+    );
+  }
+  parts.strays.release(task.ID);
+  await container.spareVolumes().catch(() => {});
+  await parts.removeFiles(task.ID);
+  if (!task.NetworksAttachments?.some(({ OnNode }) => OnNode)) return;
+  await container.talk(async () => await parts.nodeNetworks?.release(task.ID, signal));
+}
+
+/** Stops a container whose task has failed. Never throws. */
+export async function stopQuietly(container: TaskContainer, hooks: ContainerHooks): Promise<void> {
+  const { task } = container;
+  const limitMs = hookLimitMs(task, "pre_stop") + graceMs(task) + STOP_MARGIN_MS;
+  await stopContainer(container, hooks, AbortSignal.timeout(limitMs)).catch(() => {});
+}
+
+function graceMs(task: Task): number {
+  const grace = task.Spec.ContainerSpec?.StopGracePeriod;
+  return grace === undefined ? DEFAULT_GRACE_MS : grace / NS_PER_MS;
+}

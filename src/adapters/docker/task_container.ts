@@ -1,0 +1,160 @@
+import { FleetError, messageOf } from "../../base/errors.ts";
+import { TemporaryError } from "../../core/task/controller.ts";
+import { taskName } from "../../model/task.ts";
+import type { Task } from "../../model/task.ts";
+import { anonymousVolumes, spareFromPrune } from "./anonymous_volumes.ts";
+import type { ContainerParts } from "./container_parts.ts";
+import { engineSentence } from "./container_text.ts";
+import { EngineError, engineGet } from "./engine.ts";
+import type { Inspection } from "./inspection.ts";
+import { LABEL } from "./labels.ts";
+import { labelledContainers } from "./strays.ts";
+
+/** Knows which container is a task's own, and inspects it. All steps of the task share it. */
+export class TaskContainer {
+  readonly task: Task;
+  readonly parts: ContainerParts;
+  #id: string | undefined;
+  /**
+   * True if the container was just created and not yet started; `start` can then skip inspecting
+   * it.
+   */
+  isFresh = false;
+  /**
+   * The cached inspection result. `at` is the value of `events.count` at the time of the
+   * inspection. The result is stale once the count changes.
+   */
+  #look: { readonly at: number; readonly found: Inspection } | undefined;
+
+  constructor(task: Task, parts: ContainerParts) {
+    this.task = task;
+    this.parts = parts;
+    // Only the id tells the task's container from a replacement with the same name and labels.
+    this.own(task.Status.ContainerStatus?.ContainerID || undefined);
+  }
+
+  get id(): string | undefined {
+    return this.#id;
+  }
+
+  own(id: string | undefined): void {
+    this.#id = id;
+    this.parts.strays.claim(this.task.ID, id);
+  }
+
+  /** Makes the next {@link inspect} ask the engine. */
+  forgetInspection(): void {
+    this.#look = undefined;
+  }
+
+  /** Stops the copies that other programs have made of the service's containers. */
+  stopStrays(signal: AbortSignal, isUrgent = false): Promise<void> {
+    const service = this.task.ServiceAnnotations?.Name ?? "";
+    return this.parts.strays.stop({ service, isUrgent }, signal).catch((error: unknown) => {
+      signal.throwIfAborted();
+      throw new TemporaryError(messageOf(error));
+    });
+  }
+
+  /** Returns true if the task's container may be gone afterwards; see {@link spareFromPrune}. */
+  async spareVolumes(): Promise<boolean> {
+    if (anonymousVolumes(this.task).length === 0) return false;
+    await this.talk(() =>
+      spareFromPrune(this.parts, this.task, (id) => {
+        if (id === this.#id) [this.#id, this.#look, this.isFresh] = [undefined, undefined, false];
+      })
+    );
+    return this.#id === undefined;
+  }
+
+  /** Inspects the container now and after each of its events, until `done` returns true. */
+  async until(
+    signal: AbortSignal,
+    done: (now: Inspection | undefined) => boolean | Promise<boolean>,
+    onFailure?: () => Promise<void>,
+  ): Promise<void> {
+    let wake: () => void = () => {};
+    let rung = true;
+    // Events identify the container by id. After an agent restart, the id must be looked up first.
+    if (!this.#id) await this.inspect(signal);
+    const unwatch = this.parts.events.watch(this.#id ?? "", () => {
+      rung = true;
+      wake();
+    });
+    const abort = () => wake();
+    signal.addEventListener("abort", abort, { once: true });
+    try {
+      for (;;) {
+        signal.throwIfAborted();
+        if (!rung) await new Promise<void>((resolve) => wake = resolve);
+        signal.throwIfAborted();
+        rung = false;
+        if (await done(await this.inspect(signal))) return;
+      }
+    } catch (error) {
+      if (!signal.aborted && !(error instanceof TemporaryError)) await onFailure?.();
+      throw error;
+    } finally {
+      unwatch();
+      signal.removeEventListener("abort", abort);
+    }
+  }
+
+  async mustInspect(signal: AbortSignal): Promise<Inspection> {
+    const container = await this.inspect(signal);
+    if (!container) throw new Error("container was removed before it started");
+    return container;
+  }
+
+  /**
+   * Inspects the task's container, by id if the id is known and otherwise by name. Returns
+   * undefined if the container does not exist.
+   */
+  async inspect(signal: AbortSignal, making = false): Promise<Inspection | undefined> {
+    const { engine, events } = this.parts;
+    if (this.#look?.at === events.count) return this.#look.found;
+    const at = events.count;
+    const key = this.#id ?? encodeURIComponent(taskName(this.task));
+    try {
+      const found = await this.talk(() =>
+        engineGet<Inspection>(engine, `/containers/${key}/json`, signal)
+      );
+      if (found.Config.Labels?.[LABEL.taskId] !== this.task.ID) return undefined;
+      this.own(found.Id);
+      this.#look = { at, found };
+      return found;
+    } catch (error) {
+      if (!(error instanceof EngineError && error.status === 404)) throw error;
+      return this.#id === undefined && !making ? await this.#findRenamed(signal) : undefined;
+    }
+  }
+
+  /** Finds the container by its label, in case a user has renamed it. */
+  async #findRenamed(signal: AbortSignal): Promise<Inspection | undefined> {
+    const wish = { label: [`${LABEL.taskId}=${this.task.ID}`], all: true };
+    const all = await this.talk(() => labelledContainers(this.parts.engine, wish, signal));
+    // Copies are newer than the task's container.
+    const found = all.at(-1);
+    if (!found) return undefined;
+    this.own(found.Id);
+    return await this.inspect(signal);
+  }
+
+  /**
+   * Runs an engine call. If the engine is unreachable, throws a {@link TemporaryError}, so that the
+   * step is retried instead of failing the task.
+   */
+  async talk<T>(run: () => Promise<T>): Promise<T> {
+    try {
+      return await run();
+    } catch (error) {
+      if (error instanceof FleetError && error.kind === "unavailable") {
+        throw new TemporaryError(error.message);
+      }
+      if (error instanceof EngineError) {
+        error.message = engineSentence(this.task.Spec.ContainerSpec ?? {}, error.message);
+      }
+      throw error;
+    }
+  }
+}
