@@ -2,7 +2,7 @@
 import { fromRoot } from "../../scripts/run.ts";
 
 /** This page runs on the home server. The other pages share a plain lab. */
-export const QUICK_START = "docs/quick-start.md";
+export const QUICK_START = "docs/guides/quick-start.md";
 
 /**
  * A code block. The comment above a block of commands (`sh` or `console`) says how it is tested:
