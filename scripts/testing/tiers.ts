@@ -45,6 +45,8 @@ const RELEASE_TESTS: readonly string[] = [
   // CI has these rules in tests/scenario/hopeless_test.ts.
   "home/mistakes",
   "home/parts",
+  // CI has these rules in tests/scenario/notifications_test.ts, and in the tests of problems.
+  "home/alarms",
   // CI has these rules in the simulator.
   "home/placement",
   // CI has the verdicts in tests/scenario/trial_test.ts, and real ones in stacks/safe_update.

@@ -1,7 +1,9 @@
-/** Gives apps a good, a slow and a broken update, and checks each verdict. */
+/** Gives apps a good, a slow and a broken update, and checks the verdicts and the alarms. */
 import assert from "node:assert/strict";
 import { App, type AppName } from "./apps.ts";
+import { APP_KINDS } from "./app_kinds.ts";
 import { withHomeServer } from "./home_server.ts";
+import { addPhone } from "./phone.ts";
 import { LabRegistry } from "../registry.ts";
 
 /** What a safe update says about each app's good releases, and about its broken one. */
@@ -23,16 +25,20 @@ export async function checkUpdates(t: Deno.TestContext, lab: string, names: read
     const host = server.host("h1");
     await host.sh("fleet policy set --devices");
     const registry = await LabRegistry.start(host.labHost);
+    await using phone = await addPhone(server);
     for (const name of names) {
       await t.step(name, async () => {
         const app = await App.install(host, name, registry);
         const [good, broken] = EXPECTED[name];
+        const { name: stack, isPinned, isHandBuilt } = APP_KINDS[name];
+        const pull = isPinned || isHandBuilt ? "" : "--pull always";
         await host.sh("fleet up", { cwd: app.folder });
         await app.untilServes("first");
         for (const release of ["good", "slow", "broken"] as const) {
+          assert.deepEqual(phone.alarms.filter((text) => text.includes(stack)), []);
           await app.publish(release);
           const timeout = release === "broken" ? 45 : 600;
-          const line = `fleet up --safe --pull always --wait-timeout ${timeout} 2>&1`;
+          const line = `fleet up --safe ${pull} --wait-timeout ${timeout} 2>&1`;
           const { stdout } = await host.try(line, { cwd: app.folder });
           console.log(stdout);
           assert.match(stdout, release === "broken" ? broken : good);

@@ -1,0 +1,72 @@
+/** What a person's phone gets during slow starts, updates and the loss of a machine. */
+import assert from "node:assert/strict";
+import { until } from "../../support/until.ts";
+import { PROJECTS, withHomeServer } from "../support/home_server/home_server.ts";
+import { addPhone } from "../support/home_server/phone.ts";
+import { loadProxyImage } from "../support/proxy_image.ts";
+
+const cwd = `${PROJECTS}/shop`;
+/** A problem that lasts for 30 s is an alarm, and the leader looks every 5 s. */
+const SLOW = "sleep 50";
+const WAIT_MS = 300_000;
+
+const service = (script: string) => ({
+  ...{ image: "busybox:latest", init: true, restart: "unless-stopped" },
+  command: ["sh", "-ec", script],
+});
+
+/** `web` opens its port late, and `worker` waits as long for a migration. */
+const project = (release: string, start = SLOW) => ({
+  services: {
+    migrate: { ...service(start), restart: "no", environment: { release } },
+    worker: {
+      ...service("exec sleep 100000"),
+      depends_on: { migrate: { condition: "service_completed_successfully" } },
+    },
+    web: {
+      ...service(`${SLOW}; echo ${release} >/data/index.html; exec httpd -f -h /data`),
+      "volumes": ["./data:/data"],
+      "x-domains": ["shop.lan:80"],
+    },
+  },
+});
+
+Deno.test("only an undone update and a lost machine raise an alarm", async (t) => {
+  await withHomeServer("alarms", { hosts: 2 }, async (server) => {
+    await server.form({ managers: 1 });
+    await loadProxyImage(server.lab.lab.hosts);
+    await using phone = await addPhone(server);
+    const host = server.host("h1");
+    const visit = "curl -fsSk --resolve shop.lan:443:127.0.0.1 https://shop.lan/";
+    const untilServes = (release: string) =>
+      until(release, async () => await host.sh(visit) === `${release}\n`, WAIT_MS, 500);
+    const untilAlarm = (text: RegExp) =>
+      until(`the alarm ${text}`, () => phone.alarms.some((one) => text.test(one)), WAIT_MS, 250);
+
+    await t.step("a slow start", async () => {
+      await host.writeProject(cwd, project("one"));
+      await host.sh("fleet up", { cwd });
+      await untilServes("one");
+      assert.deepEqual(phone.alarms, []);
+    });
+
+    await t.step("a slow safe update", async () => {
+      await host.writeProject(cwd, project("two"));
+      assert.match(await host.sh("fleet up --safe", { cwd }), /shop_web answers at port 80/);
+      await untilServes("two");
+      assert.deepEqual(phone.alarms, []);
+    });
+
+    await t.step("an undone update, and a lost machine", async () => {
+      await host.writeProject(cwd, project("three", "exit 3"));
+      assert.equal((await host.try("fleet up --safe", { cwd })).code, 3);
+      await server.host("h2").labHost.crash();
+      const beganMs = performance.now();
+      await untilAlarm(/h2: Node does not answer/);
+      console.log(`The alarm came after ${Math.round((performance.now() - beganMs) / 1000)} s`);
+      await untilAlarm(/An update was undone\n.*are back: shop_migrate/);
+      await untilServes("two");
+      assert.doesNotMatch(phone.alarms.join("\n"), /closed port|Tasks wait/);
+    });
+  });
+});
