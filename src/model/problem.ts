@@ -1,6 +1,9 @@
 import type { Role } from "./roles.ts";
 import type { Way } from "./wait.ts";
 
+/** A start may take this long before it is a problem: the default time for which a deployment waits. */
+export const START_MS = 600_000;
+
 /** Something that was checked, and what was found. */
 interface Statement {
   /** For example `cluster`, the name of a node or service, or `volume db`. */

@@ -39,6 +39,21 @@ Deno.test("the way out of a wait for another service leads to that service", () 
   assert.deepEqual(ways, ["fleet diagnose db"]);
 });
 
+Deno.test("a wait for a service that is still starting is a notice, for ten minutes", () => {
+  const Wait = { Kind: "dependency", Problem: "waiting for db (starting)", Services: ["db"] };
+  const kinds = (seconds: number, db: string) =>
+    checked({
+      service: [service("web"), service("db")],
+      task: [
+        task("pending", { Timestamp: ago(seconds) }, { NodeID: undefined, Wait }),
+        task(db, {}, { ID: "d", ServiceID: "db" }),
+      ],
+    }).problems.filter(({ Subject }) => Subject === "web").map(({ Severity }) => Severity);
+  assert.deepEqual(kinds(90, "running"), ["notice"]);
+  assert.deepEqual(kinds(700, "running"), ["error"]);
+  assert.deepEqual(kinds(90, "failed"), ["error"]);
+});
+
 Deno.test("a manager with the address 0.0.0.0 is reported with the way to a real address", () => {
   const way = (addr: string) =>
     checked({ node: [node("2")] }, {

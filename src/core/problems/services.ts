@@ -10,11 +10,12 @@ import { dataAdvice } from "../../model/data_waits.ts";
 import { awaitedBy } from "../../model/dependencies.ts";
 import { replicaCount } from "../../model/service_status.ts";
 import { STACK_LABEL } from "../data/task_data.ts";
-import { action, fine } from "../../model/problem.ts";
+import { action, fine, START_MS } from "../../model/problem.ts";
 import type { Action, Check, Problem } from "../../model/problem.ts";
 import { poorHealth } from "../../model/task_health.ts";
 import { awaitedNodes, nodesOf } from "./absent_nodes.ts";
 import { withCrashes } from "../../model/task_restarts.ts";
+import { isTerminal } from "../../model/task_state.ts";
 import { isClosed } from "../../model/service.ts";
 
 /** A longer wait for a node is an error. */
@@ -41,7 +42,7 @@ export function* serviceChecks(view: View, service: Service, nowMs: number): Ite
   const tasks = withCrashes(view.tasksOfService(ID));
   const isLate = (task: Task) => nowMs - sinceMs(task) > PENDING_MS;
   const pending = tasks.filter((task) =>
-    task.Status.State === "pending" && isWanted(task) &&
+    task.Status.State === "pending" && isWanted(task) && !waitsForStart(view, task, nowMs) &&
     (isLate(task) || (task.Status.Err && task.DesiredState !== "ready"))
   );
   const late = pending.filter(isLate);
@@ -114,6 +115,15 @@ export function* serviceChecks(view: View, service: Service, nowMs: number): Ite
   yield running < wanted
     ? { ...own, Kind: "tasks-missing", Severity: "notice", Sentence }
     : fine(Subject, wanted === 0 && Spec.Mode?.ReplicatedJob ? "its job is complete" : count);
+}
+
+/** A wait for services that are still on their way is no fault. Each of them tells its own trouble. */
+function waitsForStart(view: View, task: Task, nowMs: number): boolean {
+  const isOnItsWay = (name: string) =>
+    [...view.tasksOfService(view.byName("service", name)?.ID ?? "")]
+      .some((one) => isWanted(one) && !isTerminal(one.Status.State));
+  const awaited = awaitedBy(task);
+  return awaited.length > 0 && awaited.every(isOnItsWay) && nowMs - sinceMs(task) < START_MS;
 }
 
 /** @param usedNodes where the service has or had tasks */

@@ -10,14 +10,12 @@ import { isUp } from "../../../model/task_restarts.ts";
 import { nodeName } from "../../../model/node.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
-import { action, fine } from "../../../model/problem.ts";
+import { action, fine, START_MS } from "../../../model/problem.ts";
 import type { Check, Problem } from "../../../model/problem.ts";
 import { ALLOW_LEVEL } from "../../../model/domain.ts";
 
 /** At most this many working domains are listed. */
 const MAX_NAMED = 50;
-/** The default time for which a deployment waits. */
-const START_MS = 600_000;
 
 export function* problems(view: View, nowMs: number): Iterable<Check> {
   // The record of a removed domain stays until its certificate ends.
