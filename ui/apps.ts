@@ -1,5 +1,6 @@
 /** What the overview says about an app, which is a stack or a service outside all stacks. */
 import type { ServiceRow } from "../src/api/ui/rows.ts";
+import type { DeploymentResult } from "../src/features/stacks/model/stack.ts";
 import type { ServiceUpdates } from "../src/features/updates/model/outdated.ts";
 import type { ListedVolume } from "../src/features/volumes/model/volume_list.ts";
 import { portUrl } from "../src/model/port_url.ts";
@@ -15,6 +16,8 @@ export interface App extends StackRow {
   /** `stack/NAME` or `service/ID`, as in the links to its page and its logs. */
   readonly path: string;
   readonly state: State;
+  /** Whether a person has stopped it or taken it down, and nothing is wrong with it. */
+  readonly isResting: boolean;
   readonly volumes: readonly ListedVolume[];
   readonly problems: readonly Problem[];
   /** Its services that have newer images. */
@@ -37,7 +40,7 @@ export function listApps(
     ),
     ({ slot }) => slot.slice(0, slot.lastIndexOf(".")),
   );
-  return [...stacks, ...single].map((app) => {
+  return [...stacks, ...single].map((app: StackRow & Pick<App, "path">) => {
     const used = app.services.flatMap(({ name }) => uses.get(name) ?? []);
     const volumes = [...new Set(used.map(({ volume }) => volume))];
     const subjects = new Set([
@@ -49,7 +52,9 @@ export function listApps(
       app.services.some((service) => isAbout(problem, service))
     );
     const states = app.services.map((one) => serviceState(one, store.count(one.id), problems));
-    return { ...app, volumes, problems, state: appState(states, problems, volumes) };
+    const newest = app.kept?.Versions[0]?.Result;
+    const whole = appState(states, problems, volumes, newest);
+    return { ...app, volumes, problems, state: whole, isResting: rests(whole, app.services) };
   });
 }
 
@@ -57,6 +62,7 @@ export function appState(
   services: readonly State[],
   problems: readonly Problem[],
   volumes: readonly ListedVolume[],
+  newest?: DeploymentResult,
 ): State {
   if (
     volumes.some(({ Missing }) => Missing) || problems.some(({ Kind }) => Kind === "volume-data")
@@ -69,7 +75,31 @@ export function appState(
   if (problems.length > 0) return state("busy", "Warning");
   const stopped = services.find(({ label }) => label === "Stopped");
   if (stopped && first("ok")) return state("idle", "Partly stopped");
-  return first("ok") ?? stopped ?? services[0] ?? state("idle", "No services");
+  return first("ok") ?? stopped ?? services[0] ?? stateWithoutServices(newest);
+}
+
+const TAKEN_DOWN = state("idle", "Taken down");
+
+/** A deployment that was not aborted has left services, so a person has removed them since. */
+function stateWithoutServices(newest: DeploymentResult | undefined): State {
+  if (newest === "deploying") return state("busy", "Deploying");
+  return newest === "aborted" ? state("bad", "Not deployed") : TAKEN_DOWN;
+}
+
+/** An app with a failure, a problem or a schedule that still runs does not rest. */
+export function rests(
+  whole: State,
+  services: readonly Pick<ServiceRow, "stopped" | "scheduled">[],
+): boolean {
+  if (services.length === 0) return whole === TAKEN_DOWN;
+  return whole.label === "Stopped" &&
+    services.every(({ stopped, scheduled }) => stopped || !scheduled);
+}
+
+/** Failing apps come first, and resting apps last. */
+export function byUrgency(apps: readonly App[]): App[] {
+  const rank = ({ state, isResting }: App): number => state.tone === "bad" ? 0 : isResting ? 2 : 1;
+  return apps.toSorted((a, b) => rank(a) - rank(b));
 }
 
 /** An app is only as safe as the volume with the oldest backup, of those that are not left out. */

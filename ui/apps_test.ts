@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { appState, backupState } from "./apps.ts";
+import { appState, backupState, rests } from "./apps.ts";
 import { state } from "./states.ts";
 
 const volume = { Name: "v", Node: "h1", NodeID: "n", Available: true, Tasks: [], Copies: [] };
@@ -10,6 +10,25 @@ Deno.test("an app has the state of its worst service, and is never well without 
   assert.equal(appState([running, state("bad", "Down")], [], []).label, "Partly down");
   assert.equal(appState([running, state("idle", "Stopped")], [], []).label, "Partly stopped");
   assert.equal(appState([running], [], [{ ...volume, Missing: true }]).tone, "bad");
+});
+
+Deno.test("only an app that a person has stopped or taken down rests", () => {
+  const [stopped, finished] = [state("idle", "Stopped"), state("idle", "Finished")];
+  const [off, on] = [{ stopped: true, scheduled: false }, { stopped: false, scheduled: false }];
+  assert.ok(rests(appState([finished, stopped], [], []), [on, off]));
+  assert.ok(rests(appState([], [], [], "converged"), []));
+  assert.ok(rests(appState([], [], [], "failed"), []));
+
+  for (const newest of ["aborted", "deploying"] as const) {
+    assert.ok(!rests(appState([], [], [], newest), []), newest);
+  }
+  for (const other of [state("bad", "Down"), state("bad", "Failing"), state("ok", "Running")]) {
+    assert.ok(!rests(appState([stopped, other], [], []), [off, on]), other.label);
+  }
+  assert.ok(!rests(appState([finished], [], []), [on]));
+  assert.ok(!rests(appState([stopped], [], [{ ...volume, Missing: true }]), [off]));
+  const nightly = { stopped: false, scheduled: true };
+  assert.ok(!rests(appState([stopped, state("idle", "Scheduled")], [], []), [off, nightly]));
 });
 
 Deno.test("a new backup of one volume hides no old, missing or failed backup of another", () => {

@@ -46,6 +46,6 @@ export function clusterState(
   const causes = needsAttention(Problems).length;
   if (causes > 0) return state(toneOfProblems(Problems), counted(causes, "problem"));
   const has = (kind: string) => Problems.some(({ Kind }) => Kind === kind);
-  if (has("node-unknown")) return state("busy", "Nodes missing");
+  if (has("node-unknown")) return state("busy", "Machines missing");
   return has("tasks-missing") ? state("busy", "Tasks missing") : state("ok", "No problems");
 }

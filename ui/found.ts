@@ -21,8 +21,8 @@ export function findAll(store: Store, stacks: readonly StackRow[], text: string)
   const on = (page: string) => ({ name }: { name: string }) => ({ id: page, name });
   const all = [
     ...list("service", "service/", store.list("service")),
-    ...list("stack", "stack/", stacks.map(({ name }) => ({ id: name, name }))),
-    ...list("node", "node/", store.list("node")),
+    ...list("app", "stack/", stacks.map(({ name }) => ({ id: name, name }))),
+    ...list("machine", "node/", store.list("node")),
     ...list("network", "", store.list("network").map(on("networks"))),
     ...list("secret", "", store.list("secret").map(on("files"))),
   ];

@@ -12,7 +12,7 @@ export function labelsOf(text: string): Record<string, string> {
   const lines = text.split("\n").map((line) => line.trim()).filter((line) => line !== "");
   return Object.fromEntries(lines.map((line) => {
     const [, key, value = ""] = /^([^=\s]+)(?:=(.*))?$/.exec(line) ?? [];
-    if (key === undefined) throw new Error(`"${line}" is no label: write it like zone=a.`);
+    if (key === undefined) throw new Error(`"${line}" is not a label: write it like zone=a.`);
     return [key, value];
   }));
 }

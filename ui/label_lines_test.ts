@@ -6,7 +6,7 @@ Deno.test("labels are edited as lines, and read back unchanged", () => {
   assert.equal(linesOfLabels(labels), "note=x=y z\nssd\nzone=a");
   assert.deepEqual(labelsOf(` ${linesOfLabels(labels)}\n\n`), labels);
   assert.deepEqual(labelsOf(""), {});
-  assert.throws(() => labelsOf("a=1\n=2"), /"=2" is no label/);
+  assert.throws(() => labelsOf("a=1\n=2"), /"=2" is not a label/);
 });
 
 Deno.test("an edit of labels keeps what others have changed meanwhile", () => {

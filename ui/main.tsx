@@ -26,7 +26,7 @@ import type { ProblemList } from "../src/model/problem.ts";
 import { clusterState } from "./attention.ts";
 import { KnownProblems } from "./problems.ts";
 import { Icon } from "./parts/icon.tsx";
-import { Menu, pageName } from "./parts/menu.tsx";
+import { Menu, pageName, Tabs } from "./parts/menu.tsx";
 import { Overview } from "./pages/overview.tsx";
 import { Topology } from "./pages/topology.tsx";
 import { Badge, Empty, Failure, Skeleton, WhenLoaded } from "./parts/basics.tsx";
@@ -42,7 +42,7 @@ const PROBLEMS_EVERY_MS = 2_000;
 /** These pages would take a stack whose versions are not loaded for one that has none. */
 const NEED_STACKS = ["stacks", "stack", "domains"];
 
-/** Maps each subpage to the menu entry that it belongs to. */
+/** Maps each subpage to the list that it belongs to. */
 const BELONGS: Readonly<Record<string, string>> = {
   service: "services",
   stack: "stacks",
@@ -60,8 +60,8 @@ function Banner() {
   if (link.kind === "lost") {
     return (
       <p class="banner bad" role="alert">
-        The connection to the agent is lost for{" "}
-        {span(now - link.since)}; trying again. What you see is as it was then.
+        The connection was lost {span(now - link.since)}{" "}
+        ago; trying again. This page shows the last known state.
         {othersKnown().length > 0 && " If another manager answers, this page moves there."}
       </p>
     );
@@ -143,7 +143,7 @@ function Shell() {
           {link.kind === "live" ? "live" : link.kind === "loading" ? "loading" : "offline"}
         </span>
         {isReadOnly() && (
-          <span class="chip read-only" title="Links of fleet ui without --read-only allow changes">
+          <span class="chip read-only" title="This session cannot change anything">
             read-only
           </span>
         )}
@@ -161,6 +161,7 @@ function Shell() {
       <Menu current={current} isOpen={isMenuOpen} onChosen={() => setMenuOpen(false)} />
       <main id="main" tabIndex={-1}>
         <Banner />
+        <Tabs page={page} />
         {store.cluster === undefined && link.kind !== "refused"
           ? <Skeleton rows={8} />
           : store.cluster === undefined

@@ -109,7 +109,7 @@ function changedLabels(spec: ServiceSpec, fields: SpecFields): Record<string, st
     if (unchanged) return unchanged;
     const [, name, value = ""] = /^([^=\s]+)(?:=(.*))?$/.exec(line) ?? [];
     if (name !== undefined) return [name, value] as const;
-    throw new Error(`"${line}" is no label: write it like name=value.`);
+    throw new Error(`"${line}" is not a label: write it like name=value.`);
   });
   const schedule = fields.schedule.trim() || undefined;
   return {
@@ -178,7 +178,7 @@ function linesOf(text: string, before = ""): string[] {
 
 function checkedVariable(line: string): string {
   if (/^[^=\s]+(=|$)/.test(line)) return line;
-  throw new Error(`"${line}" is no variable: write it like NAME=value.`);
+  throw new Error(`"${line}" is not a variable: write it like NAME=value.`);
 }
 
 function portLine(port: PortConfig): string {
@@ -192,7 +192,7 @@ function parsePort(line: string): PortConfig {
   const isOuter = published === undefined ||
     (isPort(published) && isPort(to) && Number(to) - Number(published) + 1 === Count);
   if (!isPort(target) || !isPort(last) || Count < 1 || !isOuter) {
-    throw new Error(`"${line}" is no port: write it like 8080:80/tcp, the outer port first.`);
+    throw new Error(`"${line}" is not a port: write it like 8080:80/tcp, the outer port first.`);
   }
   return {
     Protocol: protocol as "tcp" | "udp" | "sctp",
@@ -215,7 +215,7 @@ function mountLine({ Type, Source, Target, ReadOnly }: Mount): string {
 function parseMount(line: string): Mount {
   const [, source = "", target, mode] = /^(?:([^:\s]+):)?(\/[^:]*)(?::(ro|rw))?$/.exec(line) ?? [];
   if (target === undefined) {
-    throw new Error(`"${line}" is no mount: write it like data:/var/lib/data or /srv:/srv:ro.`);
+    throw new Error(`"${line}" is not a mount: write it like data:/var/lib/data or /srv:/srv:ro.`);
   }
   const readOnly = mode === "ro" ? { ReadOnly: true } : {};
   if (source === TMPFS) return { Type: TMPFS, Target: target, ...readOnly };

@@ -123,7 +123,7 @@ Deno.test("an edit changes the user's labels, and keeps those of clients", () =>
     "fleet.schedule": "@daily",
   });
   assert.deepEqual(next({ schedule: "" }), { [stack]: "shop", a: "1" });
-  assert.throws(() => next({ labels: "a b" }), /is no label/);
+  assert.throws(() => next({ labels: "a b" }), /is not a label/);
 });
 
 Deno.test("a mount at another path keeps its options, and a second mount of a volume its driver", () => {

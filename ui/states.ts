@@ -19,7 +19,7 @@ export function taskState(
   const { state: now, desired, message, error } = task;
   if (["failed", "rejected", "orphaned"].includes(now)) return state("bad", now);
   if (["complete", "shutdown", "remove"].includes(now)) return state("idle", now);
-  if (isNodeDown) return state("bad", "node is down");
+  if (isNodeDown) return state("bad", "machine is down");
   // Docker's `ready` means that the task does not run yet, usually after a crash.
   if (now === "ready") return state("busy", "waits to start");
   if (now !== "running") return state(error ? "bad" : "busy", now);

@@ -3,7 +3,7 @@ import type { Backend } from "./backend.ts";
 /**
  * Wraps `backend` so that every call is attributed to `actor`. `actor` is the user's name as the
  * audit log shows it, such as `root (uid 0)`, `certificate alice` or
- * `dashboard (operator of root (uid 0))`.
+ * `root (uid 0) via dashboard`.
  */
 export function asActor(backend: Backend, actor: string): Backend {
   return withCall(

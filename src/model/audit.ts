@@ -10,7 +10,7 @@ export const Audit = obj({
   ...metaFields,
   /**
    * Who made the request. Examples: `root (uid 0)`, `certificate alice`,
-   * `dashboard (operator of root (uid 0))`.
+   * `root (uid 0) via dashboard`.
    */
   Actor: str,
   /** Node id of the manager that received the request. */

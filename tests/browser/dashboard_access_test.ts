@@ -88,15 +88,15 @@ Deno.test("the dashboard of a running cluster gives no more access than a sessio
       assert.equal(await other.page.textContent("h1"), "Services");
       // A read-only link that is opened in one tab makes all tabs read-only.
       await other.page.goto(await link(lab, "--read-only"));
-      await other.page.waitForSelector("button[title^=read-only]");
-      await page.waitForSelector("button[title^=read-only]");
+      await other.page.waitForSelector(".top .read-only");
+      await page.waitForSelector(".top .read-only");
       await page.goto(await link(lab));
-      await other.page.waitForSelector("button[title^=operator]");
+      await other.page.waitForSelector(".top:not(:has(.read-only))");
       await page.waitForSelector("[data-link=live]");
       // Logging out reloads the tab. Wait for that: closing a tab while it loads can hang.
       await Promise.all([
         other.page.waitForEvent("load"),
-        other.page.click("button[title^=operator]"),
+        other.page.click("button:has-text('Log out')"),
       ]);
       await other.page.waitForSelector("text=You are not logged in");
       await page.waitForSelector("text=You are not logged in");
@@ -110,7 +110,7 @@ Deno.test("the dashboard of a running cluster gives no more access than a sessio
       await open(page, `#/logs/service/${web}`);
       await page.waitForSelector(".log-line:has-text('hello from')");
       await page.fill("input[type=search]", "no such line");
-      await page.waitForSelector("text=No line has this");
+      await page.waitForSelector("text=No line matches");
       const id = (await lab.fleet("h1", "service", "inspect", "evil", "--format", "{{.ID}}"))
         .trim();
       await open(page, `#/logs/service/${id}`);

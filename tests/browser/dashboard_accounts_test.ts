@@ -192,7 +192,7 @@ Deno.test("a page that loses its manager continues on another one", async () => 
     await tab.waitForSelector(".banner:has-text('this page moves there')");
     await tab.waitForURL(`${away(second.url)}/#/nodes`);
     await live(tab);
-    assert.equal(await tab.textContent("h1"), "Nodes");
+    assert.equal(await tab.textContent("h1"), "Machines");
     await tab.context().close();
   } finally {
     await first.close();

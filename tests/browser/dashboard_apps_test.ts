@@ -43,11 +43,33 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
 
     await t.step("a whole stack is stopped and started", async () => {
       for (const [action, expected] of [["Stop", [0, 0]], ["Start", [2, 1]]] as const) {
+        if (action === "Start") await openLoaded(page, world, "#/stack/wiki");
         await page.click(`a[aria-label='${action} wiki']`);
         await confirm();
         await closed();
         assert.deepEqual(replicas(), expected);
       }
+    });
+
+    await t.step("apps that a person has stopped or taken down are folded away", async () => {
+      await openLoaded(page, world, "#/");
+      await see("[data-resting] summary:has-text('2 apps')");
+      assert.equal(await page.locator(".app:is([data-app=games], [data-app=archive])").count(), 0);
+      assert.ok(await page.isHidden("[data-app=games]"));
+      await page.click("[data-resting] summary");
+      await see("[data-app=games]:has-text('Stopped') a[aria-label='Start games']");
+      await see("[data-app=archive]:has-text('Taken down') a[aria-label='Deploy archive']");
+      assert.deepEqual(await violations(page), []);
+    });
+
+    await t.step("the menu has seven entries, and each address has its entry and tab", async () => {
+      assert.equal(await page.locator("#menu li").count(), 7);
+      await openLoaded(page, world, "#/audit");
+      await see("#menu [aria-current]:text-is('Activity')");
+      await see(".tabs [aria-current]:text-is('Audit')");
+      await page.click(".tabs >> text=History");
+      await see("h1:text-is('History')");
+      await openLoaded(page, world, "#/");
     });
 
     await t.step("a second try restarts only the service that has failed", async () => {
@@ -195,7 +217,7 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
       await see("tr:has-text('shop_web'):has-text('1 of 3')");
       await see(".health .tone-bad");
       await openLoaded(page, world, "#/?filter=shop_web");
-      await see("[data-node=h3] .box.tone-bad:has-text('node is down')");
+      await see("[data-node=h3] .box.tone-bad:has-text('machine is down')");
       assert.equal(await page.locator(".box").count(), 3);
     });
 
@@ -275,12 +297,12 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
 
     await t.step("on a phone, the menu folds away", async () => {
       await openLoaded(page, world, "#/");
-      assert.ok(await page.isHidden("nav"));
+      assert.ok(await page.isHidden("#menu"));
       await page.click("button:has-text('Menu')");
       assert.deepEqual(await violations(page), []);
-      await page.click("nav >> text=Nodes");
-      await see("h1:has-text('Nodes')");
-      assert.ok(await page.isHidden("nav"));
+      await page.click("#menu >> text=Machines");
+      await see("h1:has-text('Machines')");
+      assert.ok(await page.isHidden("#menu"));
     });
     assert.deepEqual(complaints, []);
   } finally {

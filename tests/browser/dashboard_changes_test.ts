@@ -46,7 +46,7 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
 
     await t.step("a pasted compose file is planned, deployed and watched", async () => {
       await openPage(page, world, "#/stacks");
-      await page.click("text=Deploy a stack…");
+      await page.click("text=Deploy an app…");
       await page.fill("input[placeholder=shop]", "shop");
       await page.fill(".cm-content", "services:\n  web:\n    imag: nginx\n");
       await page.waitForSelector(".failure:has-text('imag')");
@@ -58,7 +58,7 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
       await page.click("button:text-is('Deploy')");
       await page.waitForSelector("h1:has-text('shop')");
       await page.waitForSelector("tr:has-text('shop_web'):has-text('2 of 2')");
-      await page.waitForSelector("tr:has-text('1 (now)'):has-text('operator of root')");
+      await page.waitForSelector("tr:has-text('1 (now)'):has-text('root via dashboard')");
     });
 
     await t.step("the kept file is edited, and rolled back by its history", async () => {
@@ -94,7 +94,7 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
       await page.click("text=Remove…");
       await page.waitForSelector("dialog:has-text('blog_web will be stopped')");
       await page.click("dialog button.danger");
-      await page.waitForSelector("h1:has-text('Stacks')");
+      await page.waitForSelector("h1:has-text('Apps')");
       assert.equal(service("blog_web"), undefined);
     });
 
@@ -169,13 +169,13 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
       await page.waitForSelector("dialog[open]", { state: "detached" });
       await page.waitForFunction((hash) => location.hash === hash, `#/service/${id}`);
       await openPage(page, world, "#/topology");
-      await page.fill("input[type=search]", "node:h2");
+      await page.fill("input[type=search]", "machine:h2");
       const link = await page.evaluate(() => location.href);
       await page.goto("about:blank");
       await page.goto(link);
       await page.waitForSelector("[data-node=h2]");
       assert.equal(await page.locator("[data-node]").count(), 1);
-      assert.equal(await page.inputValue("input[type=search]"), "node:h2");
+      assert.equal(await page.inputValue("input[type=search]"), "machine:h2");
     });
 
     await t.step("one key opens the search for everything", async () => {
@@ -192,7 +192,7 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
 
     await t.step("a node is added by a command with a token that expires", async () => {
       await openPage(page, world, "#/nodes");
-      await page.click("text=Add a node…");
+      await page.click("text=Add a machine…");
       await page.click("text=Show the command");
       const command = await page.textContent(".command code");
       assert.match(command!, /^fleet join --token w-\w+ 10\.0\.0\.1:2377$/);
@@ -227,7 +227,7 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
       );
       await page.check("dialog input[type=checkbox]");
       await page.click("dialog button.danger");
-      await page.waitForSelector("h1:has-text('Nodes')");
+      await page.waitForSelector("h1:has-text('Machines')");
       assert.equal(node(), undefined);
     });
 
@@ -262,7 +262,7 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
       await openPage(page, world, "#/networks");
       await page.click("text=Create a network…");
       await page.fill("dialog input >> nth=0", "back");
-      await page.check("text=Encrypted between the nodes");
+      await page.check("text=Encrypted between the machines");
       await confirm(page);
       assert.ok(world.store.byName("network", "back"));
       await page.click("tr:has-text('shop_default') >> text=Remove…");
@@ -360,7 +360,7 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
       world.store.apply(world.store.index + 1, [{ op: "create", table: "volume", object }]);
       const folder = () => world.store.get("volume", "/srv/my db");
       await openPage(page, world, "#/volumes");
-      for (const state of ["the node was removed", "the data is missing"]) {
+      for (const state of ["the machine was removed", "the data is missing"]) {
         await page.click(`tr:has-text('${state}') >> text=Remove…`);
         await confirm(page);
       }

@@ -82,8 +82,8 @@ Deno.test("the dashboard stays usable during problems", async (t) => {
     await t.step("the page of an empty cluster links to the first steps", async () => {
       await openPage(page, world);
       await page.screenshot({ path: `${SHOTS}/empty.png` });
-      await page.waitForSelector("a:has-text('Deploy a stack')");
-      await page.waitForSelector("a:has-text('Add a node')");
+      await page.waitForSelector("a:has-text('Deploy an app')");
+      await page.waitForSelector("a:has-text('Add a machine')");
       assert.equal(await page.locator(".problems").count(), 0);
     });
 
@@ -180,8 +180,8 @@ Deno.test("the dashboard stays usable during problems", async (t) => {
       await page.waitForSelector(".last-lines:has-text('DATABASE_URL')");
       const titles = await page.locator(".problems strong").allTextContents();
       assert.deepEqual(titles, [
-        "Node does not answer",
-        "Tasks wait for a node",
+        "Machine does not answer",
+        "Tasks wait for a machine",
         "Tasks fail",
         "Update is paused",
       ]);

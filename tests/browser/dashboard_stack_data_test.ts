@@ -49,7 +49,7 @@ Deno.test("an app's card backs up, restores and moves all of its data", async ()
     await confirm();
     await look(
       "page",
-      "[data-stack-data]:has-text('as for all stacks'):has-text('not in backups')",
+      "[data-stack-data]:has-text('as for all apps'):has-text('not in backups')",
     );
     await open(page, "#/");
     await look("card", "[data-app=shop] .dot.tone-ok:has-text('ago')");

@@ -160,8 +160,8 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
             await fact("Platform", /^linux\/\S+, \S/);
             await fact("Routing mesh", /^(nftables|ipvs)$/);
             await fact(
-              "Drift",
-              /^\d+ differences in the kernel found and repaired in [1-9]\d* looks$/,
+              "Network rules",
+              /^\d+ repairs? in [1-9]\d* checks?$/,
             );
             await fact("Certificate", /^\d+ days left$/);
             await fact("Disk", /free$/);
@@ -217,7 +217,7 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
         await page.waitForSelector("tr:has-text('shop_db'):has-text('3 of 3')");
         assert.match(
           await lab.fleet("h1", "stack", "history", "shop"),
-          /^2 .*dashboard \(operator/m,
+          /^2 .*via dashboard/m,
         );
         await page.waitForSelector("[data-record]:has-text('2: converged'):has-text('UNSET')");
         await page.click("a:text('Roll back to this')");
@@ -242,7 +242,7 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
           await page.keyboard.press("Tab");
           reached.add(await focused());
         }
-        for (const name of ["Services", "Audit", "h1", "web.1"]) {
+        for (const name of ["Apps", "Activity", "Networks", "h1", "web.1"]) {
           assert.ok([...reached].some((text) => text.includes(name)), `${name} is not reached`);
         }
         await open(page, `#/service/${web}`);
@@ -318,10 +318,10 @@ Deno.test("the dashboard and the metrics show the state of a running cluster", a
           "{{.Actor}} {{.Action}} {{.Object}} {{.Result}}",
         );
         assert.match(lines, /^root \(uid 0\) service\.create web done$/m);
-        assert.match(lines, /^dashboard \(operator of root \(uid 0\)\) service\.update web done$/m);
+        assert.match(lines, /^root \(uid 0\) via dashboard service\.update web done$/m);
         assert.match(
           lines,
-          /^dashboard \(operator of root \(uid 0\)\) terminal\.open web\.\d\S* done$/m,
+          /^root \(uid 0\) via dashboard terminal\.open web\.\d\S* done$/m,
         );
         await lab.try("h1", ...create, "web", "-d", "busybox");
         await until("the refusal is noted", async () =>

@@ -94,8 +94,8 @@ const STEPS: Record<string, (page: Page, host: LabHost) => Promise<void>> = {
 };
 
 async function deploy(page: Page): Promise<void> {
-  await go(page, "stacks");
-  await page.click("text=Deploy a stack…");
+  await go(page, "Apps");
+  await page.click("text=Deploy an app…");
   await page.fill("input[placeholder=shop]", "notes");
   await page.fill(".cm-content", NOTES);
   await page.check("text=Follow Docker Compose");
@@ -118,13 +118,13 @@ async function deploy(page: Page): Promise<void> {
 
 async function failJob(page: Page, host: LabHost): Promise<void> {
   await answers(host, [INBOX], /:/);
-  await go(page, "notifications");
+  await go(page, "Settings", "Notifications");
   await page.click("text=Add a channel…");
   await page.selectOption("dialog select", "webhook");
   await page.fill("dialog input >> nth=1", INBOX);
   await page.fill("dialog input[type=password]", btoa("a secret that signs the messages"));
   await submit(page);
-  await go(page, "schedules");
+  await go(page, "Apps", "Schedules");
   await page.click("tr:has-text(', in '):has-text('none yet') >> text=Run now…");
   await submit(page);
   await page.waitForSelector("tr:has-text('notes_report'):has-text('failed')");
@@ -132,7 +132,7 @@ async function failJob(page: Page, host: LabHost): Promise<void> {
 }
 
 async function addDomain(page: Page, host: LabHost): Promise<void> {
-  await go(page, "domains");
+  await go(page, "Apps", "Domains");
   await page.click("text=Add a domain…");
   await page.selectOption("dialog select", { label: "notes_web" });
   await submit(page, { Name: "notes.lan", Port: "8000" });
@@ -144,7 +144,7 @@ async function addDomain(page: Page, host: LabHost): Promise<void> {
 
 async function backUpAndRestore(page: Page, host: LabHost): Promise<void> {
   await answers(host, ["-d", "milk", ...site(host)], /:milk$/);
-  await go(page, "volumes");
+  await go(page, "Data", "Volumes");
   await page.click("button:text('Set up backups…')");
   await page.check("text=I have stored it");
   await look(page, "set-up");
@@ -162,7 +162,7 @@ async function backUpAndRestore(page: Page, host: LabHost): Promise<void> {
   await page.waitForSelector("dt:text('Last restore') + dd:has-text('complete')");
   await look(page, "backups");
   await answers(host, site(host), /:milk$/);
-  await go(page, "volumes");
+  await go(page, "Data", "Volumes");
   await page.waitForSelector("text=Bring back…");
   await look(page, "volumes");
   await page.click("text=Bring back…");
@@ -171,12 +171,12 @@ async function backUpAndRestore(page: Page, host: LabHost): Promise<void> {
 }
 
 async function addLogin(page: Page, host: LabHost): Promise<void> {
-  await go(page, "files");
+  await go(page, "Data", "Secrets");
   await page.click("a:has-text('notes_motd')");
   await page.waitForSelector("dialog pre:text('Grüße')");
   await submit(page);
   const address = `${host.address}:5000`;
-  await go(page, "images");
+  await go(page, "Data", "Images");
   await page.click("text=Add a login…");
   await assert.rejects(
     submit(page, { Registry: address, User: USER, Password: "wrong" }),
@@ -187,7 +187,11 @@ async function addLogin(page: Page, host: LabHost): Promise<void> {
   await submit(page);
 }
 
-const go = (page: Page, name: string) => page.click(`nav a[href='#/${name}']`);
+/** Opens an entry of the menu, and then one of its tabs. */
+async function go(page: Page, entry: string, tab: string = entry): Promise<void> {
+  await page.click(`#menu a:text-is('${entry}')`);
+  await page.click(`.tabs a:text-is('${tab}')`);
+}
 
 const site = (
   { address }: LabHost,

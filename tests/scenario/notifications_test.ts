@@ -55,8 +55,8 @@ async function cluster(...kinds: string[]) {
   return { ...made, clock, send, refusals, disk, newLeader, set, setNode, within, titles };
 }
 
-const LOST = "h2: Node does not answer";
-const BACK = "Over: h2 (Node does not answer)";
+const LOST = "h2: Machine does not answer";
+const BACK = "Over: h2 (Machine does not answer)";
 
 const DATA_WAIT = { Kind: "data-node-down", Problem: "waits for volume db on h2", Node: "h2" };
 
@@ -228,7 +228,7 @@ Deno.test("warnings that have used up the allowance do not delay a lost node", a
   while ((await c.within(10_000)).length === 0);
   c.setNode("down");
   const [message] = await c.within(40_000);
-  assert.match(`${message?.title} ${message?.text}`, /h2: Node does not answer/);
+  assert.match(`${message?.title} ${message?.text}`, /h2: Machine does not answer/);
 });
 
 Deno.test("pings cost no writes, and stop while problems cannot be queued", async () => {

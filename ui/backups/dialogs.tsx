@@ -25,7 +25,7 @@ export function BackUp({ name, data, onClose }: Props & { data: readonly ListedV
     <Dialog
       title={`Back up ${name}`}
       confirm="Back up"
-      missing={node ? "" : "No node that answers has the data."}
+      missing={node ? "" : "No machine that answers has the data."}
       onClose={onClose}
       onConfirm={() => send("POST", `${volumePath(name)}/backup`, { Node: node })}
     >
@@ -145,9 +145,9 @@ export function Restore(
     >
       {on === "" && nodes.length > 1 && (
         <label class="field">
-          On the node
+          On the machine
           <select value={node} onChange={(event) => setNode(event.currentTarget.value)}>
-            <option value="">where the data is, or a free node if it is lost</option>
+            <option value="">where the data is, or a free machine if it is lost</option>
             {nodes.map(({ id, name }) => <option key={id} value={id}>{name}</option>)}
           </select>
         </label>

@@ -84,8 +84,8 @@ export function SetUp({ before, onClose }: { before?: string | undefined; onClos
       <Field label="Place" example="/mnt/nas/backup" {...field("url")} />
       <p class="soft">
         {isFolder
-          ? "All nodes need this same folder, such as a mounted share. A folder on the node's own disk is lost with it."
-          : "A folder, s3:https://HOST/BUCKET, rest:https://HOST/, or sftp:USER@HOST:/FOLDER with an SSH key of root on each node."}
+          ? "All machines need this same folder, such as a mounted share. A folder on the machine's own disk is lost with it."
+          : "A folder, s3:https://HOST/BUCKET, rest:https://HOST/, or sftp:USER@HOST:/FOLDER with an SSH key of root on each machine."}
       </p>
       {needsKeys && (
         <Field

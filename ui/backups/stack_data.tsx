@@ -88,7 +88,7 @@ function Card({ status }: Pick<Props, "status">) {
             `${ago(Date.parse(GoodBackup.At))} ago`,
           Schedule: Schedule === NEVER
             ? ""
-            : `${Schedule} (${Zone})${IsCommon ? ", as for all stacks" : ""}`,
+            : `${Schedule} (${Zone})${IsCommon ? ", as for all apps" : ""}`,
           ...(LastRestore && {
             "Last restore": LastRestore.Problem === undefined
               ? `${ago(Date.parse(LastRestore.At))} ago, from backup ${LastRestore.Backup}${
@@ -220,7 +220,7 @@ function Restore({ status: { Name: name }, onClose }: Props) {
       )}
       {shown}
       <p>
-        All services of the stack are removed, and those of the backup start with its data.
+        All services of the app are removed, and those of the backup start with its data.
       </p>
       {overwrite.field || <p>{SET_ASIDE}</p>}
     </Dialog>
@@ -237,12 +237,12 @@ function Move({ status: { Name: name, Data }, onClose }: Props) {
       title={`Move ${name}`}
       confirm="Move"
       wide
-      missing={plan?.Moves.length ? "" : "Nothing can move to this node."}
+      missing={plan?.Moves.length ? "" : "Nothing can move to this machine."}
       onClose={onClose}
       onConfirm={() => send("POST", `${pathOf(name)}/move`, { Node })}
     >
       <label class="field">
-        To the node
+        To the machine
         <select value={Node} onChange={(event) => setNode(event.currentTarget.value)}>
           {nodes.map(({ id, name }) => <option key={id} value={id}>{name}</option>)}
         </select>
@@ -268,7 +268,7 @@ function Schedule({ status: { Name: name, Plan, IsCommon }, onClose }: Props) {
           checked={isForAll}
           onChange={(event) => setForAll(event.currentTarget.checked)}
         />{" "}
-        For all stacks without a schedule of their own, also future ones
+        For all apps without a schedule of their own, also future ones
       </label>
     </PlanBackups>
   );

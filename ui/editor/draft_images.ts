@@ -30,7 +30,7 @@ export async function draftImages(
     const edit = withImage(texts, service.slice(stack.length + 1), image);
     if (!edit) {
       throw new Error(
-        `${service} has no image of its own in the file: edit the stack, and write ${image}.`,
+        `${service} has no image of its own in the file: edit the app, and write ${image}.`,
       );
     }
     if ("Variable" in edit) {

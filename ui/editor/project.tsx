@@ -48,7 +48,7 @@ export function Project(
           </button>
         </div>
         <label class="field">
-          Files from this machine
+          Files from this device
           <input
             type="file"
             multiple

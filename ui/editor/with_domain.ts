@@ -22,7 +22,7 @@ export function fileWithDomains(texts: readonly string[], service: string): numb
 export function withDomain(text: string, service: string, domain: string): string {
   const file = parse(text);
   const byHand = new Error(
-    `The stack's file has no labels that are only those of ${service}: edit the stack, and add ${domain} to fleet.domain under deploy.labels.`,
+    `${service} has no labels of its own in the app's file: edit the app, and add ${domain} to fleet.domain under deploy.labels.`,
   );
   let merged = file.toJS();
   const entry = merged?.services?.[service];

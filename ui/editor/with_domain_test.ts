@@ -38,6 +38,6 @@ Deno.test("of several files, the one whose domains count is changed", () => {
 Deno.test("shared and inherited settings are left to the person", () => {
   for (const line of ["<<: *all", "deploy: *deploy", "deploy: &own {}", "extends: db"]) {
     const text = `x-all: &all {deploy: &deploy {replicas: 2}}\n${WEB}    ${line}\n`;
-    assert.throws(() => added(text), /edit the stack/, line);
+    assert.throws(() => added(text), /edit the app/, line);
   }
 });

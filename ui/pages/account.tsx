@@ -35,7 +35,7 @@ export function Account({ asked }: { asked: string }) {
             <Facts
               rows={{
                 "Role": user.Role,
-                "Stacks": user.Stacks?.join(", ") ?? "all",
+                "Apps": user.Stacks?.join(", ") ?? "all",
                 "Single sign-on": user.SignOn ?? "",
               }}
             />

@@ -28,6 +28,8 @@ const DRAW_MS = 150;
 /** How long the page waits for past events before it reports an empty list. */
 const PAST_MS = 700;
 
+const typeName = (type: string): string => type === "node" ? "machine" : type;
+
 export function Events() {
   const [events, setEvents] = useState<readonly Message[]>([]);
   const [following, setFollowing] = useState<Following>({ kind: "reading" });
@@ -83,7 +85,7 @@ export function Events() {
           <select value={type} onChange={(event) => setType(event.currentTarget.value)}>
             <option value="">all</option>
             {["service", "task", "node", "network", "secret", "config"].map((name) => (
-              <option key={name} value={name}>{name}</option>
+              <option key={name} value={name}>{typeName(name)}</option>
             ))}
           </select>
         </label>
@@ -103,7 +105,7 @@ export function Events() {
             {events.toReversed().map((event, i) => (
               <tr key={`${event.timeNano} ${event.Actor.ID} ${events.length - i}`}>
                 <td class="number">{clockTime(event.timeNano / 1e6)}</td>
-                <td>{event.Type}</td>
+                <td>{typeName(event.Type)}</td>
                 <td>{event.Action}</td>
                 <td>{event.Actor.Attributes["name"] ?? event.Actor.ID}</td>
                 <td class="reason">

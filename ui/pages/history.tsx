@@ -56,7 +56,7 @@ export function History() {
           entries.length === 0
             ? (
               <Empty title={app || search || from || to ? "Nothing found" : "No history yet"}>
-                Deployments, crashes, lost nodes and backups appear here.
+                Deployments, crashes, lost machines and backups appear here.
               </Empty>
             )
             : (

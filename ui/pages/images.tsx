@@ -38,7 +38,7 @@ export function Images({ asked, id }: { asked: string; id: string }) {
               {images.length === 0
                 ? (
                   <Empty title="No images yet">
-                    Images that fleet builds for a <a href="#/stacks">stack</a>{" "}
+                    Images that fleet builds for an <a href="#/stacks">app</a>{" "}
                     appear here. Add others with <code>fleet image push</code>.
                   </Empty>
                 )
@@ -64,7 +64,7 @@ const nameOf = ({ Name: name, Tags, Digest }: ListedImage) =>
 
 function List({ images }: { images: readonly ListedImage[] }) {
   return (
-    <Table caption="Images" head={["Image", "Size", "Nodes", "Used by", "Stored", ""]}>
+    <Table caption="Images" head={["Image", "Size", "Machines", "Used by", "Stored", ""]}>
       {images.map((image) => (
         <tr key={image.ID}>
           <td>
@@ -102,7 +102,7 @@ function Remove({ image, onClose }: { image: ListedImage; onClose: () => void })
       onClose={onClose}
       onConfirm={() => send("DELETE", `/api/fleet/images/${image.ID}`)}
     >
-      <p class="plan">No service uses it. Its {bytes(image.Size)} become free on all nodes.</p>
+      <p class="plan">No service uses it. Its {bytes(image.Size)} become free on all machines.</p>
     </Dialog>
   );
 }

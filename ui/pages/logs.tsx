@@ -62,13 +62,13 @@ export function Logs({ kind, id }: { kind: string; id: string }) {
             </Empty>
           )
           : (
-            <Table caption="Logs" head={["Whole stack", "One service"]}>
+            <Table caption="Logs" head={["Whole app", "One service"]}>
               {[...Map.groupBy(services, ({ stack }) => stack)].map(([stack, own]) => (
                 <tr key={stack}>
                   <td>
                     {stack
                       ? <a href={`#/logs/stack/${stack}`}>{stack}</a>
-                      : <span class="soft">no stack</span>}
+                      : <span class="soft">single services</span>}
                   </td>
                   <td class="reason">
                     <span class="chips">
@@ -250,7 +250,7 @@ function LogView(
         {drawn.length === 0 && (
           <p class="soft">
             {text || task
-              ? "No line has this."
+              ? "No line matches."
               : following.kind === "reading"
               ? "Waiting for lines…"
               : "No lines."}
@@ -279,7 +279,7 @@ function MissingLines({ tasks }: { tasks: readonly TaskRow[] }) {
   return (
     <p class="banner" role="status" data-missing-lines>
       The lines from {absent.map(nodeLabel).sort().join(", ")} are missing or incomplete, because
-      {absent.length === 1 ? " this node does" : " these nodes do"} not answer.
+      {absent.length === 1 ? " this machine does" : " these machines do"} not answer.
     </p>
   );
 }

@@ -57,7 +57,7 @@ export function Networks({ asked, id }: { asked: string; id: string }) {
               "Subnet",
               "Addresses used",
               "Driver",
-              "Nodes",
+              "Machines",
               "Kind",
               ...(isOperator() ? [""] : []),
             ]}
@@ -143,7 +143,7 @@ function Create() {
       {([
         ["attachable", "Containers outside services can join it"],
         ["internal", "Without access to the outside"],
-        ["encrypted", "Encrypted between the nodes"],
+        ["encrypted", "Encrypted between the machines"],
       ] as const).map(([key, label]) => (
         <Check
           key={key}

@@ -68,7 +68,7 @@ export function NewVersions({ stack, updates, onClose }: Props) {
         {repo
           ? (
             <>
-              This stack comes from the repository {repo}, so commit the change there. With{" "}
+              This app comes from the repository {repo}, so commit the change there. With{" "}
               <a href={`#/stack/${stack.name}/update-settings`}>this setting</a>, each commit is a
               safe update.
             </>

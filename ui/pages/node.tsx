@@ -1,5 +1,5 @@
 import { getJson, isOperator } from "../api.ts";
-import { ago, bytes, cpus } from "../format.ts";
+import { ago, bytes, counted, cpus } from "../format.ts";
 import type { Loaded } from "../loading.ts";
 import { backTo, showPage, useLoaded, useStore } from "../hooks.ts";
 import type { NodeRow } from "../../src/api/ui/rows.ts";
@@ -64,8 +64,8 @@ export function Node({ id, asked }: { id: string; asked: string }) {
   );
   if (!node) {
     return (
-      <Empty title="No such node">
-        It may have been removed. <a href="#/nodes">All nodes</a>
+      <Empty title="No such machine">
+        It may have been removed. <a href="#/nodes">All machines</a>
       </Empty>
     );
   }
@@ -77,7 +77,7 @@ export function Node({ id, asked }: { id: string; asked: string }) {
   return (
     <>
       <div class="page-head">
-        <Title name={node.name} state={state} above={["#/nodes", "Nodes"]} />
+        <Title name={node.name} state={state} above={["#/nodes", "Machines"]} />
         {isOperator() && (
           <div class="buttons">
             {node.availability !== "drain" && <Ask id={id} action="drain">Drain…</Ask>}
@@ -115,7 +115,7 @@ export function Node({ id, asked }: { id: string; asked: string }) {
                   label={`${cpus(usage.value.cpus)} of ${cpus(node.cpus)}`}
                 />
                 {usage.value.memory === undefined
-                  ? <p class="soft">Memory: unknown. For the cure, run fleet doctor.</p>
+                  ? <p class="soft">Memory: unknown. Run fleet doctor to see how to turn it on.</p>
                   : (
                     <Bar
                       value={usage.value.memory}
@@ -132,7 +132,7 @@ export function Node({ id, asked }: { id: string; asked: string }) {
             )
             : (
               <p class="soft">
-                {usage.kind === "failed" ? "the node does not answer" : "being measured…"}
+                {usage.kind === "failed" ? "the machine does not answer" : "being measured…"}
               </p>
             )}
         </section>
@@ -162,7 +162,7 @@ export function Node({ id, asked }: { id: string; asked: string }) {
                 [node.overlayProblem, ...node.problems].filter(Boolean).join("; ") ||
                 (state.tone === "bad" ? "not known" : "ready"),
               "Routing mesh": node.mesh || "none yet",
-              "Drift": driftOf(health),
+              "Network rules": driftOf(health),
               "Certificate": days === undefined
                 ? "not known"
                 : days < 0
@@ -208,7 +208,7 @@ function machineFacts(node: NodeRow, health: Loaded<Health>) {
   const said = health.kind === "there" ? health.value : undefined;
   const [disk] = said?.Disks ?? [];
   const or = (text: string | undefined) =>
-    text || (health.kind === "failed" ? "the node does not answer" : "–");
+    text || (health.kind === "failed" ? "the machine does not answer" : "–");
   const engine = [
     said?.Engine.StorageDriver,
     said?.Engine.Cgroups,
@@ -224,8 +224,8 @@ function machineFacts(node: NodeRow, health: Loaded<Health>) {
 }
 
 function driftOf(health: Loaded<Health>): string {
-  if (health.kind === "failed") return "the node does not answer";
+  if (health.kind === "failed") return "the machine does not answer";
   if (health.kind === "loading") return "–";
   const { Drift = 0, Audits = 0 } = health.value.Networks ?? {};
-  return `${Drift} differences in the kernel found and repaired in ${Audits} looks`;
+  return `${counted(Drift, "repair")} in ${counted(Audits, "check")}`;
 }

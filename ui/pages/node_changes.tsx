@@ -72,7 +72,7 @@ export function NodeChange({ action, ...props }: Props & { readonly action: Node
           title={`Make ${node.name} a worker`}
           confirm="Demote"
           danger
-          missing={managers > 1 ? "" : "It is the only manager: promote another node first."}
+          missing={managers > 1 ? "" : "It is the only manager: promote another machine first."}
           onClose={onClose}
           onConfirm={() => set({ Role: "worker" })}
         >
@@ -111,14 +111,14 @@ function Drain({ node, running, set, onClose }: Props & { readonly set: SetSpec 
     >
       <p class="plan">
         {running}{" "}
-        tasks will be stopped here and started on other nodes, as far as those fit; global services
+        tasks will be stopped here and started on other machines, where they fit; global services
         lose their task here.
       </p>
       <Warnings
         of={[
           hasOthers
             ? undefined
-            : "No other node takes tasks, so all apps stay down until you activate a node.",
+            : "No other machine takes tasks, so all apps stay down until you activate a machine.",
           managers.length === 1 && managers[0]!.node === node.id
             ? `${node.name} is the only manager. It goes on managing when it is drained. While its machine is off, there is no dashboard, and nothing can be deployed or moved.`
             : undefined,
@@ -134,10 +134,12 @@ function Drain({ node, running, set, onClose }: Props & { readonly set: SetSpec 
             disabled={moving !== ""}
             onChange={(event) => setWantsMove(event.currentTarget.checked)}
           />{" "}
-          First move the data to other nodes; its tasks stop for a moment
+          First move the data to other machines; its tasks stop for a moment
         </label>
       )}
-      {moving && <p role="status">Moving {moving}. If you close this, the node is not drained.</p>}
+      {moving && (
+        <p role="status">Moving {moving}. If you close this, the machine is not drained.</p>
+      )}
     </Dialog>
   );
 }
@@ -176,7 +178,7 @@ function LabelsDialog(
         onChange={setText}
       />
       <p class="plan">
-        Services choose nodes by labels:{" "}
+        Services choose machines by labels:{" "}
         <code>node.labels.zone == a</code>. Tasks whose constraints no longer fit move.
       </p>
     </Dialog>
@@ -208,10 +210,10 @@ function Remove({ node, running, onClose }: Props) {
     >
       <p class="plan">
         Its certificate is blocked from now on, and its {running}{" "}
-        tasks start on other nodes, as far as those fit. To come back, it must join again.
+        tasks start on other machines, where they fit. To come back, it must join again.
       </p>
       {warnings}
-      {canMove && <p>To take the data along, drain the node first.</p>}
+      {canMove && <p>To take the data along, drain the machine first.</p>}
       {answers && node.role !== "manager" && (
         <Check
           label="Remove it although it answers; containers that run there stay"
@@ -243,7 +245,7 @@ export function AddNode({ onClose }: { onClose: () => void }) {
   if (command !== "") {
     return (
       <Dialog
-        title="Add a node"
+        title="Add a machine"
         confirm="Done"
         wide
         isResult
@@ -254,17 +256,17 @@ export function AddNode({ onClose }: { onClose: () => void }) {
         <Command text={command} />
         <p class="soft">
           The command works for {LIVES.find(([, ns]) => ns === life)![0]}, for {count}{" "}
-          {count === 1 ? "node" : "nodes"}. It is not shown again. New nodes appear on this page by
-          themselves.
+          {count === 1 ? "machine" : "machines"}. It is not shown again. New machines appear on this
+          page by themselves.
         </p>
       </Dialog>
     );
   }
   return (
     <Dialog
-      title="Add a node"
+      title="Add a machine"
       confirm="Show the command"
-      missing={count === undefined ? "Enter the number of nodes, from 1 to 999." : ""}
+      missing={count === undefined ? "Enter the number of machines, from 1 to 999." : ""}
       keepOpen
       onClose={onClose}
       onConfirm={async () => {
@@ -295,7 +297,7 @@ export function AddNode({ onClose }: { onClose: () => void }) {
         </select>
       </label>
       <label class="field">
-        Number of nodes that may use it
+        Number of machines that may use it
         <input
           type="number"
           min={1}

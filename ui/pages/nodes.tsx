@@ -22,26 +22,26 @@ export function Nodes({ asked }: { asked: string }) {
   const nodes = store.list("node");
   const stats = useStats();
   const members = new Map(store.cluster?.managers.map((m) => [m.node, m]));
-  if (nodes.length === 0) return <Empty title="No nodes" />;
+  if (nodes.length === 0) return <Empty title="No machines" />;
   return (
     <>
       <div class="page-head">
-        <h1>Nodes</h1>
+        <h1>Machines</h1>
         {isOperator() && (
           <button
             type="button"
             class="primary"
             onClick={() => showPage("#/nodes/add")}
           >
-            Add a node…
+            Add a machine…
           </button>
         )}
       </div>
       {asked === "add" && isOperator() && <AddNode onClose={() => backTo("#/nodes")} />}
       <Table
-        caption="Nodes"
+        caption="Machines"
         head={[
-          "Node",
+          "Machine",
           "State",
           "Availability",
           "Manager",

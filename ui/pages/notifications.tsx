@@ -52,7 +52,8 @@ function Channels() {
         channels.length === 0
           ? (
             <Empty title="Nobody is told when something breaks">
-              Add a channel to hear of a lost node, a crash loop, a failed backup or a filling disk.
+              Add a channel to hear of a lost machine, a crash loop, a failed backup or a filling
+              disk.
             </Empty>
           )
           : (

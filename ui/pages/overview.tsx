@@ -1,6 +1,7 @@
 import { Bell, Boxes, Database, GitBranch, Layers, Plus, Server } from "lucide";
 import type { IconNode } from "lucide";
-import { isOperator, mayDeploy } from "../api.ts";
+import { isOperator, mayDeploy, mayMaintain } from "../api.ts";
+import { byUrgency } from "../apps.ts";
 import type { App } from "../apps.ts";
 import { counted } from "../format.ts";
 import { Addresses, AppActions, appFacts, useApps } from "../parts/app_facts.tsx";
@@ -21,10 +22,10 @@ const MAX_ADDRESSES = 3;
 /** The first page: what is wrong, and the person's apps, with the failing ones first. */
 export function Overview() {
   const { apps, knowsData } = useApps();
-  const sorted = apps.toSorted((a, b) => +(b.state.tone === "bad") - +(a.state.tone === "bad"));
+  const active = byUrgency(apps.filter(({ isResting }) => !isResting));
   const deploy = mayDeploy() && (
     <a class="button primary" href="#/stacks/new">
-      <Icon of={Plus} />Deploy a stack…
+      <Icon of={Plus} />Deploy an app…
     </a>
   );
   return (
@@ -41,7 +42,7 @@ export function Overview() {
             {deploy
               ? (
                 <>
-                  Paste a compose file, or run <code>fleet up</code> in your project's folder.
+                  Paste a compose file, or run <code>fleet up</code> in the folder that has one.
                 </>
               )
               : "Apps appear here when an administrator or a deployer has deployed them."}
@@ -50,16 +51,20 @@ export function Overview() {
         <ComposeProjectsLink />
         {apps.length === 0 && isOperator() && <FirstSteps />}
         <div class="apps">
-          {sorted.slice(0, MAX_APPS).map((app) => (
+          {active.slice(0, MAX_APPS).map((app) => (
             <AppCard key={app.path} app={app} knowsData={knowsData} />
           ))}
         </div>
-        {apps.length > MAX_APPS && (
+        {active.length > MAX_APPS && (
           <p>
-            {apps.length - MAX_APPS} more are in <a href="#/stacks">Stacks</a> and{" "}
+            {active.length - MAX_APPS} more are in <a href="#/stacks">Apps</a> and{" "}
             <a href="#/services">Services</a>.
           </p>
         )}
+        <RestingApps
+          apps={apps.filter(({ isResting }) => isResting)}
+          isOpen={active.length === 0}
+        />
       </NeedsAttention>
     </>
   );
@@ -110,6 +115,36 @@ function AppCard({ app, knowsData }: { app: App; knowsData: boolean }) {
   );
 }
 
+/** One line for each app that a person has stopped or taken down, folded away below the cards. */
+function RestingApps({ apps, isOpen }: { apps: readonly App[]; isOpen: boolean }) {
+  if (apps.length === 0) return null;
+  return (
+    <details class="resting" open={isOpen} data-resting>
+      <summary>{counted(apps.length, "app")} stopped or taken down</summary>
+      <div class="card">
+        <ul class="plain">
+          {apps.map(({ name, path, state, services: [service] }) => {
+            const [label, page, isAllowed] = service
+              ? ["Start", "start", mayMaintain(service.stack)]
+              : ["Deploy", "edit", mayDeploy(name)];
+            return (
+              <li key={path} data-app={name}>
+                <a href={`#/${path}`}>{name}</a>
+                <Badge {...state} />
+                {isAllowed && (
+                  <a class="button" href={`#/${path}/${page}`} aria-label={`${label} ${name}`}>
+                    {label}…
+                  </a>
+                )}
+              </li>
+            );
+          })}
+        </ul>
+      </div>
+    </details>
+  );
+}
+
 function Figures({ apps, knowsData }: { apps: readonly App[]; knowsData: boolean }) {
   const problems = useProblems();
   const services = store.list("service").map((one) =>
@@ -140,7 +175,7 @@ function Figures({ apps, knowsData }: { apps: readonly App[]; knowsData: boolean
         words={["running", "not healthy"]}
       />
       <Figure
-        name="Nodes"
+        name="Machines"
         page="nodes"
         icon={Server}
         tones={nodes}
@@ -188,7 +223,7 @@ const STEPS = [
   [
     GitBranch,
     "Deploy from Git",
-    "Each push to your repository updates its stacks.",
+    "Each push to your repository updates its apps.",
     "#/stacks/add-repo",
     "Add a repository…",
   ],
@@ -204,12 +239,12 @@ const STEPS = [
     "Grow when you need to",
     "One machine is a whole cluster. More can join at any time.",
     "#/nodes/add",
-    "Add a node…",
+    "Add a machine…",
   ],
   [
     Bell,
     "Hear when it breaks",
-    "Get a message when a node, an app or a backup fails.",
+    "Get a message when a machine, an app or a backup fails.",
     "#/notifications/add",
     "Add a channel…",
   ],

@@ -22,7 +22,7 @@ const ACTIONS = [
 const WHAT: Readonly<Record<Role, string>> = {
   viewer: "looks at everything",
   maintainer: "also restarts, scales and rolls back services",
-  deployer: "changes the stacks below",
+  deployer: "changes the apps below",
   administrator: "may do everything",
 };
 
@@ -81,7 +81,7 @@ const rightsOf = ({ ID, Role, Stacks, SignOn, Disabled }: ShownUser) =>
 
 function All({ users }: { users: readonly ShownUser[] }) {
   return (
-    <Table caption="People" head={["Name", "Role", "Stacks", "Sessions", "Tokens", ""]}>
+    <Table caption="People" head={["Name", "Role", "Apps", "Sessions", "Tokens", ""]}>
       {users.map((user) => (
         <tr key={user.ID}>
           <td>
@@ -145,7 +145,7 @@ function Edit({ user, onClose }: { user?: ShownUser; onClose: () => void }) {
       missing={name === ""
         ? "Enter a name."
         : role === "deployer" && patterns.length === 0
-        ? "Name the stacks."
+        ? "Name the apps."
         : ""}
       onClose={onClose}
       onConfirm={save}
@@ -166,8 +166,8 @@ function Edit({ user, onClose }: { user?: ShownUser; onClose: () => void }) {
       </label>
       {hasStacks && (
         <Field
-          label={`Stacks, with * for any text${
-            role === "maintainer" ? "; all without an entry" : ""
+          label={`Apps, with * for any text${
+            role === "maintainer" ? "; leave empty for all apps" : ""
           }`}
           value={stacks}
           example="shop-* blog"

@@ -20,7 +20,7 @@ export function Registries({ asked, server }: { asked: string; server: string })
       <WhenLoaded of={loaded} rows={1}>
         {(logins) =>
           logins.length === 0
-            ? <p class="soft">Add a login, and all nodes can pull your private images.</p>
+            ? <p class="soft">Add a login, and all machines can pull your private images.</p>
             : (
               <Table caption="Registry logins" head={["Registry", "User", ""]}>
                 {logins.map(({ Server, Username, Helper }) => (
@@ -46,7 +46,7 @@ export function Registries({ asked, server }: { asked: string; server: string })
           onClose={close}
           onConfirm={() => send("DELETE", `${API}/${encodeURIComponent(server)}`)}
         >
-          <p class="plan">Running tasks stay. Nodes no longer pull images with this login.</p>
+          <p class="plan">Running tasks stay. Machines no longer pull images with this login.</p>
         </Dialog>
       )}
     </section>
@@ -80,7 +80,7 @@ function Login() {
       <Field label="User name" {...field("Username")} />
       <Field label="Password or token" isSecret {...field("Password")} />
       <p class="plan">
-        All nodes pull with this login. It replaces an earlier one for the registry.
+        All machines pull with this login. It replaces an earlier one for the registry.
       </p>
     </Dialog>
   );

@@ -143,7 +143,7 @@ export function Service({ id, asked }: { id: string; asked: string }) {
                     )
                     : ready).map((node) =>
                       `${node.name} (${node.addr})`
-                    ).join(", ") || "no node"}
+                    ).join(", ") || "no machine"}
                 </p>
               </div>
             ))}
@@ -257,7 +257,7 @@ function UpdateProgress({ service }: { service: ServiceRow }) {
         <Bar
           value={updated.length}
           of={wanted}
-          label={`${updated.length} of ${wanted} tasks have the newest spec`}
+          label={`${updated.length} of ${wanted} tasks have the newest settings`}
           tone={service.update.endsWith("paused") ? "bad" : "busy"}
         />
       )}
@@ -273,7 +273,7 @@ function Container({ spec }: { spec: ServiceSpec }) {
   return (
     <Facts
       rows={{
-        "Command": command ? <code>{command}</code> : "that of the image",
+        "Command": command ? <code>{command}</code> : "the image's default",
         "Environment": container?.Env?.length
           ? <Variables key={spec.Name} of={container.Env} />
           : "",

@@ -159,8 +159,8 @@ function Restart(props: Props) {
     >
       <p class="plan">
         All {running} {noun(running)} will{" "}
-        {isInPlace ? "stop and start again" : "be replaced by new ones of the same spec"}, as the
-        service's update settings say: {updateSettings(full.Spec)}.
+        {isInPlace ? "stop and start again" : "be replaced by new ones with the same settings"}, as
+        the service's update settings say: {updateSettings(full.Spec)}.
       </p>
       <Warnings of={[service.updateWarning]} />
     </Dialog>
@@ -199,13 +199,13 @@ function RollBack(props: Props) {
       title={`Roll ${service.name} back`}
       confirm="Roll back"
       danger
-      missing={service.canRollBack ? "" : "The service has no earlier spec."}
+      missing={service.canRollBack ? "" : "The service has no earlier settings."}
       onClose={onClose}
       onConfirm={() => update(props, full.Spec, "&rollback=previous")}
     >
       {full.PreviousSpec && (
         <div class="plan">
-          <p>The spec goes back to what it was before the last change:</p>
+          <p>The settings go back to what they were before the last change:</p>
           <SpecDifference from={full.Spec} to={full.PreviousSpec} />
           <Warnings of={[service.rollbackWarning]} />
         </div>
@@ -287,7 +287,7 @@ function Change(props: Props) {
   const isSafe = isNewImage && file && wantsSafe;
   const hasMore = FIELDS.some(([name]) => name !== "image" && fields[name] !== newest[name]);
   const notInFile = isSafe && hasMore
-    ? "A safe update from here changes only the image: make the other changes apart."
+    ? "A safe update from here changes only the image: make the other changes separately."
     : "";
   return (
     <Dialog
@@ -339,7 +339,7 @@ function Change(props: Props) {
       </div>
       {isNewImage && file && (
         <Check
-          label="Safe update: write the image into the stack's file, and make a checkpoint first"
+          label="Safe update: write the image into the app's file, and make a checkpoint first"
           value={wantsSafe}
           onChange={setWantsSafe}
         />

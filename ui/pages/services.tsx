@@ -27,11 +27,11 @@ export function Services() {
             title="No services yet"
             action={mayDeploy() && (
               <a class="button primary" href="#/stacks/new">
-                Deploy a stack…
+                Deploy an app…
               </a>
             )}
           >
-            A service runs one image. A stack brings its services, and <code>fleet run nginx</code>
+            A service runs one image. An app brings its services, and <code>fleet run nginx</code>
             {" "}
             starts a single one.
           </Empty>
@@ -46,7 +46,7 @@ export function Services() {
               ...USAGE_HEAD,
               "Image",
               "Ports",
-              "Stack",
+              "App",
               "Changed",
             ]}
           >

@@ -142,7 +142,7 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
     if (name === "" && found && !/compose|stack/.test(found) && NAME.test(found)) setName(found);
   };
   const title = stack === undefined
-    ? "Deploy a stack"
+    ? "Deploy an app"
     : version
     ? `Roll ${stack} back to version ${version}`
     : `Edit ${stack}`;
@@ -177,7 +177,7 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
                 onChange={(text) => setName(text.trim())}
               />
               <label class="field">
-                Compose file from this machine
+                Compose file from this device
                 <input
                   type="file"
                   accept=".yaml,.yml"

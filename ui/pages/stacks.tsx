@@ -1,4 +1,5 @@
 import { mayDeploy, mayMaintain, send } from "../api.ts";
+import { byUrgency } from "../apps.ts";
 import { ago, dateTime } from "../format.ts";
 import { backTo, showPage } from "../hooks.ts";
 import { Badge, Dialog, Empty, Facts, Name, Table, Title } from "../parts/basics.tsx";
@@ -28,24 +29,24 @@ export function Stacks({ asked, name }: { asked: string; name: string }) {
   const { apps } = useApps();
   const usage = useUsage();
   if (asked === "new" && mayDeploy()) return <StackEditor key="new" />;
-  const stacks = apps.filter(({ path }) => path.startsWith("stack/"));
+  const stacks = byUrgency(apps.filter(({ path }) => path.startsWith("stack/")));
   return (
     <>
       <div class="page-head">
-        <h1>Stacks</h1>
-        {mayDeploy() && <a class="button primary" href="#/stacks/new">Deploy a stack…</a>}
+        <h1>Apps</h1>
+        {mayDeploy() && <a class="button primary" href="#/stacks/new">Deploy an app…</a>}
       </div>
       {stacks.length === 0
         ? (
-          <Empty title="No stacks yet">
-            A stack is a compose file with its services, networks and secrets.{" "}
+          <Empty title="No apps yet">
+            An app is a compose file with its services, networks and secrets.{" "}
             {mayDeploy() && <a href="#/stacks/new">Paste or upload one</a>}
           </Empty>
         )
         : (
           <Table
-            caption="Stacks"
-            head={["Stack", "State", "Addresses", "Services", ...USAGE_HEAD, "Deployed", "By"]}
+            caption="Apps"
+            head={["App", "State", "Addresses", "Services", ...USAGE_HEAD, "Deployed", "By"]}
           >
             {stacks.map((stack) => {
               const file = currentFile(stack);
@@ -91,8 +92,8 @@ export function Stack(
   const update = useUpdateStatus(name);
   if (!stack) {
     return (
-      <Empty title="No such stack">
-        It may have been removed. <a href="#/stacks">All stacks</a>
+      <Empty title="No such app">
+        It may have been removed. <a href="#/stacks">All apps</a>
       </Empty>
     );
   }
@@ -106,7 +107,7 @@ export function Stack(
   return (
     <>
       <div class="page-head">
-        <Title name={name} state={stack.state} above={["#/stacks", "Stacks"]} />
+        <Title name={name} state={stack.state} above={["#/stacks", "Apps"]} />
         <div class="buttons">
           <AppActions app={stack} />
           {mayDeploy(name) && (
@@ -124,7 +125,7 @@ export function Stack(
       <StackJobs name={name} asked={asked} />
       {Differences.length > 0 && (
         <p class="banner" data-differences>
-          <strong>This stack differs from its file:</strong>{" "}
+          <strong>This app differs from its file:</strong>{" "}
           {Differences.join("; ")}. The next deployment undoes that, unless you change the file too.
         </p>
       )}
@@ -146,7 +147,7 @@ export function Stack(
       <section class="card">
         <h2>Services</h2>
         <Table
-          caption={`Services of the stack ${name}`}
+          caption={`Services of the app ${name}`}
           head={["Service", "State", "Running", ...USAGE_HEAD, "Image"]}
         >
           {stack.services.map((service) => (
@@ -182,7 +183,7 @@ export function Stack(
         {files.length === 0
           ? (
             <p class="soft">
-              Another client has deployed this stack, so the cluster has no file of it yet. Editing
+              Another client has deployed this app, so the cluster has no file of it yet. Editing
               starts from what runs.
             </p>
           )
@@ -242,10 +243,10 @@ function Remove({ stack: { name, services } }: { stack: StackRow }) {
     >
       <p class="plan">
         {services.length === 0
-          ? "Its kept files are removed."
+          ? "Its stored compose files are removed. Volumes stay."
           : `${
             services.map((service) => service.name).join(", ")
-          } will be stopped and removed, with the stack's networks, secrets, configs and kept files. Volumes stay.`}
+          } will be stopped and removed, with the app's networks, secrets, configs and stored compose files. Volumes stay.`}
       </p>
     </Dialog>
   );

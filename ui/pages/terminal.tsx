@@ -86,7 +86,7 @@ export default function Terminal({ route: [, id = ""] }: PageProps) {
   if (!task) {
     return (
       <Empty title="No such task">
-        It may be over. <a href="#/services">All services</a>
+        It may have ended. <a href="#/services">All services</a>
       </Empty>
     );
   }

@@ -14,7 +14,7 @@ const FIRST_NODES = 16;
 const NOWHERE: NodeRow = {
   id: "",
   v: 0,
-  name: "no node yet",
+  name: "no machine yet",
   addr: "",
   role: "worker",
   availability: "active",
@@ -47,9 +47,9 @@ interface Filter {
 }
 
 /**
- * Parses a filter: `web` matches part of a service's or node's name; `stack:shop`, `node:h1`,
+ * Parses a filter: `web` matches part of a service's or node's name; `app:shop`, `machine:h1`,
  * `service:web` and `state:failed` match one field; `label:zone=a` matches labels of nodes and
- * services.
+ * services. Older links have `stack:` and `node:`.
  */
 function makeFilter(text: string, store: Store): Filter {
   const words = text.toLowerCase().split(/\s+/).filter(Boolean);
@@ -61,8 +61,8 @@ function makeFilter(text: string, store: Store): Filter {
     const service = store.tables.service.get(task.service);
     const node = store.tables.node.get(task.node);
     if (key === "service") return has(task.serviceName, value!);
-    if (key === "stack") return has(service?.stack ?? "", value!);
-    if (key === "node") return has(node?.name ?? "", value!);
+    if (key === "app" || key === "stack") return has(service?.stack ?? "", value!);
+    if (key === "machine" || key === "node") return has(node?.name ?? "", value!);
     if (key === "state") return has(task.state, value!);
     if (key === "label") {
       return hasLabel(service?.labels ?? {}, value!) || hasLabel(node?.labels ?? {}, value!);
@@ -70,7 +70,7 @@ function makeFilter(text: string, store: Store): Filter {
     return has(task.serviceName, word) || has(node?.name ?? "", word);
   };
   const ofNode = (node: NodeRow): boolean =>
-    words.every((word) => !word.startsWith("node:") || has(node.name, word.slice(5)));
+    words.every((word) => has(node.name, /^(?:machine|node):(.*)/.exec(word)?.[1] ?? ""));
   return {
     tasks: (task) => isShown(task) && words.every((word) => ofTask(task, word)),
     nodes: ofNode,
@@ -96,14 +96,14 @@ export function Topology() {
           <input
             type="search"
             value={text}
-            placeholder="Filter: web, stack:shop, node:h1, state:failed, label:zone=a"
+            placeholder="Filter: web, app:shop, machine:h1, state:failed, label:zone=a"
             onInput={(event) => setText(event.currentTarget.value)}
           />
         </label>
       </div>
       {nodes.length === 0
         ? (
-          <Empty title={text ? "No node matches" : "No nodes yet"}>
+          <Empty title={text ? "No machine matches" : "No machines yet"}>
             Change the filter to see more.
           </Empty>
         )

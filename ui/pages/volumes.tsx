@@ -58,7 +58,7 @@ function Overview({ asked, node, name }: Props) {
               {volumes.length === 0 && Aside.length === 0
                 ? (
                   <Empty title="No data yet">
-                    Deploy a <a href="#/stacks">stack</a> with a volume, and its data appears here.
+                    Deploy an <a href="#/stacks">app</a> with a volume, and its data appears here.
                   </Empty>
                 )
                 : <List volumes={volumes} aside={Aside} now={now} />}
@@ -93,7 +93,7 @@ function List(
   return (
     <Table
       caption="Volumes"
-      head={["Volume", "Node", "Size", "Used by", "Copies", "Last backup", "State", ""]}
+      head={["Volume", "Machine", "Size", "Used by", "Copies", "Last backup", "State", ""]}
     >
       {volumes.map((volume) => (
         <tr key={keyOf(volume)}>
@@ -176,12 +176,12 @@ function State({ volume }: { volume: ListedVolume }) {
     return <Bar value={Bytes} of={Total} tone="busy" label={`is being moved to ${ToName}`} />;
   }
   const lost = volume.Removed
-    ? "the node was removed"
+    ? "the machine was removed"
     : volume.Replaced
     ? "the data was replaced by other data"
     : volume.Missing
-    ? "the data is missing on the node"
-    : "the node does not answer";
+    ? "the data is missing on the machine"
+    : "the machine does not answer";
   const wrong = Available ? Note ?? CopyProblem ?? BackupProblem : lost;
   if (wrong !== undefined) return <span class="wrong">{wrong}</span>;
   return <span class="soft">{volume.Tasks.length > 0 ? "in use" : "not in use"}</span>;
@@ -202,7 +202,7 @@ function Move({ volume, all }: { volume: ListedVolume; all: readonly ListedVolum
     <Dialog
       title={`Move ${volume.Name}`}
       confirm="Move"
-      missing={to === "" ? "There is no other node that is ready." : ""}
+      missing={to === "" ? "There is no other machine that is ready." : ""}
       onClose={close}
       onConfirm={() => send("POST", `${path(volume)}/move`, { From: volume.NodeID, To: to })}
     >
@@ -243,7 +243,7 @@ function Copies({ volume }: { volume: ListedVolume }) {
         })}
     >
       <label class="field">
-        Nodes with the data
+        Machines with the data
         <input
           type="number"
           min="1"
@@ -261,7 +261,7 @@ function Copies({ volume }: { volume: ListedVolume }) {
           onInput={(event) => setMinutes(event.currentTarget.value)}
         />
       </label>
-      <p class="plan">If the node is lost, the service starts from the newest copy.</p>
+      <p class="plan">If the machine is lost, the service starts from the newest copy.</p>
     </Dialog>
   );
 }

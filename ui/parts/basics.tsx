@@ -63,7 +63,7 @@ export function Warnings({ of }: { of: readonly (string | undefined)[] }) {
 export function CutNote() {
   return (
     <p class="soft" role="status">
-      The connection was cut; trying again. What was missed comes then.
+      The connection was lost; trying again. Missed entries appear when it is back.
     </p>
   );
 }

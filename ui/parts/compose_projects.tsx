@@ -38,11 +38,14 @@ export function ComposeProjects() {
     <section class="card" data-compose-projects>
       <h2>Still under Docker Compose</h2>
       <p class="soft">
-        Run a project's command as root on its node. It shows a plan and asks, and the project keeps
-        its data.
+        Run a project's command as root on its machine. It shows a plan and asks, and the project
+        keeps its data.
         {Silent.length > 0 && ` The projects of ${Silent.join(", ")} are unknown.`}
       </p>
-      <Table caption="Projects of Docker Compose" head={["Project", "Node", "State", "Take over"]}>
+      <Table
+        caption="Projects of Docker Compose"
+        head={["Project", "Machine", "State", "Take over"]}
+      >
         {Projects.map((project) => (
           <tr key={`${project.NodeID} ${project.Name}`}>
             <td>

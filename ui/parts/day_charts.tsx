@@ -37,7 +37,7 @@ export function DayCharts({ of, id }: { of: "node" | "service"; id: string }) {
                 ))}
               </div>
             )
-            : <p class="soft">The first figures come within 10 minutes.</p>}
+            : <p class="soft">The first measurements appear within 10 minutes.</p>}
       </WhenLoaded>
     </section>
   );
@@ -67,7 +67,7 @@ function DayChart({ title, kinds, format, figures }: DayChartProps) {
     <div>
       <h3>{title}: {last}</h3>
       {figures.Cpu.filter((n) => n >= 0).length < 2
-        ? <p class="soft">A chart needs a second figure.</p>
+        ? <p class="soft">The chart appears after the next measurement.</p>
         : (
           <Chart
             times={figures.Cpu.map((_, i) => (first + i) * DAY_STEP_MS / 1000).slice(start)}

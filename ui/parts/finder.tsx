@@ -43,7 +43,7 @@ export function Finder() {
       {isOpen && (
         <dialog ref={element} aria-label="Find" onClose={() => setOpen(false)}>
           <label class="field">
-            Find a service, stack, node, network or secret
+            Find an app, service, machine, network or secret
             <input
               type="search"
               value={text}

@@ -16,7 +16,7 @@ export function useLeftData(nodeId: string, parting: Parting) {
   const loaded = useLoaded(nodeId, listed, LOOK_EVERY_MS);
   const rows = loaded.kind === "loading" || loaded.kind === "failed" ? [] : loaded.value;
   const lines = loaded.kind === "failed"
-    ? [`The node's data cannot be listed: ${loaded.message}`]
+    ? [`The machine's data cannot be listed: ${loaded.message}`]
     : leftBehind(rows, nodeId, { parting, nowMs: Date.now() });
   return {
     isLoading: loaded.kind === "loading",

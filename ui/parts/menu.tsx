@@ -1,93 +1,107 @@
 import {
-  Activity,
-  Bell,
-  Boxes,
-  CalendarClock,
-  ClipboardList,
   Database,
-  Globe,
   History,
-  KeyRound,
   Layers,
   LayoutDashboard,
-  Network,
-  Package,
   ScrollText,
   Server,
+  Settings,
   SunMoon,
-  Users,
-  Waypoints,
 } from "lucide";
 import type { IconNode } from "lucide";
 import { useEffect, useState } from "preact/hooks";
 import { isOperator } from "../api.ts";
 import { Icon } from "./icon.tsx";
 
-type Entry = readonly [path: string, name: string, icon: IconNode];
+interface Entry {
+  readonly name: string;
+  readonly icon: IconNode;
+  /** The names of its pages, by their addresses. The entry opens the first one. */
+  readonly pages: Readonly<Record<string, string>>;
+  readonly isForAdministrators?: true;
+}
 
-/** Only administrators see the group Settings. */
-const GROUPS: Readonly<Record<string, readonly Entry[]>> = {
-  "": [["", "Overview", LayoutDashboard]],
-  Apps: [
-    ["stacks", "Stacks", Layers],
-    ["services", "Services", Boxes],
-    ["domains", "Domains", Globe],
-    ["schedules", "Schedules", CalendarClock],
-  ],
-  Data: [
-    ["volumes", "Volumes", Database],
-    ["images", "Images", Package],
-    ["files", "Secrets", KeyRound],
-  ],
-  Cluster: [
-    ["nodes", "Nodes", Server],
-    ["topology", "Topology", Waypoints],
-    ["networks", "Networks", Network],
-  ],
-  Activity: [
-    ["history", "History", History],
-    ["logs", "Logs", ScrollText],
-    ["events", "Events", Activity],
-    ["audit", "Audit", ClipboardList],
-  ],
-  Settings: [
-    ["notifications", "Notifications", Bell],
-    ["people", "People", Users],
-  ],
-};
+const ENTRIES: readonly Entry[] = [
+  { name: "Overview", icon: LayoutDashboard, pages: { "": "Overview" } },
+  {
+    name: "Apps",
+    icon: Layers,
+    pages: { stacks: "Apps", services: "Services", domains: "Domains", schedules: "Schedules" },
+  },
+  { name: "Logs", icon: ScrollText, pages: { logs: "Logs" } },
+  {
+    name: "Data",
+    icon: Database,
+    pages: { volumes: "Volumes", images: "Images", files: "Secrets" },
+  },
+  {
+    name: "Machines",
+    icon: Server,
+    pages: { nodes: "Machines", topology: "Topology", networks: "Networks" },
+  },
+  {
+    name: "Activity",
+    icon: History,
+    pages: { history: "History", events: "Events", audit: "Audit" },
+  },
+  {
+    name: "Settings",
+    icon: Settings,
+    pages: { notifications: "Notifications", people: "People" },
+    isForAdministrators: true,
+  },
+];
 
-export const pageName = (page: string): string | undefined =>
-  Object.values(GROUPS).flat().find(([path]) => path === page)?.[1];
+const visibleEntries = (): readonly Entry[] =>
+  ENTRIES.filter(({ isForAdministrators }) => !isForAdministrators || isOperator());
+
+const entryOf = (page: string): Entry | undefined =>
+  visibleEntries().find(({ pages }) => Object.hasOwn(pages, page));
+
+export const pageName = (page: string): string | undefined => entryOf(page)?.pages[page];
 
 /** In a narrow window, the menu is visible only while `isOpen`. */
 export function Menu(
   { current, isOpen, onChosen }: { current: string; isOpen: boolean; onChosen: () => void },
 ) {
-  const groups = Object.entries(GROUPS).filter(([group]) => group !== "Settings" || isOperator());
   return (
     <nav id="menu" class={isOpen ? "menu open" : "menu"} aria-label="Pages">
       <div>
         <a class="brand" href="#/">
           <img src="icon.svg" alt="" width={26} height={26} />fleet
         </a>
-        {groups.map(([group, entries]) => (
-          <div class="menu-group" key={group}>
-            {group && <p>{group}</p>}
-            {entries.map(([path, name, icon]) => (
+        <ul class="plain">
+          {visibleEntries().map((entry) => (
+            <li key={entry.name}>
               <a
-                key={path}
-                href={`#/${path}`}
-                aria-current={current === path ? "page" : undefined}
+                href={`#/${Object.keys(entry.pages)[0]}`}
+                aria-current={entry === entryOf(current) ? "true" : undefined}
                 onClick={onChosen}
               >
-                <Icon of={icon} />
-                {name}
+                <Icon of={entry.icon} />
+                {entry.name}
               </a>
-            ))}
-          </div>
-        ))}
+            </li>
+          ))}
+        </ul>
         <ThemeButton />
       </div>
+    </nav>
+  );
+}
+
+/** Links to the pages that share the menu's entry with `page`. The page of one object has none. */
+export function Tabs({ page }: { page: string }) {
+  const entry = entryOf(page);
+  const pages = Object.entries(entry?.pages ?? {});
+  if (pages.length < 2) return null;
+  return (
+    <nav class="tabs" aria-label={entry?.name}>
+      {pages.map(([path, name]) => (
+        <a key={path} href={`#/${path}`} aria-current={path === page ? "page" : undefined}>
+          {name}
+        </a>
+      ))}
     </nav>
   );
 }

@@ -63,7 +63,7 @@ export class NodeColumn extends Component<ColumnProps> {
       <section
         ref={this.#element}
         class={`column${isUp(this.props) ? "" : " down"}`}
-        aria-label={`Node ${node.name}`}
+        aria-label={`Machine ${node.name}`}
         data-node={node.name}
       >
         <Head {...this.props} />

@@ -216,7 +216,7 @@ function Settings({ status: { Stack: name, Settings: old }, onClose }: Props) {
         Make every deployment a safe update, also from Git
       </label>
       <label class="field">
-        Update without me at these times ({Zone})
+        Update automatically at these times ({Zone})
         <input
           value={Schedule}
           placeholder="never, or for Sundays at 4:00: 0 4 * * 0"

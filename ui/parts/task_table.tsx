@@ -10,7 +10,7 @@ import { Dot, Empty, Table } from "./basics.tsx";
 const MAX_ROWS = 300;
 
 export function nodeLabel(id: string): string {
-  return id === "" ? "no node yet" : store.tables.node.get(id)?.name ?? shortId(id);
+  return id === "" ? "no machine yet" : store.tables.node.get(id)?.name ?? shortId(id);
 }
 
 /**
@@ -27,7 +27,7 @@ export function TaskTable(
   const now = useNow(5_000);
   if (tasks.length === 0) return <Empty title="No tasks">Nothing runs here.</Empty>;
   const shown = tasks.slice(0, MAX_ROWS);
-  const head = ["Task", ...(withNode ? ["Node"] : []), "State", "Wanted", "Since", "Reason", ""];
+  const head = ["Task", ...(withNode ? ["Machine"] : []), "State", "Wanted", "Since", "Reason", ""];
   return (
     <>
       <Table caption={caption} head={head}>

@@ -51,7 +51,9 @@ export const usageCells = (usage: Usage) =>
     <td
       key={name}
       class="number"
-      title={/([?+]|unknown)$/.test(usage[name]) ? "A node has not sent this figure" : undefined}
+      title={/([?+]|unknown)$/.test(usage[name])
+        ? "A machine has not reported its usage"
+        : undefined}
     >
       {usage[name]}
     </td>

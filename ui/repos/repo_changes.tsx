@@ -70,14 +70,14 @@ export function AddRepo({ onClose }: { onClose: () => void }) {
       <div class="form">
         <Field label="Name" example={Name} {...field("Name")} />
         <Field label="Branch" example="the repository's own" {...field("Branch")} />
-        <Field label="Folder with the stacks" example="all" {...field("Path")} />
-        <Field label="age key, for files of sops" isSecret {...field("AgeKey")} />
+        <Field label="Folder with the apps" example="all" {...field("Path")} />
+        <Field label="age key, for files encrypted with sops" isSecret {...field("AgeKey")} />
       </div>
       <Check label="Wait for approval before each change" {...field("Approve")} />
-      <Check label="Remove stacks and services that leave the repository" {...field("Prune")} />
+      <Check label="Remove apps and services that leave the repository" {...field("Prune")} />
       <Check label="Follow Docker Compose where it differs from Swarm" {...field("isCompose")} />
       <p class="plan">
-        Each folder with a compose file becomes a stack of that name. {Approve
+        Each folder with a compose file becomes an app of that name. {Approve
           ? "Nothing changes before you approve it."
           : "It is deployed now, and after each commit."}
       </p>
@@ -98,7 +98,7 @@ export function ChangeRepo({ repo: { Spec }, onClose }: Props) {
     >
       <Login url={Spec.URL} {...field("login")} />
       <Field label="Branch" example={Spec.Branch ?? ""} {...field("Branch")} />
-      <Field label="age key, for files of sops" isSecret {...field("AgeKey")} />
+      <Field label="age key, for files encrypted with sops" isSecret {...field("AgeKey")} />
       <p class="plan">An empty field keeps its setting.</p>
     </Dialog>
   );
@@ -115,8 +115,8 @@ export function PauseRepo({ repo: { Spec }, pauses, onClose }: Props & { pauses:
     >
       <p class="plan">
         {pauses
-          ? "Its stacks keep running. New commits wait until you resume it."
-          : "Its stacks follow the newest commit again."}
+          ? "Its apps keep running. New commits wait until you resume it."
+          : "Its apps follow the newest commit again."}
       </p>
     </Dialog>
   );
@@ -131,7 +131,7 @@ export function RemoveRepo({ repo: { Spec }, onClose }: Props) {
       onClose={onClose}
       onConfirm={() => send("DELETE", `${API}/${Spec.Name}`)}
     >
-      <p class="plan">Its stacks keep running, and no longer follow the repository.</p>
+      <p class="plan">Its apps keep running, and no longer follow the repository.</p>
     </Dialog>
   );
 }

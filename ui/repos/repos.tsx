@@ -55,7 +55,7 @@ export function Repos({ asked, name }: { asked: string; name: string }) {
       {rows.length === 0
         ? <p class="soft">Add a repository with compose files, and fleet deploys each commit.</p>
         : (
-          <Table caption="Git repositories" head={["Repository", "Stacks", ""]}>
+          <Table caption="Git repositories" head={["Repository", "Apps", ""]}>
             {loaded.value.map((repo) => (
               <tr key={repo.ID}>
                 <td>
@@ -65,11 +65,7 @@ export function Repos({ asked, name }: { asked: string; name: string }) {
                   {repo.Problem && <p class="wrong">{repo.Problem}</p>}
                   {!repo.Problem && repo.Stacks.length === 0 && (
                     <p class="soft">
-                      {repo.Spec.Paused
-                        ? "paused"
-                        : repo.Commit
-                        ? "no stacks yet"
-                        : "is being read"}
+                      {repo.Spec.Paused ? "paused" : repo.Commit ? "no apps yet" : "is being read"}
                     </p>
                   )}
                   {repo.Stacks.map((stack) => (
@@ -145,7 +141,7 @@ function Approve({ repo: now }: { repo: ListedRepo }) {
 function Sync({ repo }: { repo: ListedRepo }) {
   return (
     <Dialog
-      title={`Deploy all stacks of ${repo.Spec.Name} again`}
+      title={`Deploy all apps of ${repo.Spec.Name} again`}
       confirm="Deploy"
       onClose={close}
       onConfirm={() => look(repo, { All: true })}

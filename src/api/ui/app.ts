@@ -291,7 +291,7 @@ async function hashOf(secret: string): Promise<string> {
 /** Returns the name under which the audit log records the session's user. */
 function userOf({ user, person }: UiSession): string {
   if (person?.byToken) return user;
-  return person ? `${person.name} (dashboard)` : `dashboard (${user})`;
+  return person ? `${person.name} (dashboard)` : `${user} via dashboard`;
 }
 
 /** Answers with JSON. A long answer is compressed if the browser supports gzip. */

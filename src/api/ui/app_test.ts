@@ -47,7 +47,7 @@ function setUp(
   const fetch = (path: string, init: RequestInit = {}) =>
     ui.fetch(new Request(`http://${HOST}${path}`, init));
   const logIn = async (role: UiRole) => {
-    const link = sessions.createLink(role, `${role} of root`);
+    const link = sessions.createLink(role, "root");
     const body = JSON.stringify({ link });
     const response = await fetch("/session", { method: "POST", headers: SAME, body });
     assert.equal(response.status, 200);
@@ -203,7 +203,7 @@ Deno.test("a POST from another site's page changes nothing", async () => {
   assert.equal((await post(sameSite)).status, 403);
   assert.deepEqual(asked, []);
   assert.equal((await post({ ...SAME, "x-fleet-csrf": csrf })).status, 200);
-  assert.deepEqual(asked, ["dashboard (operator of root): POST /services/x/update"]);
+  assert.deepEqual(asked, ["root via dashboard: POST /services/x/update"]);
   close();
 });
 

@@ -12,7 +12,7 @@ import { renumberCommand } from "../../model/renumbering.ts";
 const problemOf = (node: Node, Sentence: string, WayOut: string): Check => ({
   Kind: "node-address",
   Severity: "error",
-  Title: "A node's address does not suit its networks",
+  Title: "A machine's address does not suit its networks",
   Subject: nodeName(node),
   Page: `#/node/${node.ID}`,
   Sentence,

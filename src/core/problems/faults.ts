@@ -13,7 +13,7 @@ export function* faultsOf(node: Node): Iterable<Problem> {
     yield {
       Kind,
       Severity: "warning",
-      Title: "A node reports a failure",
+      Title: "A machine reports a failure",
       Subject: nodeName(node),
       Sentence: reason ? `${sentence}: ${reason}` : sentence,
       WayOut: wayOut,

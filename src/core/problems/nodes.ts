@@ -30,7 +30,7 @@ function* ofNode(view: View, node: Node, known: Managers, nowMs: number): Iterab
   const word = [...view.nodesNamed(name)].some((other) => other.ID !== ID) ? ID : shellWord(name);
   const log = `look at its agent's log: journalctl -u fleet on ${name}`;
   const Severity = mayBeOff(view, node, nowMs) ? "notice" : undefined;
-  const lost = { ...own, Title: "Node does not answer", ...(Severity && { Severity } as const) };
+  const lost = { ...own, Title: "Machine does not answer", ...(Severity && { Severity } as const) };
   const engine = engineProblem(node);
   if (engine) return yield engine;
   if (State !== "ready") {
@@ -39,7 +39,7 @@ function* ofNode(view: View, node: Node, known: Managers, nowMs: number): Iterab
     const said = { ...lost, Sentence: now + dated };
     const WayOut = (dated && "check the managers' clocks (timedatectl); if they are right, ") +
       (ID === known.selfId ? log : wayBack(view, node, word));
-    const Actions = [action("Remove node…", `${own.Page}/remove`)];
+    const Actions = [action("Remove machine…", `${own.Page}/remove`)];
     // Every node is unknown for a moment after a change of leader.
     return yield State === "unknown"
       ? { ...said, Kind: "node-unknown", Severity: "notice", WayOut }
@@ -82,7 +82,7 @@ function* ofNode(view: View, node: Node, known: Managers, nowMs: number): Iterab
   yield* faultsOf(node);
   const { Problem, Problems = [] } = node.Description?.Overlay ?? {};
   for (const Sentence of new Set([Problem, ...Problems])) {
-    const Title = "Networks do not work on a node";
+    const Title = "Networks do not work on a machine";
     const WayOut = "mend this on the node; its agent notices by itself";
     if (Sentence) yield { ...own, Kind: "node-network", Title, Sentence, WayOut };
   }

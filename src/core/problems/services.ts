@@ -146,7 +146,7 @@ function waiting(
     }
     : {
       Kind: "node-wait",
-      Title: "Tasks wait for a node",
+      Title: "Tasks wait for a machine",
       Sentence: `${tasks.length} of its tasks fit no node: ${reasonsOf(tasks)}`,
       Cause: reasonsOf(tasks),
       Nodes: [...new Set([...awaitedNodes(tasks), ...usedNodes])],
@@ -154,6 +154,6 @@ function waiting(
         ? `fleet diagnose ${shellWord(awaited)}`
         : "change its constraints or reservations, or add a node that fits",
       Tasks: tasks.length,
-      Actions: [action("Nodes", "#/nodes", "viewer"), change],
+      Actions: [action("Machines", "#/nodes", "viewer"), change],
     };
 }

@@ -135,7 +135,11 @@ async function loadWith(
       // An unset variable may have caused the error, so list the unset variables in the message.
       loader.fail(path, unset === "" ? message : `${message} (not set: ${unset})`));
   }
-  if (unset !== "") loader.remarks.notes.push(`not set, so an empty text stands for: ${unset}`);
+  if (loader.unset.size === 1) {
+    loader.remarks.notes.push(`the variable ${unset} is not set, so it is empty`);
+  } else if (unset !== "") {
+    loader.remarks.notes.push(`the variables ${unset} are not set, so they are empty`);
+  }
   return {
     file: rules === "compose" ? withoutUnusedFiles(file) : file,
     inactive: Object.keys(merged.services).filter((name) => !Object.hasOwn(file.services, name)),

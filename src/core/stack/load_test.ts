@@ -109,7 +109,7 @@ Deno.test("variables: every form works, and missing values are reported", async 
     F: "$ONE",
     G: "",
   });
-  deepStrictEqual(remarks.notes, ["not set, so an empty text stands for: UNSET"]);
+  deepStrictEqual(remarks.notes, ["the variable UNSET is not set, so it is empty"]);
   for (const form of ["${X:?say X}", "${X?say X}"]) {
     match(
       await refusal(`services:\n  web:\n    image: ${form}`),
@@ -364,7 +364,7 @@ Deno.test("an included project's variables come from its .env, or from the files
       variables: { HERE: "h" },
     });
     const { image, labels } = file.services["db"]!;
-    return [image, labels?.["a"], remarks.notes.filter((note) => !note.startsWith("not set"))];
+    return [image, labels?.["a"], remarks.notes.filter((note) => !note.includes("not set"))];
   };
   deepStrictEqual(await db("db/compose.yml"), [
     "d:1.2",

@@ -70,7 +70,7 @@ export async function everyAction(browser: Browser, world: PageWorld, width: num
   await root.page.click("text=Add a person…");
   await root.page.fill("dialog input >> nth=0", "bob");
   await root.page.selectOption("dialog select", "deployer");
-  await root.page.waitForSelector("dialog:has-text('Name the stacks')");
+  await root.page.waitForSelector("dialog:has-text('Name the apps')");
   await root.page.fill("dialog input >> nth=1", "shop*");
   await check(root.page, "people-add", width);
   const first = await shownOnce(root.page);
@@ -86,7 +86,7 @@ export async function everyAction(browser: Browser, world: PageWorld, width: num
   await bob.page.waitForSelector(".failure:has-text('the name or the password is wrong')");
   await logIn(bob.page, world, "bob", first);
   await bob.page.waitForSelector("[data-link=live]");
-  assert.equal(await bob.page.locator("nav >> text=People").count(), 0);
+  assert.equal(await bob.page.locator("#menu >> text=Settings").count(), 0);
   await openPage(bob.page, world, `#/service/${blog}`);
   assert.equal(await bob.page.locator("button:has-text('Restart…')").count(), 0);
   await openPage(bob.page, world, `#/service/${shop}`);

@@ -230,8 +230,7 @@ export async function pageWorld(
     silent,
     /** By node id. */
     composeProjects,
-    link: (role: UiRole = "operator") =>
-      `${url}/#link=${sessions.createLink(role, `${role} of root`)}`,
+    link: (role: UiRole = "operator") => `${url}/#link=${sessions.createLink(role, "root")}`,
     /** Sends a request as if it came from a client of the agent's socket. */
     send: async (method: string, path: string, body: unknown) => {
       const response = await made.app(

@@ -1,4 +1,5 @@
 /** Sample apps for an in-memory cluster, and faults that hit them. */
+import { withStop } from "../../../src/model/stopped.ts";
 import type { PageWorld } from "./page_world.ts";
 
 const site = (image: string, domain: string, replicas = 1) => ({
@@ -8,6 +9,7 @@ const site = (image: string, domain: string, replicas = 1) => ({
 const withData = (image: string) => ({ image, volumes: ["data:/data"] });
 const STACKS = {
   blog: { ghost: site("ghost:5", "blog.example.com:2368"), db: withData("mysql:8.4") },
+
   git: {
     gitea: {
       ...site("gitea/gitea:1.23", "git.example.com:3000"),
@@ -29,6 +31,9 @@ const STACKS = {
     db: withData("postgres:17"),
   },
   wiki: { web: site("requarks/wiki:2", "wiki.example.com:3000", 2), db: withData("postgres:17") },
+  // These two are taken down and stopped.
+  archive: { web: { image: "linkding:1" } },
+  games: { server: { image: "itzg/minecraft-server:java21" } },
 };
 
 const hoursAgo = (hours: number) => new Date(Date.now() - hours * 3_600_000).toISOString();
@@ -68,6 +73,11 @@ export async function deploySamples(world: PageWorld): Promise<void> {
         LastBackup: { ID: Name, NodeID, At: hoursAgo(2) },
       });
     }
+  });
+  world.write((tx) => {
+    const games = tx.byName("service", "games_server")!;
+    tx.update("service", { ...games, Spec: withStop(games.Spec) });
+    tx.remove("service", tx.byName("service", "archive_web")!.ID);
   });
   world.say("shop_db", "database system is ready to accept connections");
   world.say("shop_web", "GET /basket 200");
@@ -120,6 +130,7 @@ export function samplePages({ store }: PageWorld): Record<string, string> {
     ...(web &&
       {
         stack: "#/stack/shop",
+        down: "#/stack/archive",
         editor: "#/stack/shop/edit",
         log: "#/logs/stack/shop",
         service: `#/service/${web.ID}`,

@@ -74,9 +74,9 @@ Deno.test("a deployment runs its own build, is recorded, and can be restored", a
       });
 
       await t.step("a deployment from Git has its warnings, output and result", async () => {
-        assert.match(added.stderr, /prod: not set, .*PASSWORD/);
+        assert.match(added.stderr, /prod: the variable.*PASSWORD.* not set/);
         const record = await fleet("stack", "history", "--log", "prod");
-        assert.match(record, /by repo .*: converged\n[^]*not set, .*PASSWORD[^]* 42 …/);
+        assert.match(record, /by repo .*: converged\n[^]*PASSWORD.* not set[^]* 42 …/);
         assert.doesNotMatch(record, /hunter2/);
       });
 

@@ -131,7 +131,7 @@ Deno.test("the API on TCP serves only clients with a valid certificate", async (
         const audit = ["audit", "--format", "{{.Actor}} {{.Action}}"];
         assert.match(
           await lab.fleet("h1", ...audit),
-          /^dashboard \(operator of certificate ann\) terminal\.open$/m,
+          /^certificate ann via dashboard terminal\.open$/m,
         );
       });
 

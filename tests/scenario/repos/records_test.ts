@@ -35,7 +35,7 @@ Deno.test("a refused commit has a record with its reason and warnings", async ()
     assert.match(
       await recordOf(`services: {web: {image: x, networks: [lan], environment: [A=$PASSWORD]}}
 networks: {lan: {external: true}}`),
-      /^2 \| aborted \| .*lan.* \| .*not set.*PASSWORD/,
+      /^2 \| aborted \| .*lan.* \| .*PASSWORD.* not set/,
     );
   } finally {
     await fileReader.release();

@@ -32,7 +32,7 @@ export const uiRoutes: readonly Route[] = [
         );
       }
       const create = () => {
-        if (!person) return made.create(Role, `${Role} of ${actor}`);
+        if (!person) return made.create(Role, actor);
         const { id, name } = ownLogin(person, "log in to the dashboard");
         return made.create("read-only", name, undefined, { id });
       };

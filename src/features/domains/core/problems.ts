@@ -127,7 +127,7 @@ function* olderProxies(view: View): Iterable<Problem> {
       Kind: "domain-old-proxy",
       Severity: "warning",
       Subject: nodeName(node),
-      Title: "A node's proxy ignores settings",
+      Title: "A machine's proxy ignores settings",
       Sentence: `its version of fleet ${lacks.join(", and ")}`,
       WayOut: "fleet upgrade --all",
       Page: `#/node/${NodeID}`,

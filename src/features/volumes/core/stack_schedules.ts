@@ -96,7 +96,7 @@ export function* stackProblems(view: View, nowMs: number): Iterable<Check> {
     return Sentence === undefined ? [] : [{
       ...{ ...about(stack), Kind: "stack-backup", Sentence },
       Severity: !trouble && BackupsStay ? "notice" : "warning",
-      Title: trouble ? "A stack has no new backup" : "A step of a backup failed",
+      Title: trouble ? "An app has no new backup" : "A step of a backup failed",
       // A backup by hand would make data that began empty the newest backup.
       WayOut: `fleet stack backups ${stack}`,
       Nodes: nodesOf(view, stackHoldings(view, stack).map(({ place }) => place)),
