@@ -1,5 +1,6 @@
 /** What only a container's engine knows: that it is paused, and what its image adds to the spec. */
 
+import { runPool } from "../../src/base/worker_pool.ts";
 import type { ApiClient } from "../../src/client/client.ts";
 import { segment } from "../../src/client/query.ts";
 import { isRunning } from "./containers.ts";
@@ -27,11 +28,9 @@ export async function inspectRunning(
   const found = new Map<string, Inspected>();
   const open = containers.filter((one) => isRunning(one) && one.id !== "");
   const signal = AbortSignal.timeout(ALL_MS);
-  await Promise.all(Array.from({ length: AT_ONCE }, async () => {
-    for (let one = open.pop(); one && !signal.aborted; one = open.pop()) {
-      const answer = await inspect(client, one.id, signal).catch(() => undefined);
-      if (answer) found.set(one.id, answer);
-    }
-  }));
+  await runPool(open, { limit: AT_ONCE, signal }, async ({ id }) => {
+    const answer = await inspect(client, id, signal).catch(() => undefined);
+    if (answer) found.set(id, answer);
+  });
   return found;
 }

@@ -9,6 +9,7 @@ import type { Health } from "../../src/model/node_health.ts";
 import type { Finding } from "./findings.ts";
 import { ok, warning } from "./findings.ts";
 import { compareText } from "../../src/base/compare_text.ts";
+import { runPool } from "../../src/base/worker_pool.ts";
 import {
   datagramVerdict,
   hubVerdict,
@@ -175,25 +176,9 @@ async function eachPair(
     const next = [...others.slice(i), ...others.slice(0, i)];
     return next.slice(0, count).map((b) => [a, b] as const);
   });
-  const found: (Finding | undefined)[] = [];
-  await inTurn(pairs, async ([a, b]) => {
-    found.push(
-      await tryOne(a, b).catch((error) =>
-        warning(
-          hostname(a),
-          `did not run the test: ${messageOf(error)}`,
-          "run fleet doctor again",
-        )
-      ),
+  const tryPair = ([a, b]: typeof pairs[number]) =>
+    tryOne(a, b).catch((error) =>
+      warning(hostname(a), `did not run the test: ${messageOf(error)}`, "run fleet doctor again")
     );
-  });
-  return found;
-}
-
-async function inTurn<T>(items: readonly T[], act: (item: T) => Promise<void>): Promise<void> {
-  const queue = [...items];
-  const worker = async () => {
-    for (let next = queue.shift(); next !== undefined; next = queue.shift()) await act(next);
-  };
-  await Promise.all(Array.from({ length: AT_ONCE }, worker));
+  return await runPool(pairs, { limit: AT_ONCE }, tryPair);
 }

@@ -1,4 +1,5 @@
 import { messageOf } from "../../../src/base/errors.ts";
+import { runPool } from "../../../src/base/worker_pool.ts";
 import { callMachine } from "../../../src/client/call_machine.ts";
 import { MACHINE_CALLS } from "../../../src/model/kernel_calls.ts";
 import type { TunnelSettings, TunnelState } from "../../../src/model/tunnel.ts";
@@ -23,16 +24,13 @@ export async function tunnelSettings(client: ApiClient): Promise<TunnelSettings 
 
 /** Asks every node. The result is sorted by name. */
 export async function tunnelEnds(client: ApiClient): Promise<End[]> {
-  const waiting = (await client.get<ApiNode[]>("/nodes")).values();
-  const ends: End[] = [];
-  await Promise.all(Array.from({ length: AT_ONCE }, async () => {
-    for (const node of waiting) {
-      const state = node.Status.State === "ready"
-        ? await callMachine(client, node.ID, MACHINE_CALLS.wireguard, {})
-          .catch((error: unknown) => ({ silence: messageOf(error) }))
-        : { silence: `the node is ${node.Status.State}` };
-      ends.push({ ...state, id: node.ID, name: hostname(node) });
-    }
-  }));
+  const nodes = await client.get<ApiNode[]>("/nodes");
+  const ends = await runPool(nodes, { limit: AT_ONCE }, async (node): Promise<End> => {
+    const state = node.Status.State === "ready"
+      ? await callMachine(client, node.ID, MACHINE_CALLS.wireguard, {})
+        .catch((error: unknown) => ({ silence: messageOf(error) }))
+      : { silence: `the node is ${node.Status.State}` };
+    return { ...state, id: node.ID, name: hostname(node) };
+  });
   return ends.sort((a, b) => naturalCompare(a.name, b.name));
 }

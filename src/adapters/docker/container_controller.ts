@@ -92,7 +92,7 @@ export class ContainerController implements Controller {
   async #launch(signal: AbortSignal): Promise<void> {
     const { engine, starting } = this.#parts;
     await this.#container.talk(() =>
-      starting(async () => {
+      starting.run(async () => {
         signal.throwIfAborted();
         this.#container.isFresh = false;
         this.#container.forgetInspection();

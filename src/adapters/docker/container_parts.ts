@@ -3,6 +3,7 @@ import type { MountedFile } from "./container_request.ts";
 import type { EngineApi } from "./engine.ts";
 import type { ContainerEvents } from "./events.ts";
 import type { Logger } from "../../base/log.ts";
+import type { Semaphore } from "../../base/semaphore.ts";
 import type { Images } from "./images.ts";
 import type { LogLimit } from "./log_limit.ts";
 import type { TemplateNode } from "../../model/task_template.ts";
@@ -11,7 +12,6 @@ import type { SavedLogs } from "./saved_logs.ts";
 import type { Strays } from "./strays.ts";
 import type { ContainerNetworks } from "./container_networks.ts";
 import type { Inspection } from "./inspection.ts";
-import type { Limited } from "./limiter.ts";
 import type { Task } from "../../model/task.ts";
 
 export interface ContainerParts {
@@ -46,7 +46,7 @@ export interface ContainerParts {
    * Concurrency limits for creating, starting and stopping containers. The engine slows down when
    * it handles too many calls at once.
    */
-  readonly creating: Limited;
-  readonly starting: Limited;
-  readonly stopping: Limited;
+  readonly creating: Semaphore;
+  readonly starting: Semaphore;
+  readonly stopping: Semaphore;
 }

@@ -45,7 +45,7 @@ export async function createContainer(
   await container.talk(() => checkComposeWriters(engine, task, node.hostname, signal));
   await container.talk(() => checkVolumes(engine, task, Mounts, node.hostname, signal));
   await container.talk(() =>
-    creating(async () => {
+    creating.run(async () => {
       if (anonymousVolumes(task).length > 0) await inPlace(engine);
       signal.throwIfAborted();
       try {

@@ -6,7 +6,6 @@ import type { Task } from "../../model/task.ts";
 import type { ContainerHooks } from "./container_hooks.ts";
 import { engineCall, tolerateGone } from "./engine.ts";
 import { hookLimitMs } from "./hooks.ts";
-import type { Limited } from "./limiter.ts";
 import { endPreStart } from "./pre_start.ts";
 import type { TaskContainer } from "./task_container.ts";
 
@@ -48,15 +47,13 @@ export async function stopContainer(
   // A stop with a long grace period bypasses the concurrency limit. It may take minutes or hours,
   // and must not block the stops of other tasks. A stop with a deadline must not wait for them.
   const isDirect = grace > DEFAULT_GRACE_MS || maxGraceMs < Infinity;
-  const limited: Limited = isDirect ? (run) => run() : parts.stopping;
-  await container.talk(() =>
-    limited(async () => {
-      signal.throwIfAborted();
-      container.forgetInspection();
-      const bounded = AbortSignal.any([signal, AbortSignal.timeout(grace + STOP_MARGIN_MS)]);
-      await tolerateGone(engineCall(parts.engine, "POST", path, { signal: bounded }));
-    })
-  );
+  const stop = async (): Promise<void> => {
+    signal.throwIfAborted();
+    container.forgetInspection();
+    const bounded = AbortSignal.any([signal, AbortSignal.timeout(grace + STOP_MARGIN_MS)]);
+    await tolerateGone(engineCall(parts.engine, "POST", path, { signal: bounded }));
+  };
+  await container.talk(() => isDirect ? stop() : parts.stopping.run(stop));
 }
 
 export async function removeContainer(
@@ -69,7 +66,7 @@ export async function removeContainer(
   if (found) {
     const path = `/containers/${found.Id}?force=true&v=true`;
     await container.talk(() =>
-      parts.stopping(async () => {
+      parts.stopping.run(async () => {
         signal.throwIfAborted();
         container.forgetInspection();
         await parts.savedLogs?.save(found);

@@ -1,5 +1,6 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
+import { Semaphore } from "../../base/semaphore.ts";
 import { TemporaryError } from "../../core/task/controller.ts";
 import type { Controller, Executor } from "../../core/task/controller.ts";
 import type {
@@ -24,7 +25,6 @@ import { ContainerEvents } from "./events.ts";
 import { Images } from "./images.ts";
 import type { ImageSources } from "./images.ts";
 import { LABEL } from "./labels.ts";
-import { limiter } from "./limiter.ts";
 import { LogLimit } from "./log_limit.ts";
 import type { TaskFiles } from "./task_files.ts";
 import type { Levels } from "../../model/levels.ts";
@@ -140,9 +140,9 @@ export class DockerExecutor implements Executor {
       logLimit: new LogLimit(engine, nodeId, () => this.#events.breaks),
       savedLogs: options.savedLogs,
       nodeNetworks: new NodeNetworks(engine),
-      creating: limiter(MAX_CREATING, CALL_HOLD_MS),
-      starting: limiter(MAX_STARTING, CALL_HOLD_MS),
-      stopping: limiter(MAX_STOPPING, CALL_HOLD_MS),
+      creating: new Semaphore(MAX_CREATING, { holdMs: CALL_HOLD_MS }),
+      starting: new Semaphore(MAX_STARTING, { holdMs: CALL_HOLD_MS }),
+      stopping: new Semaphore(MAX_STOPPING, { holdMs: CALL_HOLD_MS }),
     };
   }
 
@@ -208,7 +208,7 @@ export class DockerExecutor implements Executor {
       // The volumes stay, because this may be a copy that has written to volumes of its own.
       const path = `/containers/${Id}?force=true`;
       const { engine, savedLogs } = this.#options;
-      await this.#parts.stopping(async () => {
+      await this.#parts.stopping.run(async () => {
         const found = savedLogs &&
           await engineFind<Inspection>(engine, `/containers/${Id}/json`, signal);
         if (found) await savedLogs.save(found);

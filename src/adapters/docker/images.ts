@@ -1,11 +1,11 @@
 import { abortable } from "../../base/abortable.ts";
 import { usualArchitecture } from "../../model/architecture.ts";
 import { messageOf } from "../../base/errors.ts";
+import { Semaphore } from "../../base/semaphore.ts";
 import { pullProblem } from "../../model/pull_problem.ts";
 import type { PullProblem } from "../../model/pull_problem.ts";
 import { registryOf } from "../../model/registry_login.ts";
 import { taggedImage } from "../../model/tagged_image.ts";
-import { limiter } from "./limiter.ts";
 import { runsHere } from "./emulation.ts";
 import {
   engineCall,
@@ -134,7 +134,7 @@ export class Images {
   readonly #now: () => number;
   readonly #machine: () => string;
   readonly #sources: ImageSources;
-  readonly #tagging = limiter(1);
+  readonly #tagging = new Semaphore(1);
   readonly #attempts = new Map<string, Attempt>();
   /** Rises while any pull advances, because the engine makes pulls wait for each other. */
   #advances = 0;
@@ -325,7 +325,7 @@ export class Images {
     // A pushed image gets no local tag, which would hide the next push and the public image.
     if (found === image || !image.includes("@")) return found;
     const [usual = ""] = image.split("@", 1);
-    return await this.#tagging(async () => {
+    return await this.#tagging.run(async () => {
       const wanted = await this.#find(found, signal);
       const tagged = await this.#find(usual, signal);
       if (!wanted || (tagged && tagged.Id !== wanted.Id)) return found;

@@ -1,3 +1,4 @@
+import { Semaphore } from "../../base/semaphore.ts";
 import { TemporaryError } from "../../core/task/controller.ts";
 import { NETWORK_LABEL } from "../../model/network.ts";
 import type { NetworkSpec, ShownNetwork } from "../../model/network.ts";
@@ -12,7 +13,7 @@ export class NodeNetworks {
   /** Ids of the networks that each task needs, from before its container exists. */
   readonly #needs = new Map<string, readonly string[]>();
   /** One change at a time, so that no network is created twice or removed under a new task. */
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #changing = new Semaphore(1);
 
   constructor(engine: EngineApi) {
     this.#engine = engine;
@@ -24,14 +25,14 @@ export class NodeNetworks {
     if (own.length > 0) this.#needs.set(ID, own.map(({ NetworkID }) => NetworkID));
     for (const { NetworkID, OnNode = {} } of own) {
       if (isExternal(OnNode)) await this.#checkExternal(OnNode.Driver?.Options?.["name"], signal);
-      else await this.#inTurn(() => this.#create(NetworkID, OnNode, signal));
+      else await this.#changing.run(() => this.#create(NetworkID, OnNode, signal));
     }
   }
 
   /** Removes the networks that are unused now that the task's container is gone. */
   async release(taskId: string, signal: AbortSignal): Promise<void> {
     this.#needs.delete(taskId);
-    await this.#inTurn(() => this.#sweep(signal));
+    await this.#changing.run(() => this.#sweep(signal));
   }
 
   async #checkExternal(name: string | undefined, signal: AbortSignal): Promise<void> {
@@ -82,10 +83,6 @@ export class NodeNetworks {
 
   #list(signal: AbortSignal): Promise<ShownNetwork[]> {
     return engineGet(this.#engine, "/networks", signal);
-  }
-
-  #inTurn(change: () => Promise<void>): Promise<void> {
-    return this.#last = this.#last.then(change, change);
   }
 }
 

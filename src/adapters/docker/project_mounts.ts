@@ -1,6 +1,7 @@
 import { Buffer } from "node:buffer";
 import { FleetError } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
+import { Semaphore } from "../../base/semaphore.ts";
 import { ASIDE_NAME, STACKS_FOLDER } from "../../model/bind_settings.ts";
 import { packedMounts, unpack } from "../../model/packed_files.ts";
 import type { PackedEntry } from "../../model/packed_files.ts";
@@ -8,7 +9,6 @@ import type { Task } from "../../model/task.ts";
 import { cleanPath } from "../../model/task_data.ts";
 import { deliverFiles, digestOf } from "../host/deliver_files.ts";
 import type { MountedFile } from "./container_request.ts";
-import { limiter } from "./limiter.ts";
 import { namesIn, removeTree } from "./task_files.ts";
 import type { MountContext, TaskMounts } from "./task_files.ts";
 
@@ -26,7 +26,7 @@ export class ProjectMounts implements TaskMounts {
   readonly #stacks: string;
   readonly #logger: Logger;
   /** Tasks can share a folder. */
-  readonly #delivering = limiter(1);
+  readonly #delivering = new Semaphore(1);
 
   constructor(dataDir: string, logger: Logger, stacks: string = STACKS_FOLDER) {
     this.#stacks = stacks;
@@ -56,7 +56,7 @@ export class ProjectMounts implements TaskMounts {
         await deliverFiles(source, entries);
         mounted.push({ source, target });
       } else if (source.startsWith(`${this.#stacks}/`)) {
-        await this.#delivering(() => this.#deliver(source, entries));
+        await this.#delivering.run(() => this.#deliver(source, entries));
       }
     }
     return mounted;

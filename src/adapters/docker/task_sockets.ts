@@ -2,10 +2,10 @@ import { close } from "../../base/duplex.ts";
 import type { Duplex } from "../../base/duplex.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
+import { Semaphore } from "../../base/semaphore.ts";
 import { getsAgentSocket, isDockerSocket, socketView } from "../../model/bind_settings.ts";
 import type { Task } from "../../model/task.ts";
 import type { MountedFile } from "./container_request.ts";
-import { limiter } from "./limiter.ts";
 import { mountTool, namesIn, removeTree } from "./task_files.ts";
 import type { TaskMounts } from "./task_files.ts";
 import { accepted } from "../host/accepted.ts";
@@ -32,7 +32,7 @@ interface Options {
 export class TaskSockets implements TaskMounts {
   readonly #options: Options;
   readonly #listeners = new Map<string, Deno.Listener>();
-  readonly #inTurn = limiter(1);
+  readonly #sharing = new Semaphore(1);
 
   constructor(options: Options) {
     this.#options = options;
@@ -50,7 +50,9 @@ export class TaskSockets implements TaskMounts {
     };
     await this.remove(ID);
     await Deno.mkdir(folder, { recursive: true, mode: 0o700 });
-    await this.#inTurn(async () => await ensureShared(await Deno.realPath(this.#options.folder)));
+    await this.#sharing.run(async () =>
+      await ensureShared(await Deno.realPath(this.#options.folder))
+    );
     await Deno.writeTextFile(`${folder}/client`, JSON.stringify(client));
     await this.#listen(ID, `${folder}/sock`, client);
     return Spec.ContainerSpec!.Mounts!.filter(isDockerSocket).map(({ Target = "", ReadOnly }) => (

@@ -1,5 +1,6 @@
 import { sleep } from "../../base/clock.ts";
 import type { Clock } from "../../base/clock.ts";
+import { runPool } from "../../base/worker_pool.ts";
 import { addMemory, memoryOf } from "../../model/container_stats.ts";
 import type { NodeUsage } from "../../model/node_usage.ts";
 import { engineGet } from "../docker/engine.ts";
@@ -90,17 +91,13 @@ export class UsageMeter {
     const listed = await taskContainers(engine, signal);
     const containers = new Map<string, Counters>();
     const seen: { Id: string; service: string; memory: number | undefined; ageMs: number }[] = [];
-    for (let at = 0; at < listed.length; at += AT_ONCE) {
-      await Promise.all(
-        listed.slice(at, at + AT_ONCE).map(async ({ Id, Created, Labels }) => {
-          const stats = await statsOf(engine, Id, signal);
-          if (!stats) return;
-          containers.set(Id, countersOf(stats, clock.monotonic()));
-          const service = Labels?.[LABEL.serviceId] ?? "";
-          seen.push({ Id, service, memory: memoryOf(stats), ageMs: clock.now() - Created * 1000 });
-        }),
-      );
-    }
+    await runPool(listed, { limit: AT_ONCE, signal }, async ({ Id, Created, Labels }) => {
+      const stats = await statsOf(engine, Id, signal);
+      if (!stats) return;
+      containers.set(Id, countersOf(stats, clock.monotonic()));
+      const service = Labels?.[LABEL.serviceId] ?? "";
+      seen.push({ Id, service, memory: memoryOf(stats), ageMs: clock.now() - Created * 1000 });
+    });
     // Sums without some containers would look like a true, low usage.
     signal.throwIfAborted();
     return { machine: machineCounters(clock.monotonic(), undefined), containers, seen };

@@ -1,7 +1,7 @@
+import { Semaphore } from "../../base/semaphore.ts";
 import { withoutKeys } from "../../core/task/resume.ts";
 import type { Assignment } from "../../model/session.ts";
 import type { RecordKeys } from "../crypto/record_keys.ts";
-import { limiter } from "../docker/limiter.ts";
 import { exists } from "./maybe_file.ts";
 
 interface Options {
@@ -22,7 +22,7 @@ export class AssignmentFiles {
   readonly #disk: string;
   readonly #memory: string;
   readonly #place: string;
-  readonly #inTurn = limiter(1);
+  readonly #writing = new Semaphore(1);
 
   constructor(options: Options) {
     this.#options = options;
@@ -40,12 +40,12 @@ export class AssignmentFiles {
   }
 
   write(items: readonly Assignment[]): Promise<void> {
-    return this.#inTurn(() => this.#write(items));
+    return this.#writing.run(() => this.#write(items));
   }
 
   /** Seals the files with the current key, or removes them if that fails. */
   reseal(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#writing.run(async () => {
       const items = this.read();
       if (items) await this.#write(items);
     }).catch(() => this.remove());

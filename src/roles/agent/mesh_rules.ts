@@ -1,5 +1,6 @@
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
+import { Semaphore } from "../../base/semaphore.ts";
 import type { MeshKind, RealServer } from "../../core/network/balancing/balancer.ts";
 import type { DesiredState } from "../../core/network/desired.ts";
 import { ipvsServices, planIpvs } from "../../core/network/balancing/ipvs.ts";
@@ -70,8 +71,8 @@ export class MeshRules {
   #canShorten = true;
   /** What the last call of `apply` was told about the kernel. */
   #observed: ObservedState | undefined;
-  /** Ends with the last write of the rules. Writes take turns. */
-  #written: Promise<unknown> = Promise.resolve();
+  /** One write of the rules at a time. */
+  readonly #writing = new Semaphore(1);
   #isReweighed = false;
   /** The state at the last call of `letGo`. */
   #flowsFor: DesiredState | undefined;
@@ -117,7 +118,7 @@ export class MeshRules {
     this.observe(observed);
     this.#observed = observed;
     const ipvs = observed.ipvs && ipvsServices(desired);
-    const ruleset = await this.#inTurn(async () => {
+    const ruleset = await this.#writing.run(async () => {
       const isStale = this.#isReweighed;
       this.#isReweighed = false;
       // Configure IPVS before applying the nftables rules. The rules mark packets for an IPVS
@@ -141,17 +142,11 @@ export class MeshRules {
   async reweigh(desired: DesiredState, signal: AbortSignal): Promise<void> {
     const observed = this.#observed;
     if (!observed) return;
-    await this.#inTurn(async () => {
+    await this.#writing.run(async () => {
       this.#isReweighed = true;
       if (observed.ipvs) await this.#host.applyIpvs(ipvsServices(desired), signal);
       await this.#applyRules(desired, observed, { fresh: false, renew: false }, signal);
     }).catch(() => {});
-  }
-
-  #inTurn<T>(write: () => Promise<T>): Promise<T> {
-    const result = this.#written.then(write);
-    this.#written = result.catch(() => {});
-    return result;
   }
 
   /**

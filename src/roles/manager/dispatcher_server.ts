@@ -5,7 +5,7 @@ import type { Group } from "../../base/group.ts";
 import { newId } from "../../base/ids.ts";
 import type { Meter } from "../../base/meter.ts";
 import type { Random } from "../../base/random.ts";
-import { Turns } from "../../base/turns.ts";
+import { Semaphore } from "../../base/semaphore.ts";
 import { ensureIngress } from "../../core/control/networks.ts";
 import { findReach } from "../../core/dispatcher/reach.ts";
 import type { Part } from "../../core/dispatcher/assignments.ts";
@@ -97,7 +97,7 @@ export class DispatcherServer implements LeaderWork {
    * the writer would refuse the writes of users and control loops. A session has at most one write
    * that waits for a turn, and no new session is admitted while too many wait.
    */
-  readonly #turns = new Turns(MAX_WRITES);
+  readonly #writeLimit = new Semaphore(MAX_WRITES);
   readonly #drains = new Drains((taskId, owner) => this.#connected.get(owner)?.drained(taskId));
   readonly #lost: LostAgents;
   #lookAtDeadlines: () => void = () => {};
@@ -226,7 +226,7 @@ export class DispatcherServer implements LeaderWork {
           );
           return;
         }
-        if (this.#turns.waiting >= (this.#options.maxWaitingWrites ?? MAX_WAITING_WRITES)) {
+        if (this.#writeLimit.waiting >= (this.#options.maxWaitingWrites ?? MAX_WAITING_WRITES)) {
           throw new FleetError("unavailable", "the leader is busy; try again later");
         }
         if (!this.#sessions.admit(session.nodeId, this.#now())) {
@@ -310,7 +310,7 @@ export class DispatcherServer implements LeaderWork {
    * uncommitted write makes necessary.
    */
   #commit(decide: (view: View) => readonly Change[]): Promise<void> {
-    return this.#turns.run(() =>
+    return this.#writeLimit.run(() =>
       this.#options.writer.write((tx) => {
         for (const change of decide(tx)) tx.perform(change);
       }, this.#group?.signal)

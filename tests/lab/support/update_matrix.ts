@@ -1,3 +1,4 @@
+import { runPool } from "../../../src/base/worker_pool.ts";
 import assert from "node:assert/strict";
 import type { FleetLab } from "./fleet_lab.ts";
 import { until } from "../../support/until.ts";
@@ -211,8 +212,5 @@ async function leaderOf(lab: FleetLab): Promise<string> {
 
 /** Calls `run` for every item, but only for a few at a time, because each call starts a process. */
 async function all<T>(items: readonly T[], run: (item: T) => Promise<unknown>): Promise<void> {
-  const left = [...items];
-  await Promise.all(Array.from({ length: 4 }, async () => {
-    for (let item = left.shift(); item !== undefined; item = left.shift()) await run(item);
-  }));
+  await runPool(items, { limit: 4 }, run);
 }

@@ -1,4 +1,5 @@
 import type { Context } from "hono";
+import { runPool } from "../../../base/worker_pool.ts";
 import { nodeName } from "../../../model/node.ts";
 import type { Node } from "../../../model/node.ts";
 import { scopeOfSentence } from "../../../model/old_sentences.ts";
@@ -54,13 +55,11 @@ export const doctorRoutes: readonly Route[] = [
       const { value } = await backend.read(gather, c.req.raw.signal);
       const cells = value.nodes.flatMap((node) => value.ports.map((port) => ({ node, port })));
       const kept = cells.slice(0, MAX_CELLS);
-      const results = new Array<Verdict>(kept.length);
-      let next = 0;
-      await Promise.all(Array.from({ length: PARALLEL }, async () => {
-        for (let i = next++; i < kept.length; i = next++) {
-          results[i] = await look(kept[i]!, value.ingress, probe, c.req.raw.signal);
-        }
-      }));
+      const results = await runPool(
+        kept,
+        { limit: PARALLEL },
+        (cell) => look(cell, value.ingress, probe, c.req.raw.signal),
+      );
       return c.json({
         Skipped: cells.length - kept.length,
         Nodes: value.nodes.map((node) => ({

@@ -3,6 +3,7 @@ import { FleetError } from "../../../base/errors.ts";
 import { createExec } from "../../../base/http/exec.ts";
 import type { OpenRequest } from "../../../base/http/exec.ts";
 import { parseJson } from "../../../base/parse_json.ts";
+import { runPool } from "../../../base/worker_pool.ts";
 import { controlFeatures } from "../../../core/control/feature.ts";
 import { callNode } from "../../../model/call_node.ts";
 import { CONTAINER_NAME_LABEL, isPlaceholder } from "../../../model/compose_labels.ts";
@@ -82,22 +83,20 @@ async function checkNoNamesake(backend: Backend, task: Task, name: string): Prom
   );
   if (open.length === 0) return;
   const signal = AbortSignal.timeout(NODES_TIMEOUT_MS);
-  await Promise.all(Array.from({ length: MAX_ASKED }, async () => {
-    for (let node = open.pop(); node && !signal.aborted; node = open.pop()) {
-      const isThere = await callNode(nodeLink(backend), node.ID, KERNEL_CALLS["has-container"], {
-        name,
-      }, { signal }).catch(() => false);
-      if (!isThere) continue;
-      throw new FleetError(
-        "conflict",
-        `${name} is a container on ${
-          nodeName(node)
-        }, and also the container_name of a service: use that node's socket, or fleet exec ${
-          taskName(task)
-        }`,
-      );
-    }
-  }));
+  await runPool(open, { limit: MAX_ASKED, signal }, async (node) => {
+    const isThere = await callNode(nodeLink(backend), node.ID, KERNEL_CALLS["has-container"], {
+      name,
+    }, { signal }).catch(() => false);
+    if (!isThere) return;
+    throw new FleetError(
+      "conflict",
+      `${name} is a container on ${
+        nodeName(node)
+      }, and also the container_name of a service: use that node's socket, or fleet exec ${
+        taskName(task)
+      }`,
+    );
+  });
 }
 
 const hasContainerName = ({ Spec, Status, DesiredState }: Task, name: string): boolean =>

@@ -1,7 +1,7 @@
 import { Buffer } from "node:buffer";
 import { randomBytes, scrypt, timingSafeEqual } from "node:crypto";
 import { FleetError } from "../../../base/errors.ts";
-import { Turns } from "../../../base/turns.ts";
+import { Semaphore } from "../../../base/semaphore.ts";
 
 /** The cost of scrypt (RFC 7914): N is `2 ** logN`. */
 interface Cost {
@@ -24,7 +24,7 @@ const MAX_WAITING = 16;
 /** Hashes passwords with scrypt, as `scrypt:LOGN:R:P:SALT:HASH`. */
 export class ScryptHasher {
   readonly #cost: Cost;
-  readonly #turns = new Turns(MAX_RUNNING);
+  readonly #hashing = new Semaphore(MAX_RUNNING);
 
   constructor(cost: Cost = COST) {
     this.#cost = cost;
@@ -57,10 +57,10 @@ export class ScryptHasher {
   }
 
   async #derive(password: string, salt: Uint8Array, { logN, r, p }: Cost): Promise<Buffer> {
-    if (this.#turns.waiting >= MAX_WAITING) {
+    if (this.#hashing.waiting >= MAX_WAITING) {
       throw new FleetError("unavailable", "too many people log in at once: try again in a moment");
     }
-    return await this.#turns.run(() =>
+    return await this.#hashing.run(() =>
       new Promise<Buffer>((resolve, reject) =>
         scrypt(
           password.normalize("NFKC"),

@@ -1,4 +1,5 @@
 import { FleetError } from "../../../base/errors.ts";
+import { Semaphore } from "../../../base/semaphore.ts";
 import type { Backend } from "../core/haproxy_config.ts";
 import { serverCommands, structureIn } from "../core/running.ts";
 import { ask } from "./runtime_socket.ts";
@@ -11,12 +12,12 @@ const MAX_COMMANDS = 50;
  * loop of `WebProxy`.
  */
 export class RunningServers {
-  #turn: Promise<unknown> = Promise.resolve();
+  readonly #changing = new Semaphore(1);
   #last: { folder: string; structure: string | undefined; backends: Backends } | undefined;
 
   /** Gives the proxy in `folder` the servers of `backends`. Returns why it refused one. */
   set(folder: string, backends: Backends): Promise<FleetError | undefined> {
-    return this.#inTurn(async () => {
+    return this.#changing.run(async () => {
       const shown = await ask(folder, "show servers state");
       this.#last = { folder, backends, structure: structureIn(await ask(folder, "show info")) };
       return await send(folder, serverCommands(backends(), shown));
@@ -25,17 +26,13 @@ export class RunningServers {
 
   /** Repeats the last {@link set}, unless that proxy has loaded other backends since then. */
   refresh(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#changing.run(async () => {
       if (!this.#last) return;
       const { folder, structure, backends } = this.#last;
       // One connection, so that the same process gives both answers.
       const said = await ask(folder, "show servers state;show info");
       if (structureIn(said) === structure) await send(folder, serverCommands(backends(), said));
     });
-  }
-
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    return this.#turn = this.#turn.then(work, work);
   }
 }
 

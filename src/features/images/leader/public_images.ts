@@ -1,5 +1,6 @@
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import { inOnePiece } from "../../../base/one_piece.ts";
+import { runPool } from "../../../base/worker_pool.ts";
 import { findImage, isReachable } from "../core/catalogue.ts";
 import { MAX_MANIFEST_BYTES, readManifest } from "../core/manifest.ts";
 import { neededParts } from "../core/needed_parts.ts";
@@ -283,25 +284,23 @@ export class PublicImages {
     parts: readonly PushedImage[],
   ): Promise<void> {
     const { files, put } = this.#options;
-    const waiting = [...queue];
+    const waiting = new Map(queue);
     // Attach a handler now: if a promise is rejected before anything awaits it, the unhandled
     // rejection would crash the process.
     for (const [, { promise }] of waiting) promise.catch(() => {});
-    await Promise.all(Array.from({ length: MAX_PARALLEL }, async () => {
-      for (let next = waiting.shift(); next; next = waiting.shift()) {
-        const [digest, { resolve, reject }] = next;
-        try {
-          if (await files.size(digest) === undefined) {
-            await files.put(digest, this.#counted(opened.blob(digest)));
-          }
-          resolve();
-        } catch (error) {
-          reject(error);
-          throw error;
+    await runPool([...queue], { limit: MAX_PARALLEL }, async ([digest, { resolve, reject }]) => {
+      waiting.delete(digest);
+      try {
+        if (await files.size(digest) === undefined) {
+          await files.put(digest, this.#counted(opened.blob(digest)));
         }
+        resolve();
+      } catch (error) {
+        reject(error);
+        throw error;
       }
-    })).catch((error: unknown) => {
-      for (const [, { reject }] of waiting.splice(0)) reject(error);
+    }).catch((error: unknown) => {
+      for (const { reject } of waiting.values()) reject(error);
       throw error;
     });
     for (const part of parts) await put(part);

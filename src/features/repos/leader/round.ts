@@ -1,4 +1,5 @@
 import { messageOf } from "../../../base/errors.ts";
+import { runPool } from "../../../base/worker_pool.ts";
 import { timeText } from "../../../model/meta.ts";
 import { accessTo } from "../core/access.ts";
 import { MAX_STACKS } from "../model/repo.ts";
@@ -133,7 +134,7 @@ export class RepoRound {
    * @throws the first error from storing a result, but only after all started deployments have
    * ended
    */
-  async #deployAll(due: FoundStack[], signal: AbortSignal): Promise<void> {
+  async #deployAll(due: readonly FoundStack[], signal: AbortSignal): Promise<void> {
     const failures: unknown[] = [];
     const begun: Promise<void>[] = [];
     const one = async (stack: FoundStack, changed: () => void) => {
@@ -144,16 +145,10 @@ export class RepoRound {
       }
       changed();
     };
-    const next = async () => {
-      while (!signal.aborted && failures.length === 0) {
-        const stack = due.shift();
-        if (!stack) return;
-        const { promise, resolve } = Promise.withResolvers<void>();
-        begun.push(one(stack, resolve));
-        await promise;
-      }
-    };
-    await Promise.all(Array.from({ length: MAX_AT_ONCE }, next));
+    await runPool(due, { limit: MAX_AT_ONCE, signal }, async (stack) => {
+      if (failures.length > 0) return;
+      await new Promise<void>((changed) => begun.push(one(stack, changed)));
+    });
     await Promise.all(begun);
     if (failures.length > 0) throw failures[0];
   }

@@ -3,6 +3,7 @@ import { messageOf } from "../../../base/errors.ts";
 import { textOf } from "../../../base/http/answer.ts";
 import type { HttpAnswer } from "../../../base/http/answer.ts";
 import { parseJson } from "../../../base/parse_json.ts";
+import { runPool } from "../../../base/worker_pool.ts";
 import { decideScale } from "../core/scale.ts";
 import type { Load, TaskUse, Wish } from "../core/scale.ts";
 import { roomFor } from "../../../core/scheduler/carry.ts";
@@ -82,11 +83,11 @@ export class LoadScaler {
     this.#rates = isAsked ? await this.#options.requests.look(signal) : new Map();
     const ids = new Set(scaled.map(({ id }) => id));
     for (const id of this.#wishes.keys()) if (!ids.has(id)) this.#wishes.delete(id);
-    const queue = scaled.values();
-    const work = async () => {
-      for (const { id, scaling } of queue) await this.#follow(id, scaling, before, signal);
-    };
-    await Promise.all(Array.from({ length: MAX_AT_ONCE }, work));
+    await runPool(
+      scaled,
+      { limit: MAX_AT_ONCE, signal, onError: "continue" },
+      ({ id, scaling }) => this.#follow(id, scaling, before, signal),
+    );
   }
 
   async #follow(

@@ -1,6 +1,7 @@
 import type { Backend } from "../../../api/backend.ts";
 import { nodeLink } from "../../../api/node_answer.ts";
 import { compareText } from "../../../base/compare_text.ts";
+import { runPool } from "../../../base/worker_pool.ts";
 import { callNode } from "../../../model/call_node.ts";
 import { nodeName } from "../../../model/node.ts";
 import { listedProject } from "../core/compose_projects.ts";
@@ -21,22 +22,15 @@ export async function composeProjects(
   const signal = AbortSignal.any([given, AbortSignal.timeout(ASK_TIMEOUT_MS)]);
   const open = nodes.filter(({ Status }) => Status.State !== "down");
   const [Projects, silent] = [[] as ComposeProject[], new Set(nodes)];
-  await Promise.all(Array.from({ length: MAX_ASKED }, async () => {
-    for (let node = open.pop(); node && !signal.aborted; node = open.pop()) {
-      const found = await callNode(
-        nodeLink(backend),
-        node.ID,
-        STACK_CALLS["compose-projects"],
-        {},
-        { signal },
-      )
-        .catch(() => undefined);
-      if (found) silent.delete(node);
-      for (const one of found?.slice(0, MAX_PROJECTS) ?? []) {
-        Projects.push(listedProject(one, node));
-      }
+  await runPool(open, { limit: MAX_ASKED, signal }, async (node) => {
+    const call = STACK_CALLS["compose-projects"];
+    const found = await callNode(nodeLink(backend), node.ID, call, {}, { signal })
+      .catch(() => undefined);
+    if (found) silent.delete(node);
+    for (const one of found?.slice(0, MAX_PROJECTS) ?? []) {
+      Projects.push(listedProject(one, node));
     }
-  }));
+  });
   given.throwIfAborted();
   Projects.sort((a, b) => compareText(a.Name, b.Name) || compareText(a.Node, b.Node));
   return { Projects, Silent: [...silent].map(nodeName).sort() };

@@ -1,6 +1,7 @@
 /** The leader's loop that checks the tags that are due. */
 import { Rest, untilBeat } from "../../../base/clock.ts";
 import { messageOf } from "../../../base/errors.ts";
+import { runPool } from "../../../base/worker_pool.ts";
 import { registryOf } from "../../../model/registry_login.ts";
 import type { Leader } from "../../../roles/manager/cluster_work.ts";
 import {
@@ -87,9 +88,6 @@ async function checkDue(
   const queue = [
     ...Map.groupBy(dueTags(store, clock.now()), ([image]) => registryOf(image)).values(),
   ];
-  const results = await Promise.allSettled(Array.from({ length: MAX_REGISTRIES }, async () => {
-    for (let due = queue.shift(); due; due = queue.shift()) await checkAll(due);
-  }));
-  for (const result of results) if (result.status === "rejected") throw result.reason;
+  await runPool(queue, { limit: MAX_REGISTRIES, onError: "continue" }, checkAll);
   if (errors.length > 0) throw errors[0];
 }

@@ -1,5 +1,6 @@
 import type { Logger } from "../../../base/log.ts";
 import { messageOf } from "../../../base/errors.ts";
+import { Semaphore } from "../../../base/semaphore.ts";
 import { replaceFile } from "../../../adapters/host/replace_file.ts";
 import type { EngineVolumes } from "./engine_volumes.ts";
 import { stirProcesses, thawProcesses } from "./thaw.ts";
@@ -22,7 +23,7 @@ export class FrozenContainers {
   readonly #path: string;
   readonly #logger: Logger;
   readonly #frozen = new Set<string>();
-  #turn: Promise<void> = Promise.resolve();
+  readonly #freezing = new Semaphore(1);
 
   constructor(volumes: EngineVolumes, path: string, logger: Logger) {
     this.#volumes = volumes;
@@ -50,9 +51,7 @@ export class FrozenContainers {
    * it would see files that change
    */
   during<T>(ids: readonly string[], work: () => Promise<T>): Promise<T> {
-    const turn = this.#turn.then(() => this.#during(ids, work));
-    this.#turn = turn.then(() => {}, () => {});
-    return turn;
+    return this.#freezing.run(() => this.#during(ids, work));
   }
 
   async #during<T>(ids: readonly string[], work: () => Promise<T>): Promise<T> {

@@ -1,4 +1,5 @@
 import { untilBeat } from "../../../base/clock.ts";
+import { runPool } from "../../../base/worker_pool.ts";
 import { hasDataLevel } from "../../../core/data/looks.ts";
 import { callNode } from "../../../model/call_node.ts";
 import { waitsForLostData } from "../../../model/data_waits.ts";
@@ -71,13 +72,8 @@ export class AsideSearch {
     if (names.length + stale.length === 0 || managerBelow(store, "volumes", 3)) return;
     const nodes = [...store.all("node")]
       .filter((node) => names.length > 0 && node.Status.State === "ready" && hasDataLevel(node));
-    const found: Found[] = [];
-    const askNext = async () => {
-      for (let node = nodes.shift(); node; node = nodes.shift()) {
-        found.push(...await this.#ask(node, names, signal));
-      }
-    };
-    await Promise.all(Array.from({ length: MAX_ASKED }, askNext));
+    const ask = (node: Node) => this.#ask(node, names, signal);
+    const found = (await runPool(nodes, { limit: MAX_ASKED }, ask)).flat();
     const text = (aside: readonly AsideData[] = []) =>
       JSON.stringify(aside.map((each) => canonical(AsideData, each)));
     const lists = [...new Set([...names, ...stale])].sort().map((name) => ({

@@ -19,6 +19,7 @@ import { noteFailure } from "./work.ts";
 import type { VolumeWork } from "./work.ts";
 import { nodeName } from "../../../model/node.ts";
 import { messageOf } from "../../../base/errors.ts";
+import { runPool } from "../../../base/worker_pool.ts";
 import { servicesMounting } from "../../../model/relations.ts";
 import { holdOf } from "../../../model/task.ts";
 import { isNews } from "../core/control/volume_recall.ts";
@@ -195,18 +196,15 @@ export class VolumeReports {
     return [...this.#pendingIds].flatMap((id) => this.#work.options.store.get("task", id) ?? []);
   }
 
-  async #askAll(nodes: string[], signal: AbortSignal): Promise<void> {
+  async #askAll(nodes: readonly string[], signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#work.options;
-    const askNext = async () => {
-      for (let id = nodes.shift(); id !== undefined; id = nodes.shift()) {
-        for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
-          if (store.get("node", id)?.Status.State !== "ready") break;
-          if (await this.#ask(id, signal).catch(() => false)) break;
-          await sleep(clock, attempt * RETRY_MS, signal);
-        }
+    await runPool(nodes, { limit: MAX_ASKED }, async (id) => {
+      for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
+        if (store.get("node", id)?.Status.State !== "ready") break;
+        if (await this.#ask(id, signal).catch(() => false)) break;
+        await sleep(clock, attempt * RETRY_MS, signal);
       }
-    };
-    await Promise.all(Array.from({ length: MAX_ASKED }, askNext));
+    });
   }
 
   /** Asks a node and stores its answer. Returns false if the answer was outdated on arrival. */

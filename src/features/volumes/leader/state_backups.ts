@@ -1,5 +1,5 @@
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
-import { Turns } from "../../../base/turns.ts";
+import { Semaphore } from "../../../base/semaphore.ts";
 import { controlFeatures } from "../../../core/control/feature.ts";
 import { nameOfNode } from "../../../core/data/reasons.ts";
 import { callNode } from "../../../model/call_node.ts";
@@ -45,7 +45,7 @@ export class StateBackups {
   readonly #work: VolumeWork;
   readonly #leaderId: string;
   readonly #source: StateSource;
-  readonly #turns = new Turns(1);
+  readonly #oneAtATime = new Semaphore(1);
   readonly #shared = new SharedWatch();
   #signal: AbortSignal = AbortSignal.abort();
   /** Whether the repository may lack a change that matters. A new leader cannot know. */
@@ -85,7 +85,7 @@ export class StateBackups {
   /** Saves now if a change that matters is not saved yet. A failure becomes the leader's fault. */
   saveChanges(job?: CallWatch): Promise<void> {
     const save = () =>
-      this.#turns.run(async () => {
+      this.#oneAtATime.run(async () => {
         if (this.#isBehind) await this.#attempt();
       });
     return job ? this.#shared.during(job, save) : save();
@@ -121,14 +121,17 @@ export class StateBackups {
     if (dueMs >= this.#dueMs || this.#signal.aborted) return;
     this.#dueMs = dueMs;
     this.#cancel();
-    this.#cancel = clock.after(dueMs - clock.monotonic(), () =>
-      void this.#turns.run(async () => {
-        // The backup of a volume may have saved the state meanwhile.
-        if (this.#dueMs !== dueMs) return;
-        if (!isBetweenServices(store)) return await this.#attempt();
-        this.#dueMs = Infinity;
-        this.#plan(DELAY_MS.soon);
-      }));
+    this.#cancel = clock.after(
+      dueMs - clock.monotonic(),
+      () =>
+        void this.#oneAtATime.run(async () => {
+          // The backup of a volume may have saved the state meanwhile.
+          if (this.#dueMs !== dueMs) return;
+          if (!isBetweenServices(store)) return await this.#attempt();
+          this.#dueMs = Infinity;
+          this.#plan(DELAY_MS.soon);
+        }),
+    );
   }
 
   async #attempt(): Promise<void> {

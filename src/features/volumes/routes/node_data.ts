@@ -3,6 +3,7 @@ import type { Backend } from "../../../api/backend.ts";
 import type { NodesData, Question } from "../../../api/data_feature.ts";
 import { nodeLink } from "../../../api/node_answer.ts";
 import { kindOf } from "../../../base/errors.ts";
+import { runPool } from "../../../base/worker_pool.ts";
 import type { ControlContext } from "../../../core/control/context.ts";
 import { perform } from "../../../core/control/perform.ts";
 import { placeOn } from "../../../core/data/home.ts";
@@ -62,13 +63,10 @@ async function askEach<T>(
   );
   const open = nodes.filter((node) => node.Status.State === "ready" && canAnswer(node));
   const signal = AbortSignal.any([given, AbortSignal.timeout(ASK_TIMEOUT_MS)]);
-  await Promise.all(Array.from({ length: MAX_ASKED }, async () => {
-    while (open.length > 0 && !signal.aborted) {
-      const { ID } = open.pop()!;
-      const names = question.filter(({ nodeIds }) => nodeIds.includes(ID)).map(({ name }) => name);
-      await ask(ID, [...new Set(names)], signal).then((one) => answers.set(ID, one), () => {});
-    }
-  }));
+  await runPool(open, { limit: MAX_ASKED, signal }, async ({ ID }) => {
+    const names = question.filter(({ nodeIds }) => nodeIds.includes(ID)).map(({ name }) => name);
+    await ask(ID, [...new Set(names)], signal).then((one) => answers.set(ID, one), () => {});
+  });
   given.throwIfAborted();
   return answers;
 }

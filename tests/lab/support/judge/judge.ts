@@ -1,5 +1,5 @@
 /** A lab in which Docker Compose and `fleet compose` run the same scripts. README.md explains it. */
-import { Turns } from "../../../../src/base/turns.ts";
+import { Semaphore } from "../../../../src/base/semaphore.ts";
 import type { HomeHost } from "../home_server/home_host.ts";
 import { withHomeServer } from "../home_server/home_server.ts";
 import { FAULTS } from "./faults.ts";
@@ -34,8 +34,8 @@ export class Judge {
   readonly #outsider: HomeHost;
   readonly #compose: Site;
   readonly #fleets: readonly Site[];
-  readonly #scripts = new Turns(SCRIPTS_AT_ONCE);
-  readonly #entrance = new Turns(1);
+  readonly #scripts = new Semaphore(SCRIPTS_AT_ONCE);
+  readonly #entrance = new Semaphore(1);
   readonly #underWay = new Set<Promise<unknown>>();
   #count = 0;
 

@@ -1,5 +1,6 @@
 /** Imports an image from the classic image store, whose layers must be compressed first. */
 import { inOnePiece } from "../../../../base/one_piece.ts";
+import { runPool } from "../../../../base/worker_pool.ts";
 import { MAX_MANIFEST_BYTES, readManifest } from "../../core/manifest.ts";
 import type { Blob } from "../../model/image.ts";
 import type { ImportedLayers, LocalImage } from "../../model/local_image.ts";
@@ -25,29 +26,28 @@ export async function importClassic(
   signal: AbortSignal,
 ): Promise<ImportedLayers> {
   // An image can contain the same layer twice.
-  const waiting = [...new Map(image.layers.map((layer) => [layer.id, layer])).values()];
+  const layers = [...new Map(image.layers.map((layer) => [layer.id, layer])).values()];
   const blobs = new Map<string, Blob>();
   const current = await currentFiles(parts, { name, tag }, signal);
   const failed = new AbortController();
   const stopped = AbortSignal.any([signal, failed.signal]);
   let sent = 0;
-  await Promise.all(Array.from({ length: MAX_PACKING }, async () => {
+  // An error aborts the other layers, and the import waits until they have ended.
+  await runPool(layers, { limit: MAX_PACKING, signal: stopped }, async (layer) => {
     try {
-      for (let layer; !stopped.aborted && (layer = waiting.shift());) {
-        const kept = layer.knownAs.filter((digest) => current.has(digest));
-        const known = await findStored(parts, [...kept, ...layer.knownAs], current, stopped);
-        const blob = known ?? await storeFile(parts, name, layer.pack(stopped));
-        if (!known) sent++;
-        // `remember` sets which compressed version of the layer later imports prefer. If `blob` was
-        // picked only because the tag's current image has it, leave the preference unchanged: other
-        // images may use the preferred version.
-        layer.remember(kept.includes(blob.Digest) ? layer.knownAs[0]! : blob.Digest);
-        blobs.set(layer.id, blob);
-      }
+      const kept = layer.knownAs.filter((digest) => current.has(digest));
+      const known = await findStored(parts, [...kept, ...layer.knownAs], current, stopped);
+      const blob = known ?? await storeFile(parts, name, layer.pack(stopped));
+      if (!known) sent++;
+      // `remember` sets which compressed version of the layer later imports prefer. If `blob` was
+      // picked only because the tag's current image has it, leave the preference unchanged: other
+      // images may use the preferred version.
+      layer.remember(kept.includes(blob.Digest) ? layer.knownAs[0]! : blob.Digest);
+      blobs.set(layer.id, blob);
     } catch (error) {
       failed.abort(error);
     }
-  }));
+  });
   stopped.throwIfAborted();
   await parts.files.put(image.id, inOnePiece(image.config));
   const manifest = manifestOf(image, image.layers.map(({ id }) => blobs.get(id)!));

@@ -1,0 +1,41 @@
+/** Limits how much work is under way at once. The rest waits in order of arrival. */
+export class Semaphore {
+  #free: number;
+  readonly #holdMs: number | undefined;
+  /** Oldest first. The owner bounds this queue, by its callers or by refusing further work. */
+  readonly #waiting: (() => void)[] = [];
+
+  /**
+   * @param holdMs work that takes more real time no longer counts towards `max`, so that it cannot
+   * block the rest
+   */
+  constructor(max: number, { holdMs }: { readonly holdMs?: number } = {}) {
+    this.#free = max;
+    this.#holdMs = holdMs;
+  }
+
+  get waiting(): number {
+    return this.#waiting.length;
+  }
+
+  /** Calls `work` once fewer than the maximum are under way, and settles like it. */
+  async run<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#free > 0) this.#free--;
+    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    let isHeld = true;
+    const release = (): void => {
+      if (!isHeld) return;
+      isHeld = false;
+      const next = this.#waiting.shift();
+      if (next) next();
+      else this.#free++;
+    };
+    const timer = this.#holdMs === undefined ? undefined : setTimeout(release, this.#holdMs);
+    try {
+      return await work();
+    } finally {
+      clearTimeout(timer);
+      release();
+    }
+  }
+}
