@@ -5,7 +5,7 @@ import { runFleet } from "./testing/fake_environment.ts";
 import { answerFixture } from "./testing/fixture.ts";
 import { assertGolden, OWN_GOLDEN } from "./testing/golden.ts";
 import type { Entry } from "./verb.ts";
-import { HELP_GROUPS } from "./help_groups.ts";
+import { FIRST_COMMANDS, MORE_COMMANDS } from "./top_help.ts";
 
 function paths(entries: Readonly<Record<string, Entry>>, before: string[] = []): string[][] {
   return Object.entries(entries).flatMap((
@@ -269,13 +269,57 @@ Deno.test("restore --dry-run on a cluster member says that a restore is refused"
   );
 });
 
-Deno.test("the help has each command under one heading, everyday ones first", async () => {
+Deno.test("the help begins with a screen for an app's owner, and names every command", async () => {
+  const first = Object.keys(FIRST_COMMANDS);
   assert.deepEqual(
-    Object.values(HELP_GROUPS).flat().sort(),
+    [...first.filter((path) => !path.includes(" ")), ...Object.values(MORE_COMMANDS).flat()].sort(),
     Object.keys(COMMANDS).filter((name) => !COMMANDS[name]!.hidden).sort(),
-    "list each command once in cli/help_groups.ts",
+    "list each command once in cli/top_help.ts",
   );
-  assert.match((await runFleet(["--help"])).out, /\nOptions:\n(.+\n)+\nEveryday:\n {2}up /);
+  for (const path of first) await assertExists(path);
+  const { out } = await runFleet(["--help"]);
+  assert.match(out.split("\n").slice(0, 24).join("\n"), /stack update[^]*stack backup[^]*\nMore/);
+  assert.equal((await runFleet([])).err, out);
+  assert.equal((await runFleet(["help"])).out, out);
+  assert.match((await runFleet(["-H", "x", "node", "--help"])).out, /^Usage: fleet node COMMAND/);
+});
+
+async function assertExists(path: string): Promise<void> {
+  const { out } = await runFleet([...path.split(" "), "--help"]);
+  assert.ok(out.startsWith(`Usage: fleet ${path} `), path);
+}
+
+Deno.test("a guessed command names the right one", async () => {
+  const guesses = {
+    "status": "stack ls",
+    "ls -a": "stack ls",
+    "-H x apps": "stack ls",
+    "deploy": "up",
+    "rm shop": "down",
+    "dashboard": "ui",
+    "health": "doctor",
+    "shell": "exec",
+    "login": "registry login",
+    "machines": "node ls",
+    "nodes": "node ls",
+    "volumes": "volume ls",
+    "pull": "compose pull",
+    "build --no-cache": "compose build",
+    "top": "compose top",
+    "rollback shop": "stack rollback",
+    "inspect web": "service inspect",
+    "drain h1": "node drain",
+  };
+  for (const [typed, meant] of Object.entries(guesses)) {
+    const { code, err } = await runFleet(typed.split(" "));
+    const named = [...err.matchAll(/"fleet ([a-z]+(?: [a-z]+)?)/g)].map(([, path]) => path!);
+    assert.deepEqual([code, named[0]], [2, meant], typed);
+    for (const path of named) await assertExists(path);
+  }
+  for (const word of ["xyzzy", "constructor"]) {
+    const { err } = await runFleet([word]);
+    assert.equal(err, `error: unknown command '${word}': see "fleet --help"\n`);
+  }
 });
 
 Deno.test("the help leaves out second names", async () => {

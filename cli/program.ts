@@ -9,7 +9,6 @@ import { FleetCommand } from "./fleet_command.ts";
 import { clientTls } from "../src/client/client_tls.ts";
 import type { Entries, Verb, VerbContext } from "./verb.ts";
 import { versionText } from "./version_text.ts";
-import { withHeadings } from "./help_groups.ts";
 
 /**
  * The warning shown when a response may be stale. This can happen because a manager still serves
@@ -80,12 +79,25 @@ export async function runProgram(argv: readonly string[], env: CliEnvironment): 
     }
   });
   try {
-    await program.parseAsync(helpLast(COMMANDS, argv), { from: "user" });
+    const words = helpLast(COMMANDS, argv);
+    if (!Object.hasOwn(COMMANDS, words[0] ?? "")) await addGuidance(program);
+    await program.parseAsync(words, { from: "user" });
   } catch (error) {
     const code = reportFailure(error, env);
     return code && (COMMANDS[program.args[0] ?? ""]?.failsWith ?? code);
   }
   return exitCode;
+}
+
+/** Adds the top-level help, and the advice for an unknown command. A known command needs neither. */
+async function addGuidance(program: FleetCommand): Promise<void> {
+  const [{ topHelp }, { unknownCommandText }] = await Promise.all([
+    import("./top_help.ts"),
+    import("./guesses.ts"),
+  ]);
+  // The subcommands exist already, so they keep the usual help.
+  program.configureHelp({ formatHelp: (_, help) => topHelp(program, help) });
+  program.on("command:*", ([word]: [string]) => program.error(unknownCommandText(word, COMMANDS)));
 }
 
 /** Opens an SSH tunnel if `host` is `ssh://…`; undefined for other hosts. */
@@ -118,16 +130,9 @@ function addEntries(
   run: Run,
   hasFlags = false,
 ): void {
-  const names = Object.keys(entries);
-  for (
-    const { name, heading } of parent.parent
-      ? names.map((name) => ({ name, heading: "" }))
-      : withHeadings(names)
-  ) {
-    const entry = entries[name]!;
+  for (const [name, entry] of Object.entries(entries)) {
     const command = parent.command(name, { hidden: entry.hidden ?? false }) as FleetCommand;
     command.summary(entry.summary).description(`${entry.summary}.`).helpCommand(false);
-    if (heading) command.helpGroup(`${heading}:`);
     if (entry.aliases) command.aliases([...entry.aliases]);
     if (entry.verbs) command.usage(entry.load ? "[options] [COMMAND]" : "COMMAND");
   }

@@ -106,12 +106,11 @@ async function pictureOf(client: ApiClient, foreign: boolean): Promise<ClusterPi
       { cause: error },
     );
   });
-  if (!Swarm?.ControlAvailable) {
+  // A fleet node that is not a manager refuses the requests below, and names the way out.
+  if (foreign && !Swarm?.ControlAvailable) {
     throw new FleetError(
       "unavailable",
-      foreign
-        ? `the engine at ${client.host} is not a Swarm manager: name one, as in --from tcp://10.0.0.1:2375`
-        : `the node at ${client.host} is not a manager: run this on a manager, or start a cluster with "fleet init"`,
+      `the engine at ${client.host} is not a Swarm manager: name one, as in --from tcp://10.0.0.1:2375`,
     );
   }
   const [networks, secrets, configs, services, nodes] = await Promise.all([

@@ -133,14 +133,14 @@ Deno.test("a dry run prints the changes and makes none", async () => {
 });
 
 Deno.test("an invalid deployment is refused before anything is created", async () => {
-  await using worker = new CliCluster({
+  await using alone = new CliCluster({
     answer: ({ path }) =>
-      path === "/info" ? { Swarm: { ControlAvailable: false } } : refusal(503, "not a manager"),
+      path === "/info" ? { Swarm: { LocalNodeState: "inactive" } } : refusal(503, "not a manager"),
   });
-  const refused = await deploy(worker);
+  const refused = await deploy(alone);
   assert.equal(refused.code, 1);
-  assert.match(refused.err, /is not a manager: deploy from a manager/);
-  assert.deepEqual(worker.agent.writes, []);
+  assert.match(refused.err, /is in no cluster: start one with "fleet init"/);
+  assert.deepEqual(alone.agent.writes, []);
   await using cluster = new CliCluster();
   for (
     const [args, pattern] of [

@@ -11,10 +11,12 @@ export async function managersStack(client: ApiClient, stack: string): Promise<S
     return await stackDetails(client, stack);
   } catch (error) {
     if (error instanceof ApiError && error.status < 500) throw error;
-    if ((await client.get<ApiInfo>("/info")).Swarm?.ControlAvailable) throw error;
+    // The refusals of a worker and of a locked manager have their own way out.
+    const { Swarm } = await client.get<ApiInfo>("/info");
+    if (Swarm?.LocalNodeState !== "inactive") throw error;
     throw new FleetError(
       "unavailable",
-      `the node at ${client.host} is not a manager: deploy from a manager, or start a cluster with "fleet init"`,
+      `the node at ${client.host} is in no cluster: start one with "fleet init", or deploy from a manager`,
     );
   }
 }

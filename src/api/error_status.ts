@@ -1,4 +1,4 @@
-import { FleetError, kindOf, messageOf } from "../base/errors.ts";
+import { factsOf, FleetError, kindOf, messageOf } from "../base/errors.ts";
 import type { ErrorKind } from "../base/errors.ts";
 
 /**
@@ -23,7 +23,10 @@ const STATUS: Readonly<Record<ErrorKind, number>> = {
 /** Builds the response for an error, with the status and JSON body that Docker would send. */
 export function errorResponse(error: unknown): Response {
   const known = error instanceof FleetError;
+  const managers = factsOf(error)?.managers;
   return Response.json({ message: messageOf(error) }, {
     status: known ? STATUS[kindOf(error)] : 500,
+    // The message must stay Docker's, so fleet's own client learns the managers from a header.
+    headers: managers ? { "Fleet-Managers": managers.join(" ") } : {},
   });
 }

@@ -49,6 +49,8 @@ export interface ErrorFacts {
   readonly lockHolder?: string | undefined;
   /** A registry has had too many requests, and wants a pause of this length. */
   readonly retryAfterMs?: number;
+  /** A worker has refused a request for managers. These are the hosts of its managers. */
+  readonly managers?: readonly string[];
 }
 
 /** An expected failure; its message is one sentence for the user. */

@@ -89,6 +89,8 @@ export interface ApiClient {
 
 /** Marks a response as possibly stale: a majority of the managers has not confirmed it. */
 const STALE_HEADER = "Fleet-Stale";
+/** On a worker's refusal: the hosts of its managers. */
+const MANAGERS_HEADER = "Fleet-Managers";
 
 export type Send = (
   url: string,
@@ -249,7 +251,12 @@ function queryText(query: Query | undefined): string {
 }
 
 async function errorText(response: Response): Promise<string> {
-  return refusalText(response.status, await response.text());
+  const text = await response.text();
+  const managers = response.headers.get(MANAGERS_HEADER);
+  if (!managers) return refusalText(response.status, text);
+  const hosts = managers.split(" ");
+  const where = hosts.length === 1 ? "its manager" : "one of its managers";
+  return `This node is a worker: run the command on ${where}, at ${hosts.join(" or ")}.`;
 }
 
 function refusalText(status: number, text: string): string {

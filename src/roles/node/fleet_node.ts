@@ -24,7 +24,7 @@ import * as membership from "./membership_changes.ts";
 import type { FleetNodeOptions } from "./node_options.ts";
 import * as backups from "./backup.ts";
 import { heardManagersState, managersState, memberState, outsideState } from "./local_state.ts";
-import { LOCKED, NOT_A_MANAGER, WORKER } from "./sentences.ts";
+import { LOCKED, NOT_A_MANAGER, workerRefusal } from "./sentences.ts";
 import { unlockKeys } from "./autolock.ts";
 import type { Running } from "./running.ts";
 import type { FoundPerson, Proof } from "../../model/person.ts";
@@ -210,8 +210,8 @@ export class FleetNode implements Backend {
     if (!running && this.#life.error) {
       throw new FleetError("unavailable", `this node's manager does not run: ${this.#life.error}`);
     }
-    const { manager } = this.member();
-    if (!manager) throw new FleetError("unavailable", WORKER);
+    const { manager, identity } = this.member();
+    if (!manager) throw workerRefusal(identity);
     return manager;
   }
 }

@@ -240,7 +240,8 @@ Deno.test("a manager whose data cannot be trusted is refused, with the reason an
       await lab.fleet(other, "node", "demote", leader);
       await until(
         "it is a worker",
-        async () => /Worker nodes/.test((await lab.try(leader, "service", "ls")).stderr),
+        async () =>
+          /is a worker|Worker nodes/.test((await lab.try(leader, "service", "ls")).stderr),
       );
       await until("the others continue", async () => (await write(lab, other)).code === 0);
       await until(
@@ -280,7 +281,8 @@ Deno.test("a manager whose data cannot be trusted is refused, with the reason an
         );
         await until(
           "the manager is a worker now",
-          async () => /Worker nodes/.test((await lab.try(away, "service", "ls")).stderr),
+          async () =>
+            /is a worker|Worker nodes/.test((await lab.try(away, "service", "ls")).stderr),
         );
         const after = /^(\S+) Leader$/m.exec(await lab.fleet(leader, ...names))![1]!;
         assert.equal(after, leader, "the one that came back disturbed the leader");

@@ -181,7 +181,8 @@ Deno.test("several managers: no acknowledged change is lost", async (t) => {
           ));
         await until(
           "a worker",
-          async () => /Worker nodes/.test((await lab.try(third, "service", "ls")).stderr),
+          async () =>
+            /is a worker|Worker nodes/.test((await lab.try(third, "service", "ls")).stderr),
         );
         await lab.fleet("h1", "node", "promote", third);
         await until(

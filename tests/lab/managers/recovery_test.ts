@@ -45,7 +45,7 @@ Deno.test("a cluster is restored from its backup, and recovers without a majorit
           }
           assert.match(await lab.fleet("h1", "backup", "--inspect", ...own, file), /Secrets:\s+1/);
           const worker = await lab.try("h2", "backup", ...own, `${folder}/none`);
-          assert.match(worker.stderr, /not a swarm manager/);
+          assert.match(worker.stderr, /is a worker/);
           const noWord = await lab.try("h1", "backup", `${folder}/none`);
           assert.equal(noWord.code, 2);
           assert.match(noWord.stderr, /--passphrase-file/);

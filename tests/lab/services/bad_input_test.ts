@@ -76,7 +76,12 @@ Deno.test("bad input gets one clear sentence and loses nothing", async (t) => {
       await refused(/last manager erases all current state/, "h1", "leave");
       await refused(/last manager/, "h1", "node", "demote", "h1");
       await refused(/is not down/, "h1", "node", "rm", "h2");
-      await refused(/not a swarm manager.*Worker nodes/s, "h2", "service", "ls");
+      const toManager = new RegExp(
+        `is a worker: run the command on its manager, at ${host.address}`,
+      );
+      for (const line of ["service ls", "stack ls", "down -p shop", "stack backup shop", "ps"]) {
+        await refused(toManager, "h2", ...line.split(" "));
+      }
       const token = (await lab.fleet("h1", "join-token", "-q", "worker")).trim();
       await lab.fleet("h2", "leave");
       await lab.fleet("h1", "join-token", "--rotate", "-q", "worker");
