@@ -55,7 +55,7 @@ Deno.test("an unknown command or flag in a text is found", async () => {
 Deno.test("every command and flag in the manual exists", async () => {
   const wrong: string[] = [];
   let count = 0;
-  for (const page of [...await guidePages(), "CONTRIBUTING.md", "THREATS.md"]) {
+  for (const page of [...await guidePages(), "CONTRIBUTING.md", "THREATS.md", "src/FORMATS.md"]) {
     const text = await Deno.readTextFile(fromRoot(page));
     const blocks = blocksOf(page, text).filter(hasCommands);
     const spans = [...text.matchAll(/`((?:sudo )?fleet [^`\n]+)`/g)].map(([, span]) => span!);

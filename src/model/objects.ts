@@ -45,7 +45,7 @@ export const tablesIn = (schemas: Schemas): TableName[] => Object.keys(schemas) 
 /** What the store knows of a feature. Other parts of the kernel extend this with their hooks. */
 export interface StoredFeature {
   readonly name: string;
-  /** `docs/reference/versions.md` says when the level must rise. */
+  /** `src/FORMATS.md` says when the level must rise. */
   readonly level: number;
   readonly tables: Schemas;
 }

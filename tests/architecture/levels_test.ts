@@ -39,7 +39,7 @@ for (const { name, level, schemas, file, lines } of RECORDED_LEVELS) {
     assert.ok(recorded, `add the line "${level} ${digest}" to ${file}`);
     assert.ok(
       recorded === `${level} ${digest}`,
-      `the stored schemas of ${name} have changed: raise its level, as docs/reference/versions.md describes`,
+      `the stored schemas of ${name} have changed: raise its level, as src/FORMATS.md describes`,
     );
   });
 }

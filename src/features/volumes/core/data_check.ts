@@ -50,8 +50,8 @@ export const isKnown = (own: Home, last: Seen): boolean =>
   !!(last.birth ?? own.Birth) || !!own.Filled || last.isFilled;
 
 /**
- * The rule of `docs/reference/volumes.md`. Data without a flaw starts, even if it was replaced or
- * emptied.
+ * The rule of `docs/reference/data-check.md`. Data without a flaw starts, even if it was replaced
+ * or emptied.
  */
 export function flawOf(own: Home, last: Seen, look: Look): Flaw | undefined {
   const { found, isUsed, removed } = look;
