@@ -38,6 +38,9 @@ const RELEASE_TESTS: readonly string[] = [
   "home/folders",
   // CI has these rules in tests/scenario/returning_nodes_test.ts.
   "home/frozen",
+  // CI has the quick start, and the compose files of all guides in tests/architecture.
+  "home/guides_data",
+  "home/guides_setups",
   // CI has reboots in networks/without_manager, and a full disk in services/bad_input.
   "home/hard_times",
   // CI has a web server on port 80 in guides/quick_start.

@@ -12,7 +12,7 @@ import {
   blocksOf,
   guidePages,
   hasCommands,
-  hasLine,
+  hasLine, linesNotIn,
   linesOf,
 } from "../support/guide_blocks.ts";
 import { isLeftOut } from "../support/left_out.ts";
@@ -115,6 +115,13 @@ Deno.test("a block of the guide that no test can run is found", async () => {
     if (expected) assert.match(said ?? "", expected, text);
     else assert.equal(said, undefined, text);
   }
+});
+
+Deno.test("shown output must be in the real output, apart from numbers, ids and spaces", () => {
+  const output = "NAME   NODE   SIZE\nab12cd34   h2   12.5 MB\nStack shop converged\n";
+  const right = ["0f0f0f0f h2  9 MB", "Stack … converged", "…", "NAME NODE …"];
+  const wrong = ["0f0f0f0f h1  9 MB", "Stack shop", "Stack shop failed"];
+  assert.deepEqual(linesNotIn(output, [...right, ...wrong]), wrong);
 });
 
 Deno.test("the README's figures are those of the performance page", async () => {

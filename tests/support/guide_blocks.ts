@@ -1,14 +1,17 @@
 /** Finds the code blocks of the manual: README.md and docs/. */
 import { fromRoot } from "../../scripts/run.ts";
 
-/** This page runs on the home server. The other pages share a plain lab. */
-export const QUICK_START = "docs/guides/quick-start.md";
+/** The pages in this folder run on the home server. The other pages share a plain lab. */
+export const GUIDES = "docs/guides";
+export const QUICK_START = `${GUIDES}/quick-start.md`;
 
 /**
  * A code block. The comment above a block of commands (`sh` or `console`) says how it is tested:
  *
  * - `on: h1 h2, expect: REGEXP`: run on these hosts of a lab, one after the other (`here`: on the
- *   machine with the lab). The whole output must match the expression.
+ *   machine with the lab). The whole output must match the expression, and have the lines that a
+ *   `console` block shows. Before `expect`, `given: EVENT` names what the test does first, and
+ *   `fails` says that a command must fail.
  * - `run by: FILE, where: WORD WORD`: the test FILE contains each line literally and runs it. Each
  *   WORD is a placeholder, which the test replaces by another text.
  * - `tasks`: each line is a task of deno.json.
@@ -23,6 +26,8 @@ export interface Block {
   readonly language: string;
   readonly hosts: readonly string[];
   readonly expect: RegExp | undefined;
+  readonly given: string | undefined;
+  readonly fails: boolean;
   readonly runBy: string | undefined;
   /** Placeholders in the block's lines. The test named by `runBy` substitutes its own values. */
   readonly where: readonly string[];
@@ -35,6 +40,8 @@ export interface Block {
    * prompt itself is stripped.
    */
   readonly script: string;
+  /** The lines of output in a `console` block. */
+  readonly shown: readonly string[];
 }
 
 /**
@@ -65,18 +72,22 @@ export function blocksOf(page: string, text: string): Block[] {
     const [, note = "", language = "", body = ""] = match;
     const expect = /expect: (.*)$/.exec(note)?.[1];
     const [, runBy, where = ""] = /^run by: ([^ ,]+)(?:, where: (.*))?$/.exec(note) ?? [];
+    const file = /^file: (\S+)$/.exec(note)?.[1];
     return {
       page,
       line: text.slice(0, match.index).split("\n").length + (note === "" ? 0 : 1),
       language,
-      hosts: /on: ([a-z0-9 ]+)/.exec(note)?.[1]?.trim().split(" ") ?? [],
+      hosts: file ? ["h1"] : /on: ([a-z0-9 ]+)/.exec(note)?.[1]?.trim().split(" ") ?? [],
       expect: expect === undefined ? undefined : new RegExp(expect),
+      given: /, given: ([^,]+)/.exec(note)?.[1],
+      fails: /, fails\b/.test(note),
       runBy,
       where: where.split(" ").filter((word) => word !== ""),
       tasks: note === "tasks",
-      file: /^file: (\S+)$/.exec(note)?.[1],
+      file,
       byHand: /^by hand: (.+)$/.exec(note)?.[1],
       script: language === "console" ? typed(body) : body,
+      shown: language === "console" ? body.split("\n").filter((line) => /^[^$]/.test(line)) : [],
     };
   });
 }
@@ -97,8 +108,25 @@ export function linesOf(block: Block): string[] {
  * placeholders in that line. Each placeholder matches any text without spaces or quotes.
  */
 export function hasLine(source: string, line: string, where: readonly string[]): boolean {
-  const escape = (text: string) => text.replace(/[.*+?^${}()|[\]\\]/g, "\\$&");
   let pattern = escape(line);
   for (const word of where) pattern = pattern.replaceAll(escape(word), "[^\\s`'\"]+");
   return new RegExp(`(?<=^|[\`'"\\s])${pattern}(?=$|[\`'"\\n])`, "m").test(source);
+}
+
+/**
+ * The shown lines that `output` lacks. `…` stands for any text. Numbers, ids and the width of
+ * columns can differ.
+ */
+export function linesNotIn(output: string, shown: readonly string[]): string[] {
+  const plain = (line: string) =>
+    line.trim().replace(/\s+/g, " ").replace(/\b[\da-f]{8,}\b|(?<![a-z\d])\d[\d.]*/g, "0");
+  const lines = output.split("\n").map(plain);
+  return shown.filter((line) => {
+    const pattern = new RegExp(`^${escape(plain(line)).replace(/ ?… ?/g, ".*")}$`);
+    return !lines.some((each) => pattern.test(each));
+  });
+}
+
+function escape(text: string): string {
+  return text.replace(/[.*+?^${}()|[\]\\]/g, "\\$&");
 }

@@ -1,14 +1,14 @@
 /**
- * Runs the commands of the guide (README.md and docs/) on three hosts, page by page.
+ * Runs the commands of README.md and docs/reference on three hosts, page by page.
  * `guide_blocks.ts` documents the annotations that say where each code block runs.
- * `quick_start_test.ts` runs the quick start.
+ * `quick_start_test.ts` and `home/guides_*` run the pages of docs/guides.
  */
 import assert from "node:assert/strict";
 import { fromRoot } from "../../../scripts/run.ts";
 import { capture } from "../../../src/adapters/lab_hosts/process.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
-import { blocksOf, guidePages, QUICK_START } from "../../support/guide_blocks.ts";
+import { blocksOf, guidePages, GUIDES } from "../../support/guide_blocks.ts";
 import { until } from "../../support/until.ts";
 import { runBlock, type Shell } from "../support/guide_runner.ts";
 import { loadProxyImage } from "../support/proxy_image.ts";
@@ -50,7 +50,7 @@ Deno.test("the guide's commands work as described", async (t) => {
       for (const page of await guidePages()) {
         const text = await Deno.readTextFile(fromRoot(page));
         const blocks = blocksOf(page, text).filter(({ hosts }) => hosts.length > 0);
-        if (blocks.length === 0 || page === QUICK_START) continue;
+        if (blocks.length === 0 || page.startsWith(GUIDES)) continue;
         await t.step(`${page}: ${blocks.length} blocks`, async () => {
           try {
             for (const block of blocks) await runBlock(lab, block, folder, shellOf(lab, folder));

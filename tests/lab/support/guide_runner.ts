@@ -1,7 +1,7 @@
 /** Runs the guide's blocks of commands on a lab. */
 import assert from "node:assert/strict";
 import type { Output } from "../../../src/adapters/lab_hosts/process.ts";
-import type { Block } from "../../support/guide_blocks.ts";
+import { type Block, linesNotIn } from "../../support/guide_blocks.ts";
 import type { FleetLab } from "./fleet_lab.ts";
 
 /** Runs a shell script on a host that a block's annotation names. */
@@ -17,8 +17,13 @@ const KEPT_HERE = ["DOCKER_HOST", "FLEET_HOST"];
 
 /** Replaces the guide's example values with this lab's actual values. */
 function asHere(script: string, lab: FleetLab): string {
-  return script.replaceAll("10.77.0.1", lab.host("h1").address)
+  return script.replaceAll(/10\.77\.0\.1|192\.168\.10\.5/g, lab.host("h1").address)
     .replaceAll(/SWMTKN-1-\S*…/g, "$(fleet join-token -q worker)");
+}
+
+function scriptOf({ file, script, fails }: Block): string {
+  if (file) return `mkdir -p "$(dirname ${file})"; cat >${file} <<'END_OF_FILE'\n${script}END_OF_FILE`;
+  return fails ? `set +e; (set -e\n${script}); [ $? != 0 ] || exit 1` : script;
 }
 
 /**
@@ -38,8 +43,8 @@ export async function runBlock(
     const here = name === "here";
     const address = lab.host(here ? "h1" : name).address;
     const script = `cd ${folder}; [ ! -f ${state} ] || . ${state}; ADDRESS=${address}
-set -e
-${asHere(block.script, lab)}
+exec 2>&1; set -e
+${asHere(scriptOf(block), lab)}
 set +e
 for name in ${[...KEPT, ...here ? KEPT_HERE : []].join(" ")}; do
   eval "[ -z \\"\\$$name\\" ] || printf \\"export $name='%s'\\n\\" \\"\\$$name\\""
@@ -54,5 +59,7 @@ echo "cd '$PWD'" >>${state}`;
     said += output.stdout + output.stderr;
   }
   if (block.expect) assert.match(said, block.expect, `${block.page}:${block.line}:\n${said}`);
+  const lacking = linesNotIn(said, block.shown).join("\n");
+  assert(!lacking, `${block.page}:${block.line} shows:\n${lacking}\nbut the output is:\n${said}`);
   return said;
 }

@@ -8,7 +8,7 @@ export const SLOW_SECONDS = 20;
 /** Pi-hole answers this name with the host's address. */
 export const REGISTRY_NAME = "registry.lan";
 /** The provider's address inside the tunnel. Its name server and its web server listen there. */
-const TUNNEL_END = "10.64.0.1";
+export const TUNNEL_END = "10.64.0.1";
 
 export interface AppKind {
   /** The name of the project and of its image. */
@@ -164,24 +164,38 @@ exec nginx -e stderr -c /tmp/nginx.conf`,
   visit: get("--insecure https://127.0.0.1:8443"),
 };
 
-/**
- * Only the provider's name server knows `tracker.test`, and only the tunnel leads there. The broken
- * release has a wrong key.
- */
-const GLUETUN: AppKind = {
-  name: "gluetun",
-  base: TOOLS_IMAGE,
-  prepare: `mkdir vpn; for end in own provider; do
-    (umask 077; wg genkey >vpn/$end.key); wg pubkey <vpn/$end.key >vpn/$end.pub
-  done`,
-  outside: `${plugIn(VPN_PROVIDER)}
-mkdir /run/tracker; echo tracker >/run/tracker/index.html
+/** A script that makes the keys of both ends of the tunnel, in the folder `vpn`. */
+export const MAKE_VPN_KEYS = `mkdir vpn; for end in own provider; do
+  (umask 077; wg genkey >vpn/$end.key); wg pubkey <vpn/$end.key >vpn/$end.pub
+done`;
+
+/** A script that starts the provider. Only its name server knows `site`, which answers `page`. */
+export const vpnProvider = (site: string, page: string): string =>
+  `${plugIn(VPN_PROVIDER)}
+mkdir /run/site; echo ${page} >/run/site/index.html
 there sh -ec 'wireguard-go tunnel >/dev/null 2>&1
   wg set tunnel listen-port 51820 private-key vpn/provider.key \\
     peer "$(cat vpn/own.pub)" allowed-ips 10.64.0.2/32
   ip address add ${TUNNEL_END}/24 dev tunnel; ip link set tunnel up
-  busybox httpd -p ${TUNNEL_END}:80 -h /run/tracker
-  ${nameServer({ "tracker.test": TUNNEL_END })} --bind-interfaces --listen-address=${TUNNEL_END}'`,
+  busybox httpd -p ${TUNNEL_END}:80 -h /run/site
+  ${nameServer({ [site]: TUNNEL_END })} --bind-interfaces --listen-address=${TUNNEL_END}'`;
+
+/** A script that sends a container's traffic through the tunnel. Its key is in `/tmp/key`. */
+export const openTunnel = (providerKey: string): string =>
+  `gateway=$(ip route | awk '$1 == "default" { print $3 }')
+wireguard-go tun0
+wg set tun0 private-key /tmp/key peer "${providerKey}" \\
+  endpoint ${VPN_PROVIDER.address}:51820 allowed-ips 0.0.0.0/0
+ip address add 10.64.0.2/24 dev tun0; ip link set tun0 up
+ip route add ${VPN_PROVIDER.address} via "$gateway"
+ip route add 0.0.0.0/1 dev tun0; ip route add 128.0.0.0/1 dev tun0`;
+
+/** Only the tunnel leads to `tracker.test`. The broken release has a wrong key. */
+const GLUETUN: AppKind = {
+  name: "gluetun",
+  base: TOOLS_IMAGE,
+  prepare: MAKE_VPN_KEYS,
+  outside: vpnProvider("tracker.test", "tracker"),
   script: `if [ "$1" = client ]; then
 ${answerWith(`${get("-o /tmp/page tracker.test")} && echo $RELEASE`)}
   serve
@@ -189,13 +203,7 @@ fi
 migrate
 cp /vpn/own.key /tmp/key
 if is broken; then wg genkey >/tmp/key; fi
-gateway=$(ip route | awk '$1 == "default" { print $3 }')
-wireguard-go tun0
-wg set tun0 private-key /tmp/key peer "$(cat /vpn/provider.pub)" \\
-  endpoint ${VPN_PROVIDER.address}:51820 allowed-ips 0.0.0.0/0
-ip address add 10.64.0.2/24 dev tun0; ip link set tun0 up
-ip route add ${VPN_PROVIDER.address} via "$gateway"
-ip route add 0.0.0.0/1 dev tun0; ip route add 128.0.0.0/1 dev tun0
+${openTunnel("$(cat /vpn/provider.pub)")}
 exec sleep 100000`,
   services: (image) => ({
     vpn: {

@@ -36,23 +36,20 @@ async function runBlocks(server: HomeServer, shell: Shell): Promise<void> {
       await until("the second machine serves the app", async () => /first page/.test(await page()));
     }
     if (block.hosts.length === 0) continue;
-    if (block.script.includes("x-domains") && server.has("web server")) {
-      await meetWebServer(h1, block.script);
-    }
     const said = await runBlock(server.lab, block, PROJECTS, shell);
+    if (block.script.includes("x-domains") && server.has("web server")) await meetWebServer(h1);
     if (block.script.startsWith("fleet init")) {
       join = /fleet join .*/.exec(said)?.[0];
       await server.deployNeighbours();
     }
-    await runCronJobs(h1);
+    if (!block.file) await runCronJobs(h1);
   }
   assert.match(await h1.sh("fleet node ls"), /h2 +Ready/);
 }
 
 /** `fleet up` names the program at port 80, and the person ends it, as the page says. */
-async function meetWebServer(host: HomeHost, script: string): Promise<void> {
+async function meetWebServer(host: HomeHost): Promise<void> {
   const cwd = `${PROJECTS}/hello`;
-  await host.sh(script.slice(0, script.indexOf("fleet up")), { cwd });
   await until("fleet up names the web server", async () => {
     const said = await host.sh("fleet up", { cwd });
     assert.doesNotMatch(said, /https:\/\/hello\.lan\n/);

@@ -1,0 +1,57 @@
+/** The guides that need one machine. Each begins on a new one. */
+import { MAKE_VPN_KEYS, vpnProvider } from "../support/home_server/app_kinds.ts";
+import { mountDisk } from "../support/home_server/disks.ts";
+import { DATA, HOME } from "../support/home_server/folders.ts";
+import { type Events, GuideReader } from "../support/home_server/guide_reader.ts";
+import type { HomeHost } from "../support/home_server/home_host.ts";
+import { withHomeServer } from "../support/home_server/home_server.ts";
+import { nameServer } from "../support/home_server/other_machine.ts";
+import { loadProxyImage } from "../support/proxy_image.ts";
+
+/** `prepare` gives the machine what the page takes for granted, and returns the page's events. */
+function testGuide(page: string, prepare: (host: HomeHost) => Promise<Events>): void {
+  Deno.test(`the guide ${page} works as written`, () =>
+    withHomeServer("guides-setup", {}, async (server) => {
+      const host = server.host("h1");
+      if (page !== "from-compose") await host.sh("fleet init");
+      const reader = await GuideReader.start(server);
+      await reader.follow(page, await prepare(host));
+    }));
+}
+
+testGuide("from-compose", (host) =>
+  Promise.resolve({ "a second takeover": () => host.sh("cd status; fleet up --yes") }));
+
+testGuide("own-proxy", () => Promise.resolve({}));
+
+testGuide("domains", async (host) => {
+  await loadProxyImage([host.labHost]);
+  await host.sh(`echo ${host.address} vault.lan >>/etc/hosts`);
+  return {};
+});
+
+testGuide("pi-hole", async (host) => {
+  await host.sh('mkdir bin; ln -s "$(command -v busybox)" bin/nslookup');
+  // As systemd-resolved does on Ubuntu.
+  await host.sh(`${nameServer({})} --bind-interfaces --listen-address=127.0.0.53`);
+  return {};
+});
+
+testGuide("vpn", async (host) => {
+  await host.sh(`${MAKE_VPN_KEYS}\n${vpnProvider("ifconfig.me", "203.0.113.77")}`);
+  const keys = `echo "WIREGUARD_PRIVATE_KEY=$(cat vpn/own.key)"
+echo "WIREGUARD_PUBLIC_KEY=$(cat vpn/provider.pub)"`;
+  return { "real keys": () => host.sh(`{ ${keys}; } >>${HOME}/downloads/vpn.env`) };
+});
+
+testGuide("data-disk", async (host) => {
+  const env = { host: host.labHost.layout.folder };
+  const mount = () => host.sh(mountDisk({ name: "data", mib: 512 }, DATA), { env });
+  await mount();
+  await host.sh(`mkdir ${DATA}/films; echo film >${DATA}/films/a.mkv`);
+  return {
+    "a repository": () => host.sh("fleet volume repository /srv/nas/backups"),
+    "the disk is missing": () => host.sh(`cd media; fleet down; umount ${DATA}`),
+    "the disk is back": mount,
+  };
+});
