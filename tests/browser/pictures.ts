@@ -2,17 +2,20 @@
  * Takes pictures of the real dashboard on an in-memory cluster with sample apps. Install Debian's
  * chromium and fonts-inter first.
  *
- *     deno task pictures            docs/dashboard.png
+ *     deno task pictures            docs/pictures, for the manual
  *     deno task pictures PATTERN    into dist/screenshots: all STATE-PAGE-THEME-WIDTH that match,
  *                                   such as failing-overview-dark-390
  */
 import type { Page } from "playwright-core";
 import { bundleUi } from "../../scripts/bundle_ui.ts";
 import { fromRoot } from "../../scripts/run.ts";
+import { blocksOf, GUIDES } from "../support/guide_blocks.ts";
 import { launchBrowser } from "./support/browser.ts";
 import { openLoaded, pageWorld } from "./support/page_world.ts";
 import type { PageWorld } from "./support/page_world.ts";
 import { breakSamples, deploySamples, samplePages } from "./support/sample_cluster.ts";
+
+const WIDTH = 1280;
 
 async function takeAll(page: Page, world: PageWorld, pattern: RegExp): Promise<void> {
   const states = { empty: () => {}, healthy: deploySamples, failing: breakSamples };
@@ -34,24 +37,44 @@ async function takeAll(page: Page, world: PageWorld, pattern: RegExp): Promise<v
   }
 }
 
+/** The pictures of docs/guides/dashboard.md. The editor has that page's compose file. */
+async function takeForManual(page: Page, world: PageWorld): Promise<void> {
+  const take = async (name: string, height: number) => {
+    await page.setViewportSize({ width: WIDTH, height });
+    await page.screenshot({ path: fromRoot(`docs/pictures/${name}.png`) });
+  };
+  await page.waitForSelector("[data-app=shop] a[href='#/volumes']");
+  await page.waitForSelector(".health .tone-ok");
+  await take("overview", 760);
+  await openLoaded(page, world, "#/stack/shop");
+  await take("app", 760);
+
+  const guide = `${GUIDES}/dashboard.md`;
+  const blocks = blocksOf(guide, await Deno.readTextFile(fromRoot(guide)));
+  await openLoaded(page, world, "#/stacks/new");
+  await page.getByLabel("Name", { exact: true }).fill("status");
+  await page.fill(".cm-content", blocks.find(({ language }) => language === "yaml")!.script);
+  await page.check("text=Follow Docker Compose");
+  await page.waitForSelector("button:text-is('Deploy'):enabled");
+  await take("editor", 560);
+
+  breakSamples(world);
+  await openLoaded(page, world, "#/");
+  await page.waitForSelector("text=DATABASE_URL is not set");
+  await take("problems", 620);
+}
+
 await bundleUi(fromRoot("dist/ui"));
 const [pattern] = Deno.args;
 const world = await pageWorld();
 const browser = await launchBrowser();
 try {
-  const page = await browser.newPage({
-    viewport: { width: 1360, height: 900 },
-    deviceScaleFactor: pattern ? 1 : 1.5,
-  });
+  const page = await browser.newPage({ viewport: { width: WIDTH, height: 900 } });
   if (!pattern) await deploySamples(world);
   await page.goto(world.link());
   await page.waitForSelector("[data-link=live]");
   if (pattern) await takeAll(page, world, new RegExp(pattern));
-  else {
-    await page.waitForSelector("[data-app=shop] a[href='#/volumes']");
-    await page.waitForSelector(".health .tone-ok");
-    await page.screenshot({ path: fromRoot("docs/dashboard.png") });
-  }
+  else await takeForManual(page, world);
 } finally {
   await browser.close();
   await world.close();
