@@ -12,7 +12,8 @@ import {
   blocksOf,
   guidePages,
   hasCommands,
-  hasLine, linesNotIn,
+  hasLine,
+  linesNotIn,
   linesOf,
 } from "../support/guide_blocks.ts";
 import { isLeftOut } from "../support/left_out.ts";

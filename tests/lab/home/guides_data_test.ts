@@ -12,10 +12,15 @@ const cwd = `${HOME}/feeds`;
 function eventsOf(server: HomeServer, reader: GuideReader): Events {
   const h1 = server.host("h1");
   const untilNode = (name: string, state: RegExp) =>
-    until(`${name} is ${state}`, async () => {
-      const lines = (await h1.sh("fleet node ls")).split("\n");
-      return lines.some((line) => line.includes(` ${name} `) && state.test(line));
-    }, 180_000, 500);
+    until(
+      `${name} is ${state}`,
+      async () => {
+        const lines = (await h1.sh("fleet node ls")).split("\n");
+        return lines.some((line) => line.includes(` ${name} `) && state.test(line));
+      },
+      180_000,
+      500,
+    );
   const join = async (name: string, role: string) => {
     const token = (await h1.sh(`fleet join-token -q ${role}`)).trim();
     await server.host(name).sh(`fleet join --token ${token} ${h1.address}`);

@@ -19,8 +19,10 @@ function testGuide(page: string, prepare: (host: HomeHost) => Promise<Events>): 
     }));
 }
 
-testGuide("from-compose", (host) =>
-  Promise.resolve({ "a second takeover": () => host.sh("cd status; fleet up --yes") }));
+testGuide(
+  "from-compose",
+  (host) => Promise.resolve({ "a second takeover": () => host.sh("cd status; fleet up --yes") }),
+);
 
 testGuide("own-proxy", () => Promise.resolve({}));
 

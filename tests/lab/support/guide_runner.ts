@@ -22,7 +22,9 @@ function asHere(script: string, lab: FleetLab): string {
 }
 
 function scriptOf({ file, script, fails }: Block): string {
-  if (file) return `mkdir -p "$(dirname ${file})"; cat >${file} <<'END_OF_FILE'\n${script}END_OF_FILE`;
+  if (file) {
+    return `mkdir -p "$(dirname ${file})"; cat >${file} <<'END_OF_FILE'\n${script}END_OF_FILE`;
+  }
   return fails ? `set +e; (set -e\n${script}); [ $? != 0 ] || exit 1` : script;
 }
 

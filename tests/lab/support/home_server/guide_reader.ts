@@ -69,7 +69,11 @@ export class GuideReader {
   }
 
   readonly #shell: Shell = async (name, script) => {
-    const output = await this.#server.host(name).run(["sh", "-c", `PATH=${HOME}/bin:$PATH\n${script}`]);
+    const output = await this.#server.host(name).run([
+      "sh",
+      "-c",
+      `PATH=${HOME}/bin:$PATH\n${script}`,
+    ]);
     const stdout = output.stdout.replaceAll(`${this.#registry.address}/`, "");
     console.log(stdout);
     return { ...output, stdout };
