@@ -71,8 +71,8 @@ Deno.test("a link to a missing page or heading is found", () => {
   assert.deepEqual(links.map((link) => leadsSomewhere(from, link)), [true, true, false, false]);
 });
 
-Deno.test(`no paragraph of the reference has more than ${MAX_WORDS} words`, () => {
-  const long = PAGES.filter((page) => page.startsWith(REFERENCE))
+Deno.test(`no paragraph of the guides or the reference has more than ${MAX_WORDS} words`, () => {
+  const long = PAGES.filter((page) => /^docs\/(guides|reference)\//.test(page))
     .flatMap((page) => longParagraphs(read(page)).map((text) => `${page}: ${text.slice(0, 50)}`));
   assert.deepEqual(long, []);
 });
