@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { COMMANDS } from "./commands.ts";
+import { commandPages, writeCommandPages, writtenCommandPages } from "./testing/command_pages.ts";
 import { FakeAgent, refusal } from "./testing/fake_agent.ts";
 import { runFleet } from "./testing/fake_environment.ts";
 import { answerFixture } from "./testing/fixture.ts";
@@ -28,6 +29,15 @@ Deno.test("every verb has help with an example, and no two flags of one name", a
     texts.set(folder, `${texts.get(folder) ?? ""}$ fleet ${path.join(" ")} --help\n${out}\n`);
   }
   for (const [folder, text] of texts) assertGolden("help.txt", text, folder);
+});
+
+Deno.test("the manual has the current help of every command; REWRITE=1 writes it", async () => {
+  const pages = await commandPages();
+  if (Deno.env.get("REWRITE") === "1") writeCommandPages(pages);
+  const written = writtenCommandPages();
+  const outdated = [...new Set([...pages.keys(), ...written.keys()])]
+    .filter((name) => pages.get(name) !== written.get(name));
+  assert.deepEqual(outdated, [], `run "deno task commands" for ${outdated.join(", ")}`);
 });
 
 Deno.test("help, -h and --help show the same text", async () => {

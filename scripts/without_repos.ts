@@ -35,7 +35,7 @@ try {
     console.log(`${file}: ${lines.length - kept.length} of its lines deleted`);
     await Deno.writeTextFile(`${cwd}/${file}`, kept.join("\n"));
   }
-  await run([Deno.execPath(), "task", "api"], { cwd });
+  for (const task of ["api", "commands"]) await run([Deno.execPath(), "task", task], { cwd });
   const commands = Deno.args.length > 0 ? [Deno.args] : [["task", "check"], ["task", "unit"]];
   for (const args of commands) await run([Deno.execPath(), ...args], { cwd });
 } finally {
