@@ -1,6 +1,8 @@
 /** What the overview says about an app, which is a stack or a service outside all stacks. */
 import type { ServiceRow } from "../src/api/ui/rows.ts";
 import type { DeploymentResult } from "../src/features/stacks/model/stack.ts";
+import { withResult } from "../src/features/stacks/model/finding.ts";
+import type { Finding } from "../src/features/stacks/model/finding.ts";
 import type { ServiceUpdates } from "../src/features/updates/model/outdated.ts";
 import type { ListedVolume } from "../src/features/volumes/model/volume_list.ts";
 import { portUrl } from "../src/model/port_url.ts";
@@ -100,6 +102,17 @@ export function rests(
 export function byUrgency(apps: readonly App[]): App[] {
   const rank = ({ state, isResting }: App): number => state.tone === "bad" ? 0 : isResting ? 2 : 1;
   return apps.toSorted((a, b) => rank(a) - rank(b));
+}
+
+/** The last deployment works only if each of its services was seen to work. */
+export function findingsState(all: readonly Finding[]): State {
+  const share = ({ length }: Finding[]) =>
+    length < all.length ? `${length} of ${all.length} services ` : "";
+  const [failed, unchecked] = [withResult(all, "failed"), withResult(all, "not-checked")];
+  if (failed.length > 0) return state("bad", `${share(failed)}failed`);
+  return unchecked.length > 0
+    ? state("idle", `${share(unchecked)}not checked`)
+    : state("ok", "works");
 }
 
 /** An app is only as safe as the volume with the oldest backup, of those that are not left out. */

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { appState, backupState, rests } from "./apps.ts";
+import { appState, backupState, findingsState, rests } from "./apps.ts";
 import { state } from "./states.ts";
 
 const volume = { Name: "v", Node: "h1", NodeID: "n", Available: true, Tasks: [], Copies: [] };
@@ -37,4 +37,13 @@ Deno.test("a new backup of one volume hides no old, missing or failed backup of 
   assert.deepEqual(backupState([at(7), at(1)], now), state("ok", "8 h ago"));
   assert.deepEqual(backupState([at(7), volume], now), state("busy", "2 h ago, 1 of 2 volumes"));
   assert.equal(backupState([at(7), { ...at(7), BackupProblem: "full" }], now).tone, "bad");
+});
+
+Deno.test("a card says that a deployment works only if all its services do", () => {
+  const label = (...results: ("works" | "failed" | "not-checked")[]) =>
+    findingsState(results.map((Result) => ({ Service: "web", Result, Why: "" }))).label;
+  assert.equal(label("works", "works"), "works");
+  assert.equal(label("works", "not-checked"), "1 of 2 services not checked");
+  assert.equal(label("not-checked"), "not checked");
+  assert.equal(label("not-checked", "failed"), "1 of 2 services failed");
 });

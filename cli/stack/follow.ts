@@ -1,7 +1,10 @@
 /** Prints the progress and the verdict of a deployment. The leader judges it. */
+import { printableLine } from "../../src/base/printable.ts";
 import { ApiError, ConnectError } from "../../src/client/client.ts";
 import type { ApiTask } from "../../src/client/api_types.ts";
 import { deploymentSource, hasSucceeded } from "../../src/features/stacks/client/deployments.ts";
+import { findingsOf } from "../../src/features/stacks/model/deployment_findings.ts";
+import { findingLines } from "../../src/features/stacks/model/finding.ts";
 import type { Deployment } from "../../src/features/stacks/model/stack.ts";
 import { EXIT } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
@@ -40,10 +43,8 @@ export async function followDeployment(
   const print = quiet ? () => {} : context.print;
   const said = new Map<string, string>();
   const show = ({ Services }: Deployment) => {
-    for (const { Name, State, Trouble, Evidence } of Services) {
-      if (said.get(Name)?.startsWith("converged") && State === "ready") continue;
-      const ready = Evidence ? `converged (${Evidence})` : "converged";
-      const text = State === "ready" ? ready : State === "waiting" ? Trouble?.Err : undefined;
+    for (const { Name, State, Trouble } of Services) {
+      const text = State === "ready" ? "converged" : State === "waiting" ? Trouble?.Err : undefined;
       if (text === undefined || said.get(Name) === text) continue;
       said.set(Name, text);
       print(`${Name}: ${text}`);
@@ -56,6 +57,7 @@ export async function followDeployment(
   if (!record) return EXIT.ok;
   if (hasSucceeded(record, first.Goal)) {
     for (const warning of record.Warnings ?? []) warn(warning);
+    for (const line of findingLines(findingsOf(record))) print(printableLine(line));
     print(`Stack ${stack} converged`);
     return EXIT.ok;
   }

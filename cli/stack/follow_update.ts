@@ -2,12 +2,8 @@
 import { printableLine } from "../../src/base/printable.ts";
 import { stackPath, updateSource } from "../../src/features/stacks/client/deployments.ts";
 import type { Deployment } from "../../src/features/stacks/model/stack.ts";
-import {
-  findingText,
-  KEPT_DAYS,
-  resultText,
-  stepText,
-} from "../../src/features/updates/model/update.ts";
+import { findingText, withResult } from "../../src/features/stacks/model/finding.ts";
+import { KEPT_DAYS, resultText, stepText } from "../../src/features/updates/model/update.ts";
 import type { UpdateResult, UpdateStatus } from "../../src/features/updates/model/update.ts";
 import { offer } from "../confirm.ts";
 import { EXIT } from "../exit_codes.ts";
@@ -107,10 +103,10 @@ async function showResult(
   const { warn } = context;
   const { result, code } = await withWayBack(context, stack, first);
   const print = quiet ? () => {} : context.print;
-  const { Outcome, Failure, HadData, Findings = [] } = result;
+  const { Outcome, Failure, HadData, Findings } = result;
   const isGood = Outcome === "updated" || Outcome === "rolled-back";
   (isGood ? print : warn)(printableLine(`${stack}: ${resultText(result)}`));
-  for (const one of Findings.filter(({ Result }) => Result === "works")) {
+  for (const one of isGood ? withResult(Findings, "works") : []) {
     print(printableLine(`  ${findingText(one)}`));
   }
   if (Failure?.Log) warn(printableLine(`    | ${Failure.Log}`));

@@ -6,6 +6,7 @@ import { ago } from "../render/text.ts";
 import { defineVerb } from "../verb.ts";
 import { keptFile, keptVersions } from "./kept_file.ts";
 import type { DeploymentRecord } from "../../src/features/stacks/model/request.ts";
+import { findingLines } from "../../src/features/stacks/model/finding.ts";
 import { printable } from "../../src/base/printable.ts";
 import { printJson } from "../json_flag.ts";
 import { warnOfDifferences } from "./differences.ts";
@@ -67,7 +68,7 @@ function recordText(record: DeploymentRecord, nowMs: number): string {
   const { Version, Time, Author, Result = "no result was kept", Reason, Warnings, Output } = record;
   const sections = [
     `Version ${Version}, ${ago(Time, nowMs)} by ${Author}: ${record.Undone ? "undone" : Result}`,
-    Reason,
+    Reason || findingLines(record.Findings).join("\n"),
     Warnings.map((warning) => `Warning: ${warning}`).join("\n"),
     Output.trimEnd(),
   ];

@@ -10,7 +10,13 @@ import { ONE_OFF_LABEL } from "./one_off.ts";
 
 const State = oneOf(TASK_STATES);
 
-export const ContainerStatus = obj({ ContainerID: opt(str), PID: opt(int), ExitCode: opt(int) });
+export const ContainerStatus = obj({
+  ContainerID: opt(str),
+  PID: opt(int),
+  ExitCode: opt(int),
+  /** Internal: set if the container has a health check, which may be its image's. Needs level 4. */
+  HasCheck: opt(bool),
+});
 export type ContainerStatus = Infer<typeof ContainerStatus>;
 
 /**

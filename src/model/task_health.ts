@@ -24,6 +24,12 @@ export function checkUnhealthyLabel(spec: ContainerSpec | undefined): void {
   throw new FleetError("invalid", `${UNHEALTHY_LABEL}: keep or replace, not "${text}"`);
 }
 
+/** An older node does not report the check of an image. */
+export function hasHealthCheck({ Spec, Status }: Pick<Task, "Spec" | "Status">): boolean {
+  const [test = "NONE"] = Spec.ContainerSpec?.Healthcheck?.Test ?? [];
+  return test !== "NONE" || Status.ContainerStatus?.HasCheck === true;
+}
+
 /** Why a running task is not healthy; undefined for all other tasks. */
 export function poorHealth({ State, Message }: TaskStatus): PoorHealth | "down" | undefined {
   if (State !== "running") return undefined;

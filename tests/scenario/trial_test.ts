@@ -1,6 +1,7 @@
 /** What a safe update must have seen before it says that a version works, or has failed. */
 import assert from "node:assert/strict";
 import { FleetError } from "../../src/base/errors.ts";
+import { findingsOf } from "../../src/features/stacks/model/deployment_findings.ts";
 import { lastResult } from "../../src/features/updates/core/records.ts";
 import { resultText } from "../../src/features/updates/model/update.ts";
 import { timeText } from "../../src/model/meta.ts";
@@ -14,6 +15,9 @@ function update(world: World, version: number) {
   return world.ask("/fleet/stacks/shop/update");
 }
 const said = (world: World) => resultText(lastResult(world.store, world.state()!)!);
+const deployed = (world: World, version: number) =>
+  findingsOf(world.store.get("deployment", `shop.${version}`))
+    .map(({ Service, Result, Why }) => `${Service}: ${Result}: ${Why}`);
 const isOver = (world: World) => () => !world.state()!.Job;
 const converged = (world: World) =>
   world.pass(60, () => world.store.get("deployment", "shop.2")?.Result === "converged");
@@ -40,7 +44,11 @@ Deno.test("the result says what was observed, or that nothing could be", async (
   assert.deepEqual(world.state()!.Last!.Findings, [
     { Service: "shop_app", Result: "works", Why: "answers at port 80" },
   ]);
-  world.portsOf = () => ({ Listening: [], Exposed: [], IsHealthy: false });
+  assert.deepEqual(deployed(world, 2), [
+    "shop_app: works: answers at port 80",
+    "shop_db: not-checked: has no known health check",
+  ]);
+  world.portsOf = () => ({ Listening: [], Exposed: [] });
   await update(world, 3);
   assert.equal(await world.ended(), "updated");
   assert.match(
@@ -54,6 +62,8 @@ Deno.test("a version that runs and never listens is undone", async () => {
   await update(world, 5);
   assert.deepEqual([await world.ended(), world.runs()], ["undone", 1]);
   assert.match(said(world), /are back: shop_app no longer listens on port 80/);
+  assert.equal(deployed(world, 2)[0], "shop_app: failed: no longer listens on port 80");
+  assert.equal(world.state()!.Last!.Findings![0]!.Result, "failed");
 });
 
 Deno.test("time without a leader, a node or a container does not count towards the trial", async () => {

@@ -172,7 +172,6 @@ async function updateWorld() {
         ? ["80/tcp"]
         : [],
       Exposed: [],
-      IsHealthy: false,
     }),
     /** The call that the node never answers. */
     hangsAt: "",

@@ -1,3 +1,5 @@
+import { causeOf } from "../../src/features/stacks/model/deployment_findings.ts";
+import { FINDING_TITLES } from "../../src/features/stacks/model/finding.ts";
 import type { DeploymentRecord, StackVersion } from "../../src/features/stacks/model/request.ts";
 import type { Deployment as Job, Progress } from "../../src/features/stacks/model/stack.ts";
 import { getJson, mayDeploy } from "../api.ts";
@@ -5,13 +7,14 @@ import { useLoaded, useStore } from "../hooks.ts";
 import { Badge, Name, Table, WhenLoaded } from "../parts/basics.tsx";
 
 const TONES = { waiting: "busy", ready: "ok", failed: "bad", "rolled-back": "bad" } as const;
+const FINDING_TONES = { "works": "ok", "failed": "bad", "not-checked": "idle" } as const;
 
 /** One deployment: how far each service is, and for deployers its warnings and build output. */
 export function Deployment({ stack, file }: { stack: string; file: StackVersion }) {
   const { Version, Result } = file;
   const path = `/api/fleet/stacks/${stack}`;
   const row = useStore().list("deployment").find(({ id }) => id === `${stack}.${Version}`);
-  const hasProgress = row && (Result === "deploying" || Result === "failed");
+  const hasProgress = row && Result && ["deploying", "converged", "failed"].includes(Result);
   const loaded = useLoaded(`${Version} ${Result} ${row?.v}`, (signal) =>
     Promise.all([
       hasProgress ? getJson<Job>(`${path}/deployments/${Version}`, signal) : undefined,
@@ -44,22 +47,26 @@ export function Deployment({ stack, file }: { stack: string; file: StackVersion 
   );
 }
 
+const stateOf = ({ State, Reason, Finding }: Progress) =>
+  Finding && !Reason
+    ? { tone: FINDING_TONES[Finding.Result], label: FINDING_TITLES[Finding.Result].toLowerCase() }
+    : { tone: TONES[State], label: State.replace("-", " ") };
+
 function Services({ of }: { of: readonly Progress[] }) {
   return (
-    <Table caption="Progress of the deployment" head={["Service", "Progress", "Trouble"]}>
-      {of.map(({ ID, Name: name, State, Reason, Trouble }) => (
-        <tr key={ID}>
+    <Table caption="Progress of the deployment" head={["Service", "Result", "Reason"]}>
+      {of.map((one) => (
+        <tr key={one.ID}>
           <td>
-            <a href={`#/service/${ID}`}>
-              <Name of={name} />
+            <a href={`#/service/${one.ID}`}>
+              <Name of={one.Name} />
             </a>
           </td>
           <td>
-            <Badge tone={TONES[State]} label={State.replace("-", " ")} />
+            <Badge {...stateOf(one)} />
           </td>
           <td class="reason">
-            {[Reason, !Reason?.includes(Trouble?.Err ?? "") && Trouble?.Err].filter(Boolean)
-              .join(": ")}
+            {one.Reason ? causeOf(one) : one.Finding?.Why ?? one.Trouble?.Err}
           </td>
         </tr>
       ))}

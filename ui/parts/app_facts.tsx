@@ -10,14 +10,22 @@ import {
   Truck,
 } from "lucide";
 import type { ServiceRow } from "../../src/api/ui/rows.ts";
+import { findingText } from "../../src/features/stacks/model/finding.ts";
 import type { ListedVolume } from "../../src/features/volumes/model/volume_list.ts";
 import { getJson, isOperator, mayDeploy, mayMaintain } from "../api.ts";
-import { appAddresses, backupState, isLocal, listApps, withoutScheme } from "../apps.ts";
+import {
+  appAddresses,
+  backupState,
+  findingsState,
+  isLocal,
+  listApps,
+  withoutScheme,
+} from "../apps.ts";
 import type { App } from "../apps.ts";
 import { ago } from "../format.ts";
 import { useLoaded } from "../hooks.ts";
 import { useProblems } from "../problems.ts";
-import { useStacks } from "../stack_rows.ts";
+import { currentFile, useStacks } from "../stack_rows.ts";
 import { UPKEEP, whySpared } from "../stack_upkeep.ts";
 import type { Upkeep } from "../stack_upkeep.ts";
 import { store } from "../store.ts";
@@ -74,6 +82,7 @@ export function appFacts(app: App, knowsData: boolean) {
   const { kept, services, volumes, path, problems, updates } = app;
   const file = kept?.Versions[0];
   const backup = backupState(volumes, Date.now(), problems);
+  const findings = services.length > 0 && kept?.Findings;
   const result = file?.Result && file.Result !== "converged" ? `: ${file.Result}` : "";
   return {
     ...(file
@@ -88,6 +97,16 @@ export function appFacts(app: App, knowsData: boolean) {
         ),
       }
       : { Changed: `${ago(Math.max(...services.map(({ updated }) => updated)))} ago` }),
+    ...(findings && {
+      Result: (
+        <a
+          href={`#/${path}/record/${currentFile(app)?.Version}`}
+          title={findings.map(findingText).join("\n")}
+        >
+          <Dot {...findingsState(findings)} />
+        </a>
+      ),
+    }),
     ...(kept?.Differences[0] && { File: <a href={`#/${path}`}>differs from what runs</a> }),
     ...(updates?.[0] && { Updates: <AppUpdates of={updates} /> }),
     "Last backup": volumes.length > 0

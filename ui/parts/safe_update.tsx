@@ -1,9 +1,9 @@
 /** A stack's safe updates on its page: what is new, what happens now, and the last result. */
 import { useState } from "preact/hooks";
 import type { ServiceUpdates } from "../../src/features/updates/model/outdated.ts";
+import { findingsText, withResult } from "../../src/features/stacks/model/finding.ts";
 import {
   DEFAULT_MIN_AGE_MS,
-  findingText,
   resultText,
   stepText,
 } from "../../src/features/updates/model/update.ts";
@@ -79,7 +79,7 @@ function Card({ status, updates }: { status: UpdateStatus; updates: readonly Ser
   );
   const isKept = Checkpoint && Date.parse(Checkpoint.Until) > Date.now();
   const result = Last && `${ago(Date.parse(Last.At))} ago: ${resultText(Last)}`;
-  const seen = (Last?.Findings ?? []).filter(({ Result }) => Result === "works");
+  const seen = Last?.Failure ? [] : withResult(Last?.Findings, "works");
   return (
     <section class="card" data-stack-updates>
       <h2>Updates</h2>
@@ -91,7 +91,7 @@ function Card({ status, updates }: { status: UpdateStatus; updates: readonly Ser
             : <span class="soft">nothing known</span>,
           ...(Last && !Job &&
             { "Last update": <span class={Last.Failure ? "wrong" : ""}>{result}</span> }),
-          ...(seen.length > 0 && !Job && { Observed: seen.map(findingText).join("; ") }),
+          ...(seen.length > 0 && !Job && { Observed: findingsText(seen) }),
           ...(Last?.Failure?.Log && !Job && { "Its log ends": <code>{Last.Failure.Log}</code> }),
           ...(isKept && { Checkpoint: `kept until ${dateTime(Date.parse(Checkpoint.Until))}` }),
           ...(Schedule && { Schedule: `${Schedule} (${Zone})` }),

@@ -17,7 +17,11 @@ export const KILLED = 137;
 export function factsOf(container: Inspection): TaskFacts {
   const ports = publishedPorts(container);
   const { Id: ContainerID, State: { Pid: PID, ExitCode } } = container;
-  return { container: { ContainerID, PID, ExitCode }, ...(ports.length > 0 ? { ports } : {}) };
+  const check = (healthOf(container) ?? "none") !== "none" && { HasCheck: true };
+  return {
+    container: { ContainerID, PID, ExitCode, ...check },
+    ...(ports.length > 0 ? { ports } : {}),
+  };
 }
 
 /** Why the hooks of the container's last run have failed. */

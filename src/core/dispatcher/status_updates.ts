@@ -90,11 +90,13 @@ function withNodeName(view: View, nodeId: string, status: TaskStatus): TaskStatu
 
 function trimmed(view: View, { Fault, Restarts, ...status }: TaskStatus): TaskStatus {
   const { Message, Err } = status;
+  const { HasCheck, ...container } = status.ContainerStatus ?? {};
   const isLevel3 = (Fault || Restarts) && managerBelow(view, "kernel", 3) === undefined;
   const isStored = isLevel3 && Fault && JSON.stringify(Fault).length <= MAX_SENTENCE;
   const lastErr = Restarts?.Err && { Err: Restarts.Err.slice(0, MAX_SENTENCE) };
   return {
     ...status,
+    ...(HasCheck && managerBelow(view, "kernel", 4) ? { ContainerStatus: container } : {}),
     ...(isStored ? { Fault } : {}),
     ...(isLevel3 && Restarts ? { Restarts: { ...Restarts, ...lastErr } } : {}),
     ...(Message === undefined ? {} : { Message: Message.slice(0, MAX_SENTENCE) }),

@@ -56,7 +56,10 @@ export function sentenceOf(news: News): string {
     case "restore":
       return `the ${Kind}${data} ${why ? `failed${why}` : "succeeded"}`;
     case "update":
-      return why ? `the safe update ended${why}` : "the safe update succeeded";
+      if (why) return `the safe update ended${why}`;
+      return news.Services
+        ? `the safe update is done, but has not checked ${news.Services.join(", ")}`
+        : "the safe update succeeded";
     case "move":
       return `the move${data} from ${From} to ${To} ${why ? `failed${why}` : "succeeded"}`;
   }

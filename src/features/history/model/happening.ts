@@ -38,6 +38,7 @@ const newsFields = {
   /** A deployment's version, its result, and the services that it has changed. */
   Number: opt(int),
   Result: opt(oneOf(RESULTS)),
+  /** For a safe update, the services that it could not check. */
   Services: opt(list(str)),
   /** Set for repeats. `At` is then the time of the first one. */
   Count: opt(int),

@@ -1,6 +1,7 @@
 /** Finds and describes the versions of a stack. */
 import { FleetError } from "../../../base/errors.ts";
 import type { View } from "../../../model/view.ts";
+import { findingsField } from "../model/deployment_findings.ts";
 import type { DeploymentRecord, StackVersion } from "../model/request.ts";
 import type { Deployment, Version } from "../model/stack.ts";
 import { isOldVersion, oldVersion, stackOf } from "./old_versions.ts";
@@ -104,5 +105,6 @@ function summaryOf({ version, deployment }: Kept): StackVersion {
 export function recordOf(view: View, stack: string, wanted?: number): DeploymentRecord {
   const kept = findVersion(view, stack, wanted);
   const { Warnings, Output, Aborted: Reason = kept.deployment?.Reason } = kept.version;
-  return { ...summaryOf(kept), Warnings, Output, ...(Reason ? { Reason } : {}) };
+  const findings = findingsField(kept.deployment);
+  return { ...summaryOf(kept), Warnings, Output, ...(Reason ? { Reason } : {}), ...findings };
 }

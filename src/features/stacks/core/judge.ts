@@ -13,7 +13,8 @@ import { hopelessCause } from "./hopeless.ts";
 import { MAX_SENTENCE_CHARS } from "./keep_version.ts";
 import { stateOf } from "../../../core/orchestrator/service_state.ts";
 import type { ServiceState } from "../../../core/orchestrator/service_state.ts";
-import { evidenceOf } from "./evidence.ts";
+import { causeOf, keepsFindings } from "../model/deployment_findings.ts";
+import { findingOf } from "../model/sight.ts";
 import { startedMs, withCrashes } from "../../../model/task_restarts.ts";
 
 /** Tasks must run for this long, unless the service has a monitor time. */
@@ -108,9 +109,7 @@ export function judge(
 
 export const reasonOf = (services: readonly Progress[]): string =>
   services.filter(({ Reason }) => Reason)
-    .map(({ Name, Reason, Trouble }) =>
-      [Name, Reason, Reason!.includes(Trouble?.Err ?? "") ? [] : Trouble!.Err].flat().join(": ")
-    ).join("\n").slice(0, MAX_SENTENCE_CHARS);
+    .map((one) => `${one.Name}: ${causeOf(one)}`).join("\n").slice(0, MAX_SENTENCE_CHARS);
 
 function lookAt(
   view: View,
@@ -122,7 +121,7 @@ function lookAt(
   },
   nowMs: number,
 ): Look {
-  const { Reason: _, Trouble: __, Evidence: ___, ...kept } = before;
+  const { Reason: _, Trouble: __, Finding: ___, ...kept } = before;
   const service = view.get("service", before.ID);
   if (!service) {
     const progress = { ...kept, State: "failed", Reason: "the service was removed" } as const;
@@ -186,7 +185,8 @@ function lookAt(
     State,
     ...(Reason && { Reason }),
     ...(Trouble && { Trouble }),
-    ...(State === "ready" && evidenceOf(view, service, state)),
+    ...(State === "ready" && keepsFindings(view) &&
+      { Finding: findingOf({ tasks, isScheduled: service.Schedule !== undefined }) }),
   };
   const awaited = tasks.filter(({ DesiredState }) => DesiredState !== "shutdown").flatMap(awaitedBy)
     .filter((name) => !isOptional(service.Spec, name));

@@ -12,7 +12,7 @@ import { DEFAULT_TIMEOUT_MS, recordId } from "../model/stack.ts";
 import type { Deployment, Progress, StackData } from "../model/stack.ts";
 import { noteOneOffVolumes, storeStack, withOneOffs } from "./data_list.ts";
 import { firstRunMs, usualRunMs } from "../../../model/clean_exits.ts";
-import { keepsEvidence } from "./evidence.ts";
+import { keepsFindings } from "../model/deployment_findings.ts";
 import { settleEdits } from "./edits.ts";
 import { currentVersion, findVersion, historyOf } from "./history.ts";
 import { advance } from "./job.ts";
@@ -128,10 +128,10 @@ export const methods: Handlers<keyof Methods> = {
       const usualMs = args.undoesAfter ? undefined : usualRunMs(tx, service, tx.nowMs);
       const MinRunMs = args.minRuns?.[one.Name] ?? usualMs ??
         earlier.find(({ Name }) => Name === one.Name)?.MinRunMs ?? firstRunMs(service);
-      const loop = MinRunMs !== undefined && keepsEvidence(tx) && { MinRunMs };
+      const loop = MinRunMs !== undefined && keepsFindings(tx) && { MinRunMs };
       return [{ ...one, ID: service.ID, Spec, ...loop, ...was, State: "waiting" }];
     });
-    const wayBack = args.undoesAfter !== undefined && keepsEvidence(tx) && { IsWayBack: true };
+    const wayBack = args.undoesAfter !== undefined && keepsFindings(tx) && { IsWayBack: true };
     const job = { ...newJob(tx, name, args.job), ...wayBack, Services };
     return { number, deployment: start(tx, { ID, ...job }, args.data) };
   },

@@ -3,7 +3,10 @@ import type { Problem } from "../../../model/problem.ts";
 import type { View } from "../../../model/view.ts";
 import { hasRun, historyOf, stacksWithVersions } from "./history.ts";
 import type { Kept } from "./history.ts";
+import { findingIn } from "../model/deployment_findings.ts";
+import { findingText } from "../model/finding.ts";
 import { failedServices } from "../model/parts.ts";
+import type { Progress } from "../model/stack.ts";
 
 /** The stacks whose last deployment has failed in a way that none of `others` tells. */
 export function* failedDeployments(view: View, others: readonly Problem[]): Iterable<Problem> {
@@ -29,17 +32,14 @@ export function* failedDeployments(view: View, others: readonly Problem[]): Iter
 function failureOf(view: View, last: Kept, others: readonly Problem[]): string | undefined {
   if (!hasRun(last)) return "was aborted: a build or a request failed";
   if (last.deployment?.Result !== "failed") return undefined;
-  for (const { Name, ID, Changed, State } of last.deployment.Services) {
-    if (
-      State === "rolled-back" &&
-      view.get("service", ID)?.UpdateStatus?.State === "rollback_completed"
-    ) {
-      return `failed: ${Name} was rolled back`;
-    }
-    if (
-      Changed && others.some(({ Kind, Subject }) => Kind === "tasks-missing" && Subject === Name)
-    ) {
-      return `failed: ${Name} lacks tasks`;
-    }
-  }
+  const lasts = ({ Name, ID, Changed, State }: Progress) =>
+    State === "rolled-back" &&
+      view.get("service", ID)?.UpdateStatus?.State === "rollback_completed" ||
+    Changed && others.some(({ Kind, Subject }) => Kind === "tasks-missing" && Subject === Name);
+  const service = last.deployment.Services.find(lasts);
+  if (!service) return undefined;
+  const finding = findingIn(service);
+  return `failed: ${
+    finding?.Result === "failed" ? findingText(finding) : `${service.Name} lacks tasks`
+  }`;
 }

@@ -7,7 +7,7 @@ function said(results: string[], tasks = [task("running")], UpdateStatus = {}, S
     ...{ ID: `shop.${i + 1}`, Stack: "shop", Number: i + 1, Warnings: [] },
     ...(result === "aborted" && { Aborted: "not built" }),
   }));
-  const Services = [{ Name: "web", ID: "web", Changed: true, State }];
+  const Services = [{ Name: "web", ID: "web", Changed: true, State, Reason: "late" }];
   const deployment = results.map((Result, i) => ({ ID: `shop.${i + 1}`, Result, Services }));
   const web = service("web", {}, { UpdateStatus });
   return checked({ version, deployment, node: [node("1")], service: [web], task: tasks }).problems
@@ -18,8 +18,8 @@ const ROLLBACK = { State: "rollback_completed", StartedAt: ago(70) };
 
 Deno.test("a deployment that was aborted, was rolled back or hangs is a problem", () => {
   assert.match(said(["converged", "aborted"]), /^version 2 was aborted/);
-  assert.match(said(["failed"], undefined, ROLLBACK, "rolled-back"), /web was rolled back/);
-  assert.match(said(["failed"], [task("starting")]), /web lacks tasks/);
+  assert.match(said(["failed"], undefined, ROLLBACK, "rolled-back"), /web was rolled back: late$/);
+  assert.match(said(["failed"], [task("starting")]), /^version 1 failed: web does not work: late$/);
 });
 
 Deno.test("a failed deployment is not listed once it is mended, or beside its crash loop", () => {

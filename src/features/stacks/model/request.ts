@@ -8,6 +8,7 @@ import type { Deployment, DeploymentResult, Stack } from "./stack.ts";
 import { RunRequest } from "./one_off.ts";
 import type { ConfigReference, SecretReference } from "../../../model/container_spec.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
+import type { Finding } from "./finding.ts";
 
 /** The source of a bind mount, as `ProjectPath` describes it. */
 const FoundPath = obj({
@@ -252,6 +253,7 @@ export interface DeploymentRecord extends StackVersion {
   readonly Output: string;
   /** Why the deployment was aborted or has failed. */
   readonly Reason?: string;
+  readonly Findings?: readonly Finding[];
 }
 
 export interface Origin {
@@ -272,6 +274,8 @@ export interface ListedStack extends Origin {
   readonly Differences: readonly string[];
   /** The ids of the services whose trouble, if they have any, is due to the last deployment. */
   readonly Deployed: readonly string[];
+  /** The result of each service in the last deployment. */
+  readonly Findings?: readonly Finding[];
 }
 
 export interface StackDetails extends ListedStack, Pick<Stack, "Rules" | "Data"> {

@@ -4,6 +4,7 @@ import type { Infer } from "../../../model/json.ts";
 import { metaFields } from "../../../model/meta.ts";
 import { ServiceSpec } from "../../../model/service_spec.ts";
 import { StackProject } from "../../../model/stack_project.ts";
+import { Finding } from "./finding.ts";
 
 /** The volume or folder behind a mount whose source the compose file does not spell out. */
 const StackData = obj({
@@ -115,8 +116,8 @@ const Progress = obj({
   Reason: opt(str),
   /** The newest task with an error. */
   Trouble: opt(obj({ Task: str, Err: str })),
-  /** What shows that a ready service works. Without it, its tasks only run. Level 4, as below. */
-  Evidence: opt(oneOf(["healthy", "completed"])),
+  /** The result of a ready service. Read it with `findingIn`. Level 4, as below. */
+  Finding: opt(obj({ Result: Finding.entries.Result, Why: str })),
   /** An exit with 0 after a run of this length is no crash. */
   MinRunMs: opt(int),
 });

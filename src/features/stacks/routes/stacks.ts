@@ -35,6 +35,7 @@ import { nextRecord } from "./follow.ts";
 import { upgraded } from "../../../api/front/upgrade.ts";
 import { clientOf } from "../core/one_offs.ts";
 import { STREAM_HEADER } from "../../../api/front/front.ts";
+import { findingsField } from "../model/deployment_findings.ts";
 
 const VersionBody = obj({
   File: str,
@@ -72,7 +73,9 @@ function listed(view: View, Name: string): ListedStack {
   const Differences = current ? differencesOf(view, current) : [];
   const Deployed = current ? deployedBy(view, current) : [];
   const origin = current && originOf(view, current);
-  return { Name, Versions: versionsOf(view, Name, true), Differences, Deployed, ...origin };
+  const findings = findingsField(current && view.get("deployment", current.ID));
+  const Versions = versionsOf(view, Name, true);
+  return { Name, Versions, Differences, Deployed, ...origin, ...findings };
 }
 
 function details(view: View, name: string, NodeID: string): StackDetails {

@@ -15,7 +15,7 @@ const MAX_FILES = 1_000;
 
 interface Container {
   readonly Id: string;
-  readonly State: { readonly Pid: number; readonly Health?: { readonly Status?: string } };
+  readonly State: { readonly Pid: number };
   readonly Config: { readonly ExposedPorts?: object | null };
 }
 
@@ -34,7 +34,6 @@ export async function readOwnPorts(
   return {
     Listening: Listening.slice(0, MAX_PORTS),
     Exposed: Exposed.slice(0, MAX_PORTS),
-    IsHealthy: State.Health?.Status === "healthy",
   };
 }
 

@@ -328,7 +328,7 @@ export function end(
     ...uncoveredField(tx, job.Before.Uncovered),
     ...(Cancelled && { Cancelled }),
     ...(Note && { Note: sentence(Note) }),
-    ...(Findings && hasLevel4(tx) && { Findings }),
+    ...(Findings && { Findings }),
     ...(job.Before.Services.length === 0 && { WasDown: true }),
     ...(StackVersion && { StackVersion }),
     ...(job.ClosedAt && { ClosedMs: Math.max(0, nowMs - timeMs(job.ClosedAt)) }),

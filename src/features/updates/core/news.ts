@@ -1,5 +1,6 @@
 import type { Applied } from "../../../model/view.ts";
 import type { News } from "../../history/model/happening.ts";
+import { withResult } from "../../stacks/model/finding.ts";
 import { resultText } from "../model/update.ts";
 
 export function updateNews({ object: { ID, Last }, previous }: Applied<"update">): News[] {
@@ -9,10 +10,12 @@ export function updateNews({ object: { ID, Last }, previous }: Applied<"update">
   }
   // The old version has yet to start. If it fails, its deployment says so.
   const isStarting = Last.Outcome === "undone" && !Last.WasDown;
+  const Services = withResult(Last.Findings, "not-checked").map(({ Service }) => Service);
   return [{
     At: Last.At,
     Kind: "update",
     Apps: [ID],
     ...(Last.Failure && { Reason: resultText(isStarting ? { ...Last, NotBack: {} } : Last) }),
+    ...(Services.length > 0 && { Services }),
   }];
 }

@@ -4,8 +4,10 @@ import type { Handlers } from "../../../core/control/feature.ts";
 import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
 import { cronRule } from "../../../model/cron_rule.ts";
 import { timeText } from "../../../model/meta.ts";
-import { storedStack } from "../../stacks/model/revival.ts";
-import type { Failure, Finding, Job, OldVersion, UpdateSettings } from "../model/update.ts";
+import { withFindings } from "../../stacks/model/deployment_findings.ts";
+import type { Finding } from "../../stacks/model/finding.ts";
+import { currentDeployment, storedStack } from "../../stacks/model/revival.ts";
+import type { Failure, Job, OldVersion, UpdateSettings } from "../model/update.ts";
 import {
   begin,
   beginRollback,
@@ -28,7 +30,12 @@ export type Progress =
   | { readonly kind: "passed"; readonly findings: readonly Finding[] }
   | { readonly kind: "some-stopped" | "saved" | "interrupted" }
   | { readonly kind: "restored"; readonly Note?: string }
-  | { readonly kind: "given-up" | "untouched" | "rejected" | "left"; readonly failure: Failure }
+  | { readonly kind: "given-up" | "untouched"; readonly failure: Failure }
+  | {
+    readonly kind: "rejected" | "left";
+    readonly failure: Failure;
+    readonly findings?: readonly Finding[];
+  }
   | { readonly kind: "stuck"; readonly problem: string };
 
 const STEPS: Readonly<Record<Progress["kind"], readonly Job["Step"][]>> = {
@@ -120,11 +127,13 @@ function advance(context: ControlContext, name: string, job: Job, progress: Prog
       return put(tx, name, { Job: { ...calm, Step: "stop" } });
     }
     case "passed":
-      return end(context, name, job, { Outcome: "updated", Findings: progress.findings });
+      return end(context, name, job, { Outcome: "updated", ...noted(tx, name, progress) });
     case "rejected":
-      return beginUndo(context, name, job, progress.failure);
-    case "left":
-      return end(context, name, job, { Outcome: "failed", Failure: progress.failure });
+      return beginUndo(context, name, { ...job, ...noted(tx, name, progress) }, progress.failure);
+    case "left": {
+      const findings = noted(tx, name, progress);
+      return end(context, name, job, { Outcome: "failed", Failure: progress.failure, ...findings });
+    }
     case "stuck":
       return put(tx, name, { Job: { ...job, Problem: sentence(progress.problem) } });
     case "restored":
@@ -138,4 +147,17 @@ function advance(context: ControlContext, name: string, job: Job, progress: Prog
         Outcome: job.IsRollback ? "rolled-back" : "undone",
       });
   }
+}
+
+/** Gives the trial's results to its deployment too, so that the two records agree. */
+function noted(
+  tx: ControlContext["tx"],
+  stack: string,
+  { findings }: { readonly findings?: readonly Finding[] },
+): Pick<Job, "Findings"> {
+  if (!findings || !hasLevel4(tx)) return {};
+  const Findings = findings.map((one) => ({ ...one, Why: sentence(one.Why) }));
+  const deployment = currentDeployment(tx, stack);
+  if (deployment) tx.update("deployment", withFindings(deployment, Findings));
+  return { Findings };
 }

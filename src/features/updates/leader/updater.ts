@@ -110,14 +110,15 @@ const STEPS: Readonly<Record<Job["Step"], (run: Run) => Promise<void>>> = {
     await report(run, { kind: "saved" });
   },
   async judge(run) {
-    const found = await verdict(run);
-    if ("findings" in found) return await report(run, { kind: "passed", ...found });
-    const { failure } = found;
+    const { failure, findings } = await verdict(run);
+    if (!failure) return await report(run, { kind: "passed", findings });
     // Without all parts of the checkpoint, the old version would meet new data.
     const lack = await onCheckpoints(run, "check").catch((error: unknown) => error);
-    if (kindOf(lack) !== "not-found") return await report(run, { kind: "rejected", failure });
+    if (kindOf(lack) !== "not-found") {
+      return await report(run, { kind: "rejected", failure, findings });
+    }
     const Reason = `${failure.Reason}; ${messageOf(lack)}`;
-    await report(run, { kind: "left", failure: { ...failure, Reason } });
+    await report(run, { kind: "left", failure: { ...failure, Reason }, findings });
   },
   async undo(run) {
     if (hasData(run.job)) await whenStopped(run);

@@ -9,12 +9,15 @@ import { hasLooped } from "../../../model/clean_exits.ts";
 import { stateOf } from "../../../core/orchestrator/service_state.ts";
 import { currentDeployment } from "../../stacks/model/revival.ts";
 import type { Deployment, Progress } from "../../stacks/model/stack.ts";
-import { findingOf, isWorse } from "../core/findings.ts";
-import type { Sight } from "../core/findings.ts";
+import { findingsOf } from "../../stacks/model/deployment_findings.ts";
+import { findingText } from "../../stacks/model/finding.ts";
+import type { Finding } from "../../stacks/model/finding.ts";
+import { findingOf, isWorse } from "../../stacks/model/sight.ts";
+import type { Answer } from "../../stacks/model/sight.ts";
 import { sentence } from "../core/job.ts";
 import { probesOfService, servingTask } from "../core/probes.ts";
 import { servicesOf, withNetworkIds } from "../core/records.ts";
-import type { Failure, Finding, Probe } from "../model/update.ts";
+import type { Failure, Probe } from "../model/update.ts";
 import { UPDATE_CALLS } from "../model/update_calls.ts";
 import { containerOf, portsOfTask, statusAt } from "./looks.ts";
 import type { Run } from "./run.ts";
@@ -31,7 +34,12 @@ const ERROR_MS = 15_000;
 /** A leader that begins after the timeout gives the nodes and the app this long to come back. */
 const RETURN_MS = 2 * 60_000;
 
-export type Verdict = { readonly failure: Failure } | { readonly findings: readonly Finding[] };
+const RESTARTED = { Result: "failed", Why: "keeps restarting" } as const;
+
+export interface Verdict {
+  readonly findings: readonly Finding[];
+  readonly failure?: Failure;
+}
 
 interface Look {
   readonly finding: Finding;
@@ -46,7 +54,7 @@ export async function verdict(run: Run): Promise<Verdict> {
   let [passesAtMs, errorSinceMs] = [clock.monotonic() + TRIAL_MS, Infinity];
   const untilMs = timeMs(job.JudgedUntil);
   const lateMs = clock.now() < untilMs ? untilMs : clock.now() + RETURN_MS;
-  let lastRuns: string | undefined;
+  let lastRuns: ReadonlyMap<string, number | undefined> | undefined;
   const notBefore = (ms: number) => passesAtMs = Math.max(passesAtMs, clock.monotonic() + ms);
   for (;; await sleep(clock, LOOK_MS, signal)) {
     const deployment = currentDeployment(store, stack);
@@ -54,25 +62,34 @@ export async function verdict(run: Run): Promise<Verdict> {
       notBefore(TRIAL_MS - STEADY_MS);
       continue;
     }
-    if (deployment?.Result !== "converged") return { failure: await failureOf(run, deployment) };
+    if (deployment?.Result !== "converged") {
+      return { findings: findingsOf(deployment), failure: await failureOf(run, deployment) };
+    }
     const [beganMs, isLate] = [clock.monotonic(), clock.now() >= lateMs];
     const looks = (await Promise.all(
       servicesOf(store, stack).map((service) => lookAt(run, service, deployment)),
     )).filter((look) => look !== undefined);
-    const runs = looks.map(({ runId }) => runId).join();
-    const isSteady = runs === (lastRuns ?? runs) && looks.every(({ runId }) => runId !== undefined);
-    lastRuns = runs;
-    const failed = looks.filter(({ finding }) => finding.Result === "failed");
-    if (!isSteady || failed.length > 0) notBefore(isSteady ? STEADY_MS : TRIAL_MS);
+    const judged = looks.map((look): Look =>
+      lastRuns && look.finding.Result !== "failed" &&
+        look.runId !== lastRuns.get(look.finding.Service)
+        ? { ...look, finding: { ...look.finding, ...RESTARTED }, runId: undefined }
+        : look
+    );
+    lastRuns = new Map(looks.map(({ finding, runId }) => [finding.Service, runId]));
+    const isSteady = judged.every(({ runId }) => runId !== undefined);
+    const failed = judged.filter(({ finding }) => finding.Result === "failed");
+    const findings = judged.filter((look) => look.isNew || failed.includes(look))
+      .map(({ finding }) => finding);
+    if (failed.length > 0) notBefore(isSteady ? STEADY_MS : TRIAL_MS);
     if (beganMs >= passesAtMs && currentDeployment(store, stack)?.Result === "converged") {
-      return { findings: looks.filter(({ isNew }) => isNew).map(({ finding }) => finding) };
+      return { findings };
     }
     const wrong = failed.find(({ isError }) => isError);
     errorSinceMs = wrong ? Math.min(errorSinceMs, beganMs) : Infinity;
-    if (beganMs < errorSinceMs + ERROR_MS && (!isLate || (isSteady && !failed[0]))) continue;
-    const { Service = stack, Why = "keeps restarting" } = (wrong ?? failed[0])?.finding ?? {};
-    const Log = await logOf(run, servingTask(store, Service));
-    return { failure: { Reason: `${Service} ${Why}`, Log } };
+    const cause = beganMs >= errorSinceMs + ERROR_MS || isLate ? wrong ?? failed[0] : undefined;
+    if (!cause) continue;
+    const Log = await logOf(run, servingTask(store, cause.finding.Service));
+    return { findings, failure: { Reason: findingText(cause.finding), Log } };
   }
 }
 
@@ -99,8 +116,8 @@ async function lookAt(
   if (!progress && !job.Working.includes(name)) return undefined;
   const old = job.Before.Services.find(({ Name }) => Name === name);
   const isNew = !old || !makesSameTasks(withNetworkIds(store, old), service.Spec);
-  const { MinRunMs, Evidence: evidence } = progress ?? {};
-  const { sinceMs, isHealthy } = stateOf(store, service, false, progress ? MinRunMs : 0);
+  const { MinRunMs } = progress ?? {};
+  const { tasks, sinceMs, isHealthy } = stateOf(store, service, false, progress ? MinRunMs : 0);
   const task = servingTask(store, name);
   const own = task && await portsOfTask(run, task).catch(() => "silent" as const);
   const loops = [...store.tasksOfService(service.ID)].some((one) => hasLooped(one, MinRunMs));
@@ -116,21 +133,24 @@ async function lookAt(
     return { finding, runId: undefined, isError: false, isNew };
   }
   const answers = await answersOf(run, service);
-  const finding = findingOf({
-    ...{ service: name, evidence, answers, runs: !!task || loops },
+  const trial = {
+    answers,
     before: task && !loops ? job.Listened?.[name] ?? [] : [],
     ports: typeof own === "object" ? own : loops ? NO_PORTS : undefined,
-  });
+  };
+  // A service that the update has left alone may have been unhealthy before.
+  const sight = { tasks: progress ? tasks : [], isScheduled: !!service.Schedule, trial };
+  const finding = { Service: name, ...findingOf(sight) };
   return { finding, runId: progress ? sinceMs : 0, isError: answers.some(isError), isNew };
 }
 
-const NO_PORTS = { Listening: [], Exposed: [], IsHealthy: false };
+const NO_PORTS = { Listening: [], Exposed: [] };
 
-const isError = (answer: Sight["answers"][number]): boolean =>
+const isError = (answer: Answer): boolean =>
   isWorse(answer) && !!answer.status && !NOT_YET.includes(answer.status);
 
 /** Errors first. The new version may have dropped some ports. */
-async function answersOf(run: Run, service: Service): Promise<Sight["answers"]> {
+async function answersOf(run: Run, service: Service): Promise<Answer[]> {
   const { Name, Mode } = service.Spec;
   const kept = Mode?.Replicated?.Replicas === 0 ? [] : probesOfService(service);
   const ask = (probe: Probe) => statusAt(run, probe).catch(() => null);

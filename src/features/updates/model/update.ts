@@ -4,6 +4,7 @@ import type { Infer } from "../../../model/json.ts";
 import { metaFields } from "../../../model/meta.ts";
 import { PastTask } from "../../../model/past_task.ts";
 import { ServiceSpec } from "../../../model/service_spec.ts";
+import { Finding, findingsText, withResult } from "../../stacks/model/finding.ts";
 import { Stack } from "../../stacks/model/stack.ts";
 import { StackPart } from "../../volumes/model/stack_backup.ts";
 import { Uncovered } from "../../../model/uncovered.ts";
@@ -57,15 +58,6 @@ export const Probe = obj({
 });
 export type Probe = Infer<typeof Probe>;
 
-/** The result of one service of a new version. */
-const Finding = obj({
-  Service: str,
-  Result: oneOf(["works", "failed", "not-checked"]),
-  /** What was observed, or why nothing could be. It continues the service's name. */
-  Why: str,
-});
-export type Finding = Infer<typeof Finding>;
-
 const Failure = obj({
   Reason: str,
   /** The end of the failing container's log, without secret values. */
@@ -104,6 +96,8 @@ const Job = obj({
   Overwrite: opt(bool),
   /** The ports on which each service of the old version listened. */
   Listened: opt(map(list(str))),
+  /** The results of a new version that has failed. */
+  Findings: opt(list(Finding)),
 });
 export type Job = Infer<typeof Job>;
 export type OldVersion = Pick<Job, "Probes" | "Listened">;
@@ -130,7 +124,7 @@ const UpdateResult = obj({
   ClosedMs: opt(int),
   /** After a way back: the replaced data that is not set aside whole. Needs level 4. */
   Note: opt(str),
-  /** After an update: the result of each service that has changed. Needs level 4. */
+  /** After a trial: the result of each service that has changed or failed. Needs level 4. */
   Findings: opt(list(Finding)),
 });
 export type StoredResult = Infer<typeof UpdateResult>;
@@ -206,8 +200,6 @@ export function stepText({ Step, HasData, IsRollback }: NonNullable<UpdateStatus
   }[Step];
 }
 
-export const findingText = ({ Service, Why }: Finding): string => `${Service} ${Why}`;
-
 export function resultText(result: UpdateResult): string {
   const { Outcome, Failure, HadData, WasDown, ClosedMs, Uncovered, Note, NotBack } = result;
   const closed = ClosedMs === undefined ? "" : `, after ${Math.round(ClosedMs / 1000)} s closed`;
@@ -224,10 +216,10 @@ export function resultText(result: UpdateResult): string {
   const back = `${version}${lacked && `, but not the old data of ${lacked}`}${
     Note ? ` (${Note})` : ""
   }`;
-  const unchecked = (result.Findings ?? []).filter(({ Result }) => Result !== "works");
+  const unchecked = withResult(result.Findings, "not-checked");
   const updated = unchecked.length === 0
     ? `works and serves${closed}`
-    : `runs${closed}, but is not checked: ${unchecked.map(findingText).join("; ")}`;
+    : `runs${closed}, but is not checked: ${findingsText(unchecked)}`;
   return {
     "updated": `the new version ${updated}${lacked && `; there is no way back for ${lacked}`}`,
     "unchanged": `nothing was changed: ${Failure?.Reason}`,

@@ -1,5 +1,5 @@
 /** The requests to a node about the images and containers of a safe update. */
-import { bool, int, list, obj, str } from "../../../model/json.ts";
+import { int, list, obj, str } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
 import { callTable, maybe, UNLIMITED } from "../../../model/node_call.ts";
 import { Probe } from "./update.ts";
@@ -7,7 +7,7 @@ import { Probe } from "./update.ts";
 export const MAX_PORTS = 100;
 
 /** Of one container. Ports are texts such as `80/tcp`. */
-const OwnPorts = obj({ Listening: list(str), Exposed: list(str), IsHealthy: bool });
+const OwnPorts = obj({ Listening: list(str), Exposed: list(str) });
 export type OwnPorts = Infer<typeof OwnPorts>;
 
 export const UPDATE_CALLS = callTable("updates", {

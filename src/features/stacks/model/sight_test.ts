@@ -1,18 +1,34 @@
 import assert from "node:assert/strict";
-import { findingOf } from "./findings.ts";
+import { task } from "../../../../tests/support/problem_state.ts";
+import type { Task } from "../../../model/task.ts";
+import { findingOf } from "./sight.ts";
+import type { Sight } from "./sight.ts";
+
+const taskIn = (state: string, status = {}) => ({ Spec: {}, ...task(state, status) }) as Task;
+const text = (sight: Sight) => Object.values(findingOf(sight)).join(": ");
 
 function found(before: string, now: string, more: object = {}, Exposed = ["80/tcp", "53/udp"]) {
   const list = (text: string) =>
     text.split(" ").filter(Boolean).map((port) => port.includes("/") ? port : `${port}/tcp`);
-  const { Result, Why } = findingOf({
-    ...{ service: "app", evidence: undefined, runs: true, before: list(before), answers: [] },
-    ports: { Listening: list(now), Exposed, IsHealthy: false },
-    ...more,
-  });
-  return `${Result}: ${Why}`;
+  const ports = { Listening: list(now), Exposed };
+  const trial = { before: list(before), answers: [], ports, ...more };
+  return text({ tasks: [taskIn("running")], isScheduled: false, trial });
 }
 const page = (status: number | null) => ({
   answers: [{ probe: { Service: "app", Port: 80, Host: "localhost" }, status }],
+});
+
+Deno.test("without a trial, only a health check or a completed run is evidence", () => {
+  const plain = (...tasks: Task[]) => text({ tasks, isScheduled: false });
+  const checked = (Message: string) =>
+    taskIn("running", { Message, ContainerStatus: { HasCheck: true } });
+  assert.equal(plain(checked("started")), "works: is healthy");
+  assert.equal(plain(taskIn("complete")), "works: has completed");
+  assert.equal(plain(checked("started"), checked("unhealthy")), "failed: is unhealthy");
+  assert.match(plain(checked("health: starting")), /^not-checked: has not passed/);
+  assert.equal(plain(taskIn("running")), "not-checked: has no known health check");
+  assert.equal(plain(), "not-checked: is not started");
+  assert.match(text({ tasks: [taskIn("complete")], isScheduled: true }), /^not-checked/);
 });
 
 Deno.test("a service works only by what was observed", () => {
@@ -20,10 +36,7 @@ Deno.test("a service works only by what was observed", () => {
     found("80", "80 81", page(200)),
     "works: answers at port 80, and listens on port 81",
   );
-  assert.equal(found("", "", { evidence: "healthy" }), "works: is healthy");
-  assert.equal(found("", "", { evidence: "completed", runs: false }), "works: has completed");
   assert.equal(found("", ""), "not-checked: has no health check and no port");
-  assert.equal(found("", "", { runs: false }), "not-checked: has not run yet");
   assert.equal(found("80", "", { ports: undefined, ...page(200) }), "works: answers at port 80");
   assert.match(found("80", "", { ports: undefined }), /^not-checked: .* older fleet/);
 });
