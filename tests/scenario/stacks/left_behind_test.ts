@@ -1,5 +1,6 @@
 /** An edit in the cluster leaves the files on disk behind, and `fleet up` and `eject` settle that. */
 import assert from "node:assert/strict";
+import { stackRestorer } from "../../../src/features/stacks/core/revival.ts";
 import type { ServiceSpec } from "../../../src/model/service_spec.ts";
 import { STACK, World } from "./world.ts";
 import type { Files } from "./world.ts";
@@ -30,6 +31,11 @@ async function edit(world: World, from: string, to: string): Promise<void> {
 const onDisk = (world: World, name = "compose.yaml") =>
   Deno.readTextFileSync(`${world.root}/shop/${name}`);
 const image = (world: World) => world.container("web").Image!.split("@")[0];
+
+const withImage = ({ TaskTemplate: task, ...spec }: ServiceSpec): ServiceSpec => ({
+  ...spec,
+  TaskTemplate: { ...task, ContainerSpec: { ...task!.ContainerSpec, Image: "app:1.1" } },
+});
 
 Deno.test("without a terminal, no command starts the older image on the newer data", async () => {
   await using world = await running();
@@ -102,10 +108,6 @@ Deno.test("variables and override files are written where they are", async () =>
 
 Deno.test("the image of a direct change, or one newer than the file's own edit, is written too", async () => {
   await using world = await running();
-  const withImage = ({ TaskTemplate: task, ...spec }: ServiceSpec) => ({
-    ...spec,
-    TaskTemplate: { ...task, ContainerSpec: { ...task!.ContainerSpec, Image: "app:1.1" } },
-  });
   await world.update("web", withImage, "dora");
   assert.match(await world.refused("up"), REFUSED);
   await world.fleet("up --safe=false", { types: "y\n" });
@@ -119,6 +121,31 @@ Deno.test("the image of a direct change, or one newer than the file's own edit, 
   await edit(world, "app:1.10", "app:1.11");
   world.write({ "compose.yaml": FILE.replace("1.0", "2.0") });
   assert.doesNotMatch(await world.fleet("up"), /behind/);
+});
+
+Deno.test("the image of a direct change outlasts its service", async () => {
+  for (const line of ["down", "service rm shop_web"]) {
+    await using world = await running();
+    await world.update("web", withImage, "dora");
+    await world.fleet(line);
+    assert.match(await world.refused("up"), REFUSED, line);
+    world.write({ "compose.yaml": FILE.replace("1.0", "1.1") });
+    assert.doesNotMatch(await world.fleet("up"), /behind|undoes|another image/);
+    assert.equal(world.store.count("edit"), 0);
+  }
+});
+
+Deno.test("files that are older than a restored stack are refused too", async () => {
+  await using world = await running();
+  await edit(world, "app:1.0", "app:1.1");
+  const [specs, { File, Folder }] = [[world.spec("web")], world.versions().at(-1)!];
+  const version = { File, ...(Folder && { Folder }), Warnings: [], Output: "" };
+  world.change((tx) => {
+    const context = { tx, nowMs: tx.nowMs, newId: () => "restored", managers: [] } as never;
+    stackRestorer.drop(tx, "shop");
+    stackRestorer.revive(context, "shop", "dora", { specs, version, data: [], past: [] });
+  });
+  assert.match(await world.refused("up"), REFUSED);
 });
 
 Deno.test("a commit does not start the older image either", async () => {

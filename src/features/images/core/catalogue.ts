@@ -10,6 +10,7 @@ import type { View } from "../../../model/view.ts";
 import { isEngineTag, isFromEngine } from "../model/engine_copy.ts";
 import { clusterImage, storedAs } from "../../../model/cluster_image.ts";
 import { keptParts } from "../../stacks/model/parts.ts";
+import { imagesToPull } from "../../updates/model/image_pull.ts";
 
 /** The image with this tag or digest. */
 export function findImage(view: View, name: string, reference: string): Image | undefined {
@@ -146,15 +147,26 @@ function imagesIn(view: View, reference = "", labels?: ServiceSpec["Labels"]): I
 
 /**
  * True if the worker `nodeId` may fetch the image file with this digest. A worker may only fetch
- * the files of images that its tasks use, or those that move to it. An attacker who controls a
+ * the files of images that its tasks use, or will use after a move or a safe update. An attacker who controls a
  * worker therefore learns nothing about other images, even by claiming to have pushed them.
  */
 export function mayHave(view: View, nodeId: string, digest: string): boolean {
-  for (const task of ownAndComingTasks(view, nodeId)) {
-    const images = imagesIn(view, task.Spec.ContainerSpec?.Image, task.ServiceAnnotations?.Labels);
-    if (images.some((image) => filesOf(view, image).has(digest))) return true;
-  }
-  return false;
+  return imagesOfNode(view, nodeId).some(({ name, labels }) =>
+    imagesIn(view, name, labels).some((image) => filesOf(view, image).has(digest))
+  );
+}
+
+/** The images of the node's own and coming tasks, with the labels of their services. */
+export function imagesOfNode(
+  view: View,
+  nodeId: string,
+): { readonly name: string; readonly labels?: ServiceSpec["Labels"] }[] {
+  return [
+    ...ownAndComingTasks(view, nodeId).map(({ Spec, ServiceAnnotations }) => (
+      { name: Spec.ContainerSpec?.Image ?? "", labels: ServiceAnnotations?.Labels }
+    )),
+    ...imagesToPull(view, nodeId).map((name) => ({ name })),
+  ];
 }
 
 /** How many nodes store each image, in a cluster with enough nodes. */

@@ -106,6 +106,23 @@ Deno.test("a worker gets only images of its own tasks, whatever images it claims
   strictEqual(mayHave(tx, "w2", layer), false);
 });
 
+Deno.test("a worker gets the new image of its service while a safe update prepares", () => {
+  const { tx, push, context } = world();
+  const layer = tx.get("image", push("a"))!.Blobs[0]!.Digest;
+  const specWith = (Image: string) => ({ Name: "web", TaskTemplate: { ContainerSpec: { Image } } });
+  createService(context, { spec: specWith("old") });
+  const { ID: ServiceID, Spec } = tx.byName("service", "web")!;
+  const Status = { State: "running" };
+  tx.create("task", { ID: "t", NodeID: "w1", ServiceID, Spec: Spec.TaskTemplate, Status } as Task);
+  const spec = specWith(`${IMAGE_REGISTRY}/shop/web:latest@${digest("a")}`);
+  const Wish = JSON.stringify({
+    ...{ name: "shop", author: "", services: [], version: { File: "", Warnings: [], Output: "" } },
+    writes: [{ method: "service.update", args: { id: ServiceID, version: 0, spec } }],
+  });
+  tx.create("update", { ID: "shop", Job: { Step: "prepare", Wish } } as never);
+  deepStrictEqual([mayHave(tx, "w1", layer), mayHave(tx, "w2", layer)], [true, false]);
+});
+
 Deno.test("each image is on two nodes: managers first, then nodes with images of the same repository", () => {
   const { context, tx, push, node } = world();
   const id = push("a", {}, "w2");

@@ -1,4 +1,3 @@
-import { ownAndComingTasks } from "../../../core/data/coming_tasks.ts";
 import { factsOf, FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import type { Group } from "../../../base/group.ts";
 import { callNode } from "../../../model/call_node.ts";
@@ -6,6 +5,7 @@ import {
   earlyPlaces,
   filesOf,
   findImage,
+  imagesOfNode,
   isReachable,
   mayHave,
   offersPushed,
@@ -26,7 +26,6 @@ import {
   repositoryOf,
 } from "../../../model/registry_login.ts";
 import type { PullLogin, RegistryLogin } from "../../../model/registry_login.ts";
-import type { Task } from "../../../model/task.ts";
 import type { RpcContext, RpcStream } from "../../../model/rpc.ts";
 import { ImageCall } from "../model/calls.ts";
 import type { LookedUp, StoredFiles } from "../model/calls.ts";
@@ -162,7 +161,7 @@ export class LeaderImages {
         return await this.#login(nodeId, call.name ?? "");
       case "share":
         if (!call.name?.includes("@")) return offersPushed(store, nodeId, call.name ?? "");
-        return this.#uses(nodeId, ({ ContainerSpec }) => ContainerSpec?.Image === call.name) &&
+        return this.#uses(nodeId, (image) => image === call.name) &&
           await this.#public.ensure(call.name ?? "", call.auth);
       case "fetched":
         return this.#public.fetchedBytes;
@@ -246,9 +245,7 @@ export class LeaderImages {
     image: string,
   ): Promise<{ readonly auth: string; readonly name: string } | undefined> {
     const registry = registryOf(image);
-    const isFrom = ({ ContainerSpec }: Task["Spec"]) =>
-      registryOf(ContainerSpec?.Image ?? "") === registry;
-    if (!this.#uses(nodeId, isFrom)) return undefined;
+    if (!this.#uses(nodeId, (own) => registryOf(own) === registry)) return undefined;
     const login = await this.#credentials(registry);
     if (!login) return undefined;
     const { Helper } = this.#storedLogin(registry) ?? {};
@@ -296,11 +293,11 @@ export class LeaderImages {
     throw new FleetError("unavailable", `${name} on ${place} has no login for ${registry}`);
   }
 
-  /** Whether the node is a manager, or has an unfinished task for which `isIt` returns true. */
-  #uses(nodeId: string, isIt: (spec: Task["Spec"]) => boolean): boolean {
+  /** Whether the node is a manager, or needs an image for which `isIt` returns true. */
+  #uses(nodeId: string, isIt: (image: string) => boolean): boolean {
     const { store } = this.#options;
     if (store.get("node", nodeId)?.Role === "manager") return true;
-    return ownAndComingTasks(store, nodeId).some(({ Spec }) => isIt(Spec));
+    return imagesOfNode(store, nodeId).some(({ name }) => isIt(name));
   }
 
   #find(nodeId: string, name: string, reference: string): FoundImage | undefined {
@@ -394,8 +391,8 @@ export class LeaderImages {
   #allows(nodeId: string, digest: string): boolean {
     const { store } = this.#options;
     if (store.get("node", nodeId)?.Role === "manager") return true;
-    const isComing = this.#uses(nodeId, ({ ContainerSpec }) => {
-      const stored = storedAs(ContainerSpec?.Image ?? "");
+    const isComing = this.#uses(nodeId, (image) => {
+      const stored = storedAs(image);
       return stored !== undefined && this.#public.has(stored, digest);
     });
     return isComing ||

@@ -35,7 +35,7 @@ function put(tx: Transaction, edit: Pick<Edit, "ID" | "Stack" | "Deployed" | "Ch
   const fields = { ...edit, Changes: edit.Changes.slice(-MAX_CHANGES) };
   if (edit.Changes.length === 0) return old && tx.remove("edit", edit.ID);
   if (!old) return void tx.create("edit", fields);
-  const { Deployed: _, ...rest } = old;
+  const { Deployed: _, LastImage: __, ...rest } = old;
   tx.update("edit", { ...rest, ...fields });
 }
 
@@ -46,13 +46,24 @@ export function noteEdit(tx: Transaction, before: Service, Author: string): void
   const { Deployed = before.Spec, Changes: old = [] } = tx.get("edit", ID) ?? {};
   const now = tx.get("service", before.ID)?.Spec;
   const inFile = old.filter(({ Version }) => Version !== undefined);
-  if (!now) return put(tx, { ID, Stack, Changes: [...inFile, { Field: WHOLE, Author }] });
+  if (!now) {
+    const image = old.filter(({ Field, Version }) => Field === "Image" && Version === undefined);
+    put(tx, { ID, Stack, Changes: [...inFile, ...image, { Field: WHOLE, Author }] });
+    return noteRemoval(tx, before);
+  }
   const fresh = changedFields(before.Spec, now);
   const direct = changedFields(Deployed, now).map((Field) =>
     old.find((one) => one.Field === Field && !one.Version && !fresh.includes(Field)) ??
       { Field, Author }
   );
   put(tx, { ID, Stack, Changes: [...inFile, ...direct], ...(direct.length > 0 && { Deployed }) });
+}
+
+/** No version has the image of a direct change, so the record keeps it when the service goes. */
+export function noteRemoval(tx: Transaction, { Spec }: Service): void {
+  const edit = tx.get("edit", Spec.Name ?? "");
+  if (!edit || managerBelow(tx, "stacks", 4)) return;
+  tx.update("edit", { ...edit, LastImage: Spec.TaskTemplate?.ContainerSpec?.Image ?? "" });
 }
 
 /**
@@ -178,7 +189,7 @@ export function differencesOf(view: View, { Stack, Parts }: Version): string[] {
   return (Parts?.Services ?? []).flatMap(({ Name }) => {
     const direct = directChanges(view, Name);
     const service = view.byName("service", Name);
-    if (!service) return direct.length > 0 ? `${direct[0]!.Author} has removed ${Name}` : [];
+    if (!service) return direct.length > 0 ? `${direct.at(-1)!.Author} has removed ${Name}` : [];
     const changes = [...Map.groupBy(direct.filter(({ Field }) => Field), (one) => one.Author)];
     if (changes.length === 0 && wasRolledBack(view, Stack, service)) {
       return `${Name} was rolled back`;

@@ -13,7 +13,7 @@ import type { Deployment, Progress, StackData } from "../model/stack.ts";
 import { noteOneOffVolumes, storeStack, withOneOffs } from "./data_list.ts";
 import { firstRunMs, usualRunMs } from "../../../model/clean_exits.ts";
 import { keepsFindings } from "../model/deployment_findings.ts";
-import { settleEdits } from "./edits.ts";
+import { noteRemoval, settleEdits } from "./edits.ts";
 import { currentVersion, findVersion, historyOf } from "./history.ts";
 import { advance } from "./job.ts";
 import { keepVersion, MAX_SENTENCE_CHARS } from "./keep_version.ts";
@@ -159,6 +159,7 @@ export const methods: Handlers<keyof Methods> = {
     const TimeoutMs = Math.round(Math.max(0, ...graces) / 1e6) + STOP_MARGIN_MS;
     const removals = going.map(({ ID: id }): Write => ({ method: "service.remove", args: { id } }));
     write(context, { name, writes: removals }, asker);
+    for (const service of going) noteRemoval(tx, service);
     const Services = going.map(({ ID, Spec: { Name = "" } }): Progress => (
       { ID, Name, Changed: true, Spec: 0, State: "waiting" }
     ));

@@ -26,6 +26,9 @@ export function lastImages(view: View, stack: string): Map<string, string> {
   return new Map([
     ...Object.entries(updatedImages(view, stack)),
     ...deployed.map(({ Name, Image }) => [Name, Image] as const),
+    ...[...view.all("edit")].flatMap(({ ID, Stack, LastImage }) =>
+      Stack === stack && LastImage ? [[ID, LastImage] as const] : []
+    ),
     ...servicesOf(view, stack).map(({ Spec }) => [Spec.Name!, imageOf(Spec)] as const),
   ]);
 }
@@ -155,7 +158,7 @@ function editorOfImage(view: View, name: string, newest: Version | undefined): s
     Field === "Image" && !(Version && view.get("deployment", recordId(Stack, Version))?.Undone)
   );
   if (change || Base === undefined) return change?.Author;
-  // The records of edits end with their services, as after `fleet down`.
+  // The next deployment ends the record of a removed service, also if it leaves that service out.
   const [then, now] = [storedVersion(view, Stack, Base), newest]
     .map((version) => version?.Parts?.Services.find(({ Name }) => Name === name)?.Image ?? "");
   return tagOf(then!) === tagOf(now!) ? undefined : Author;

@@ -75,9 +75,11 @@ export const stackRestorer: StackRestorer = {
     const services = specs.map(({ Name = "" }) => ({ Name, Changed: true })).filter(({ Name }) =>
       !others.includes(Name)
     );
+    // The images are the backup's, and the person's files may name older ones.
+    const edits = Object.fromEntries(specs.map(({ Name = "" }) => [Name, ["Image"]]));
+    const order = { name, author, services, others, writes, data, edits };
     const number = version
-      ? perform(context, "stack.deploy", { name, author, version, services, others, writes, data })
-        .number
+      ? perform(context, "stack.deploy", { ...order, version }).number
       : void perform(context, "stack.write", { name, writes });
     resume(context, name, past);
     return number;

@@ -155,6 +155,8 @@ export const Edit = obj({
   Stack: str,
   /** The spec that the last deployment has left, if somebody has changed the service since. */
   Deployed: opt(ServiceSpec),
+  /** Set once the service is removed: the image that has last run on its data. Needs level 4. */
+  LastImage: opt(str),
   /** An empty `Field` is the whole service. `Version` is set for a change of the stored file. */
   Changes: list(obj({ Field: str, Author: str, Version: opt(int) })),
 });

@@ -40,9 +40,8 @@ import {
 } from "./records.ts";
 import { usableCheckpoint } from "./rollback_plan.ts";
 import { checkStackFree } from "../../../core/control/jobs.ts";
-import { decode } from "../../../model/json.ts";
-import { maybeJson } from "../../../base/parse_json.ts";
-import { DeploymentOrder } from "../../stacks/model/order.ts";
+import { specsOf, wishOf } from "../model/wish.ts";
+import type { Wish } from "../model/wish.ts";
 import {
   hasLevel4,
   pastField,
@@ -51,20 +50,12 @@ import {
   withoutNewRun,
 } from "./way_back.ts";
 
-export type Wish = DeploymentOrder;
-
 /** The app is closed meanwhile. */
 const MAX_TRIAL_MS = 6 * 3_600_000;
 const MAX_REASON_CHARS = 1_000;
 
-export const specsOf = ({ writes = [] }: Pick<Wish, "writes">): ServiceSpec[] =>
-  writes.flatMap((one) =>
-    one.method === "service.create" || one.method === "service.update" ? [one.args.spec] : []
-  );
 const imageOf = (spec: ServiceSpec | undefined): string =>
   spec?.TaskTemplate?.ContainerSpec?.Image ?? "";
-export const wishOf = ({ Wish }: Job): Wish =>
-  decode(DeploymentOrder, maybeJson(Wish ?? ""), "the update's deployment");
 
 /** The tasks that may still write. A node that is down stops its own when it is back. */
 export const liveTasks = (view: View, { ID }: Service): Task[] =>

@@ -9,7 +9,7 @@ import { changeText, updateText } from "../model/outdated.ts";
 import type { Update } from "../model/outdated.ts";
 import { DEFAULT_MIN_AGE_MS } from "../model/update.ts";
 import { repeated } from "./job.ts";
-import type { Wish } from "./job.ts";
+import type { Wish } from "../model/wish.ts";
 import { servicesOf } from "./records.ts";
 import { listUpdates, movedTag } from "./report.ts";
 import { outsideImages } from "./watched.ts";

@@ -19,7 +19,7 @@ import {
   restoreServices,
   sentence,
 } from "./job.ts";
-import type { Wish } from "./job.ts";
+import type { Wish } from "../model/wish.ts";
 import { checkpointsOf, hold, put, servicesOf } from "./records.ts";
 import { beginScheduled } from "./schedule.ts";
 import { hasLevel4 } from "./way_back.ts";

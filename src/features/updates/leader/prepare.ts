@@ -7,7 +7,7 @@ import { cleanPath } from "../../../model/task_data.ts";
 import { onAllNodes } from "../../volumes/model/job_link.ts";
 import { lacksConsent, roomPlan } from "../../volumes/model/kept_words.ts";
 import { replaceOnNodes } from "../../volumes/model/replace_steps.ts";
-import { specsOf, wishOf } from "../core/job.ts";
+import { comingSpecs } from "../model/wish.ts";
 import { servicesOf } from "../core/records.ts";
 import { heldImage, imagePull } from "../model/image_pull.ts";
 import type { OldVersion } from "../model/update.ts";
@@ -21,7 +21,7 @@ const PULL_MS = 30 * 60_000;
 
 export async function prepare(run: Run): Promise<OldVersion> {
   const { job, store, stack } = run;
-  const specs = job.IsRollback ? job.Before.Services : specsOf(wishOf(job));
+  const specs = comingSpecs(job);
   await checkMounts(run, specs);
   for (const service of job.IsRollback ? [] : servicesOf(store, stack)) {
     await holdImage(run, service);

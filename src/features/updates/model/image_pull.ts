@@ -5,6 +5,7 @@ import type { ServiceSpec } from "../../../model/service_spec.ts";
 import type { Task } from "../../../model/task.ts";
 import { isTerminal } from "../../../model/task_state.ts";
 import type { View } from "../../../model/view.ts";
+import { comingSpecs } from "./wish.ts";
 
 interface ImagePull {
   readonly image: string;
@@ -30,6 +31,12 @@ export function imagePull(view: View, spec: ServiceSpec): ImagePull | undefined 
     nodes: nodesOf(view, service, ({ Status }) => !isTerminal(Status.State)),
   };
 }
+
+/** The images that safe updates have the node pull now, before it has a task with them. */
+export const imagesToPull = (view: View, nodeId: string): string[] =>
+  [...view.all("update")].flatMap(({ Job }) => Job?.Step === "prepare" ? comingSpecs(Job) : [])
+    .flatMap((spec) => imagePull(view, spec) ?? [])
+    .filter(({ nodes }) => nodes.some((node) => node.nodeId === nodeId)).map(({ image }) => image);
 
 /** The image that a way back needs, on the nodes that have run it. */
 export function heldImage(view: View, service: Service): Omit<ImagePull, "old"> | undefined {

@@ -15,7 +15,7 @@ import type { ServiceSpec } from "../../../model/service_spec.ts";
 import type { View } from "../../../model/view.ts";
 import { checkCheckpointRoom } from "../../volumes/model/checkpoint_room.ts";
 import { planRoom } from "../../volumes/model/replace_steps.ts";
-import { specsOf } from "../core/job.ts";
+import { specsOf } from "../model/wish.ts";
 import { newImages } from "../core/new_images.ts";
 import { planUpdate, sharesOfPlan } from "../core/plan.ts";
 import { servicesOf, statusOf, withNetworkIds } from "../core/records.ts";
