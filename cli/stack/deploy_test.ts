@@ -289,7 +289,10 @@ Deno.test("a deployment waits for the leader's verdict", async () => {
   await using cluster = new CliCluster();
   const { code, out, err } = await deployText(cluster, "services: {web: {image: x}}", "");
   assert.equal(code, 0, err);
-  assert.match(out, /shop_web: converged\nNot checked: shop_web has no .*\nStack shop converged\n$/);
+  assert.match(
+    out,
+    /shop_web: converged\nNot checked: shop_web has no .*\nStack shop converged\n$/,
+  );
 });
 
 Deno.test("a failed deployment is reported as a whole, even if a log cannot be read", async () => {
