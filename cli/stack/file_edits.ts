@@ -5,7 +5,7 @@ import { absolutePath } from "../../src/core/stack/paths.ts";
 import { withImage } from "../../src/core/stack/with_image.ts";
 import type { FileEnvironment } from "../../src/features/stacks/client/file_context.ts";
 import type { StackInput } from "../../src/features/stacks/client/stack_input.ts";
-import { hasComposeRules, withComposeRules } from "../../src/model/rules_line.ts";
+import { hasComposeRules, withComposeRules } from "../../src/core/stack/rules_line.ts";
 import type { ProjectEntry, StackProject } from "../../src/model/stack_project.ts";
 import { hunksBetween, linesOf, mergedText, textOf } from "./text_merge.ts";
 

@@ -1,3 +1,4 @@
+import type { imageLines } from "../core/stack/image_lines.ts";
 import type { withoutSecretValues } from "../core/stack/pasted.ts";
 import type { readProject } from "../core/stack/pasted_project.ts";
 
@@ -5,4 +6,5 @@ import type { readProject } from "../core/stack/pasted_project.ts";
 export interface ComposeReader {
   readonly readProject: typeof readProject;
   readonly withoutSecretValues: typeof withoutSecretValues;
+  readonly imageLines: typeof imageLines;
 }

@@ -1,6 +1,7 @@
 import { Reader } from "../adapters/reader/reader.ts";
 import type { ComposeReader } from "../api/compose_reader.ts";
 import { ownCommand } from "./own_command.ts";
+import type { imageLines } from "../core/stack/image_lines.ts";
 import type { withoutSecretValues } from "../core/stack/pasted.ts";
 import type { readProject } from "../core/stack/pasted_project.ts";
 
@@ -8,6 +9,7 @@ import type { readProject } from "../core/stack/pasted_project.ts";
 export interface ReaderJobs {
   readProject: typeof readProject;
   withoutSecretValues: typeof withoutSecretValues;
+  imageLines: typeof imageLines;
 }
 
 /** `src/adapters/reader/DESIGN.md` explains these limits. */
@@ -27,5 +29,6 @@ export function composeReaderOf(name: string): ComposeReader {
   return {
     readProject: (...given) => fileReader.run({ name }, "readProject", ...given),
     withoutSecretValues: (...given) => fileReader.run({ name }, "withoutSecretValues", ...given),
+    imageLines: (texts) => fileReader.run({ name }, "imageLines", texts),
   };
 }

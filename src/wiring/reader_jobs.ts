@@ -1,4 +1,5 @@
 import { serveJobs } from "../adapters/reader/protocol.ts";
+import { imageLines } from "../core/stack/image_lines.ts";
 import { withoutSecretValues } from "../core/stack/pasted.ts";
 import type { Jobs } from "../adapters/reader/protocol.ts";
 import { readProject } from "../core/stack/pasted_project.ts";
@@ -10,6 +11,6 @@ async function featureJobs(): Promise<Jobs> {
 
 /** Implements the hidden command `fleet __read-files`. Returns the exit code. */
 export async function readFiles(): Promise<number> {
-  await serveJobs({ readProject, withoutSecretValues }, featureJobs);
+  await serveJobs({ readProject, withoutSecretValues, imageLines }, featureJobs);
   return 0;
 }

@@ -1,5 +1,4 @@
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { hasComposeRules, withComposeRules } from "../../src/model/rules_line.ts";
 import { getJson, send } from "../api.ts";
 import { draftKeyOf, dropDraft, keepDraft, readDraft } from "../draft.ts";
 import { Failure, forgetFile, Skeleton, unreadable } from "../parts/basics.tsx";
@@ -12,6 +11,7 @@ import type { Mirror } from "../editor/code_mirror.ts";
 import { mapProject } from "../editor/entries.ts";
 import { lineFault } from "../editor/line_fault.ts";
 import { Project } from "../editor/project.tsx";
+import { RulesCheck } from "../editor/rules_check.tsx";
 import { Source } from "../editor/source.tsx";
 import { Check, Field } from "../parts/field.tsx";
 
@@ -250,15 +250,7 @@ export function StackEditor({ stack, version = "" }: { stack?: string; version?:
             value={prune}
             onChange={setPrune}
           />
-          <label class="check">
-            <input
-              type="checkbox"
-              checked={hasComposeRules(text ?? "")}
-              disabled={!text}
-              onChange={(event) => type(withComposeRules(text ?? "", event.currentTarget.checked))}
-            />{" "}
-            Follow Docker Compose where it differs from Swarm
-          </label>
+          <RulesCheck text={text ?? ""} onChange={type} />
         </section>
       </div>
     </>

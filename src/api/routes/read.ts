@@ -13,6 +13,15 @@ export async function read<T>(
   look: (view: View) => T,
 ): Promise<Response & TypedResponse<T, 200, "json">> {
   const { value, stale } = await backend.read(look, context.req.raw.signal);
+  return readAnswer(context, value, stale);
+}
+
+/** The answer of {@link read}, for a route that adds to the result before it answers. */
+export function readAnswer<T>(
+  context: Context,
+  value: T,
+  stale: boolean,
+): Response & TypedResponse<T, 200, "json"> {
   const response: Response = Array.isArray(value)
     ? listResponse(value)
     : context.json(value as unknown);

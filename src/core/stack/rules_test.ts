@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { hasComposeRules, withComposeRules } from "../../model/rules_line.ts";
+import { hasComposeRules, withComposeRules } from "./rules_line.ts";
 import { desiredStack } from "./desired.ts";
 import { wholeText, withoutSecretValues } from "./pasted.ts";
 import { rulesOfServices } from "./rules.ts";
@@ -64,9 +64,7 @@ Deno.test("a kept file has its rules, whatever its form", async () => {
     ]
   ) {
     const { file } = await load([text, COMPOSE]);
-    // A line cannot be added to JSON, so only its merged text is kept.
-    const own = text.startsWith("{") ? [] : [withComposeRules(text, true)];
-    for (const form of [...own, wholeText("s", file)]) {
+    for (const form of [withComposeRules(text, true), wholeText("s", file)]) {
       const kept = await withoutSecretValues("s", form);
       assert.equal(rulesOfServices((await readPasted("s", kept)).desired.services), "compose");
       assert.ok(hasComposeRules(kept) && !hasComposeRules(withComposeRules(kept, false)));

@@ -1,15 +1,13 @@
 /** Gives a service another image in the person's own files, and keeps the rest of their text. */
-import { isAlias, isMap, isScalar, isSeq, parseDocument } from "yaml";
-import type { Document, Scalar } from "yaml";
+import { isAlias, isScalar, parseDocument } from "yaml";
+import type { Scalar } from "yaml";
 import { imageVariable } from "../../model/image_variable.ts";
+import { mergedPairs } from "./merged_pairs.ts";
 
 /** The new text of the file at `index`, or the new value of a variable. */
 export type ImageEdit =
   | { readonly index: number; readonly text: string }
   | { readonly Variable: string; readonly Value: string };
-
-/** The most mappings that the search for one key visits. */
-const MAX_MAPS = 100;
 
 /**
  * Services that share the line or the variable get the image too.
@@ -23,24 +21,11 @@ export function withImage(
 ): ImageEdit | undefined {
   for (const [index, text] of texts.entries()) {
     const file = parseDocument(text, { schema: "failsafe", uniqueKeys: false });
+    const real = (node: unknown) => isAlias(node) ? node.resolve(file) : node;
     const node = ["services", service, "image"]
-      .reduce<unknown>((map, key) => valueIn(file, map, key), file.contents);
+      .reduce<unknown>((map, key) => real(mergedPairs(map, real).get(key)?.value), file.contents);
     if (!isScalar(node) || !node.range || !node.value) continue;
     return imageVariable(String(node.value), image) ?? { index, text: replaced(text, node, image) };
-  }
-  return undefined;
-}
-
-/** Follows aliases and merge keys. */
-function valueIn(file: Document, start: unknown, wanted: string): unknown {
-  const real = (node: unknown) => isAlias(node) ? node.resolve(file) : node;
-  const open = [start];
-  for (let visited = 0; open.length > 0 && visited < MAX_MAPS; visited++) {
-    const map = real(open.shift());
-    if (isSeq(map)) open.unshift(...map.items);
-    if (!isMap(map)) continue;
-    if (map.has(wanted)) return real(map.get(wanted, true));
-    if (map.has("<<")) open.unshift(map.get("<<", true));
   }
   return undefined;
 }

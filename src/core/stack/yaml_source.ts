@@ -46,7 +46,7 @@ const SEVERAL = "more than one document (---) in a file: use separate files, eac
 /**
  * Compose specification tags: `!reset` removes an earlier value, `!override` replaces it entirely.
  */
-const RESET = "!reset";
+export const RESET = "!reset";
 const OVERRIDE = "!override";
 
 /**
@@ -61,15 +61,7 @@ export function parseYaml(name: string, text: string, expansion = new Expansion(
   const lineCounter = new LineCounter();
   let document: Document.Parsed;
   try {
-    // Parse every scalar as a string: `yaml_scalar.ts` then interprets `0440` or `yes` as Docker's
-    // parser does. A lone carriage return also ends a line, so convert it to a line feed.
-    document = parseDocument(text.replaceAll(/\r(?!\n)/g, "\n"), {
-      schema: "failsafe",
-      lineCounter,
-      prettyErrors: false,
-      // The parser's own check takes quadratic time.
-      uniqueKeys: false,
-    });
+    document = parseText(text, lineCounter);
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
     throw new FleetError("invalid", `${name}: ${TOO_DEEP}`);
@@ -94,6 +86,24 @@ export function parseYaml(name: string, text: string, expansion = new Expansion(
   return { name, root, cleared, kept, expansion, at: (path) => reader.at(path) };
 }
 
+/**
+ * Parses every scalar as a string: `yaml_scalar.ts` then interprets `0440` or `yes` as Docker's
+ * parser does.
+ * @throws RangeError if the text is nested too deeply
+ */
+export function parseText(text: string, lineCounter = new LineCounter()): Document.Parsed {
+  return parseDocument(withoutLoneReturns(text), {
+    schema: "failsafe",
+    lineCounter,
+    prettyErrors: false,
+    // The parser's own check takes quadratic time.
+    uniqueKeys: false,
+  });
+}
+
+/** A lone carriage return also ends a line, so it becomes a line feed. */
+export const withoutLoneReturns = (text: string): string => text.replaceAll(/\r(?!\n)/g, "\n");
+
 function placeText(counter: LineCounter, offset: number): string {
   const { line, col } = counter.linePos(offset);
   return `${line}:${col}`;
@@ -102,7 +112,7 @@ function placeText(counter: LineCounter, offset: number): string {
 const key = (path: Path) => path.join("\0");
 
 /** The node that each alias stands for. `Alias.resolve` would search the file for every alias. */
-function aliasTargets(document: Document): Map<Alias, Node | undefined> {
+export function aliasTargets(document: Document): Map<Alias, Node | undefined> {
   const anchors = new Map<string, Node>();
   const targets = new Map<Alias, Node | undefined>();
   visit(document, {

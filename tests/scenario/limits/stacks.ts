@@ -1,5 +1,6 @@
 /** The largest stacks, and the longest bodies of their requests. */
 import assert from "node:assert/strict";
+import { imageLines } from "../../../src/core/stack/image_lines.ts";
 import { withoutSecretValues } from "../../../src/core/stack/pasted.ts";
 import { readProject } from "../../../src/core/stack/pasted_project.ts";
 import { MAX_JSON_DEPTH } from "../../../src/base/parse_json.ts";
@@ -14,6 +15,7 @@ import type { Limit } from "./meter.ts";
 const reader = {
   readProject: (...given: Parameters<typeof readProject>) => elsewhere(() => readProject(...given)),
   withoutSecretValues,
+  imageLines,
 };
 
 const service = (more: object) => ({ image: "app:1", ...more });

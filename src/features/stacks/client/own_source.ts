@@ -7,7 +7,7 @@ import { rulesOf } from "../../../core/stack/rules.ts";
 import type { StackFile } from "../../../core/stack/stack_file.ts";
 import { NO_NEEDS } from "../../../core/stack/unread_files.ts";
 import { parseDotEnv } from "../../../core/stack/env_file.ts";
-import { withComposeRules } from "../../../model/rules_line.ts";
+import { withComposeRules } from "../../../core/stack/rules_line.ts";
 import { wholeProject } from "../model/project.ts";
 import type { ReadStack } from "./read_compose.ts";
 

@@ -8,6 +8,7 @@ import { giveTurn } from "../../../base/abortable.ts";
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import type { SubnetOnNode } from "../../../core/allocator/subnets.ts";
 import type { ControlArgs } from "../../../core/control/methods.ts";
+import { imageLines } from "../../../core/stack/image_lines.ts";
 import { withoutSecretValues } from "../../../core/stack/pasted.ts";
 import { readProject } from "../../../core/stack/pasted_project.ts";
 import { mountsOf } from "../../../core/stack/unnamed_volumes.ts";
@@ -67,7 +68,7 @@ const ROOM_BYTES = 1200 * 1024;
 const EARLY_BYTES = 256 * 1024;
 
 /** The reader of an API without an agent. It has no limits on memory and time. */
-export const IN_PROCESS: ComposeReader = { readProject, withoutSecretValues };
+export const IN_PROCESS: ComposeReader = { readProject, withoutSecretValues, imageLines };
 
 interface Planned {
   readonly answer: DeployAnswer;

@@ -5,8 +5,8 @@ import { timeMs } from "../../../model/meta.ts";
 import type { Service } from "../../../model/service.ts";
 import type { View } from "../../../model/view.ts";
 import { versionInUse } from "../../stacks/model/revival.ts";
-import { changeText, updateText } from "../model/outdated.ts";
-import type { Update } from "../model/outdated.ts";
+import { updateText } from "../model/outdated.ts";
+import type { ServiceUpdates, Update } from "../model/outdated.ts";
 import { DEFAULT_MIN_AGE_MS } from "../model/update.ts";
 import { repeated } from "./job.ts";
 import type { Wish } from "../model/wish.ts";
@@ -31,7 +31,9 @@ export interface NewImages {
   /** Undefined if there is nothing to take. */
   readonly wish: Wish | undefined;
   readonly lines: readonly string[];
-  /** The updates that are left out, each with its way. */
+  /** All updates of the stack. Those with a `Change` are left out. */
+  readonly listed: readonly ServiceUpdates[];
+  /** The other updates that are left out, each with its way. */
   readonly skipped: readonly string[];
 }
 
@@ -48,9 +50,6 @@ export function newImages(view: View, stack: string, choice: Choice): NewImages 
   const watched = outsideImages(view);
   const [skipped, lines, taken] = [[] as string[], [] as string[], [] as [Service, string][]];
   for (const { ID, Service: name, Updates } of listed) {
-    for (const update of Updates.filter(({ Change }) => Change)) {
-      skipped.push(`${name}: for ${updateText(update)}, ${changeText(update.Change!)}`);
-    }
     if (!Updates.some(({ Kind, Change }) => Kind === "digest" && !Change)) continue;
     const one = watched.find(({ service }) => service.ID === ID)!;
     const { update, problem } = chosen(view, stack, one, choice);
@@ -75,7 +74,7 @@ export function newImages(view: View, stack: string, choice: Choice): NewImages 
       return { method: "service.update", args: { id, version: Version.Index, spec } } as const;
     }),
   };
-  return { wish, lines, skipped };
+  return { wish, lines, listed, skipped };
 }
 
 /** A stopped worker follows the app that runs its image, or it would start old code on new data. */

@@ -1,17 +1,24 @@
 import { checkStack } from "../../../api/access/changes.ts";
-import { read } from "../../../api/routes/read.ts";
+import { readAnswer } from "../../../api/routes/read.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
 import { bool, list, obj, opt, str } from "../../../model/json.ts";
+import { imageSources } from "../core/places.ts";
 import { withWays } from "../core/ways.ts";
 import { listUpdates } from "../core/report.ts";
+import { withPlaces } from "./places.ts";
 
 export const outdatedRoutes: readonly Route[] = [
   route("GET /fleet/outdated", "List the newer images and versions of services", {
     right: "see",
     dashboard: "read-only",
-    serve: (c, { backend }) =>
-      read(c, backend, (view) => withWays(view, listUpdates(view, Date.now()))),
+    async serve(c, { backend, reader }) {
+      const { value: { all, sources }, stale } = await backend.read((view) => {
+        const all = withWays(view, listUpdates(view, Date.now()));
+        return { all, sources: imageSources(view, all) };
+      }, c.req.raw.signal);
+      return readAnswer(c, await withPlaces(all, sources, reader), stale);
+    },
   }),
   route("POST /fleet/outdated/check", "Ask the registries for newer images now", {
     right: "files",

@@ -17,13 +17,16 @@ import { checkCheckpointRoom } from "../../volumes/model/checkpoint_room.ts";
 import { planRoom } from "../../volumes/model/replace_steps.ts";
 import { specsOf } from "../model/wish.ts";
 import { newImages } from "../core/new_images.ts";
+import { imageSources } from "../core/places.ts";
 import { planUpdate, sharesOfPlan } from "../core/plan.ts";
 import { servicesOf, statusOf, withNetworkIds } from "../core/records.ts";
 import { planRollback } from "../core/rollback_plan.ts";
 import { checkpointShares } from "../core/way_back.ts";
+import { changeText, updateText } from "../model/outdated.ts";
 import { UpdateSettings } from "../model/update.ts";
 import type { UpdateAnswer } from "../model/update.ts";
 import { checkOwnData } from "../../../api/access/feature.ts";
+import { withPlaces } from "./places.ts";
 
 const UpdateBody = obj({ Major: opt(bool), DryRun: opt(bool), TimeoutMs: opt(uint) });
 const SettingsBody = obj({ ...UpdateSettings.entries, Include: opt(list(str)) });
@@ -67,8 +70,8 @@ export const updateRoutes: readonly Route[] = [
       const { own, person, actor: author, body: { Major: major = false, DryRun, TimeoutMs } } =
         parts;
       const name = stackIn(c);
-      const { wish, answer, shares } = await confirmed(c, parts, (view) => {
-        const { wish, lines, skipped } = newImages(view, name, {
+      const { wish, planned, shares, listed, sources } = await confirmed(c, parts, (view) => {
+        const { wish, lines, listed, skipped } = newImages(view, name, {
           author,
           major,
           nowMs: Date.now(),
@@ -82,17 +85,27 @@ export const updateRoutes: readonly Route[] = [
             ? { ...one, args: { ...one.args, spec: allowed(view, person, one.args.spec) } }
             : one
         );
-        const answer: UpdateAnswer = {
+        const planned: UpdateAnswer = {
           ...{ Lines: [...lines, ...plan.Lines], Warnings: [...skipped, ...plan.Warnings] },
           Data: plan.Data,
           Changes: wish !== undefined,
         };
         return {
           wish: wish && { ...wish, writes, job: TimeoutMs ? { TimeoutMs } : {} },
-          answer,
+          planned,
           shares: wish ? sharesOfPlan(view, name, specsOf(wish)) : [],
+          listed,
+          sources: imageSources(view, listed),
         };
       });
+      const edits = (await withPlaces(listed, sources, parts.reader)).flatMap((
+        { Service, Updates },
+      ) =>
+        Updates.flatMap((one) =>
+          one.Change ? [`${Service}: for ${updateText(one)}, ${changeText(one.Change)}`] : []
+        )
+      );
+      const answer = { ...planned, Warnings: [...edits, ...planned.Warnings] };
       if (DryRun || !wish) {
         const room = await checkCheckpointRoom(
           nodeLink(own),

@@ -1,0 +1,30 @@
+import { isMap, isScalar, isSeq } from "yaml";
+import type { Pair, Scalar } from "yaml";
+
+/** The most mappings that are merged into one. */
+const MAX_MAPS = 100;
+
+/**
+ * The entries of a YAML mapping by key, as they are written in the text, with those of its merge
+ * keys. Its own entries win, and then those of earlier mappings.
+ * @param real returns the node that an alias stands for, and any other node as it is
+ */
+export function mergedPairs(
+  start: unknown,
+  real: (node: unknown) => unknown,
+): Map<string, Pair<Scalar>> {
+  const pairs = new Map<string, Pair<Scalar>>();
+  let open = [start];
+  for (let visited = 0; open.length > 0 && visited < MAX_MAPS; visited++) {
+    const map = real(open.shift());
+    if (isSeq(map)) open = [...map.items, ...open];
+    if (!isMap(map)) continue;
+    for (const pair of map.items) {
+      if (!isScalar(pair.key)) continue;
+      const key = String(pair.key.value);
+      if (key === "<<") open.unshift(pair.value);
+      else if (!pairs.has(key)) pairs.set(key, pair as Pair<Scalar>);
+    }
+  }
+  return pairs;
+}
