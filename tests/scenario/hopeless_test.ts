@@ -74,6 +74,22 @@ Deno.test("the same file tries a refused service at once, however long its back-
   assert.deepEqual(await run(world, file({ web: APP })), { ok: true, seconds: 1, reason: "" });
 });
 
+Deno.test("a commit waits for its image, but for no other refusal, and a person for none", async () => {
+  const [File, commit] = [file({ web: APP }), { Repo: "home" }];
+  for (const [fault, more] of [[{ Pull: true }, {}], [{}, commit]] as const) {
+    await using world = await StackWorld.start();
+    refuse(world, "beforePrepare", fault);
+    await failsSoon(world, File, /^shop_web: exec/, more);
+  }
+  await using world = await StackWorld.start();
+  const refusing = refuse(world, "beforePrepare", { Pull: true });
+  const first = await world.deploy(File, commit);
+  await world.pass(120);
+  assert.equal(world.record(first).Result, "deploying");
+  refusing.clear();
+  assert((await world.follow(first)).ok);
+});
+
 Deno.test("a path that no node has fails the deployment", async () => {
   await using world = await StackWorld.start();
   refuse(world, "beforePrepare", { Path: "/media" });

@@ -138,6 +138,20 @@ Deno.test("a forced update, a new spec and restored data each get a new containe
   }
 });
 
+Deno.test("a removed volume gets a new container, and other services keep theirs", async () => {
+  const [started, before] = await deployed(
+    file({ volumes: ["data:/data"] }, { cache: { image: "cache:1" } }),
+  );
+  await using world = started;
+  const cache = running(world, "cache");
+  for (const name of ["web", "cache"]) await stop(world, name);
+  await world.passWhile(world.managers.call("volume.forget", { name: "shop_data", nodeId: "n1" }));
+  for (const name of ["web", "cache"]) await start(world, name);
+  assert.equal(running(world).length, 1);
+  assert.notDeepEqual(running(world), before);
+  assert.deepEqual(running(world, "cache"), cache);
+});
+
 Deno.test("Swarm's rules and an older node or manager remove the container, as before", async () => {
   for (const old of ["rules", "worker", "manager"] as const) {
     await using world = await StackWorld.start(2);

@@ -50,6 +50,12 @@ export class FakeImages {
     this.#engine.set(name, this.#engine.get(id)!);
   }
 
+  /** Removes an image from the engine, with all of its names. */
+  remove(name: string): void {
+    const image = this.#engine.get(name);
+    for (const [key, one] of this.#engine) if (one === image) this.#engine.delete(key);
+  }
+
   answer(target: string): Response | undefined {
     const { pathname, searchParams } = new URL(target, "http://engine");
     const [, kind, name = ""] = /\/(images|distribution)\/(.+)\/json$/.exec(pathname) ?? [];

@@ -169,6 +169,19 @@ Deno.test("fleet up does not go back to an older image that has the same date", 
   await assertUnchanged(world);
 });
 
+Deno.test("without a registry, the engine's image does not replace one whose age is unknown", async () => {
+  await using world = new World();
+  world.write(FILES);
+  world.images.pull(TAG);
+  const newer = world.images.push(TAG);
+  await world.fleet("up --pull always");
+  assert.equal(world.container("web").Image, newer);
+  // The service runs on another node, and this engine has only the older image.
+  world.images.remove(newer);
+  world.images.failure = () => "dial tcp";
+  await assertUnchanged(world);
+});
+
 Deno.test("the first fleet up runs a local build, although a registry has its tag", async () => {
   await using world = new World();
   world.write(FILES);
