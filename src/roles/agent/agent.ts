@@ -75,6 +75,8 @@ export interface AgentNetworks {
    * then, only the `done` callback of the later call runs.
    */
   apply(assignments: Assignments, done: () => void): void;
+  /** Resolves when the tasks that serve by the present assignments get traffic. */
+  applied?(signal: AbortSignal): Promise<void>;
   /** Says whether the node has lost the managers, and so hears of no task's end. */
   setAlone?(isAlone: boolean): void;
   run(signal: AbortSignal): Promise<void>;
@@ -222,6 +224,7 @@ export class Agent {
       logger,
       tasks: () => this.worker.tasks().filter(({ task }) => !this.#resumption?.isRefused(task.ID)),
       ask: () => this.#isAssigned ? options.askAwaited?.() : undefined,
+      untilServed: (signal) => options.networks?.applied?.(signal),
     });
     const leased = leases?.guard(resuming) ?? resuming;
     this.worker = new Worker({

@@ -101,6 +101,9 @@ export class NetworkSync {
   /** Relays and UDP flows use a silent peer until the next pass, so an audit that is due must wait. */
   #isUrgent = false;
   #isOutdated = false;
+  /** The picture of the last pass that has ended, with or without success, and that pass's number. */
+  #ended = { picture: EMPTY_PICTURE, number: 0 };
+  #begunPasses = 0;
   /** The networks and services that the kernel was last set up for. */
   #inForce: Picture | undefined;
   /** Callback to run when the kernel is set up for the newest state; cleared once it has run. */
@@ -285,6 +288,17 @@ export class NetworkSync {
     return this.#waiters.ready({ networkId, name, serviceId }, signal);
   }
 
+  /**
+   * Resolves when a pass has applied the present assignments, so that the tasks which they call
+   * serving get traffic. A pass that fails or hangs holds up no task for long.
+   */
+  async applied(signal: AbortSignal): Promise<void> {
+    if (!this.#told || this.#ended.picture === this.#picture) return;
+    const due = this.#begunPasses + (this.#changed ? 1 : 0);
+    const isDone = () => this.#ended.number >= due;
+    if (!isDone()) await this.#waiters.until(isDone, signal);
+  }
+
   async run(signal: AbortSignal): Promise<void> {
     const { hardware, bridgePorts, peers, tasks } = this.#options;
     this.#reweigh = () => this.#passes.reweigh(signal);
@@ -336,6 +350,7 @@ export class NetworkSync {
       if (isDue && audit) nextAudit = clock.monotonic() + untilBeat(clock, AUDIT_EVERY_MS);
       if (isDue && !this.#skipsAudit()) {
         this.#changed = false;
+        const pass = { picture: this.#picture, number: ++this.#begunPasses };
         try {
           retry = !await this.#passes.run(audit, signal);
           this.#trouble = undefined;
@@ -358,6 +373,7 @@ export class NetworkSync {
           const missing = error instanceof MissingProgram ? error : undefined;
           this.#trouble = { sentence: trouble, scope: { Kind: "node" }, missing };
         }
+        this.#ended = pass;
         this.#waiters.look();
         this.#watchPeers();
       }

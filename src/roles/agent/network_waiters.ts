@@ -1,3 +1,4 @@
+import { abortable } from "../../base/abortable.ts";
 import type { Clock } from "../../base/clock.ts";
 import { FleetError } from "../../base/errors.ts";
 import type { Picture } from "../../core/network/picture.ts";
@@ -113,6 +114,18 @@ export class NetworkWaiters {
       this.#waiters.delete(ring);
       signal.removeEventListener("abort", ring);
     }
+  }
+
+  /** Waits until `isDone` holds after a sync pass, but no longer than for a network. */
+  async until(isDone: () => boolean, signal: AbortSignal): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const ring = () => void (isDone() && resolve());
+    const cancel = this.#clock.after(READY_TIMEOUT_MS, resolve);
+    this.#waiters.add(ring);
+    await abortable(promise, signal).finally(() => {
+      cancel();
+      this.#waiters.delete(ring);
+    });
   }
 
   /**

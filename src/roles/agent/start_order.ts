@@ -18,9 +18,11 @@ interface Parts extends Runtime {
   readonly tasks: () => readonly { task: Task; status: TaskStatus }[];
   /** Asks the leader about dependencies on all nodes. Undefined without a session. */
   readonly ask: () => Promise<Awaited> | undefined;
+  /** Resolves when the node's virtual addresses and ports lead to the tasks that serve. */
+  readonly untilServed: (signal: AbortSignal) => Promise<void> | undefined;
 }
 
-/** Starts the tasks of a rebooted node in the order of `depends_on`. */
+/** Starts a task once its node can reach its dependencies, also after a reboot. */
 export class StartOrder {
   readonly #parts: Parts;
   #untilMs: number | undefined;
@@ -43,9 +45,10 @@ export class StartOrder {
   /** Resolves when a stopped task may run again. `say` gets the reason for the wait. */
   async until(task: Task, say: (reason: string) => void, signal: AbortSignal): Promise<void> {
     for (let wait; (wait = await this.#waitOf(task, signal));) say(wait.Problem);
+    if (forerunners(task).length > 0) await this.#parts.untilServed(signal);
   }
 
-  /** Holds back new tasks, with which the managers have replaced those of the absent node. */
+  /** Holds back new tasks, such as those with which the managers have replaced an absent node's. */
   guard(task: Task, inner: Controller): Controller {
     if (forerunners(task).length === 0) return inner;
     return {
@@ -53,6 +56,7 @@ export class StartOrder {
       start: async (signal, runs) => {
         const wait = await this.#waitOf(task, signal);
         if (wait) throw new HeldError(wait);
+        await this.#parts.untilServed(signal);
         await inner.start(signal, runs);
       },
       ...(inner.resume && { resume: (signal, births) => inner.resume!(signal, births) }),
