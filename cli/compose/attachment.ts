@@ -4,6 +4,7 @@ import { EXIT } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
 import { exitLine, Exits } from "./exits.ts";
 import type { Exit } from "./exits.ts";
+import { HookLines } from "./hook_lines.ts";
 import { stopServices } from "./lifecycle.ts";
 import { logName, LogPrinter } from "./log_printer.ts";
 import { findProject } from "./project.ts";
@@ -33,7 +34,9 @@ export class Attachment {
   readonly #options: Options;
   readonly #interrupt = new AbortController();
   readonly #beganMs: number;
-  #begun: { readonly project: Project; readonly exits: Exits } | undefined;
+  #begun:
+    | { readonly project: Project; readonly exits: Exits; readonly hooks: HookLines }
+    | undefined;
   #printer: LogPrinter | undefined;
   #stopListening = () => {};
   /** Aborted by Ctrl-C. */
@@ -53,7 +56,8 @@ export class Attachment {
   async begin(since: string): Promise<void> {
     const { env } = this.#context;
     const project = await findProject(this.#context, this.#keys, { needsFile: true });
-    this.#begun = { project, exits: new Exits(Date.parse(since)) };
+    const hooks = new HookLines(Date.parse(since), !this.#options.noLogPrefix);
+    this.#begun = { project, hooks, exits: new Exits(Date.parse(since)) };
     this.#stopListening = env.onInterrupt(() =>
       this.interrupted.aborted ? env.exit(INTERRUPTED) : this.#interrupt.abort()
     );
@@ -107,7 +111,7 @@ export class Attachment {
   }
 
   async #wait(haveStarted: boolean): Promise<number> {
-    const [context, { project, exits }] = [this.#context, this.#begun!];
+    const [context, { project, exits, hooks }] = [this.#context, this.#begun!];
     const { exitCodeFrom, timeout } = this.#options;
     const watched = among(project, this.#watched(project.file!));
     const found: { cause?: Exit | undefined; chosen?: Exit | undefined } = {};
@@ -116,8 +120,14 @@ export class Attachment {
         context.print(exitLine(logName(one.container, one.container.index), one));
       }
     };
+    const shown = this.#shown(project.file!);
+    const sayHooks = ({ containers }: Look) => {
+      const own = containers.filter(({ key }) => shown.includes(key));
+      for (const line of hooks.take(own)) context.print(line);
+    };
     // The last ends are printed after the last lines.
     const judge = (seen: Look): Exit[] | undefined => {
+      sayHooks(seen);
       const ends = exits.take(seen.containers);
       found.cause = ends.find((one) => this.#aborts(one, project.file!));
       found.chosen ??= ends.find(({ container }) => container.key === exitCodeFrom);
@@ -134,7 +144,8 @@ export class Attachment {
       context.warn(last ? "Aborting on container exit" : "Stopping the services");
       const named = among(project, this.#keys.length > 0 ? this.#keys : this.#wanted);
       const services = named.services.filter(({ service }) => service.Spec.Mode?.Replicated);
-      await stopServices(context, { ...named, services }, timeout);
+      await stopServices(context, { ...named, services }, timeout)
+        .finally(() => look(context, watched).then(sayHooks, () => {}));
     }
     await this.close();
     if (!last) return INTERRUPTED;

@@ -43,7 +43,11 @@ export type ApiNode = Omit<Node, "Role"> & {
  * `RestartsAt` is set while the task waits out the delay of a restart, and `HookError` if its
  * container runs, or was stopped, although a hook has failed.
  */
-export type ApiTask = Task & { readonly RestartsAt?: string; readonly HookError?: string };
+export type ApiTask = Task & {
+  readonly RestartsAt?: string;
+  readonly HookError?: string;
+  readonly HookOutput?: Task["Status"]["HookOutput"];
+};
 export type ApiSecret = Secret;
 export type ApiConfig = Config;
 export type ApiNetwork = ShownNetwork;

@@ -12,6 +12,8 @@ import type { TaskStatus } from "./task.ts";
 export const MAX_DESCRIPTION = 64 * 1024;
 /** Maximum length of a task's message or error. Every manager keeps them in memory. */
 export const MAX_SENTENCE = 2_000;
+/** Maximum length of the output of a moment's hooks. */
+export const MAX_HOOK_OUTPUT = 1_000;
 const MAX_PROBLEM = 1_000;
 const MAX_SUBNETS = 256;
 const MAX_RESOLVERS = 16;
@@ -99,6 +101,7 @@ export function boundedStatus({ Fault, ...status }: TaskStatus): TaskStatus {
     ...withShortTexts(status, MAX_SENTENCE),
     ...(Fault && sizeOf(Fault) <= MAX_SENTENCE && { Fault }),
     ...(status.Restarts && { Restarts: withShortTexts(status.Restarts, MAX_SENTENCE) }),
+    ...(status.HookOutput && { HookOutput: withShortTexts(status.HookOutput, MAX_HOOK_OUTPUT) }),
     ...(ports && { PortStatus: { Ports: ports } }),
   };
 }

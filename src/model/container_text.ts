@@ -78,13 +78,17 @@ function* piecesOf(value: string): Iterable<string> {
 }
 
 /**
- * The first or last `maxChars` of `output` on one line, without the secrets and without passwords
- * in connection strings. The work grows with the size of the secrets, and not with their number times the text.
+ * The first or last `maxChars` of `output`, on one line unless it `hasLines`, without the secrets
+ * and without passwords in connection strings. The work grows with the size of the secrets, and not with their number times the text.
  */
 export function shownText(
   output: string,
   secrets: readonly string[],
-  { maxChars, keep }: { readonly maxChars: number; readonly keep: "start" | "end" },
+  { maxChars, keep, hasLines }: {
+    readonly maxChars: number;
+    readonly keep: "start" | "end";
+    readonly hasLines?: boolean;
+  },
 ): string {
   if (secrets.reduce((sum, { length }) => sum + length, 0) > MAX_SECRET_CHARS) return "";
   const text = keep === "start" ? output.slice(0, SEARCHED_CHARS) : output.slice(-SEARCHED_CHARS);
@@ -102,5 +106,5 @@ export function shownText(
   for (let at = from; at < to; at++) {
     shown += !isHidden[at] ? text[at] : at === from || !isHidden[at - 1] ? HIDDEN : "";
   }
-  return shown.replace(/\s+/g, " ").trim();
+  return (hasLines ? shown : shown.replace(/\s+/g, " ")).trim();
 }

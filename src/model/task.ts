@@ -52,6 +52,9 @@ export const Restarts = obj({
 });
 export type Restarts = Infer<typeof Restarts>;
 
+export const HookOutput = obj({ pre_start: opt(str), post_start: opt(str), pre_stop: opt(str) });
+export type HookOutput = Infer<typeof HookOutput>;
+
 export const TaskStatus = obj({
   /** When the agent observed this state, or when a manager set the state. */
   Timestamp: opt(str),
@@ -64,6 +67,8 @@ export const TaskStatus = obj({
   Restarts: opt(Restarts),
   ContainerStatus: opt(ContainerStatus),
   PortStatus: opt(obj({ Ports: opt(list(PortConfig)) })),
+  /** Internal: the end of what the hooks of this run have printed. Needs level 4. */
+  HookOutput: opt(HookOutput),
   /** Internal: when the leader stored the status, by the leader's clock. */
   AppliedAt: opt(str),
   /** Internal: when the leader last let the ended task run again. It names this life of the task. */
@@ -182,7 +187,9 @@ export const Task = obj({
   Kept: opt(bool),
   /** Internal: the scheduler's mark on a pending task that gets a kept container once that stops. */
   AwaitsContainer: opt(bool),
-  /** The task ends once its container is created. Needs level 4, like the two before. */
+  /** Internal: another replica has run the `pre_start` steps that lack `per_replica`. */
+  SkipsSteps: opt(bool),
+  /** The task ends once its container is created. Needs level 4, like the three before. */
   CreateOnly: opt(bool),
 });
 export type Task = Infer<typeof Task>;

@@ -4,7 +4,7 @@ import type { Task } from "./task.ts";
 import { clusterImage } from "./cluster_image.ts";
 import { sharesOf } from "./sharing.ts";
 import { readsProxyFolder } from "./proxy_folder.ts";
-import { hasSettings } from "./container_settings.ts";
+import { hasSettings, settingsOf } from "./container_settings.ts";
 import { hasNetworkSettings } from "./endpoint_options.ts";
 import { resumes } from "./task_endings.ts";
 import { keepsUnhealthy } from "./task_health.ts";
@@ -23,6 +23,7 @@ export function taskLevels(tasks: readonly Needs[]): Levels {
     ...(specs.some((spec) => clusterImage(spec?.Image ?? "")) ? { images: 1 } : {}),
     ...(specs.some(hasSettings) || specs.some(keepsUnhealthy) ? { kernel: 2 } : {}),
     ...(specs.some(isAttached) ? { kernel: 3 } : {}),
+    ...(specs.some((spec) => settingsOf(spec).pre_start) ? { kernel: 4 } : {}),
     ...(specs.some(readsProxyFolder) ? { domains: 1 } : {}),
   };
 }

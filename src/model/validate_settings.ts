@@ -21,7 +21,7 @@ function bad(key: SettingKey, message: string): never {
  * Refuses settings that every engine refuses, before an update stops a running task for them.
  * @throws FleetError invalid
  */
-export function validateSettings({ TaskTemplate = {}, Mode }: ServiceSpec): void {
+export function validateSettings({ TaskTemplate = {} }: ServiceSpec): void {
   const { ContainerSpec: container = {}, Resources } = TaskTemplate;
   checkSettingLabels(container);
   const settings = settingsOf(container);
@@ -38,13 +38,6 @@ export function validateSettings({ TaskTemplate = {}, Mode }: ServiceSpec): void
   }
   if (settings.uts && container.Hostname) {
     bad("uts", "it gives the host's name: leave hostname out");
-  }
-  const isSeveral = Mode?.Global || Mode?.GlobalJob || (Mode?.Replicated?.Replicas ?? 1) > 1;
-  if (isSeveral && settings.pre_start?.some(({ per_replica }) => !per_replica)) {
-    bad(
-      "pre_start",
-      "each replica would run these steps on its own node: allow that with per_replica: true, or make them a service in depends_on",
-    );
   }
   let exposed = 0;
   for (const { first, last } of (settings.expose ?? []).map(exposedRange)) {

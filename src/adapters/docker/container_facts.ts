@@ -4,7 +4,7 @@ import { timeMs } from "../../model/meta.ts";
 import { engineSentence, unhealthySentence } from "./container_text.ts";
 import { hasEnded, healthOf, publishedPorts } from "./inspection.ts";
 import type { Inspection } from "./inspection.ts";
-import type { Task } from "../../model/task.ts";
+import type { HookOutput, Task } from "../../model/task.ts";
 import { keepsUnhealthy } from "../../model/task_health.ts";
 import { followsCompose } from "../../model/compose_labels.ts";
 
@@ -28,14 +28,19 @@ export function factsOf(container: Inspection): TaskFacts {
 export type FailedHooks = Partial<Record<"post_start" | "pre_stop", string>>;
 
 /** Also has the troubles in spite of which the task's container runs, or was stopped. */
-export function reportedFacts(task: Task, container: Inspection, hooks: FailedHooks): TaskFacts {
-  const failedHook = followsCompose(task.ServiceAnnotations?.Labels) &&
-    hooks[hasEnded(container) ? "pre_stop" : "post_start"];
+export function reportedFacts(
+  task: Task,
+  container: Inspection,
+  { failed, output }: { readonly failed: FailedHooks; readonly output: HookOutput },
+): TaskFacts {
+  const isCompose = followsCompose(task.ServiceAnnotations?.Labels);
+  const failedHook = isCompose && failed[hasEnded(container) ? "pre_stop" : "post_start"];
   const state = !hasEnded(container) && keepsUnhealthy(task.Spec.ContainerSpec) &&
     healthOf(container);
   return {
     ...factsOf(container),
     ...(failedHook && { failedHook }),
+    ...(isCompose && Object.keys(output).length > 0 && { hookOutput: output }),
     ...(state === "starting" && { health: { state } }),
     ...(state === "unhealthy" && { health: { state, reason: unhealthySentence(container) } }),
   };

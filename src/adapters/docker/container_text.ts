@@ -1,4 +1,6 @@
 /** The one way from a container's output into a message. */
+import { MAX_HOOK_OUTPUT } from "../../model/bounded_reports.ts";
+import type { Hook } from "../../model/container_settings.ts";
 import { secretValues, shownText } from "../../model/container_text.ts";
 import type { Inspection } from "./inspection.ts";
 import { isSecretFile } from "./task_files.ts";
@@ -14,10 +16,11 @@ const RUNTIME_LAYERS =
 export function textFrom(
   { Config: { Env, Labels }, Mounts }: Inspection,
   output: string,
-  { keep = "end", maxChars = MAX_CHARS, more = [] }: {
+  { keep = "end", maxChars = MAX_CHARS, more = [], hasLines = false }: {
     readonly keep?: "start" | "end";
     readonly maxChars?: number;
     readonly more?: readonly string[];
+    readonly hasLines?: boolean;
   } = {},
 ): string {
   try {
@@ -26,12 +29,23 @@ export function textFrom(
       isSecretFile(Source) ? Deno.readTextFileSync(Source) : []
     );
     const secrets = [...secretValues(Env ?? [], Labels ?? undefined), ...files, ...more];
-    return shownText(output.trim(), secrets, { maxChars, keep });
+    return shownText(output.trim(), secrets, { maxChars, keep, hasLines });
   } catch {
     // Without the secrets, no part of the output is known to be harmless.
     return "";
   }
 }
+
+/** What a hook has printed, for a task's status. */
+export const hookText = (
+  container: Inspection,
+  output: string,
+  { environment = {} }: Hook,
+): string =>
+  textFrom(container, output, {
+    ...{ maxChars: MAX_HOOK_OUTPUT, hasLines: true },
+    more: Object.values(environment),
+  });
 
 export function unhealthySentence(container: Inspection): string {
   const output = container.State.Health?.Log?.at(-1)?.Output ?? "";

@@ -122,6 +122,6 @@ export class ContainerWait {
   }
 
   #factsOf(container: Inspection): TaskFacts {
-    return reportedFacts(this.#container.task, container, this.#hooks.failed);
+    return reportedFacts(this.#container.task, container, this.#hooks);
   }
 }

@@ -2,7 +2,9 @@
 import { NS_PER_MS } from "../../base/duration.ts";
 import { settingsOf } from "../../model/container_settings.ts";
 import type { Task } from "../../model/task.ts";
+import { hookText } from "./container_text.ts";
 import type { EngineApi } from "./engine.ts";
+import type { Inspection } from "./inspection.ts";
 import { failureOf } from "./run_in_container.ts";
 import { grantedSettings } from "./setting_request.ts";
 
@@ -25,10 +27,12 @@ export function hookLimitMs({ Spec: { ContainerSpec } }: Task, moment: Moment): 
 /** Runs the hooks in order. @throws Error at the first one that fails or takes too long */
 export async function runHooks(
   engine: EngineApi,
-  { task, container, moment }: {
+  { task, container, moment, say }: {
     readonly task: Task;
     readonly container: string;
     readonly moment: Moment;
+    /** Gets the output of each hook, without secrets. */
+    readonly say: (text: string) => void;
   },
   signal: AbortSignal,
 ): Promise<void> {
@@ -38,7 +42,8 @@ export async function runHooks(
   const bounded = AbortSignal.any([signal, late]);
   for (const [i, hook] of grantedSettings(task)[moment]!.entries()) {
     const name = `${moment} hook ${i + 1}`;
-    const failure = await failureOf(engine, container, hook, bounded)
+    const show = (found: Inspection, output: string) => say(hookText(found, output, hook));
+    const failure = await failureOf(engine, container, hook, bounded, show)
       .catch((error: unknown) => {
         throw late.aborted ? new Error(`${name} did not end within ${limitMs / 1000}s`) : error;
       });

@@ -7,7 +7,7 @@ import { type Task, taskName } from "../../model/task.ts";
 import type { TemplateNode } from "../../model/task_template.ts";
 import { type ContainerNetworks, endpointSettings } from "./container_networks.ts";
 import { containerRequest } from "./container_request.ts";
-import { textFrom } from "./container_text.ts";
+import { hookText, textFrom } from "./container_text.ts";
 import { engineCall, engineFind, engineGet, engineJson, tolerateGone } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 import type { Images } from "./images.ts";
@@ -40,12 +40,17 @@ const stepName = (task: Task, i: number): string =>
  */
 export async function runPreStart(
   parts: Parts,
-  task: Task,
-  container: string,
+  { task, container, say }: {
+    readonly task: Task;
+    readonly container: string;
+    /** Gets the output of each step, without secrets. */
+    readonly say: (text: string) => void;
+  },
   signal: AbortSignal,
 ): Promise<void> {
   const { engine } = parts;
   for (const [i, step] of (grantedSettings(task).pre_start ?? []).entries()) {
+    if (task.SkipsSteps && !step.per_replica) continue;
     const own = await engineGet<Created>(engine, `/containers/${container}/json`, signal);
     const path = `/containers/${stepName(task, i)}`;
     let found = await engineFind<Inspection>(engine, `${path}/json`, signal);
@@ -61,10 +66,12 @@ export async function runPreStart(
       `${path}/wait`,
       { signal },
     );
-    if (code === 0) continue;
     const log = await engine.request("GET", `${path}/logs?stdout=1&stderr=1&tail=20`, { signal });
+    const words = await lastWords(log);
+    say(hookText(own, words, step));
+    if (code === 0) continue;
     const more = Object.values(step.environment ?? {});
-    const output = textFrom(own, await lastWords(log), { maxChars: MAX_SHOWN_CHARS, more });
+    const output = textFrom(own, words, { maxChars: MAX_SHOWN_CHARS, more });
     await endPreStart(engine, task, 0, signal);
     throw new Error(`pre_start hook ${i + 1} exited with code ${code}${output && `: ${output}`}`);
   }

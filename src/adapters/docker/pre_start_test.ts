@@ -2,16 +2,21 @@ import assert from "node:assert/strict";
 import { FakeEngine } from "../../../tests/support/fake_engine.ts";
 import { makeTask } from "../../../tests/support/make_task.ts";
 import { silentLogger } from "../../base/log.ts";
+import { RULES_LABEL } from "../../model/compose_labels.ts";
 import { settingLabels } from "../../model/container_settings.ts";
 import { DockerExecutor } from "./executor.ts";
 import { TaskFiles } from "./task_files.ts";
 
 const { signal } = new AbortController();
 const Labels = settingLabels({
-  pre_start: [{ command: ["first"], environment: { B: "2" } }, { command: ["second"] }],
+  pre_start: [{ command: ["first"], environment: { B: "2" } }, {
+    command: ["second"],
+    per_replica: true,
+  }],
 });
 const task = makeTask("t1", {
   Spec: { ContainerSpec: { Image: "busybox", Env: ["A=1"], Labels } },
+  ServiceAnnotations: { Labels: { [RULES_LABEL]: "compose" } },
 });
 
 interface Body {
@@ -39,9 +44,9 @@ function world(endOf: (step: number) => number | Promise<number>) {
       : response;
   };
   const files = new TaskFiles("/nonexistent", { secret: () => undefined, config: () => undefined });
-  const controller = () =>
+  const controller = (own = task) =>
     new DockerExecutor({ engine, logger: silentLogger, nodeId: "node", hostname: "host", files })
-      .controller(task);
+      .controller(own);
   const running = () => [...engine.containers.values()].map((one) => one.running);
   return { engine, steps, controller, running };
 }
@@ -80,4 +85,13 @@ Deno.test("the next agent continues with the step that runs, or ends it with the
     await controller()[next](signal);
     assert.deepEqual([steps.length, running()], [2, [next === "start"]]);
   }
+});
+
+Deno.test("a later replica runs only the steps with per_replica, and reports their output", async () => {
+  const { steps, controller } = world(() => 0);
+  const own = controller({ ...task, SkipsSteps: true });
+  await own.prepare(signal);
+  await own.start(signal);
+  assert.deepEqual(steps.map(({ Cmd }) => Cmd), [["second"]]);
+  assert.deepEqual((await own.facts()).hookOutput, { pre_start: "no table" });
 });

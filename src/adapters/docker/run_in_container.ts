@@ -18,17 +18,21 @@ type Command = Omit<Hook, "user"> & { readonly user?: string | undefined };
 /**
  * Like {@link runInContainer}, for the commands of people. Returns nothing if the command has
  * succeeded. Its `output` can be shown.
+ * @param say also gets the output of a success, which can have secrets
  */
 export async function failureOf(
   engine: EngineApi,
   container: string,
   command: Command,
   signal: AbortSignal,
+  say?: (container: Inspection, output: string) => void,
 ): Promise<{ readonly code: number; readonly output: string } | undefined> {
   const { code, output } = await runInContainer(engine, container, command, signal);
-  if (code === 0) return undefined;
+  if (code === 0 && !(say && output)) return undefined;
   const found = await engineGet<Inspection>(engine, `/containers/${container}/json`, signal)
     .catch(() => undefined);
+  if (found) say?.(found, output);
+  if (code === 0) return undefined;
   const more = Object.values(command.environment ?? {});
   return {
     code,

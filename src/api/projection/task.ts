@@ -27,7 +27,8 @@ function meshFirst(view: View, attachments: readonly NetworkAttachment[]) {
 export function taskJson(view: View, task: Task): Record<string, unknown> {
   const wait = restartWait(task);
   const note = task.Status.Err === undefined ? dataNote(view, task) : undefined;
-  const { AppliedAt: _, Fault, RevivedAt: __, ContainerStatus: container, ...status } = task.Status;
+  const { AppliedAt: _, Fault, RevivedAt: __, HookOutput, ContainerStatus: container, ...status } =
+    task.Status;
   return {
     ID: task.ID,
     Version: task.Version,
@@ -57,6 +58,7 @@ export function taskJson(view: View, task: Task): Record<string, unknown> {
     DesiredState: shownDesiredState(view, task),
     ...(task.CreateOnly ? { CreateOnly: true } : {}),
     ...(Fault?.Hook ? { HookError: Fault.Hook } : {}),
+    ...(HookOutput ? { HookOutput } : {}),
     ...(wait === undefined ? {} : { RestartsAt: task.NotBefore }),
     ...((task.Wait || task.Status.Fault) && waitOf(task) ? { Wait: waitOf(task)! } : {}),
     ...(task.NetworksAttachments

@@ -24,7 +24,7 @@ const WITH_COMMAND = /"Action":"exec_(create|start)/;
 const PLAN_FIELDS = ["Waiting", "Changed"];
 
 /**
- * Hides the hashes of logins from viewers and maintainers, and the values of environment variables
+ * Hides hooks and the hashes of logins from viewers and maintainers, and the values of variables
  * from viewers if the policy says so. Deployers can read both in compose files anyway. Only
  * administrators see secret variables.
  */
@@ -84,6 +84,7 @@ function hidden(json: string, hides: { logins: boolean; env: boolean }): string 
     if (typeof value !== "object" || value === null) return value;
     if (field === "ContainerSpec" && Array.isArray(value.Env)) return withoutSecretVariables(value);
     if (!hides.logins) return value;
+    if (field === "HookOutput") return undefined;
     if (LABEL_FIELDS.includes(field)) return withoutLogins(value);
     if (PLAN_FIELDS.includes(field) && Array.isArray(value)) {
       return value.map((line) => planLine(line, hides.env));

@@ -88,7 +88,7 @@ function withNodeName(view: View, nodeId: string, status: TaskStatus): TaskStatu
   return { ...status, Err: status.Err.replace("on this node", () => `on node ${nodeName(node)}`) };
 }
 
-function trimmed(view: View, { Fault, Restarts, ...status }: TaskStatus): TaskStatus {
+function trimmed(view: View, { Fault, Restarts, HookOutput, ...status }: TaskStatus): TaskStatus {
   const { Message, Err } = status;
   const { HasCheck, ...container } = status.ContainerStatus ?? {};
   const isLevel3 = (Fault || Restarts) && managerBelow(view, "kernel", 3) === undefined;
@@ -99,6 +99,7 @@ function trimmed(view: View, { Fault, Restarts, ...status }: TaskStatus): TaskSt
     ...(HasCheck && managerBelow(view, "kernel", 4) ? { ContainerStatus: container } : {}),
     ...(isStored ? { Fault } : {}),
     ...(isLevel3 && Restarts ? { Restarts: { ...Restarts, ...lastErr } } : {}),
+    ...(HookOutput && managerBelow(view, "kernel", 4) === undefined ? { HookOutput } : {}),
     ...(Message === undefined ? {} : { Message: Message.slice(0, MAX_SENTENCE) }),
     ...(Err === undefined ? {} : { Err: Err.slice(0, MAX_SENTENCE) }),
   };

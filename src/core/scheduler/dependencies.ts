@@ -40,7 +40,7 @@ export function waitsFor(view: View, serviceId: string | undefined): Wait | unde
 }
 
 /** A service that was stopped begins anew: it waits again, and must complete again. */
-const tasksOf = (view: View, { ID }: Service): Task[] =>
+export const tasksOf = (view: View, { ID }: Service): Task[] =>
   [...view.tasksOfService(ID)].filter((task) => !isPutAway(task));
 
 type Unmet = { readonly name: string; readonly why: string };
@@ -125,7 +125,7 @@ function lackOf(view: View, service: Service, condition: Condition): string | un
 const startsAgain = ({ Restarts }: Task["Status"]): boolean => (Restarts?.Count ?? 0) > 0;
 
 /** Whether a task belongs to the current run of a job. Always true if the service is not a job. */
-function isCurrent(service: Service, task: Task): boolean {
+export function isCurrent(service: Service, task: Task): boolean {
   if (!isJobMode(modeOf(service.Spec))) return true;
   return (task.JobIteration?.Index ?? 0) === (service.JobStatus?.JobIteration.Index ?? 0);
 }
@@ -135,7 +135,7 @@ function isCurrent(service: Service, task: Task): boolean {
  * service to complete: after an update, tasks that completed with the old spec no longer count.
  * Always true for jobs, because `isCurrent` already excludes the tasks of earlier runs.
  */
-function hasSpecOf({ Spec }: Service, task: Task): boolean {
+export function hasSpecOf({ Spec }: Service, task: Task): boolean {
   if (isJobMode(modeOf(Spec))) return true;
   const text = (spec: TaskSpec) => JSON.stringify(significant(spec, true));
   return text(Spec.TaskTemplate ?? {}) === text(task.Spec);

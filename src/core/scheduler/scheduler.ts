@@ -7,6 +7,7 @@ import { assertTransition } from "../../model/task_transitions.ts";
 import type { Applied, Change, View } from "../../model/view.ts";
 import { Claims } from "./claims.ts";
 import { isSharing, Together } from "./together.ts";
+import { hasSharedSteps, SharedSteps } from "./shared_steps.ts";
 import { waitsFor } from "./dependencies.ts";
 import { placeWithData } from "./data.ts";
 import { PlacementGroup } from "./group.ts";
@@ -183,7 +184,10 @@ export class Scheduler {
       const keeps = service && keepsContainers(service.Spec) && (mayKeep ??= managersKeep(view));
       const keeperOf = keeps ? keepersOf(view, service) : undefined;
       const shares = isSharing(view, tasks[0]!);
-      this.#dependent ||= shares || unready !== undefined;
+      const steps = service && hasSharedSteps(tasks[0]!)
+        ? new SharedSteps(view, service, mayKeep ??= managersKeep(view))
+        : undefined;
+      this.#dependent ||= shares || unready !== undefined || steps !== undefined;
       const group = new PlacementGroup(view, nodes.infos, this.#nodes, tasks[0]!, nowMs, nodes);
       wakeAtMs = Math.min(wakeAtMs, nextPathTryMs(nodes.infos, tasks[0]!, nowMs));
       const pass = { view, group, claims, nowMs };
@@ -194,16 +198,18 @@ export class Scheduler {
         }
         const keeper = keeperOf?.(task);
         const wish = keeper ? nearKeeper(task, keeper) : task;
-        const result = unready ?? (shares ? together.place(wish, pass) : placeWithData(wish, pass));
+        const result = unready ?? steps?.waitOf(task) ??
+          (shares ? together.place(wish, pass) : placeWithData(wish, pass));
         if ("untilMs" in result) {
           wakeAtMs = Math.min(wakeAtMs, result.untilMs);
         } else if (!("Kind" in result)) {
-          const object = assigned(task, result, now, keeps && nodeKeeps(view, result.info.node.ID));
-          const old = keeper && isInPlace(keeper, object) ? keeper : undefined;
+          const plain = assigned(task, result, now, keeps && nodeKeeps(view, result.info.node.ID));
+          const old = keeper && isInPlace(keeper, plain) ? keeper : undefined;
           if (old && !isTerminal(old.Status.State)) {
             if (!task.AwaitsContainer) changes.push(awaitingContainer(task, now));
             continue;
           }
+          const object = steps?.admit(plain) ?? plain;
           claims.add(object);
           result.info.count(object, 1);
           nodes.changed(result.info);

@@ -106,7 +106,6 @@ Deno.test("a setting that no engine takes is refused with its place", async () =
       ["expose: [9-1]", /lower one first/],
       ["platform: windows/amd64", /linux\/amd64/],
       ["gpus: [{count: 1, device_ids: [a]}]", /exclude each other/],
-      ["pre_start: [{command: a}]\n    scale: 2", /per_replica: true/],
       ["pre_stop: [{user: a}]", /needs a command/],
     ] as const
   ) await assert.rejects(specOf(web(`    ${line}`)), new RegExp(`a\\.yml:4:.*${why.source}`));

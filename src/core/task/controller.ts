@@ -1,4 +1,4 @@
-import type { ContainerStatus, Fault, Task } from "../../model/task.ts";
+import type { ContainerStatus, Fault, HookOutput, Task } from "../../model/task.ts";
 import type { NodeDescription } from "../../model/node.ts";
 import type { PortConfig } from "../../model/service_spec.ts";
 import type { PoorHealth } from "../../model/task_health.ts";
@@ -46,6 +46,7 @@ export interface TaskFacts {
   readonly health?: { readonly state: PoorHealth; readonly reason?: string };
   /** Set if the container runs, or was stopped, although a hook has failed. */
   readonly failedHook?: string;
+  readonly hookOutput?: HookOutput;
   /** The engine has restarted since a signal ended the program, so the signal may be its own. */
   readonly isEngineNewer?: true;
 }

@@ -168,10 +168,11 @@ async function factsOf(controller: Controller): Promise<Partial<TaskStatus>> {
 }
 
 function inStatus(
-  { container, ports, health, down, failedHook }: TaskFacts,
+  { container, ports, health, down, failedHook, hookOutput }: TaskFacts,
 ): Partial<TaskStatus> {
   return {
     ...(failedHook ? { Err: failedHook, Fault: { Hook: failedHook } } : {}),
+    ...(hookOutput ? { HookOutput: hookOutput } : {}),
     ...(down ? { Message: DOWN.waiting } : {}),
     ...(down?.reason ? { Err: down.reason } : {}),
     ...(health ? { Message: HEALTH_MESSAGES[health.state] } : {}),
