@@ -80,7 +80,8 @@ async function readModel(context: VerbContext, keys: readonly string[], flags: F
       ...profile,
     });
     if (providers.length > 0) return await written();
-    return longForms(resolved(name, file, withDependencies(file, keys)));
+    const { allResources = false } = projectFlags(context);
+    return longForms(resolved(name, file, withDependencies(file, keys), allResources));
   } catch (error) {
     if (flags.noConsistency && kindOf(error) === "invalid") return await written();
     throw error;
@@ -131,7 +132,12 @@ function variablesText(model: Value, format: Flags["format"]): string {
 }
 
 /** As Compose prints a project: with its name, and only the volumes and networks that it uses. */
-function resolved(name: string, file: StackFile, keys: readonly string[]): StackFile {
+function resolved(
+  name: string,
+  file: StackFile,
+  keys: readonly string[],
+  hasAll: boolean,
+): StackFile {
   const services = mapValues(
     filterValues(
       file.services,
@@ -148,7 +154,7 @@ function resolved(name: string, file: StackFile, keys: readonly string[]): Stack
     keysOf: (entry: ServiceEntry) => string[],
   ) =>
     Object.fromEntries(
-      Object.values(services).flatMap(keysOf)
+      [...Object.values(services).flatMap(keysOf), ...hasAll ? Object.keys(declared) : []]
         .map((key) => [key, { ...declared[key], name: nameOf(name, key, declared[key]) } as T]),
     );
   return {

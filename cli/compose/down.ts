@@ -14,6 +14,7 @@ import { addTimeoutFlag, checkTimeout, stopServices } from "./lifecycle.ts";
 import { openProject, projectFlags } from "./project.ts";
 import type { Project } from "./project.ts";
 import { prepareImageRemoval } from "./remove_images.ts";
+import { nameUnusedVolumes } from "./unused.ts";
 import { settingsOf } from "../../src/model/container_settings.ts";
 
 export const verb = defineVerb({
@@ -61,6 +62,7 @@ export const verb = defineVerb({
     );
     for (const one of code ? [] : project.providers) await providing(context, "down")(one);
     if (!code) await removeImages?.();
+    if (volumes && projectFlags(context).allResources) await nameUnusedVolumes(context, project);
     const staying = deployed.filter((one) => !services.includes(one)).map(({ key }) => key);
     if (keys.length === 0 && staying.length > 0) {
       context.warn(

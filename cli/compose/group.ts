@@ -11,9 +11,10 @@ const INSTEAD: Readonly<Record<string, string>> = {
 
 export function define(group: FleetCommand) {
   const command = addProjectFlags(group).flag("--dry-run", "With up, only show the changes")
+    .flag("--all-resources", "With up, create and config, include what no service uses")
     .value("--progress <kind>", "With quiet, up, run, build and pull print no progress")
     .ignored("--ansi <when>", "--compatibility", "--parallel <number>")
-    .ignored("--all-resources", "--no-ansi", "--verbose");
+    .ignored("--no-ansi", "--verbose");
   return command.usage("[options] COMMAND")
     .version(group.parent?.version() ?? "", "-v, --version", "Print version and quit")
     .hook("preSubcommand", (_, verb) => {

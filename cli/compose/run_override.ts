@@ -1,6 +1,7 @@
 /** Writes the flags of `fleet compose run` as a compose file, so that they mean what its keys mean. */
 import { FleetError } from "../../src/base/errors.ts";
 import { defined } from "../../src/base/records.ts";
+import type { Lookup } from "../../src/core/stack/interpolate.ts";
 import type { ComposeText } from "../../src/core/stack/load.ts";
 import { absolutePath } from "../../src/core/stack/paths.ts";
 import type { StackFile } from "../../src/core/stack/stack_file.ts";
@@ -26,7 +27,11 @@ export interface Overrides {
 /** @throws FleetError invalid */
 export function overrideText(
   env: Pick<CliEnvironment, "cwd" | "variable">,
-  { file, folder }: { readonly file: StackFile; readonly folder: string },
+  { file, folder, lookup }: {
+    readonly file: StackFile;
+    readonly folder: string;
+    readonly lookup: Lookup;
+  },
   key: string,
   given: Overrides,
 ): ComposeText {
@@ -53,9 +58,11 @@ export function overrideText(
     // Another entrypoint does not get the service's command.
     command: command.length > 0 || entrypoint !== undefined ? command : undefined,
     entrypoint,
+    // A name without a value here leaves the variable as the service or its image has it.
     environment: given.env?.flatMap((text) => {
-      const value = text.includes("=") ? undefined : env.variable(text);
-      return value === undefined ? text : `${text}=${value}`;
+      if (text.includes("=")) return text;
+      const value = lookup(text);
+      return value === undefined ? [] : `${text}=${value}`;
     }),
     env_file: given.envFromFile?.map((path) => absolutePath(path, here)),
     labels: given.label,

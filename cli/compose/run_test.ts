@@ -41,3 +41,14 @@ Deno.test("run --detach keeps the input open, so that a shell stays", async () =
   await cluster.fleet("compose run -d --name shell other sh", { files });
   assert.equal(cluster.service("work_shell")!.Spec.TaskTemplate!.ContainerSpec!.OpenStdin, true);
 });
+
+Deno.test("run -e with a name that has no value changes nothing", async () => {
+  await using cluster = composeCluster();
+  const files = {
+    "compose.yaml": "services: {web: {image: x, environment: [OWN=1]}}",
+    "/work/.env": "SET=2",
+  };
+  await cluster.fleet("compose run -d --name one -e OWN -e SET -e OF_IMAGE web", { files });
+  const { Env } = cluster.service("work_one")!.Spec.TaskTemplate!.ContainerSpec!;
+  assert.deepEqual(Env, ["OWN=1", "SET=2"]);
+});

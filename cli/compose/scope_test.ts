@@ -1,5 +1,6 @@
 /** A command touches only the services that it names, and returns when its work is done. */
 import assert from "node:assert/strict";
+import { mountsOf } from "../../src/core/stack/unnamed_volumes.ts";
 import { isStopped } from "../../src/model/stopped.ts";
 import type { CliCluster } from "../../tests/support/cli_cluster.ts";
 import { composeCluster, logAnswer } from "../../tests/support/compose_cluster.ts";
@@ -270,4 +271,45 @@ secrets: {key: {file: ./key}}`;
   await dataAfter("up -d", "old");
   assert.deepEqual(await dataAfter("up -d web", "new"), ["old", "new"]);
   assert.deepEqual(await dataAfter("up -d", "new"), ["new", "new"]);
+});
+
+Deno.test("up says that it does not wait for an optional dependency without a check", async () => {
+  const engine = (path: string) => /^\/images\/.*\/json/.test(path) ? { Id: "i" } : undefined;
+  await using cluster = composeCluster({ engine });
+  const needs = "depends_on: {db: {condition: service_healthy, required: false}}";
+  const fleet = (db: string) =>
+    typing(cluster)("up -d", `services: {db: {${db}}, web: {image: x, ${needs}}}`);
+  const { code, err } = await fleet("image: x");
+  assert.deepEqual([code, stopped(cluster)], [0, []]);
+  assert.match(err, /optional dependency work_db, which has no healthcheck/);
+  const crashed = await fleet("image: crashes, healthcheck: {test: ok}");
+  assert.match(crashed.err, /work-db-1 exited \(4\); it is optional/);
+});
+
+Deno.test("up -V gives only the named service new anonymous volumes, which it then keeps", async () => {
+  await using cluster = composeCluster();
+  const fleet = typing(
+    cluster,
+    `services: {db: {image: x, volumes: [/data]},
+  web: {image: x, depends_on: [db], volumes: [/modules, "files:/files"]}}
+volumes: {files: {}}`,
+  );
+  const volumes = () =>
+    ["work_db", "work_web"].flatMap((name) => mountsOf(cluster.service(name)!.Spec))
+      .map(({ Source }) => Source).sort().join(" ");
+  await fleet("up -d");
+  assert.match((await fleet("up -d -V web")).err, /what it had there stays in .*work_web.modules/);
+  const renewed = volumes();
+  assert.match(renewed, /^work_db\.data work_files work_web\.modules-\w{6}$/);
+  for (const line of ["up -d", "down", "up -d"]) await fleet(line);
+  assert.equal(volumes(), renewed);
+});
+
+Deno.test("up refuses a new start_interval without start_period, but none that was deployed", async () => {
+  await using cluster = composeCluster();
+  const file = "services: {web: {image: x, healthcheck: {test: ok, start_interval: 1s}}}";
+  const fleet = typing(cluster, file);
+  assert.match((await fleet("up -d")).err, /start_interval requires healthcheck.start_period/);
+  await cluster.fleet("up -d", { files: { "compose.yaml": file } });
+  for (const line of ["up -d", "down", "up -d"]) assert.equal((await fleet(line)).code, 0, line);
 });

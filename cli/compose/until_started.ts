@@ -46,7 +46,7 @@ export async function untilStarted(
     if (failure) return { code: EXIT.failed, lines: [`error: ${failure}`] };
     const isDone = !needsVerdict && haveStarted(seen) &&
       !unmetConditions(seen).some(({ isRequired, failure }) => isRequired || !failure);
-    const lines = isDone ? crashLines(seen.containers) : [];
+    const lines = isDone ? [...optionalFailures(seen), ...crashLines(seen.containers)] : [];
     return lines.length > 0 ? { code: EXIT.ok, lines } : undefined;
   };
   const decided = new AbortController();
@@ -75,6 +75,11 @@ export async function untilStarted(
     await Promise.allSettled(waits);
   }
 }
+
+const optionalFailures = (seen: Look): Set<string> =>
+  new Set(
+    unmetConditions(seen).flatMap(({ failure }) => failure ? `${failure}; it is optional` : []),
+  );
 
 interface Outcome {
   readonly code: number;

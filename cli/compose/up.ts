@@ -16,6 +16,7 @@ import { findProject, isQuiet, projectFlags, withDependencies } from "./project.
 import type { Project } from "./project.ts";
 import { untilRemoved } from "./until_removed.ts";
 import { untilStarted } from "./until_started.ts";
+import { createUnused } from "./unused.ts";
 
 export type Flags = FlagsOf<typeof define>;
 
@@ -37,10 +38,10 @@ const define = (command: FleetCommand) =>
     .flag("--no-log-prefix", "Print the lines without their origin")
     .flag("--no-recreate", "Leave the services that exist as they are, and only start them")
     .flag("--no-start", "Create the services, but start none")
+    .flag("-V, --renew-anon-volumes", "Give the services new containers with new anonymous volumes")
     .flag("--timestamps", "Show the time of each line")
     .flag("--wait", "Like --detach, but wait until the services are healthy")
     .ignored("--menu", "--no-color", "--quiet-build", "--quiet-pull")
-    .refused("-V, --renew-anon-volumes", 'is not possible: see "fleet volume rm" after a down')
     .refused("-w, --watch", 'is not possible: run "fleet compose up -d --build" after a change')
     .examples("fleet compose up -d", "fleet compose up --build --exit-code-from tests");
 
@@ -74,6 +75,10 @@ export const verb = defineVerb({
     const existing = project.deployed.filter(({ key }) => wanted.includes(key));
     checkTimeout({ services: existing }, flags.timeout);
     const dryRun = flags.dryRun ?? projectFlags(given).dryRun ?? false;
+    if (projectFlags(given).allResources) {
+      await createUnused(given, project, dryRun);
+      if (all.length === 0) return EXIT.ok;
+    }
     // Standard output belongs to the containers.
     const context = dryRun ? given : { ...given, print: given.warn };
     const isDetached = flags.detach || flags.wait || flags.noStart || dryRun;
@@ -119,6 +124,7 @@ function checkFlags(flags: Flags): void {
   const pairs: [unknown, string, unknown, string][] = [
     [flags.forceRecreate, "--force-recreate", flags.noRecreate, "--no-recreate"],
     [flags.alwaysRecreateDeps, "--always-recreate-deps", flags.noRecreate, "--no-recreate"],
+    [flags.renewAnonVolumes, "--renew-anon-volumes", flags.noRecreate, "--no-recreate"],
     [flags.build, "--build", flags.noBuild, "--no-build"],
     [
       flags.detach || flags.wait || flags.noStart,

@@ -19,6 +19,7 @@ export const RESOLVE = { always: "always", missing: "changed", never: "never" } 
 type UpFlags = FlagsOf<typeof define> & Pick<DeployFlags, "builds" | "follow"> & {
   readonly start?: boolean;
   readonly alwaysRecreateDeps?: boolean;
+  readonly renewAnonVolumes?: boolean;
   /** The named services are missing, and all others must stay as they are. */
   readonly noRecreate?: boolean;
 };
@@ -98,6 +99,7 @@ export async function up(
     ...{ Services: services, Inactive: inactive, Scale },
     ...{ NoDeps: given.noDeps === true, ForceRecreate: given.forceRecreate === true },
     ...(given.alwaysRecreateDeps && { RecreateDeps: true }),
+    ...(given.renewAnonVolumes && { RenewVolumes: true, ForceRecreate: true }),
     ...(given.noRecreate && { NoRecreate: true }),
     ...(given.start !== undefined && { Start: given.start }),
   };

@@ -236,6 +236,16 @@ export const DATA_LEVEL = 2;
 export const DataFlaw = oneOf(["missing", "other"]);
 export type DataFlaw = Infer<typeof DataFlaw>;
 
+export const MAX_LABEL_MARKS = 64;
+
+/** A volume's labels without those of Docker and fleet. */
+export const personsLabels = (labels: Readonly<Record<string, string>> = {}): [string, string][] =>
+  Object.entries(labels).filter(([name]) => !/^(com\.docker|io\.fleet)\./.test(name));
+
+/** Stands for a label with its value, which can be long or secret. */
+export const labelMark = ([name, value]: readonly [string, string]): number =>
+  fnv32(`${name}=${value}`);
+
 /** A node's answer about one of its volumes or folders. Missing data has no entry, or a `flaw`. */
 export const NodeData = obj({
   name: str,
@@ -246,6 +256,8 @@ export const NodeData = obj({
   birth: opt(v.pipe(str, v.maxLength(64))),
   /** The project of Docker Compose that has made the volume. */
   project: opt(v.pipe(str, v.maxLength(256))),
+  /** The {@link labelMark} of each of {@link personsLabels}. Absent for very many, and from a node of 0.3.0. */
+  labels: opt(v.pipe(list(int), v.maxLength(MAX_LABEL_MARKS))),
   /** Where the folder is, if a symbolic link leads there. */
   path: opt(PathText),
   /** Set for a single file of SQLite, whose newest writes are in a log beside it. */

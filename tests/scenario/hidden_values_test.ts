@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { admit } from "../../src/api/access/admit.ts";
 import { FleetError } from "../../src/base/errors.ts";
+import { makeTask } from "../support/make_task.ts";
 import { specOf, world } from "./accounts_world.ts";
 import { api } from "./cluster_api.ts";
 import { fleetRoutes } from "../../src/api/routes/fleet_routes.ts";
@@ -95,4 +96,17 @@ Deno.test("a certificate whose account nobody can look up sees what viewers see"
   );
   const text = await (await app(new Request("http://fleet/services"))).text();
   assert.deepEqual([text.includes("shop.lan"), text.includes("ixIVo")], [true, false]);
+});
+
+Deno.test("viewers and maintainers do not see what hooks have printed", async () => {
+  const { as, write } = await world();
+  const Status = { State: "running", HookOutput: { post_start: "your token: t0ps" } } as const;
+  const { Version: _, CreatedAt: __, UpdatedAt: ___, ...task } = makeTask("t1", { Status });
+  write((tx) => tx.create("task", task));
+  for (const role of ["viewer", "maintainer", "deployer", "administrator"]) {
+    for (const path of ["/tasks", "/tasks/t1"]) {
+      const { text } = await as(role)("GET", path);
+      assert.equal(text.includes("t0ps"), ["deployer", "administrator"].includes(role), role);
+    }
+  }
 });

@@ -1,7 +1,9 @@
 /** Refuses network settings that cannot work, before a deployment creates anything. */
 import { inRange } from "../../base/address_range.ts";
+import { ownValue } from "../../base/own_value.ts";
 import { FIXED_OPTIONS } from "../../model/endpoint_options.ts";
 import { LAN_DRIVERS, optionRefusal } from "../../model/node_networks.ts";
+import { isOnBridge, linkedKeys } from "./bridge_links.ts";
 import { attachmentOptions, BRIDGE_OPTION, isBridge, networkUses } from "./convert_networks.ts";
 import type { StackFile } from "./stack_file.ts";
 
@@ -26,10 +28,13 @@ export function checkNetworks(file: StackFile, fail: Fail, note: Note): void {
   const used = new Set<string>();
   const holders = new Map<string, string>();
   for (const [service, entry] of Object.entries(file.services)) {
-    if (entry.network_mode === "bridge" && (entry.links?.length || entry.external_links?.length)) {
+    const isElsewhere = (key: string) => !isOnBridge(ownValue(file.services, key) ?? entry);
+    if (
+      isOnBridge(entry) && (entry.external_links?.length || linkedKeys(entry).some(isElsewhere))
+    ) {
       fail(
         ["services", service, "network_mode"],
-        "links need a network with names: remove network_mode from both services",
+        "links on the bridge lead only to services of this file that are on it too: remove network_mode, and give both a network",
       );
     }
     for (const [key, use] of networkUses(entry)) {

@@ -1,4 +1,5 @@
 import { RULES_LABEL, stackService } from "../../model/compose_labels.ts";
+import { withBridgeLinks } from "./bridge_links.ts";
 import { rulesOf } from "./rules.ts";
 import { withVolumeNames } from "./unnamed_volumes.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
@@ -46,8 +47,9 @@ export interface DesiredStack {
   readonly services: readonly ServiceSpec[];
 }
 
-/** Converts `file` to the objects of the stack `stack`. @throws FleetError invalid */
-export function desiredStack(stack: string, file: StackFile): DesiredStack {
+/** Converts a file to the objects of the stack `stack`. @throws FleetError invalid */
+export function desiredStack(stack: string, written: StackFile): DesiredStack {
+  const file = withBridgeLinks(written);
   const keys = new Set<string>();
   for (const entry of Object.values(file.services)) {
     if (entry.network_mode) continue;
@@ -83,7 +85,7 @@ export function desiredStack(stack: string, file: StackFile): DesiredStack {
   };
 }
 
-function networkRequest(stack: string, key: string, file: StackFile): NetworkRequest {
+export function networkRequest(stack: string, key: string, file: StackFile): NetworkRequest {
   const entry: NetworkEntry = file.networks[key] ?? {};
   // As in the engine, an IPv6 subnet counts only with `enable_ipv6`.
   const subnets = entry.ipam?.config?.filter(({ subnet }) =>

@@ -1,5 +1,6 @@
 /** A service finds its data again, whatever has happened to its stack. */
 import assert from "node:assert/strict";
+import { labelMark } from "../../../src/model/volume.ts";
 import { STACKS_FOLDER } from "../../../src/model/bind_settings.ts";
 import { World } from "./world.ts";
 
@@ -174,4 +175,23 @@ Deno.test("an external volume must exist", async () => {
   world.volumes.push("ledger");
   await world.fleet("up");
   assert.equal(world.mount("app", "/d")?.Source, "ledger");
+});
+
+Deno.test("a volume's changed label is named at each deployment, also after a down", async () => {
+  await using world = new World({ hasDisk: true });
+  const write = (tier: string) =>
+    world.write({
+      "compose.yaml": `services: {db: {image: "postgres:17", volumes: ["rows:/rows"]}}
+volumes: {rows: {labels: {tier: ${tier}}}}`,
+    });
+  write("fast");
+  await world.fleet("up");
+  const labels = [labelMark(["tier", "fast"])];
+  world.disk.set("shop_rows", { ...world.disk.get("shop_rows")!, labels });
+  assert.doesNotMatch(await world.fleet("up"), /labels/);
+  write("slow");
+  for (const before of ["ps", "down"]) {
+    await world.fleet(before);
+    assert.match(await world.fleet("up"), /shop_rows keeps its data and its labels, .* in tier:/);
+  }
 });

@@ -44,6 +44,25 @@ export function unknownDependencies(
   ).map(([key]) => `service ${key} depends on a service that the file lacks: correct depends_on`);
 }
 
+/**
+ * Services that get a `start_interval` without the period in which it counts. Released versions have
+ * deployed such files, so a stack that is down still comes up.
+ */
+export function idleStartIntervals(
+  services: readonly ServicePlan[],
+  isNewStack: boolean,
+): string[] {
+  const isIdle = ({ TaskTemplate }: ServiceSpec) => {
+    const { StartInterval, StartPeriod } = TaskTemplate?.ContainerSpec?.Healthcheck ?? {};
+    return !!StartInterval && StartPeriod === undefined;
+  };
+  return services
+    .filter(({ spec, current }) => isIdle(spec) && (current ? !isIdle(current.Spec) : isNewStack))
+    .map(({ name }) =>
+      `service ${name}: healthcheck.start_interval requires healthcheck.start_period to be set`
+    );
+}
+
 /** Whether the spec has a health check. Undefined if its image decides. */
 function hasCheck({ TaskTemplate }: ServiceSpec): boolean | undefined {
   const [kind] = TaskTemplate?.ContainerSpec?.Healthcheck?.Test ?? [];
@@ -60,20 +79,24 @@ export function withoutEndlessWaits(
   given: readonly ServicePlan[],
   unchecked: ReadonlySet<string>,
   observed: ObservedStack,
-): { services: ServicePlan[]; failures: string[] } {
+): { services: ServicePlan[]; failures: string[]; warnings: string[] } {
   const lacking = new Set(
     given.filter(({ name, spec }) =>
       replicasOf(spec) > 0 && !(hasCheck(spec) ?? !unchecked.has(name))
     )
       .map(({ name }) => name),
   );
-  const [held, failures] = [new Set<string>(), [] as string[]];
+  const [held, failures, warnings] = [new Set<string>(), [] as string[], [] as string[]];
   const services = given.map((one) => {
     const { name, spec, current } = one;
-    const own = dependenciesOf(spec).filter((other) =>
-      other.condition === "service_healthy" && lacking.has(other.name) &&
-      !isOptional(spec, other.name)
-    ).map((other) =>
+    const endless = dependenciesOf(spec)
+      .filter((other) => other.condition === "service_healthy" && lacking.has(other.name));
+    for (const other of endless.filter((other) => isOptional(spec, other.name))) {
+      warnings.push(
+        `${name} does not wait for the health of its optional dependency ${other.name}, which has no healthcheck`,
+      );
+    }
+    const own = endless.filter((other) => !isOptional(spec, other.name)).map((other) =>
       `${name} waits until ${other.name} is healthy, but ${other.name} has no healthcheck: give it one, or write condition: service_started`
     );
     failures.push(...own);
@@ -82,5 +105,5 @@ export function withoutEndlessWaits(
     held.add(name);
     return withSpec(one, withStop(spec), observed);
   });
-  return { services, failures };
+  return { services, failures, warnings };
 }

@@ -1,4 +1,5 @@
 /** Makes each service of a plan mount the data that the stack has now. */
+import { mapValues } from "../../../base/records.ts";
 import { withOwnersVolumes } from "../../../core/stack/owners_volumes.ts";
 import { withSpec } from "../../../core/stack/plan.ts";
 import type { ObservedStack, ServicePlan } from "../../../core/stack/plan.ts";
@@ -7,6 +8,7 @@ import {
   mountsOf,
   pathOf,
   unnamedVolumes,
+  volumeName,
   withVolumeNames,
   withVolumes,
 } from "../../../core/stack/unnamed_volumes.ts";
@@ -19,6 +21,12 @@ import type { StackData } from "../model/stack.ts";
 import { listedVolumes, movedFolders } from "./data_list.ts";
 import { followsCompose } from "../../../model/compose_labels.ts";
 
+/** The services that get new anonymous volumes, or all if it has none, and the end of their names. */
+export interface Renewal {
+  readonly services: readonly string[];
+  readonly mark: string;
+}
+
 interface Options {
   readonly observed: ObservedStack;
   readonly data: readonly StackData[];
@@ -28,12 +36,13 @@ interface Options {
   readonly declared: readonly ServiceSpec[];
   /** Whether a client has looked at the folders. */
   readonly fromFiles: boolean;
+  readonly renewal?: Renewal | undefined;
 }
 
 export function withData(
   view: View,
   services: readonly ServicePlan[],
-  { observed, data, imagePaths, declared, fromFiles }: Options,
+  { observed, data, imagePaths, declared, fromFiles, renewal }: Options,
 ): ServicePlan[] {
   const named = services.map(({ name, spec }) => {
     if (!hasOneReplica(spec)) return spec;
@@ -45,7 +54,10 @@ export function withData(
     const listed = Object.entries(listedVolumes(data, name)).filter(([path]) => isWanted(path));
     const running = observed.services.find(({ Spec }) => Spec.Name === name)?.Spec ?? {};
     const kept = withVolumes(spec, { ...Object.fromEntries(listed), ...unnamedVolumes(running) });
-    return paths && followsCompose(spec.Labels) ? withVolumeNames(kept, paths) : kept;
+    const all = paths && followsCompose(spec.Labels) ? withVolumeNames(kept, paths) : kept;
+    if (!renewal || renewal.services.length > 0 && !renewal.services.includes(name)) return all;
+    const newName = (_: string, path: string) => `${volumeName(all, path)}-${renewal.mark}`;
+    return withVolumes(all, mapValues(unnamedVolumes(all), newName));
   });
   return withOwnersVolumes(named, declared).map((spec, i) => {
     const one = withSpec(services[i]!, fromFiles ? spec : withFoldersOfToday(spec, data), observed);

@@ -59,6 +59,8 @@ const Selection = obj({
   ForceRecreate: opt(bool),
   /** Like `ForceRecreate`, for the dependencies that are not named. */
   RecreateDeps: opt(bool),
+  /** The named services get new anonymous volumes. The old ones stay on their nodes. */
+  RenewVolumes: opt(bool),
   /** No secret or config that a service uses is replaced. */
   NoRecreate: opt(bool),
   Scale: opt(map(uint)),

@@ -20,6 +20,7 @@ import type { View } from "../../../model/view.ts";
 import { apartData } from "../core/apart_data.ts";
 import { changedNetworks } from "../core/changed_networks.ts";
 import {
+  idleStartIntervals,
   sharedContainerNames,
   unknownDependencies,
   withoutEndlessWaits,
@@ -125,11 +126,11 @@ function checkWrites(
   const { desired, files, observed, current } = draft;
   const inherited = Object.entries(Takeover?.Volumes ?? {}).flatMap((one) => volumeEntries(...one));
   const fromFiles = Folder !== undefined;
-  const { services: startable, failures } = request.Selection?.Start && !Takeover
+  const { services: startable, failures, warnings: skipped } = request.Selection?.Start && !Takeover
     ? withoutEndlessWaits(found.services, found.unchecked, observed)
-    : { services: found.services, failures: [] };
+    : { services: found.services, failures: [], warnings: [] };
   const services = withData(view, startable, {
-    ...{ observed, fromFiles, imagePaths: found.imagePaths },
+    ...{ observed, fromFiles, imagePaths: found.imagePaths, renewal: draft.renewal },
     data: [...inherited, ...dataOf(view, stack)],
     declared: draft.plan.services.map(({ spec }) => spec),
   }).map((one) => Run ? oneOffPlan(stack, one, Run, wish.read.file) : one)
@@ -199,7 +200,10 @@ function checkWrites(
       ...request.Selection && !Run
         ? unknownDependencies(stack, wish.read.file, plan.services, request.Selection.Inactive)
         : [],
-      ...request.Selection?.Start === undefined ? [] : sharedContainerNames(plan.services),
+      ...request.Selection?.Start === undefined ? [] : [
+        ...sharedContainerNames(plan.services),
+        ...idleStartIntervals(plan.services, !current && !Takeover),
+      ],
       plan.services.length === 0 && applied.gone.length > 0 ? wholeStackPruned(stack) : undefined,
       ...plan.services.map((one) => mountOfCheckout(one, Folder?.Checkout)),
     ]),
@@ -233,6 +237,7 @@ function checkWrites(
       ]
       : [],
     ...draft.notes,
+    ...skipped,
     ...changedNetworks(view, desired),
     ...stackWarnings(desired, plan, policy),
     ...from ? notRestored(view, files, from) : [],

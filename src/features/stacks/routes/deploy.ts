@@ -18,7 +18,9 @@ import { MACHINE_CALLS } from "../../../model/kernel_calls.ts";
 import { NETWORK_LABEL } from "../../../model/network.ts";
 import { hasEntries } from "../../../model/stack_project.ts";
 import type { View } from "../../../model/view.ts";
+import type { NodeData } from "../../../model/volume.ts";
 import { checkCheckpointRoom } from "../../volumes/model/checkpoint_room.ts";
+import { changedVolumes } from "../core/changed_volumes.ts";
 import { baseOf, editsOf } from "../core/edits.ts";
 import { currentVersion, findVersion } from "../core/history.ts";
 import { bounded, bytesOf, MAX_VERSION_BYTES } from "../core/keep_version.ts";
@@ -251,12 +253,13 @@ async function planner(
       wish = { ...wish, takenPorts: taken };
       if (taken.size > 0) return await replan();
     }
+    let volumes: ReadonlyMap<string, readonly NodeData[]> = new Map();
     if (checked.needs.length > 0) {
       // The plan calls data new only if no node has it.
       const isNamed = !isQuick && checked.plan.services.some(({ newData }) => newData);
       const recorded = checked.needs.filter(({ places }) => isNamed || places.length > 0);
       const nodes = await nodesData(own, signal);
-      [users] = await Promise.all([
+      [users, volumes] = await Promise.all([
         nodes.plainUsers(checked.written),
         nodes.refresh(recorded),
       ]);
@@ -293,6 +296,7 @@ async function planner(
         ...notes,
         ...images.warnings,
         ...checked.warnings,
+        ...changedVolumes(plan.services.map(({ spec }) => spec), [...volumes.values()].flat()),
         ...undone,
         ...older.map(({ warning }) => warning),
         ...safe?.Warnings ?? [],

@@ -8,6 +8,7 @@ import type { DesiredStack } from "../../../core/stack/desired.ts";
 import type { PastedProject } from "../../../core/stack/pasted_project.ts";
 import { planStack } from "../../../core/stack/plan.ts";
 import type { ObservedStack, StackPlan } from "../../../core/stack/plan.ts";
+import { stackService } from "../../../model/compose_labels.ts";
 import type { Node } from "../../../model/node.ts";
 import { partOf } from "../../../model/packed_files.ts";
 import type { Person } from "../../../model/person.ts";
@@ -19,6 +20,7 @@ import { servicesOf } from "../core/data_list.ts";
 import { FirstNodes } from "../core/first_nodes.ts";
 import { currentVersion } from "../core/history.ts";
 import { withMachines } from "../core/machines.ts";
+import type { Renewal } from "../core/mounts.ts";
 import { earlierImages, lastImages } from "../core/older_images.ts";
 import { lostFile, placePaths } from "../core/paths.ts";
 import type { PlacedPaths } from "../core/paths.ts";
@@ -65,6 +67,7 @@ export interface Draft {
   /** The images of all versions of the stack. */
   readonly earlier: ReadonlySet<string>;
   readonly notes: readonly string[];
+  readonly renewal?: Renewal | undefined;
 }
 
 /** @throws FleetError invalid, conflict, not-found */
@@ -85,7 +88,7 @@ export function draftPlan(view: View, wish: Wish): Draft {
     ...{ services: written.services, notes: paths.notes },
   };
   const { files, ...spared } = request.Run
-    ? withCopies(asWritten, `${stack}_run-${crypto.randomUUID().slice(0, 6)}`)
+    ? withCopies(asWritten, `${stack}_run-${newMark()}`)
     : Selection?.NoRecreate
     ? withoutReplacements(view, asWritten)
     : asWritten;
@@ -117,8 +120,14 @@ export function draftPlan(view: View, wish: Wish): Draft {
     !Selection?.Services.length || file.data !== undefined || file.entry.driver ||
     used.includes(file)
   );
-  return { desired, paths, files: known, observed, whole, plan, current, ran, earlier, notes };
+  const renewal = Selection?.RenewVolumes
+    ? { services: Selection.Services.map((key) => stackService(stack, key)), mark: newMark() }
+    : undefined;
+  const plans = { observed, whole, plan, renewal };
+  return { desired, paths, files: known, ...plans, current, ran, earlier, notes };
 }
+
+const newMark = (): string => crypto.randomUUID().slice(0, 6);
 
 /** A file of 0.2.0 names the secrets with the project's files, and somebody may have replaced one. */
 function checkOldFiles(

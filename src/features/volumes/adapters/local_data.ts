@@ -1,5 +1,6 @@
 import { FleetError } from "../../../base/errors.ts";
 import { cleanPath, dataTitle, isDataName, isFolder, overlaps } from "../../../model/task_data.ts";
+import { labelMark, MAX_LABEL_MARKS, personsLabels } from "../../../model/volume.ts";
 import type { NodeData } from "../../../model/volume.ts";
 import { checkFolder } from "./engine_volumes.ts";
 import type { EngineVolumes, LocalVolume } from "./engine_volumes.ts";
@@ -65,7 +66,7 @@ export class LocalData {
       if (only && !folders.includes(name)) continue;
       const state = volume && await stateOf(volume.folder, volume.isBound, around);
       if (!volume) found.push({ name, ...SHARED });
-      else if (state) found.push({ name, ...state, ...projectOf(volume) });
+      else if (state) found.push({ name, ...state, ...projectOf(volume), ...marksOf(volume) });
       // The volumes of an engine on another machine cannot be seen, so they count as filled.
       else if (!volume.isBound) found.push({ name, isShared: false, isEmpty: isHere(volume) });
     }
@@ -236,6 +237,11 @@ export class LocalData {
 }
 
 const SHARED = { isShared: true, isEmpty: false };
+
+function marksOf({ labels }: LocalVolume): Pick<NodeData, "labels"> {
+  const all = personsLabels(labels);
+  return all.length > MAX_LABEL_MARKS ? {} : { labels: all.map(labelMark) };
+}
 
 function projectOf({ labels }: LocalVolume): Pick<NodeData, "project"> {
   const project = labels[PROJECT_LABEL]?.slice(0, 256);
