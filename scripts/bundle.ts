@@ -1,4 +1,5 @@
 import { bundleUi } from "./bundle_ui.ts";
+import { withLazyBuiltins } from "./lazy_builtins.ts";
 import { fromRoot } from "./run.ts";
 import { splitBundle } from "./split_bundle.ts";
 
@@ -47,7 +48,7 @@ export async function bundle(
 ): Promise<void> {
   await Deno.mkdir(folder, { recursive: true });
   const [scripts, thread] = await Promise.all([
-    splitBundle("main.ts"),
+    splitBundle("main.ts").then(withLazyBuiltins),
     splitBundle("src/adapters/dns/thread_main.ts"),
     bundleUi(`${folder}/ui`),
   ]);

@@ -1,0 +1,65 @@
+/**
+ * Makes a bundle load Node's built-in modules when they are used. Loading them takes a third of a
+ * short command's time, and the command line only has them for parts of commander and yaml that it
+ * does not use.
+ */
+
+const builtin = (name: string): string => `globalThis.process.getBuiltinModule(${name})`;
+const lazy = (name: string): string =>
+  `new Proxy({}, { get: (_, key) => ${builtin(`"${name}"`)}[key] })`;
+
+/** The code of one package ends where the bundler names a file of another. */
+const FILE_HEADING = /^(?=\/\/ \S+\.[cm]?[jt]sx?$)/m;
+
+interface Rewrite {
+  /** A part of the path of the files that it applies to. */
+  readonly within: string;
+  readonly pattern: RegExp;
+  readonly by: (...groups: string[]) => string;
+}
+
+const REWRITES: readonly Rewrite[] = [{
+  within: "",
+  pattern:
+    /^import \{ createRequire as (\w+) \} from "node:module";\nvar __require = \1\(import\.meta\.url\);$/gm,
+  by: () => `var __require = (name) => ${builtin("name")};`,
+}, {
+  within: "/commander/",
+  pattern: /^import (\w+) from "(node:\w+)";$/gm,
+  by: (local, name) => `var ${local} = ${lazy(name)};`,
+}, {
+  within: "/commander/",
+  pattern: /^import \{ (\w+)(?: as (\w+))? \} from "node:util";$/gm,
+  by: (name, local = name) => `var ${local} = (text) => ${builtin('"node:util"')}.${name}(text);`,
+}, {
+  // The parser reads variables for its own debugging from `env`, for every token.
+  within: "/yaml/",
+  pattern: /__require\("node:process"\)/g,
+  by: () => "{ env: {} }",
+}, {
+  within: "/yaml/",
+  pattern: /__require\("node:buffer"\)/g,
+  by: () => lazy("node:buffer"),
+}];
+
+/** @throws Error if a new version of the bundler or of a package has made a rewrite miss */
+export function withLazyBuiltins(scripts: ReadonlyMap<string, string>): Map<string, string> {
+  const unused = new Set(REWRITES);
+  const rewritten = (file: string): string => {
+    const heading = file.slice(0, file.indexOf("\n"));
+    return REWRITES.filter(({ within }) => heading.includes(within)).reduce(
+      (text, rewrite) =>
+        text.replace(rewrite.pattern, (_, ...groups: string[]) => {
+          unused.delete(rewrite);
+          return rewrite.by(...groups);
+        }),
+      file,
+    );
+  };
+  const result = new Map(
+    [...scripts].map(([name, text]) => [name, text.split(FILE_HEADING).map(rewritten).join("")]),
+  );
+  const [missed] = unused;
+  if (missed) throw new Error(`the bundle has no ${missed.pattern}: adapt lazy_builtins.ts`);
+  return result;
+}

@@ -1,0 +1,34 @@
+import assert from "node:assert/strict";
+import { withLazyBuiltins } from "./lazy_builtins.ts";
+
+const BUNDLE = `import { createRequire as make } from "node:module";
+var __require = make(import.meta.url);
+// npm/commander/15.1.0/lib/command.js
+import path from "node:path";
+import { stripVTControlCharacters as strip } from "node:util";
+// npm/yaml/2.9.1/dist/parse/parser.js
+var own = __require("node:process"), bytes = __require("node:buffer");
+// src/own.ts
+import fs from "node:fs";
+export default [path.basename("a/b"), strip("\\x1b[1mc"), own.env.LOG_TOKENS, \`\${bytes.Buffer.from("ZA==", "base64")}\`, __require("node:fs") === fs];
+`;
+
+Deno.test("the packages' built-in modules still work, and only fleet's own are imported", async () => {
+  const text = withLazyBuiltins(new Map([["main.js", BUNDLE]])).get("main.js")!;
+  assert.deepEqual(text.match(/^import .*/gm), ['import fs from "node:fs";']);
+  const { default: results } = await import(
+    `data:text/javascript,${encodeURIComponent(text)}`
+  );
+  assert.deepEqual(results, ["b", "c", undefined, "d", true]);
+});
+
+Deno.test("a rewrite that finds nothing fails the build", () => {
+  const changed = new Map([[
+    "main.js",
+    BUNDLE.replace("node:buffer", "buffer"),
+  ]]);
+  assert.throws(
+    () => withLazyBuiltins(changed),
+    /node:buffer.*adapt lazy_builtins.ts/,
+  );
+});
