@@ -13,6 +13,7 @@ import { testEngines } from "./fetch_engine.ts";
 const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>> = {
   deploy: () => import("../tests/bench/deploy.ts"),
   up: () => import("../tests/bench/up.ts"),
+  daily: () => import("../tests/bench/daily.ts"),
   crash: () => import("../tests/bench/crash.ts"),
   pulls: () => import("../tests/bench/pulls.ts"),
   "safe-update": () => import("../tests/bench/safe_update.ts"),
@@ -60,7 +61,9 @@ if (!load) {
 }
 await setup("tests", "benchmarks");
 // Each benchmark gets the engine that docs/performance.md names for its figures.
-const suite = ["deploy", "failover", "memory", "up"].includes(Deno.args[0]!) ? "sid" : "bookworm";
+const suite = ["daily", "deploy", "failover", "memory", "up"].includes(Deno.args[0]!)
+  ? "sid"
+  : "bookworm";
 Deno.env.set("FLEET_LAB_ENGINE", (await testEngines([suite])).join(":"));
 await compile();
 await (await load()).run();

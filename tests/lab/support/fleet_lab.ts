@@ -61,6 +61,8 @@ export class FleetLab {
       files?: () => Promise<Record<string, string>>;
       /** Default: Engine 28. An empty list means the engine that the machine has installed. */
       engines?: readonly string[];
+      /** The agents' executable, if it is not the one of this checkout. */
+      binary?: readonly string[];
     } = {},
   ): Promise<FleetLab> {
     await Lab.remove(name);
