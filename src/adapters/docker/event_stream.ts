@@ -1,5 +1,5 @@
 import { pause } from "../../base/abortable.ts";
-import { filtersQuery, jsonLines } from "./engine.ts";
+import { engineGet, filtersQuery, jsonLines } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
 
 /** The fields of an engine event that fleet reads. */
@@ -13,6 +13,16 @@ export interface EngineEvent {
 
 /** Pause between attempts to reach the engine. */
 const RECONNECT_MS = 500;
+
+/** What is known about each engine while a stream shows that it has not restarted. */
+const lives = new WeakMap<EngineApi, { root?: string }>();
+
+/** The engine's data directory. `/info` starts programs, so its answer is kept where possible. */
+export async function engineRoot(engine: EngineApi, signal: AbortSignal): Promise<string> {
+  const life = lives.get(engine) ?? {};
+  return life.root ??=
+    (await engineGet<{ DockerRootDir: string }>(engine, "/info", signal)).DockerRootDir;
+}
 
 export interface EventListener {
   readonly onEvent: (event: EngineEvent) => void;
@@ -39,6 +49,7 @@ export async function followEvents(
     try {
       const query = filtersQuery(filters);
       const response = await engine.request("GET", `/events?${query}`, { signal });
+      lives.set(engine, {});
       listener.onOpen?.();
       // Report a gap, because events before this stream opened were missed.
       listener.onGap();
@@ -48,6 +59,8 @@ export async function followEvents(
     } catch (error) {
       if (signal.aborted) break;
       listener.onError?.(error);
+    } finally {
+      lives.delete(engine);
     }
     listener.onGap();
     await pause(RECONNECT_MS, signal);

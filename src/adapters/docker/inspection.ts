@@ -34,7 +34,9 @@ export interface Inspection {
   readonly NetworkSettings: {
     readonly Ports?: Readonly<Record<string, readonly PortBinding[] | null>> | null;
     /** By network name; also present before the container's first start. */
-    readonly Networks?: Readonly<Record<string, { readonly NetworkID?: string }>> | null;
+    readonly Networks?:
+      | Readonly<Record<string, Partial<Record<"NetworkID" | "IPAddress" | "MacAddress", string>>>>
+      | null;
   };
 }
 

@@ -2,6 +2,7 @@
  * Stopped containers that hold the names which Docker Compose would give to a stack's services.
  * Compose does not take them for its own, so `docker compose up` fails before it starts anything.
  */
+import { runPool } from "../../base/worker_pool.ts";
 import { pause } from "../../base/abortable.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
@@ -33,7 +34,10 @@ const MAX_REPLICAS = 10;
 const MAX_FREED = 1_000;
 const STACK_LABEL = "com.docker.stack.namespace";
 /** The least pause between two passes, so that one pass covers a burst of events. */
-const GAP_MS = 50;
+const GAP_MS = 20;
+const AT_ONCE = 4;
+/** With more changed stacks, one list of all containers is cheaper than a list for each. */
+const MAX_SINGLE_STACKS = 4;
 const RETRY_MS = 5_000;
 const PASS_TIMEOUT_MS = 2 * 60_000;
 
@@ -89,6 +93,9 @@ export class Placeholders {
   #stacks = new Set<string>();
   /** The labels of the containers that were removed since the last pass, by name. */
   readonly #freed = new Map<string, Labels>();
+  /** The stacks whose containers have changed since the last pass. Undefined stands for all. */
+  #changed: Set<string> | undefined;
+  #listMs = 0;
 
   constructor(engine: EngineApi, logger: Logger, nodeId: string) {
     this.#engine = engine;
@@ -100,8 +107,14 @@ export class Placeholders {
   async run(signal: AbortSignal): Promise<void> {
     let rung = Promise.withResolvers<void>();
     const ring = () => rung.resolve();
+    const onGap = () => {
+      this.#changed = undefined;
+      ring();
+    };
     const onEvent = (event: EngineEvent) => {
-      if (!this.#matters(event)) return;
+      const stack = this.#stackOf(event);
+      if (stack === undefined) return;
+      if (this.#changed && this.#changed.add(stack).size > MAX_SINGLE_STACKS) onGap();
       const { Action, Actor: { Attributes: labels = {} } = {} } = event;
       if (Action === "destroy" && labels["name"] && this.#freed.size < MAX_FREED) {
         this.#freed.set(labels["name"], labels);
@@ -109,15 +122,16 @@ export class Placeholders {
       ring();
     };
     const filters = { type: ["container"], event: ["create", "destroy", "rename"] };
-    const following = followEvents(this.#engine, filters, { onEvent, onGap: ring }, signal)
+    const following = followEvents(this.#engine, filters, { onEvent, onGap }, signal)
       .finally(ring);
     for (await rung.promise; !signal.aborted; await rung.promise) {
       rung = Promise.withResolvers();
-      const beganMs = Date.now();
+      const stacks = this.#changed && [...this.#changed];
+      this.#changed = new Set();
       try {
-        await this.settle(AbortSignal.any([signal, AbortSignal.timeout(PASS_TIMEOUT_MS)]));
-        // A node with many containers spends at most half of its time here.
-        await pause(Math.min(RETRY_MS, Math.max(GAP_MS, Date.now() - beganMs)), signal);
+        await this.settle(AbortSignal.any([signal, AbortSignal.timeout(PASS_TIMEOUT_MS)]), stacks);
+        // A node with many containers spends at most half of its time on listing them.
+        await pause(Math.min(RETRY_MS, Math.max(GAP_MS, this.#listMs)), signal);
       } catch (error) {
         this.#logger.log("debug", "cannot hold Compose's names yet", { error: messageOf(error) });
         // The engine refuses at once while a prune removes the image, and for long on a full disk.
@@ -125,24 +139,33 @@ export class Placeholders {
           rung.promise.then(() => pause(GAP_MS, signal)),
           pause(RETRY_MS, signal),
         ]);
-        ring();
+        onGap();
       }
     }
     await following;
   }
 
-  #matters({ Action, Actor }: EngineEvent): boolean {
+  /** The stack whose placeholders the event can affect. */
+  #stackOf({ Action, Actor }: EngineEvent): string | undefined {
     const labels = Actor?.Attributes ?? {};
-    if (isPlaceholder(labels)) return Action !== "create";
-    if (labels[LABEL.owner] === this.#nodeId) return STACK_LABEL in labels;
-    return this.#stacks.has(labels[PROJECT_LABEL] ?? "");
+    if (isPlaceholder(labels)) return Action === "create" ? undefined : labels[PLACEHOLDER_LABEL];
+    if (labels[LABEL.owner] === this.#nodeId) return labels[STACK_LABEL];
+    return this.#stacks.has(labels[PROJECT_LABEL] ?? "") ? labels[PROJECT_LABEL] : undefined;
   }
 
-  /** Creates the missing placeholders, and removes those whose service has left this node. */
-  async settle(signal: AbortSignal): Promise<void> {
+  /**
+   * Creates the missing placeholders, and removes those whose service has left this node.
+   * @param stacks all if absent
+   */
+  async settle(signal: AbortSignal, stacks?: readonly string[]): Promise<void> {
     const freed = [...this.#freed];
-    const own = await this.#list(signal);
-    this.#stacks = new Set(own.flatMap(({ Labels }) => Labels?.[STACK_LABEL] ?? []));
+    const beganMs = performance.now();
+    const own = await this.#list(signal, stacks);
+    this.#listMs = performance.now() - beganMs;
+    this.#stacks = new Set([
+      ...this.#stacks.difference(new Set(stacks ?? this.#stacks)),
+      ...own.flatMap(({ Labels }) => Labels?.[STACK_LABEL] ?? []),
+    ]);
     const held = own.filter(({ Labels }) => isPlaceholder(Labels));
     const wanted = new Map([
       ...inheritedNames(own, [...freed, ...held.map((one) => [nameOf(one), one.Labels!] as const)]),
@@ -158,7 +181,8 @@ export class Placeholders {
       const call = { bytes: new Uint8Array(1024), signal };
       await engineCall(this.#engine, "POST", `/images/create?fromSrc=-&repo=${IMAGE}`, call);
     }
-    for (const [name, stack] of wanted) await this.#create(name, stack, signal);
+    const pool = { limit: AT_ONCE, onError: "continue" } as const;
+    await runPool([...wanted], pool, ([name, stack]) => this.#create(name, stack, signal));
     for (const [name, labels] of freed) {
       if (this.#freed.get(name) === labels) this.#freed.delete(name);
     }
@@ -170,9 +194,16 @@ export class Placeholders {
     await this.#remove(held, true, signal);
   }
 
-  #list(signal: AbortSignal): Promise<ListedContainer[]> {
-    const label = [`${LABEL.owner}=${this.#nodeId}`];
-    return labelledContainers(this.#engine, { label, all: true }, signal);
+  async #list(signal: AbortSignal, stacks?: readonly string[]): Promise<ListedContainer[]> {
+    const owner = `${LABEL.owner}=${this.#nodeId}`;
+    const labels =
+      stacks?.flatMap((stack) =>
+        [STACK_LABEL, PLACEHOLDER_LABEL].map((key) => [owner, `${key}=${stack}`])
+      ) ?? [[owner]];
+    const lists = labels.map((label) =>
+      labelledContainers(this.#engine, { label, all: true }, signal)
+    );
+    return (await Promise.all(lists)).flat();
   }
 
   async #create(name: string, stack: string, signal: AbortSignal): Promise<void> {
@@ -196,11 +227,13 @@ export class Placeholders {
     areLast: boolean,
     signal: AbortSignal,
   ): Promise<void> {
-    for (const { Id } of placeholders) {
-      await tolerateGone(engineCall(this.#engine, "DELETE", `/containers/${Id}`, { signal }));
-    }
+    await runPool(
+      placeholders,
+      { limit: AT_ONCE, onError: "continue" },
+      ({ Id }) => tolerateGone(engineCall(this.#engine, "DELETE", `/containers/${Id}`, { signal })),
+    );
     if (!areLast || placeholders.length === 0) return;
-    // Another agent on this engine may still use the image.
+    // The engine refuses while another stack or agent uses the image.
     await engineCall(this.#engine, "DELETE", `/images/${IMAGE}`, { signal }).catch(() => {});
   }
 }

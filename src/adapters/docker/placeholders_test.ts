@@ -10,20 +10,34 @@ import { composeNames, Placeholders } from "./placeholders.ts";
 
 const STACK_LABEL = "com.docker.stack.namespace";
 const labels = (slot: number | string, more = {}) => ({
-  ...{ [PROJECT_LABEL]: "shop", [SERVICE_LABEL]: "db", [LABEL.owner]: "n1", [STACK_LABEL]: "shop" },
-  ...{ [LABEL.serviceName]: "shop_db", [LABEL.taskName]: `shop_db.${slot}.t1`, ...more },
+  ...{
+    [PROJECT_LABEL]: "shop",
+    [SERVICE_LABEL]: "db",
+    [LABEL.owner]: "n1",
+    [STACK_LABEL]: "shop",
+  },
+  ...{
+    [LABEL.serviceName]: "shop_db",
+    [LABEL.taskName]: `shop_db.${slot}.t1`,
+    ...more,
+  },
 });
 
 Deno.test("a task's container tells the names that Compose would use", () => {
   const names = (...given: Parameters<typeof labels>) => composeNames({ Labels: labels(...given) });
   assert.deepEqual(names(2), ["shop-db-1", "shop-db-2"]);
-  for (const slot of [1, 11, "nodeid"]) assert.deepEqual(names(slot), ["shop-db-1"]);
+  for (const slot of [1, 11, "nodeid"]) {
+    assert.deepEqual(names(slot), ["shop-db-1"]);
+  }
   assert.deepEqual(names(1, { [CONTAINER_NAME_LABEL]: "pg" }), ["pg"]);
   assert.deepEqual(names(1, { [ONE_OFF_LABEL]: "shop_db.1" }), []);
   // An image that Compose has built brings the labels of its project.
   assert.deepEqual(names(1, { [LABEL.serviceName]: "blog_db" }), []);
   const Mounts = [{ Source: "/srv/shop/db", RW: true }];
-  assert.deepEqual(composeNames({ Labels: labels(1), Mounts }), ["shop-db-1", "shop_db_1"]);
+  assert.deepEqual(composeNames({ Labels: labels(1), Mounts }), [
+    "shop-db-1",
+    "shop_db_1",
+  ]);
 });
 
 for (const rules of ["Compose", "Swarm"]) {
@@ -40,7 +54,10 @@ for (const rules of ["Compose", "Swarm"]) {
       [SERVICE_LABEL]: "db",
       "com.docker.compose.oneoff": "False",
     });
-    await create("task", labels(1, rules === "Swarm" ? { [PROJECT_LABEL]: undefined } : {}));
+    await create(
+      "task",
+      labels(1, rules === "Swarm" ? { [PROJECT_LABEL]: undefined } : {}),
+    );
     const placeholders = new Placeholders(engine, silentLogger, "n1");
     const isListed = Promise.withResolvers<void>();
     engine.beforeAnswer = (_, path) =>
@@ -51,7 +68,10 @@ for (const rules of ["Compose", "Swarm"]) {
     assert.equal(holder()!.body.Image, "busybox");
     for (const removed of ["Compose's container", "the placeholder"]) {
       engine.destroy(holder()!);
-      await until(`${removed} is replaced`, () => holder()?.body.Image === "use-fleet-compose");
+      await until(
+        `${removed} is replaced`,
+        () => holder()?.body.Image === "use-fleet-compose",
+      );
     }
     engine.destroy(engine.byName("task")!);
     await until("the name is free", () => engine.containers.size === 0);
@@ -59,3 +79,21 @@ for (const rules of ["Compose", "Swarm"]) {
     await runs;
   });
 }
+
+Deno.test("a container of one stack makes the node list no other stack's containers", async () => {
+  const [engine, stop] = [new FakeEngine(), new AbortController()];
+  engine.images.add("use-fleet-compose");
+  const lists: string[] = [];
+  engine.beforeAnswer = (_, path) => void (path.startsWith("/containers/json") && lists.push(path));
+  const body = { Image: "busybox", Labels: labels(1) };
+  await engineCall(engine, "POST", "/containers/create?name=task", { body });
+  const runs = new Placeholders(engine, silentLogger, "n1").run(stop.signal);
+  const isHeld = () => engine.byName("shop-db-1") !== undefined;
+  await until("the name is held", isHeld);
+  lists.splice(0);
+  engine.destroy(engine.byName("shop-db-1")!);
+  await until("the name is held again", isHeld);
+  assert.match(decodeURIComponent(lists.at(-1)!), /=shop"/);
+  stop.abort();
+  await runs;
+});

@@ -7,6 +7,7 @@ import { followEvents } from "../docker/event_stream.ts";
 import { cablesOf } from "./cables.ts";
 import type { ContainerCable } from "./cables.ts";
 import { runTool } from "./run_tool.ts";
+import { attributeOf, DEVICES, veths } from "./veths.ts";
 import { ensureContainerMtus } from "./container_mtus.ts";
 
 /**
@@ -15,24 +16,14 @@ import { ensureContainerMtus } from "./container_mtus.ts";
  */
 const PLUGGED = { type: ["network", "container"], event: ["connect", "start", "disconnect"] };
 
-/** The fields of `bridge -j -d link show` that fleet reads. */
-interface BridgePort {
-  readonly ifname: string;
-  readonly master?: string;
-  readonly hairpin?: boolean;
-}
-
 /**
  * Returns the containers' devices on fleet's bridges that lack hairpin mode. A VXLAN device must
  * never have that mode, because it would send frames back to the other nodes.
  */
-export function portsWithoutHairpin(listing: string): string[] {
-  return (JSON.parse(listing || "[]") as BridgePort[])
-    .filter(({ ifname, master = "", hairpin }) =>
-      /^fl-\d+$/.test(master) && ifname.startsWith("veth") && !hairpin
-    )
-    .map(({ ifname }) => ifname);
-}
+export const portsWithoutHairpin = (root: string = DEVICES): string[] =>
+  veths(root).filter(({ device, bridge = "" }) =>
+    /^fl-\d+$/.test(bridge) && attributeOf(root, device, "brport/hairpin_mode") === "0"
+  ).map(({ device }) => device);
 
 /** The containers' ports on this machine's bridges. */
 export class BridgePortHost {
@@ -45,11 +36,11 @@ export class BridgePortHost {
 
   /** @throws FleetError if the kernel refuses the mode for a device that still exists */
   async ensure(signal: AbortSignal): Promise<void> {
-    const ports = await lacking(signal);
+    const ports = portsWithoutHairpin();
     if (ports.length === 0) return;
     const script = ports.map((port) => `link set dev ${port} hairpin on\n`).join("");
     const { success, stderr } = await runTool(["bridge", "-force", "-batch", "-"], signal, script);
-    if (success || !(await lacking(signal)).some((port) => ports.includes(port))) return;
+    if (success || !portsWithoutHairpin().some((port) => ports.includes(port))) return;
     throw new FleetError("internal", `bridge link set hairpin on: ${stderr.trim()}`);
   }
 
@@ -65,9 +56,8 @@ export class BridgePortHost {
     { name, bridge }: Pick<DesiredNetwork, "name" | "bridge">,
     signal: AbortSignal,
   ): Promise<MeshPorts> {
-    // Link-local frames skip nftables. Old versions of Linux and `ip` do not show this option.
-    const { stdout } = await runTool(["ip", "-d", "link", "show", bridge], signal);
-    if (stdout.includes("no_linklocal_learn 0")) {
+    // Link-local frames skip nftables. Old versions of Linux lack this option.
+    if (attributeOf(DEVICES, bridge, "bridge/no_linklocal_learn") === "0") {
       await runTool(
         ["ip", "link", "set", bridge, "type", "bridge", "no_linklocal_learn", "1"],
         signal,
@@ -77,9 +67,8 @@ export class BridgePortHost {
     return {
       known: [...this.#cables.values()].filter(({ address }) => address !== "")
         .map(({ device, address }) => ({ device, address: withoutLength(address) })),
-      elsewhere: (JSON.parse(await listPorts(signal) || "[]") as BridgePort[])
-        .filter(({ ifname, master = bridge }) => /^veth[\w.-]*$/.test(ifname) && master !== bridge)
-        .map(({ ifname }) => ifname),
+      elsewhere: veths(DEVICES).filter((one) => (one.bridge ?? bridge) !== bridge)
+        .map(({ device }) => device),
     };
   }
 
@@ -87,14 +76,4 @@ export class BridgePortHost {
   watch(plugged: () => void, signal: AbortSignal): Promise<void> {
     return followEvents(this.#engine, PLUGGED, { onEvent: plugged, onGap: plugged }, signal);
   }
-}
-
-async function lacking(signal: AbortSignal): Promise<string[]> {
-  return portsWithoutHairpin(await listPorts(signal));
-}
-
-async function listPorts(signal: AbortSignal): Promise<string> {
-  const { success, stdout, stderr } = await runTool(["bridge", "-j", "-d", "link", "show"], signal);
-  if (!success) throw new FleetError("internal", `bridge link show: ${stderr.trim()}`);
-  return stdout;
 }

@@ -3,15 +3,25 @@ import type { EngineApi } from "../docker/engine.ts";
 import { BridgePortHost, portsWithoutHairpin } from "./bridge_port_host.ts";
 
 Deno.test("only containers on fleet's bridges get hairpin mode", () => {
-  const listing = JSON.stringify([
-    { ifname: "flx-4096", master: "fl-4096", hairpin: false },
-    { ifname: "veth1", master: "fl-4096", hairpin: false },
-    { ifname: "veth2", master: "fl-4096", hairpin: true },
-    { ifname: "veth3", master: "docker0", hairpin: false },
-    { ifname: "eth0" },
-  ]);
-  deepStrictEqual(portsWithoutHairpin(listing), ["veth1"]);
-  deepStrictEqual(portsWithoutHairpin(""), []);
+  const root = Deno.makeTempDirSync();
+  try {
+    const ports = {
+      "flx-4096": "fl-4096 0",
+      veth1: "fl-4096 0",
+      veth2: "fl-4096 1",
+      veth3: "docker0 0",
+    };
+    for (const [device, state] of Object.entries(ports)) {
+      const [bridge, hairpin] = state.split(" ");
+      Deno.mkdirSync(`${root}/${device}/brport`, { recursive: true });
+      Deno.symlinkSync(`../${bridge}`, `${root}/${device}/master`);
+      Deno.writeTextFileSync(`${root}/${device}/brport/hairpin_mode`, `${hairpin}\n`);
+    }
+    Deno.mkdirSync(`${root}/veth4`);
+    deepStrictEqual(portsWithoutHairpin(root), ["veth1"]);
+  } finally {
+    Deno.removeSync(root, { recursive: true });
+  }
 });
 
 Deno.test("a container that leaves its bridge starts a check, which frees its address", async () => {

@@ -1,7 +1,8 @@
 import { macOf, withoutLength } from "../../model/network.ts";
 import { EngineError, engineGet } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
-import { mustRun, runTool } from "./run_tool.ts";
+import { runTool } from "./run_tool.ts";
+import { attributeOf, DEVICES, vethNames } from "./veths.ts";
 import type { Inspection } from "../docker/inspection.ts";
 
 interface NetworkJson {
@@ -40,22 +41,25 @@ export async function cablesOf(
   engineId: string,
   signal: AbortSignal,
   known: ReadonlyMap<string, ContainerCable> = new Map(),
+  root: string = DEVICES,
 ): Promise<Map<string, ContainerCable>> {
   const { Containers = {} } = await engineGet<NetworkJson>(engine, `/networks/${engineId}`, signal);
-  const here = new Map(
-    parse(await mustRun(["ip", "-j", "link", "show"], signal)).map((link) => [link.ifindex, link]),
-  );
+  const indexOf = (device: string): number => Number(attributeOf(root, device, "ifindex"));
+  let devices: ReadonlyMap<number, string> | undefined;
   const found = new Map<string, ContainerCable>();
   for (const [id, { MacAddress: mac, IPv4Address: address = "" }] of Object.entries(Containers)) {
     if (!mac) continue;
     const before = known.get(id);
     const isThere = before?.mac === macOf(withoutLength(address)) &&
-      here.get(before.index)?.ifname === before.device;
-    const end = isThere ? before : await farEnd(engine, id, { mac, address }, signal);
-    const link = end && here.get(end.index);
-    if (!link) continue;
-    const { ifname: device, ifindex: index } = link;
-    found.set(id, { device, index, mac: end.mac, address });
+      indexOf(before.device) === before.index;
+    if (isThere) {
+      found.set(id, { ...before, address });
+      continue;
+    }
+    const end = await farEnd(engine, id, { mac, address }, signal);
+    devices ??= new Map(vethNames(root).map((device) => [indexOf(device), device]));
+    const device = end && devices.get(end.index);
+    if (device) found.set(id, { ...end, device, address });
   }
   return found;
 }

@@ -28,16 +28,17 @@ Deno.test("a container's veth pair is looked up until the container has the MAC 
     say("nsenter", [{ address, link_index: 9, addr_info: [{ local: "10.0.1.5" }] }]);
   try {
     Deno.env.set("PATH", `${folder}:${path}`);
-    await say("ip", [{ ifindex: 9, ifname: "veth9", master: "fl-1" }]);
+    await Deno.mkdir(`${folder}/veth9`);
+    await Deno.writeTextFile(`${folder}/veth9/ifindex`, "9\n");
     await inside(reported);
-    const first = await cablesOf(engine, "n1", signal);
+    const first = await cablesOf(engine, "n1", signal, undefined, folder);
     assert.equal(first.get("c1")?.mac, reported);
     await inside(expected);
-    const second = await cablesOf(engine, "n1", signal, first);
+    const second = await cablesOf(engine, "n1", signal, first, folder);
     assert.equal(second.get("c1")?.mac, expected);
     // The veth pair is cached now, so the lookup no longer needs the container's device list.
     await say("nsenter", []);
-    assert.deepEqual(await cablesOf(engine, "n1", signal, second), second);
+    assert.deepEqual(await cablesOf(engine, "n1", signal, second, folder), second);
     // Only the engine's answer proves that a container is gone.
     failure = new EngineError(404, "no such container");
     assert.equal((await cablesOf(engine, "n1", signal)).size, 0);

@@ -29,6 +29,8 @@ export class HardwareAddressHost {
   readonly #engine: EngineApi;
   /** Ids of endpoints with a corrected MAC address. The engine still reports their old address. */
   #seen = new Set<string>();
+  /** The names of the networks of the last check. */
+  #names: ReadonlySet<string> = new Set();
 
   constructor(engine: EngineApi) {
     this.#engine = engine;
@@ -45,6 +47,7 @@ export class HardwareAddressHost {
     const problems = new Map<string, string>();
     const seen = this.#seen;
     this.#seen = new Set();
+    this.#names = new Set(networks.map(({ name }) => name));
     if (networks.length === 0) return problems;
     const strange = await strangeNeighbours(signal);
     const path = "/containers/json";
@@ -80,13 +83,12 @@ export class HardwareAddressHost {
   async watch(changed: () => void, signal: AbortSignal): Promise<void> {
     await followEvents(this.#engine, CHANGES, {
       onEvent: ({ Action, Actor }) => {
-        const { container = "", [LABEL.owner]: owner } = Actor?.Attributes ?? {};
+        const { container = "", name = "", [LABEL.owner]: owner } = Actor?.Attributes ?? {};
         // Ignore the start of a task's container: fleet created it with the right address.
         if (Action === "start" && owner === undefined) changed();
-        // A container also emits `connect` while it is starting. Its pid is still 0 then, and the
-        // event is ignored.
-        if (Action === "connect") {
-          this.#pid(container, signal).then((pid) => pid > 0 && changed(), () => {});
+        // A container also emits `connect` when it starts, so one look spares a check of all.
+        if (Action === "connect" && this.#names.has(name)) {
+          this.#isStrange(container, name, signal).then((is) => is && changed(), () => {});
         }
       },
       onGap: changed,
@@ -117,6 +119,13 @@ export class HardwareAddressHost {
     await must([...inside, "sh", "-c", script, device.ifname, macOf(address)], signal);
     if (device.address) await forget(device.address, bridge, signal);
     return true;
+  }
+
+  async #isStrange(container: string, network: string, signal: AbortSignal): Promise<boolean> {
+    const path = `/containers/${container}/json`;
+    const { State, NetworkSettings } = await engineGet<Inspection>(this.#engine, path, signal);
+    const { IPAddress, MacAddress } = NetworkSettings.Networks?.[network] ?? {};
+    return State.Running && !!IPAddress && MacAddress !== macOf(IPAddress);
   }
 
   /** Process id of the container's program; 0 when it is not running. */

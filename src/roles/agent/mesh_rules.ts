@@ -164,7 +164,7 @@ export class MeshRules {
       // Do not rewrite unchanged rules. The kernel would report the write as a change, and the node
       // only skips an audit if no change was reported.
       if (script === this.#bridgeScript && (!audit || await this.#isBridgeIntact(signal))) return;
-      await this.#writeBridge(script, signal);
+      await this.#writeBridge(script, audit, signal);
     } else {
       this.#bridgeProblem = undefined;
       if (this.#bridgeScript === NO_BRIDGE_RULES) return;
@@ -181,10 +181,11 @@ export class MeshRules {
   }
 
   /** A kernel without rules on bridges still serves ports and domains. Each audit tries again. */
-  async #writeBridge(script: string, signal: AbortSignal): Promise<void> {
+  async #writeBridge(script: string, audit: boolean, signal: AbortSignal): Promise<void> {
     try {
       await this.#host.patchRuleset(script, signal);
-      this.#bridgeListing = await this.#host.listBridgeRules?.(signal);
+      // Tasks wait for other passes, so only an audit lists the rules. It writes unlisted ones again.
+      this.#bridgeListing = audit ? await this.#host.listBridgeRules?.(signal) : undefined;
       this.#bridgeProblem = undefined;
     } catch (error) {
       signal.throwIfAborted();
@@ -196,8 +197,8 @@ export class MeshRules {
   }
 
   async #isBridgeIntact(signal: AbortSignal): Promise<boolean> {
-    const listing = await this.#host.listBridgeRules?.(signal);
-    return Boolean(listing) && listing === this.#bridgeListing;
+    const written = this.#bridgeListing;
+    return Boolean(written) && written === await this.#host.listBridgeRules?.(signal);
   }
 
   /**

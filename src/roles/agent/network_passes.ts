@@ -309,7 +309,11 @@ export class NetworkPasses {
       ...desired,
       networks: desired.networks.filter(({ id }) => !queued.has(id)),
     };
-    await this.#openMesh(made, audit || operations.length > 0, problems, signal);
+    // These rules only change with the mesh's bridge, and with the node's first or last network.
+    const mesh = made.networks.find(({ ingress }) => ingress)?.id;
+    const isMeshNew = operations.flatMap(bridgeMadeBy).some((id) => id === mesh);
+    const isEdge = (this.#usable.length === 0) !== (made.networks.length === 0);
+    await this.#openMesh(made, audit || isMeshNew || isEdge, problems, signal);
     await this.#listen(made, next, problems);
     this.#lasting = new Set([...plan.problems.keys(), ...refused.keys()]);
     const failed = this.#failed;
@@ -396,11 +400,7 @@ export class NetworkPasses {
     const { names } = this.#options;
     const usable = desired.networks.filter(({ id }) => !problems.has(id));
     const anew = new Set(
-      plan.operations.flatMap((operation) =>
-        operation.op === "create-engine-network" || operation.op === "restore-bridge"
-          ? [operation.network]
-          : []
-      ),
+      plan.operations.flatMap(bridgeMadeBy),
     );
     if (anew.size > 0) {
       await names.listenOn(usable.filter(({ id }) => !anew.has(id)).map(({ gateway }) => gateway));
@@ -429,6 +429,12 @@ export class NetworkPasses {
     this.#problems = problems;
   }
 }
+
+/** The id of the network whose bridge the operation creates, if any. */
+const bridgeMadeBy = (operation: Plan["operations"][number]): string[] =>
+  operation.op === "create-engine-network" || operation.op === "restore-bridge"
+    ? [operation.network]
+    : [];
 
 function ownIpvs({ ipvs = [] }: ObservedState): boolean {
   return ipvs.some(({ mark }) => isOwnMark(mark));

@@ -3,6 +3,8 @@ import {
   engineCall,
   EngineError,
   engineFind,
+  engineGet,
+  filtersQuery,
   tolerateGone,
 } from "../../../adapters/docker/engine.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
@@ -25,6 +27,9 @@ import { EngineVolumes } from "./engine_volumes.ts";
 import { plainUses } from "./plain_users.ts";
 import type { Inspected } from "./plain_users.ts";
 import { writtenMounts } from "./second_writers.ts";
+
+/** Compose sets this label on all its containers, and no image or task has it. */
+const COMPOSES_OWN_LABEL = "com.docker.compose.oneoff";
 
 type Fate = Pick<StoppedCopy, "HasRun" | "Stays">;
 
@@ -51,6 +56,9 @@ export async function* stopCopies(
   holdsDatabase: (name: string) => boolean,
   signal: AbortSignal,
 ): AsyncIterable<CopyStop> {
+  // Every start of a task comes here, and most nodes have no container of Compose.
+  const ofCompose = `/containers/json?all=1&${filtersQuery({ label: [COMPOSES_OWN_LABEL] })}`;
+  if ((await engineGet<unknown[]>(engine, ofCompose, signal)).length === 0) return;
   const containers = await new EngineVolumes(engine).containers(true, signal);
   const written = tasks.flatMap(writtenMounts);
   const stopOf = async (task: Task): Promise<CopyStop[]> => {
@@ -77,7 +85,7 @@ export async function* stopCopies(
         const isDatabase = isServer || (holdsOwnDatabase(name, own, holdsDatabase) && !isSidecar);
         const isOne = isCopy(own, user, {
           isOwnProject: user.project === stack,
-          isOneOff: inspected.Config.Labels?.["com.docker.compose.oneoff"] === "True",
+          isOneOff: inspected.Config.Labels?.[COMPOSES_OWN_LABEL] === "True",
           isServer: isServer && isSamePart,
           holdsDatabase: isDatabase && isSamePart,
         });

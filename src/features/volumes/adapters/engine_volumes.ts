@@ -12,6 +12,7 @@ import {
 } from "../../../adapters/docker/engine.ts";
 import type { EngineApi } from "../../../adapters/docker/engine.ts";
 import type { Inspection, ListedContainer } from "../../../adapters/docker/inspection.ts";
+import { engineRoot } from "../../../adapters/docker/event_stream.ts";
 import { LABEL } from "../../../adapters/docker/labels.ts";
 import { hasInheritedLabels } from "../../../adapters/docker/strays.ts";
 import { inPlace, lastingLabels, whileInPlace } from "../../../adapters/docker/relabel.ts";
@@ -199,13 +200,8 @@ export class EngineVolumes {
   }
 
   /** The engine's data directory. */
-  async rootFolder(signal: AbortSignal): Promise<string> {
-    const { DockerRootDir } = await engineGet<{ DockerRootDir: string }>(
-      this.#engine,
-      "/info",
-      signal,
-    );
-    return DockerRootDir;
+  rootFolder(signal: AbortSignal): Promise<string> {
+    return engineRoot(this.#engine, signal);
   }
 }
 
