@@ -35,16 +35,18 @@ const asIds: Names = { service: (id) => id, node: (id) => id };
  * Fetches the names of all services and nodes in two requests, because a table may need every name.
  */
 export async function fetchNames(client: ApiClient): Promise<Names> {
-  const [services, nodes] = await Promise.all([
+  const [services, node] = await Promise.all([
     client.get<ApiService[]>("/services"),
-    client.get<ApiNode[]>("/nodes"),
+    fetchNodeNames(client),
   ]);
   const serviceNames = new Map(services.map((service) => [service.ID, service.Spec.Name]));
-  const nodeNames = new Map(
+  return { service: (id) => serviceNames.get(id) || id, node };
+}
+
+export async function fetchNodeNames(client: ApiClient): Promise<Names["node"]> {
+  const nodes = await client.get<ApiNode[]>("/nodes");
+  const names = new Map(
     nodes.map((node) => [node.ID, node.Spec.Name || node.Description?.Hostname]),
   );
-  return {
-    service: (id) => serviceNames.get(id) || id,
-    node: (id) => nodeNames.get(id) || id,
-  };
+  return (id) => names.get(id) || id;
 }

@@ -21,6 +21,8 @@ import { isRunning } from "./containers.ts";
 import type { Container } from "./containers.ts";
 import type { Project, ProjectService } from "./project.ts";
 import { crashLines, haveStarted, startFailure } from "./started.ts";
+import { runPool } from "../../src/base/worker_pool.ts";
+import { untilServed } from "../project/addresses.ts";
 import { look, watch } from "./watch.ts";
 import { isOnlyCreated } from "../../src/model/kept_containers.ts";
 import { poorHealth } from "../../src/model/task_health.ts";
@@ -28,6 +30,8 @@ import { settingsOf } from "../../src/model/container_settings.ts";
 
 type Chosen = Pick<Project, "name" | "services">;
 
+/** Changes that are sent together share an entry of the log. */
+const AT_ONCE = 8;
 /** Time for a start, and for a stop beyond its grace period. */
 const [START_MS, STOP_MARGIN_MS] = [600_000, 120_000];
 
@@ -108,7 +112,11 @@ export async function stopServices(
     const group of seconds === 0 || seconds === "kill" ? [running] : inOrder(running).reverse()
   ) {
     const changed = group.filter(({ service }) => !isStopped(service.Spec));
-    for (const { service } of changed) await putService(context, service, withStop(service.Spec));
+    await runPool(
+      changed,
+      { limit: AT_ONCE },
+      ({ service }) => putService(context, service, withStop(service.Spec)),
+    );
     const ended = await untilEnded(context, { ...project, services: group }, seconds);
     say(context, containers, group, "Stopped");
     const failed = ended.find(({ task, state, id }) =>
@@ -259,6 +267,7 @@ export async function untilRunning(context: VerbContext, project: Chosen, since:
       'some containers have not started: see "fleet compose ps --all"',
     );
   }, { isCurrent: true });
+  await untilServed(context, project.services.map(({ service }) => service));
   say(context, containers, project.services, "Started");
   for (const line of crashLines(containers)) warn(line);
 }

@@ -9,7 +9,7 @@ import { renderList } from "../render/list.ts";
 import type { ListShape } from "../render/list.ts";
 import { ago, ellipsis, labelsText, shortId } from "../render/text.ts";
 import { choice } from "../spec/values.ts";
-import { fetchNames } from "../tasks.ts";
+import { fetchNodeNames } from "../tasks.ts";
 import { defineVerb } from "../verb.ts";
 import { listContainers, oneOffsOf, writtenImage } from "./containers.ts";
 import type { Container } from "./containers.ts";
@@ -74,10 +74,10 @@ export const verb = defineVerb({
       const words = containers.map(({ id, key }) => flags.quiet ? id : key).filter(Boolean);
       return new Set(words).forEach((word) => print(word));
     }
-    const names = await fetchNames(client);
+    const nodeName = await fetchNodeNames(client);
     const rows = containers.map((one) => ({
       ...rowOf(one, inspected.get(one.id), env.now(), flags.noTrunc === true),
-      ...{ State: one.shown, Project: project.name, Node: names.node(one.task?.NodeID ?? "") },
+      ...{ State: one.shown, Project: project.name, Node: nodeName(one.task?.NodeID ?? "") },
     }));
     const format = flags.format ?? (await readDockerConfig(env)).psFormat ?? "";
     env.stdout.write(renderList(SHAPE, rows, { format }));

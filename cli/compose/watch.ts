@@ -1,4 +1,4 @@
-/** Waits for a project's containers by looking at them again and again. */
+/** Waits for a project's containers by looking at them after each change. */
 import type { ApiService, ApiTask } from "../../src/client/api_types.ts";
 import { filtersText } from "../../src/client/query.ts";
 import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
@@ -8,11 +8,12 @@ import type { VerbContext } from "../verb.ts";
 import { containersOf, tasksOf } from "./containers.ts";
 import type { Container } from "./containers.ts";
 import type { Project, ProjectService } from "./project.ts";
+import { StackChanges } from "./stack_changes.ts";
 import { isOnlyCreated } from "../../src/model/kept_containers.ts";
 
-/** The pause between two looks doubles, because `logs -f` can run for days. */
-const [FIRST_PAUSE_MS, MAX_PAUSE_MS] = [50, 500];
-const PATIENCE = { maxFailures: 120, pauseMs: MAX_PAUSE_MS };
+const PATIENCE = { maxFailures: 120, pauseMs: 500 };
+/** A look that takes longer is followed by a pause, so that a large stack keeps no manager busy. */
+const SLOW_LOOK_MS = 100;
 
 export interface Look {
   /** The services as they are now, without those that were removed. */
@@ -55,12 +56,20 @@ export async function watch<T>(
   { isCurrent = false, signal = new AbortController().signal } = {},
 ): Promise<T> {
   const { env } = context;
-  for (let pauseMs = FIRST_PAUSE_MS;; pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {
-    const seen = await patiently(env, () => look(context, project, isCurrent), PATIENCE, signal);
-    signal.throwIfAborted();
-    const result = await judge(seen);
-    if (result !== undefined) return result;
-    await env.sleep(pauseMs, signal);
+  const changes = new StackChanges(context, project.name);
+  try {
+    for (;;) {
+      const beganMs = env.now();
+      const seen = await patiently(env, () => look(context, project, isCurrent), PATIENCE, signal);
+      const lookMs = env.now() - beganMs;
+      signal.throwIfAborted();
+      const result = await judge(seen);
+      if (result !== undefined) return result;
+      if (lookMs > SLOW_LOOK_MS) await env.sleep(Math.min(lookMs, PATIENCE.pauseMs), signal);
+      await changes.next(signal);
+    }
+  } finally {
+    changes.close();
   }
 }
 

@@ -3,6 +3,8 @@ import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import { getNode } from "../../src/client/nodes.ts";
 import { getService, putService } from "../service/shared.ts";
 import { waitForService } from "../service/wait.ts";
+import { filtersText } from "../../src/client/query.ts";
+import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { chosenServices } from "./services.ts";
 import { isStopped, resumedSpec } from "../../src/model/stopped.ts";
@@ -112,8 +114,10 @@ async function withDependents(
   { client }: VerbContext,
   named: readonly ApiService[],
 ): Promise<readonly ApiService[]> {
-  if (!named.some(({ Spec }) => Spec.Labels?.[STACK_LABEL])) return named;
-  const others = (await client.get<ApiService[]>("/services")).filter(({ ID, Spec }) =>
+  const [stack, ...more] = new Set(named.flatMap(({ Spec }) => Spec.Labels?.[STACK_LABEL] || []));
+  if (stack === undefined) return named;
+  const query = more.length > 0 ? {} : { filters: filtersText([], stackFilter(stack)) };
+  const others = (await client.get<ApiService[]>("/services", { query })).filter(({ ID, Spec }) =>
     !named.some((one) => one.ID === ID) && !isStopped(Spec) && !isJobMode(modeOf(Spec)) &&
     !workingSchedule(Spec)
   );

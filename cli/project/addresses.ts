@@ -37,11 +37,13 @@ export async function addressLines(
 ): Promise<string[]> {
   const { client } = context;
   const query = { filters: filtersText([], stackFilter(stack)) };
-  const [all, tasks] = await Promise.all([
+  const [all, tasks, domains, nodes, own] = await Promise.all([
     client.get<ApiService[]>("/services", { query }),
     client.get<ApiTask[]>("/tasks", { query }),
+    client.get<ListedDomain[]>("/fleet/domains"),
+    client.get<ApiNode[]>("/nodes"),
+    ownNodeId(client),
   ]);
-  const domains = await client.get<ListedDomain[]>("/fleet/domains");
   // With --detach, a task may still wait for its first health check.
   const runningOf = (id: string) =>
     tasks.filter(({ ServiceID, Status, DesiredState }) =>
@@ -53,7 +55,6 @@ export async function addressLines(
     runningOf(one.ID).length > 0 && servedPorts(one).length + domainsOf(one.ID).length > 0
   );
   const seen = await Promise.all(services.map(({ ID }) => look(context, ID, waits)));
-  const [nodes, own] = await Promise.all([client.get<ApiNode[]>("/nodes"), ownNodeId(client)]);
   const ready = nodes.filter(({ Status }) => Status.State === "ready");
   const rows = services.flatMap((service, i) => {
     const { ID, Spec } = service;
@@ -77,6 +78,15 @@ export async function addressLines(
   }).sort((a, b) => a.name === b.name ? 0 : a.name < b.name ? -1 : 1);
   const width = Math.max(0, ...rows.map(({ name }) => name.length));
   return rows.map(({ name, text }) => `  ${name.padEnd(width)}  ${text}`);
+}
+
+/** Returns when the nodes of the services' tasks lead their ports to them. */
+export async function untilServed(
+  context: Context,
+  services: readonly ApiService[],
+): Promise<void> {
+  const open = services.filter((one) => servedPorts(one).length > 0);
+  await Promise.all(open.map(({ ID }) => look(context, ID, false)));
 }
 
 /** Undefined if the manager cannot tell, as one of 0.3.0 cannot. */

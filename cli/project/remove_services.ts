@@ -11,7 +11,8 @@ import { labelled } from "./compose_project.ts";
 import { followJob, leavable } from "../jobs/follow.ts";
 import { deploymentJob } from "../stack/follow.ts";
 
-const POLL_MS = 100;
+/** The node frees the names within a moment, so the pause begins short and grows. */
+const [FIRST_PAUSE_MS, MAX_PAUSE_MS] = [20, 500];
 /** Time for this node's containers to stop, if the leader no longer knows their tasks. */
 const STOP_MS = 120_000;
 
@@ -59,7 +60,10 @@ export async function removeServices(
     for (const warning of Warnings) warn(warning);
   }
   // Compose may start next, so no container of a service that was removed earlier may still write.
-  for (const untilMs = env.now() + STOP_MS; env.now() < untilMs; await env.sleep(POLL_MS)) {
+  const beganMs = env.now();
+  const pauseMs = () =>
+    Math.min(MAX_PAUSE_MS, FIRST_PAUSE_MS + Math.floor((env.now() - beganMs) / 20));
+  for (; env.now() < beganMs + STOP_MS; await env.sleep(pauseMs())) {
     type Listed = { Labels: Record<string, string> };
     const running = await labelled<Listed>(client, "/containers/json", `${STACK_LABEL}=${stack}`);
     const left = running.flatMap(({ Labels }) => Labels["com.docker.swarm.service.id"] ?? []);

@@ -7,7 +7,13 @@ import type { Logger } from "../base/log.ts";
 import type { SilentPeers } from "../core/network/peers/detector.ts";
 import type { AgentOptions } from "../model/agent_options.ts";
 import type { RouteTable } from "../model/rpc.ts";
-import type { Agent, AgentData, AgentFloating, AgentProxy } from "../roles/agent/agent.ts";
+import type {
+  Agent,
+  AgentData,
+  AgentFloating,
+  AgentNetworks,
+  AgentProxy,
+} from "../roles/agent/agent.ts";
 import type { WitnessDoor } from "../roles/agent/lease_ports.ts";
 import type { ListVolumes } from "../roles/agent/volume_news.ts";
 import type { NodeCalls } from "../roles/exchange/node_calls.ts";
@@ -19,7 +25,8 @@ import type { FeatureParts } from "../api/routes/parts.ts";
 
 export type RunningTasks =
   & Pick<Agent, "worker" | "waitingTasks" | "contact">
-  & Pick<DockerExecutor, "fetchImage" | "describe">;
+  & Pick<DockerExecutor, "fetchImage" | "describe">
+  & Required<Pick<AgentNetworks, "applied">>;
 
 /** The part of the agent's machine that features use. */
 export interface HostEnvironment {

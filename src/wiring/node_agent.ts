@@ -159,6 +159,7 @@ export async function startAgent(
     worker: agent.worker,
     waitingTasks: () => agent.waitingTasks(),
     contact: () => agent.contact(),
+    applied: (signal) => networks.sync.applied(signal),
     // The managers must learn what the caller learns.
     describe: (signal) => (agent.describeAgain(), executor.describe(signal)),
     fetchImage: (...args) => executor.fetchImage(...args),

@@ -140,3 +140,17 @@ Deno.test("the leader's verdict follows the tasks and the update", async () => {
   await deploy(`${PLAIN} # next`);
   assert.equal(store.get("deployment", "shop.1")!.Result, "replaced");
 });
+
+Deno.test("a viewer who waits for a change of a stack hears of its own changes only", async () => {
+  const { deploy, as, root, update } = await cluster();
+  await deploy(PLAIN);
+  const mark = async (query = "") =>
+    JSON.parse((await as("viewer")("GET", `${SHOP}/changes${query}`)).text).Mark;
+  const first = await mark();
+  const next = mark(`?after=${first}`);
+  await root("POST", "/fleet/stacks/blog/deploy", { File: PLAIN });
+  assert.equal(await mark(), first);
+  await update("administrator", "shop_web", (spec) => withContainer(spec, { Image: "nginx:2" }));
+  assert.notEqual(await next, first);
+  assert.equal(await mark(`?after=${first}`), await next);
+});

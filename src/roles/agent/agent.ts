@@ -77,6 +77,8 @@ export interface AgentNetworks {
   apply(assignments: Assignments, done: () => void): void;
   /** Resolves when the tasks that serve by the present assignments get traffic. */
   applied?(signal: AbortSignal): Promise<void>;
+  /** Whether a task of the service gets new connections, on any node. */
+  isServed?(serviceId: string): boolean;
   /** Says whether the node has lost the managers, and so hears of no task's end. */
   setAlone?(isAlone: boolean): void;
   run(signal: AbortSignal): Promise<void>;
@@ -187,7 +189,8 @@ export class Agent {
     this.#reporter = new StatusReporter(options.clock);
     const { executor, store, clock, logger } = options;
     const { dialEngine, answers, connections } = options;
-    const draining = connections && new Draining({ connections, clock, logger });
+    const isServed = (id: string) => options.networks?.isServed?.(id) ?? true;
+    const draining = connections && new Draining({ connections, isServed, clock, logger });
     this.#draining = draining;
     const leases = this.#leases = options.leases &&
       new NodeLeases({ ...options, ...options.leases, ping: () => this.#reporter.ping() });

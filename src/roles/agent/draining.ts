@@ -1,6 +1,7 @@
 import { sleep } from "../../base/clock.ts";
 import { NS_PER_MS, parseDuration } from "../../base/duration.ts";
 import { messageOf } from "../../base/errors.ts";
+import { followsCompose } from "../../model/compose_labels.ts";
 import { withoutLength } from "../../model/network.ts";
 import { DATA_MOVES } from "../../model/task.ts";
 import type { Task, TaskStatus } from "../../model/task.ts";
@@ -22,6 +23,8 @@ export interface ConnectionCounter {
 
 export interface DrainingOptions extends Runtime {
   readonly connections: ConnectionCounter;
+  /** Whether a task of the service gets new connections, on any node. */
+  readonly isServed: (serviceId: string) => boolean;
 }
 
 /**
@@ -87,7 +90,11 @@ export class Draining {
     // Skip draining while the task's volume is being moved, backed up or restored: no other task
     // can take over, so draining would only lengthen the outage.
     if (!isBalanced(task) || limitMs === 0 || task.Status.Err === DATA_MOVES) return;
-    const { clock, logger } = this.#options;
+    const { clock, logger, isServed } = this.#options;
+    const { Labels } = task.ServiceAnnotations ?? {};
+    // The same holds for a service's last task, which Compose would stop at once.
+    const isAsCompose = followsCompose(Labels) && ownLabel(Labels, DRAIN_LABEL) === undefined;
+    if (isAsCompose && !isServed(task.ServiceID!)) return;
     const begun = clock.monotonic();
     if (!await this.#untilOut(task.ID, signal)) {
       logger.log(

@@ -2,10 +2,14 @@ import assert from "node:assert/strict";
 import { makeTask } from "../../../tests/support/make_task.ts";
 import { ManualClock } from "../../../tests/support/manual_clock.ts";
 import { silentLogger } from "../../base/log.ts";
+import { RULES_LABEL } from "../../model/compose_labels.ts";
 import type { Task, TaskStatus } from "../../model/task.ts";
 import { DRAIN_LABEL, Draining } from "./draining.ts";
 
-const STATUS: TaskStatus = { State: "running", ContainerStatus: { ContainerID: "c", PID: 7 } };
+const STATUS: TaskStatus = {
+  State: "running",
+  ContainerStatus: { ContainerID: "c", PID: 7 },
+};
 const balanced = (drain?: string): Task =>
   makeTask("t1", {
     NetworksAttachments: [{ NetworkID: "net", Addresses: ["10.0.0.3/24"] }],
@@ -15,12 +19,18 @@ const balanced = (drain?: string): Task =>
     },
   });
 
-function setUp(task: Task, open = 0) {
+function setUp(task: Task, open = 0, isServed = false) {
   const clock = new ManualClock();
-  const state = { open, remembered: false, done: false, failed: undefined as unknown };
+  const state = {
+    open,
+    remembered: false,
+    done: false,
+    failed: undefined as unknown,
+  };
   const draining = new Draining({
     clock,
     logger: silentLogger,
+    isServed: () => isServed,
     connections: {
       inbound: () => Promise.resolve(state.open),
       remembered: (addresses) => {
@@ -119,4 +129,25 @@ Deno.test("0s turns draining off, and an abort ends it", async () => {
   cut.stop.abort(new Error("the agent stops"));
   await cut.clock.settle();
   assert.match(String(cut.state.failed), /the agent stops/);
+});
+
+Deno.test("under Compose's rules, only a task that another one can relieve is drained", async () => {
+  const stopsAtOnce = async (isServed: boolean, more = {}) => {
+    const ServiceAnnotations = {
+      Name: "db",
+      Labels: { [RULES_LABEL]: "compose", ...more },
+    };
+    const { clock, state, begin, stop } = setUp(
+      { ...balanced(), ServiceAnnotations },
+      1,
+      isServed,
+    );
+    begin();
+    await clock.settle();
+    stop.abort();
+    return state.done;
+  };
+  assert.equal(await stopsAtOnce(false), true);
+  assert.equal(await stopsAtOnce(true), false);
+  assert.equal(await stopsAtOnce(false, { [DRAIN_LABEL]: "5s" }), false);
 });

@@ -221,6 +221,11 @@ export class NetworkSync {
     this.#rest.wake();
   }
 
+  /** Whether a task of the service gets new connections, as the managers last said. */
+  isServed(id: string): boolean {
+    return this.#assigned.endpoints.values().some((one) => one.serviceId === id && one.serving);
+  }
+
   sharedWith(nodeId: string): SharedNetwork[] {
     return sharedNetworks(this.#assigned, this.#passes.usable, nodeId);
   }

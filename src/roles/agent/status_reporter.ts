@@ -1,17 +1,24 @@
 import type { Clock } from "../../base/clock.ts";
-import { Sleeper } from "../../base/clock.ts";
+import { Rest } from "../../base/clock.ts";
 import { MAX_STATUS_BATCH } from "../../model/session.ts";
 import type { FromAgent, TaskStatusUpdate } from "../../model/session.ts";
 import { compareStatuses } from "../../model/kept_containers.ts";
 import type { TaskStatus } from "../../model/task.ts";
+import { compareStates } from "../../model/task_state.ts";
 import { boundedStatus } from "../../model/bounded_reports.ts";
 
-/** How long statuses are buffered, so that a burst becomes one message. */
+/** How long statuses gather, so that a burst becomes one message. */
 const GATHER_MS = 50;
+/** The same if somebody waits for one of them, and the leader has stored all earlier ones. */
+const URGENT_GATHER_MS = 2;
 /** Maximum number of unacknowledged messages. At this limit, further statuses are queued. */
 const MAX_IN_FLIGHT = 8;
 /** A message gets no further status beyond this size. Managers take 8 MiB from a worker. */
 const MAX_BATCH_CHARS = 1024 * 1024;
+
+/** Whether the leader or a person goes on once a task has this status. */
+const isAwaited = ({ State }: TaskStatus): boolean =>
+  State === "ready" || compareStates(State, "running") >= 0;
 
 /**
  * Sends the newest status of each task to the managers. Statuses that were not acknowledged in one
@@ -25,6 +32,7 @@ export class StatusReporter {
   readonly #inFlight: { readonly count: number; readonly updates: readonly TaskStatusUpdate[] }[] =
     [];
   #wake: () => void = () => {};
+  readonly #rest = new Rest();
   #isRunning = false;
   /** The open {@link ping}. `count` is the number of its message, once that is sent. */
   #ping: { readonly resolve: (isHeard: boolean) => void; count?: number } | undefined;
@@ -69,10 +77,9 @@ export class StatusReporter {
     this.#takeBack();
     const onAbort = () => this.#wake();
     signal.addEventListener("abort", onAbort, { once: true });
-    const sleeper = new Sleeper(this.#clock, signal);
     this.#isRunning = true;
     try {
-      for (let count = 1;; count++) await this.#sendNext(count, send, sleeper, signal);
+      for (let count = 1;; count++) await this.#sendNext(count, send, signal);
     } finally {
       this.#isRunning = false;
       this.#endPing(false);
@@ -83,7 +90,6 @@ export class StatusReporter {
   async #sendNext(
     count: number,
     send: (message: FromAgent) => Promise<void>,
-    sleeper: Sleeper,
     signal: AbortSignal,
   ): Promise<void> {
     for (;;) {
@@ -95,7 +101,7 @@ export class StatusReporter {
       if (this.#unsent.size > 0 && this.#inFlight.length < MAX_IN_FLIGHT) break;
       await new Promise<void>((resolve) => this.#wake = resolve);
     }
-    await sleeper.sleep(GATHER_MS);
+    await this.#gather(signal);
     const updates: TaskStatusUpdate[] = [];
     let chars = 0;
     for (const [taskId, status] of this.#unsent) {
@@ -106,6 +112,19 @@ export class StatusReporter {
     }
     this.#inFlight.push({ count, updates });
     await send({ type: "status", updates });
+  }
+
+  async #gather(signal: AbortSignal): Promise<void> {
+    const clock = this.#clock;
+    const beganMs = clock.monotonic();
+    this.#wake = () => this.#rest.wake();
+    for (;;) {
+      signal.throwIfAborted();
+      const isUrgent = this.#inFlight.length === 0 && this.#unsent.values().some(isAwaited);
+      const leftMs = beganMs + (isUrgent ? URGENT_GATHER_MS : GATHER_MS) - clock.monotonic();
+      if (leftMs <= 0) return;
+      await this.#rest.take(clock, leftMs);
+    }
   }
 
   /**

@@ -125,6 +125,8 @@ export class AgentSession {
    */
   tellExchange(message: ExchangeMessage & { readonly requestId: string }): boolean {
     if (this.#ended || !this.open) return false;
+    // The request can be about a change that the node has yet to hear of.
+    this.sendChanges(this.#options.clock.now());
     this.#send({ type: "question", ...message });
     return true;
   }

@@ -41,13 +41,12 @@ export class LoopPace {
   readonly #long = new Map<string, { readonly ms: number; readonly isSlow: boolean }>();
   #decidedMs = 0;
   #slowMs = 0;
-  #gatherMs = MIN_GATHER_MS;
   #restUntilMs = 0;
   #slowRestUntilMs = 0;
 
   /** How long the loop waits before its next pass. */
   pauseMs(nowMs: number): number {
-    return Math.max(this.#gatherMs, this.#restUntilMs - nowMs);
+    return Math.max(MIN_GATHER_MS, this.#restUntilMs - nowMs);
   }
 
   /** How long the next decision about `key` must wait; 0 if it can be made now. */
@@ -68,8 +67,8 @@ export class LoopPace {
   passed(beganMs: number, endedMs: number): void {
     const restEnd = (ms: number, maxMs: number) =>
       Math.min(beganMs + ms + REST_PER_DECISION * Math.max(0, ms - SHORT_MS), endedMs + maxMs);
-    this.#gatherMs = Math.min(MAX_GATHER_MS, Math.max(MIN_GATHER_MS, endedMs - beganMs));
-    this.#restUntilMs = restEnd(this.#decidedMs, MAX_REST_MS);
+    const gatheredMs = endedMs + Math.min(MAX_GATHER_MS, endedMs - beganMs);
+    this.#restUntilMs = Math.max(gatheredMs, restEnd(this.#decidedMs, MAX_REST_MS));
     if (this.#slowMs > 0) this.#slowRestUntilMs = restEnd(this.#slowMs, MAX_SLOW_REST_MS);
     this.#decidedMs = this.#slowMs = 0;
   }

@@ -65,11 +65,16 @@ export class OwnProxy {
   calls(): NodeCalls {
     return serveCalls(PROXY_CALLS, {
       "proxy-requests": async () => await this.#proxy?.requests() ?? {},
-      "task-ports": ({ task }, { signal }) => {
+      "task-ports": async ({ task }, { signal }) => {
         const { containerId } = this.#host.tasks()?.worker.localTasks()
           .find(({ taskId }) => taskId === task) ?? {};
         if (!containerId) throw new FleetError("not-found", "the task does not run on this node");
-        return readTaskPorts(this.#host.engine, containerId, signal);
+        // A port that is called served must lead to the task.
+        const [ports] = await Promise.all([
+          readTaskPorts(this.#host.engine, containerId, signal),
+          this.#host.tasks()?.applied(signal),
+        ]);
+        return ports;
       },
       "proxy-check": async ({ config }, { signal }) => {
         if (!this.#proxy) throw new FleetError("not-found", "no proxy runs on this node");

@@ -1,9 +1,43 @@
+/** Answers a client's request as soon as the thing that it follows has changed. */
 import type { Backend } from "../../../api/backend.ts";
 import { FleetError } from "../../../base/errors.ts";
+import { fnv32 } from "../../../base/fnv.ts";
+import { STACK_LABEL } from "../../../core/stack/naming.ts";
+import type { Applied, View } from "../../../model/view.ts";
+import { withOneOffs } from "../core/data_list.ts";
 import type { Deployment } from "../model/stack.ts";
 
 /** A client asks again after this time, so that it notices a lost connection. */
 const MAX_WAIT_MS = 10_000;
+
+interface Followed<T> {
+  readonly read: (view: View) => T;
+  readonly isNew: (value: T) => boolean;
+  readonly matters: (change: Applied) => boolean;
+}
+
+async function next<T>(
+  backend: Backend,
+  { read, isNew, matters }: Followed<T>,
+  signal: AbortSignal,
+): Promise<T> {
+  const { promise: changed, resolve } = Promise.withResolvers<unknown>();
+  const timer = setTimeout(resolve, MAX_WAIT_MS);
+  const unwatch = backend.watch((changes) => {
+    if (changes.some(matters)) resolve(0);
+  });
+  signal.addEventListener("abort", resolve);
+  try {
+    const { value } = await backend.read(read, signal);
+    if (isNew(value)) return value;
+    await changed;
+    return (await backend.read(read, signal)).value;
+  } finally {
+    clearTimeout(timer);
+    unwatch();
+    signal.removeEventListener("abort", resolve);
+  }
+}
 
 /**
  * Returns a deployment's record as soon as its index is above `after`.
@@ -15,25 +49,29 @@ export async function nextRecord(
   after: number | undefined,
   signal: AbortSignal,
 ): Promise<Deployment> {
-  const { promise: changed, resolve } = Promise.withResolvers<unknown>();
-  const timer = setTimeout(resolve, MAX_WAIT_MS);
-  const unwatch = backend.watch((changes) => {
-    if (changes.some(({ table, object }) => table === "deployment" && object.ID === id)) resolve(0);
-  });
-  signal.addEventListener("abort", resolve);
-  const read = async () => {
-    const { value } = await backend.read((view) => view.get("deployment", id), signal);
-    if (value) return value;
-    throw new FleetError("not-found", `the deployment ${id} is not kept: see fleet stack history`);
-  };
-  try {
-    const now = await read();
-    if (after === undefined || now.Version.Index > after) return now;
-    await changed;
-    return await read();
-  } finally {
-    clearTimeout(timer);
-    unwatch();
-    signal.removeEventListener("abort", resolve);
-  }
+  const record = await next(backend, {
+    read: (view) => view.get("deployment", id),
+    isNew: (now) => !now || after === undefined || now.Version.Index > after,
+    matters: ({ table, object }) => table === "deployment" && object.ID === id,
+  }, signal);
+  if (record) return record;
+  throw new FleetError("not-found", `the deployment ${id} is not kept: see fleet stack history`);
+}
+
+/** Returns a digest of a stack's services and tasks as soon as it differs from `after`. */
+export function nextMark(
+  backend: Backend,
+  stack: string,
+  after: number | undefined,
+  signal: AbortSignal,
+): Promise<number> {
+  return next(backend, {
+    read: (view) =>
+      withOneOffs(view, stack).flatMap((service) => [service, ...view.tasksOfService(service.ID)])
+        .reduce((sum, { ID, Version }) => sum + fnv32(`${ID} ${Version.Index}`), 0),
+    isNew: (mark) => mark !== after,
+    matters: ({ table, object }) =>
+      table === "service" && object.Spec.Labels?.[STACK_LABEL] === stack ||
+      table === "task" && object.ServiceAnnotations?.Labels?.[STACK_LABEL] === stack,
+  }, signal);
 }

@@ -31,7 +31,7 @@ import { DeployRequest, DownRequest, logFields, PullRequest } from "../model/req
 import type { ListedStack, StackDetails } from "../model/request.ts";
 import { recordId } from "../model/stack.ts";
 import { composeProjects } from "./compose_projects.ts";
-import { nextRecord } from "./follow.ts";
+import { nextMark, nextRecord } from "./follow.ts";
 import { upgraded } from "../../../api/front/upgrade.ts";
 import { clientOf } from "../core/one_offs.ts";
 import { STREAM_HEADER } from "../../../api/front/front.ts";
@@ -244,6 +244,12 @@ export const stackRoutes: readonly Route[] = [
       },
     },
   ),
+  route("GET /fleet/stacks/:stack/changes", "Wait for a change of a stack's services or tasks", {
+    right: "see",
+    query: { after: index },
+    serve: async (c, { backend, query }) =>
+      c.json({ Mark: await nextMark(backend, stackIn(c), query.after, c.req.raw.signal) }),
+  }),
   route("DELETE /fleet/stacks/:stack", "Remove a stack", {
     right: "deploy",
     dashboard: "operator",
