@@ -47,13 +47,7 @@ async function change(
 }
 
 const forced = ({ TaskTemplate = {}, ...spec }: ServiceSpec): ServiceSpec => (
-  {
-    ...spec,
-    TaskTemplate: {
-      ...TaskTemplate,
-      ForceUpdate: (TaskTemplate.ForceUpdate ?? 0) + 1,
-    },
-  }
+  { ...spec, TaskTemplate: { ...TaskTemplate, ForceUpdate: (TaskTemplate.ForceUpdate ?? 0) + 1 } }
 );
 const stop = (world: StackWorld, name = "web") => change(world, withStop, { name });
 const start = (world: StackWorld, name = "web") =>
@@ -61,43 +55,30 @@ const start = (world: StackWorld, name = "web") =>
 const restart = (world: StackWorld, name = "web") =>
   change(world, forced, { name, query: "&order=stop-first" });
 
-async function deployed(
-  text: string,
-  nodes = 1,
-): Promise<[StackWorld, string[]]> {
+async function deployed(text: string, nodes = 1): Promise<[StackWorld, string[]]> {
   const world = await StackWorld.start(nodes);
   await world.follow(await world.deploy(text, UP));
   return [world, running(world)];
 }
 
 Deno.test("stop, start and restart keep each replica's container, node and address", async () => {
-  const [started, before] = await deployed(
-    file({ deploy: { replicas: 3 } }),
-    2,
-  );
+  const [started, before] = await deployed(file({ deploy: { replicas: 3 } }), 2);
   await using world = started;
   assert.equal(before.length, 3);
   for (let round = 0; round < 2; round++) {
     await stop(world);
-    assert.deepEqual(
-      tasks(world).map((task) => programOf(world, task)?.state),
-      [
-        "ended",
-        "ended",
-        "ended",
-      ],
-    );
+    assert.deepEqual(tasks(world).map((task) => programOf(world, task)?.state), [
+      "ended",
+      "ended",
+      "ended",
+    ]);
     await start(world);
     assert.deepEqual(running(world), before);
     await restart(world);
     assert.deepEqual(running(world), before);
     assert.equal(service(world).UpdateStatus?.State, "completed");
   }
-  assert.deepEqual(tasks(world).map((task) => programOf(world, task)?.starts), [
-    5,
-    5,
-    5,
-  ]);
+  assert.deepEqual(tasks(world).map((task) => programOf(world, task)?.starts), [5, 5, 5]);
 });
 
 Deno.test("a start during the stop waits for the container", async () => {
@@ -111,17 +92,12 @@ Deno.test("a start during the stop waits for the container", async () => {
 });
 
 Deno.test("a stopped container survives pruning, a new leader and a reboot, and stays stopped", async () => {
-  const [started, before] = await deployed(
-    file({ volumes: ["data:/data"], restart: "always" }),
-  );
+  const [started, before] = await deployed(file({ volumes: ["data:/data"], restart: "always" }));
   await using world = started;
   await world.passWhile(world.managers.write((tx) => {
     const cluster = tx.get("cluster", "cluster")!;
     const Orchestration = { TaskHistoryRetentionLimit: 0 };
-    tx.update("cluster", {
-      ...cluster,
-      Spec: { ...cluster.Spec, Orchestration },
-    });
+    tx.update("cluster", { ...cluster, Spec: { ...cluster.Spec, Orchestration } });
   }));
   await stop(world);
   await world.passWhile(world.managers.elect(true));
@@ -141,13 +117,7 @@ Deno.test("a forced update, a new spec and restored data each get a new containe
     world.passWhile(world.managers.write((tx) => {
       const volume = tx.get("volume", "shop_data")!;
       const Places = volume.Places.map((place) => (
-        {
-          ...place,
-          Users: place.Users!.map((user) => ({
-            ...user,
-            At: timeText(tx.nowMs),
-          })),
-        }
+        { ...place, Users: place.Users!.map((user) => ({ ...user, At: timeText(tx.nowMs) })) }
       ));
       tx.update("volume", { ...volume, Places });
     }));
@@ -175,9 +145,7 @@ Deno.test("a removed volume gets a new container, and other services keep theirs
   await using world = started;
   const cache = running(world, "cache");
   for (const name of ["web", "cache"]) await stop(world, name);
-  await world.passWhile(
-    world.managers.call("volume.forget", { name: "shop_data", nodeId: "n1" }),
-  );
+  await world.passWhile(world.managers.call("volume.forget", { name: "shop_data", nodeId: "n1" }));
   for (const name of ["web", "cache"]) await start(world, name);
   assert.equal(running(world).length, 1);
   assert.notDeepEqual(running(world), before);
@@ -205,20 +173,14 @@ Deno.test("Swarm's rules and an older node or manager remove the container, as b
     }
     const deploy = { placement: { constraints: ["node.id==n1"] } };
     await world.follow(
-      await world.deploy(
-        file({ deploy }, {}, old === "rules" ? "swarm" : "compose"),
-      ),
+      await world.deploy(file({ deploy }, {}, old === "rules" ? "swarm" : "compose")),
     );
     const before = running(world);
     await restart(world);
     assert.equal(running(world).length, 1, old);
     assert.notDeepEqual(running(world), before, old);
     await stop(world);
-    assert.deepEqual(
-      [tasks(world), node!.executor.programs.size],
-      [[], 0],
-      old,
-    );
+    assert.deepEqual([tasks(world), node!.executor.programs.size], [[], 0], old);
     await start(world);
     assert.equal(running(world).length, 1, old);
   }
@@ -228,10 +190,7 @@ Deno.test("fewer replicas and the removal of the service remove the containers",
   const [started] = await deployed(file({ deploy: { replicas: 2 } }));
   await using world = started;
   const { programs } = world.nodes[0]!.executor;
-  await change(
-    world,
-    (spec) => ({ ...spec, Mode: { Replicated: { Replicas: 1 } } }),
-  );
+  await change(world, (spec) => ({ ...spec, Mode: { Replicated: { Replicas: 1 } } }));
   assert.equal(programs.size, 1);
   await stop(world);
   await world.client.down("shop");
@@ -247,19 +206,13 @@ Deno.test("a stopped container on a drained node gives way to one elsewhere", as
   await stop(world);
   await world.passWhile(world.managers.write((tx) => {
     const node = tx.get("node", NodeID!)!;
-    tx.update("node", {
-      ...node,
-      Spec: { ...node.Spec, Availability: "drain" },
-    });
+    tx.update("node", { ...node, Spec: { ...node.Spec, Availability: "drain" } });
   }));
   await start(world);
-  assert.deepEqual(
-    tasks(world).map((task) => [task.NodeID === NodeID, task.Status.State]),
-    [[
-      false,
-      "running",
-    ]],
-  );
+  assert.deepEqual(tasks(world).map((task) => [task.NodeID === NodeID, task.Status.State]), [[
+    false,
+    "running",
+  ]]);
 });
 
 Deno.test("up runs a finished or failed program in its container, and keeps the record of a failure", async () => {
@@ -277,11 +230,7 @@ Deno.test("up runs a finished or failed program in its container, and keeps the 
     const { executor } = world.nodes[0]!;
     executor.end(tasks(world).find(({ Kept }) => Kept)!.ID, { code: 0 });
     await world.pass(10);
-    assert.deepEqual(
-      running(world),
-      [],
-      "the finished program must not run again",
-    );
+    assert.deepEqual(running(world), [], "the finished program must not run again");
   }
 });
 
@@ -294,9 +243,7 @@ Deno.test("starts that fail lose no container", async () => {
     throw new Error("port is already allocated");
   };
   await start(world);
-  assert.ok(
-    tasks(world).filter(({ Status }) => Status.State === "failed").length > 1,
-  );
+  assert.ok(tasks(world).filter(({ Status }) => Status.State === "failed").length > 1);
   executor.beforeStart = () => {};
   await world.pass(120);
   assert.deepEqual(running(world), before);
@@ -315,18 +262,12 @@ Deno.test("a member of a container outside fleet gets a new container once its o
   await world.passWhile(world.managers.write((tx) => {
     const [task] = tasks(world);
     const joining = ({ ContainerSpec, ...spec }: Task["Spec"] = {}) => {
-      const Labels = {
-        ...ContainerSpec?.Labels,
-        [SHARING_LABELS.pid]: "container:vpn",
-      };
+      const Labels = { ...ContainerSpec?.Labels, [SHARING_LABELS.pid]: "container:vpn" };
       return { ...spec, ContainerSpec: { ...ContainerSpec, Labels } };
     };
     const [rest, Spec] = [service(world), resumedSpec(service(world).Spec)!];
     tx.update("task", { ...task!, Spec: joining(task!.Spec) });
-    tx.update("service", {
-      ...rest,
-      Spec: { ...Spec, TaskTemplate: joining(Spec.TaskTemplate) },
-    });
+    tx.update("service", { ...rest, Spec: { ...Spec, TaskTemplate: joining(Spec.TaskTemplate) } });
   }));
   await world.pass(30);
   assert.equal(running(world).length, 1);
@@ -334,18 +275,10 @@ Deno.test("a member of a container outside fleet gets a new container once its o
 });
 
 Deno.test("a service that restarts with a replaced dependency keeps its container", async () => {
-  const web = {
-    depends_on: { db: { condition: "service_started", restart: true } },
-  };
-  const [started, before] = await deployed(
-    file(web, { db: { image: "db:1" } }),
-  );
+  const web = { depends_on: { db: { condition: "service_started", restart: true } } };
+  const [started, before] = await deployed(file(web, { db: { image: "db:1" } }));
   await using world = started;
-  assert.ok(
-    (await world.follow(
-      await world.deploy(file(web, { db: { image: "db:2" } }), UP),
-    )).ok,
-  );
+  assert.ok((await world.follow(await world.deploy(file(web, { db: { image: "db:2" } }), UP))).ok);
   assert.deepEqual(running(world), before);
   assert.equal(programOf(world, tasks(world)[0]!)!.starts, 2);
 });
@@ -353,15 +286,10 @@ Deno.test("a service that restarts with a replaced dependency keeps its containe
 Deno.test("a start waits for the dependencies again, and a member follows its owner in its container", async () => {
   await using world = await StackWorld.start();
   await world.passWhile(world.managers.write((tx) => {
-    tx.create("network", {
-      ID: "none",
-      Spec: { Name: "none", Driver: { Name: "null" } },
-    });
+    tx.create("network", { ID: "none", Spec: { Name: "none", Driver: { Name: "null" } } });
   }));
   await world.follow(
-    await world.deploy(
-      file({ network_mode: "service:db" }, { db: { image: "db:1" } }),
-    ),
+    await world.deploy(file({ network_mode: "service:db" }, { db: { image: "db:1" } })),
   );
   const before = running(world);
   assert.equal(before.length, 1);
@@ -379,9 +307,7 @@ Deno.test("a start waits for the dependencies again, and a member follows its ow
 Deno.test("a service that is only created has its container before its first start", async () => {
   await using world = await StackWorld.start();
   const text = file({ depends_on: ["db"] }, { db: { image: "db:1" } });
-  await world.follow(
-    await world.deploy(text, { Selection: { ...UP.Selection, Start: false } }),
-  );
+  await world.follow(await world.deploy(text, { Selection: { ...UP.Selection, Start: false } }));
   await world.pass(30);
   const [created] = tasks(world);
   assert.ok(created!.Status.ContainerStatus?.ContainerID);
@@ -410,11 +336,7 @@ Deno.test("the stop of a safe update or a backup keeps the container, even if it
   world.programs["app:1"] = () => ({ stop: 8 });
   await world.passWhile(world.managers.write((tx) => {
     const task = tx.get("task", tasks(world)[0]!.ID)!;
-    const Status = {
-      ...task.Status,
-      State: "rejected",
-      Message: REJECTED_BY_ENFORCER,
-    } as const;
+    const Status = { ...task.Status, State: "rejected", Message: REJECTED_BY_ENFORCER } as const;
     tx.update("task", { ...task, Status });
   }));
   await world.pass(30);

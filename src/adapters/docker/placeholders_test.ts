@@ -10,34 +10,20 @@ import { composeNames, Placeholders } from "./placeholders.ts";
 
 const STACK_LABEL = "com.docker.stack.namespace";
 const labels = (slot: number | string, more = {}) => ({
-  ...{
-    [PROJECT_LABEL]: "shop",
-    [SERVICE_LABEL]: "db",
-    [LABEL.owner]: "n1",
-    [STACK_LABEL]: "shop",
-  },
-  ...{
-    [LABEL.serviceName]: "shop_db",
-    [LABEL.taskName]: `shop_db.${slot}.t1`,
-    ...more,
-  },
+  ...{ [PROJECT_LABEL]: "shop", [SERVICE_LABEL]: "db", [LABEL.owner]: "n1", [STACK_LABEL]: "shop" },
+  ...{ [LABEL.serviceName]: "shop_db", [LABEL.taskName]: `shop_db.${slot}.t1`, ...more },
 });
 
 Deno.test("a task's container tells the names that Compose would use", () => {
   const names = (...given: Parameters<typeof labels>) => composeNames({ Labels: labels(...given) });
   assert.deepEqual(names(2), ["shop-db-1", "shop-db-2"]);
-  for (const slot of [1, 11, "nodeid"]) {
-    assert.deepEqual(names(slot), ["shop-db-1"]);
-  }
+  for (const slot of [1, 11, "nodeid"]) assert.deepEqual(names(slot), ["shop-db-1"]);
   assert.deepEqual(names(1, { [CONTAINER_NAME_LABEL]: "pg" }), ["pg"]);
   assert.deepEqual(names(1, { [ONE_OFF_LABEL]: "shop_db.1" }), []);
   // An image that Compose has built brings the labels of its project.
   assert.deepEqual(names(1, { [LABEL.serviceName]: "blog_db" }), []);
   const Mounts = [{ Source: "/srv/shop/db", RW: true }];
-  assert.deepEqual(composeNames({ Labels: labels(1), Mounts }), [
-    "shop-db-1",
-    "shop_db_1",
-  ]);
+  assert.deepEqual(composeNames({ Labels: labels(1), Mounts }), ["shop-db-1", "shop_db_1"]);
 });
 
 for (const rules of ["Compose", "Swarm"]) {
@@ -54,10 +40,7 @@ for (const rules of ["Compose", "Swarm"]) {
       [SERVICE_LABEL]: "db",
       "com.docker.compose.oneoff": "False",
     });
-    await create(
-      "task",
-      labels(1, rules === "Swarm" ? { [PROJECT_LABEL]: undefined } : {}),
-    );
+    await create("task", labels(1, rules === "Swarm" ? { [PROJECT_LABEL]: undefined } : {}));
     const placeholders = new Placeholders(engine, silentLogger, "n1");
     const isListed = Promise.withResolvers<void>();
     engine.beforeAnswer = (_, path) =>
@@ -68,10 +51,7 @@ for (const rules of ["Compose", "Swarm"]) {
     assert.equal(holder()!.body.Image, "busybox");
     for (const removed of ["Compose's container", "the placeholder"]) {
       engine.destroy(holder()!);
-      await until(
-        `${removed} is replaced`,
-        () => holder()?.body.Image === "use-fleet-compose",
-      );
+      await until(`${removed} is replaced`, () => holder()?.body.Image === "use-fleet-compose");
     }
     engine.destroy(engine.byName("task")!);
     await until("the name is free", () => engine.containers.size === 0);

@@ -6,10 +6,7 @@ import { RULES_LABEL } from "../../model/compose_labels.ts";
 import type { Task, TaskStatus } from "../../model/task.ts";
 import { DRAIN_LABEL, Draining } from "./draining.ts";
 
-const STATUS: TaskStatus = {
-  State: "running",
-  ContainerStatus: { ContainerID: "c", PID: 7 },
-};
+const STATUS: TaskStatus = { State: "running", ContainerStatus: { ContainerID: "c", PID: 7 } };
 const balanced = (drain?: string): Task =>
   makeTask("t1", {
     NetworksAttachments: [{ NetworkID: "net", Addresses: ["10.0.0.3/24"] }],
@@ -21,12 +18,7 @@ const balanced = (drain?: string): Task =>
 
 function setUp(task: Task, open = 0, isServed = false) {
   const clock = new ManualClock();
-  const state = {
-    open,
-    remembered: false,
-    done: false,
-    failed: undefined as unknown,
-  };
+  const state = { open, remembered: false, done: false, failed: undefined as unknown };
   const draining = new Draining({
     clock,
     logger: silentLogger,

@@ -34,9 +34,7 @@ Deno.test("a new session gets the newest of several unacknowledged statuses with
   sent.splice(0);
   const second = open();
   await clock.advance(100);
-  const pids = sent.map((
-    { taskId, status },
-  ) => [taskId, status.ContainerStatus?.PID]);
+  const pids = sent.map(({ taskId, status }) => [taskId, status.ContainerStatus?.PID]);
   assert.deepEqual(pids.sort(), [["t1", 2], ["t2", 3]]);
   second.abort();
   await clock.settle();
@@ -47,9 +45,7 @@ Deno.test("only the acknowledgement of its own message answers a ping", async ()
   const reporter = new StatusReporter(clock);
   assert.equal(await reporter.ping(), false);
   const session = new AbortController();
-  const running = reporter.run(() => Promise.resolve(), session.signal).catch(
-    () => {},
-  );
+  const running = reporter.run(() => Promise.resolve(), session.signal).catch(() => {});
   reporter.put("task", { State: "running" });
   await clock.pass(100);
   const answers: boolean[] = [];
@@ -68,10 +64,7 @@ Deno.test("only the acknowledgement of its own message answers a ping", async ()
 Deno.test("long statuses are cut, and no message exceeds what a manager takes", async () => {
   const clock = new ManualClock();
   const reporter = new StatusReporter(clock);
-  const Ports = Array.from(
-    { length: 5_000 },
-    (_, i) => ({ TargetPort: i, PublishedPort: i }),
-  );
+  const Ports = Array.from({ length: 5_000 }, (_, i) => ({ TargetPort: i, PublishedPort: i }));
   const status = { ...running(1), Err: "x".repeat(1e6), PortStatus: { Ports } };
   for (let i = 0; i < 100; i++) reporter.put(`t${i}`, status);
   const sizes: number[] = [];
