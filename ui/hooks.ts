@@ -1,4 +1,4 @@
-import { useEffect, useReducer, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useReducer, useRef, useState } from "preact/hooks";
 import { decoded } from "./decoded.ts";
 import { keepLoading } from "./loading.ts";
 import type { Loaded } from "./loading.ts";
@@ -43,7 +43,7 @@ export function useParameter(name: string): [string, (value: string) => void] {
   const parameters = () => new URLSearchParams(location.hash.split("?")[1] ?? "");
   const read = () => parameters().get(name) ?? "";
   const [value, setValue] = useState(read);
-  useEffect(() => {
+  useLayoutEffect(() => {
     const onChange = () => setValue(read());
     addEventListener("hashchange", onChange);
     return () => removeEventListener("hashchange", onChange);
@@ -69,7 +69,8 @@ export function useRoute(): readonly string[] {
     return location.hash.replace(/^#\/?/, "").split("?", 1)[0]!.split("/").map(decoded);
   };
   const [route, setRoute] = useState(parse);
-  useEffect(() => {
+  // A plain effect runs after the first drawing, and would miss a change in between.
+  useLayoutEffect(() => {
     const onChange = () => setRoute(parse());
     addEventListener("hashchange", onChange);
     return () => removeEventListener("hashchange", onChange);

@@ -21,7 +21,7 @@ import { SafeUpdates, UpdateBanner, useUpdateStatus } from "../parts/safe_update
 import { StackJobs } from "../parts/stack_jobs.tsx";
 
 /**
- * The page that lists all stacks. If the `asked` prop is `new`, the page shows the editor for a new
+ * The page that lists all apps. If the `asked` prop is `new`, the page shows the editor for a new
  * stack instead. Other values of `asked` select a dialog for the Git repository given by the `name`
  * prop.
  */
@@ -29,14 +29,14 @@ export function Stacks({ asked, name }: { asked: string; name: string }) {
   const { apps } = useApps();
   const usage = useUsage();
   if (asked === "new" && mayDeploy()) return <StackEditor key="new" />;
-  const stacks = byUrgency(apps.filter(({ path }) => path.startsWith("stack/")));
+
   return (
     <>
       <div class="page-head">
         <h1>Apps</h1>
         {mayDeploy() && <a class="button primary" href="#/stacks/new">Deploy an app…</a>}
       </div>
-      {stacks.length === 0
+      {apps.length === 0
         ? (
           <Empty title="No apps yet">
             An app is a compose file with its services, networks and secrets.{" "}
@@ -48,12 +48,12 @@ export function Stacks({ asked, name }: { asked: string; name: string }) {
             caption="Apps"
             head={["App", "State", "Addresses", "Services", ...USAGE_HEAD, "Deployed", "By"]}
           >
-            {stacks.map((stack) => {
+            {byUrgency(apps).map((stack) => {
               const file = currentFile(stack);
               return (
-                <tr key={stack.name}>
+                <tr key={stack.path}>
                   <td>
-                    <a href={`#/stack/${stack.name}`}>
+                    <a href={`#/${stack.path}`}>
                       <Name of={stack.name} />
                     </a>
                   </td>
@@ -112,7 +112,9 @@ export function Stack(
           <AppActions app={stack} />
           {mayDeploy(name) && (
             <>
-              <a class="button primary" href={`#/stack/${name}/edit`}>Edit…</a>
+              <a class="button primary" href={`#/stack/${name}/edit`}>
+                {stack.services.length > 0 ? "Edit…" : "Deploy…"}
+              </a>
               <button type="button" onClick={() => showPage(`#/stack/${name}/remove`)}>
                 Remove…
               </button>
@@ -146,20 +148,22 @@ export function Stack(
       </section>
       <section class="card">
         <h2>Services</h2>
-        <Table
-          caption={`Services of the app ${name}`}
-          head={["Service", "State", "Running", ...USAGE_HEAD, "Image"]}
-        >
-          {stack.services.map((service) => (
-            <tr key={service.id}>
-              <ServiceCells service={service} />
-              {usageCells(usage([service]))}
-              <td class="wide">
-                <Name of={service.image} />
-              </td>
-            </tr>
-          ))}
-        </Table>
+        {stack.services.length === 0 ? <p class="soft">This app has no services now.</p> : (
+          <Table
+            caption={`Services of the app ${name}`}
+            head={["Service", "State", "Running", ...USAGE_HEAD, "Image"]}
+          >
+            {stack.services.map((service) => (
+              <tr key={service.id}>
+                <ServiceCells service={service} />
+                {usageCells(usage([service]))}
+                <td class="wide">
+                  <Name of={service.image} />
+                </td>
+              </tr>
+            ))}
+          </Table>
+        )}
       </section>
       <RecentHistory app={name} />
       {stack.kept && update && (

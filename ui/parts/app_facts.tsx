@@ -109,13 +109,16 @@ export function appFacts(app: App, knowsData: boolean) {
     }),
     ...(kept?.Differences[0] && { File: <a href={`#/${path}`}>differs from what runs</a> }),
     ...(updates?.[0] && { Updates: <AppUpdates of={updates} /> }),
-    "Last backup": volumes.length > 0
-      ? (
-        <a href="#/volumes">
-          <Dot {...backup} />
-        </a>
-      )
-      : <span class="soft">{knowsData ? backup.label : "not known"}</span>,
+    // Without services, only the app's own page knows its data.
+    ...(services.length > 0 && {
+      "Last backup": volumes.length > 0
+        ? (
+          <a href="#/volumes">
+            <Dot {...backup} />
+          </a>
+        )
+        : <span class="soft">{knowsData ? backup.label : "not known"}</span>,
+    }),
   };
 }
 
@@ -136,9 +139,11 @@ export function AppActions(
   ] as const;
   return (
     <>
-      <a class={look} href={`#/logs/${path}`} aria-label={`Logs of ${name}`}>
-        <Icon of={ScrollText} />Logs
-      </a>
+      {services.length > 0 && (
+        <a class={look} href={`#/logs/${path}`} aria-label={`Logs of ${name}`}>
+          <Icon of={ScrollText} />Logs
+        </a>
+      )}
       {quiet && kept && (hasNewImage(updates) || hasNewVersion(updates)) && mayDeploy(name) && (
         <a
           class={look}

@@ -86,9 +86,9 @@ function Card({ status, updates }: { status: UpdateStatus; updates: readonly Ser
       <Facts
         rows={{
           ...(Job && { Now: <span role="status">{Job.Problem ?? stepText(Job)}</span> }),
-          Newer: updates.length > 0
+          "Newer images": updates.length > 0
             ? <AppUpdates of={updates} />
-            : <span class="soft">nothing known</span>,
+            : <span class="soft">none known</span>,
           ...(Last && !Job &&
             { "Last update": <span class={Last.Failure ? "wrong" : ""}>{result}</span> }),
           ...(seen.length > 0 && !Job && { Observed: findingsText(seen) }),

@@ -51,7 +51,8 @@ export async function deploySamples(world: PageWorld): Promise<void> {
     for (const [i, version] of [...tx.all("version")].entries()) {
       tx.update("version", { ...version, Time: hoursAgo(3 + i * 19) });
       const job = tx.get("deployment", version.ID)!;
-      tx.update("deployment", { ...job, Step: "done", Result: "converged" });
+      const Services = job.Services.map((one) => ({ ...one, State: "ready" as const }));
+      tx.update("deployment", { ...job, Services, Step: "done", Result: "converged" });
     }
     for (const { ID, Spec: { Name = "" }, Domains = [] } of [...tx.all("service")]) {
       for (const { Host } of Domains) {
@@ -74,11 +75,9 @@ export async function deploySamples(world: PageWorld): Promise<void> {
       });
     }
   });
-  world.write((tx) => {
-    const games = tx.byName("service", "games_server")!;
-    tx.update("service", { ...games, Spec: withStop(games.Spec) });
-    tx.remove("service", tx.byName("service", "archive_web")!.ID);
-  });
+  const { ID, Version, Spec } = world.store.byName("service", "games_server")!;
+  await world.send("POST", `/services/${ID}/update?version=${Version.Index}`, withStop(Spec));
+  await world.send("DELETE", "/services/archive_web", undefined);
   world.say("shop_db", "database system is ready to accept connections");
   world.say("shop_web", "GET /basket 200");
 }
