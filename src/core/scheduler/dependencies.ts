@@ -1,6 +1,7 @@
+import { followsCompose } from "../../model/compose_labels.ts";
 import { dependenciesOf, isOptional } from "../../model/dependencies.ts";
 import type { Condition } from "../../model/dependencies.ts";
-import { isJobMode, modeOf, replicasOf } from "../../model/service.ts";
+import { isJobMode, isPaused, modeOf, replicasOf } from "../../model/service.ts";
 import type { Service } from "../../model/service.ts";
 import type { TaskSpec } from "../../model/service_spec.ts";
 import { significant } from "../../model/significant_spec.ts";
@@ -18,7 +19,7 @@ import { isPutAway } from "../../model/kept_containers.ts";
  * The conditions `service_started` and `service_healthy` are only enforced until the service has
  * run once, so that it can restart without its dependencies. `service_completed_successfully` is
  * enforced again on each update: the new tasks wait for that dependency (a setup job), unless the
- * job was removed or scaled to 0.
+ * job was removed or scaled to 0. Under Compose's rules, they also wait for a dependency's update.
  */
 export function waitsFor(view: View, serviceId: string | undefined): Wait | undefined {
   const service = serviceId === undefined ? undefined : view.get("service", serviceId);
@@ -28,8 +29,13 @@ export function waitsFor(view: View, serviceId: string | undefined): Wait | unde
   const ranBefore = hasRun(view, service);
   const unmet: Unmet[] = [];
   for (const { name, condition } of dependencies) {
-    if (ranBefore && condition !== "service_completed_successfully") continue;
     const other = view.byName("service", name);
+    if (ranBefore && condition !== "service_completed_successfully") {
+      const isAwaited = other && followsCompose(service.Spec.Labels) &&
+        isBeingReplaced(view, other, condition);
+      if (isAwaited) unmet.push({ name, why: "its update" });
+      continue;
+    }
     // The service has run before, so don't wait for a setup job that was removed or scaled to 0.
     if (ranBefore && (!other || hasNoReplicas(other))) continue;
     if (isOptional(service.Spec, name) && isGivenUp(view, other, condition)) continue;
@@ -72,6 +78,17 @@ function isGivenUp(view: View, service: Service | undefined, condition: Conditio
   );
 }
 
+/** Whether an update is on its way to the service's first new task that meets the condition. */
+function isBeingReplaced(view: View, service: Service, condition: Condition): boolean {
+  const state = service.UpdateStatus?.State ?? "";
+  // The orchestrator may not have seen the new spec yet.
+  const isOld = (task: Task) => task.DesiredState === "running" && !hasSpecOf(service, task);
+  const isUnderWay = state === "updating" ||
+    !isPaused(service) && tasksOf(view, service).some(isOld);
+  return isUnderWay && !isGivenUp(view, service, condition) &&
+    lackOf(view, service, condition, (task) => hasSpecOf(service, task)) !== undefined;
+}
+
 function hasRun(view: View, service: Service): boolean {
   for (const { Status, RunningAt } of tasksOf(view, service)) {
     if (["running", "complete", "failed"].includes(Status.State)) return true;
@@ -97,8 +114,13 @@ function hasRunAsIs(view: View, service: Service): boolean {
 }
 
 /** Describes how far the service is from meeting the condition; undefined if it is met. */
-function lackOf(view: View, service: Service, condition: Condition): string | undefined {
-  const tasks = tasksOf(view, service).filter((task) => isCurrent(service, task));
+function lackOf(
+  view: View,
+  service: Service,
+  condition: Condition,
+  counts = (_: Task) => true,
+): string | undefined {
+  const tasks = tasksOf(view, service).filter((task) => isCurrent(service, task) && counts(task));
   if (condition === "service_completed_successfully") {
     const done = tasks.filter((task) =>
       task.Status.State === "complete" && hasSpecOf(service, task)

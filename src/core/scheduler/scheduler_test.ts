@@ -10,6 +10,7 @@ import type { TaskState } from "../../model/task_state.ts";
 import { timeText } from "../../model/meta.ts";
 import type { Change } from "../../model/view.ts";
 import { awaitedBy } from "../../model/dependencies.ts";
+import { RULES_LABEL } from "../../model/compose_labels.ts";
 import { isBetter, NodeHeap } from "./node_heap.ts";
 import type { Candidate } from "./node_heap.ts";
 import { NodeInfo } from "./node_info.ts";
@@ -474,6 +475,28 @@ Deno.test("an update waits for the new task of the service that prepares it", ()
     decisions(schedule(storeOf(node("n1"), migrate, web, task("t1"), ...more), NOW).changes);
   assert.deepEqual(look(done("m1", "m:1")), ["t1: waiting for migrate (0 of 1 completed)"]);
   assert.deepEqual(look(done("m1", "m:1"), done("m2", "m:2")), ["t1>n1"]);
+});
+
+Deno.test("under Compose's rules, an update waits for the update of a dependency", () => {
+  const image = (Image: string): TaskSpec => ({ ContainerSpec: { Image } });
+  const ran = { NodeID: "n1", Status: { State: "running" }, RunningAt: timeText(NOW) } as const;
+  const look = (rules: string, State: "updating" | "paused", ...dbTasks: Change[]) => {
+    const Labels = { "io.fleet.depends-on": "db=service_started", [RULES_LABEL]: rules };
+    const web = service("s", "web", { Spec: { Labels, TaskTemplate: image("web:2") } });
+    const db = service("d", "db", {
+      Spec: { TaskTemplate: image("db:2") },
+      UpdateStatus: { State },
+    });
+    const tasks = [task("t0", image("web:1"), ran), task("t1", image("web:2")), ...dbTasks];
+    return decisions(schedule(storeOf(node("n1"), db, web, ...tasks), NOW).changes).join();
+  };
+  const dbTask = (Image: string, State: TaskState) =>
+    task(Image, image(Image), { ServiceID: "d", NodeID: "n1", Status: { State } });
+  const old = dbTask("db:1", "running");
+  assert.equal(look("compose", "updating", old), "t1: waiting for db (its update)");
+  assert.equal(look("compose", "updating", old, dbTask("db:2", "running")), "t1>n1");
+  assert.equal(look("compose", "paused", old), "t1>n1");
+  assert.equal(look("swarm", "updating", old), "t1>n1");
 });
 
 Deno.test("the progress of a dependency triggers a new pass", () => {
