@@ -1,6 +1,7 @@
 /** A command touches only the services that it names, and returns when its work is done. */
 import assert from "node:assert/strict";
 import { mountsOf } from "../../src/core/stack/unnamed_volumes.ts";
+import { isOptional } from "../../src/model/dependencies.ts";
 import { isStopped } from "../../src/model/stopped.ts";
 import type { CliCluster } from "../../tests/support/cli_cluster.ts";
 import { composeCluster, logAnswer } from "../../tests/support/compose_cluster.ts";
@@ -312,4 +313,23 @@ Deno.test("up refuses a new start_interval without start_period, but none that w
   assert.match((await fleet("up -d")).err, /start_interval requires healthcheck.start_period/);
   await cluster.fleet("up -d", { files: { "compose.yaml": file } });
   for (const line of ["up -d", "down", "up -d"]) assert.equal((await fleet(line)).code, 0, line);
+});
+
+Deno.test("up --no-deps starts a service without a dependency that is missing or stopped", async () => {
+  await using cluster = composeCluster();
+  const fleet = typing(cluster);
+  for (
+    const [line, isFree] of [
+      ["up -d --no-deps web", true],
+      ["up -d", false],
+      ["stop", false],
+      ["up -d --no-deps web", true],
+      ["up -d web", false],
+      ["stop db", false],
+      ["up -d --no-deps web", false],
+    ] as const
+  ) {
+    assert.equal((await fleet(line)).code, 0);
+    assert.equal(isOptional(cluster.service("work_web")!.Spec, "work_db"), isFree, line);
+  }
 });

@@ -1,9 +1,15 @@
 /** Applies the arguments of `fleet up` to a plan. */
 import { withSpec } from "../../../core/stack/plan.ts";
 import type { ObservedStack, StackPlan } from "../../../core/stack/plan.ts";
-import { awaitedServices } from "../../../model/dependencies.ts";
+import {
+  awaitedServices,
+  dependenciesOf,
+  isOptional,
+  OPTIONAL_LABEL,
+} from "../../../model/dependencies.ts";
+import type { ServiceSpec } from "../../../model/service_spec.ts";
 import { stackService } from "../../../model/compose_labels.ts";
-import { resumedSpec, withStop } from "../../../model/stopped.ts";
+import { isStopped, resumedSpec, withStop } from "../../../model/stopped.ts";
 import type { Selection } from "../model/request.ts";
 import { unknownService } from "../model/request.ts";
 
@@ -27,6 +33,8 @@ export function selected(
   for (const name of NoDeps ? [] : wanted) {
     for (const other of awaitedServices(specs.get(name) ?? {})) wanted.add(other.name);
   }
+  const runs = (name: string) =>
+    observed.services.some(({ Spec }) => Spec.Name === name && !isStopped(Spec));
   return {
     ...plan,
     gone: plan.gone.filter(({ Spec }) =>
@@ -48,12 +56,23 @@ export function selected(
           }
           : {}),
       });
+      const beginsAlone = NoDeps && Start !== false && !runs(service.name);
+      const alone = (spec: typeof service.spec) =>
+        beginsAlone ? withOptional(spec, (name) => !wanted.has(name) && !runs(name)) : spec;
       const changed = (spec: typeof service.spec) =>
         Start === false && !service.current && spec.Mode?.Replicated
           ? withStop(scaled(spec))
-          : scaled(Start && resumedSpec(spec) || spec);
+          : alone(scaled(Start && resumedSpec(spec) || spec));
       const fallback = service.asItRuns ? { asItRuns: changed(service.asItRuns) } : {};
       return { ...withSpec(service, changed(service.spec), observed), ...fallback };
     }),
   };
+}
+
+/** The service starts without these dependencies. Its next deployment requires them again. */
+function withOptional(spec: ServiceSpec, isLeftOut: (name: string) => boolean): ServiceSpec {
+  const names = dependenciesOf(spec).map(({ name }) => name);
+  if (!names.some(isLeftOut)) return spec;
+  const optional = names.filter((name) => isLeftOut(name) || isOptional(spec, name));
+  return { ...spec, Labels: { ...spec.Labels, [OPTIONAL_LABEL]: optional.join(",") } };
 }

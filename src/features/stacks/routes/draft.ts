@@ -105,8 +105,10 @@ export function draftPlan(view: View, wish: Wish): Draft {
   const whole = planStack(desired, observed, Resolve, Repo ? { [REPO_LABEL]: Repo } : {});
   const [ran, earlier] = [lastImages(view, stack), earlierImages(view, stack)];
   if (request.Run) {
-    const only = { Services: [request.Run.Service], Inactive: [], NoDeps: true };
-    const plan = { ...selected(whole, observed, stack, only), gone: [] };
+    const { Service } = request.Run;
+    const all = selected(whole, observed, stack, { Services: [Service], Inactive: [] });
+    const own = all.services.filter(({ name }) => name === stackService(stack, Service));
+    const plan = { ...all, services: own, gone: [] };
     const used = usedFiles(files, [plan.services[0]!.spec]);
     // No version keeps the file, so the rest of it needs no rights.
     const part = { files: used, whole: plan, plan, current: undefined };
