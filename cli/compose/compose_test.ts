@@ -241,3 +241,10 @@ Deno.test("cp names the way to the data of a stopped service", async () => {
   await fleet("compose up --no-start");
   assert.match((await fleet("compose cp dump db:/data")).err, /"fleet compose start db".* tar db/);
 });
+
+Deno.test("fleet stop ends an app before its database", async () => {
+  await using cluster = composeCluster({ answer: noLogs });
+  const fleet = typing(cluster, "services: {db: {image: x}, web: {image: x, depends_on: [db]}}");
+  await fleet("compose up -d");
+  assert.equal((await fleet("stop db web")).out, "work_web stopped\nwork_db stopped\n");
+});

@@ -5,7 +5,7 @@ import type { ApiNode, ApiService, ApiTask } from "../../src/client/api_types.ts
 import { segment } from "../../src/client/query.ts";
 import { withFiles } from "../../src/features/stacks/model/request.ts";
 import { DEFAULT_STOP_GRACE_NS } from "../../src/model/defaults.ts";
-import { awaitedServices } from "../../src/model/dependencies.ts";
+import { dependencyGroups } from "../service/dependency_groups.ts";
 import { isPaused } from "../../src/model/service.ts";
 import { isStopped, resumedSpec, withStop } from "../../src/model/stopped.ts";
 import { isTerminal } from "../../src/model/task_state.ts";
@@ -68,17 +68,6 @@ export function hasEnded(
     own.every(({ state }) => state === "exited");
 }
 
-/** Groups the services so that each depends only on those of earlier groups. */
-function inOrder(services: readonly ProjectService[]): ProjectService[][] {
-  if (services.length === 0) return [];
-  const names = new Set(services.map(({ service }) => service.Spec.Name));
-  const free = services.filter(({ service }) =>
-    !awaitedServices(service.Spec).some(({ name }) => names.has(name))
-  );
-  if (free.length === 0) return [[...services]];
-  return [free, ...inOrder(services.filter((one) => !free.includes(one)))];
-}
-
 /** Sends a signal to a container on any node. One that has ended meanwhile is no failure. */
 export async function signalContainer({ client }: VerbContext, id: string, signal: string) {
   await client.post(`/containers/${segment(id)}/kill`, { query: { signal } }).catch((error) => {
@@ -109,7 +98,9 @@ export async function stopServices(
     );
   }
   for (
-    const group of seconds === 0 || seconds === "kill" ? [running] : inOrder(running).reverse()
+    const group of seconds === 0 || seconds === "kill"
+      ? [running]
+      : dependencyGroups(running).reverse()
   ) {
     const changed = group.filter(({ service }) => !isStopped(service.Spec));
     await runPool(
@@ -195,7 +186,7 @@ export async function startServices(
     await sendEditedFiles(context, resting.map(({ service }) => service), source);
   // The cluster holds each task back until its dependencies are ready.
   let since: string | undefined;
-  for (const { service } of inOrder(resting).flat()) {
+  for (const { service } of dependencyGroups(resting).flat()) {
     const spec = resumedSpec(service.Spec) ?? restartedSpec(service.Spec, undefined);
     const files = edited?.find(({ Name, Edited }) => Name === spec.Name && Edited.length > 0);
     if (files) context.warn(`${spec.Name} gets the edited ${files.Edited.join(", ")}`);

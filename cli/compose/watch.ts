@@ -3,6 +3,7 @@ import type { ApiService, ApiTask } from "../../src/client/api_types.ts";
 import { filtersText } from "../../src/client/query.ts";
 import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
 import { replicasOf } from "../../src/model/service.ts";
+import { isTerminal } from "../../src/model/task_state.ts";
 import { patiently } from "../patiently.ts";
 import type { VerbContext } from "../verb.ts";
 import { containersOf, tasksOf } from "./containers.ts";
@@ -14,6 +15,13 @@ import { isOnlyCreated } from "../../src/model/kept_containers.ts";
 const PATIENCE = { maxFailures: 120, pauseMs: 500 };
 /** A look that takes longer is followed by a pause, so that a large stack keeps no manager busy. */
 const SLOW_LOOK_MS = 100;
+
+/** The longest that a look is put off for the leader's decisions. */
+const DECISION_MS = 1_000;
+
+/** Whether the task has ended, and the leader has yet to decide on a successor. */
+const awaitsLeader = ({ DesiredState, Status }: ApiTask): boolean =>
+  DesiredState === "running" && isTerminal(Status.State);
 
 export interface Look {
   /** The services as they are now, without those that were removed. */
@@ -57,14 +65,19 @@ export async function watch<T>(
 ): Promise<T> {
   const { env } = context;
   const changes = new StackChanges(context, project.name);
+  let judgedMs = env.now();
   try {
     for (;;) {
       const beganMs = env.now();
       const seen = await patiently(env, () => look(context, project, isCurrent), PATIENCE, signal);
       const lookMs = env.now() - beganMs;
       signal.throwIfAborted();
-      const result = await judge(seen);
-      if (result !== undefined) return result;
+      const isUndecided = seen.tasks.some(awaitsLeader);
+      if (!isUndecided || env.now() - judgedMs >= DECISION_MS) {
+        const result = await judge(seen);
+        if (result !== undefined) return result;
+        judgedMs = env.now();
+      }
       if (lookMs > SLOW_LOOK_MS) await env.sleep(Math.min(lookMs, PATIENCE.pauseMs), signal);
       await changes.next(signal);
     }

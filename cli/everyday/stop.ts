@@ -1,4 +1,5 @@
 import { EXIT } from "../exit_codes.ts";
+import { dependencyGroups } from "../service/dependency_groups.ts";
 import { putService } from "../service/shared.ts";
 import { waitForService } from "../service/wait.ts";
 import { defineVerb } from "../verb.ts";
@@ -19,15 +20,15 @@ export const verb = defineVerb({
     const services = await chosenServices(context, patterns, all);
     // Validate all services before stopping any of them.
     const planned = services.map((service) => ({ service, spec: stoppedSpec(service.Spec) }));
-    for (const { service, spec } of planned) {
-      // A service that was scaled to 0 needs the mark too, or the next deployment would start it.
-      if (!isStopped(service.Spec)) await putService(context, service, withStop(service.Spec));
-      context.print(
-        spec ? `${service.Spec.Name} stopped` : `${service.Spec.Name} was already stopped`,
-      );
-    }
-    if (!detach) {
-      for (const { service } of planned) {
+    for (const group of dependencyGroups(planned).reverse()) {
+      for (const { service, spec } of group) {
+        // A service that was scaled to 0 needs the mark too, or the next deployment would start it.
+        if (!isStopped(service.Spec)) await putService(context, service, withStop(service.Spec));
+        context.print(
+          spec ? `${service.Spec.Name} stopped` : `${service.Spec.Name} was already stopped`,
+        );
+      }
+      for (const { service } of detach ? [] : group) {
         await waitForService(context, service.ID, { quiet: true, stop: true });
       }
     }

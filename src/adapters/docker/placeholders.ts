@@ -95,6 +95,8 @@ export class Placeholders {
   readonly #freed = new Map<string, Labels>();
   /** The stacks whose containers have changed since the last pass. Undefined stands for all. */
   #changed: Set<string> | undefined;
+  /** The stacks that lack a name, because another container had it at their last pass. */
+  readonly #refused = new Set<string>();
   #listMs = 0;
 
   constructor(engine: EngineApi, logger: Logger, nodeId: string) {
@@ -126,7 +128,7 @@ export class Placeholders {
       .finally(ring);
     for (await rung.promise; !signal.aborted; await rung.promise) {
       rung = Promise.withResolvers();
-      const stacks = this.#changed && [...this.#changed];
+      const stacks = this.#changed && [...this.#changed.union(this.#refused)];
       this.#changed = new Set();
       try {
         await this.settle(AbortSignal.any([signal, AbortSignal.timeout(PASS_TIMEOUT_MS)]), stacks);
@@ -161,6 +163,7 @@ export class Placeholders {
     const freed = [...this.#freed];
     const beganMs = performance.now();
     const own = await this.#list(signal, stacks);
+    for (const stack of stacks ?? [...this.#refused]) this.#refused.delete(stack);
     this.#listMs = performance.now() - beganMs;
     this.#stacks = new Set([
       ...this.#stacks.difference(new Set(stacks ?? this.#stacks)),
@@ -219,6 +222,7 @@ export class Placeholders {
     await engineCall(this.#engine, "POST", path, { body }).catch((error: unknown) => {
       // Another container has the name, or no container can have it.
       if (!(error instanceof EngineError && [400, 409].includes(error.status))) throw error;
+      if (error.status === 409) this.#refused.add(stack);
     });
   }
 

@@ -94,7 +94,8 @@ export class Draining {
     const { Labels } = task.ServiceAnnotations ?? {};
     // The same holds for a service's last task, which Compose would stop at once.
     const isAsCompose = followsCompose(Labels) && ownLabel(Labels, DRAIN_LABEL) === undefined;
-    if (isAsCompose && !isServed(task.ServiceID!)) return;
+    // A removal has no order, so a database must outlast the connections of its app.
+    if (isAsCompose && task.DesiredState !== "remove" && !isServed(task.ServiceID!)) return;
     const begun = clock.monotonic();
     if (!await this.#untilOut(task.ID, signal)) {
       logger.log(

@@ -124,13 +124,17 @@ Deno.test("0s turns draining off, and an abort ends it", async () => {
 });
 
 Deno.test("under Compose's rules, only a task that another one can relieve is drained", async () => {
-  const stopsAtOnce = async (isServed: boolean, more = {}) => {
+  const stopsAtOnce = async (
+    isServed: boolean,
+    more = {},
+    DesiredState: Task["DesiredState"] = "shutdown",
+  ) => {
     const ServiceAnnotations = {
       Name: "db",
       Labels: { [RULES_LABEL]: "compose", ...more },
     };
     const { clock, state, begin, stop } = setUp(
-      { ...balanced(), ServiceAnnotations },
+      { ...balanced(), ServiceAnnotations, DesiredState },
       1,
       isServed,
     );
@@ -141,5 +145,6 @@ Deno.test("under Compose's rules, only a task that another one can relieve is dr
   };
   assert.equal(await stopsAtOnce(false), true);
   assert.equal(await stopsAtOnce(true), false);
+  assert.equal(await stopsAtOnce(false, {}, "remove"), false);
   assert.equal(await stopsAtOnce(false, { [DRAIN_LABEL]: "5s" }), false);
 });

@@ -13,7 +13,9 @@ export async function inNetworkNamespace(program: string, module: string): Promi
     await Deno.writeTextFile(file, program);
     const { success, stdout, stderr } = await new Deno.Command("unshare", {
       args: [
-        ...["--net", Deno.execPath(), "run", "-A", "--no-check", "--config", at("deno.json")],
+        // Only a new mount of sysfs shows the devices of the new namespace.
+        ...["--net", "--mount", "sh", "-c", 'mount -t sysfs sysfs /sys && exec "$@"', "sh"],
+        ...[Deno.execPath(), "run", "-A", "--no-check", "--config", at("deno.json")],
         ...[file, at(module)],
       ],
     }).output();

@@ -14,6 +14,9 @@ import { portUsers } from "../../../adapters/host/port_users.ts";
 import { WEB_PORTS } from "../../../model/service_domains.ts";
 import { textOrEmpty } from "../../../adapters/host/maybe_file.ts";
 
+/** How long an answer about a task's ports waits for the node's rules. The call ends after 5 s. */
+const RULES_MS = 3_000;
+
 const PREPARE_TIMEOUT_MS = 30_000;
 
 /**
@@ -72,7 +75,7 @@ export class OwnProxy {
         // A port that is called served must lead to the task.
         const [ports] = await Promise.all([
           readTaskPorts(this.#host.engine, containerId, signal),
-          this.#host.tasks()?.applied(signal),
+          this.#host.tasks()?.applied(AbortSignal.timeout(RULES_MS)).catch(() => {}),
         ]);
         return ports;
       },
