@@ -53,9 +53,8 @@ Deno.test("every route is for the roles of the table, and all others are for adm
 });
 
 Deno.test("the table of the docs has the actions of the code", async () => {
-  const page = await Deno.readTextFile(
-    new URL("../../docs/reference/accounts.md", import.meta.url),
-  );
+  const file = new URL("../../docs/reference/accounts.md", import.meta.url);
+  const page = await Deno.readTextFile(file);
   const cells = { all: "yes", stacks: "their stacks", none: "" } as const;
   const rows = ACTIONS.map(({ what, reach }) =>
     `| ${
