@@ -6,6 +6,7 @@ import type { Service } from "../../model/service.ts";
 import type { TaskSpec } from "../../model/service_spec.ts";
 import { significant } from "../../model/significant_spec.ts";
 import { compareStates, isTerminal } from "../../model/task_state.ts";
+import { waitOf } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
 import { keepsUnhealthy, poorHealth } from "../../model/task_health.ts";
@@ -85,7 +86,10 @@ function isBeingReplaced(view: View, service: Service, condition: Condition): bo
   const isOld = (task: Task) => task.DesiredState === "running" && !hasSpecOf(service, task);
   const isUnderWay = state === "updating" ||
     !isPaused(service) && tasksOf(view, service).some(isOld);
-  return isUnderWay && !isGivenUp(view, service, condition) &&
+  // A task without a node may need a port or room that only its dependent's update frees.
+  const lacksNode = tasksOf(view, service).map(waitOf)
+    .some((wait) => wait && wait.Kind !== "dependency" && wait.Kind !== "data-busy");
+  return isUnderWay && !lacksNode && !isGivenUp(view, service, condition) &&
     lackOf(view, service, condition, (task) => hasSpecOf(service, task)) !== undefined;
 }
 

@@ -495,6 +495,9 @@ Deno.test("under Compose's rules, an update waits for the update of a dependency
   const old = dbTask("db:1", "running");
   assert.equal(look("compose", "updating", old), "t1: waiting for db (its update)");
   assert.equal(look("compose", "updating", old, dbTask("db:2", "running")), "t1>n1");
+  const Wait = { Kind: "host-port", Problem: "web has the port" } as const;
+  const stuck = task("d2", image("db:2"), { ServiceID: "d", Wait });
+  assert.match(look("compose", "updating", old, stuck), /t1>n1/);
   assert.equal(look("compose", "paused", old), "t1>n1");
   assert.equal(look("swarm", "updating", old), "t1>n1");
 });
