@@ -121,6 +121,31 @@ Deno.test("service_healthy waits for a running task to become healthy", async ()
   assert.equal(await verdicts(cluster), "converged\nconverged");
 });
 
+Deno.test("a changed service waits for a dependency that starts, but not for a broken one", async () => {
+  for (const end of ["started", HEALTH_MESSAGES.unhealthy]) {
+    const cluster = await deployed(waiting("healthy"), "compose");
+    await verdicts(cluster);
+    for (const id of ["s_b", "s_a"]) {
+      cluster.updateService(id, ({ TaskTemplate: task, ...spec }) => ({
+        ...spec,
+        TaskTemplate: { ...task, ContainerSpec: { ...task!.ContainerSpec, Image: "y" } },
+      }));
+    }
+    const newest = (id: string) =>
+      cluster.tasks(id).find(({ Spec }) => Spec.ContainerSpec?.Image === "y")!;
+    const after = async (State: "ready" | "running", Message: string) => {
+      cluster.settle();
+      cluster.report(newest("s_a").ID, { State, Message });
+      const work = (task: Task) => task.ID === newest("s_a").ID ? "stays" : "runs";
+      await cluster.advance(10_000, () => cluster.settleWithAgents(work));
+      return newest("s_b").Status.State;
+    };
+    assert.equal(await after("ready", "prepared"), "pending");
+    assert.equal(await after("running", HEALTH_MESSAGES.starting), "pending");
+    assert.equal(await after("running", end), "running");
+  }
+});
+
 const CRONJOB =
   "replicas: 0, labels: {swarm.cronjob.enable: 'true', swarm.cronjob.schedule: '@hourly'}";
 for (

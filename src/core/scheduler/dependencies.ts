@@ -12,15 +12,16 @@ import type { View } from "../../model/view.ts";
 import { keepsUnhealthy, poorHealth } from "../../model/task_health.ts";
 import type { Wait } from "../../model/wait.ts";
 import { isDown } from "../../model/task_restarts.ts";
-import { isPutAway } from "../../model/kept_containers.ts";
+import { isOnlyCreated, isPutAway } from "../../model/kept_containers.ts";
 
 /**
  * Returns why a service's tasks must not start yet; undefined if they may.
  *
- * The conditions `service_started` and `service_healthy` are only enforced until the service has
- * run once, so that it can restart without its dependencies. `service_completed_successfully` is
+ * The conditions `service_started` and `service_healthy` are enforced until the service has run
+ * once. Under Compose's rules and in a safe update, a changed service also waits for a dependency
+ * that is just starting, but not for a broken or stopped one. `service_completed_successfully` is
  * enforced again on each update: the new tasks wait for that dependency (a setup job), unless the
- * job was removed or scaled to 0. Under Compose's rules, they also wait for a dependency's update.
+ * job was removed or scaled to 0.
  */
 export function waitsFor(view: View, serviceId: string | undefined): Wait | undefined {
   const service = serviceId === undefined ? undefined : view.get("service", serviceId);
@@ -28,19 +29,19 @@ export function waitsFor(view: View, serviceId: string | undefined): Wait | unde
   const dependencies = dependenciesOf(service.Spec);
   if (dependencies.length === 0 || hasRunAsIs(view, service)) return undefined;
   const ranBefore = hasRun(view, service);
+  const keepsOrder = followsCompose(service.Spec.Labels) || service.Hold !== undefined;
   const unmet: Unmet[] = [];
   for (const { name, condition } of dependencies) {
     const other = view.byName("service", name);
-    if (ranBefore && condition !== "service_completed_successfully") {
-      const isAwaited = other && followsCompose(service.Spec.Labels) &&
-        isBeingReplaced(view, other, condition);
-      if (isAwaited) unmet.push({ name, why: "its update" });
-      continue;
-    }
     // The service has run before, so don't wait for a setup job that was removed or scaled to 0.
     if (ranBefore && (!other || hasNoReplicas(other))) continue;
     if (isOptional(service.Spec, name) && isGivenUp(view, other, condition)) continue;
-    const why = other ? lackOf(view, other, condition) : "there is no such service";
+    const why = !other
+      ? "there is no such service"
+      : condition === "service_completed_successfully"
+      ? lackOf(other, tasksOf(view, other), condition)
+      : (ranBefore ? undefined : lackOf(other, tasksOf(view, other), condition)) ??
+        (keepsOrder ? lackOfStart(view, other, condition) : undefined);
     if (why !== undefined) unmet.push({ name, why });
   }
   return unmet.length > 0 ? waitsForServices(unmet) : undefined;
@@ -79,18 +80,26 @@ function isGivenUp(view: View, service: Service | undefined, condition: Conditio
   );
 }
 
-/** Whether an update is on its way to the service's first new task that meets the condition. */
-function isBeingReplaced(view: View, service: Service, condition: Condition): boolean {
-  const state = service.UpdateStatus?.State ?? "";
-  // The orchestrator may not have seen the new spec yet.
-  const isOld = (task: Task) => task.DesiredState === "running" && !hasSpecOf(service, task);
-  const isUnderWay = state === "updating" ||
-    !isPaused(service) && tasksOf(view, service).some(isOld);
+/** As {@link lackOf}, but only while the service's present spec starts, and nothing hinders that. */
+function lackOfStart(view: View, service: Service, condition: Condition): string | undefined {
+  const { Spec, Schedule, Hold } = service;
+  if (Schedule || isJobMode(modeOf(Spec)) || isOnlyCreated(service)) return undefined;
+  const tasks = tasksOf(view, service)
+    .filter((task) => task.DesiredState !== "remove" && hasSpecOf(service, task));
   // A task without a node may need a port or room that only its dependent's update frees.
-  const lacksNode = tasksOf(view, service).map(waitOf)
-    .some((wait) => wait && wait.Kind !== "dependency" && wait.Kind !== "data-busy");
-  return isUnderWay && !lacksNode && !isGivenUp(view, service, condition) &&
-    lackOf(view, service, condition, (task) => hasSpecOf(service, task)) !== undefined;
+  const isOnItsWay = (task: Task) =>
+    !isTerminal(task.Status.State) && task.DesiredState !== "shutdown" &&
+    ["dependency", "data-busy", undefined].includes(waitOf(task)?.Kind) &&
+    view.get("node", task.NodeID ?? "")?.Status.State !== "down";
+  // The orchestrator may not have seen the spec yet.
+  const isStarting = tasks.length > 0
+    ? tasks.some(isOnItsWay)
+    : !isPaused(service) && (modeOf(Spec) === "replicated" ||
+      tasksOf(view, service).some(({ DesiredState }) => DesiredState === "running"));
+  // In a safe update, a service may be unhealthy until the timeout.
+  return isStarting && !isGivenUp(view, service, Hold ? "service_started" : condition)
+    ? lackOf(service, tasks, condition)
+    : undefined;
 }
 
 function hasRun(view: View, service: Service): boolean {
@@ -118,13 +127,8 @@ function hasRunAsIs(view: View, service: Service): boolean {
 }
 
 /** Describes how far the service is from meeting the condition; undefined if it is met. */
-function lackOf(
-  view: View,
-  service: Service,
-  condition: Condition,
-  counts = (_: Task) => true,
-): string | undefined {
-  const tasks = tasksOf(view, service).filter((task) => isCurrent(service, task) && counts(task));
+function lackOf(service: Service, all: readonly Task[], condition: Condition): string | undefined {
+  const tasks = all.filter((task) => isCurrent(service, task));
   if (condition === "service_completed_successfully") {
     const done = tasks.filter((task) =>
       task.Status.State === "complete" && hasSpecOf(service, task)

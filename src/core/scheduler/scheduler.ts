@@ -85,7 +85,7 @@ export class Scheduler {
         const frees = previous ? isBooked(previous) && !isBooked(task) : isBooked(task);
         if (frees || task.Status.State === "pending") look = true;
         look ||= this.#dependent && (task.Status.State !== previous?.Status.State ||
-          task.DesiredState !== previous.DesiredState ||
+          task.DesiredState !== previous.DesiredState || task.Status.Err !== previous.Status.Err ||
           task.Status.ContainerStatus?.PID !== previous.Status.ContainerStatus?.PID ||
           poorHealth(task.Status) !== poorHealth(previous.Status));
       } else if (change.table === "service") {

@@ -493,7 +493,7 @@ Deno.test("under Compose's rules, an update waits for the update of a dependency
   const dbTask = (Image: string, State: TaskState) =>
     task(Image, image(Image), { ServiceID: "d", NodeID: "n1", Status: { State } });
   const old = dbTask("db:1", "running");
-  assert.equal(look("compose", "updating", old), "t1: waiting for db (its update)");
+  assert.equal(look("compose", "updating", old), "t1: waiting for db (no task yet)");
   assert.equal(look("compose", "updating", old, dbTask("db:2", "running")), "t1>n1");
   const Wait = { Kind: "host-port", Problem: "web has the port" } as const;
   const stuck = task("d2", image("db:2"), { ServiceID: "d", Wait });
