@@ -54,6 +54,8 @@ Deno.test("a pinned tag is updated safely from its card, and fleet up takes it i
     await page.click("[data-stack-updates] >> text=Take a new version…");
     await deploy();
     await page.waitForSelector("[data-stack-updates]:has-text('the new version works')");
+    await page.waitForSelector("[data-record] tr:has-text('works'):has-text('answers at port')");
+    await page.waitForSelector("dt:text-is('Result') + dd:not(:has-text('failed'))");
     await look("behind", `[data-behind]:has-text('${shop.folder}')`);
 
     const refused = await shop.fleet("up");

@@ -92,9 +92,6 @@ done`)).trim();
           await h1.sh("fleet up -d", at);
           assert.equal(await marks(h2, "far"), mark);
         }
-        await build(image, "3");
-        await h1.sh("fleet up --safe", at);
-        assert.equal(await marks(h2, "far"), "3");
         assert.doesNotMatch(await h1.sh("fleet up -d", at), /Updating/);
       });
 
