@@ -6,7 +6,7 @@ import { lastResult } from "../../src/features/updates/core/records.ts";
 import { resultText } from "../../src/features/updates/model/update.ts";
 import { timeText } from "../../src/model/meta.ts";
 import type { Task } from "../../src/model/task.ts";
-import { withShop } from "./update_world.ts";
+import { shopFile, withShop } from "./update_world.ts";
 
 type World = Awaited<ReturnType<typeof withShop>>;
 
@@ -64,6 +64,20 @@ Deno.test("a version that runs and never listens is undone", async () => {
   assert.match(said(world), /are back: shop_app no longer listens on port 80/);
   assert.equal(deployed(world, 2)[0], "shop_app: failed: no longer listens on port 80");
   assert.equal(world.state()!.Last!.Findings![0]!.Result, "failed");
+});
+
+Deno.test("an exposed port must keep answering, although it is not published", async () => {
+  using world = await withShop();
+  await world.deploy(shopFile("app:latest", { ports: [] }));
+  await world.pass(30);
+  const { portsOf } = world;
+  world.portsOf = (task) => ({ ...portsOf(task) as object, Exposed: ["80/tcp"] });
+  await update(world, 7);
+  assert.deepEqual([await world.ended(), world.runs()], ["undone", 1]);
+  assert.match(said(world), /shop_app answers with status 500 at port 80/);
+  await update(world, 5);
+  await world.ended();
+  assert.match(said(world), /shop_app no longer listens on port 80/);
 });
 
 Deno.test("time without a leader, a node or a container does not count towards the trial", async () => {

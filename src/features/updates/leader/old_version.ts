@@ -1,6 +1,6 @@
 /** Notes how the old version listens and answers, so that the new one can be compared with it. */
 import { retrying } from "../../volumes/model/job_link.ts";
-import { probesOf, servingTask } from "../core/probes.ts";
+import { exposedProbes, MAX_PROBES, probesOf, servingTask } from "../core/probes.ts";
 import { servicesOf } from "../core/records.ts";
 import { hasLevel4 } from "../core/way_back.ts";
 import type { OldVersion, Probe } from "../model/update.ts";
@@ -11,17 +11,27 @@ export async function lookAtOldVersion(run: Run): Promise<OldVersion> {
   const { store, stack } = run;
   const probes = await Promise.all(probesOf(store, stack).map((probe) => answering(run, probe)));
   if (!hasLevel4(store)) return { Probes: probes.flat() };
-  const listened = await Promise.all(
-    servicesOf(store, stack).map(async ({ Spec: { Name = "" } }) => {
+  const seen = await Promise.all(
+    servicesOf(store, stack).map(async (service) => {
+      const name = service.Spec.Name!;
       // A task may be replaced meanwhile.
       const ports = await retrying(run, "", async () => {
-        const task = servingTask(store, Name);
+        const task = servingTask(store, name);
         return task && await portsOfTask(run, task);
       }).catch(() => undefined);
-      return [Name, typeof ports === "object" ? ports.Listening : []] as const;
+      if (typeof ports !== "object") return { name, listening: [], exposed: [] };
+      return { name, listening: ports.Listening, exposed: exposedProbes(service, ports) };
     }),
   );
-  return { Probes: probes.flat(), Listened: Object.fromEntries(listened) };
+  const exposed = await Promise.all(
+    seen.flatMap((one) => one.exposed).slice(0, MAX_PROBES - probes.length)
+      .map((probe) => answering(run, probe)),
+  );
+  return {
+    // Of a port without pages, the list of listening ports tells enough.
+    Probes: [...probes.flat(), ...exposed.flat().filter(({ Host }) => Host !== undefined)],
+    Listened: Object.fromEntries(seen.map(({ name, listening }) => [name, listening])),
+  };
 }
 
 /** The probe as the port answers it well now, if the port answers at all. */

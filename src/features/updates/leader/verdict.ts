@@ -132,7 +132,10 @@ async function lookAt(
     const finding = { Service: name, Result: "failed", Why } as const;
     return { finding, runId: undefined, isError: false, isNew };
   }
-  const answers = await answersOf(run, service);
+  // On other networks, a port that is not published may be out of the node's reach.
+  const hasMoved = !old || networksOf(withNetworkIds(store, old)) !== networksOf(service.Spec);
+  const open = typeof own === "object" && !hasMoved ? own.Listening : [];
+  const answers = await answersOf(run, service, open);
   const trial = {
     answers,
     before: task && !loops ? job.Listened?.[name] ?? [] : [],
@@ -144,19 +147,24 @@ async function lookAt(
   return { finding, runId: progress ? sinceMs : 0, isError: answers.some(isError), isNew };
 }
 
+const networksOf = ({ TaskTemplate }: Service["Spec"]): string =>
+  (TaskTemplate?.Networks ?? []).map(({ Target }) => Target).sort().join();
+
 const NO_PORTS = { Listening: [], Exposed: [] };
 
 const isError = (answer: Answer): boolean =>
   isWorse(answer) && !!answer.status && !NOT_YET.includes(answer.status);
 
 /** Errors first. The new version may have dropped some ports. */
-async function answersOf(run: Run, service: Service): Promise<Answer[]> {
+async function answersOf(run: Run, service: Service, open: readonly string[]): Promise<Answer[]> {
   const { Name, Mode } = service.Spec;
   const kept = Mode?.Replicated?.Replicas === 0 ? [] : probesOfService(service);
+  const isKept = (port: number) =>
+    open.includes(`${port}/tcp`) || kept.some(({ Port }) => Port === port);
   const ask = (probe: Probe) => statusAt(run, probe).catch(() => null);
   const answers = await Promise.all(
     run.job.Probes
-      .filter(({ Service, Port }) => Service === Name && kept.some((one) => one.Port === Port))
+      .filter(({ Service, Port }) => Service === Name && isKept(Port))
       .map(async (probe) => {
         const status = await ask(probe);
         // The new version may have given up HTTPS for plain HTTP.

@@ -8,7 +8,7 @@ import { LabRegistry } from "../registry.ts";
 
 /** What a safe update says about each app's good releases, and about its broken one. */
 const EXPECTED: Readonly<Record<AppName, readonly [good: RegExp, broken: RegExp]>> = {
-  "Plex": [/works[^]*listens on port 32400/, /are back: .* no longer listens on port 32400/],
+  "Plex": [/works[^]*answers at port 32400/, /are back: .* no longer listens on port 32400/],
   "Nextcloud": [/works[^]*answers at port 443/, /are back: .* status 500 at port 443/],
   "dump sidecar": [/not checked: notes_dump [^]*notes_web answers/, /are back: notes_web/],
   "Paperless": [/works[^]*is healthy/, /are back: .*unhealthy/],
