@@ -8,13 +8,14 @@ import { median, printTable, timed } from "./figures.ts";
 import { untilAnswer } from "./many_apps.ts";
 
 const ROUNDS = Number(Deno.env.get("ROUNDS") ?? 3);
-const OTHER_APPS = [1, 100];
 /** `fetch` refuses some lower ports, such as 10080. */
 const FIRST_PORT = 20_000;
 /** A person's pauses. Work that a command leaves behind must not slow down the other side. */
 const [PAUSE_MS, LONG_PAUSE_MS] = [1_000, 7_000];
 const VISIT_EVERY_MS = 20;
 const NEVER = new AbortController().signal;
+
+const numbers = (text: string): number[] => text.split(",").map(Number);
 
 const service = (more: object): object => ({
   ...{ image: "busybox:latest", restart: "unless-stopped", init: true, pull_policy: "never" },
@@ -57,13 +58,13 @@ interface Side {
 
 /**
  * Times a day's commands for three plain services, with `fleet compose` and Docker Compose in
- * turns, on Engine 28. The argument after `daily` chooses the numbers of hosts, such as `1`, and
+ * turns, on Engine 28. `daily 1,2 1,100` chooses the numbers of hosts and of other apps, and
  * the variables `FLEET` and `COMPOSE` choose other executables.
  */
 export async function run(): Promise<void> {
   const compose = Deno.env.get("COMPOSE") ?? await fetchCompose();
   const fleet = Deno.env.get("FLEET") ?? BINARY;
-  for (const hosts of (Deno.args[1] ?? "1,2").split(",").map(Number)) {
+  for (const hosts of numbers(Deno.args[1] ?? "1,2")) {
     await using stack = new AsyncDisposableStack();
     const lab = stack.adopt(
       await FleetLab.up("benchday", hosts, { engines: [engineFolder("sid")], binary: [fleet] }),
@@ -88,7 +89,7 @@ export async function run(): Promise<void> {
     });
     const sides = [side("ours", 8082, fleet, "compose"), side("theirs", 8081, compose)];
     let deployed = 0;
-    for (const count of OTHER_APPS) {
+    for (const count of numbers(Deno.args[2] ?? "1,100")) {
       const ports = Array.from({ length: count }, (_, i) => FIRST_PORT + i).slice(deployed);
       await runPool(
         ports,
