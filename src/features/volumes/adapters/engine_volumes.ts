@@ -44,6 +44,8 @@ const ALREADY_PAUSED = /is already paused/;
 const TOO_BUSY = /unable to freeze/;
 const [LEAVE_LOOKS, LEAVE_LOOK_MS] = [100, 200];
 const MAX_FREEZES = 5;
+/** The most names in the filter of a list. */
+const MAX_FILTERED = 32;
 
 export class EngineVolumes {
   readonly #engine: EngineApi;
@@ -62,12 +64,19 @@ export class EngineVolumes {
     return (await this.#named({ driver: ["local"] }, signal)).filter(isLocal).map(localVolume);
   }
 
-  /** Lists the named volumes of all drivers. `volume` is undefined if the data is elsewhere. */
+  /**
+   * Lists the named volumes of all drivers, and the anonymous ones among `names`. `volume` is
+   * undefined if the data is elsewhere.
+   * @param only whether volumes outside `names` may be left out
+   */
   async all(
     signal: AbortSignal,
-    anonymous: readonly string[] = [],
+    names: readonly string[] = [],
+    only = false,
   ): Promise<{ name: string; volume: LocalVolume | undefined }[]> {
-    return (await this.#named({}, signal, anonymous))
+    const name = names.filter(isVolumeName);
+    const isNarrow = only && name.length > 0 && name.length <= MAX_FILTERED;
+    return (await this.#named(isNarrow ? { name } : {}, signal, names))
       .map((each) => ({ name: each.Name, volume: isLocal(each) ? localVolume(each) : undefined }));
   }
 

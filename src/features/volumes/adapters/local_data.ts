@@ -60,7 +60,7 @@ export class LocalData {
     only = false,
   ): Promise<NodeData[]> {
     const found: NodeData[] = [];
-    const volumes = await this.#engine.all(signal, folders);
+    const volumes = await this.#engine.all(signal, folders, only);
     const around = { mounts: readMounts(), searches: only };
     for (const { name, volume } of volumes) {
       if (only && !folders.includes(name)) continue;
