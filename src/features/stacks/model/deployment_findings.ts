@@ -1,7 +1,8 @@
 /** The result of each service of a deployment, from which all messages and pages are made. */
 import { managerBelow } from "../../../model/levels.ts";
-import type { View } from "../../../model/view.ts";
+import type { Change, View } from "../../../model/view.ts";
 import type { Finding } from "./finding.ts";
+import { currentDeployment } from "./revival.ts";
 import type { Deployment, Progress } from "./stack.ts";
 
 /** Whether all managers keep the fields that a deployment has got with level 4. */
@@ -27,12 +28,14 @@ export function findingsField(deployment: Deployment | undefined): { Findings?: 
   return Findings.length > 0 ? { Findings } : {};
 }
 
-/** The deployment with the results of a trial, which has seen more than the tasks. */
-export function withFindings(deployment: Deployment, findings: readonly Finding[]): Deployment {
+/** Gives the stack's deployment the results of a trial, which has seen more than the tasks. */
+export function trialChanges(view: View, stack: string, findings: readonly Finding[]): Change[] {
+  const deployment = currentDeployment(view, stack);
+  if (!deployment) return [];
   const byName = new Map(findings.map(({ Service, ...found }) => [Service, found]));
   const Services = deployment.Services.map((one) => {
     const Finding = one.Reason === undefined && byName.get(one.Name);
     return Finding ? { ...one, Finding } : one;
   });
-  return { ...deployment, Services };
+  return [{ op: "update", table: "deployment", object: { ...deployment, Services } }];
 }

@@ -4,9 +4,9 @@ import type { Handlers } from "../../../core/control/feature.ts";
 import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
 import { cronRule } from "../../../model/cron_rule.ts";
 import { timeText } from "../../../model/meta.ts";
-import { withFindings } from "../../stacks/model/deployment_findings.ts";
+import { trialChanges } from "../../stacks/model/deployment_findings.ts";
 import type { Finding } from "../../stacks/model/finding.ts";
-import { currentDeployment, storedStack } from "../../stacks/model/revival.ts";
+import { storedStack } from "../../stacks/model/revival.ts";
 import type { Failure, Job, OldVersion, UpdateSettings } from "../model/update.ts";
 import {
   begin,
@@ -157,7 +157,6 @@ function noted(
 ): Pick<Job, "Findings"> {
   if (!findings || !hasLevel4(tx)) return {};
   const Findings = findings.map((one) => ({ ...one, Why: sentence(one.Why) }));
-  const deployment = currentDeployment(tx, stack);
-  if (deployment) tx.update("deployment", withFindings(deployment, Findings));
+  for (const change of trialChanges(tx, stack, Findings)) tx.perform(change);
   return { Findings };
 }
