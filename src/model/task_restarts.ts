@@ -27,6 +27,12 @@ export const isDown = ({ State, Message }: Said): boolean =>
 /** Whether the task's program runs. */
 export const isUp = (status: Said): boolean => status.State === "running" && !isDown(status);
 
+/** A program that ends at once is first reported as started, without a process. */
+export const withKnownEnd = (task: Task): Task =>
+  isUp(task.Status) && task.Status.ContainerStatus?.PID === 0
+    ? { ...task, Status: { ...task.Status, Message: DOWN.restarting } }
+    : task;
+
 /** When the task's present or last run began. */
 export const startedMs = ({ RunningAt, Status }: Task): number =>
   timeMs(Status.Restarts && isUp(Status) ? Status.Timestamp : RunningAt ?? Status.Timestamp);

@@ -1,6 +1,7 @@
 /** What a safe update must have seen before it says that a version works, or has failed. */
 import assert from "node:assert/strict";
 import { FleetError } from "../../src/base/errors.ts";
+import { stateOf } from "../../src/core/orchestrator/service_state.ts";
 import { findingsOf } from "../../src/features/stacks/model/deployment_findings.ts";
 import { lastResult } from "../../src/features/updates/core/records.ts";
 import { resultText } from "../../src/features/updates/model/update.ts";
@@ -78,6 +79,15 @@ Deno.test("an exposed port must keep answering, although it is not published", a
   await update(world, 5);
   await world.ended();
   assert.match(said(world), /shop_app no longer listens on port 80/);
+});
+
+Deno.test("a program that was gone when its start was reported does not count as running", async () => {
+  using world = await withShop();
+  const service = world.store.byName("service", "shop_db")!;
+  const runs = () => stateOf(world.store, service, true).sinceMs !== undefined;
+  assert(runs());
+  report(world, "shop_db", { ContainerStatus: { ContainerID: "c", PID: 0, ExitCode: 1 } });
+  assert(!runs());
 });
 
 Deno.test("time without a leader, a node or a container does not count towards the trial", async () => {

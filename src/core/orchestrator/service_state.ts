@@ -10,7 +10,7 @@ import { failedForGood, finishedTasks, lastTasks } from "../../model/task_ending
 import { healthFailure, poorHealth } from "../../model/task_health.ts";
 import type { View } from "../../model/view.ts";
 import { workingSchedule } from "../../model/schedule.ts";
-import { isUp, startedMs } from "../../model/task_restarts.ts";
+import { isUp, startedMs, withKnownEnd } from "../../model/task_restarts.ts";
 import { withoutLoop } from "../../model/clean_exits.ts";
 import { isOnlyCreated } from "../../model/kept_containers.ts";
 
@@ -39,7 +39,7 @@ export function stateOf(
   const all = [...view.tasksOfService(service.ID)].filter((task) => {
     const isLost = nodeOf(task)?.Status.State === "down" && task.Status.State !== "complete";
     return !isLost && (task.JobIteration?.Index ?? 0) === run;
-  }).map((task) => withoutLoop(task, minRunMs));
+  }).map((task) => withoutLoop(withKnownEnd(task), minRunMs));
   const tasks = all.filter((task) => !isDirty(service, task, nodeOf(task)));
   const isWanted = ({ DesiredState }: Task) => ["ready", "running"].includes(DesiredState);
   const wanted = tasks.filter(isWanted);

@@ -61,6 +61,11 @@ export async function step(
     State: to,
     Timestamp: timeText(now()),
   });
+  // The engine forgets the health of a program that has ended, and the next step reports the end.
+  const started = (facts: Partial<TaskStatus>): TaskStatus => {
+    const { HasCheck, PID } = facts.ContainerStatus ?? {};
+    return next("running", HasCheck && PID === 0 ? HEALTH_MESSAGES.starting : "started", facts);
+  };
   const runs = (facts: TaskFacts) => {
     const isBack = isDown(status) && facts.container !== undefined;
     options.runs?.({ ...isBack ? { ...healthy, Message: "started" } : base, ...inStatus(facts) });
@@ -95,7 +100,7 @@ export async function step(
       return next("starting", "starting");
     case "starting":
       return await attempt(() => controller.start(signal, runs), signal, {
-        done: async () => next("running", "started", await factsOf(controller)),
+        done: async () => started(await factsOf(controller)),
         failed: async (error) =>
           next("failed", error instanceof InterruptedError ? INTERRUPTED : "starting", {
             ...await factsOf(controller),
@@ -111,7 +116,7 @@ export async function step(
       return ended.then(async (first) => {
         const { exit, restarts } = await options.afterExit?.(first, signal) ?? { exit: first };
         const facts = { ...await factsOf(controller), ...(restarts && { Restarts: restarts }) };
-        if (!exit) return next("running", "started", facts);
+        if (!exit) return started(facts);
         if (exit.interrupted) {
           return next("failed", INTERRUPTED, { ...facts, Err: exitSentence(exit) });
         }

@@ -3,6 +3,7 @@ import { makeTask } from "../../../tests/support/make_task.ts";
 import { TASK_STATES } from "../../model/task_state.ts";
 import type { TaskState } from "../../model/task_state.ts";
 import type { Task, TaskStatus } from "../../model/task.ts";
+import { poorHealth } from "../../model/task_health.ts";
 import { TemporaryError } from "./controller.ts";
 import type { Controller, Exit } from "./controller.ts";
 import { step } from "./step.ts";
@@ -64,6 +65,19 @@ Deno.test("every state takes exactly one step, with the same messages as in Dock
     assert.equal(next?.Message, message);
     assert.equal(next?.Timestamp, "2026-01-02T03:04:05.000Z");
     assert.deepEqual(controller.acts, acts ? [acts] : [], from);
+  }
+});
+
+Deno.test("a program that has ended right after its start is never reported as healthy", async () => {
+  const container = { ContainerID: "c1", PID: 0, ExitCode: 1, HasCheck: true };
+  const controller = Object.assign(new Recorder(), { facts: async () => ({ container }) });
+  for (const from of ["starting", "running"] as const) {
+    const next = await step(desired("running"), status(from), controller, {
+      now: () => 0,
+      signal: new AbortController().signal,
+      afterExit: async () => ({}),
+    });
+    assert.equal(poorHealth(next!), "starting");
   }
 });
 
