@@ -45,6 +45,7 @@ async function takeForManual(page: Page, world: PageWorld): Promise<void> {
   };
   await page.waitForSelector("[data-app=shop] a[href='#/volumes']");
   await page.waitForSelector(".health .tone-ok");
+  await page.waitForSelector("text=not healthy", { state: "detached" });
   await take("overview", 760);
   await openLoaded(page, world, "#/stack/shop");
   await take("app", 760);

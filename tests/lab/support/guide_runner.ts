@@ -45,7 +45,7 @@ export async function runBlock(
     const here = name === "here";
     const address = lab.host(here ? "h1" : name).address;
     const script = `cd ${folder}; [ ! -f ${state} ] || . ${state}; ADDRESS=${address}
-exec 2>&1; set -e
+set -e
 ${asHere(scriptOf(block), lab)}
 set +e
 for name in ${[...KEPT, ...here ? KEPT_HERE : []].join(" ")}; do

@@ -28,7 +28,7 @@ export class GuideReader {
     this.#registry = registry;
   }
 
-  /** A registry on the last host takes the place of Docker Hub. */
+  /** A registry on the last host takes the place of Docker Hub. Nobody needs to log in there. */
   static async start(server: HomeServer): Promise<GuideReader> {
     const last = server.hosts.at(-1)!;
     const registry = await LabRegistry.start(last.labHost);
@@ -36,6 +36,11 @@ export class GuideReader {
     for (const host of server.hosts) {
       const settings = JSON.parse(await host.read(DOCKER_SETTINGS));
       await host.write(DOCKER_SETTINGS, JSON.stringify({ ...settings, auths }));
+    }
+    const first = server.hosts[0]!;
+    if ((await first.try("fleet node ls")).code === 0) {
+      const login = `fleet registry login --username ${USER} --password-stdin ${registry.address}`;
+      await first.sh(login, { stdin: PASSWORD });
     }
     return new GuideReader(server, last, registry);
   }
@@ -74,8 +79,7 @@ export class GuideReader {
       "-c",
       `PATH=${HOME}/bin:$PATH\n${script}`,
     ]);
-    const stdout = output.stdout.replaceAll(`${this.#registry.address}/`, "");
-    console.log(stdout);
-    return { ...output, stdout };
+    const plain = (text: string) => text.replaceAll(`${this.#registry.address}/`, "");
+    return { ...output, stdout: plain(output.stdout), stderr: plain(output.stderr) };
   };
 }

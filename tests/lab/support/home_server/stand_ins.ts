@@ -26,7 +26,7 @@ function webApp(port: number, data: string): StandIn {
 const PGDATA = "/var/lib/postgresql/data";
 const POSTGRES: StandIn = {
   base: POSTGRES_IMAGE,
-  prepare: `install -d -o 999 -g 999 -m 700 ${PGDATA}
+  prepare: `mkdir -p -m 700 ${PGDATA}; chown 999:999 ${PGDATA}
 printf '#!/bin/sh\\nexec psql "$@" -c "select 1"\\n' >/bin/pg_isready; chmod +x /bin/pg_isready`,
   script: `if [ ! -e ${PGDATA}/PG_VERSION ]; then
   echo "$POSTGRES_PASSWORD" >/tmp/password
@@ -79,6 +79,7 @@ ${serve(80)}`,
 ${openTunnel("$WIREGUARD_PUBLIC_KEY")}
 echo nameserver ${TUNNEL_END} >/etc/resolv.conf
 trap exit TERM; sleep 100000 & wait`,
+    lines: [`HEALTHCHECK --interval=2s --retries=30 CMD curl -fs -m 2 ${TUNNEL_END}`],
   },
 };
 
