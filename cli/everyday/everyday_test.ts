@@ -96,6 +96,20 @@ Deno.test("Ctrl-C lets the current restart finish and starts no other", async ()
   );
 });
 
+Deno.test("a service restarts after the one whose network it uses", async () => {
+  const TaskTemplate = { ContainerSpec: { Labels: { "io.fleet.network-mode": "service:web10" } } };
+  const services = SERVICES.map((one) =>
+    one.Spec.Name === "web2" ? { ...one, Spec: { ...one.Spec, TaskTemplate } } : one
+  );
+  await using agent = new FakeAgent((request) => {
+    if (request.path === "/tasks") env.interrupt();
+    return request.path === "/services" ? services : answerFixture(request);
+  });
+  const env = new FakeEnvironment({ variables: { FLEET_HOST: agent.host } });
+  await runCli(["restart", "--all", "web*"], env);
+  ok(env.out.text.endsWith("Not restarted: web2\n"), env.out.text);
+});
+
 Deno.test("with writable data, only the service's own settings make a restart start first", () => {
   const mount = { Type: "bind" as const, Source: "/srv/db", Target: "/db" };
   const TaskTemplate = { ContainerSpec: { Mounts: [mount] } };

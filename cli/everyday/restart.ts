@@ -1,6 +1,7 @@
 import { FleetError, kindOf } from "../../src/base/errors.ts";
 import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import { getNode } from "../../src/client/nodes.ts";
+import { dependencyGroups } from "../service/dependency_groups.ts";
 import { getService, putService } from "../service/shared.ts";
 import { waitForService } from "../service/wait.ts";
 import { filtersText } from "../../src/client/query.ts";
@@ -17,7 +18,7 @@ import { hasFixedAddress } from "../../src/model/endpoint_options.ts";
 import type { ApiService } from "../../src/client/api_types.ts";
 import type { ProjectFlags } from "../project/project_flags.ts";
 import type { ServiceFiles } from "../../src/features/stacks/model/request.ts";
-import { dependenciesOf, restartsWith } from "../../src/model/dependencies.ts";
+import { restartsWith } from "../../src/model/dependencies.ts";
 import { isJobMode, modeOf } from "../../src/model/service.ts";
 import { workingSchedule } from "../../src/model/schedule.ts";
 import { isSameStack } from "../../src/model/sharing_group.ts";
@@ -87,7 +88,9 @@ export async function restartServices(
 ): Promise<void> {
   const { noDeps, nodeId, quiet, wait, project = {} } = options;
   const named = given.filter(({ Spec }) => !isJobMode(modeOf(Spec)));
-  const services = inOrder(noDeps ? named : await withDependents(context, named));
+  const all = noDeps ? named : await withDependents(context, named);
+  const services = dependencyGroups(all.map((service) => ({ service }))).flat()
+    .map(({ service }) => service);
   const { sendEditedFiles } = await import("./edited_files.ts");
   const edited = await sendEditedFiles(context, services, project);
   for (const [i, service] of services.entries()) {
@@ -130,21 +133,6 @@ async function withDependents(
     }
   }
   return [...all];
-}
-
-/** Puts each service after its dependencies. */
-function inOrder(services: readonly ApiService[]): ApiService[] {
-  const [seen, ordered] = [new Set<ApiService>(), [] as ApiService[]];
-  const visit = (service: ApiService | undefined): void => {
-    if (!service || seen.has(service)) return;
-    seen.add(service);
-    for (const { name } of dependenciesOf(service.Spec)) {
-      visit(services.find(({ Spec }) => Spec.Name === name));
-    }
-    ordered.push(service);
-  };
-  services.forEach(visit);
-  return ordered;
 }
 
 /** Begins the restart of a service's tasks, which the managers continue. */
