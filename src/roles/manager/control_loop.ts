@@ -1,5 +1,5 @@
 import { Rest } from "../../base/clock.ts";
-import { kindOf, messageOf } from "../../base/errors.ts";
+import { FleetError, kindOf, messageOf } from "../../base/errors.ts";
 import type { TableName } from "../../model/objects.ts";
 import type { Applied, Change, View } from "../../model/view.ts";
 import { inParts } from "./in_parts.ts";
@@ -50,9 +50,13 @@ export interface ControlLoopOptions extends MeasuredRuntime {
   /**
    * Commits the changes, all or none, and resolves once they are applied here. Rejects with
    * `out-of-sequence`, `not-found` or `conflict` when another writer was faster, and with
-   * `unavailable` when this node no longer leads.
+   * `unavailable` when this node no longer leads. Calls `check` first, on the state that it changes.
    */
-  readonly commit: (changes: readonly Change[], signal: AbortSignal) => Promise<unknown>;
+  readonly commit: (
+    changes: readonly Change[],
+    check: (view: View) => void,
+    signal: AbortSignal,
+  ) => Promise<unknown>;
 }
 
 /** Maximum number of changes in one transaction; the same as in SwarmKit. */
@@ -92,6 +96,23 @@ export async function runControlLoop(
   } finally {
     loop.close();
   }
+}
+
+/**
+ * An update has the version that it is based on, but a removal has none. The returned function
+ * refuses to remove an object that has changed since `read`.
+ */
+function removalCheck(
+  read: View,
+  changes: readonly Change[],
+): (now: View, part: readonly Change[]) => void {
+  const versionIn = (view: View, change: Change): number | undefined =>
+    change.op === "remove" ? view.get(change.table, change.id)?.Version.Index : undefined;
+  const versions = new Map(changes.map((change) => [change, versionIn(read, change)]));
+  return (now, part) => {
+    if (part.every((change) => versionIn(now, change) === versions.get(change))) return;
+    throw new FleetError("out-of-sequence", "an object has changed since its removal was decided");
+  };
 }
 
 class ControlLoop {
@@ -219,7 +240,14 @@ class ControlLoop {
 
   async #store(changes: readonly Change[], keys: readonly string[]): Promise<void> {
     const { reconciler, commit, logger, tracer } = this.#options;
-    const store = () => inParts(changes, MAX_CHANGES, (part) => commit(part, this.#signal));
+    // No pause lies between the decisions and this line, so the store is as they have read it.
+    const check = removalCheck(this.#options.store, changes);
+    const store = () =>
+      inParts(
+        changes,
+        MAX_CHANGES,
+        (part) => commit(part, (view) => check(view, part), this.#signal),
+      );
     try {
       if (tracer) {
         const beganMs = this.#passBeganMs;

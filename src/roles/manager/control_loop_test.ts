@@ -34,11 +34,12 @@ class Rig {
       },
     };
     const { store, clock } = this;
-    const commit = async (changes: readonly Change[]) => {
+    const commit = async (changes: readonly Change[], check: (view: View) => void) => {
       await Promise.resolve();
       this.onCommit(changes);
       this.entries.push(changes.length);
       this.write((tx) => {
+        check(tx);
         for (const change of changes) tx.perform(change);
       });
     };
@@ -219,4 +220,22 @@ Deno.test("after a minute without work all keys are checked again", async () => 
   await rig.pass(60_000);
   await rig.pass(2);
   assert.deepEqual(rig.takeLooks(), ["a"]);
+});
+
+Deno.test("a removal is decided again if another writer has changed the object first", async () => {
+  const rig = new Rig((view, id) => ({
+    changes: view.get("secret", id)?.Spec.Data === "eA=="
+      ? [{ op: "remove", table: "secret", id }]
+      : [],
+  }));
+  rig.onCommit = () => {
+    rig.onCommit = () => {};
+    const secret = rig.store.get("secret", "a")!;
+    rig.write((tx) => tx.update("secret", { ...secret, Spec: { ...secret.Spec, Data: "eQ==" } }));
+  };
+  rig.create("a", "b");
+  await rig.clock.advance(1_000);
+  await rig.clock.advance(1_000);
+  assert.deepEqual([...rig.store.all("secret")].map(({ ID }) => ID), ["a"]);
+  rig.stop.abort();
 });

@@ -2,9 +2,8 @@ import type { Group } from "../../base/group.ts";
 import type { Random } from "../../base/random.ts";
 import type { MemoryStore } from "../../core/store/memory_store.ts";
 import type { Issuer } from "../../model/cluster.ts";
-import type { Change } from "../../model/view.ts";
 import { runControlLoop } from "./control_loop.ts";
-import type { Reconciler } from "./control_loop.ts";
+import type { ControlLoopOptions, Reconciler } from "./control_loop.ts";
 import {
   allocatorReconciler,
   attachmentReconciler,
@@ -59,8 +58,9 @@ export function startControlLoops(group: Group, options: ControlLoopsOptions): v
       logger,
     ),
   ];
-  const commit = (changes: readonly Change[], signal: AbortSignal) =>
+  const commit: ControlLoopOptions["commit"] = (changes, check, signal) =>
     writer.write((tx) => {
+      check(tx);
       for (const change of changes) tx.perform(change);
     }, signal);
   for (const reconciler of reconcilers) {
