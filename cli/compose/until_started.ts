@@ -19,10 +19,10 @@ import { goesOn, leavable } from "../jobs/follow.ts";
 export async function untilStarted(
   context: VerbContext,
   deployment: Deployment,
-  flags: { readonly wait?: boolean; readonly quiet?: boolean },
+  flags: { readonly wait?: boolean; readonly quiet?: boolean; readonly isPartial?: boolean },
   interrupted?: AbortSignal,
 ): Promise<number> {
-  const { wait, quiet } = flags;
+  const { wait, quiet, isPartial } = flags;
   if (!interrupted) {
     const farewell = () => [goesOn({ Kind: "deployment", Stack: deployment.Stack })];
     return await leavable(
@@ -55,7 +55,7 @@ export async function untilStarted(
   const warn = (line: string) => void lines.push(line);
   const waits = [
     watch(context, { name, services }, judge, { isCurrent: true, signal }),
-    followDeployment(context, deployment, { quiet, signal, warn }).then(async (code) => {
+    followDeployment(context, deployment, { quiet, isPartial, signal, warn }).then(async (code) => {
       if (!code) return { code, lines };
       const seen = await look(context, { name, services }, true);
       const failures = unmetConditions(seen)

@@ -101,9 +101,14 @@ export const verb = defineVerb({
         }),
         ...await buildFlags(context, project, deployed, flags),
         start: !flags.noStart,
-        async follow(deployment) {
+        async follow(deployment, how) {
           await attachment?.begin(deployment.UpdatedAt);
-          return await untilStarted(context, deployment, flags, attachment?.interrupted);
+          return await untilStarted(
+            context,
+            deployment,
+            { ...flags, ...how },
+            attachment?.interrupted,
+          );
         },
       },
     ).catch(fail);

@@ -35,7 +35,10 @@ export interface DeployFlags extends ComposeFlags, BuildFlags {
   readonly detach?: boolean;
   readonly dryRun?: boolean;
   /** Replaces the wait for the deployment, except in a takeover. Returns the exit code. */
-  readonly follow?: (deployment: Deployment) => Promise<number>;
+  readonly follow?: (
+    deployment: Deployment,
+    how: { readonly isPartial: boolean },
+  ) => Promise<number>;
   readonly ignoresOrphans?: boolean;
   readonly prune?: boolean;
   readonly resolveImage?: ResolveImage;
@@ -182,9 +185,10 @@ export async function deployFiles(
     }
     for (const line of doneLines(answer)) say(line);
     if (flags.detach && !takeover) return;
-    if (flags.follow && !takeover) return await flags.follow(answer.Deployment!);
+    const isPartial = answer.Failures !== undefined;
+    if (flags.follow && !takeover) return await flags.follow(answer.Deployment!, { isPartial });
     return await followDeployment(context, answer.Deployment!, {
-      quiet,
+      ...{ quiet, isPartial },
       ...(takeover && { signal: takeover }),
     });
   };

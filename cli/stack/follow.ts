@@ -32,8 +32,10 @@ export const deploymentJob = (
 export async function followDeployment(
   context: VerbContext,
   first: Deployment,
-  { quiet, signal, warn = context.warn }: {
+  { quiet, isPartial, signal, warn = context.warn }: {
     readonly quiet?: boolean | undefined;
+    /** Set if the deployment leaves out services that cannot start, so the stack does not converge. */
+    readonly isPartial?: boolean | undefined;
     readonly signal?: AbortSignal;
     /** Gets the verdict. */
     readonly warn?: VerbContext["warn"];
@@ -58,7 +60,7 @@ export async function followDeployment(
   if (hasSucceeded(record, first.Goal)) {
     for (const warning of record.Warnings ?? []) warn(warning);
     for (const line of findingLines(findingsOf(record))) print(printableLine(line));
-    print(`Stack ${stack} converged`);
+    if (!isPartial) print(`Stack ${stack} converged`);
     return EXIT.ok;
   }
   if (record.Result !== "failed") {
