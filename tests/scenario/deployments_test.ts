@@ -154,3 +154,20 @@ Deno.test("a viewer who waits for a change of a stack hears of its own changes o
   assert.notEqual(await next, first);
   assert.equal(await mark(`?after=${first}`), await next);
 });
+
+Deno.test("a run beside the first deployment of its stack uses that one's network", async () => {
+  const { deploy, root, write, service, backend } = await cluster();
+  const ready = { State: "ready" } as const;
+  write((tx) => [...tx.all("node")].map((node) => tx.update("node", { ...node, Status: ready })));
+  const Run = { Service: "web", Name: "web-run-1", Detach: true };
+  const call = backend.call.bind(backend);
+  backend.call = async (method, ...rest) => {
+    if (method === "stack.run") await deploy(PLAIN);
+    return await call(method, ...rest);
+  };
+  await root("POST", `${SHOP}/deploy`, { File: PLAIN, Run });
+  const [own, other] = ["shop_web", "shop_web-run-1"].map((name) =>
+    service(name).Spec.TaskTemplate!.Networks![0]!.Target
+  );
+  assert.equal(own, other);
+});

@@ -23,6 +23,7 @@ import { checkCheckpointRoom } from "../../volumes/model/checkpoint_room.ts";
 import { changedVolumes } from "../core/changed_volumes.ts";
 import { baseOf, editsOf } from "../core/edits.ts";
 import { currentVersion, findVersion } from "../core/history.ts";
+import { stackOf } from "../core/old_versions.ts";
 import { bounded, bytesOf, MAX_VERSION_BYTES } from "../core/keep_version.ts";
 import { checkManagersDeploy } from "../core/methods.ts";
 import type { FreedSubnet } from "../core/methods.ts";
@@ -95,7 +96,14 @@ export async function deployStack(
   signal: AbortSignal,
 ): Promise<DeployAnswer> {
   const plan = await planner(parts, stack, request, signal);
+  // A run beside the first `up` plans to create a network that the other one creates meanwhile.
+  const networks = async (): Promise<number> =>
+    (await parts.own.read(
+      (view) => [...view.all("network")].filter((one) => stackOf(one) === stack).length,
+      signal,
+    )).value;
   for (let attempt = 1;; attempt++) {
+    const before = await networks();
     try {
       const { answer, refusals, args, draft, behind } = await plan();
       const { IsSafe: isSafe, NewImages } = answer;
@@ -117,7 +125,9 @@ export async function deployStack(
       }));
       return { ...answer, Version: number, Services, Deployment: deployment };
     } catch (error) {
-      if (kindOf(error) !== "out-of-sequence" || attempt === MAX_ATTEMPTS) throw error;
+      const isStale = kindOf(error) === "out-of-sequence" ||
+        kindOf(error) === "conflict" && await networks() !== before;
+      if (!isStale || attempt === MAX_ATTEMPTS) throw error;
     }
   }
 }
