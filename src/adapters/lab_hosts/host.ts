@@ -48,7 +48,7 @@ const POLL_MS = 10;
  * Once a daemon has been seen running, it is considered dead if this many consecutive checks do not
  * find its process.
  */
-const ENDED_LOOKS = 3;
+const ENDED_LOOKS = 50;
 
 /**
  * A Docker host with an engine, an agent, and its own network, mounts, processes and host name. The

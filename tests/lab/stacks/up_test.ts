@@ -20,7 +20,7 @@ const FILE = `services:
       - sh
       - -c
       - |
-        for d in named bare folder image; do hostname >>/d/$$d/starts; done
+        for d in named bare folder image; do echo $$HOSTNAME >>/d/$$d/starts; done
         echo "$$WORD" >/d/word
         httpd -h /d
         while [ $$(tail -n1 /d/named/starts) = $$(hostname) ]; do usleep 200000; done
