@@ -50,7 +50,7 @@ export async function measureManyApps(lab: FleetLab, cwd: string, count: number)
   ]);
 }
 
-export const seconds = (ms: number): string => `${(ms / 1000).toFixed(2)} s`;
+const seconds = (ms: number): string => `${(ms / 1000).toFixed(2)} s`;
 
 export async function untilAnswer(address: string, port: number, page: string): Promise<void> {
   const answers = () =>
