@@ -24,6 +24,7 @@ export interface ObservedService {
   readonly ID: string;
   readonly Version: { readonly Index: number };
   readonly Spec: ServiceSpec;
+  readonly UpdatedAt?: string;
   /** Number of tasks that should run now. */
   readonly tasks: number;
   /** Whether a task has failed, and the restart policy does not replace it. */

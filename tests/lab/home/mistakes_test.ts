@@ -41,7 +41,7 @@ const mistakes = (registry: string): Mistake[] => [
   early("a missing device", { devices: ["/dev/ttyUSB7:/dev/ttyUSB7"] }, /ttyUSB7/),
   early("a missing runtime", { runtime: "nvidia" }, /runtime nvidia/),
   early("an unknown log driver", { logging: { driver: "loki" } }, /loki/),
-  { name: "a typo in the image", web: { image: `${registry}/ngnix:1` }, cause: /ngnix/ },
+  { name: "a typo in the image", web: { image: `${registry}/ngnix:1` }, cause: /ngnix.*not exist/ },
   { name: "a missing command", web: { command: ["serve-it"] }, cause: /serve-it.*not found/ },
   {
     name: "a script that is not executable",

@@ -23,6 +23,8 @@ export class FakeImages {
   usesContainerd = false;
   /** The engine's words for the names that it cannot get from the registry. */
   failure: (name: string) => string | undefined = () => undefined;
+  /** The year in which builds move their tags. */
+  year = 2026;
   #tags = 0;
 
   /** Moves a tag in the registry, and returns the reference with the new digest. */
@@ -40,7 +42,7 @@ export class FakeImages {
   /** Moves a tag in the engine, and returns the image's id. With `cached`, no image is made. */
   build(tag: string, cached?: string): string {
     const image = this.#engine.get(cached ?? "") ?? this.#make(tag, this.usesContainerd);
-    image.Metadata = { LastTagTime: new Date(Date.UTC(2026, 0, ++this.#tags)).toISOString() };
+    image.Metadata = { LastTagTime: new Date(Date.UTC(this.year, 0, ++this.#tags)).toISOString() };
     this.#engine.set(tag, image).set(image.Id, image);
     return image.Id;
   }

@@ -204,3 +204,20 @@ Deno.test("a stopped container does not stand for a service that runs on another
   world.images.build(TAG);
   await assertUnchanged(world);
 });
+
+Deno.test("without a registry, a build runs although the engine has dropped the last one", async () => {
+  await using world = new World();
+  world.write(FILES);
+  Object.assign(world.images, {
+    usesContainerd: true,
+    hasOneDate: true,
+    failure: () => "dial tcp",
+  });
+  const first = world.images.build(TAG);
+  await world.fleet("up");
+  world.images.remove(first);
+  world.images.year = 2100;
+  const second = world.images.build(TAG);
+  await world.fleet("up");
+  assert.equal(world.container("web").Image, `${TAG}@${second}`);
+});

@@ -173,8 +173,11 @@ function lookAt(
     : readyMs <= nowMs
     ? "ready"
     : "waiting";
-  // A refused start soon passes or gives the verdict, which then tells its cause once.
-  const told = nowMs < timeMs(job.Until) ? tasks.filter((task) => !wasRefused(task)) : tasks;
+  // A refused start, or an end that the orchestrator has yet to see, soon passes or gives the
+  // verdict, which then tells its cause once.
+  const isOpen = (task: Task) =>
+    wasRefused(task) || task.Status.State === "failed" && task.DesiredState === "running";
+  const told = nowMs < timeMs(job.Until) ? tasks.filter((task) => !isOpen(task)) : tasks;
   const troubled = State === "ready" || hopeless
     ? undefined
     : newestError(withCrashes(Reason ? view.tasksOfService(service.ID) : told));

@@ -153,8 +153,8 @@ function checkOldFiles(
 function observe(view: View, wish: Wish, files: readonly PlannedFile[]): ObservedStack {
   const networks = [...view.all("network")];
   return {
-    services: servicesOf(view, wish.stack).map(({ ID, Version, Spec }) => ({
-      ...{ ID, Version },
+    services: servicesOf(view, wish.stack).map(({ ID, Version, UpdatedAt, Spec }) => ({
+      ...{ ID, Version, UpdatedAt },
       // The spec as the API shows it, with the defaults that the API always fills in.
       Spec: serviceSpecJson(Spec, inRanges) as ServiceSpec,
       tasks: [...view.tasksOfService(ID)]

@@ -83,7 +83,9 @@ export async function withLocalImage(service: ServicePlan, choice: Choice): Prom
       sources.know(last, image);
       return pin(digest);
     }
-    if (!await isLater(local, await sources.inspect(last), choice)) return pin(digest);
+    if (!await isLater(local, await sources.inspect(last), choice, service.current?.UpdatedAt)) {
+      return pin(digest);
+    }
   }
   const digest = await lastingDigest(local, choice);
   if (digest) return pin(digest);
@@ -163,11 +165,15 @@ async function differsFromContainer(
   return await isLater(local, await choice.sources.inspect(container.ImageID), choice);
 }
 
-/** Whether a pull or a build has moved the engine's tag since a service got the image `before`. */
+/**
+ * Whether a pull or a build has moved the engine's tag since a service got the image `before`.
+ * @param changedAt the service's last change, for an engine that no longer has that image
+ */
 async function isLater(
   local: Local,
   before: EngineImage | undefined,
   { sources, observed, earlier }: Choice,
+  changedAt = "",
 ): Promise<boolean> {
   const { tag, image } = local;
   if (before?.Id === image.Id) return false;
@@ -179,8 +185,8 @@ async function isLater(
   };
   const isOwn = async () => isStored(image) || await originOf(local, sources) === "engine";
   // A build from the cache, or one that adds no file, has an old date. But it is tagged anew.
-  const isRetagged = before !== undefined && isTaggedAfter(image, before);
-  if (isRetagged) {
+  const isRetagged = isTaggedAfter(image, before ?? { Metadata: { LastTagTime: changedAt } });
+  if (before && isRetagged) {
     const wasOwn = isStored(before) || (await sources.inspect(heldName(tag)))?.Id === before.Id;
     if (wasOwn || await isOwn()) return true;
   }
@@ -195,7 +201,7 @@ async function isLater(
 }
 
 /** The classic store has no such time for an image that it has only pulled. */
-function isTaggedAfter(one: EngineImage, other: EngineImage): boolean {
+function isTaggedAfter(one: EngineImage, other: Pick<EngineImage, "Metadata">): boolean {
   const [ms, otherMs] = [one, other].map(({ Metadata }) => Date.parse(Metadata?.LastTagTime ?? ""));
   return otherMs! > 0 && ms! > otherMs!;
 }
