@@ -80,7 +80,7 @@ Deno.test("only an undone update and a lost machine raise an alarm", async (t) =
       console.log(`The alarm came after ${Math.round((performance.now() - beganMs) / 1000)} s`);
       await untilAlarm(/An update was undone\n.*are back: shop_migrate/);
       await untilServes("two");
-      assert.doesNotMatch(phone.alarms.join("\n"), /closed port|waiting for shop_migrate/);
+      assert.doesNotMatch(phone.alarms.join("\n"), /closed port|Tasks wait for/);
     });
   });
 });
