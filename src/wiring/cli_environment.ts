@@ -182,11 +182,12 @@ const CHUNK_BYTES = 64 * 1024;
 const MAX_LINE = 64 * 1024;
 
 function readLine({ prompt, hidden }: { prompt?: string; hidden?: boolean }): string | undefined {
-  if (prompt && Deno.stdin.isTerminal()) Deno.stderr.writeSync(encoder.encode(printable(prompt)));
   const raw = hidden === true && Deno.stdin.isTerminal();
   if (raw) Deno.stdin.setRaw(true, { cbreak: true });
   const bytes: number[] = [];
   try {
+    // Only now: the terminal would show what is typed or pasted before the echo is off.
+    if (prompt && Deno.stdin.isTerminal()) Deno.stderr.writeSync(encoder.encode(printable(prompt)));
     const one = new Uint8Array(1);
     while (bytes.length < MAX_LINE) {
       const count = Deno.stdin.readSync(one);
