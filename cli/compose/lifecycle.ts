@@ -19,6 +19,7 @@ import type { VerbContext } from "../verb.ts";
 import { untilConditionsMet } from "./conditions.ts";
 import { isRunning } from "./containers.ts";
 import type { Container } from "./containers.ts";
+import { untilMembersFollow } from "./members.ts";
 import type { Project, ProjectService } from "./project.ts";
 import { crashLines, haveStarted, startFailure } from "./started.ts";
 import { runPool } from "../../src/base/worker_pool.ts";
@@ -197,6 +198,7 @@ export async function startServices(
   }
   await untilConditionsMet(context, project, { services: resting, since: since! });
   await untilRunning(context, { ...project, services: resting }, since!);
+  await untilMembersFollow(context, resting.map(({ service }) => service.Spec));
 }
 
 /** Prints Compose's line of progress for each container of the services. */

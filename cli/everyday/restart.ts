@@ -110,6 +110,8 @@ export async function restartServices(
     if (rest.length > 0) context.print(`Not restarted: ${rest.join(", ")}`);
     return;
   }
+  const { untilMembersFollow } = await import("../compose/members.ts");
+  await untilMembersFollow(context, services.map(({ Spec }) => Spec));
 }
 
 /** Adds the services that depend on these with `restart: true`, unless they are stopped. */

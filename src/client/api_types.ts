@@ -46,6 +46,8 @@ export type ApiNode = Omit<Node, "Role"> & {
 export type ApiTask = Task & {
   readonly RestartsAt?: string;
   readonly HookError?: string;
+  /** The task has the namespaces or volumes of an earlier container of its owner, and is replaced. */
+  readonly Stranded?: boolean;
   readonly HookOutput?: Task["Status"]["HookOutput"];
 };
 export type ApiSecret = Secret;

@@ -153,6 +153,14 @@ Deno.test("fleet up refuses a new service with an unknown dependency, and keeps 
   await using world = await StackWorld.start();
   const File = file({ web: { ...APP, depends_on: ["database"] } });
   await assert.rejects(world.deploy(File, UP), /service web depends on a service that the file/);
+  const Selection = { ...UP.Selection, Inactive: ["database"] };
+  await assert.rejects(world.deploy(File, { ...UP, Selection }), /database, whose profile is not/);
   assert((await run(world, File, {})).ok);
   assert((await run(world, File)).ok);
+});
+
+Deno.test("a program that keeps ending with 0 at once is no success", async () => {
+  await using world = await StackWorld.start();
+  world.programs["app:1"] = () => ({ ends: 0.1, code: 0 });
+  await failsSoon(world, file({ web: { ...APP, restart: "always" } }), /its tasks keep/, UP);
 });

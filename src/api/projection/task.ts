@@ -1,4 +1,5 @@
 import { dataNote } from "../../core/data/reasons.ts";
+import { isStranded } from "../../core/orchestrator/stranded.ts";
 import { restartWait } from "../../model/restart_wait.ts";
 import { waitOf } from "../../model/task.ts";
 import type { NetworkAttachment, Task } from "../../model/task.ts";
@@ -21,6 +22,12 @@ function meshFirst(view: View, attachments: readonly NetworkAttachment[]) {
   const isMesh = ({ NetworkID }: NetworkAttachment) =>
     Number(view.get("network", NetworkID)?.Spec.Ingress ?? false);
   return attachments.toSorted((a, b) => isMesh(b) - isMesh(a));
+}
+
+/** Whether a member runs on, although the leader is about to replace it. */
+function hasLostOwner(view: View, task: Task): boolean {
+  const service = task.Joins && view.get("service", task.ServiceID ?? "");
+  return !!service && task.Status.State === "running" && isStranded(view, service, task);
 }
 
 /** A task as Docker's API shows it. */
@@ -57,6 +64,7 @@ export function taskJson(view: View, task: Task): Record<string, unknown> {
     },
     DesiredState: shownDesiredState(view, task),
     ...(task.CreateOnly ? { CreateOnly: true } : {}),
+    ...(hasLostOwner(view, task) ? { Stranded: true } : {}),
     ...(Fault?.Hook ? { HookError: Fault.Hook } : {}),
     ...(HookOutput ? { HookOutput } : {}),
     ...(wait === undefined ? {} : { RestartsAt: task.NotBefore }),

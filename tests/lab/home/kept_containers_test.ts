@@ -118,5 +118,21 @@ Deno.test("kept containers", async (t) => {
       const left = () => sh("docker ps -aq --filter label=com.docker.swarm.task.id");
       await until("no container", async () => await left() === "", WAIT_MS);
     });
+
+    await t.step(
+      "a command that starts an owner returns when its member has followed",
+      async () => {
+        const cwd = `${PROJECTS}/downloads`;
+        const client = { ...idleService(), network_mode: "service:vpn" };
+        await h1.writeProject(cwd, { services: { vpn: idleService(), client } });
+        const network = (name: string) =>
+          `docker exec $(docker ps -qf name=downloads_${name}) readlink /proc/self/ns/net`;
+        await h1.sh("fleet compose up -d", { cwd });
+        for (const line of ["restart", "up -d --force-recreate", "stop vpn; fleet compose start"]) {
+          const script = `fleet compose ${line} vpn; ${network("client")}; ${network("vpn")}`;
+          assert.match(await h1.sh(script, { cwd }), /^(net:\S+)\n\1\s*$/, line);
+        }
+      },
+    );
   });
 });

@@ -28,7 +28,8 @@ export function sharedContainerNames(services: readonly ServicePlan[]): string[]
 }
 
 /**
- * New services whose `depends_on` names no service. The reader's remark has the name and the place.
+ * New services whose `depends_on` names no service, or one whose profile is not selected.
+ * Released versions have deployed such files, so a service that exists is not refused.
  * @param inactive the services whose profiles are not selected
  */
 export function unknownDependencies(
@@ -37,11 +38,19 @@ export function unknownDependencies(
   planned: readonly ServicePlan[],
   inactive: readonly string[],
 ): string[] {
-  const isKnown = (key: string) => Object.hasOwn(services, key) || inactive.includes(key);
-  return Object.entries(services).filter(([key, { depends_on = {} }]) =>
-    Object.entries(depends_on).some(([other, { required }]) => required && !isKnown(other)) &&
-    planned.some(({ name, current }) => name === stackService(stack, key) && !current)
-  ).map(([key]) => `service ${key} depends on a service that the file lacks: correct depends_on`);
+  return Object.entries(services)
+    .filter(([key]) =>
+      planned.some(({ name, current }) => name === stackService(stack, key) && !current)
+    )
+    .flatMap(([key, { depends_on = {} }]) =>
+      Object.entries(depends_on)
+        .filter(([other, { required }]) => required && !Object.hasOwn(services, other))
+        .map(([other]) =>
+          inactive.includes(other)
+            ? `service ${key} depends on ${other}, whose profile is not selected: add --profile, or write required: false`
+            : `service ${key} depends on a service that the file lacks: correct depends_on`
+        )
+    );
 }
 
 /**

@@ -197,7 +197,8 @@ function checkWrites(
       // A dry run of the command line comes before its builds.
       ...fromFiles && DryRun ? [] : missingImages(plan, observed),
       ...found.lacking,
-      ...request.Selection && !Run
+      // A stack that is down comes up again.
+      ...request.Selection && !Run && (!current || observed.services.length > 0)
         ? unknownDependencies(stack, wish.read.file, plan.services, request.Selection.Inactive)
         : [],
       ...request.Selection?.Start === undefined ? [] : [

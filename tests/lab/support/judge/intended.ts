@@ -133,6 +133,14 @@ export const INTENDED: readonly (Known & { readonly reason: string })[] = [
       (at(d, "start", "restart", "run") || hasFlag(d, "--no-recreate")),
   },
   {
+    name: "only up of a new service asks whether the profile of its dependency is selected",
+    reason: "Apps that a released version has deployed without that profile must stay in hand.",
+    example: "add db; add web needs-db; compose up -d; add db profile; compose up -d",
+    explains: (d) =>
+      succeeds(d) && /depends on undefined service/.test(d.said.compose) &&
+      (!at(d, "up") || d.script.slice(0, -1).some((step) => verbOf(step) === "up")),
+  },
+  {
     name: "replicas share a published port",
     reason: "The routing mesh has the port, and spreads its connections.",
     example: "add web port replicas; compose up -d",
