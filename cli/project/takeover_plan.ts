@@ -122,7 +122,7 @@ export function takeoverLines(
       ? ["A service with anonymous volumes may restart once more, so that no prune removes them."]
       : [],
     "Files that a container has outside its volumes and folders are removed with it.",
-    'The new containers have other names: in scripts, such as backups, use "fleet exec SERVICE".',
+    'The new containers have other names: in scripts, such as backups, use "fleet compose exec SERVICE".',
   ];
 }
 

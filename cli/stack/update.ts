@@ -97,7 +97,7 @@ function nothingToTake(stack: string, found: readonly ServiceUpdates[]): string 
       "unavailable",
       `${stack} was not updated, because fleet could not check ${
         unchecked.join(", ")
-      } for a newer image: try again later`,
+      } for a newer image: mend the cause above, or wait if it can pass`,
     );
   }
   const count = found.filter(({ Skipped }) => !Skipped).length;

@@ -164,3 +164,21 @@ Deno.test("a program that keeps ending with 0 at once is no success", async () =
   world.programs["app:1"] = () => ({ ends: 0.1, code: 0 });
   await failsSoon(world, file({ web: { ...APP, restart: "always" } }), /its tasks keep/, UP);
 });
+
+Deno.test("a port at an address that is on no node's network fails fleet up, and is named once", async () => {
+  await using world = await StackWorld.start();
+  await world.passWhile(world.managers.write((tx) => {
+    const node = tx.get("node", "n1")!;
+    const Overlay = { ...node.Description?.Overlay, Subnets: ["192.168.1.0/24"] };
+    tx.update("node", { ...node, Description: { ...node.Description, Overlay } });
+  }));
+  const at = (address: string) =>
+    world.client.deploy("shop", {
+      ...UP,
+      File: file({ web: { ...APP, ports: [`${address}:8080:80`] } }),
+    });
+  const { Failures, Warnings } = await at("192.168.2.5");
+  assert.match(`${Failures}`, /no node has the address 192.168.2.5/);
+  assert.doesNotMatch(`${Warnings}`, /192.168.2.5/);
+  assert.equal((await at("192.168.1.5")).Failures, undefined);
+});

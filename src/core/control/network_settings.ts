@@ -69,6 +69,9 @@ function isHostAddress({ IPAMOptions }: Network, address: string): boolean {
   );
 }
 
+export const haveToldNetworks = (view: View): boolean =>
+  [...view.all("node")].every(({ Description }) => Description?.Overlay?.Subnets?.length);
+
 /** Warns of IPv4 addresses of ports that are on no network of any node. */
 export function portAddressWarnings(view: View, spec: ServiceSpec): string[] {
   if (!hasPortAddresses(spec.TaskTemplate)) return [];

@@ -75,6 +75,7 @@ const mistakes = (registry: string): Mistake[] => [
   { name: "an unknown sysctl", web: { sysctls: { "net.ipv4.forward": 1 } }, cause: /forward/ },
   { name: "too many processors", web: { cpus: 900 }, cause: /cpus/i },
   { name: "the port of the host's web server", web: { ports: [`${WEB_PORT}:80`] }, cause: /nginx/ },
+  { name: "the address of another machine", web: { ports: ["192.0.2.7:8080:80"] }, cause: /2\.7/ },
   {
     name: "the port of another container",
     web: { ports: [`${CONTAINERS_PORT}:80`] },

@@ -1,4 +1,5 @@
 /** The second half of a plan: its writes, and all that speaks against them. */
+import { haveToldNetworks, portAddressWarnings } from "../../../core/control/network_settings.ts";
 import { HostAccessError } from "../../../api/access/service_change.ts";
 import { specOf } from "../../../api/routes/networks/networks.ts";
 import { withAuth } from "../../../api/routes/services/services.ts";
@@ -126,9 +127,10 @@ function checkWrites(
   const { desired, files, observed, current } = draft;
   const inherited = Object.entries(Takeover?.Volumes ?? {}).flatMap((one) => volumeEntries(...one));
   const fromFiles = Folder !== undefined;
-  const { services: startable, failures, warnings: skipped } = request.Selection?.Start && !Takeover
-    ? withoutEndlessWaits(found.services, found.unchecked, observed)
-    : { services: found.services, failures: [], warnings: [] };
+  const { services: startable, failures: endless, warnings: skipped } =
+    request.Selection?.Start && !Takeover
+      ? withoutEndlessWaits(found.services, found.unchecked, observed)
+      : { services: found.services, failures: [], warnings: [] };
   const services = withData(view, startable, {
     ...{ observed, fromFiles, imagePaths: found.imagePaths, renewal: draft.renewal },
     data: [...inherited, ...dataOf(view, stack)],
@@ -231,6 +233,11 @@ function checkWrites(
   const before = observed.services.map(({ Spec }) => Spec);
   const changesRules = request.Selection && !Run && before.length > 0 &&
     rulesOfServices(before) === "swarm" && rulesOf(wish.read.file) === "compose";
+  // Docker Compose fails here. A node that has not reported its networks may have the address.
+  const deadPorts = request.Selection && !Takeover && haveToldNetworks(view)
+    ? tried.flatMap(({ spec }) => portAddressWarnings(view, spec))
+    : [];
+  const failures = [...endless, ...deadPorts];
   const warnings = [
     ...changesRules
       ? [
@@ -245,7 +252,7 @@ function checkWrites(
     ...undoneChanges(view, { plan: applied, files, current, fromFiles }),
     ...plan.services.flatMap(dataChanges),
     ...givenUp.map((one) => `${one.Problem}: its services ${startWithout([one])}`),
-    ...rehearsal.warnings,
+    ...rehearsal.warnings.filter((warning) => !deadPorts.includes(warning)),
     ...unplaced,
     ...tried.flatMap((one) => first.portWarning(one, wish.takenPorts ?? new Map()) ?? []),
   ];
