@@ -58,6 +58,18 @@ Deno.test("a command returns when the members run in their owner's new network",
   );
 });
 
+Deno.test("a member on a lost node is not awaited, and one that fails is named", async () => {
+  assert.deepEqual(await follow([RUNS, { ...RUNS, Stranded: true, DesiredState: "shutdown" }]), [
+    0,
+  ]);
+  const ended = (Status: object) => follow([RUNS, { Status, DesiredState: "shutdown" }]);
+  assert.deepEqual(await ended({ State: "rejected", Err: "no such user" }), [
+    0,
+    "shop-client-1 has not started: no such user",
+  ]);
+  assert.match(`${await ended({ State: "failed", ContainerStatus: { ExitCode: 3 } })}`, /code 3/);
+});
+
 Deno.test("a member that cannot follow ends the wait, and is named", async () => {
   const unhealthy = { Status: { State: "running", Message: "unhealthy" } };
   for (const [owner, awaited] of [[unhealthy, "shop_vpn"], [RUNS, "shop_db"]] as const) {

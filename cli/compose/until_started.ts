@@ -6,6 +6,7 @@ import { EXIT } from "../exit_codes.ts";
 import { followDeployment } from "../stack/follow.ts";
 import type { VerbContext } from "../verb.ts";
 import { unmetConditions } from "./conditions.ts";
+import { untilMembersFollow } from "./members.ts";
 import { crashLines, haveStarted, startFailure } from "./started.ts";
 import { look, watch } from "./watch.ts";
 import type { Look } from "./watch.ts";
@@ -66,6 +67,12 @@ export async function untilStarted(
   try {
     const outcome = await Promise.race(waits);
     for (const line of outcome.lines) context.warn(line);
+    decided.abort();
+    const specs = outcome.code ? [] : services.map(({ service }) => service.Spec);
+    await untilMembersFollow(context, specs, {
+      signal: interrupted,
+      timeoutMs: deployment.TimeoutMs,
+    });
     return outcome.code;
   } catch (error) {
     if (!interrupted.aborted) throw error;

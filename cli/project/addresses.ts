@@ -67,7 +67,10 @@ export async function addressLines(
       ...new Set([
         ...Domains.map((one) => told(`${one.Signer ? "https" : "http"}://${one.Name}`, one)),
         ...portPlaces(service, runningOf(ID), ready, own)
-          .map(({ port, place }) => told(place, sighting(port))),
+          .map(({ port, place, isKnown }) => {
+            const seen = sighting(port);
+            return told(place, isKnown || seen.State !== "served" ? seen : UNCHECKED);
+          }),
       ]),
     ];
     const more = texts.splice(MAX_PER_SERVICE).length;
@@ -118,13 +121,16 @@ function told(url: string, { State, Why, On }: Sighting & { On?: readonly string
   return [On ? `${url} only on ${On.join(", ")}` : url, Why].filter(Boolean).join(": ");
 }
 
-/** Where the ports of a service answer. A port of all nodes is shown at one, if possible at `own`. */
+/**
+ * Where the ports of a service answer. A port of all nodes is shown at one, if possible at `own`.
+ * `isKnown` is false at an address that the file names, and that may be no node's.
+ */
 export function portPlaces(
   service: Pick<ApiService, "Spec" | "Endpoint">,
   running: readonly ApiTask[],
   nodes: readonly ApiNode[],
   own: string | undefined,
-): { port: PortConfig; place: string }[] {
+): { port: PortConfig; place: string; isKnown: boolean }[] {
   const { Spec } = service;
   const boundTo = portAddresses(Spec);
   const places = (port: PortConfig, serving: readonly ApiNode[], limit: number): string[] => {
@@ -142,8 +148,17 @@ export function portPlaces(
       return owner && !open.includes(owner) ? [] : url;
     });
   };
+  const strange = (port: PortConfig): string[] =>
+    (boundTo(port) ?? []).filter((address) =>
+      !isLoopback(address) && !nodes.some(({ Status }) => Status.Addr === address)
+    )
+      .map((address) => portUrl(address, port));
   const at = (port: PortConfig, serving: readonly ApiNode[], limit: number) =>
-    places(port, serving, limit).map((place) => ({ port, place }));
+    places(port, serving, limit).map((place) => ({
+      port,
+      place,
+      isKnown: !strange(port).includes(place),
+    }));
   const nodesOf = (tasks: readonly ApiTask[]) =>
     nodes.filter(({ ID }) => tasks.some(({ NodeID }) => NodeID === ID));
   const withTask = nodesOf(running);

@@ -23,7 +23,7 @@ function places(Labels: Record<string, string>, bound?: string, closedOn = 0): s
     nodes as unknown as ApiNode[],
     "1",
   )
-    .map(({ place }) => place).join();
+    .map(({ place, isKnown }) => isKnown ? place : `${place}?`).join();
 }
 
 Deno.test("up prints a port only where it answers", () => {
@@ -33,5 +33,6 @@ Deno.test("up prints a port only where it answers", () => {
   assert.equal(places({}, "127.0.0.1"), "127.0.0.1:25");
   assert.equal(places(LOCAL, "127.0.0.1"), "127.0.0.1:25 on h2");
   assert.equal(places(LOCAL, "192.0.2.1"), "");
-  assert.equal(places(LOCAL, "192.0.2.250"), "192.0.2.250:25");
+  assert.equal(places(LOCAL, "192.0.2.250"), "192.0.2.250:25?");
+  assert.equal(places({}, "192.0.2.2"), "192.0.2.2:25");
 });

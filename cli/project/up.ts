@@ -7,9 +7,7 @@ import { ACCEPT_DATA, START_EMPTY } from "../stack/lost_data.ts";
 import { readStackInput } from "../../src/features/stacks/client/stack_input.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
-import { untilMembersFollow } from "../compose/members.ts";
-import { withDependencies } from "../compose/project.ts";
-import { stackService } from "../../src/model/compose_labels.ts";
+import { followWithMembers, isOwner } from "../compose/members.ts";
 import { addressLines } from "./addresses.ts";
 import { addProjectFlags, composeFlags } from "./project_flags.ts";
 import { providing } from "./providers.ts";
@@ -115,17 +113,16 @@ export async function up(
       "removing orphans and COMPOSE_IGNORE_ORPHANS exclude each other: unset one of them",
     );
   }
-  const code = await deployFiles(context, input, { ...flags, prune, ignoresOrphans }, {
-    selection,
-  });
-  if (code || given.dryRun) return code;
-  const chosen = services.length > 0 ? withDependencies(input.file, services) : keys;
-  const names = chosen.map((key) => stackService(stack, key));
-  await untilMembersFollow(
-    context,
-    input.desired.services.filter(({ Name }) => names.includes(Name!)),
-  );
-  if (given.quiet) return code;
+  const specs = input.desired.services;
+  const withMembers: Pick<DeployFlags, "follow"> = specs.some(isOwner)
+    ? {
+      follow: (deployment, how) =>
+        followWithMembers(context, deployment, specs, { ...how, quiet: given.quiet }),
+    }
+    : {};
+  const all = { ...withMembers, ...flags, prune, ignoresOrphans };
+  const code = await deployFiles(context, input, all, { selection });
+  if (code || given.dryRun || given.quiet) return code;
   const waits = flags.until === "healthy";
   for (const line of await addressLines(context, stack, waits)) context.print(line);
 }

@@ -180,5 +180,6 @@ Deno.test("a port at an address that is on no node's network fails fleet up, and
   const { Failures, Warnings } = await at("192.168.2.5");
   assert.match(`${Failures}`, /no node has the address 192.168.2.5/);
   assert.doesNotMatch(`${Warnings}`, /192.168.2.5/);
+  assert.deepEqual((await at("192.168.2.5")).Failures, Failures);
   assert.equal((await at("192.168.1.5")).Failures, undefined);
 });

@@ -67,6 +67,15 @@ Deno.test("a version that runs and never listens is undone", async () => {
   assert.equal(world.state()!.Last!.Findings![0]!.Result, "failed");
 });
 
+Deno.test("a server without a restart policy that ends with 0 is undone", async () => {
+  using world = await withShop(shopFile("app:latest", { restart: "no", ports: [] }));
+  await update(world, 2);
+  await world.pass(60, () => world.runs() === 2);
+  report(world, "shop_app", { State: "complete" });
+  assert.deepEqual([await world.ended(), world.runs()], ["undone", 1]);
+  assert.match(said(world), /shop_app has ended with 0, but the old version was a server/);
+});
+
 Deno.test("an exposed port must keep answering, although it is not published", async () => {
   using world = await withShop();
   await world.deploy(shopFile("app:latest", { ports: [] }));

@@ -106,14 +106,12 @@ async function updateWorld() {
     if (task.DesiredState === "remove" || task.DesiredState === "shutdown") {
       if (task.Status.State === "running") world.seen.push(`${name} stops`);
       if (task.DesiredState === "remove") tx.remove("task", task.ID);
-      else if (task.Status.State !== "failed" && task.Status.State !== "shutdown") {
-        report("shutdown");
-      }
+      else if (!isTerminal(task.Status.State)) report("shutdown");
     } else if (task.Status.State === "running") {
       if (isApp && versionOf(task) >= 8) report("failed", { Err: "task: non-zero exit (1)" });
     } else if (task.DesiredState === "ready") {
       if (task.Status.State !== "ready") report("ready");
-    } else if (task.DesiredState === "running" && task.Status.State !== "failed") {
+    } else if (task.DesiredState === "running" && !isTerminal(task.Status.State)) {
       if (isApp && task.Spec.ContainerSpec!.Mounts?.length) {
         assert.ok(versionOf(task) >= world.data.schema, "old code starts on newer data");
         world.data.schema = versionOf(task);

@@ -135,6 +135,24 @@ Deno.test("the image of a direct change outlasts its service", async () => {
   }
 });
 
+Deno.test("a deployment of other services leaves that record, and a restore of the same images makes none", async () => {
+  await using world = new World();
+  world.write({ "compose.yaml": FILE.replace("services:\n", "services:\n  db: {image: db:1}\n") });
+  await world.fleet("up");
+  await world.fleet("service update -d --image app:1.1 shop_web");
+  await world.fleet("down");
+  await world.fleet("up db");
+  assert.match(await world.refused("up"), /still name the older app:1.0/);
+  const [specs, { File, Folder }] = [[world.spec("db")], world.versions().at(-1)!];
+  const version = { File, ...(Folder && { Folder }), Warnings: [], Output: "" };
+  world.change((tx) => {
+    const context = { tx, nowMs: tx.nowMs, newId: () => "restored", managers: [] } as never;
+    stackRestorer.drop(tx, "shop");
+    stackRestorer.revive(context, "shop", "dora", { specs, version, data: [], past: [] });
+  });
+  assert.equal(world.store.get("edit", "shop_db"), undefined);
+});
+
 Deno.test("files that are older than a restored stack are refused too", async () => {
   await using world = await running();
   await edit(world, "app:1.0", "app:1.1");

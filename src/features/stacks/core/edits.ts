@@ -66,6 +66,10 @@ export function noteRemoval(tx: Transaction, { Spec }: Service): void {
   tx.update("edit", { ...edit, LastImage: Spec.TaskTemplate?.ContainerSpec?.Image ?? "" });
 }
 
+/** The data of a removed service stays, so its record must last until it is deployed again. */
+const hasNewerImage = ({ LastImage, Changes }: Edit): boolean =>
+  !!LastImage && Changes.some(({ Field }) => Field === "Image");
+
 /**
  * A deployment ends the direct changes of its services. One from the person's files, which has no
  * `edits`, also ends those of the stored file.
@@ -80,7 +84,7 @@ export function settleEdits(
     readonly edits: FileEdits | undefined;
   },
 ): void {
-  const removed = [...tx.all("edit")].filter((one) => one.Stack === Stack)
+  const removed = [...tx.all("edit")].filter((one) => one.Stack === Stack && !hasNewerImage(one))
     .map(({ ID }) => ID).filter((name) => !tx.byName("service", name));
   for (const ID of new Set([...names, ...removed, ...Object.keys(edits ?? {})])) {
     const fields = edits?.[ID] ?? [];

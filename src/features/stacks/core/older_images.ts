@@ -158,7 +158,7 @@ function editorOfImage(view: View, name: string, newest: Version | undefined): s
     Field === "Image" && !(Version && view.get("deployment", recordId(Stack, Version))?.Undone)
   );
   if (change || Base === undefined) return change?.Author;
-  // The next deployment ends the record of a removed service, also if it leaves that service out.
+  // Without a record, the versions tell.
   const [then, now] = [storedVersion(view, Stack, Base), newest]
     .map((version) => version?.Parts?.Services.find(({ Name }) => Name === name)?.Image ?? "");
   return tagOf(then!) === tagOf(now!) ? undefined : Author;

@@ -5,8 +5,11 @@ import { pastOf, restorePast } from "../../../core/orchestrator/past.ts";
 import type { Transaction } from "../../../core/store/transaction.ts";
 import type { PastTask } from "../../../model/past_task.ts";
 import { failedIn } from "../../../model/past_task.ts";
+import type { ServiceSpec } from "../../../model/service_spec.ts";
+import { versionInUse } from "../model/revival.ts";
 import type { Revival } from "../model/revival.ts";
 import { withOneOffs } from "./data_list.ts";
+import { imageOf } from "./missing.ts";
 
 interface StackRestorer {
   /** Ends all tasks, and returns what they had done. One-off containers cannot start again. */
@@ -76,7 +79,12 @@ export const stackRestorer: StackRestorer = {
       !others.includes(Name)
     );
     // The images are the backup's, and the person's files may name older ones.
-    const edits = Object.fromEntries(specs.map(({ Name = "" }) => [Name, ["Image"]]));
+    const deployed = versionInUse(context.tx, name)?.Parts?.Services ?? [];
+    const isDeployed = (spec: ServiceSpec) =>
+      deployed.some(({ Name, Image }) => Name === spec.Name && Image === imageOf(spec));
+    const edits = Object.fromEntries(
+      specs.map((spec) => [spec.Name ?? "", isDeployed(spec) ? [] : ["Image"]]),
+    );
     const order = { name, author, services, others, writes, data, edits };
     const number = version
       ? perform(context, "stack.deploy", { ...order, version }).number

@@ -1,4 +1,5 @@
 /** The second half of a plan: its writes, and all that speaks against them. */
+import { isStopped } from "../../../model/stopped.ts";
 import { haveToldNetworks, portAddressWarnings } from "../../../core/control/network_settings.ts";
 import { HostAccessError } from "../../../api/access/service_change.ts";
 import { specOf } from "../../../api/routes/networks/networks.ts";
@@ -234,8 +235,8 @@ function checkWrites(
   const changesRules = request.Selection && !Run && before.length > 0 &&
     rulesOfServices(before) === "swarm" && rulesOf(wish.read.file) === "compose";
   // Docker Compose fails here. A node that has not reported its networks may have the address.
-  const deadPorts = request.Selection && !Takeover && haveToldNetworks(view)
-    ? tried.flatMap(({ spec }) => portAddressWarnings(view, spec))
+  const deadPorts = request.Selection && !Takeover && !Run && !DryRun && haveToldNetworks(view)
+    ? plan.services.flatMap(({ spec }) => isStopped(spec) ? [] : portAddressWarnings(view, spec))
     : [];
   const failures = [...endless, ...deadPorts];
   const warnings = [

@@ -121,8 +121,13 @@ async function lookAt(
   const task = servingTask(store, name);
   const own = task && await portsOfTask(run, task).catch(() => "silent" as const);
   const loops = [...store.tasksOfService(service.ID)].some((one) => hasLooped(one, MinRunMs));
+  // An exit with 0 completes a job, but not a program that listened on a port before.
+  const hasQuit = !task && !loops && !service.Schedule && !!job.Listened?.[name]?.length &&
+    tasks.some(({ Status }) => Status.State === "complete");
   const Why = own === "silent"
     ? "cannot be checked, because its node does not answer"
+    : hasQuit
+    ? "has ended with 0, but the old version was a server"
     : sinceMs === undefined || (own === "ended" && !loops)
     ? "does not run"
     : progress && !isHealthy
@@ -130,7 +135,7 @@ async function lookAt(
     : undefined;
   if (Why) {
     const finding = { Service: name, Result: "failed", Why } as const;
-    return { finding, runId: undefined, isError: false, isNew };
+    return { finding, runId: undefined, isError: hasQuit, isNew };
   }
   // On other networks, a port that is not published may be out of the node's reach.
   const hasMoved = !old || networksOf(withNetworkIds(store, old)) !== networksOf(service.Spec);

@@ -2,6 +2,7 @@
  * Restores a stack. Its services are held while the data is replaced, and then give way to those of
  * the backup. So no task meets data of another version, and no update can roll back to one.
  */
+import { clusterImage } from "../../../model/cluster_image.ts";
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import type { ControlArgs } from "../../../core/control/methods.ts";
 import { guessedPast } from "../../../core/orchestrator/guessed_past.ts";
@@ -69,6 +70,8 @@ function readRecord(run: JobRun, job: StackJob): Promise<StackRecord> {
 /** An app that runs must not be removed for one that cannot start. It may be the name server, too. */
 async function pull(run: JobRun, spec: ServiceSpec): Promise<void> {
   const { image = "", auth = "", nodes = [] } = imagePull(run.store, spec) ?? {};
+  // The rehearsal has found it in the cluster, which serves it only to nodes with a task for it.
+  if (clusterImage(image)) return;
   const call = UPDATE_CALLS["update-image"];
   const able = nodes.filter(({ nodeId }) => knowsCall(run.store.get("node", nodeId), call));
   await onAllNodes(
