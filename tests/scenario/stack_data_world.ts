@@ -176,6 +176,7 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
   await lead();
   return {
     ...{ clock, store, write, ask, deploy, place, lead, seen, before, backups, requests, disk },
+    backend,
     state: () => store.get("backup", "shop")!,
     record: (): StackRecord => JSON.parse(backups.at(-1)!.text),
     image: () => store.byName("service", "shop_app")?.Spec.TaskTemplate?.ContainerSpec?.Image,

@@ -230,6 +230,24 @@ Deno.test("a restore pulls the images of then before it stops the app", async ()
   assert.match(world.image()!, /1{64}/);
 });
 
+Deno.test("a restore asks no node for an earlier build, which it gets only with a task", async () => {
+  using world = await shopWithJobs();
+  for (const digit of "12") {
+    const [Name, Digest] = ["shop/app", `sha256:${digit.repeat(64)}`];
+    const image = { Name, Digest, MediaType: "", Size: 1, Blobs: [], Manifests: [] };
+    await world.backend.call("image.put", { image, nodeId: "node1" });
+    await world.deploy(shopFile(`127.0.0.1:2378/${Name}@${Digest}`));
+    const { ID } = world.store.byName("service", "shop_app")!;
+    world.write((tx) => [...tx.tasksOfService(ID)].forEach(({ ID }) => tx.remove("task", ID)));
+    await world.run();
+    if (digit === "1") await world.ask(`${SHOP}/backup`, {});
+  }
+  world.fail("h1 update-image", "denied");
+  await world.ask(`${SHOP}/restore`, {});
+  await world.run();
+  assert.match(world.image()!, /1{64}/);
+});
+
 Deno.test("a restore's plan names the data of other stacks inside its folders", async () => {
   using world = await stackDataWorld();
   await world.deploy(shopFile("app:1", { files: { image: "files", volumes: ["/srv/apps:/srv"] } }));
