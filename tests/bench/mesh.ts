@@ -1,5 +1,5 @@
 import { must, until } from "../../src/adapters/lab_hosts/process.ts";
-import { nftPatch } from "../../src/core/network/nftables/patch.ts";
+import { nftPatch, nftScript } from "../../src/core/network/nftables/patch.ts";
 import { nftRuleset } from "../../src/core/network/nftables/ruleset.ts";
 import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { SERVICES, TASKS, thousandServices } from "../support/thousand_services.ts";
@@ -117,11 +117,10 @@ async function rules(): Promise<void> {
     const deciding: number[] = [];
     let script = "";
     for (let round = 0; round < 5; round++) {
-      let next = "";
-      deciding.push(await timed(async () => next = nftRuleset(thousandServices(round * 37))));
-      all.push(await timed(() => nft(next)));
-      script = next;
-      const patch = nftPatch(script, nftRuleset(thousandServices(round * 37 + 1)));
+      const state = thousandServices(round * 37);
+      deciding.push(await timed(async () => script = nftScript(nftRuleset(state))));
+      all.push(await timed(() => nft(script)));
+      const patch = nftPatch(nftRuleset(state), nftRuleset(thousandServices(round * 37 + 1)));
       one.push(await timed(() => nft(patch)));
     }
     printTable([

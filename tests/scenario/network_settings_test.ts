@@ -114,11 +114,13 @@ Deno.test("a loopback port stays closed to other machines and on older nodes", a
     /"ports":\[\]/,
   );
   for (const mesh of ["ipvs", "nftables"] as const) {
-    const chains = nftRuleset(world.state(), mesh).split("  chain ").filter((text) =>
-      text.includes("30000 :")
+    const { sets, chains } = nftRuleset(world.state(), mesh);
+    const maps = [...sets.values()].filter(({ elements = [] }) =>
+      `${[...elements]}`.includes("30000 :")
     );
-    assert.equal(chains.length, 1);
-    assert.match(chains[0]!, /^output .*127\.0\.0\.1 \. 30000/s);
+    assert.deepEqual(maps.map(({ elements }) => [...elements!.keys()]), [["127.0.0.1 . 30000"]]);
+    const users = [...chains.values()].filter(({ uses }) => uses.includes(maps[0]!));
+    assert.deepEqual(users.map(({ name }) => name), ["output"]);
   }
   assert.throws(() => world.updateService("db", () => spec(81)), /published at another port/);
   world.addNode("old", { Role: "manager", Spec: { Role: "manager" } });

@@ -5,6 +5,7 @@ import { serviceOf } from "../../src/core/dispatcher/network_assignments.ts";
 import { withoutRanges } from "../../src/core/dispatcher/older_nodes.ts";
 import { portOwners } from "../../src/core/network/balancing/balancer.ts";
 import { desiredState } from "../../src/core/network/desired.ts";
+import { nftScript } from "../../src/core/network/nftables/patch.ts";
 import { nftRuleset } from "../../src/core/network/nftables/ruleset.ts";
 import { applyToPicture, EMPTY_PICTURE } from "../../src/core/network/picture.ts";
 import { hostPortsOf } from "../../src/core/scheduler/node_info.ts";
@@ -52,7 +53,7 @@ class Cluster extends TestCluster {
 }
 
 const rulesOf = (assignments: Assignments, mesh: "ipvs" | "nftables" = "nftables"): string =>
-  nftRuleset(desiredState(applyToPicture(EMPTY_PICTURE, assignments), FACTS), mesh);
+  nftScript(nftRuleset(desiredState(applyToPicture(EMPTY_PICTURE, assignments), FACTS), mesh));
 
 Deno.test("20,000 ports are one entry in the store, on the wire and in the kernel", () => {
   const cluster = new Cluster();

@@ -16,6 +16,7 @@ import {
   planIpvs,
 } from "../../src/core/network/balancing/ipvs.ts";
 import { nftBridgeRules } from "../../src/core/network/nftables/bridge.ts";
+import { nftScript } from "../../src/core/network/nftables/patch.ts";
 import { nftRuleset } from "../../src/core/network/nftables/ruleset.ts";
 import type { EndpointAssignment, NetworkAssignment } from "../../src/model/session.ts";
 import { thousandServices } from "../support/thousand_services.ts";
@@ -124,7 +125,9 @@ async function enforce(machine: VirtualMachine, mesh: MeshKind, desired: Desired
   const lines = planIpvs(mesh === "ipvs" ? ipvsServices(desired) : [], had).map(ipvsLine);
   await machine.must(`ipvsadm -R <<'END'\n${lines.join("\n")}\nEND`);
   await machine.must(
-    `nft -f - <<'END'\n${nftRuleset(desired, mesh)}${nftBridgeRules(desired)}\nEND`,
+    `nft -f - <<'END'\n${nftScript(nftRuleset(desired, mesh))}${
+      nftScript(nftBridgeRules(desired))
+    }\nEND`,
   );
 }
 
@@ -310,7 +313,7 @@ async function encryption(t: Deno.TestContext, lab: VmLab): Promise<void> {
     const machine = lab.machines[index - 1]!;
     await machine.must("modprobe -a esp4 xfrm_user gcm");
     await batch(index, planEsp(esp(index, [1, 2, 3]), { associations: [], policies: [] }));
-    await machine.must(`nft -f - <<'END'\n${nftRuleset(desired)}\nEND`);
+    await machine.must(`nft -f - <<'END'\n${nftScript(nftRuleset(desired))}\nEND`);
     await machine.must(link(index, desired.networks[0]!.mtu));
   }
   const sniffed = (run: () => Promise<void>) =>

@@ -7,7 +7,7 @@ import { followEvents } from "../docker/event_stream.ts";
 import { cablesOf } from "./cables.ts";
 import type { ContainerCable } from "./cables.ts";
 import { runTool } from "./run_tool.ts";
-import { attributeOf, DEVICES, veths } from "./veths.ts";
+import { attributeOf, DEVICES, Veths } from "./veths.ts";
 import { ensureContainerMtus } from "./container_mtus.ts";
 
 /**
@@ -20,27 +20,33 @@ const PLUGGED = { type: ["network", "container"], event: ["connect", "start", "d
  * Returns the containers' devices on fleet's bridges that lack hairpin mode. A VXLAN device must
  * never have that mode, because it would send frames back to the other nodes.
  */
-export const portsWithoutHairpin = (root: string = DEVICES): string[] =>
-  veths(root).filter(({ device, bridge = "" }) =>
-    /^fl-\d+$/.test(bridge) && attributeOf(root, device, "brport/hairpin_mode") === "0"
+export const portsWithoutHairpin = (veths: Veths): string[] =>
+  veths.list().filter(({ device, bridge = "" }) =>
+    /^fl-\d+$/.test(bridge) && veths.attribute(device, "brport/hairpin_mode", "1") === "0"
   ).map(({ device }) => device);
 
 /** The containers' ports on this machine's bridges. */
 export class BridgePortHost {
   readonly #engine: EngineApi;
+  readonly #veths = new Veths();
   #cables: ReadonlyMap<string, ContainerCable> = new Map();
 
   constructor(engine: EngineApi) {
     this.#engine = engine;
   }
 
+  /** Makes the next check read all devices, and not only the new ones. */
+  forget(): void {
+    this.#veths.forget();
+  }
+
   /** @throws FleetError if the kernel refuses the mode for a device that still exists */
   async ensure(signal: AbortSignal): Promise<void> {
-    const ports = portsWithoutHairpin();
+    const ports = portsWithoutHairpin(this.#veths);
     if (ports.length === 0) return;
     const script = ports.map((port) => `link set dev ${port} hairpin on\n`).join("");
     const { success, stderr } = await runTool(["bridge", "-force", "-batch", "-"], signal, script);
-    if (success || !portsWithoutHairpin().some((port) => ports.includes(port))) return;
+    if (success || !portsWithoutHairpin(this.#veths).some((port) => ports.includes(port))) return;
     throw new FleetError("internal", `bridge link set hairpin on: ${stderr.trim()}`);
   }
 
@@ -48,7 +54,7 @@ export class BridgePortHost {
     networks: Parameters<typeof ensureContainerMtus>[1],
     signal: AbortSignal,
   ): Promise<void> {
-    return ensureContainerMtus(this.#engine, networks, signal);
+    return ensureContainerMtus(this.#engine, networks, this.#veths, signal);
   }
 
   /** Reads the ports, and keeps the mesh's bridge from learning senders that no rule has seen. */
@@ -63,11 +69,11 @@ export class BridgePortHost {
         signal,
       );
     }
-    this.#cables = await cablesOf(this.#engine, name, signal, this.#cables);
+    this.#cables = await cablesOf(this.#engine, name, signal, this.#cables, this.#veths);
     return {
       known: [...this.#cables.values()].filter(({ address }) => address !== "")
         .map(({ device, address }) => ({ device, address: withoutLength(address) })),
-      elsewhere: veths(DEVICES).filter((one) => (one.bridge ?? bridge) !== bridge)
+      elsewhere: this.#veths.list().filter((one) => (one.bridge ?? bridge) !== bridge)
         .map(({ device }) => device),
     };
   }

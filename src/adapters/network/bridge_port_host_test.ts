@@ -1,8 +1,9 @@
 import { deepStrictEqual } from "node:assert/strict";
 import type { EngineApi } from "../docker/engine.ts";
 import { BridgePortHost, portsWithoutHairpin } from "./bridge_port_host.ts";
+import { Veths } from "./veths.ts";
 
-Deno.test("only containers on fleet's bridges get hairpin mode", () => {
+Deno.test("only containers on fleet's bridges get hairpin mode, and a port that has it is read again only at an audit", () => {
   const root = Deno.makeTempDirSync();
   try {
     const ports = {
@@ -18,7 +19,16 @@ Deno.test("only containers on fleet's bridges get hairpin mode", () => {
       Deno.writeTextFileSync(`${root}/${device}/brport/hairpin_mode`, `${hairpin}\n`);
     }
     Deno.mkdirSync(`${root}/veth4`);
-    deepStrictEqual(portsWithoutHairpin(root), ["veth1"]);
+    const veths = new Veths(root);
+    deepStrictEqual(portsWithoutHairpin(veths), ["veth1"]);
+    Deno.symlinkSync("../fl-4096", `${root}/veth4/master`);
+    Deno.mkdirSync(`${root}/veth4/brport`);
+    for (const [device, mode] of [["veth1", "1"], ["veth2", "0"], ["veth4", "0"]] as const) {
+      Deno.writeTextFileSync(`${root}/${device}/brport/hairpin_mode`, mode);
+    }
+    deepStrictEqual(portsWithoutHairpin(veths), ["veth4"]);
+    veths.forget();
+    deepStrictEqual(portsWithoutHairpin(veths), ["veth2", "veth4"]);
   } finally {
     Deno.removeSync(root, { recursive: true });
   }

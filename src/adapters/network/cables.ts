@@ -2,7 +2,7 @@ import { macOf, withoutLength } from "../../model/network.ts";
 import { EngineError, engineGet } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { runTool } from "./run_tool.ts";
-import { attributeOf, DEVICES, vethNames } from "./veths.ts";
+import { Veths } from "./veths.ts";
 import type { Inspection } from "../docker/inspection.ts";
 
 interface NetworkJson {
@@ -41,23 +41,24 @@ export async function cablesOf(
   engineId: string,
   signal: AbortSignal,
   known: ReadonlyMap<string, ContainerCable> = new Map(),
-  root: string = DEVICES,
+  veths: Veths = new Veths(),
 ): Promise<Map<string, ContainerCable>> {
   const { Containers = {} } = await engineGet<NetworkJson>(engine, `/networks/${engineId}`, signal);
-  const indexOf = (device: string): number => Number(attributeOf(root, device, "ifindex"));
+  const indexOf = (device: string): number => Number(veths.attribute(device, "ifindex"));
+  const present = new Set(veths.names());
   let devices: ReadonlyMap<number, string> | undefined;
   const found = new Map<string, ContainerCable>();
   for (const [id, { MacAddress: mac, IPv4Address: address = "" }] of Object.entries(Containers)) {
     if (!mac) continue;
     const before = known.get(id);
     const isThere = before?.mac === macOf(withoutLength(address)) &&
-      indexOf(before.device) === before.index;
+      present.has(before.device) && indexOf(before.device) === before.index;
     if (isThere) {
       found.set(id, { ...before, address });
       continue;
     }
     const end = await farEnd(engine, id, { mac, address }, signal);
-    devices ??= new Map(vethNames(root).map((device) => [indexOf(device), device]));
+    devices ??= new Map(veths.names().map((device) => [indexOf(device), device]));
     const device = end && devices.get(end.index);
     if (device) found.set(id, { ...end, device, address });
   }

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { EngineError } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { cablesOf } from "./cables.ts";
+import { Veths } from "./veths.ts";
 
 Deno.test("a container's veth pair is looked up until the container has the MAC address that other nodes expect", async () => {
   const folder = await Deno.makeTempDir({ prefix: "fleet-cables-" });
@@ -31,14 +32,14 @@ Deno.test("a container's veth pair is looked up until the container has the MAC 
     await Deno.mkdir(`${folder}/veth9`);
     await Deno.writeTextFile(`${folder}/veth9/ifindex`, "9\n");
     await inside(reported);
-    const first = await cablesOf(engine, "n1", signal, undefined, folder);
+    const first = await cablesOf(engine, "n1", signal, undefined, new Veths(folder));
     assert.equal(first.get("c1")?.mac, reported);
     await inside(expected);
-    const second = await cablesOf(engine, "n1", signal, first, folder);
+    const second = await cablesOf(engine, "n1", signal, first, new Veths(folder));
     assert.equal(second.get("c1")?.mac, expected);
     // The veth pair is cached now, so the lookup no longer needs the container's device list.
     await say("nsenter", []);
-    assert.deepEqual(await cablesOf(engine, "n1", signal, second, folder), second);
+    assert.deepEqual(await cablesOf(engine, "n1", signal, second, new Veths(folder)), second);
     // Only the engine's answer proves that a container is gone.
     failure = new EngineError(404, "no such container");
     assert.equal((await cablesOf(engine, "n1", signal)).size, 0);

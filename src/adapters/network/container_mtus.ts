@@ -5,17 +5,10 @@ import { textOrEmpty } from "../host/maybe_file.ts";
 import { cablesOf } from "./cables.ts";
 import { interfaceOf } from "./parse.ts";
 import { mustRun } from "./run_tool.ts";
+import type { Veths } from "./veths.ts";
 import type { Inspection } from "../docker/inspection.ts";
 
 const mtuOf = (device: string) => Number(textOrEmpty(`/sys/class/net/${device}/mtu`));
-
-function portsOf(bridge: string): string[] {
-  try {
-    return [...Deno.readDirSync(`/sys/class/net/${bridge}/brif`)].map(({ name }) => name);
-  } catch {
-    return [];
-  }
-}
 
 /**
  * Gives containers the MTU of their network. The engine keeps the MTU with which a network was
@@ -25,13 +18,19 @@ function portsOf(bridge: string): string[] {
 export async function ensureContainerMtus(
   engine: EngineApi,
   networks: readonly { readonly name: string; readonly bridge: string; readonly mtu: number }[],
+  veths: Veths,
   signal: AbortSignal,
 ): Promise<void> {
   const failures: unknown[] = [];
+  const ports = Map.groupBy(veths.list(), ({ bridge }) => bridge);
   for (const { name, bridge, mtu } of networks) {
-    const wrong = portsOf(bridge).filter((port) => port.startsWith("veth") && mtuOf(port) !== mtu);
+    const wrong = (ports.get(bridge) ?? []).map(({ device }) => device).filter((device) =>
+      veths.attribute(device, "mtu", `${mtu}`) !== `${mtu}`
+    );
     if (wrong.length === 0) continue;
-    for (const [id, { device, address }] of await cablesOf(engine, name, signal)) {
+    for (
+      const [id, { device, address }] of await cablesOf(engine, name, signal, undefined, veths)
+    ) {
       if (!wrong.includes(device)) continue;
       try {
         const { State } = await engineGet<Inspection>(

@@ -1,8 +1,7 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
 import type { IpvsService } from "../../core/network/balancing/ipvs.ts";
 import type { DesiredNetwork } from "../../core/network/desired_network.ts";
-import { BRIDGE_CHAINS } from "../../core/network/nftables/bridge.ts";
-import { TABLE } from "../../core/network/nftables/ruleset.ts";
+import { TABLE } from "../../core/network/nftables/table.ts";
 import type { EngineNetwork, ObservedState } from "../../core/network/observed.ts";
 import type { Operation } from "../../core/network/operations.ts";
 import { NETWORK_LABEL, OPTION } from "../../model/network.ts";
@@ -34,7 +33,6 @@ import { restoreBridge } from "./restore_bridge.ts";
 import { BLOCK_LENGTH, ipv6For } from "../../model/ipv6_addresses.ts";
 import type { IPAMConfig, ShownNetwork } from "../../model/network.ts";
 import { LAN_DRIVERS } from "../../model/node_networks.ts";
-import { NO_IPV6_RULES } from "../../core/network/nftables/ipv6.ts";
 import type { OwnRoutes } from "../../model/hidden_routes.ts";
 import { ownRoutes } from "./own_routes.ts";
 
@@ -73,8 +71,6 @@ export class OverlayHost {
   readonly #isMesh: (port: number) => boolean;
   #forgetsSoon = false;
   #engineFilters = false;
-  /** The script of the kernel's rules for IPv6; undefined if they are unknown. */
-  #ipv6Rules: string | undefined;
 
   /**
    * @param isMesh returns true for a TCP port on which the agent itself listens, either for the
@@ -123,7 +119,6 @@ export class OverlayHost {
     this.#engineFilters = firewall.usesNftables;
     // The next audit tries again, and the loss of the engine's rules is reported anyway.
     await repairForwarding(firewall, signal).catch(() => signal.throwIfAborted());
-    if (!tables.stdout.split("\n").includes(`table ip6 ${TABLE}`)) this.#ipv6Rules = NO_IPV6_RULES;
     // Older versions forward frames past the bridges with this table. Each audit tries again.
     if (tables.stdout.split("\n").includes(`table netdev ${TABLE}`)) {
       await runTool(["nft", "delete", "table", "netdev", TABLE], signal);
@@ -134,6 +129,7 @@ export class OverlayHost {
     return {
       ...devices,
       ruleset,
+      hasIpv6Rules: tables.stdout.split("\n").includes(`table ip6 ${TABLE}`),
       ...(ipvs ? { ipvs } : {}),
       engineNetworks: ours.map(engineNetwork).map((network) =>
         firewall.lost?.masquerading.includes(network.bridge)
@@ -237,12 +233,6 @@ export class OverlayHost {
     if (!success) throw new FleetError("internal", `nft refused the rules: ${stderr.trim()}`);
   }
 
-  async ensureIpv6Rules(script: string, signal: AbortSignal): Promise<void> {
-    if (script === this.#ipv6Rules) return;
-    await this.patchRuleset(script, signal);
-    this.#ipv6Rules = script;
-  }
-
   /** Sets fleet's IPVS services to this list, without touching the services of other programs. */
   async applyIpvs(services: readonly IpvsService[], signal: AbortSignal): Promise<void> {
     await this.#ipvs.apply(services, signal);
@@ -254,15 +244,11 @@ export class OverlayHost {
     return success ? normalizeRuleset(stdout) : "";
   }
 
-  /** The listing of fleet's rules for bridges; empty when there are none. */
-  async listBridgeRules(signal: AbortSignal): Promise<string> {
-    // The whole table would include the connections that it remembers, which keep changing.
-    const listed = await Promise.all(
-      BRIDGE_CHAINS.map((chain) =>
-        runTool(["nft", "list", "chain", "bridge", TABLE, chain], signal)
-      ),
-    );
-    return listed.map(({ stdout }) => stdout).join("");
+  /** The output of `nft list` for each of these argument lists; empty for missing rules. */
+  async listRules(listings: readonly (readonly string[])[], signal: AbortSignal): Promise<string> {
+    let listed = "";
+    for (const what of listings) listed += (await runTool(["nft", "list", ...what], signal)).stdout;
+    return listed;
   }
 
   /**

@@ -201,7 +201,12 @@ export function normalizeRuleset(text: string): string {
   const items = (parsed.nftables ?? []).filter((item) =>
     !(typeof item === "object" && item !== null && "metainfo" in item)
   );
-  return JSON.stringify(items, (key, value) => key === "handle" ? undefined : value);
+  return JSON.stringify(items, (key, value: unknown) => {
+    if (key === "handle") return undefined;
+    // The kernel lists a set's elements in another order after it has resized the set.
+    if (key !== "elem" || !Array.isArray(value)) return value;
+    return [...new Set(value.map((element) => JSON.stringify(element)))].sort();
+  });
 }
 
 /**

@@ -5,6 +5,7 @@ import type { Node } from "../../model/node.ts";
 import type { Assignment, NetworkAssignment } from "../../model/session.ts";
 import type { Task } from "../../model/task.ts";
 import { desiredState } from "../network/desired.ts";
+import { nftScript } from "../network/nftables/patch.ts";
 import { nftRuleset } from "../network/nftables/ruleset.ts";
 import { MemoryStore } from "../store/memory_store.ts";
 import { Transaction } from "../store/transaction.ts";
@@ -110,7 +111,7 @@ Deno.test("a node's networks: one node's invalid address does not break the rule
       services: new Map(),
     }, FACTS);
     deepStrictEqual(state.peers, ["172.16.0.2"], nodeId);
-    ok(!nftRuleset(state).includes(`${odd} `), odd);
+    ok(!nftScript(nftRuleset(state)).includes(`${odd} `), odd);
     strictEqual(state.networks[0]?.remotes.length, 1);
   }
 });

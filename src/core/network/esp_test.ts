@@ -4,6 +4,7 @@ import { desiredState } from "./desired.ts";
 import type { DesiredNetwork } from "./desired_network.ts";
 import { desiredEsp, parseAssociations, parsePolicies, planEsp, spiOf } from "./esp.ts";
 import type { EspState } from "./esp.ts";
+import { nftScript } from "./nftables/patch.ts";
 import { nftRuleset } from "./nftables/ruleset.ts";
 
 const key = (id: number): NetworkKey => ({ id, key: `key${id}` });
@@ -133,7 +134,7 @@ Deno.test("an encrypted network leaves room for ESP, and nothing of it leaves th
     peers: ["192.168.1.2"],
     facts,
   };
-  match(nftRuleset(state), /udp dport \{ 4790 \} rt ipsec missing drop/);
+  match(nftScript(nftRuleset(state)), /udp dport \{ 4790 \} rt ipsec missing drop/);
   const { encryption: _, ...clear } = network!;
-  ok(!nftRuleset({ ...state, networks: [clear] }).includes("ipsec"));
+  ok(!nftScript(nftRuleset({ ...state, networks: [clear] })).includes("ipsec"));
 });

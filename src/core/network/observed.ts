@@ -36,6 +36,8 @@ export interface ObservedState {
    * table.
    */
   readonly ruleset: string;
+  /** Whether fleet's table for IPv6 existed when the kernel was read. */
+  readonly hasIpv6Rules?: boolean;
   /**
    * All IPVS services that are identified by a firewall mark, including those of other programs.
    * Absent when load balancing uses nftables instead of IPVS.

@@ -4,6 +4,7 @@ import { portOwners } from "./balancing/balancer.ts";
 import { desiredState } from "./desired.ts";
 import type { NodeFacts } from "./desired.ts";
 import { ipvsServices } from "./balancing/ipvs.ts";
+import { nftScript } from "./nftables/patch.ts";
 import { nftRuleset } from "./nftables/ruleset.ts";
 import type { ObservedState } from "./observed.ts";
 import { assume, describeOperation, planOperations } from "./operations.ts";
@@ -143,10 +144,11 @@ Deno.test("network operations: a device or network of another program is left al
 
 Deno.test("nftables: a virtual address and a published port lead to serving tasks only", () => {
   const base = picture(1, 0);
-  const before = nftRuleset(desiredState(base, FACTS));
-  match(before, /ip daddr vmap \{ 10\.0\.0\.5 : goto vip-10-0-0-5 \}/);
+  const before = nftScript(nftRuleset(desiredState(base, FACTS)));
+  match(before, /map vips-out .* \{ 10\.0\.0\.5 : goto vip-10-0-0-5 \}[^]*ip daddr vmap @vips-out/);
   match(before, /dnat to numgen inc mod 2 map \{ 0 : 10\.0\.0\.10, 1 : 10\.0\.0\.11 \}/);
-  match(before, /fib daddr type local tcp dport vmap \{ 8080 : goto port-tcp-8080 \}/);
+  match(before, /map ports-tcp .* \{ 8080 : goto port-tcp-8080 \}/);
+  match(before, /fib daddr type local tcp dport vmap @ports-tcp/);
   match(before, /map \{ 0 : 10\.0\.0\.10 \. 80, 1 : 10\.0\.0\.11 \. 80 \}/);
   const drained = {
     ...base,
@@ -154,19 +156,18 @@ Deno.test("nftables: a virtual address and a published port lead to serving task
       [...base.endpoints].map(([id, e]) => [id, { ...e, serving: e.nodeId === "n1" }]),
     ),
   };
-  const after = nftRuleset(desiredState(drained, FACTS));
+  const after = nftScript(nftRuleset(desiredState(drained, FACTS)));
   match(after, /dnat to 10\.0\.0\.10:80/);
   ok(!/dnat.*10\.0\.0\.11/.test(after));
 });
 
 Deno.test("with IPVS, nftables only sets marks, except for clients on 127.0.0.1", () => {
-  const rules = nftRuleset(desiredState(picture(1, 0), FACTS), "ipvs");
-  match(rules, /meta mark set iifname \. ip daddr map \{ "fl-4096" \. 10\.0\.0\.5 : 0x71000005 \}/);
-  match(
-    rules,
-    /ip daddr != \{ 127\.0\.0\.0\/8, 10\.0\.0\.0\/24 \} .* meta mark set tcp dport map \{ 8080 : 0x70001f90 \}/,
-  );
-  match(rules, /ip daddr 127\.0\.0\.0\/8 tcp dport vmap \{ 8080 : goto port-tcp-8080 \}/);
+  const rules = nftScript(nftRuleset(desiredState(picture(1, 0), FACTS), "ipvs"));
+  match(rules, /map marks-in .* \{ "fl-4096" \. 10\.0\.0\.5 : 0x71000005 \}/);
+  match(rules, /meta mark set iifname \. ip daddr map @marks-in/);
+  match(rules, /map marks-tcp .* \{ 8080 : 0x70001f90 \}/);
+  match(rules, /!= 127\.0\.0\.0\/8 ip daddr != @subnets .* meta mark set tcp dport map @marks-tcp/);
+  match(rules, /ip daddr 127\.0\.0\.0\/8 tcp dport vmap @ports-tcp/);
   match(rules, /meta mark & 0xfe000000 == 0x70000000 .* snat to 10\.0\.0\.2/);
   ok(!rules.includes("goto vip"));
 });
@@ -185,20 +186,21 @@ Deno.test("node-local: only tasks of the same node answer, and they see the clie
   }]]);
   const state = desiredState({ ...base, services }, FACTS);
   deepStrictEqual(state.published[0]?.reals, [{ address: "10.0.0.10", weight: 1 }]);
-  const kept = "ip saddr != \\{ 10\\.0\\.0\\.0\\/24, 127\\.0\\.0\\.0\\/8 \\}";
-  const rules = nftRuleset(state);
+  const kept = "ip saddr != 127.0.0.0/8 ip saddr != @subnets";
+  const rules = nftScript(nftRuleset(state));
   match(
     rules,
     new RegExp(`${kept} ct status dnat meta l4proto tcp ct original proto-dst 8080 accept`),
   );
-  ok(rules.indexOf("accept\n    oifname") > 0, "before the rule that translates");
-  match(nftRuleset(state, "ipvs"), new RegExp(`${kept} meta mark 0x70001f90 accept`));
+  ok(rules.indexOf("jump kept-sources\n    oifname vmap") > 0, "before the rule that translates");
+  match(nftScript(nftRuleset(state, "ipvs")), new RegExp(`${kept} meta mark 0x70001f90 accept`));
 });
 
 Deno.test("nftables: VXLAN frames are accepted from other nodes only, never from a container", () => {
-  const rules = nftRuleset(desiredState(picture(2), FACTS));
+  const rules = nftScript(nftRuleset(desiredState(picture(2), FACTS)));
   const input = rules.slice(rules.indexOf("chain input {"), rules.indexOf("chain forward {"));
-  match(input, /iifname \{ "fl-4096", "fl-4097" \} udp dport \{ 4789 \} drop/);
+  match(rules, /set bridges .* \{ "fl-4096", "fl-4097" \}/);
+  match(input, /iifname @bridges udp dport \{ 4789 \} drop/);
   match(input, /udp dport \{ 4789 \} ip saddr != \{ 192\.168\.1\.2 \} drop/);
 });
 
@@ -209,7 +211,7 @@ Deno.test("nftables: the managers' port is never published, and a hostile servic
     networks: [{ networkId: "net0", aliases: [], vip: "10.0.0.5" }],
     ports: [{ protocol: "tcp" as const, published: 2377, target: 80 }],
   }]]);
-  const rules = nftRuleset(desiredState({ ...base, services }, FACTS));
+  const rules = nftScript(nftRuleset(desiredState({ ...base, services }, FACTS)));
   ok(!rules.includes("port-tcp-2377"));
   match(rules, /comment "x___flush_ruleset___"/);
 });
@@ -246,13 +248,13 @@ Deno.test("a published port 53 does not hide the node's name server, with nftabl
   const services = new Map([["s0", { name: "pihole", networks: [], ports }]]);
   const desired = desiredState({ ...base, services }, FACTS);
   for (const kind of ["nftables", "ipvs"] as const) {
-    const rules = nftRuleset(desired, kind).split("\n").filter((line) =>
+    const rules = nftScript(nftRuleset(desired, kind)).split("\n").filter((line) =>
       line.includes("fib daddr type local") && / (udp|tcp) dport v?map /.test(line)
     );
     // Each protocol has one rule for incoming packets and one for the node's own packets.
     strictEqual(rules.length, 4);
     for (const rule of rules) {
-      match(rule, /ip daddr != \{ [^}]*10\.0\.0\.0\/24, 10\.0\.1\.0\/24 \} fib daddr type local/);
+      match(rule, /ip daddr != @subnets fib daddr type local/);
     }
   }
 });
@@ -283,11 +285,11 @@ Deno.test("network rules: only containers that have another network leave throug
     }],
   };
   const rules = (more: [string, typeof both][]) =>
-    nftRuleset(desiredState({
+    nftScript(nftRuleset(desiredState({
       networks: new Map([...networks, ["net0", inner]]),
       endpoints: new Map([...endpoints, ...more]),
       services,
-    }, FACTS));
+    }, FACTS)));
   const closed = rules([]);
   ok(closed.includes('iifname "fl-4096" oifname != "fl-4096" drop'));
   ok(!closed.includes("masquerade"));

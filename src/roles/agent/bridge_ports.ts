@@ -9,6 +9,8 @@ type Sized = Pick<DesiredNetwork, "name" | "bridge" | "mtu">;
 
 export interface BridgePortsOptions extends Runtime {
   readonly host: {
+    /** Makes the next check read all devices, and not only the new ones. */
+    forget?(): void;
     /** Turns hairpin mode on for all containers on fleet's bridges. */
     ensure(signal: AbortSignal): Promise<void>;
     ensureMtus?(networks: readonly Sized[], signal: AbortSignal): Promise<void>;
@@ -54,6 +56,7 @@ export class BridgePorts {
   /** Starts a check at the node's first network, at a new `mesh`, and at each `audit`. */
   update(hasNetworks: boolean, audit: boolean, mesh?: Mesh, networks: readonly Sized[] = []): void {
     this.#networks = networks;
+    if (audit) this.#options.host.forget?.();
     const isNew = mesh?.bridge !== this.#mesh?.bridge;
     if (isNew) this.#onMesh = undefined;
     if (hasNetworks && (audit || isNew || !this.#hasNetworks)) this.#due.resolve();

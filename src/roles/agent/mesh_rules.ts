@@ -6,9 +6,10 @@ import type { DesiredState } from "../../core/network/desired.ts";
 import { ipvsServices, planIpvs } from "../../core/network/balancing/ipvs.ts";
 import type { IpvsService } from "../../core/network/balancing/ipvs.ts";
 import { type Flow, staleFlows } from "../../core/network/balancing/stale_flows.ts";
-import { nftBridgeRules, NO_BRIDGE_RULES } from "../../core/network/nftables/bridge.ts";
-import { nftMemoryScript } from "../../core/network/nftables/memory.ts";
-import { nftPatch } from "../../core/network/nftables/patch.ts";
+import { nftBridgeRules } from "../../core/network/nftables/bridge.ts";
+import { nftMemoryRules } from "../../core/network/nftables/memory.ts";
+import { nftListings, nftPatch, nftScript } from "../../core/network/nftables/patch.ts";
+import { type Table, tableOf } from "../../core/network/nftables/table.ts";
 import { nftRuleset } from "../../core/network/nftables/ruleset.ts";
 import type { MeshPorts } from "../../core/network/nftables/senders.ts";
 import { routedBridges } from "../../core/network/observed.ts";
@@ -26,10 +27,8 @@ export interface RulesHost {
   applyRuleset(script: string, signal: AbortSignal): Promise<string>;
   /** Atomically applies a script that changes some of the rules. */
   patchRuleset(script: string, signal: AbortSignal): Promise<void>;
-  /** Applies the script for networks with IPv6, unless the kernel has it already. */
-  ensureIpv6Rules?(script: string, signal: AbortSignal): Promise<void>;
-  /** A listing of fleet's rules for bridges; empty if there are none. */
-  listBridgeRules?(signal: AbortSignal): Promise<string>;
+  /** The output of `nft list` for each of these argument lists; empty for missing rules. */
+  listRules?(listings: readonly (readonly string[])[], signal: AbortSignal): Promise<string>;
   /**
    * Applies a script that shortens conntrack's timeouts. Returns false if the kernel or `nft`
    * refuses the script.
@@ -61,13 +60,14 @@ export class MeshRules {
   readonly #host: RulesHost;
   readonly #logger: Logger;
   #kind: MeshKind | undefined;
-  #script: string | undefined;
+  #table: Table | undefined;
+  #ipv6Table = tableOf("ip6", []);
   /** The current rules for bridges; undefined when the agent has just started. */
-  #bridgeScript: string | undefined;
+  #bridgeTable: Table | undefined;
   /** The kernel's listing of these rules, right after they were written. */
   #bridgeListing: string | undefined;
   #bridgeProblem: string | undefined;
-  #memoryScript: string | undefined;
+  #memoryTable: Table | undefined;
   #canShorten = true;
   /** What the last call of `apply` was told about the kernel. */
   #observed: ObservedState | undefined;
@@ -130,8 +130,8 @@ export class MeshRules {
       const listing = await this.#applyRules(desired, observed, how, signal);
       return isStale ? NOT_LISTED : listing;
     });
-    await this.#host.ensureIpv6Rules?.(nftIpv6Rules(desired), signal);
-    await this.#shortenMemory(nftMemoryScript(desired), how.fresh || how.renew, signal);
+    await this.#applyIpv6(nftIpv6Rules(desired), observed, how, signal);
+    await this.#shortenMemory(nftMemoryRules(desired), how.fresh || how.renew, signal);
     return { ruleset, ...(ipvs ? { ipvs } : {}) };
   }
 
@@ -159,17 +159,19 @@ export class MeshRules {
     signal: AbortSignal,
     ports?: MeshPorts,
   ): Promise<void> {
-    const script = nftBridgeRules(desired, ports);
-    if (script !== undefined) {
-      // Do not rewrite unchanged rules. The kernel would report the write as a change, and the node
-      // only skips an audit if no change was reported.
-      if (script === this.#bridgeScript && (!audit || await this.#isBridgeIntact(signal))) return;
-      await this.#writeBridge(script, audit, signal);
+    const table = nftBridgeRules(desired, ports);
+    const before = this.#bridgeTable;
+    // Do not rewrite unchanged rules. The kernel would report the write as a change, and the node
+    // only skips an audit if no change was reported.
+    const isSame = before !== undefined && nftPatch(before, table) === "";
+    if (table.chains.size > 0) {
+      if (isSame && (!audit || await this.#isBridgeIntact(table, signal))) return;
+      await this.#writeBridge(table, audit, signal);
     } else {
       this.#bridgeProblem = undefined;
-      if (this.#bridgeScript === NO_BRIDGE_RULES) return;
+      if (isSame) return;
       try {
-        await this.#host.patchRuleset(NO_BRIDGE_RULES, signal);
+        await this.#host.patchRuleset(nftScript(table), signal);
       } catch (error) {
         signal.throwIfAborted();
         this.#logger.log("debug", "the kernel has no rules on bridges that could be removed", {
@@ -177,15 +179,20 @@ export class MeshRules {
         });
       }
     }
-    this.#bridgeScript = script ?? NO_BRIDGE_RULES;
+    this.#bridgeTable = table;
   }
 
   /** A kernel without rules on bridges still serves ports and domains. Each audit tries again. */
-  async #writeBridge(script: string, audit: boolean, signal: AbortSignal): Promise<void> {
+  async #writeBridge(table: Table, audit: boolean, signal: AbortSignal): Promise<void> {
     try {
-      await this.#host.patchRuleset(script, signal);
+      const before = audit || this.#bridgeProblem ? undefined : this.#bridgeTable;
+      if (!await this.#patch(before, table, signal)) {
+        await this.#host.patchRuleset(nftScript(table), signal);
+      }
       // Tasks wait for other passes, so only an audit lists the rules. It writes unlisted ones again.
-      this.#bridgeListing = audit ? await this.#host.listBridgeRules?.(signal) : undefined;
+      this.#bridgeListing = audit
+        ? await this.#host.listRules?.(nftListings(table), signal)
+        : undefined;
       this.#bridgeProblem = undefined;
     } catch (error) {
       signal.throwIfAborted();
@@ -196,9 +203,44 @@ export class MeshRules {
     }
   }
 
-  async #isBridgeIntact(signal: AbortSignal): Promise<boolean> {
+  async #isBridgeIntact(table: Table, signal: AbortSignal): Promise<boolean> {
     const written = this.#bridgeListing;
-    return Boolean(written) && written === await this.#host.listBridgeRules?.(signal);
+    return Boolean(written) && written === await this.#host.listRules?.(nftListings(table), signal);
+  }
+
+  async #applyIpv6(
+    table: Table,
+    { hasIpv6Rules }: ObservedState,
+    how: { readonly fresh: boolean; readonly renew: boolean; readonly audit?: boolean },
+    signal: AbortSignal,
+  ): Promise<void> {
+    const isWanted = table.chains.size > 0;
+    const isRead = how.fresh || how.audit;
+    const isInDoubt = isRead && (isWanted ? how.fresh || how.renew || !hasIpv6Rules : hasIpv6Rules);
+    if (isInDoubt || !await this.#patch(this.#ipv6Table, table, signal)) {
+      await this.#host.patchRuleset(nftScript(table), signal);
+    }
+    this.#ipv6Table = table;
+  }
+
+  /** Writes only the differences. Returns false if the caller must write the whole table. */
+  async #patch(before: Table | undefined, table: Table, signal: AbortSignal): Promise<boolean> {
+    if (!before) return false;
+    const patch = nftPatch(before, table);
+    try {
+      if (patch !== "") await this.#host.patchRuleset(patch, signal);
+      return true;
+    } catch (error) {
+      signal.throwIfAborted();
+      this.#logger.log(
+        "debug",
+        "all rules are written again, because a part could not be changed",
+        {
+          error: messageOf(error),
+        },
+      );
+      return false;
+    }
   }
 
   /**
@@ -208,10 +250,14 @@ export class MeshRules {
    * another task, the engine deletes the new entry and breaks that connection. See
    * `nftables/memory.ts`.
    */
-  async #shortenMemory(script: string, again: boolean, signal: AbortSignal): Promise<void> {
-    if (!this.#canShorten || (script === this.#memoryScript && !again)) return;
-    this.#memoryScript = script;
-    this.#canShorten = await this.#host.shortenMemory(script, signal);
+  async #shortenMemory(table: Table, again: boolean, signal: AbortSignal): Promise<void> {
+    if (!this.#canShorten) return;
+    const before = again || !this.#memoryTable?.chains.size ? undefined : this.#memoryTable;
+    const isSame = !again && this.#memoryTable && nftPatch(this.#memoryTable, table) === "";
+    if (!isSame && !await this.#patch(before, table, signal)) {
+      this.#canShorten = await this.#host.shortenMemory(nftScript(table), signal);
+    }
+    this.#memoryTable = table;
     if (this.#canShorten) return;
     this.#logger.log("info", "finished connections stay in conntrack for the kernel's usual time", {
       reason: "it has no time-outs for single connections (CONFIG_NF_CONNTRACK_TIMEOUT)",
@@ -224,28 +270,16 @@ export class MeshRules {
     { fresh, renew }: { readonly fresh: boolean; readonly renew: boolean },
     signal: AbortSignal,
   ): Promise<string> {
-    const script = nftRuleset(desired, this.#kind, routedBridges(observed));
-    const before = fresh ? undefined : this.#script;
-    if (script === before && !renew) return observed.ruleset;
-    if (before !== undefined && !renew) {
-      try {
-        await this.#host.patchRuleset(nftPatch(before, script), signal);
-        this.#script = script;
-        return NOT_LISTED;
-      } catch (error) {
-        signal.throwIfAborted();
-        this.#logger.log(
-          "debug",
-          "all rules are written again, because a part could not be changed",
-          {
-            error: messageOf(error),
-          },
-        );
-      }
+    const table = nftRuleset(desired, this.#kind, routedBridges(observed));
+    const before = fresh || renew ? undefined : this.#table;
+    if (before && nftPatch(before, table) === "") return observed.ruleset;
+    if (await this.#patch(before, table, signal)) {
+      this.#table = table;
+      return NOT_LISTED;
     }
-    const listing = await this.#host.applyRuleset(script, signal);
+    const listing = await this.#host.applyRuleset(nftScript(table), signal);
     this.#isRewritten = true;
-    this.#script = script;
+    this.#table = table;
     return listing;
   }
 

@@ -3,6 +3,8 @@ import { silentLogger } from "../../base/log.ts";
 import type { DesiredState } from "../../core/network/desired.ts";
 import { MeshRules } from "./mesh_rules.ts";
 import type { RulesHost } from "./mesh_rules.ts";
+import { stateOf } from "../../../tests/support/many_apps.ts";
+import { NOTHING_OBSERVED } from "../../../tests/support/observed_state.ts";
 
 Deno.test("an audit writes the bridge's rules only if someone has changed them", async () => {
   const kernel = { rules: "", writes: 0 };
@@ -12,7 +14,7 @@ Deno.test("an audit writes the bridge's rules only if someone has changed them",
       kernel.writes++;
       return Promise.resolve();
     },
-    listBridgeRules: () => Promise.resolve(kernel.rules),
+    listRules: () => Promise.resolve(kernel.rules),
   };
   const rules = new MeshRules({ host: host as RulesHost, logger: silentLogger });
   const desired = {
@@ -41,4 +43,34 @@ Deno.test("a kernel that refuses rules on bridges is reported, and the pass cont
   host.patchRuleset = () => Promise.resolve();
   await audit();
   assert.deepEqual(rules.problems, []);
+});
+
+Deno.test("each table gets a patch, and the whole script if the kernel refuses that", async () => {
+  const written: string[] = [];
+  let refuses = false;
+  const write = async (script: string): Promise<string> => {
+    const [, isWhole, family] = /^(table)?.*?\b(ip6?|inet|bridge) fleet/.exec(script)!;
+    if (refuses && !isWhole) throw new Error("no such element");
+    written.push(`${isWhole ? "whole" : "patch"} ${family}`);
+    return script;
+  };
+  const host: Partial<RulesHost> = {
+    applyRuleset: write,
+    patchRuleset: async (script) => void await write(script),
+    shortenMemory: async (script) => Boolean(await write(script)),
+  };
+  const rules = new MeshRules({ host: host as RulesHost, logger: silentLogger });
+  const { signal } = new AbortController();
+  const pass = async (n: number): Promise<string[]> => {
+    const desired = stateOf([{ n, network: { subnet6: `fd00:${n}::/64` } }]);
+    await rules.apply(desired, NOTHING_OBSERVED, { fresh: false, renew: false }, signal);
+    await rules.after(desired, false, signal);
+    return written.splice(0);
+  };
+  const all = (how: string) => ["ip", "ip6", "inet", "bridge"].map((one) => `${how} ${one}`);
+  assert.deepEqual(await pass(1), all("whole"));
+  assert.deepEqual(await pass(1), []);
+  assert.deepEqual(await pass(2), all("patch"));
+  refuses = true;
+  assert.deepEqual(await pass(3), all("whole"));
 });

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { must } from "../../../src/adapters/lab_hosts/process.ts";
 import { desiredState } from "../../../src/core/network/desired.ts";
+import { nftScript } from "../../../src/core/network/nftables/patch.ts";
 import { nftRuleset } from "../../../src/core/network/nftables/ruleset.ts";
 import { EMPTY_PICTURE } from "../../../src/core/network/picture.ts";
 
@@ -47,10 +48,10 @@ Deno.test("a hub forwards VXLAN between nodes, and from nobody else", async () =
     internal: false,
     peers,
   };
-  const stdin = nftRuleset(desiredState(
+  const stdin = nftScript(nftRuleset(desiredState(
     { ...EMPTY_PICTURE, networks: new Map([["net", network]]) },
     { nodeId: "hub", dataPathAddr: "10.9.1.1", dataPathMtu: 1500, apiPort: 2377 },
-  ));
+  )));
   const arrived = await must(["unshare", "--net", "--mount", "sh", "-ec", SCRIPT], { stdin });
   assert.match(arrived, /elements = \{ 1001 \}/);
 });

@@ -19,6 +19,7 @@ import {
   vipMarks,
 } from "./ipvs.ts";
 import type { IpvsOperation, IpvsService } from "./ipvs.ts";
+import { nftScript } from "../nftables/patch.ts";
 import { nftRuleset } from "../nftables/ruleset.ts";
 
 const vip = (address: string, ...reals: [string, number][]): VirtualServer => ({
@@ -164,25 +165,27 @@ Deno.test("each port, protocol and virtual address has its own mark in fleet's r
 });
 
 Deno.test("a packet loses its mark on the way to a task, because VXLAN's frames would inherit it", () => {
-  const rules = nftRuleset({ ...state([port(80, ["10.0.0.3", 1])]), networks: [NETWORK] }, "ipvs");
-  const chain = /chain unmark \{([^}]*\}[^}]*)\}/.exec(rules)?.[1] ?? "";
+  const rules = nftScript(
+    nftRuleset({ ...state([port(80, ["10.0.0.3", 1])]), networks: [NETWORK] }, "ipvs"),
+  );
+  const chain = /chain unmark \{([^}]*)\}/.exec(rules)?.[1] ?? "";
   // The mark is removed only after source translation, which needs the mark.
   match(chain, /hook postrouting priority 110/);
-  match(chain, /oifname \{ "fl-4096" \} meta mark & 0xfe000000 == 0x70000000 meta mark set 0/);
+  match(chain, /oifname @bridges meta mark & 0xfe000000 == 0x70000000 meta mark set 0/);
 });
 
 Deno.test("IPVS balances SCTP from other machines, but not from this one", () => {
   const sctp = { ...port(9100, ["10.0.0.3", 1]), protocol: "sctp" as const };
-  const rules = nftRuleset({ ...state([sctp]), networks: [NETWORK] }, "ipvs");
+  const rules = nftScript(nftRuleset({ ...state([sctp]), networks: [NETWORK] }, "ipvs"));
   const chain = (name: string) => new RegExp(`chain ${name} {([^]*?)\n  }`).exec(rules)![1]!;
   match(
     chain("mark-in"),
-    /meta iifkind { "bridge", "veth" } .* return\n.* meta mark set sctp dport map { 9100 : /,
+    /meta iifkind { "bridge", "veth" } .* return\n.* meta mark set sctp dport map @marks-sctp/,
   );
   match(
     chain("prerouting"),
-    /meta iifkind { "bridge", "veth" } .* sctp dport vmap { 9100 : goto port-sctp-9100 }/,
+    /meta iifkind { "bridge", "veth" } .* sctp dport vmap @ports-sctp/,
   );
   doesNotMatch(chain("mark-out"), /sctp/);
-  match(chain("output"), /ip daddr != { 127.* sctp dport vmap { 9100 : goto port-sctp-9100 }/);
+  match(chain("output"), /ip daddr != 127.* sctp dport vmap @ports-sctp/);
 });

@@ -1,7 +1,8 @@
-import { match, strictEqual } from "node:assert/strict";
+import { doesNotMatch, match, strictEqual } from "node:assert/strict";
 import type { PublishedServer } from "../balancing/balancer.ts";
 import { desiredState } from "../desired.ts";
-import { nftBridgeScript } from "./bridge.ts";
+import { nftBridgeRules } from "./bridge.ts";
+import { nftScript } from "./patch.ts";
 
 const state = (
   source?: "node-local" | "preserve",
@@ -34,9 +35,9 @@ const state = (
 };
 
 Deno.test("only ports with the source preserve need the bridge to remember nodes", () => {
-  strictEqual(nftBridgeScript(state()), undefined);
-  strictEqual(nftBridgeScript(state("node-local")), undefined);
-  const script = nftBridgeScript(state("preserve")) ?? "";
+  doesNotMatch(nftScript(nftBridgeRules(state())), /entries/);
+  doesNotMatch(nftScript(nftBridgeRules(state("node-local"))), /entries/);
+  const script = nftScript(nftBridgeRules(state("preserve")));
   match(
     script,
     /iifname "flx-4096" .* ip saddr != 10\.0\.0\.0\/24 .* tcp dport \{ 80 \} update @entries/,
@@ -48,7 +49,7 @@ Deno.test("only ports with the source preserve need the bridge to remember nodes
 
 Deno.test("the bridge remembers nodes for every protocol that can be published", () => {
   for (const protocol of ["tcp", "udp", "sctp"] as const) {
-    const script = nftBridgeScript(state("preserve", protocol)) ?? "";
+    const script = nftScript(nftBridgeRules(state("preserve", protocol)));
     match(script, new RegExp(` ${protocol} dport { 80 } update @entries`));
     match(script, new RegExp(` ${protocol} sport { 80 } ether daddr set `));
   }

@@ -1,53 +1,46 @@
 import type { DesiredState } from "../desired.ts";
-import { TABLE } from "./ruleset.ts";
 import { isIPv4 } from "../../../base/addresses.ts";
-
-export const NO_IPV6_RULES = `table ip6 ${TABLE}\ndelete table ip6 ${TABLE}\n`;
+import { bridgeSet, chainsByBridge } from "./network_sets.ts";
+import { baseChain, lookUp, rule, tableOf } from "./table.ts";
+import type { Chain, Rule, Table } from "./table.ts";
 
 /** Isolates networks with IPv6 as `ruleset.ts` does for IPv4. */
-export function nftIpv6Rules(state: DesiredState): string {
+export function nftIpv6Rules(state: DesiredState): Table {
   const { networks, facts } = state;
   const guards = networks.length === 0 || isIPv4(facts.dataPathAddr) ? [] : dataPathChains(state);
   const dual = networks.filter(({ subnet6 }) => subnet6);
-  if (dual.length === 0 && guards.length === 0) return NO_IPV6_RULES;
-  return NO_IPV6_RULES + [
-    `table ip6 ${TABLE} {`,
-    "  chain isolate {",
-    "    type filter hook prerouting priority -160; policy accept;",
-    ...dual.flatMap(({ bridge, subnet6, internal }) => [
-      `    iifname "${bridge}" tcp dport ${facts.apiPort} drop`,
-      ...(internal
-        ? [`    iifname "${bridge}" ip6 daddr != { ${subnet6}, fe80::/10, ff02::/16 } drop`]
-        : []),
-    ]),
-    "  }",
-    "  chain forward {",
-    "    type filter hook forward priority -10; policy accept;",
-    ...dual.map(({ bridge }) =>
-      `    iifname != "${bridge}" oifname "${bridge}" ct state new ct status & dnat == 0 drop`
-    ),
-    "  }",
+  if (dual.length === 0 && guards.length === 0) return tableOf("ip6", []);
+  const from = chainsByBridge("from", dual, ({ subnet6, internal }) => [
+    `tcp dport ${facts.apiPort} drop`,
+    ...(internal ? [`ip6 daddr != { ${subnet6}, fe80::/10, ff02::/16 } drop`] : []),
+  ]);
+  const into = chainsByBridge("into", dual, ({ bridge }) => [
+    `iifname != "${bridge}" ct state new ct status & dnat == 0 drop`,
+  ]);
+  return tableOf("ip6", [
+    baseChain("isolate", "filter hook prerouting priority -160", lookUp("iifname vmap", from)),
+    baseChain("forward", "filter hook forward priority -10", lookUp("oifname vmap", into)),
     ...guards,
-    "}\n",
-  ].join("\n");
+  ]);
 }
 
 /** Accepts VXLAN over IPv6 only from other nodes, and keeps containers from the managers' port. */
-function dataPathChains({ networks, peers, facts }: DesiredState): string[] {
+function dataPathChains({ networks, peers, facts }: DesiredState): Chain[] {
   const set = (items: readonly (string | number)[]) => `{ ${[...new Set(items)].join(", ")} }`;
-  const bridges = set(networks.map(({ bridge }) => `"${bridge}"`));
+  const bridges = bridgeSet(networks);
   const frames = `udp dport ${set(networks.map(({ port }) => port))}`;
   const sealed = networks.filter(({ encryption }) => encryption).map(({ port }) => port);
-  const chain = (hook: string, rules: readonly string[]) => [
-    `  chain path-${hook} {`,
-    `    type filter hook ${hook} priority -10; policy accept;`,
-    ...rules.map((rule) => `    ${rule} drop`),
-    "  }",
+  const chain = (hook: string, matches: readonly (string | Rule)[]): Chain[] => [
+    baseChain(
+      `path-${hook}`,
+      `filter hook ${hook} priority -10`,
+      matches.map((match) => rule`${match} drop`),
+    ),
   ];
   return [
     ...chain("input", [
-      `iifname ${bridges} tcp dport ${facts.apiPort}`,
-      `iifname ${bridges} ${frames}`,
+      rule`iifname ${bridges} tcp dport ${facts.apiPort}`,
+      rule`iifname ${bridges} ${frames}`,
       peers.length > 0 ? `${frames} ip6 saddr != ${set(peers)}` : frames,
     ]),
     // A masqueraded frame of a container would seem to come from this node.

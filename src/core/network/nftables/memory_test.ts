@@ -1,6 +1,7 @@
 import { match, strictEqual } from "node:assert/strict";
 import { desiredState } from "../desired.ts";
-import { nftMemoryScript } from "./memory.ts";
+import { nftMemoryRules } from "./memory.ts";
+import { nftScript } from "./patch.ts";
 
 const network = (vni: number) => ({
   name: `net${vni}`,
@@ -12,19 +13,22 @@ const network = (vni: number) => ({
   peers: [],
 });
 const script = (...vnis: number[]) =>
-  nftMemoryScript(desiredState(
+  nftScript(nftMemoryRules(desiredState(
     {
       networks: new Map(vnis.map((vni) => [`n${vni}`, network(vni)])),
       endpoints: new Map(),
       services: new Map(),
     },
     { nodeId: "n1", dataPathAddr: "192.168.1.1", dataPathMtu: 1500, apiPort: 2377 },
-  ));
+  )));
 
 Deno.test("conntrack drops finished connections to tasks early, on all of the node's networks", () => {
-  match(script(4096, 4097), /oifname \{ "fl-4096", "fl-4097" \} .* ct timeout set "brief"/);
+  match(
+    script(4096, 4097),
+    /\{ "fl-4096", "fl-4097" \}[^]*oifname @bridges .* ct timeout set "brief"/,
+  );
   // Running the script twice does not duplicate the rule.
-  match(script(4096), /flush chain inet fleet memory\n[^]*ct timeout set/);
+  match(script(4096), /flush table inet fleet\n[^]*ct timeout set/);
 });
 
 Deno.test("a node without networks has no rules for conntrack timeouts", () => {

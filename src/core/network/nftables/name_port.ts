@@ -5,7 +5,8 @@
  * Firewalls, conntrack and other nodes see only port 53, which a translation would not achieve.
  */
 import type { DesiredNetwork } from "../desired_network.ts";
-import { setOf } from "./separation.ts";
+import { bridgeSet } from "./network_sets.ts";
+import { baseChain, type Chain, namedSet, rule } from "./table.ts";
 
 /** The port that containers and other nodes ask. */
 export const NAME_PORT = 53;
@@ -14,29 +15,27 @@ export const NAME_SOCKET_PORT = 253;
 
 const PROTOCOLS = ["udp", "tcp"] as const;
 
-export function namePortChains(networks: readonly DesiredNetwork[]): string[] {
-  const gateways = setOf(networks.map(({ gateway }) => gateway));
-  const asked = `iifname ${
-    setOf(networks.map(({ bridge }) => `"${bridge}"`))
-  } ip daddr ${gateways}`;
+export function namePortChains(networks: readonly DesiredNetwork[]): Chain[] {
+  const gateways = namedSet("gateways", "ipv4_addr", networks.map(({ gateway }) => gateway));
+  const asked = rule`dport ${NAME_PORT} iifname ${bridgeSet(networks)} ip daddr ${gateways}`;
+  const answered = rule`sport ${NAME_SOCKET_PORT} ip saddr ${gateways} oifname != "lo"`;
   return [
     // The first translation of a connection is final. This one changes nothing, and keeps the
     // questions from a container whose port 53 the engine publishes.
-    "  chain names-stay {",
-    "    type nat hook prerouting priority -120; policy accept;",
-    ...PROTOCOLS.map((one) => `    ${one} dport ${NAME_PORT} ${asked} dnat to ip daddr`),
-    "  }",
-    "  chain names-in {",
-    "    type filter hook input priority 250; policy accept;",
-    ...PROTOCOLS.map((one) =>
-      `    ${one} dport ${NAME_PORT} ${asked} ${one} dport set ${NAME_SOCKET_PORT}`
+    baseChain(
+      "names-stay",
+      "nat hook prerouting priority -120",
+      PROTOCOLS.map((one) => rule`${one} ${asked} dnat to ip daddr`),
     ),
-    "  }",
-    "  chain names-out {",
-    "    type filter hook output priority -350; policy accept;",
-    ...PROTOCOLS.map((one) =>
-      `    ${one} sport ${NAME_SOCKET_PORT} ip saddr ${gateways} oifname != "lo" ${one} sport set ${NAME_PORT}`
+    baseChain(
+      "names-in",
+      "filter hook input priority 250",
+      PROTOCOLS.map((one) => rule`${one} ${asked} ${one} dport set ${NAME_SOCKET_PORT}`),
     ),
-    "  }",
+    baseChain(
+      "names-out",
+      "filter hook output priority -350",
+      PROTOCOLS.map((one) => rule`${one} ${answered} ${one} sport set ${NAME_PORT}`),
+    ),
   ];
 }

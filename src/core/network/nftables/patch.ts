@@ -1,33 +1,83 @@
-import { TABLE } from "./ruleset.ts";
+/** Renders tables as scripts for `nft -f`, which applies each script in one transaction. */
+import { type NamedSet, setOf, TABLE, type Table } from "./table.ts";
+
+const isLearned = ({ elements }: NamedSet): boolean => elements === undefined;
 
 /**
- * Returns a script for `nft -f` that changes the ruleset from `before` to `after` in one
- * transaction, rewriting only the chains that differ. Both arguments must be scripts from
- * `nftRuleset`. Returns all of `after` if either script has no rules, and an empty string if
- * nothing differs.
+ * A script that writes the whole table, whatever the kernel has. Objects and the entries that the
+ * kernel has learned survive it.
  */
-export function nftPatch(before: string, after: string): string {
-  if (before === after) return "";
-  const had = chainsOf(before);
-  const wanted = chainsOf(after);
-  if (had.size === 0 || wanted.size === 0) return after;
-  const changed = [...wanted].filter(([name, text]) => had.get(name) !== text);
-  const gone = [...had.keys()].filter((name) => !wanted.has(name));
-  return [
-    ...changed.filter(([name]) => had.has(name)).map(([name]) => `flush chain ip ${TABLE} ${name}`),
-    `table ip ${TABLE} {`,
-    ...changed.map(([, text]) => text),
-    "}",
-    // These chains can be deleted now: the rules that jumped to them were flushed above.
-    ...gone.map((name) => `delete chain ip ${TABLE} ${name}`),
-  ].join("\n") + "\n";
+export function nftScript({ family, objects, sets, chains }: Table): string {
+  const table = `${family} ${TABLE}`;
+  const removal = [`table ${table}`, `delete table ${table}`];
+  if (chains.size === 0) return lines(removal);
+  const all = [...sets.values()];
+  const block = (body: readonly string[]): string[] => [`table ${table} {`, ...body, "}"];
+  const declared = ({ kind, name, head }: NamedSet, elements: readonly string[] = []): string =>
+    `  ${kind} ${name} { ${head}${elements.length > 0 ? ` elements = ${setOf(elements)};` : ""} }`;
+  const emptying = [
+    ...block([...objects, ...all.map((set) => declared(set))]),
+    `flush table ${table}`,
+    ...all.filter((set) => !isLearned(set)).map(({ kind, name }) =>
+      `flush ${kind} ${table} ${name}`
+    ),
+  ];
+  return lines([
+    ...objects.length > 0 || all.some(isLearned) ? emptying : removal,
+    ...block([
+      ...all.map((set) => declared(set, [...set.elements?.values() ?? []])),
+      ...[...chains.values()].flatMap(({ name, head, rules }) => [
+        `  chain ${name} {`,
+        ...[head, ...rules].filter(Boolean).map((line) => `    ${line}`),
+        "  }",
+      ]),
+    ]),
+  ]);
 }
 
-/** Maps the name of each chain in a script to the chain's full text. */
-function chainsOf(script: string): Map<string, string> {
-  const chains = new Map<string, string>();
-  for (const match of script.matchAll(/^ {2}chain (\S+) \{\n[^]*?^ {2}\}$/gm)) {
-    chains.set(match[1]!, match[0]);
-  }
-  return chains;
+/**
+ * A script that changes the table from `before` to `after`, and names only the elements and chains
+ * that differ. Empty if nothing differs.
+ */
+export function nftPatch(before: Table, after: Table): string {
+  if (before.chains.size === 0 && after.chains.size === 0) return "";
+  if (before.chains.size === 0 || after.chains.size === 0) return nftScript(after);
+  const table = `${after.family} ${TABLE}`;
+  const rewritten = (from: Table, other: Table) =>
+    [...from.chains.values()].filter(({ name, rules }) =>
+      other.chains.get(name)?.rules.join("\n") !== rules.join("\n")
+    );
+  const elements = (verb: "add" | "delete", from: Table, other: Table): string[] =>
+    [...from.sets.values()].flatMap(({ name, elements = [] }) => {
+      const others = other.sets.get(name)?.elements;
+      const own = [...elements].filter(([key, text]) => others?.get(key) !== text)
+        .map(([key, text]) => verb === "add" ? text : key);
+      return own.length > 0 ? [`${verb} element ${table} ${name} ${setOf(own)}`] : [];
+    });
+  const [old, fresh] = [rewritten(before, after), rewritten(after, before)];
+  return lines([
+    // The kernel only deletes a set or a chain that no rule and no element refers to.
+    ...old.map(({ name }) => `flush chain ${table} ${name}`),
+    ...elements("delete", before, after),
+    ...[...before.sets.values()].filter(({ name }) => !after.sets.has(name))
+      .map(({ kind, name }) => `delete ${kind} ${table} ${name}`),
+    ...old.filter(({ name }) => !after.chains.has(name))
+      .map(({ name }) => `delete chain ${table} ${name}`),
+    // Unlike `add`, `create` fails at a leftover set, whose elements would come into force again.
+    ...[...after.sets.values()].filter(({ name }) => !before.sets.has(name))
+      .map(({ kind, name, head }) => `create ${kind} ${table} ${name} { ${head} }`),
+    ...fresh.filter(({ name }) => !before.chains.has(name))
+      .map(({ name, head }) => `add chain ${table} ${name}${head && ` { ${head} }`}`),
+    ...fresh.flatMap(({ name, rules }) => rules.map((one) => `add rule ${table} ${name} ${one}`)),
+    ...elements("add", after, before),
+  ]);
 }
+
+/** The arguments of `nft list` that show the table without the entries that keep changing. */
+export function nftListings({ family, sets, chains }: Table): string[][] {
+  if (!sets.values().some(isLearned)) return [["table", family, TABLE]];
+  return [...chains.values(), ...sets.values().filter((set) => !isLearned(set))]
+    .map(({ kind, name }) => [kind, family, TABLE, name]);
+}
+
+const lines = (all: readonly string[]): string => all.map((line) => `${line}\n`).join("");

@@ -1,7 +1,8 @@
 /** A task with raw sockets can write any sender into a frame. Only its port shows who it is. */
 import { macOf } from "../../../model/network.ts";
 import type { DesiredState } from "../desired.ts";
-import { macInSubnet, setOf } from "./separation.ts";
+import { macInSubnet } from "./separation.ts";
+import { namedSet, quoted, type Rule, rule, setOf } from "./table.ts";
 
 /** The veth devices on this node's bridges, as the agent last saw them. */
 export interface MeshPorts {
@@ -11,9 +12,10 @@ export interface MeshPorts {
   readonly elsewhere: readonly string[];
 }
 
-const except = (field: string, items: readonly string[]): string =>
-  items.length === 0 ? "" : ` ${field} != ${setOf(items)}`;
-const quoted = (device: string): string => `"${device}"`;
+const ADDRESSES = {
+  macs: { type: "ether_addr", textOf: (address: string): string => macOf(address) },
+  ips: { type: "ipv4_addr", textOf: (address: string): string => address },
+} as const;
 
 /**
  * Rules for the bridge family that drop frames with a forged sender on the mesh's network. A port
@@ -23,28 +25,35 @@ const quoted = (device: string): string => `"${device}"`;
 export function forgedSenders(
   { networks }: DesiredState,
   { known, elsewhere }: MeshPorts,
-): string[] {
+): Rule[] {
   const mesh = networks.find(({ ingress }) => ingress);
   if (!mesh) return [];
-  const devices = known.map(({ device }) => quoted(device));
-  const free = mesh.tasks.filter((task) => !known.some(({ address }) => address === task));
-  const port = `iifname "veth*"${except("iifname", elsewhere.map(quoted))}`;
-  const bind = (field: string, inMesh: string, valueOf = (address: string) => address) => {
-    const claim = `${port} ${field} ${inMesh}`;
-    const pairs = known.map(({ device, address }) => `${quoted(device)} . ${valueOf(address)}`);
+  const devices = namedSet("known", "ifname", known.map(({ device }) => quoted(device)));
+  const taken = new Set(known.map(({ address }) => address));
+  const free = mesh.tasks.filter((task) => !taken.has(task));
+  const port = rule`iifname "veth*" iifname != ${
+    namedSet("elsewhere", "ifname", elsewhere.map(quoted))
+  }`;
+  const bind = (field: string, inMesh: string, kind: keyof typeof ADDRESSES): Rule[] => {
+    const { type, textOf } = ADDRESSES[kind];
+    const unclaimed = namedSet(`free-${kind}`, type, free.map(textOf));
+    const pairs = namedSet(
+      `known-${kind}`,
+      `ifname . ${type}`,
+      known.map(({ device, address }) => `${quoted(device)} . ${textOf(address)}`),
+    );
     return [
-      `${claim}${except("iifname", devices)}${except(field, free.map(valueOf))} drop`,
-      ...onKnown(`${field} ${inMesh}${except(`iifname . ${field}`, pairs)} drop`),
+      rule`${port} ${field} ${inMesh} iifname != ${devices} ${field} != ${unclaimed} drop`,
+      rule`iifname ${devices} ${field} ${inMesh} iifname . ${field} != ${pairs} drop`,
     ];
   };
-  const onKnown = (rule: string) => known.length === 0 ? [] : [`iifname ${setOf(devices)} ${rule}`];
   return [
     // VLAN tags with the id 0 hide a packet from the other rules, and receivers remove them.
-    `${port} @ll,96,32 & 0xffff0fff ${setOf(["0x81000000", "0x88a80000"])} drop`,
+    rule`${port} @ll,96,32 & 0xffff0fff ${setOf(["0x81000000", "0x88a80000"])} drop`,
     // The rules between tasks recognise the network by its MAC addresses.
-    ...onKnown(`ether saddr ${macInSubnet(mesh.subnet, "!=")} drop`),
-    ...bind("ether saddr", macInSubnet(mesh.subnet), macOf),
-    ...bind("ip saddr", mesh.subnet),
-    ...bind("arp saddr ip", mesh.subnet),
+    rule`iifname ${devices} ether saddr ${macInSubnet(mesh.subnet, "!=")} drop`,
+    ...bind("ether saddr", macInSubnet(mesh.subnet), "macs"),
+    ...bind("ip saddr", mesh.subnet, "ips"),
+    ...bind("arp saddr ip", mesh.subnet, "ips"),
   ];
 }
