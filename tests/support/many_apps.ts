@@ -65,7 +65,7 @@ export function stateOf(apps: readonly App[], dataPathAddr = "192.168.1.1"): Des
 }
 
 /** The agent has seen the port of each task, except of those whose address ends in 99. */
-export function portsOf(apps: readonly App[]): MeshPorts {
+function portsOf(apps: readonly App[]): MeshPorts {
   const seen = apps.flatMap(tasksOf).filter(({ own }) => !own.endsWith(".99"));
   return {
     known: seen.map(({ id, meshed }) => ({ device: `vethm${id}`, address: meshed })),

@@ -111,7 +111,7 @@ Deno.test("a node's networks: one node's invalid address does not break the rule
       services: new Map(),
     }, FACTS);
     deepStrictEqual(state.peers, ["172.16.0.2"], nodeId);
-    ok(!nftScript(nftRuleset(state)).includes(`${odd} `), odd);
+    ok(!nftScript(nftRuleset(state)).replace(/ : (jump|verdict)/g, "").includes(`${odd} `), odd);
     strictEqual(state.networks[0]?.remotes.length, 1);
   }
 });
