@@ -96,7 +96,7 @@ export const OPERATIONS = {
     await command;
     await untilIdle(server);
     // A mount point has held the work folder, so its own time has changed.
-    await subject.expect(h1, damaged, /\/data(\/child)?\/\.' /);
+    await subject.expect(h1, damaged, /\/(\.|child)' /);
     await Deno.rename(`${repository}.gone`, repository);
     await run(trial, restore);
   },
