@@ -63,6 +63,17 @@ Deno.test("one refusal, or one refusing node, fails nothing", async () => {
   assert((await run(world, file({ web: { ...APP, deploy: { replicas: 2 } } }))).ok);
 });
 
+Deno.test("the same file succeeds once any one node has the port free", async () => {
+  for (const free of ["n1", "n2"]) {
+    await using world = await StackWorld.start(2);
+    const refusing = refuse(world, "beforePrepare", { NodeOnly: true });
+    await failsSoon(world, file({ web: APP }), /not found/);
+    await failsSoon(world, file({ web: APP }), /not found/);
+    refusing.delete(free);
+    assert.equal((await run(world, file({ web: APP }))).reason, "");
+  }
+});
+
 Deno.test("the same file tries a refused service at once, however long its back-off is", async () => {
   await using world = await StackWorld.start();
   const refusing = refuse(world, "beforeStart");

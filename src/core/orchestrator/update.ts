@@ -1,3 +1,4 @@
+import { followsCompose } from "../../model/compose_labels.ts";
 import { clusterOf } from "../../model/view.ts";
 import { domainsIfValid, freeDomains, isOnHost } from "../../model/service_domains.ts";
 import { NS_PER_MS } from "../../base/duration.ts";
@@ -105,7 +106,8 @@ function withdraw(draft: Draft, { stale, fresh, misplaced }: Stage): void {
 /** The latest failed task if more tasks failed than the update allows, otherwise undefined. */
 function failedTask(draft: Draft, stages: readonly Stage[], config: Config): Task | undefined {
   const failures = stages.filter(({ attempt }) =>
-    attempt !== undefined && isFailure(draft.service, attempt, monitorMs(config))
+    attempt !== undefined && isFailure(draft.service, attempt, monitorMs(config)) &&
+    !seeksNode(draft, attempt)
   );
   const concerned = stages.filter((stage) =>
     stage.attempt !== undefined || (stage.outdated && stage.fresh.length === 0)
@@ -116,6 +118,16 @@ function failedTask(draft: Draft, stages: readonly Stage[], config: Config): Tas
   return failures.map(({ attempt }) => attempt!).sort((a, b) =>
     stateSinceMs(b) - stateSinceMs(a)
   )[0];
+}
+
+/**
+ * Whether one node has refused a slot that has not run before. Nothing is lost by trying the other
+ * nodes, as a first deployment does.
+ */
+function seeksNode({ service, situation }: Draft, { Status, RunningAt, Replaces }: Task): boolean {
+  const old = situation.view.get("task", Replaces ?? "");
+  return !!Status.Fault?.NodeOnly && !RunningAt && !!old && !old.RunningAt &&
+    followsCompose(service.Spec.Labels) && !service.Spec.UpdateConfig;
 }
 
 /**

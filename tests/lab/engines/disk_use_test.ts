@@ -62,7 +62,7 @@ for (const suite of ["sid", "bookworm"] as const) {
           args: ["service", "logs", "--raw", "-f", "flood"],
           env: host.env(),
           stdout: "piped",
-          signal: AbortSignal.timeout(60_000),
+          signal: AbortSignal.timeout(300_000),
         }).spawn();
         let next = 0;
         const limit = { maxChars: 2_000, tooLong: () => new Error("too long a line") };

@@ -39,8 +39,11 @@ Deno.test("stop, service rm and down work on a full disk", async (t) => {
       Deno.statSync(host.path(`${host.labHost.layout.dataDir}/reserve`)).size;
     const ended = (app: string) =>
       until(`no container of ${app} runs`, async () => {
-        const found = await Promise.all(hosts.map(({ name }) => lab.containers(`${app}_${name}`)));
-        return found.flat().length === 0;
+        // An engine that cannot store a container's state still lists it as running.
+        const states =
+          `docker ps -qf name=${app}_ | xargs -r docker inspect -f '{{.State.Running}}'`;
+        const found = await Promise.all(hosts.map((host) => host.try(states)));
+        return found.every(({ code, stdout }) => code === 0 && !stdout.includes("true"));
       });
     await server.form();
     const whole = reserveOf(h1);
