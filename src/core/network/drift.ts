@@ -10,14 +10,18 @@ import type { Operation, Plan } from "./operations.ts";
  * apply changes from the managers are omitted.
  */
 export function repairsOf(
-  { operations }: Plan,
+  { groups }: Plan,
   rulesetLost: boolean,
   desired: DesiredState,
   known: ObservedState,
   observed: ObservedState,
 ): string[] {
-  const expected = new Set(planOperations(desired, known).operations.map(keyOf));
-  const repairs = operations.filter((operation) => !expected.has(keyOf(operation)))
+  const planned = planOperations(desired, known);
+  const expected = new Set(planned.operations.map(keyOf));
+  // A network with a problem at the last check was not set up, so nothing of it can have drifted.
+  const repairs = groups.filter(({ network }) => !network || !planned.problems.has(network))
+    .flatMap(({ operations }) => operations)
+    .filter((operation) => !expected.has(keyOf(operation)))
     .map(describeOperation);
   if (known.ipvs && observed.ipvs) {
     const own = observed.ipvs.filter(({ mark }) => isOwnMark(mark));

@@ -12,5 +12,6 @@ Deno.test("a local network that was removed since the last audit is in no one's 
   sync.apply(ASSIGNED);
   await clock.settle();
   strictEqual(await sync.ready("net", "back", new AbortController().signal), "10.0.0.2");
+  strictEqual(sync.state().drift, 0, "the first creation of a network is no repair");
   await end();
 });
