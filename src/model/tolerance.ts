@@ -83,6 +83,8 @@ export function quorumCheck(counts: ManagerCounts): Check {
     ? "start the agents of the unreachable managers"
     : Voters < Managers
     ? "wait a minute; a new manager catches up only if it and the leader can connect to each other"
+    : Managers === 1
+    ? "with three machines, fleet promote NODE NODE; with fewer, keep one manager and make backups"
     : "fleet join-token manager, or fleet promote NODE";
   return { ...said, Kind: "few-managers", Severity: "notice", WayOut };
 }

@@ -1,5 +1,5 @@
-import { strictEqual } from "node:assert/strict";
-import { toleranceSentence } from "./tolerance.ts";
+import { match, strictEqual } from "node:assert/strict";
+import { quorumCheck, toleranceSentence } from "./tolerance.ts";
 
 Deno.test("the tolerance of the managers is shown in a sentence, with advice to add or remove managers", () => {
   const add = "; add two managers to survive one failure";
@@ -19,4 +19,9 @@ Deno.test("the tolerance of the managers is shown in a sentence, with advice to 
       ],
     ] as const
   ) strictEqual(toleranceSentence(total, reachable), sentence);
+});
+
+Deno.test("the advice for a single manager does not lead to two, which are less safe", () => {
+  const { WayOut = "" } = quorumCheck({ Managers: 1, ManagersReachable: 1 });
+  match(WayOut, /^with three machines, fleet promote NODE NODE; with fewer, keep one manager/);
 });
