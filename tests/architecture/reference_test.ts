@@ -11,8 +11,11 @@ import { verb as updateVerb } from "../../cli/swarm/update.ts";
 import { fromRoot, sourceFiles } from "./source_files.ts";
 import { REPO_LIMITS } from "./repos/limits.ts";
 
-const PAGE = ["command-line", "labels", "settings", "ports", "limits"]
-  .map((name) => Deno.readTextFileSync(fromRoot(`docs/reference/${name}.md`))).join("\n");
+const textOf = (...pages: string[]): string =>
+  pages.map((name) => Deno.readTextFileSync(fromRoot(`docs/reference/${name}.md`))).join("\n");
+const PAGE = textOf("command-line", "labels", "settings", "ports", "limits");
+const PAGES_WITH_LIMITS = PAGE +
+  textOf("domains", "git", "history", "images", "moves-and-copies", "networking");
 
 /**
  * Environment variables that fleet sets for itself or for other programs. The reference does
@@ -25,7 +28,7 @@ const OWN_VARIABLES = new Set([
   "FLEET_LAB_ROLE",
 ]);
 
-/** Each limit as a pair: its text in the source code, and its text in docs/reference/limits.md. */
+/** Each limit as a pair: its text in the source code, and its text in the reference. */
 const LIMITS: readonly (readonly [code: string, words: string])[] = [
   ["MAX_REPLICAS = 50_000", "| 50,000 |"],
   ["{ secret: 500 * 1024, config: 1000 * 1024 }", "less than 500 KiB, less than 1,000 KiB"],
@@ -37,15 +40,15 @@ const LIMITS: readonly (readonly [code: string, words: string])[] = [
   ["MAX_DOMAINS = 100;", "domains of a service | 100 |"],
   ...REPO_LIMITS,
   ["MAX_EXCHANGES = 256;", "apart from followed logs | 256 |"],
-  ["MAX_MOVING = 8;", "further moves wait their turn | 8 |"],
+  ["MAX_MOVING = 8;", "Up to 8 moves run at once"],
   ["MAX_VOLUMES = 10_000;", "| 10,000; 1,000 |"],
   ["MAX_PER_NODE = 1_000;", "| 10,000; 1,000 |"],
   ["MAX_TOKENS = 1_000", "1,000 that are valid"],
   ["MAX_USERS = 500", "| 500; 50, 32 |"],
   ["MAX_TOKENS = 50;", "| 500; 50, 32 |"],
   ["MAX_SESSIONS = 32;", "| 500; 50, 32 |"],
-  ["MAX_AUDIT_ENTRIES = 2_000", "newest 2,000; 4,096"],
-  ["MAX_HISTORY = 4_096", "newest 2,000; 4,096"],
+  ["MAX_AUDIT_ENTRIES = 2_000", "newest 2,000 entries"],
+  ["MAX_HISTORY = 4_096", "newest 4,096 events"],
   ["MAX_TASKS = 1_024", "| 1,024 |"],
   ["MAX_FOLLOWED = 1_024", "| 1,024 |"],
   ["MAX_CONNECTIONS = 8_192", "8,192 on a node"],
@@ -154,8 +157,8 @@ Deno.test("the limits of the reference are those of the code", async () => {
   for (const [code, words] of LIMITS) {
     assert(
       all.includes(code),
-      `the code no longer has "${code}": change docs/reference/limits.md, too`,
+      `the code no longer has "${code}": change the reference, too`,
     );
-    assert(PAGE.includes(words), `docs/reference/limits.md no longer has "${words}"`);
+    assert(PAGES_WITH_LIMITS.includes(words), `the reference no longer has "${words}"`);
   }
 });
