@@ -9,13 +9,16 @@ import { nameServer } from "../support/home_server/other_machine.ts";
 import { loadProxyImage } from "../support/proxy_image.ts";
 
 /** `prepare` gives the machine what the page takes for granted, and returns the page's events. */
-function testGuide(page: string, prepare: (host: HomeHost) => Promise<Events>): void {
+function testGuide(
+  page: string,
+  prepare: (host: HomeHost, reader: GuideReader) => Promise<Events>,
+): void {
   Deno.test(`the guide ${page} works as written`, () =>
     withHomeServer("guides-setup", {}, async (server) => {
       const host = server.host("h1");
       if (page !== "from-compose") await host.sh("fleet init");
       const reader = await GuideReader.start(server);
-      await reader.follow(page, await prepare(host));
+      await reader.follow(page, await prepare(host, reader));
     }));
 }
 
@@ -32,11 +35,11 @@ testGuide("domains", async (host) => {
   return {};
 });
 
-testGuide("pi-hole", async (host) => {
+testGuide("pi-hole", async (host, reader) => {
   await host.sh('mkdir bin; ln -s "$(command -v busybox)" bin/nslookup');
   // As systemd-resolved does on Ubuntu.
   await host.sh(`${nameServer({})} --bind-interfaces --listen-address=127.0.0.53`);
-  return {};
+  return { "a new release": () => reader.publish("pihole/pihole:latest") };
 });
 
 testGuide("vpn", async (host) => {
