@@ -1,30 +1,51 @@
 /** The guides that follow one app with a database, from its first start to the loss of all machines. */
 import assert from "node:assert/strict";
 import { until } from "../../support/until.ts";
+import { powerOn } from "../support/home_server/events.ts";
 import { HOME, SHARE } from "../support/home_server/folders.ts";
 import { type Events, GuideReader } from "../support/home_server/guide_reader.ts";
+import type { HomeHost } from "../support/home_server/home_host.ts";
 import { type HomeServer, withHomeServer } from "../support/home_server/home_server.ts";
 import { miniflux } from "../support/home_server/stand_ins.ts";
 
 const APP = "miniflux/miniflux:latest";
 const cwd = `${HOME}/feeds`;
 
+/** All hosts have one folder of h1's as their NAS. */
+function mountNas(server: HomeServer, host: HomeHost): Promise<void> {
+  const nas = `${server.host("h1").labHost.layout.folder}/nas`;
+  return host.atEveryStart("disks", `mkdir -p '${nas}'; mount --bind '${nas}' ${SHARE}`);
+}
+
+/** Waits until the database runs, and has the row that the app made at its first start. */
+async function untilRows(manager: HomeHost): Promise<void> {
+  const query = "fleet compose -p feeds exec db psql -U miniflux -tAc 'select * from users'";
+  const hasRows = async () => (await manager.try(query)).stdout === "admin\n";
+  await until("the database has its rows", hasRows, 300_000, 2000);
+}
+
+/** Makes a machine that was lost one that is in no cluster. */
+async function reinstall(host: HomeHost): Promise<void> {
+  await powerOn(host);
+  await host.sh("fleet leave --force");
+}
+
 function eventsOf(server: HomeServer, reader: GuideReader): Events {
-  const h1 = server.host("h1");
-  const untilNode = (name: string, state: RegExp) =>
+  const [h1, h2, h4] = [server.host("h1"), server.host("h2"), server.host("h4")];
+  const untilNode = (name: string, state: RegExp, manager = h1) =>
     until(
       `${name} is ${state}`,
       async () => {
-        const lines = (await h1.sh("fleet node ls")).split("\n");
+        const lines = (await manager.sh("fleet node ls")).split("\n");
         return lines.some((line) => line.includes(` ${name} `) && state.test(line));
       },
       180_000,
       500,
     );
-  const join = async (name: string, role: string) => {
-    const token = (await h1.sh(`fleet join-token -q ${role}`)).trim();
-    await server.host(name).sh(`fleet join --token ${token} ${h1.address}`);
-    await untilNode(name, role === "manager" ? /Ready.*Reachable/ : /Ready/);
+  const join = async (name: string, role: string, manager = h1) => {
+    const token = (await manager.sh(`fleet join-token -q ${role}`)).trim();
+    await server.host(name).sh(`fleet join --token ${token} ${manager.address}`);
+    await untilNode(name, role === "manager" ? /Ready.*Reachable/ : /Ready/, manager);
   };
   const hasCopy = async () => /^feeds_db .* h1 \(/m.test(await h1.sh("fleet volume ls"));
   return {
@@ -34,11 +55,23 @@ function eventsOf(server: HomeServer, reader: GuideReader): Events {
     "h2 has joined": () => join("h2", "worker"),
     "deleted rows": () =>
       h1.sh("fleet compose exec db psql -U miniflux -c 'delete from users'", { cwd }),
-    "h2 is lost": async () => {
-      await until("a copy of the restored data", hasCopy, 180_000, 1000);
-      await server.host("h2").labHost.crash();
-      await untilNode("h2", /Down/);
+    "a lost volume": async () => {
+      await h1.sh("fleet down", { cwd });
+      await h2.sh("docker volume rm feeds_db");
     },
+    "h2 is lost": async () => {
+      // The restore has put the data back on h1.
+      await h1.sh("fleet stack move feeds h2");
+      await untilRows(h1);
+      await h1.sh("fleet volume update --copies 2 --every 1m feeds_db");
+      await until("a copy of the restored data", hasCopy, 300_000, 1000);
+      await h2.labHost.crash();
+      await untilNode("h2", /Down/);
+      const waits = async () =>
+        /waits for volume/.test(await h1.sh("fleet service ps feeds_db --no-trunc"));
+      await until("the database waits for its data", waits, 180_000, 1000);
+    },
+    "the app runs": () => untilRows(h1),
     "a second manager is lost": async () => {
       await join("h3", "manager");
       await server.host("h3").labHost.crash();
@@ -46,22 +79,39 @@ function eventsOf(server: HomeServer, reader: GuideReader): Events {
       await until("the quorum is lost", async () => await lacksQuorum() !== 0, 120_000, 500);
     },
     "all machines are lost": async () => {
-      await h1.labHost.crash();
       const password = /no backup can be read: (\S+)/.exec(reader.said)?.[1];
       assert(password, "fleet volume repository has shown no password");
-      await server.host("h4").write(`${HOME}/password.txt`, password);
+      await h4.write(`${HOME}/password.txt`, password);
+      await h1.write(`${cwd}/password.txt`, password);
+      await untilNode("h1", /Ready/);
+      // A backup ends by saving the cluster's state.
+      await h1.sh("fleet stack backup feeds");
+      await h1.labHost.crash();
     },
-    "a file of fleet backup": () =>
-      server.host("h4").sh(`umask 077; echo 'a long passphrase' >backup.pass
-fleet backup --passphrase-file backup.pass cluster.backup`),
+    "the only manager is lost": async () => {
+      await untilRows(h4);
+      await Promise.all([h1, h2].map(reinstall));
+      await join("h2", "worker", h4);
+      await h4.sh("fleet stack move feeds h2");
+      await untilRows(h4);
+      await h4.sh("fleet stack backup feeds");
+      await h4.labHost.crash();
+    },
+    "a file of fleet backup": async () => {
+      await untilNode("h2", /Ready/);
+      await untilRows(h1);
+      await h1.sh(
+        `umask 077; echo 'a long passphrase' >backup.pass
+fleet backup --passphrase-file backup.pass cluster.backup`,
+        { cwd },
+      );
+    },
   };
 }
 
 Deno.test("the guides on a database, updates, machines and recovery work as written", (t) =>
   withHomeServer("guides-data", { hosts: 4 }, async (server) => {
-    const nas = `${server.host("h1").labHost.layout.folder}/nas`;
-    await Deno.mkdir(nas);
-    for (const host of server.hosts) await host.sh(`mount --bind '${nas}' ${SHARE}`);
+    for (const host of server.hosts) await mountNas(server, host);
     await server.host("h1").sh("fleet init");
     const reader = await GuideReader.start(server);
     const events = eventsOf(server, reader);
