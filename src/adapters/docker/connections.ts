@@ -1,4 +1,7 @@
 /** Connects a container that does not run to the networks of its task. */
+import { withoutLength } from "../../model/network.ts";
+import { sharesOf } from "../../model/sharing.ts";
+import type { Task } from "../../model/task.ts";
 import { endpointSettings } from "./container_networks.ts";
 import type { ContainerEndpoint } from "./container_networks.ts";
 import { engineCall, engineGet } from "./engine.ts";
@@ -7,6 +10,10 @@ import type { Inspection } from "./inspection.ts";
 
 const pathOf = ({ network }: ContainerEndpoint): string =>
   `/networks/${encodeURIComponent(network)}`;
+
+/** The engine lets a member of another container's network join one, and then never starts it. */
+export const joinsNetwork = ({ Spec }: Task): boolean =>
+  sharesOf(Spec.ContainerSpec).some(({ key }) => key === "network_mode");
 
 export async function connect(
   engine: EngineApi,
@@ -19,13 +26,31 @@ export async function connect(
   }
 }
 
-/** Networks can be missing if the agent crashed just after creating the container. */
+/**
+ * Networks can be missing if the agent or the engine has ended while the container was created. The
+ * engine would then join the first network by itself, at an address of its own choice.
+ */
 export function connectMissing(
   engine: EngineApi,
+  task: Task,
   { Id, NetworkSettings: { Networks } }: Inspection,
   endpoints: readonly ContainerEndpoint[],
 ): Promise<void> {
-  return connect(engine, Id, endpoints.filter(({ network }) => !Networks?.[network]));
+  const missing = endpoints.filter(({ network, address }, i) =>
+    !Networks?.[network] && (i > 0 || address)
+  );
+  return connect(engine, Id, joinsNetwork(task) ? [] : missing);
+}
+
+/** @throws Error if a started container has another address than that to which its names lead */
+export function checkAddresses(task: Task, { NetworkSettings: { Networks } }: Inspection): void {
+  for (const { Name = "", Addresses, OnNode } of task.NetworksAttachments ?? []) {
+    const [wanted, real] = [withoutLength(Addresses?.[0] ?? ""), Networks?.[Name]?.IPAddress];
+    if (OnNode || !wanted || !real || real === wanted) continue;
+    throw new Error(
+      `the engine has given the container ${real} instead of ${wanted} on ${Name}, so it needs a new one`,
+    );
+  }
 }
 
 /**

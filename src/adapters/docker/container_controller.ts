@@ -17,6 +17,7 @@ import { ContainerWait } from "./container_wait.ts";
 import { endedBy } from "./ending.ts";
 import { engineCall } from "./engine.ts";
 import { isPortTaken, waitForPorts } from "./host_ports.ts";
+import { checkAddresses, connectMissing } from "./connections.ts";
 import { hasEnded, healthOf } from "./inspection.ts";
 import type { Inspection } from "./inspection.ts";
 import { TaskContainer } from "./task_container.ts";
@@ -124,6 +125,7 @@ export class ContainerController implements Controller {
     let isKnown = false;
     await this.#container.until(signal, (now) => {
       if (!now) throw new Error("container was removed while it started");
+      checkAddresses(this.#task, now);
       if (keepsUnhealthy(this.#task.Spec.ContainerSpec)) return true;
       const health = healthOf(now);
       if (health === undefined || health === "none" || health === "healthy") return true;
@@ -149,7 +151,9 @@ export class ContainerController implements Controller {
     await this.#container.talk(() =>
       checkComposeWriters(engine, this.#task, node().hostname, signal)
     );
-    await networks(this.#task, signal);
+    const { endpoints } = await networks(this.#task, signal);
+    const found = await this.#container.mustInspect(signal);
+    await this.#container.talk(() => connectMissing(engine, this.#task, found, endpoints));
     this.#hooks.reset();
     await this.#launch(signal);
     try {

@@ -63,6 +63,34 @@ Deno.test("a container created before a crash is connected to its missing networ
   assert.equal(engine.containers.size, 1);
 });
 
+Deno.test("a container gets back an address that the engine has lost, before each start", async () => {
+  const engine = new FakeEngine();
+  const { signal } = new AbortController();
+  await controllerOn(engine).prepare(signal);
+  const [container] = engine.containers.values();
+  const before = structuredClone(container!.networks);
+  delete container!.networks["front"];
+  const controller = controllerOn(engine);
+  await controller.prepare(signal);
+  assert.deepEqual(container!.networks, before);
+  await controller.start(signal);
+  await controller.shutdown(signal);
+  delete container!.networks["front"];
+  await controller.resume!(signal, {});
+  assert.deepEqual(container!.networks, before);
+});
+
+Deno.test("a container with another address than its task does not count as started", async () => {
+  const engine = new FakeEngine();
+  const { signal } = new AbortController();
+  const controller = controllerOn(engine);
+  await controller.prepare(signal);
+  const [container] = engine.containers.values();
+  container!.networks["front"] = { IPAddress: "10.0.0.176" };
+  await assert.rejects(controller.start(signal), /10.0.0.176 instead of 10.0.0.5 on front/);
+  assert.equal(container!.running, false);
+});
+
 Deno.test("an engine that accepts several networks gets all of them with the create call", async () => {
   const engine = new FakeEngine();
   engine.api = "1.44";

@@ -1,12 +1,11 @@
 /** Creates a task's container, or makes an existing one ready to start. */
 import { settingsOf } from "../../model/container_settings.ts";
 import type { Mount } from "../../model/container_spec.ts";
-import { sharesOf } from "../../model/sharing.ts";
 import { taskName } from "../../model/task.ts";
 import { anonymousVolumes } from "./anonymous_volumes.ts";
 import { checkBindSource, withBindTexts } from "./bind_texts.ts";
 import { checkComposeWriters } from "./compose_check.ts";
-import { connect, connectMissing, reconnect } from "./connections.ts";
+import { connect, connectMissing, joinsNetwork, reconnect } from "./connections.ts";
 import { containerRequest } from "./container_request.ts";
 import { EngineError, engineJson, takesAllNetworks } from "./engine.ts";
 import type { Inspection } from "./inspection.ts";
@@ -61,7 +60,7 @@ export async function createContainer(
         // unrelated container has the same name.
         const found = await container.inspect(signal);
         if (!found) throw error;
-        return await connectMissing(engine, found, networks.endpoints.slice(1));
+        return await connectMissing(engine, task, found, networks.endpoints);
       }
       if (!several) await connect(engine, container.id!, networks.endpoints.slice(1));
     })
@@ -77,7 +76,7 @@ export async function finishCreating(
   const { task, parts } = container;
   if (found.State.Status !== "created") return;
   const { endpoints } = await parts.networks(task, signal);
-  await container.talk(() => connectMissing(parts.engine, found, endpoints.slice(1)));
+  await container.talk(() => connectMissing(parts.engine, task, found, endpoints));
 }
 
 /** Gives a kept container the networks, the files and the checks of a new one. */
@@ -99,7 +98,6 @@ export async function prepareAgain(
     checkVolumes(engine, task, Mounts as readonly WantedMount[], node.hostname, signal)
   );
   for (const mount of Mounts) await checkBindSource(mount);
-  // The engine lets a member of another container's network join one, and then never starts it.
-  if (sharesOf(task.Spec.ContainerSpec).some(({ key }) => key === "network_mode")) return;
+  if (joinsNetwork(task)) return;
   await container.talk(() => reconnect(engine, found, networks.endpoints, signal));
 }
