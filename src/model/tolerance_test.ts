@@ -1,4 +1,5 @@
 import { match, strictEqual } from "node:assert/strict";
+import type { Problem } from "./problem.ts";
 import { quorumCheck, toleranceSentence } from "./tolerance.ts";
 
 Deno.test("the tolerance of the managers is shown in a sentence, with advice to add or remove managers", () => {
@@ -22,6 +23,6 @@ Deno.test("the tolerance of the managers is shown in a sentence, with advice to 
 });
 
 Deno.test("the advice for a single manager does not lead to two, which are less safe", () => {
-  const { WayOut = "" } = quorumCheck({ Managers: 1, ManagersReachable: 1 });
+  const { WayOut = "" } = quorumCheck({ Managers: 1, ManagersReachable: 1 }) as Problem;
   match(WayOut, /^with three machines, fleet promote NODE NODE; with fewer, keep one manager/);
 });
