@@ -187,7 +187,11 @@ function address(name: string, { LostAddress: lost }: Health): Finding[] {
 
 function waiting(name: string, { Waiting = [] }: Health): Finding[] {
   return Waiting.map(({ Name, Reason }) =>
-    trouble(name, `${Name} waits: ${Reason}`, `start a manager, or let ${name} reach one`)
+    trouble(
+      name,
+      `${Name} waits: ${Reason}`,
+      `start a manager, or let ${name} reach one; if it was removed from the cluster, fleet leave --force on ${name}`,
+    )
   );
 }
 

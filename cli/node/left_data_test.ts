@@ -32,6 +32,14 @@ Deno.test("a node's data is named before it goes: scripts go on, and a terminal 
   }
 });
 
+Deno.test("old data on a lost node is not called used after a failover", async () => {
+  const old = row("data", { Slots: [], Staying: [], Tasks: ["db.1"] });
+  const Volumes = [old, row("data", { Node: "h2", NodeID: "other" })];
+  await using agent = agentWith({ "/fleet/volumes": () => ({ Volumes }) });
+  const { err } = await runFleet(["node", "rm", "h1"], { host: agent.host });
+  assert.match(err, /volume data stays on h1: no service needs it/);
+});
+
 Deno.test("commands go on if the data cannot be listed", async () => {
   await using agent = agentWith({ "/fleet/volumes": () => refusal(503, "no leader") });
   for (const args of [["node", "rm", "h1"], ["node", "drain", "h1"], ["leave"]]) {

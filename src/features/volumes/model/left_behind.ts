@@ -52,11 +52,14 @@ export function leftBehind(
   const others = rows.filter((row) =>
     parting !== "drain" && row.NodeID === nodeId && !row.Missing && !needed.includes(row)
   );
+  // A lost node still has its task after the slot has failed over to a copy.
+  const usersOf = ({ Name, Tasks }: ListedVolume) =>
+    Tasks.filter((slot) => !rows.some((row) => row.Name === Name && row.Slots?.includes(slot)));
   return boundedLines([
     ...lines,
     ...others.map((row) =>
       `${titleOf(row)} stays on ${row.Node}: ${
-        row.Tasks.length > 0 ? `used by ${row.Tasks.join(", ")}` : "no service needs it"
+        usersOf(row).length > 0 ? `used by ${usersOf(row).join(", ")}` : "no service needs it"
       }`
     ),
   ]);
