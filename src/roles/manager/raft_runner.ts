@@ -120,6 +120,7 @@ const LOG_FULL = { facts: { isLogFull: true } };
 export class RaftRunner implements Proposer {
   readonly #options: RaftRunnerOptions;
   readonly #pending = new Map<number, Pending>();
+  readonly #confChanges = new Set<Promise<number>>();
   readonly #reads: ReadBarriers;
   #applied: number;
   #appliedSinceSnapshot = 0;
@@ -251,9 +252,24 @@ export class RaftRunner implements Proposer {
     return proposed;
   }
 
-  /** Proposes one change of the membership; resolves once it is applied here. */
+  /**
+   * Proposes one change of the membership; resolves once it is applied here.
+   * @throws FleetError unavailable while another change is under way
+   */
   proposeConfChange(change: ConfChange): Promise<number> {
-    return this.#track(() => this.#options.node.proposeConfChange(change));
+    const applied = this.#track(() => this.#options.node.proposeConfChange(change))
+      .finally(() => this.#confChanges.delete(applied));
+    this.#confChanges.add(applied);
+    return applied;
+  }
+
+  /**
+   * Calls `change` once no change of the membership is under way; it must propose its own before
+   * its first `await`. Each wait ends with one change, at the latest when this manager loses the lead.
+   */
+  async inTurn<T>(change: (conf: ConfState) => Promise<T>): Promise<T> {
+    while (this.#confChanges.size > 0) await Promise.allSettled(this.#confChanges);
+    return await change(this.#options.node.members());
   }
 
   #track(propose: () => { index: number; term: number }): Promise<number> {

@@ -142,6 +142,27 @@ Deno.test("on a full disk proposals are refused, decided ones are kept, and writ
   runner.stop();
 });
 
+Deno.test("changes of the membership take turns, and each sees the result of the one before", async () => {
+  const { runner } = single();
+  runner.start();
+  runner.campaign();
+  await settle();
+  const seen: string[] = [];
+  const add = (id: string) =>
+    runner.inTurn(({ learners }) => {
+      seen.push(learners.join());
+      return runner.proposeConfChange({ type: "add-learner", id });
+    });
+  const first = runner.proposeConfChange({ type: "add-learner", id: "b" });
+  const refused = assert.rejects(runner.proposeConfChange({ type: "add-learner", id: "x" }), {
+    kind: "unavailable",
+  });
+  await Promise.all([first, refused, add("c"), add("d")]);
+  assert.deepEqual(seen, ["b", "b,c"]);
+  assert.deepEqual(runner.node.members().learners, ["b", "c", "d"]);
+  runner.stop();
+});
+
 Deno.test("a log that cannot be trusted stops the manager", async () => {
   const { runner, storage, failures } = single();
   runner.start();

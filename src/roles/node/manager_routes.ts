@@ -2,6 +2,7 @@ import { FleetError, messageOf } from "../../base/errors.ts";
 import { isControlMethod } from "../../core/control/perform.ts";
 import type { ControlArgs, ControlMethod } from "../../core/control/methods.ts";
 import { rolesOf } from "../../core/pki/route_roles.ts";
+import { isMember } from "../../core/raft/conf_change.ts";
 import type { Transaction } from "../../core/store/transaction.ts";
 import { awaitedOnNode } from "../../core/task/start_order.ts";
 import type { Node } from "../../model/node.ts";
@@ -187,17 +188,24 @@ async function joinRaft(manager: Manager, body: unknown, context: RpcContext): P
     if (node.Role !== "manager") throw new FleetError("forbidden", `node ${nodeId} is a worker`);
     if (node.ManagerAddr !== addr) tx.update("node", { ...node, ManagerAddr: addr });
   });
-  const { voters, learners } = manager.confState();
   // The node joins with an empty log, so its earlier membership under this id must end first.
-  if (voters.includes(nodeId) || learners.includes(nodeId)) {
-    await manager.runner.proposeConfChange({ type: "remove", id: nodeId });
-  }
-  const joinedIndex = await manager.runner.proposeConfChange({ type: "add-learner", id: nodeId });
+  await endMembership(manager, nodeId);
+  const { runner } = manager;
+  const joinedIndex = await runner.inTurn(() =>
+    runner.proposeConfChange({ type: "add-learner", id: nodeId })
+  );
   const managers = manager.members().map((member) => ({
     nodeId: member.nodeId,
     addr: member.addr,
   }));
   return { managers, joinedIndex };
+}
+
+/** Waits for its turn, because the manager that joined last may be getting its vote just now. */
+function endMembership({ runner }: Manager, id: string): Promise<void> {
+  return runner.inTurn(async (conf) => {
+    if (isMember(conf, id)) await runner.proposeConfChange({ type: "remove", id });
+  });
 }
 
 /**
@@ -231,10 +239,7 @@ const left = ({ Status }: Node) => ({
 
 async function leaveRaft(manager: Manager, nodeId: string): Promise<void> {
   if (!manager.runner.leading) throw new FleetError("unavailable", "this manager does not lead");
-  const { voters, learners } = manager.confState();
-  if (voters.includes(nodeId) || learners.includes(nodeId)) {
-    await manager.runner.proposeConfChange({ type: "remove", id: nodeId });
-  }
+  await endMembership(manager, nodeId);
   await manager.write(({ tx, nowMs }) => {
     const node = tx.get("node", nodeId);
     if (!node || forgetFailedJoin(tx, node, nowMs)) return;
