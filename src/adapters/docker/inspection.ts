@@ -34,10 +34,15 @@ export interface Inspection {
   readonly NetworkSettings: {
     readonly Ports?: Readonly<Record<string, readonly PortBinding[] | null>> | null;
     /** By network name; also present before the container's first start. */
-    readonly Networks?:
-      | Readonly<Record<string, Partial<Record<"NetworkID" | "IPAddress" | "MacAddress", string>>>>
-      | null;
+    readonly Networks?: Readonly<Record<string, InspectedEndpoint>> | null;
   };
+}
+
+interface InspectedEndpoint {
+  readonly NetworkID?: string;
+  readonly IPAddress?: string;
+  readonly IPPrefixLen?: number;
+  readonly MacAddress?: string;
 }
 
 /** The fields that fleet reads of an entry in the engine's list of containers. */

@@ -3,9 +3,8 @@ import type { DesiredNetwork } from "../../core/network/desired_network.ts";
 import type { MeshPorts } from "../../core/network/nftables/senders.ts";
 import { withoutLength } from "../../model/network.ts";
 import type { EngineApi } from "../docker/engine.ts";
-import { followEvents } from "../docker/event_stream.ts";
-import { cablesOf } from "./cables.ts";
-import type { ContainerCable } from "./cables.ts";
+import { type EngineEvent, followEvents } from "../docker/event_stream.ts";
+import { FollowedCables } from "./followed_cables.ts";
 import { runTool } from "./run_tool.ts";
 import { attributeOf, DEVICES, Veths } from "./veths.ts";
 import { ensureContainerMtus } from "./container_mtus.ts";
@@ -29,15 +28,17 @@ export const portsWithoutHairpin = (veths: Veths): string[] =>
 export class BridgePortHost {
   readonly #engine: EngineApi;
   readonly #veths = new Veths();
-  #cables: ReadonlyMap<string, ContainerCable> = new Map();
+  readonly #cables: FollowedCables;
 
   constructor(engine: EngineApi) {
     this.#engine = engine;
+    this.#cables = new FollowedCables(engine, this.#veths);
   }
 
   /** Makes the next check read all devices, and not only the new ones. */
   forget(): void {
     this.#veths.forget();
+    this.#cables.forget();
   }
 
   /** @throws FleetError if the kernel refuses the mode for a device that still exists */
@@ -69,9 +70,8 @@ export class BridgePortHost {
         signal,
       );
     }
-    this.#cables = await cablesOf(this.#engine, name, signal, this.#cables, this.#veths);
     return {
-      known: [...this.#cables.values()].filter(({ address }) => address !== "")
+      known: (await this.#cables.read(name, signal)).filter(({ address }) => address !== "")
         .map(({ device, address }) => ({ device, address: withoutLength(address) })),
       elsewhere: this.#veths.list().filter((one) => (one.bridge ?? bridge) !== bridge)
         .map(({ device }) => device),
@@ -80,6 +80,14 @@ export class BridgePortHost {
 
   /** Calls `plugged` when the ports of a bridge may have changed, until `signal` is aborted. */
   watch(plugged: () => void, signal: AbortSignal): Promise<void> {
-    return followEvents(this.#engine, PLUGGED, { onEvent: plugged, onGap: plugged }, signal);
+    const onEvent = (event: EngineEvent): void => {
+      this.#cables.note(event);
+      plugged();
+    };
+    const onGap = (): void => {
+      this.#cables.forget();
+      plugged();
+    };
+    return followEvents(this.#engine, PLUGGED, { onEvent, onGap }, signal);
   }
 }

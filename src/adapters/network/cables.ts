@@ -5,11 +5,10 @@ import { runTool } from "./run_tool.ts";
 import { Veths } from "./veths.ts";
 import type { Inspection } from "../docker/inspection.ts";
 
-interface NetworkJson {
-  readonly Containers?: Readonly<
-    Record<string, { readonly MacAddress?: string; readonly IPv4Address?: string }>
-  >;
-}
+/** The containers' addresses on one network, by container id. */
+type Ends = Readonly<
+  Record<string, { readonly MacAddress?: string | undefined; readonly IPv4Address?: string }>
+>;
 
 export interface LinkRow {
   readonly ifindex: number;
@@ -43,12 +42,44 @@ export async function cablesOf(
   known: ReadonlyMap<string, ContainerCable> = new Map(),
   veths: Veths = new Veths(),
 ): Promise<Map<string, ContainerCable>> {
-  const { Containers = {} } = await engineGet<NetworkJson>(engine, `/networks/${engineId}`, signal);
+  const { Containers = {} } = await engineGet<{ Containers?: Ends }>(
+    engine,
+    `/networks/${engineId}`,
+    signal,
+  );
+  return await cablesAmong(engine, Containers, signal, known, veths);
+}
+
+/** Like {@link cablesOf} for these containers alone, without asking the engine about the others. */
+export async function cablesOfSome(
+  engine: EngineApi,
+  { network, ids }: { readonly network: string; readonly ids: Iterable<string> },
+  signal: AbortSignal,
+  known: ReadonlyMap<string, ContainerCable>,
+  veths: Veths,
+): Promise<Map<string, ContainerCable>> {
+  const ends: Record<string, Ends[string]> = {};
+  for (const id of ids) {
+    const end = (await inspect(engine, id, signal)).NetworkSettings?.Networks?.[network];
+    if (end?.IPAddress) {
+      ends[id] = { MacAddress: end.MacAddress, IPv4Address: `${end.IPAddress}/${end.IPPrefixLen}` };
+    }
+  }
+  return await cablesAmong(engine, ends, signal, known, veths);
+}
+
+async function cablesAmong(
+  engine: EngineApi,
+  ends: Ends,
+  signal: AbortSignal,
+  known: ReadonlyMap<string, ContainerCable>,
+  veths: Veths,
+): Promise<Map<string, ContainerCable>> {
   const indexOf = (device: string): number => Number(veths.attribute(device, "ifindex"));
   const present = new Set(veths.names());
   let devices: ReadonlyMap<number, string> | undefined;
   const found = new Map<string, ContainerCable>();
-  for (const [id, { MacAddress: mac, IPv4Address: address = "" }] of Object.entries(Containers)) {
+  for (const [id, { MacAddress: mac, IPv4Address: address = "" }] of Object.entries(ends)) {
     if (!mac) continue;
     const before = known.get(id);
     const isThere = before?.mac === macOf(withoutLength(address)) &&
@@ -76,15 +107,7 @@ async function farEnd(
   { mac, address }: { readonly mac: string; readonly address: string },
   signal: AbortSignal,
 ): Promise<{ readonly index: number; readonly mac: string } | undefined> {
-  const { State } = await engineGet<Partial<Inspection>>(
-    engine,
-    `/containers/${container}/json`,
-    signal,
-  ).catch((error: unknown): Partial<Inspection> => {
-    // Without an answer, the container may still run, and a restored bridge would lack it for good.
-    if (!(error instanceof EngineError)) throw error;
-    return {};
-  });
+  const { State } = await inspect(engine, container, signal);
   signal.throwIfAborted();
   if (!State?.Running) return undefined;
   const inside = await runTool(
@@ -99,6 +122,15 @@ async function farEnd(
     );
   if (device?.link_index === undefined) return undefined;
   return { index: device.link_index, mac: device.address ?? mac };
+}
+
+/** Empty if the container is gone. */
+function inspect(engine: EngineApi, id: string, signal: AbortSignal): Promise<Partial<Inspection>> {
+  return engineGet<Inspection>(engine, `/containers/${id}/json`, signal).catch((error: unknown) => {
+    // Without an answer, the container may still run, and a restored bridge would lack it for good.
+    if (!(error instanceof EngineError)) throw error;
+    return {};
+  });
 }
 
 function parse(text: string): LinkRow[] {

@@ -1,6 +1,6 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { macOf } from "../../model/network.ts";
-import { engineGet } from "../docker/engine.ts";
+import { engineGet, filtersQuery } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { followEvents } from "../docker/event_stream.ts";
 import { LABEL } from "../docker/labels.ts";
@@ -39,18 +39,22 @@ export class HardwareAddressHost {
   /**
    * Gives running containers the MAC addresses that other nodes expect. Returns an error message
    * for each network where a correction failed, keyed by network name.
+   * @param only the names of the networks to check, if not all
    */
   async mend(
-    networks: readonly BridgedNetwork[],
+    all: readonly BridgedNetwork[],
     signal: AbortSignal,
+    only?: ReadonlySet<string>,
   ): Promise<ReadonlyMap<string, string>> {
     const problems = new Map<string, string>();
     const seen = this.#seen;
-    this.#seen = new Set();
-    this.#names = new Set(networks.map(({ name }) => name));
+    if (!only) this.#seen = new Set();
+    this.#names = new Set(all.map(({ name }) => name));
+    const networks = all.filter(({ name }) => only?.has(name) ?? true);
     if (networks.length === 0) return problems;
     const strange = await strangeNeighbours(signal);
-    const path = "/containers/json";
+    const filters = only ? `?${filtersQuery({ network: networks.map(({ name }) => name) })}` : "";
+    const path = `/containers/json${filters}`;
     const containers = await engineGet<ListedContainer[]>(this.#engine, path, signal);
     for (const { Id, Names, NetworkSettings } of containers) {
       for (const { name, bridge } of networks) {
@@ -80,7 +84,7 @@ export class HardwareAddressHost {
   }
 
   /** Calls `changed` when a container's MAC address may have changed, until `signal` is aborted. */
-  async watch(changed: () => void, signal: AbortSignal): Promise<void> {
+  async watch(changed: (network?: string) => void, signal: AbortSignal): Promise<void> {
     await followEvents(this.#engine, CHANGES, {
       onEvent: ({ Action, Actor }) => {
         const { container = "", name = "", [LABEL.owner]: owner } = Actor?.Attributes ?? {};
@@ -88,7 +92,7 @@ export class HardwareAddressHost {
         if (Action === "start" && owner === undefined) changed();
         // A container also emits `connect` when it starts, so one look spares a check of all.
         if (Action === "connect" && this.#names.has(name)) {
-          this.#isStrange(container, name, signal).then((is) => is && changed(), () => {});
+          this.#isStrange(container, name, signal).then((is) => is && changed(name), () => {});
         }
       },
       onGap: changed,

@@ -8,15 +8,18 @@ export interface HardwareAddressHost {
   /**
    * Gives running containers the MAC addresses that other nodes expect. Returns the remaining
    * problems by network name.
+   * @param only the names of the networks to check, if not all
    */
   mend(
     networks: readonly Pick<DesiredNetwork, "name" | "bridge">[],
     signal: AbortSignal,
+    only?: ReadonlySet<string>,
   ): Promise<ReadonlyMap<string, string>>;
   /**
-   * Calls `changed` when a container's MAC address may have changed. Runs until the signal aborts.
+   * Calls `changed` when a container's MAC address may have changed, with its network if that is
+   * known. Runs until the signal aborts.
    */
-  watch(changed: () => void, signal: AbortSignal): Promise<void>;
+  watch(changed: (network?: string) => void, signal: AbortSignal): Promise<void>;
 }
 
 export interface HardwareAddressesOptions extends Runtime {
@@ -29,6 +32,9 @@ export interface HardwareAddressesOptions extends Runtime {
  */
 const REST_MS = 100;
 
+const namesOf = (networks: readonly { readonly name: string }[]): Set<string> =>
+  new Set(networks.map(({ name }) => name));
+
 /**
  * Gives containers the MAC addresses that other nodes expect. Other nodes derive a container's MAC
  * address from its IP address, so they cannot reach the container if the engine has assigned it a
@@ -37,7 +43,8 @@ const REST_MS = 100;
 export class HardwareAddresses {
   readonly #options: HardwareAddressesOptions;
   #networks: readonly Pick<DesiredNetwork, "name" | "bridge">[] = [];
-  #due = false;
+  /** The names of the networks that need a check. */
+  #due: Set<string> | "all" | undefined;
   #problems: ReadonlyMap<string, string> = new Map();
   #said = "";
   #wake: () => void = () => {};
@@ -52,43 +59,49 @@ export class HardwareAddresses {
   }
 
   /**
-   * Sets the networks whose containers are checked. Starts a check if the networks have changed, or
-   * if the caller forces a check by setting `look`.
+   * Sets the networks whose containers are checked. Starts a check of the new networks, or of all
+   * if the caller sets `look`.
    */
   update(networks: readonly DesiredNetwork[], look: boolean): void {
-    const isSame = networks.length === this.#networks.length &&
-      networks.every(({ name }, i) => this.#networks[i]?.name === name);
+    const [had, has] = [namesOf(this.#networks), namesOf(networks)];
     this.#networks = networks;
-    if (look || !isSame) this.#look();
+    if (look) this.#look();
+    else for (const name of had.symmetricDifference(has)) this.#look(name);
   }
 
   async run(signal: AbortSignal): Promise<void> {
     const stop = () => this.#wake();
     signal.addEventListener("abort", stop, { once: true });
-    const watching = this.#options.host.watch(() => this.#look(), signal);
+    const watching = this.#options.host.watch((network) => this.#look(network), signal);
     while (!signal.aborted) {
       if (!this.#due) await new Promise<void>((resolve) => this.#wake = resolve);
       if (signal.aborted) break;
-      this.#due = false;
-      await this.#mend(signal);
+      const only = this.#due === "all" ? undefined : this.#due;
+      this.#due = undefined;
+      await this.#mend(only, signal);
       await new Rest().take(this.#options.clock, REST_MS, signal);
     }
     signal.removeEventListener("abort", stop);
     await watching;
   }
 
-  #look(): void {
+  #look(network?: string): void {
     if (this.#networks.length === 0 && this.#problems.size === 0) return;
-    this.#due = true;
+    this.#due = network === undefined || this.#due === "all"
+      ? "all"
+      : (this.#due ?? new Set<string>()).add(network);
     this.#wake();
   }
 
-  async #mend(signal: AbortSignal): Promise<void> {
+  async #mend(only: ReadonlySet<string> | undefined, signal: AbortSignal): Promise<void> {
     try {
-      this.#problems = await this.#options.host.mend(this.#networks, signal);
+      this.#problems = new Map([
+        ...[...this.#problems].filter(([name]) => only && !only.has(name)),
+        ...await this.#options.host.mend(this.#networks, signal, only),
+      ]);
       this.#say([...this.#problems.values()].join("; "));
     } catch (error) {
-      // The next check tries again.
+      // The next audit tries again.
       if (signal.aborted) return;
       this.#options.logger.faults?.note("container-unchecked", error);
       this.#say(messageOf(error));

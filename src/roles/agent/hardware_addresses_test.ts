@@ -18,8 +18,8 @@ function setUp() {
     clock,
     logger: { ...silentLogger, faults, log: (_, __, facts) => void said.push(facts?.["error"]) },
     host: {
-      mend: async (of) => {
-        mended.push(of.map(({ name }) => name));
+      mend: async (of, _, only) => {
+        mended.push([...only ?? of.map(({ name }) => name)]);
         if (state.isAway) throw new Error("no engine");
         return state.problems;
       },
@@ -48,6 +48,20 @@ Deno.test("hardware addresses: changes, audits and new networks cause a check, o
   deepStrictEqual(mended.length, 2);
   await clock.advance(100);
   deepStrictEqual(mended.length, 3);
+  abort.abort();
+  await running;
+});
+
+Deno.test("hardware addresses: a new network is checked alone, and the others keep their problems", async () => {
+  const { clock, mended, state, hardware, abort, running } = setUp();
+  state.problems = new Map([["back", "a problem"]]);
+  hardware.update(networks("back"), true);
+  await clock.advance(1_000);
+  state.problems = new Map();
+  hardware.update(networks("back", "new"), false);
+  await clock.advance(1_000);
+  deepStrictEqual(mended, [["back"], ["new"]]);
+  deepStrictEqual([...hardware.problems.keys()], ["back"]);
   abort.abort();
   await running;
 });
