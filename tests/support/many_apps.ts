@@ -73,10 +73,11 @@ function portsOf(apps: readonly App[]): MeshPorts {
   };
 }
 
+/** The tables of a node whose engine masquerades nothing. */
 export function tablesOf(apps: readonly App[], mesh: MeshKind, dataPathAddr?: string): Table[] {
   const state = stateOf(apps, dataPathAddr);
   return [
-    nftRuleset(state, mesh),
+    nftRuleset(state, mesh, new Set(state.networks.map(({ bridge }) => bridge))),
     nftIpv6Rules(state),
     nftMemoryRules(state),
     nftBridgeRules(state, portsOf(apps)),
@@ -92,4 +93,5 @@ export const RARE_APPS: readonly App[] = [
   { n: 205, port: { addresses: ["127.0.0.1", "192.168.1.1"] } },
   { n: 206, tasks: [10, 99] },
   { n: 207, tasks: [] },
+  { n: 208, port: { source: "preserve", target: 1000, count: 20, addresses: ["192.168.1.1"] } },
 ];

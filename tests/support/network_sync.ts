@@ -14,6 +14,7 @@ import { ManualClock } from "./manual_clock.ts";
 import type { ChangeWatch } from "../../src/roles/agent/audit_need.ts";
 import { NetworkSync } from "../../src/roles/agent/network_sync.ts";
 import { PeerWatch } from "../../src/roles/agent/peer_watch.ts";
+import { FakeNft } from "./fake_nft.ts";
 import { NOTHING_OBSERVED } from "./observed_state.ts";
 import type { Flow } from "../../src/core/network/balancing/stale_flows.ts";
 
@@ -65,10 +66,12 @@ export function setUp(options: { failures?: number; foreign?: boolean; watch?: C
     : NOTHING_OBSERVED;
   const done: Operation[][] = [];
   const forgotten: string[] = [];
+  const nft = new FakeNft();
   const host = {
+    nft,
     state: () => state,
     change: (next: ObservedState) => void (state = next),
-    observe: () => Promise.resolve(state),
+    observe: () => Promise.resolve({ ...state, ruleset: nft.listing("ip") }),
     execute: (operations: readonly Operation[]) => {
       done.push([...operations]);
       if (failures-- > 0) {
@@ -78,11 +81,8 @@ export function setUp(options: { failures?: number; foreign?: boolean; watch?: C
       state = assume(desired, state);
       return Promise.resolve([]);
     },
-    patchRuleset: () => Promise.resolve(),
-    applyRuleset: (script: string) => {
-      state = { ...state, ruleset: script };
-      return Promise.resolve(script);
-    },
+    patchRuleset: nft.patchRuleset,
+    listRules: nft.listRules,
     shortenMemory: () => Promise.resolve(true),
     forget: (stale: readonly Flow[]) => {
       forgotten.push(...stale.map(({ real }) => real));

@@ -16,13 +16,7 @@ import { forgetFlows, listFlows } from "./conntrack.ts";
 import { observeEngineFirewall, repairForwarding } from "./engine_firewall.ts";
 import { EspHost } from "./esp_host.ts";
 import type { IpvsHost } from "./ipvs_host.ts";
-import {
-  normalizeRuleset,
-  parseAddresses,
-  parseForwarding,
-  parseLinks,
-  parseNeighbours,
-} from "./parse.ts";
+import { parseAddresses, parseForwarding, parseLinks, parseNeighbours } from "./parse.ts";
 import { batchFailures, batchLines, explain, isDoneAlready } from "./render.ts";
 import { answers } from "./answers.ts";
 import { ensureNamesPass } from "./name_firewall.ts";
@@ -103,7 +97,7 @@ export class OverlayHost {
       forwarding: parseForwarding(await this.#show(["bridge", "-j", "fdb", "show"], signal)),
     });
     const readRules = async () => ({
-      ruleset: await this.listRuleset(signal),
+      ruleset: await this.listRules([["list", "table", "ip", TABLE]], signal),
       ipvs: await this.#ipvs.observe(signal).catch((error: unknown) => {
         if (!leaving) throw error;
       }),
@@ -172,12 +166,6 @@ export class OverlayHost {
     return failures;
   }
 
-  /** Applies an nftables script atomically, and returns the new listing of the rules. */
-  async applyRuleset(script: string, signal: AbortSignal): Promise<string> {
-    await this.patchRuleset(script, signal);
-    return await this.listRuleset(signal);
-  }
-
   /**
    * Sets up encryption between nodes for the networks that have encryption enabled. Returns the
    * number of changes that it made.
@@ -238,16 +226,10 @@ export class OverlayHost {
     await this.#ipvs.apply(services, signal);
   }
 
-  /** The normalized listing of fleet's nftables table; empty when there is no table. */
-  async listRuleset(signal: AbortSignal): Promise<string> {
-    const { success, stdout } = await runTool(["nft", "-j", "list", "table", "ip", TABLE], signal);
-    return success ? normalizeRuleset(stdout) : "";
-  }
-
-  /** The output of `nft list` for each of these argument lists; empty for missing rules. */
+  /** The output of `nft` for each of these argument lists; empty for missing rules. */
   async listRules(listings: readonly (readonly string[])[], signal: AbortSignal): Promise<string> {
     let listed = "";
-    for (const what of listings) listed += (await runTool(["nft", "list", ...what], signal)).stdout;
+    for (const what of listings) listed += (await runTool(["nft", ...what], signal)).stdout;
     return listed;
   }
 

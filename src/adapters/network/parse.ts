@@ -195,20 +195,6 @@ export function parseNeighbourhood(addresses: string, routes: string): string[] 
   return [...found].sort();
 }
 
-/** Strips the volatile parts (handles, metainfo) from an nftables listing, for comparison. */
-export function normalizeRuleset(text: string): string {
-  const parsed = JSON.parse(text) as { nftables?: unknown[] };
-  const items = (parsed.nftables ?? []).filter((item) =>
-    !(typeof item === "object" && item !== null && "metainfo" in item)
-  );
-  return JSON.stringify(items, (key, value: unknown) => {
-    if (key === "handle") return undefined;
-    // The kernel lists a set's elements in another order after it has resized the set.
-    if (key !== "elem" || !Array.isArray(value)) return value;
-    return [...new Set(value.map((element) => JSON.stringify(element)))].sort();
-  });
-}
-
 /**
  * Parses a JSON list from iproute2. iproute2 prints no output at all for an empty list, and prints
  * `{}` in place of each row that it filtered out.

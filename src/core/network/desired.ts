@@ -37,8 +37,8 @@ export interface DesiredState {
   readonly published: readonly PublishedServer[];
   /** Absent while the node is not on the mesh's network. */
   readonly openings?: readonly Opening[];
-  /** Groups of tasks that may talk to each other on the mesh's network. */
-  readonly companions?: readonly (readonly string[])[];
+  /** Groups of tasks that may talk to each other on the mesh's network, by their common network. */
+  readonly companions?: ReadonlyMap<string, readonly string[]>;
   /** Data path addresses of the nodes that share a network with this node, sorted. */
   readonly peers: readonly string[];
   /** See {@link Picture.avoided}. */

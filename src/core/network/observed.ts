@@ -31,10 +31,7 @@ export interface ObservedState {
    * the nodes that receive frames for that address. Nodes are given by their data path addresses.
    */
   readonly forwarding: ReadonlyMap<string, ReadonlyMap<string, readonly string[]>>;
-  /**
-   * The listing of fleet's nftables table, without counters and handles; empty when there is no
-   * table.
-   */
+  /** What `nft list` printed for fleet's IPv4 table; empty when there was no table. */
   readonly ruleset: string;
   /** Whether fleet's table for IPv6 existed when the kernel was read. */
   readonly hasIpv6Rules?: boolean;

@@ -45,15 +45,21 @@ export function openingsOn(picture: Picture, networkId: string): Opening[] {
  * this node. They reach each other anyway, and may use these addresses without knowing it: the
  * engine resolves the names of its own containers on whichever network comes first.
  */
-export function companionsOn(picture: Picture, meshId: string, here: string): string[][] {
+export function companionsOn(
+  picture: Picture,
+  meshId: string,
+  here: string,
+): Map<string, string[]> {
   const members = [...picture.endpoints.values()].flatMap(({ nodeId, addresses }) => {
     const address = addresses.find(({ networkId }) => networkId === meshId)?.address;
     if (address === undefined) return [];
     return addresses.filter(({ networkId }) => networkId !== meshId)
       .map(({ networkId }) => ({ networkId, nodeId, address }));
   });
-  return [...Map.groupBy(members, ({ networkId }) => networkId).values()]
-    .filter((group) => group.length > 1 && group.some(({ nodeId }) => nodeId === here))
-    .map((group) => group.map(({ address }) => address).sort())
-    .sort((a, b) => compareText(a.join(), b.join()));
+  return new Map(
+    [...Map.groupBy(members, ({ networkId }) => networkId)]
+      .filter(([, group]) => group.length > 1 && group.some(({ nodeId }) => nodeId === here))
+      .map(([networkId, group]) => [networkId, group.map(({ address }) => address).sort()] as const)
+      .sort(([a], [b]) => compareText(a, b)),
+  );
 }

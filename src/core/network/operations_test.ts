@@ -188,12 +188,16 @@ Deno.test("node-local: only tasks of the same node answer, and they see the clie
   deepStrictEqual(state.published[0]?.reals, [{ address: "10.0.0.10", weight: 1 }]);
   const kept = "ip saddr != 127.0.0.0/8 ip saddr != @subnets";
   const rules = nftScript(nftRuleset(state));
-  match(
-    rules,
-    new RegExp(`${kept} ct status dnat meta l4proto tcp ct original proto-dst 8080 accept`),
+  const asked = "meta l4proto tcp ct original proto-dst";
+  ok(rules.includes(`chain kept-tcp-8080 {\n    ${asked} 8080 accept`));
+  ok(
+    rules.includes(`${kept} ct status dnat ${asked} vmap @kept-tcp\n    oifname vmap`),
+    "before the rule that translates",
   );
-  ok(rules.indexOf("jump kept-sources\n    oifname vmap") > 0, "before the rule that translates");
-  match(nftScript(nftRuleset(state, "ipvs")), new RegExp(`${kept} meta mark 0x70001f90 accept`));
+  match(
+    nftScript(nftRuleset(state, "ipvs")),
+    new RegExp(`set kept-marks .*{ 0x70001f90 }[^]*${kept} meta mark @kept-marks accept`),
+  );
 });
 
 Deno.test("nftables: VXLAN frames are accepted from other nodes only, never from a container", () => {
@@ -291,13 +295,13 @@ Deno.test("network rules: only containers that have another network leave throug
       services,
     }, FACTS)));
   const closed = rules([]);
-  ok(closed.includes('iifname "fl-4096" oifname != "fl-4096" drop'));
+  ok(closed.includes('no-exit-fl-4096 {\n    oifname != "fl-4096" drop'));
   ok(!closed.includes("masquerade"));
   // A container on another node does not affect this node's rules, because the container's outgoing
   // packets leave through its own node.
   strictEqual(rules([["t", { ...both, nodeId: "n2" }]]), closed);
   const open = rules([["t", both]]);
-  ok(open.includes('iifname "fl-4096" oifname != "fl-4096" ip saddr != { 10.0.0.20 } drop'));
-  ok(open.includes('oifname "fl-4096" iifname != "fl-4096" ct state new drop'));
+  ok(open.includes('no-exit-fl-4096 {\n    oifname != "fl-4096" ip saddr != { 10.0.0.20 } drop'));
+  match(open, /no-entry-fl-4096 {\n.*\n {4}iifname != "fl-4096" ct state new drop/);
   ok(open.includes('oifname != "fl-4096" ip saddr { 10.0.0.20 } masquerade'));
 });

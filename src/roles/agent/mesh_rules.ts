@@ -8,27 +8,19 @@ import type { IpvsService } from "../../core/network/balancing/ipvs.ts";
 import { type Flow, staleFlows } from "../../core/network/balancing/stale_flows.ts";
 import { nftBridgeRules } from "../../core/network/nftables/bridge.ts";
 import { nftMemoryRules } from "../../core/network/nftables/memory.ts";
-import { nftListings, nftPatch, nftScript } from "../../core/network/nftables/patch.ts";
+import { nftPatch, nftScript } from "../../core/network/nftables/patch.ts";
 import { type Table, tableOf } from "../../core/network/nftables/table.ts";
 import { nftRuleset } from "../../core/network/nftables/ruleset.ts";
 import type { MeshPorts } from "../../core/network/nftables/senders.ts";
 import { routedBridges } from "../../core/network/observed.ts";
 import type { ObservedState } from "../../core/network/observed.ts";
 import { nftIpv6Rules } from "../../core/network/nftables/ipv6.ts";
+import { KernelTable, type NftHost, tryPatch } from "./kernel_table.ts";
 
 /** The machine's nftables rules and IPVS; `src/adapters/network` implements them. */
-export interface RulesHost {
+export interface RulesHost extends NftHost {
   /** Replaces fleet's services in IPVS; called only if `observe` has reported IPVS. */
   applyIpvs(services: readonly IpvsService[], signal: AbortSignal): Promise<void>;
-  /**
-   * Replaces all of fleet's rules with those of the script; returns a listing of the resulting
-   * ruleset.
-   */
-  applyRuleset(script: string, signal: AbortSignal): Promise<string>;
-  /** Atomically applies a script that changes some of the rules. */
-  patchRuleset(script: string, signal: AbortSignal): Promise<void>;
-  /** The output of `nft list` for each of these argument lists; empty for missing rules. */
-  listRules?(listings: readonly (readonly string[])[], signal: AbortSignal): Promise<string>;
   /**
    * Applies a script that shortens conntrack's timeouts. Returns false if the kernel or `nft`
    * refuses the script.
@@ -39,12 +31,6 @@ export interface RulesHost {
   /** Deletes the conntrack entries of these flows. */
   forget(flows: readonly Flow[], signal: AbortSignal): Promise<void>;
 }
-
-/**
- * Stands in for the listing of the nftables ruleset after a partial update. The rules are not
- * listed again after such an update, because listing many rules is slow.
- */
-export const NOT_LISTED = "not listed";
 
 /**
  * After a change, this many audits (periodic checks of the kernel's state) look for stale conntrack
@@ -60,12 +46,11 @@ export class MeshRules {
   readonly #host: RulesHost;
   readonly #logger: Logger;
   #kind: MeshKind | undefined;
-  #table: Table | undefined;
+  readonly #table: KernelTable;
+  readonly #bridgeTable: KernelTable;
   #ipv6Table = tableOf("ip6", []);
-  /** The current rules for bridges; undefined when the agent has just started. */
-  #bridgeTable: Table | undefined;
-  /** The kernel's listing of these rules, right after they were written. */
-  #bridgeListing: string | undefined;
+  /** The rules for bridges that were last written or refused. */
+  #bridgeRules: Table | undefined;
   #bridgeProblem: string | undefined;
   #memoryTable: Table | undefined;
   #canShorten = true;
@@ -83,6 +68,8 @@ export class MeshRules {
   constructor({ host, logger }: { readonly host: RulesHost; readonly logger: Logger }) {
     this.#host = host;
     this.#logger = logger;
+    this.#table = new KernelTable({ host, logger });
+    this.#bridgeTable = new KernelTable({ host, logger });
   }
 
   /** The load balancer in use. Undefined until `observe` has been called. */
@@ -104,21 +91,25 @@ export class MeshRules {
     this.#kind = ipvs ? "ipvs" : "nftables";
   }
 
+  /** Returns false if another program has changed the IPv4 rules. `apply` then writes them all. */
+  isIntact({ ruleset }: ObservedState, signal: AbortSignal): Promise<boolean> {
+    return this.#writing.run(() => this.#table.isIntact(signal, ruleset));
+  }
+
   /**
-   * Applies the desired state. Writes all rules if the kernel's rules are unknown (`fresh`) or may
-   * have been changed (`renew`), otherwise only the differences. Returns the IPVS services, and the
-   * listing of the rules or {@link NOT_LISTED}.
+   * Applies the desired state. Writes all rules if the kernel's rules are unknown (`fresh`) or have
+   * been changed (`renew`), otherwise only the differences. Returns the IPVS services.
    */
   async apply(
     desired: DesiredState,
     observed: ObservedState,
     how: { readonly fresh: boolean; readonly renew: boolean; readonly audit?: boolean },
     signal: AbortSignal,
-  ): Promise<Pick<ObservedState, "ruleset" | "ipvs">> {
+  ): Promise<Pick<ObservedState, "ipvs">> {
     this.observe(observed);
     this.#observed = observed;
     const ipvs = observed.ipvs && ipvsServices(desired);
-    const ruleset = await this.#writing.run(async () => {
+    await this.#writing.run(async () => {
       const isStale = this.#isReweighed;
       this.#isReweighed = false;
       // Configure IPVS before applying the nftables rules. The rules mark packets for an IPVS
@@ -127,12 +118,12 @@ export class MeshRules {
         await this.#host.applyIpvs(ipvs, signal);
         this.#isRewritten ||= how.audit === true;
       }
-      const listing = await this.#applyRules(desired, observed, how, signal);
-      return isStale ? NOT_LISTED : listing;
+      if (how.fresh) this.#table.forget();
+      await this.#applyRules(desired, observed, signal);
     });
     await this.#applyIpv6(nftIpv6Rules(desired), observed, how, signal);
     await this.#shortenMemory(nftMemoryRules(desired), how.fresh || how.renew, signal);
-    return { ruleset, ...(ipvs ? { ipvs } : {}) };
+    return ipvs ? { ipvs } : {};
   }
 
   /**
@@ -145,7 +136,7 @@ export class MeshRules {
     await this.#writing.run(async () => {
       this.#isReweighed = true;
       if (observed.ipvs) await this.#host.applyIpvs(ipvsServices(desired), signal);
-      await this.#applyRules(desired, observed, { fresh: false, renew: false }, signal);
+      await this.#applyRules(desired, observed, signal);
     }).catch(() => {});
   }
 
@@ -159,53 +150,22 @@ export class MeshRules {
     signal: AbortSignal,
     ports?: MeshPorts,
   ): Promise<void> {
-    const table = nftBridgeRules(desired, ports);
-    const before = this.#bridgeTable;
-    // Do not rewrite unchanged rules. The kernel would report the write as a change, and the node
-    // only skips an audit if no change was reported.
-    const isSame = before !== undefined && nftPatch(before, table) === "";
-    if (table.chains.size > 0) {
-      if (isSame && (!audit || await this.#isBridgeIntact(table, signal))) return;
-      await this.#writeBridge(table, audit, signal);
-    } else {
-      this.#bridgeProblem = undefined;
-      if (isSame) return;
-      try {
-        await this.#host.patchRuleset(nftScript(table), signal);
-      } catch (error) {
-        signal.throwIfAborted();
-        this.#logger.log("debug", "the kernel has no rules on bridges that could be removed", {
-          error: messageOf(error),
-        });
-      }
-    }
-    this.#bridgeTable = table;
-  }
-
-  /** A kernel without rules on bridges still serves ports and domains. Each audit tries again. */
-  async #writeBridge(table: Table, audit: boolean, signal: AbortSignal): Promise<void> {
+    const [before, table] = [this.#bridgeRules, nftBridgeRules(desired, ports)];
+    const isEmpty = table.chains.size === 0;
+    // A kernel without rules on bridges still serves ports and domains. Each audit tries again.
+    if (before && nftPatch(before, table) === "" && (isEmpty || !audit)) return;
     try {
-      const before = audit || this.#bridgeProblem ? undefined : this.#bridgeTable;
-      if (!await this.#patch(before, table, signal)) {
-        await this.#host.patchRuleset(nftScript(table), signal);
-      }
-      // Tasks wait for other passes, so only an audit lists the rules. It writes unlisted ones again.
-      this.#bridgeListing = audit
-        ? await this.#host.listRules?.(nftListings(table), signal)
-        : undefined;
+      if (audit && !isEmpty) await this.#bridgeTable.isIntact(signal);
+      await this.#bridgeTable.write(table, signal);
       this.#bridgeProblem = undefined;
     } catch (error) {
       signal.throwIfAborted();
-      this.#bridgeListing = undefined;
       const [reason] = messageOf(error).split("\n");
-      this.#bridgeProblem =
-        `tasks on the ingress network can reach each other, and source=preserve fails (${reason}): use a kernel with CONFIG_NF_TABLES_BRIDGE`;
+      this.#bridgeProblem = isEmpty
+        ? undefined
+        : `tasks on the ingress network can reach each other, and source=preserve fails (${reason}): use a kernel with CONFIG_NF_TABLES_BRIDGE`;
     }
-  }
-
-  async #isBridgeIntact(table: Table, signal: AbortSignal): Promise<boolean> {
-    const written = this.#bridgeListing;
-    return Boolean(written) && written === await this.#host.listRules?.(nftListings(table), signal);
+    this.#bridgeRules = table;
   }
 
   async #applyIpv6(
@@ -225,22 +185,8 @@ export class MeshRules {
 
   /** Writes only the differences. Returns false if the caller must write the whole table. */
   async #patch(before: Table | undefined, table: Table, signal: AbortSignal): Promise<boolean> {
-    if (!before) return false;
-    const patch = nftPatch(before, table);
-    try {
-      if (patch !== "") await this.#host.patchRuleset(patch, signal);
-      return true;
-    } catch (error) {
-      signal.throwIfAborted();
-      this.#logger.log(
-        "debug",
-        "all rules are written again, because a part could not be changed",
-        {
-          error: messageOf(error),
-        },
-      );
-      return false;
-    }
+    const options = { host: this.#host, logger: this.#logger };
+    return before !== undefined && await tryPatch(options, nftPatch(before, table), signal);
   }
 
   /**
@@ -267,20 +213,10 @@ export class MeshRules {
   async #applyRules(
     desired: DesiredState,
     observed: ObservedState,
-    { fresh, renew }: { readonly fresh: boolean; readonly renew: boolean },
     signal: AbortSignal,
-  ): Promise<string> {
+  ): Promise<void> {
     const table = nftRuleset(desired, this.#kind, routedBridges(observed));
-    const before = fresh || renew ? undefined : this.#table;
-    if (before && nftPatch(before, table) === "") return observed.ruleset;
-    if (await this.#patch(before, table, signal)) {
-      this.#table = table;
-      return NOT_LISTED;
-    }
-    const listing = await this.#host.applyRuleset(nftScript(table), signal);
-    this.#isRewritten = true;
-    this.#table = table;
-    return listing;
+    if (await this.#table.write(table, signal)) this.#isRewritten = true;
   }
 
   /** Deletes the conntrack entries that keep clients from the present tasks (`stale_flows.ts`). */

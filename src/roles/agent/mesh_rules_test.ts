@@ -3,20 +3,14 @@ import { silentLogger } from "../../base/log.ts";
 import type { DesiredState } from "../../core/network/desired.ts";
 import { MeshRules } from "./mesh_rules.ts";
 import type { RulesHost } from "./mesh_rules.ts";
+import type { NftHost } from "./kernel_table.ts";
+import { FakeNft } from "../../../tests/support/fake_nft.ts";
 import { stateOf } from "../../../tests/support/many_apps.ts";
 import { NOTHING_OBSERVED } from "../../../tests/support/observed_state.ts";
 
 Deno.test("an audit writes the bridge's rules only if someone has changed them", async () => {
-  const kernel = { rules: "", writes: 0 };
-  const host: Partial<RulesHost> = {
-    patchRuleset(script) {
-      kernel.rules = script;
-      kernel.writes++;
-      return Promise.resolve();
-    },
-    listRules: () => Promise.resolve(kernel.rules),
-  };
-  const rules = new MeshRules({ host: host as RulesHost, logger: silentLogger });
+  const kernel = new FakeNft();
+  const rules = new MeshRules({ host: kernel as NftHost as RulesHost, logger: silentLogger });
   const desired = {
     networks: [{ ingress: true, subnet: "10.0.0.0/24", vxlan: "flx-4096" }],
     published: [{ source: "preserve", protocol: "tcp", target: 80 }],
@@ -24,14 +18,17 @@ Deno.test("an audit writes the bridge's rules only if someone has changed them",
   const audit = () => rules.after(desired, true, new AbortController().signal);
   await audit();
   await audit();
-  assert.equal(kernel.writes, 1);
-  kernel.rules = "";
+  assert.equal(kernel.scripts.length, 1);
+  kernel.tables.clear();
   await audit();
-  assert.match(kernel.rules, /chain preserve/);
+  assert.match(kernel.listing("bridge"), /chain preserve/);
 });
 
 Deno.test("a kernel that refuses rules on bridges is reported, and the pass continues", async () => {
-  const host: Partial<RulesHost> = { patchRuleset: () => Promise.reject(new Error("unsupported")) };
+  const host: Partial<RulesHost> = {
+    patchRuleset: () => Promise.reject(new Error("unsupported")),
+    listRules: () => Promise.resolve(""),
+  };
   const rules = new MeshRules({ host: host as RulesHost, logger: silentLogger });
   const desired = {
     networks: [{ ingress: true, subnet: "10.0.0.0/24", nodes: ["10.0.0.2"], vips: [] }],
@@ -55,7 +52,7 @@ Deno.test("each table gets a patch, and the whole script if the kernel refuses t
     return script;
   };
   const host: Partial<RulesHost> = {
-    applyRuleset: write,
+    listRules: () => Promise.resolve(""),
     patchRuleset: async (script) => void await write(script),
     shortenMemory: async (script) => Boolean(await write(script)),
   };

@@ -18,7 +18,7 @@ import type { Picture } from "../../core/network/picture.ts";
 import { ENGINE_RULES } from "../../model/network_problem.ts";
 import type { NetworkProblem } from "../../model/network_problem.ts";
 import { Encryption } from "./encryption.ts";
-import { MeshRules, NOT_LISTED } from "./mesh_rules.ts";
+import { MeshRules } from "./mesh_rules.ts";
 import type { BridgePorts } from "./bridge_ports.ts";
 import type { HardwareAddresses } from "./hardware_addresses.ts";
 import type { NameServer, NetworkHost } from "./network_host.ts";
@@ -269,13 +269,9 @@ export class NetworkPasses {
     if (observed === known && plan.problems.keys().some((id) => !this.#problems.has(id))) {
       return await this.run(true, signal);
     }
-    const rulesetLost = audit && known !== undefined && known.ruleset !== NOT_LISTED &&
-      observed.ruleset !== known.ruleset;
-    // A partial update of the nftables rules does not record a listing of the result. The next
-    // audit then has nothing to compare the kernel's rules with, so it rewrites all rules.
-    const renew = rulesetLost || (audit && known?.ruleset === NOT_LISTED);
+    const renew = audit && !fresh && !await this.#rules.isIntact(observed, signal);
     if (audit && known !== undefined && !this.#rules.isReweighed) {
-      this.#countDrift(repairsOf(plan, rulesetLost, desired, known, observed));
+      this.#countDrift(repairsOf(plan, renew, desired, known, observed));
     }
     if (audit) this.#audits++;
     const problems = new Map([...plan.problems, ...refused]);

@@ -445,7 +445,7 @@ Deno.test("network sync: the problem of the last network ends with it, also if n
   deepStrictEqual(Object.keys(sync.state().problems), ["back"]);
   deepStrictEqual(sync.described().Scopes, [{ Kind: "none" }]);
   // A reload of the firewall deletes the rules.
-  host.change({ ...host.state(), ruleset: "" });
+  host.nft.tables.clear();
   sync.apply({ ...ASSIGNED, update: [] });
   await clock.advance(60_000);
   deepStrictEqual(sync.state().problems, {});
@@ -590,7 +590,7 @@ Deno.test("network sync: a UDP client from a gap is released by a new task, and 
   released();
   await clock.advance(20_000);
   strictEqual(released(), false, "an idle node does not read conntrack");
-  host.change({ ...host.state(), ruleset: "" });
+  host.nft.tables.clear();
   await clock.advance(10_000);
   strictEqual(released(), true);
   await end();

@@ -19,7 +19,7 @@ Deno.test("a node creates no network that hides its LAN or a route, until that i
       fault: { NodeOnly: true },
     });
     assert.deepEqual(done, []);
-    assert.doesNotMatch(host.state().ruleset, /10\.0\.0\./);
+    assert.doesNotMatch(host.nft.listing("ip"), /10\.0\.0\./);
     assert.deepEqual(sync.state().subnets, {});
     host.routes = {};
     await clock.advance(10_000);

@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { must } from "../../../src/adapters/lab_hosts/process.ts";
 import { nftPatch, nftScript } from "../../../src/core/network/nftables/patch.ts";
 import type { Table } from "../../../src/core/network/nftables/table.ts";
+import { silentLogger } from "../../../src/base/log.ts";
+import { KernelTable, type NftHost } from "../../../src/roles/agent/kernel_table.ts";
 import { type App, RARE_APPS, tablesOf } from "../../support/many_apps.ts";
 
 const ENTRY = "1.2.3.4 . 5 . 10.0.203.10 : 02:42:0a:00:00:03";
@@ -14,6 +16,10 @@ const STATES: readonly (readonly App[])[] = [
   [...plain(1, 3, 4), ...RARE_APPS],
   [{ n: 2, tasks: [10, 11], port: { target: 81 } }, ...plain(3), ...RARE_APPS.slice(2)],
   [{ n: 2, network: { subnet: "10.1.0.0/22" } }, ...plain(3, 4), ...RARE_APPS.slice(0, 2)],
+  [
+    { n: 2, port: { published: 40_210, protocol: "udp", count: 99, addresses: ["192.168.1.1"] } },
+    ...RARE_APPS,
+  ],
   [...plain(2, 3), { n: 4, tasks: [] }],
   [],
 ];
@@ -59,3 +65,82 @@ Deno.test("the bridge keeps its remembered connections, and nothing else of earl
   assert.match(listing, /1\.2\.3\.4 \. 5 \. 10\.0\.203\.10/);
   assert.doesNotMatch(listing, /fl-500[12]|veth[mo][12]x|10\.[01]\.[12]\./);
 });
+
+/** Runs `body` with the real `nft` in a name space of its own. */
+async function withKernel(body: (host: NftHost, scripts: string[]) => Promise<void>) {
+  const holder = new Deno.Command("unshare", {
+    args: ["--net", "sh", "-c", "echo; exec cat"],
+    stdin: "piped",
+    stdout: "piped",
+  }).spawn();
+  const output = holder.stdout.getReader();
+  await output.read();
+  const nft = ["nsenter", "-t", `${holder.pid}`, "-n", "nft"];
+  const scripts: string[] = [];
+  const list = (what: readonly string[]) => must([...nft, ...what]).catch(() => "");
+  try {
+    await body({
+      patchRuleset: async (stdin) =>
+        void scripts.push(await must([...nft, "-f", "-"], { stdin }) + stdin),
+      listRules: async (listings) => (await Promise.all(listings.map(list))).join(""),
+    }, scripts);
+  } finally {
+    await holder.stdin.close();
+    await output.cancel();
+    await holder.status;
+  }
+}
+
+const { signal } = new AbortController();
+
+for (const mesh of ["nftables", "ipvs"] as const) {
+  Deno.test(`${mesh}: an audit accepts fleet's own patches, and writes no whole table`, () =>
+    withKernel(async (host, scripts) => {
+      for (const family of ["ip", "bridge"]) {
+        const kernel = new KernelTable({ host, logger: silentLogger });
+        scripts.length = 0;
+        for (const apps of STATES.slice(0, -1)) {
+          await kernel.write(tablesOf(apps, mesh).find((one) => one.family === family)!, signal);
+          await host.patchRuleset(`add element bridge fleet entries { ${ENTRY} }`, signal).catch(
+            () => {},
+          );
+          assert(await kernel.isIntact(signal), `${family}: ${JSON.stringify(apps)}`);
+        }
+        assert.equal(scripts.filter((one) => one.startsWith("table")).length, 1);
+      }
+    }));
+}
+
+Deno.test("an audit undoes what another program has changed since a patch", () =>
+  withKernel(async (host) => {
+    const [before, after] = [plain(1, 2), plain(1, 3)].map((apps) =>
+      tablesOf(apps, "nftables")[0]!
+    );
+    const kernel = new KernelTable({ host, logger: silentLogger });
+    const listed = async () => partsOf(await host.listRules([["list", "ruleset"]], signal));
+    await kernel.write(after!, signal);
+    const expected = await listed();
+    for (
+      const change of [
+        "flush ruleset",
+        "flush table ip fleet",
+        "add table ip fleet { flags dormant; }",
+        nftScript(before!),
+        "flush chain ip fleet from-fl-5001",
+        "flush chain ip fleet from-fl-5003",
+        "insert rule ip fleet isolate accept",
+        'delete element ip fleet from { "fl-5001" }',
+        'delete element ip fleet from { "fl-5003" }',
+        "add element ip fleet gateways { 1.2.3.4 }",
+        "add chain ip fleet foreign",
+      ]
+    ) {
+      kernel.forget();
+      await kernel.write(before!, signal);
+      await kernel.write(after!, signal);
+      await host.patchRuleset(change, signal);
+      await kernel.isIntact(signal);
+      await kernel.write(after!, signal);
+      assert.deepEqual(await listed(), expected, change);
+    }
+  }));

@@ -9,10 +9,11 @@ import type { DesiredState } from "../desired.ts";
 import { OWN_MARKS, portMark, vipMarks } from "../balancing/ipvs.ts";
 import { isLoopback } from "../../../model/port_addresses.ts";
 import { isIPv4 } from "../../../base/addresses.ts";
+import { intToIPv4, parseCidr } from "../../../base/cidr.ts";
 import { spanText } from "../../../model/port_ranges.ts";
 import { serverKey } from "../port_spans.ts";
-import { bridgeSet, chainsByBridge, subnetSet } from "./network_sets.ts";
-import { apart, baseChain, chain, lookUp, namedMap, rule, setOf, verdictMap } from "./table.ts";
+import { bridgeSet, chainsByBridge, chainsBySpan, subnetSet } from "./network_sets.ts";
+import { baseChain, chain, lookUp, namedMap, namedSet, rule, setOf, verdictMap } from "./table.ts";
 import type { Chain, Rule } from "./table.ts";
 
 type Protocol = PublishedServer["protocol"];
@@ -28,6 +29,8 @@ const WITHOUT_CRC: readonly Protocol[] = ["tcp", "udp"];
  */
 const FROM_CONTAINERS = 'meta iifkind { "bridge", "veth" }';
 const LOCALHOST = "127.0.0.0/8";
+const PORT = { type: "inet_service", textOf: String };
+const ADDRESS = { type: "ipv4_addr", textOf: intToIPv4 };
 
 const hex = (value: number) => `0x${value.toString(16)}`;
 const HAS_OWN_MARK = `meta mark & ${hex(OWN_MARKS.mask)} == ${hex(OWN_MARKS.value)}`;
@@ -217,18 +220,25 @@ function boundRules(
       verdictMap(`bound-${hook}-${protocol}`, "ipv4_addr . inet_service", "goto", choice),
     );
   });
-  const ranges = served(published).filter(({ count }) => count).flatMap((server) => {
-    const { protocol, published, count, except, addresses } = server;
-    if (addresses && addressesOf(server).length === 0) return [];
-    const asked = [
-      `${protocol} dport ${spanText(published, count)}`,
-      ...(except ? [`${protocol} dport != ${setOf(except)}`] : []),
-      ...(addresses ? [`ip daddr ${setOf(addressesOf(server))}`] : []),
-    ].join(" ");
-    const at = hook === "prerouting" ? atNode(networks, LOCALHOST) : here;
-    return rule`${asked} ${at} goto ${publishedChain(server)}`;
+  const ranges = PROTOCOLS.flatMap((protocol) => {
+    const spans = served(published).flatMap((server) => {
+      const { published: first, count, except, addresses } = server;
+      if (server.protocol !== protocol || !count) return [];
+      if (addresses && addressesOf(server).length === 0) return [];
+      const asked = [
+        `${protocol} dport ${spanText(first, count)}`,
+        ...(except ? [`${protocol} dport != ${setOf(except)}`] : []),
+        ...(addresses ? [`ip daddr ${setOf(addressesOf(server))}`] : []),
+      ].join(" ");
+      const at = hook === "prerouting" ? atNode(networks, LOCALHOST) : here;
+      return [{ first, count, rules: [rule`${asked} ${at} goto ${publishedChain(server)}`] }];
+    });
+    return lookUp(
+      `${protocol} dport vmap`,
+      chainsBySpan(`ranges-${hook}-${protocol}`, PORT, spans),
+    );
   });
-  return [...singles, ...apart(`ranges-${hook}`, ranges)];
+  return [...singles, ...ranges];
 }
 
 /** The single ports that answer at all of the node's addresses. */
@@ -272,12 +282,15 @@ function postroutingChain(
   // masquerading off.
   const outbound = networks.flatMap(({ bridge, subnet, internal, leaving }) => {
     const from = internal ? leaving : routed.has(bridge) ? [subnet] : [];
-    return from.length > 0 ? [`oifname != "${bridge}" ip saddr ${setOf(from)} masquerade`] : [];
+    if (from.length === 0) return [];
+    const { first, length } = parseCidr(subnet)!;
+    const rules = [`oifname != "${bridge}" ip saddr ${setOf(from)} masquerade`];
+    return [{ first, count: 2 ** (32 - length), rules }];
   });
   return baseChain("postrouting", "nat hook postrouting priority 90", [
-    ...apart("kept-sources", keptSources(networks, published, mesh)),
+    ...keptSources(networks, published, mesh),
     rule`oifname vmap ${toTasks}`,
-    ...apart("leaving", outbound),
+    ...lookUp("ip saddr vmap", chainsBySpan("leaving", ADDRESS, outbound)),
   ]);
 }
 
@@ -304,19 +317,27 @@ function keptSources(
   mesh: MeshKind,
 ): Rule[] {
   const outside = rule`ip saddr != ${LOCALHOST} ip saddr != ${subnetSet(networks)}`;
-  return published.filter(({ source }) => source !== undefined).flatMap((server) => {
-    const addresses = server.addresses?.filter(isIPv4);
-    if (addresses?.length === 0) return [];
-    const byNft = `ct status dnat meta l4proto ${server.protocol} ct original proto-dst ${
-      spanText(server.published, server.count)
-    }${addresses ? ` ct original ip daddr ${setOf(addresses)}` : ""}`;
-    const which = [
-      ...(mesh === "ipvs" && !server.count ? [`meta mark ${hex(portMark(server))}`] : []),
-      ...(mesh === "nftables" || server.addresses || server.count ||
-          WITH_CRC.includes(server.protocol)
-        ? [byNft]
-        : []),
-    ];
-    return which.map((one) => rule`${outside} ${one} accept`);
-  });
+  const kept = published.filter(({ source, addresses }) =>
+    source !== undefined && (addresses?.some(isIPv4) ?? true)
+  );
+  const marks = kept.filter(({ count }) => mesh === "ipvs" && !count).map(portMark).map(hex);
+  const translated = kept.filter(({ addresses, count, protocol }) =>
+    mesh === "nftables" || addresses || count || WITH_CRC.includes(protocol)
+  );
+  return [
+    ...lookUp(rule`${outside} meta mark`, namedSet("kept-marks", "mark", marks), "accept"),
+    ...PROTOCOLS.flatMap((protocol) => {
+      const asked = `meta l4proto ${protocol} ct original proto-dst`;
+      const spans = translated.filter((one) => one.protocol === protocol).map(
+        ({ published: first, count = 1, addresses }) => {
+          const at = addresses ? ` ct original ip daddr ${setOf(addresses.filter(isIPv4))}` : "";
+          return { first, count, rules: [`${asked} ${spanText(first, count)}${at} accept`] };
+        },
+      );
+      return lookUp(
+        rule`${outside} ct status dnat ${asked} vmap`,
+        chainsBySpan(`kept-${protocol}`, PORT, spans),
+      );
+    }),
+  ];
 }

@@ -2,7 +2,7 @@ import type { DesiredState } from "../desired.ts";
 import { forgedSenders } from "./senders.ts";
 import type { MeshPorts } from "./senders.ts";
 import { betweenTasks } from "./separation.ts";
-import { baseChain, rule, tableOf } from "./table.ts";
+import { baseChain, namedSet, rule, tableOf } from "./table.ts";
 import type { Chain, NamedSet, Table } from "./table.ts";
 import { targetElements } from "../port_spans.ts";
 
@@ -49,10 +49,11 @@ function preserveChain({ networks, published }: DesiredState): Chain[] {
   const outside = `ether type ip ip saddr != ${subnet} ip daddr ${subnet}`;
   const answer = `ether type ip ip saddr ${subnet} ip daddr != ${subnet}`;
   const rules = ["tcp", "udp", "sctp"].flatMap((protocol) => {
-    const ports = targetElements(kept.filter((port) => port.protocol === protocol)).join(", ");
-    return ports === "" ? [] : [
-      rule`iifname "${vxlan}" ${outside} ${protocol} dport { ${ports} } update ${ENTRIES} { ip saddr . th sport . ip daddr : ether saddr }`,
-      rule`iifname != "${vxlan}" ${answer} ${protocol} sport { ${ports} } ether daddr set ip daddr . th dport . ip saddr map ${ENTRIES}`,
+    const targets = targetElements(kept.filter((port) => port.protocol === protocol));
+    const ports = namedSet(`preserved-${protocol}`, "inet_service; flags interval", targets);
+    return targets.length === 0 ? [] : [
+      rule`iifname "${vxlan}" ${outside} ${protocol} dport ${ports} update ${ENTRIES} { ip saddr . th sport . ip daddr : ether saddr }`,
+      rule`iifname != "${vxlan}" ${answer} ${protocol} sport ${ports} ether daddr set ip daddr . th dport . ip saddr map ${ENTRIES}`,
     ];
   });
   return [baseChain("preserve", "filter hook prerouting priority -100", rules)];

@@ -40,9 +40,13 @@ Deno.test("only ports with the source preserve need the bridge to remember nodes
   const script = nftScript(nftBridgeRules(state("preserve")));
   match(
     script,
-    /iifname "flx-4096" .* ip saddr != 10\.0\.0\.0\/24 .* tcp dport \{ 80 \} update @entries/,
+    /iifname "flx-4096" .* ip saddr != 10\.0\.0\.0\/24 .* tcp dport @preserved-tcp update @entries/,
   );
-  match(script, /iifname != "flx-4096" .* tcp sport \{ 80 \} ether daddr set .* map @entries/);
+  match(
+    script,
+    /iifname != "flx-4096" .* tcp sport @preserved-tcp ether daddr set .* map @entries/,
+  );
+  match(script, /set preserved-tcp .* elements = \{ 80 \}/);
   // The script deletes nothing, so running it again keeps the entries in the bridge's map.
   strictEqual(script.includes("delete"), false);
 });
@@ -50,7 +54,7 @@ Deno.test("only ports with the source preserve need the bridge to remember nodes
 Deno.test("the bridge remembers nodes for every protocol that can be published", () => {
   for (const protocol of ["tcp", "udp", "sctp"] as const) {
     const script = nftScript(nftBridgeRules(state("preserve", protocol)));
-    match(script, new RegExp(` ${protocol} dport { 80 } update @entries`));
-    match(script, new RegExp(` ${protocol} sport { 80 } ether daddr set `));
+    match(script, new RegExp(` ${protocol} dport @preserved-${protocol} update @entries`));
+    match(script, new RegExp(` ${protocol} sport @preserved-${protocol} ether daddr set `));
   }
 });

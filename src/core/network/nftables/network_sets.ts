@@ -1,6 +1,7 @@
 import { parseCidr } from "../../../base/cidr.ts";
 import type { DesiredNetwork } from "../desired_network.ts";
-import { chain, type NamedSet, namedSet, quoted, verdictMap } from "./table.ts";
+import { chain, type NamedSet, namedSet, quoted, type Rule, verdictMap } from "./table.ts";
+import type { Span } from "../../../model/port_ranges.ts";
 
 type Networks = readonly DesiredNetwork[];
 
@@ -31,4 +32,30 @@ export function chainsByBridge(
     [quoted(network.bridge), chain(`${name}-${network.bridge}`, rulesOf(network))] as const
   );
   return verdictMap(name, "ifname", "jump", entries);
+}
+
+/**
+ * A verdict map from spans of ports or addresses to chains with their rules. Spans that overlap
+ * share an element and a chain, because the kernel refuses overlapping elements.
+ */
+export function chainsBySpan(
+  name: string,
+  key: { readonly type: string; readonly textOf: (value: number) => string },
+  spans: readonly (Span & { readonly rules: readonly (string | Rule)[] })[],
+): NamedSet {
+  const groups: { first: number; last: number; rules: (string | Rule)[] }[] = [];
+  for (const { first, count, rules } of spans.toSorted((a, b) => a.first - b.first)) {
+    if (first > (groups.at(-1)?.last ?? -1)) groups.push({ first, last: first, rules: [] });
+    const group = groups.at(-1)!;
+    group.last = Math.max(group.last, first + count - 1);
+    group.rules.push(...rules);
+  }
+  const entries = groups.map(({ first, last, rules }) =>
+    [
+      [...new Set([first, last])].map(key.textOf).join("-"),
+      chain(`${name}-${key.textOf(first).replaceAll(".", "-")}`, rules),
+    ] as const
+  );
+  const map = verdictMap(name, key.type, "jump", entries);
+  return { ...map, head: `${map.head} flags interval;` };
 }

@@ -1,5 +1,5 @@
 /** Renders tables as scripts for `nft -f`, which applies each script in one transaction. */
-import { type NamedSet, setOf, TABLE, type Table } from "./table.ts";
+import { isSameChain, type NamedSet, setOf, TABLE, type Table } from "./table.ts";
 
 const isLearned = ({ elements }: NamedSet): boolean => elements === undefined;
 
@@ -44,9 +44,7 @@ export function nftPatch(before: Table, after: Table): string {
   if (before.chains.size === 0 || after.chains.size === 0) return nftScript(after);
   const table = `${after.family} ${TABLE}`;
   const rewritten = (from: Table, other: Table) =>
-    [...from.chains.values()].filter(({ name, rules }) =>
-      other.chains.get(name)?.rules.join("\n") !== rules.join("\n")
-    );
+    [...from.chains.values()].filter((one) => !isSameChain(one, other.chains.get(one.name)));
   const elements = (verb: "add" | "delete", from: Table, other: Table): string[] =>
     [...from.sets.values()].flatMap(({ name, elements = [] }) => {
       const others = other.sets.get(name)?.elements;
@@ -73,11 +71,26 @@ export function nftPatch(before: Table, after: Table): string {
   ]);
 }
 
-/** The arguments of `nft list` that show the table without the entries that keep changing. */
-export function nftListings({ family, sets, chains }: Table): string[][] {
-  if (!sets.values().some(isLearned)) return [["table", family, TABLE]];
-  return [...chains.values(), ...sets.values().filter((set) => !isLearned(set))]
-    .map(({ kind, name }) => [kind, family, TABLE, name]);
+/** A script that writes the rules of the chains once more that patches since `before` have written. */
+export function nftRepeat(before: Table, { family, chains }: Table): string {
+  return lines(
+    [...chains.values()].filter((one) => !isSameChain(one, before.chains.get(one.name)))
+      .flatMap(({ name, rules }) => [
+        `flush chain ${family} ${TABLE} ${name}`,
+        ...rules.map((one) => `add rule ${family} ${TABLE} ${name} ${one}`),
+      ]),
+  );
+}
+
+/** The calls of `nft` that list the table without the entries that keep changing. */
+export function nftListings({ family, sets }: Table): string[][] {
+  const whole = ["list", "table", family, TABLE];
+  if (!sets.values().some(isLearned)) return [whole];
+  return [
+    ["--terse", ...whole],
+    ...sets.values().filter((set) => !isLearned(set) && set.elements!.size > 0)
+      .map(({ kind, name }) => ["list", kind, family, TABLE, name]),
+  ];
 }
 
 const lines = (all: readonly string[]): string => all.map((line) => `${line}\n`).join("");

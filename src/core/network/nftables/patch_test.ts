@@ -1,6 +1,6 @@
 import { deepStrictEqual, doesNotMatch, match, strictEqual } from "node:assert/strict";
 import { type App, RARE_APPS, tablesOf } from "../../../../tests/support/many_apps.ts";
-import { nftListings, nftPatch, nftScript } from "./patch.ts";
+import { nftListings, nftPatch, nftRepeat, nftScript } from "./patch.ts";
 import { baseChain, chain, lookUp, tableOf, verdictMap } from "./table.ts";
 
 const table = (ports: Record<number, string>) =>
@@ -42,9 +42,9 @@ Deno.test("equal rules need no script, and from or to an empty ruleset the scrip
 
 Deno.test("the listings for an audit show all sets but the bridge's remembered connections", () => {
   const listings = (apps: readonly App[]) => nftListings(tablesOf(apps, "nftables").at(-1)!);
-  deepStrictEqual(listings([{ n: 1 }]), [["table", "bridge", "fleet"]]);
-  match(listings(RARE_APPS).join(" "), /chain,bridge,fleet,preserve .*set,bridge,fleet,known-ips/);
-  doesNotMatch(listings(RARE_APPS).join(" "), /entries|table/);
+  deepStrictEqual(listings([{ n: 1 }]), [["list", "table", "bridge", "fleet"]]);
+  match(listings(RARE_APPS).join(" "), /^--terse,list,table,.* list,set,bridge,fleet,known-ips/);
+  doesNotMatch(listings(RARE_APPS).join(" "), /entries| list,table/);
 });
 
 /** The numbers of the apps whose addresses, devices, ports, marks or names a script has. */
@@ -53,13 +53,20 @@ function appsIn(script: string): number[] {
     [...script.matchAll(pattern)].map(([, n]) => parseInt(n!, radix));
   const numbers = [
     ...found(/\b10[.-][01][.-](\d+)[.-]/g),
-    ...found(/(?:\bfl-5|\bveth[mo]|\bapp|\bfd00:)(\d+)/g),
+    ...found(/(?:\bfl-5|\bveth[mo]|\bapp|\bnet|\bfd00:)(\d+)/g),
     ...found(/(?:02:42:0a:00:|0x710[01])(\w\w)/g, 16),
     ...found(/\b([234]\d\d)00\b/g).map((n) => n - 200),
   ];
-  // The mesh's own network has the number 0.
-  return [...new Set(numbers)].filter((n) => n !== 0);
+  // The mesh's own network has the number 0, and ends with 255.
+  return [...new Set(numbers)].filter((n) => n !== 0 && n !== 255);
 }
+
+const asApp = (n: number, { tasks, network, port }: App): App => ({
+  n,
+  ...tasks && { tasks },
+  ...port && { port },
+  ...network && { network: { ...network, subnet6: `fd00:${n}::/64` } },
+});
 
 for (const mesh of ["nftables", "ipvs"] as const) {
   Deno.test(`${mesh}: the patches in an app's life name none of 100 other apps`, () => {
@@ -72,7 +79,7 @@ for (const mesh of ["nftables", "ipvs"] as const) {
       [{ n }],
       [{ n, tasks: [11], port: { protocol: "udp", target: 81 } }],
       [{ n, port: { addresses: ["127.0.0.1"] }, network: { subnet6: "fd00:100::/64" } }],
-      [{ n, tasks: [] }],
+      ...RARE_APPS.map((rare) => [asApp(n, rare)]),
       [],
     ];
     let before = tablesOf(others, mesh);
@@ -81,6 +88,8 @@ for (const mesh of ["nftables", "ipvs"] as const) {
       const after = tablesOf([...others, ...own], mesh);
       const patch = after.map((one, i) => nftPatch(before[i]!, one)).join("");
       deepStrictEqual(appsIn(patch), [n], patch);
+      const repeated = after.map((one, i) => nftRepeat(before[i]!, one)).join("");
+      deepStrictEqual(appsIn(patch + repeated), [n], repeated);
       before = after;
     }
   });

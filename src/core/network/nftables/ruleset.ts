@@ -6,8 +6,8 @@ import { balancingChains } from "./balancing.ts";
 import { namePortChains } from "./name_port.ts";
 import { bridgeSet, chainsByBridge, subnetSet } from "./network_sets.ts";
 import { declaredChain } from "./separation.ts";
-import { apart, baseChain, lookUp, namedSet, rule, setOf, tableOf } from "./table.ts";
-import type { Chain, Table } from "./table.ts";
+import { baseChain, lookUp, namedSet, rule, setOf, tableOf } from "./table.ts";
+import type { Chain, Rule, Table } from "./table.ts";
 
 /**
  * The IPv4 rules of this node. They implement virtual addresses and published ports, and restrict
@@ -39,6 +39,11 @@ function filterChains({ networks, balancers, peers: all, facts }: DesiredState):
     .map(({ bridge, address }) => `"${bridge}" . ${address}`);
   const bridges = bridgeSet(networks);
   const internal = networks.filter(({ internal }) => internal);
+  const forInternal = (
+    device: "iifname" | "oifname",
+    name: string,
+    rulesOf: Parameters<typeof chainsByBridge>[2],
+  ): Rule[] => lookUp(`${device} vmap`, chainsByBridge(name, internal, rulesOf));
   const nodes = [facts.dataPathAddr, ...peers].filter(isIPv4);
   const ports = setOf([...new Set(networks.map(({ port }) => port))]);
   const sealed = new Set(networks.filter(({ encryption }) => encryption).map(({ port }) => port));
@@ -53,14 +58,9 @@ function filterChains({ networks, balancers, peers: all, facts }: DesiredState):
     baseChain("isolate", "filter hook prerouting priority -160", [
       // A container reaches no network but its own.
       rule`ip daddr ${subnetSet(networks)} iifname vmap ${ownNetwork}`,
-      ...apart(
-        "isolate-internal",
-        internal.map((network) =>
-          `iifname "${network.bridge}" ${
-            unless("saddr", network)
-          }ip daddr != ${network.subnet} ip daddr != 255.255.255.255 drop`
-        ),
-      ),
+      ...forInternal("iifname", "inside", (network) => [
+        `${unless("saddr", network)}ip daddr != ${network.subnet} ip daddr != 255.255.255.255 drop`,
+      ]),
       // The routing mesh's bridge accepts loopback addresses (`route_localnet`), because connections
       // from this node to 127.0.0.1 may be forwarded through the bridge. Containers must not use this
       // setting to reach the node's loopback interface.
@@ -103,22 +103,15 @@ function filterChains({ networks, balancers, peers: all, facts }: DesiredState):
       ...networks.filter(({ ingress }) => ingress).map(({ bridge }) =>
         `iifname != "${bridge}" oifname "${bridge}" ct state new ct status & dnat == 0 drop`
       ),
-      ...apart(
-        "forward-internal",
-        internal.flatMap((network) => [
-          `iifname "${network.bridge}" oifname != "${network.bridge}" ${
-            unless("saddr", network)
-          }drop`,
-          `oifname "${network.bridge}" iifname != "${network.bridge}" ${
-            unless("daddr", network)
-          }drop`,
-          // The containers in `leaving` reach the outside through this internal network. Let them
-          // receive replies, but drop new connections from outside the network.
-          ...(network.leaving.length > 0
-            ? [`oifname "${network.bridge}" iifname != "${network.bridge}" ct state new drop`]
-            : []),
-        ]),
-      ),
+      ...forInternal("iifname", "no-exit", (network) => [
+        `oifname != "${network.bridge}" ${unless("saddr", network)}drop`,
+      ]),
+      ...forInternal("oifname", "no-entry", (network) => [
+        `iifname != "${network.bridge}" ${unless("daddr", network)}drop`,
+        // The containers in `leaving` reach the outside through this internal network. Let them
+        // receive replies, but drop new connections from outside the network.
+        ...(network.leaving.length > 0 ? [`iifname != "${network.bridge}" ct state new drop`] : []),
+      ]),
     ]),
     // Traffic on an encrypted network must never leave in plaintext, even if the kernel's IPsec
     // policies are gone.

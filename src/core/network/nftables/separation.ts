@@ -3,8 +3,8 @@ import { intToIPv4, parseCidr } from "../../../base/cidr.ts";
 import { macOf } from "../../../model/network.ts";
 import { OWN_MARKS } from "../balancing/ipvs.ts";
 import type { DesiredState } from "../desired.ts";
-import { apart, baseChain, lookUp, namedSet, rule, setOf } from "./table.ts";
-import type { Chain, Rule } from "./table.ts";
+import { baseChain, chain, lookUp, namedSet, rule, setOf, verdictMap } from "./table.ts";
+import type { Chain, NamedSet, Rule } from "./table.ts";
 
 /** The end of a match that compares a MAC address with those of a subnet. */
 export function macInSubnet(subnet: string, operator: "==" | "!=" = "=="): string {
@@ -18,7 +18,9 @@ export function macInSubnet(subnet: string, operator: "==" | "!=" = "=="): strin
  * task can still use published ports. They recognise the network by its addresses, because not
  * every kernel can match a bridge's name.
  */
-export function betweenTasks({ networks, companions = [] }: DesiredState): (string | Rule)[] {
+export function betweenTasks(
+  { networks, companions = new Map() }: DesiredState,
+): (string | Rule)[] {
   const mesh = networks.find(({ ingress }) => ingress);
   if (!mesh?.nodes) return [];
   const { subnet, vxlan, nodes, vips } = mesh;
@@ -27,11 +29,7 @@ export function betweenTasks({ networks, companions = [] }: DesiredState): (stri
   const toTask = rule`ip daddr ${subnet} ip daddr != ${noTasks}`;
   const toOthers = `ether daddr != ${setOf(nodes.map(macOf))}`;
   return [
-    ...apart(
-      "companions",
-      companions.map((group) => setOf(group.map(macOf)))
-        .map((macs) => `ether daddr ${inNetwork} ether daddr ${macs} ether saddr ${macs} accept`),
-    ),
+    ...lookUp(`ether daddr ${inNetwork} ether saddr vmap`, companionMap(companions)),
     rule`iifname "veth*" ${toTask} drop`,
     // A task also accepts IPv6, broadcasts, and packets for its addresses on other networks.
     `iifname "veth*" ether daddr ${inNetwork} ${toOthers} drop`,
@@ -39,6 +37,33 @@ export function betweenTasks({ networks, companions = [] }: DesiredState): (stri
     // A node of an older version passes on everything that its tasks send.
     rule`iifname "${vxlan}" ip saddr ${subnet} ip saddr != ${setOf(nodes)} ${toTask} drop`,
   ];
+}
+
+/** Leads each sender to a chain that accepts its frames to the tasks of its other networks. */
+function companionMap(companions: ReadonlyMap<string, readonly string[]>): NamedSet {
+  return chainsByTask(
+    "companions-of",
+    { type: "ether_addr", textOf: macOf },
+    [...companions].flatMap(([networkId, addresses]) => {
+      const group = namedSet(`companions-${networkId}`, "ether_addr", addresses.map(macOf));
+      return addresses.map((address) => [address, rule`ether daddr ${group} accept`] as const);
+    }),
+  );
+}
+
+/** A verdict map from each task to a chain with the rules that are given with its address. */
+function chainsByTask(
+  name: string,
+  key: { readonly type: string; readonly textOf: (address: string) => string },
+  rules: readonly (readonly [address: string, rule: string | Rule])[],
+): NamedSet {
+  const entries = [...Map.groupBy(rules, ([address]) => address)].map(([address, own]) =>
+    [
+      key.textOf(address),
+      chain(`${name}-${address.replaceAll(".", "-")}`, own.map(([, one]) => one)),
+    ] as const
+  );
+  return verdictMap(name, key.type, "jump", entries);
 }
 
 /** The chain that lets programs of this node open connections to declared ports only. */
@@ -60,9 +85,14 @@ export function declaredChain({ networks, openings = [] }: DesiredState): Chain[
     },
   );
   // Before Linux 5.6, a set of pairs cannot hold ranges.
-  const ranges = openings.flatMap(({ protocol, ports, addresses }) =>
-    ports.filter((port) => typeof port === "string")
-      .map((range) => `ip daddr ${setOf(addresses)} ${protocol} dport ${range} accept`)
+  const ranges = chainsByTask(
+    "ranges-of",
+    { type: "ipv4_addr", textOf: String },
+    openings.flatMap(({ protocol, ports, addresses }) =>
+      ports.filter((port) => typeof port === "string").flatMap((range) =>
+        addresses.map((address) => [address, `${protocol} dport ${range} accept`] as const)
+      )
+    ),
   );
   return [baseChain("declared", "filter hook output priority -10", [
     `oifname != "${bridge}" accept`,
@@ -73,7 +103,7 @@ export function declaredChain({ networks, openings = [] }: DesiredState): Chain[
     "ct status dnat accept",
     `meta mark & ${OWN_MARKS.mask} == ${OWN_MARKS.value} accept`,
     ...singles,
-    ...apart("declared-ranges", ranges),
+    ...lookUp("ip daddr vmap", ranges),
     // A reset lets a proxy that still knows a removed task try another one at once.
     `ip daddr ${subnet} ip daddr != ${setOf(nodes)} meta l4proto tcp reject with tcp reset`,
     `ip daddr ${subnet} ip daddr != ${setOf(nodes)} meta l4proto { udp, sctp } drop`,

@@ -112,9 +112,8 @@ export function chain(name: string, rules: readonly (string | Rule)[], head = ""
 export const baseChain = (name: string, hook: string, rules: readonly (string | Rule)[]): Chain =>
   chain(name, rules, `type ${hook}; policy accept;`);
 
-/** A jump to a chain with the rules of a rare feature, which other apps then never rewrite. */
-export const apart = (name: string, rules: readonly (string | Rule)[]): Rule[] =>
-  rules.length === 0 ? [] : [rule`jump ${chain(name, rules)}`];
+export const isSameChain = (a: Chain | undefined, b: Chain | undefined): boolean =>
+  a?.rules.join("\n") === b?.rules.join("\n");
 
 /** The table with these base chains, and with all sets and chains that they lead to. */
 export function tableOf(
