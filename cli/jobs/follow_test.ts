@@ -29,7 +29,7 @@ async function run(
     return answer(what, asked.filter((one) => one === what).length, env) ??
       (what === "updates"
         ? [{ Stack: "shop", Job }]
-        : ["jobs", "nodes"].includes(what)
+        : ["jobs", "nodes", "tasks"].includes(what)
         ? []
         : RUNNING);
   });

@@ -8,6 +8,7 @@ import { gapWarnings } from "../volume/backup_gaps.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { addKeepFlags, backupPlan } from "../volume/backup_flags.ts";
 import { dataStatus, stackPath } from "./follow_data.ts";
+import { tasksBefore, untilRunningAfterBackup } from "../jobs/running_again.ts";
 import { followJob } from "../jobs/follow.ts";
 import { stackJob } from "../jobs/data_jobs.ts";
 
@@ -69,9 +70,10 @@ export const verb = defineVerb({
     let failures = 0;
     for (const stack of all ? await stacksWithData(context) : args) {
       try {
+        const before = detach ? [] : await tasksBefore(context);
         const { ID } = await client.post<{ ID: string }>(`${stackPath(stack)}/backup`);
         if (detach) print(stack);
-        else await report(context, stack, ID);
+        else await untilRunningAfterBackup(context, before, await report(context, stack, ID));
       } catch (error) {
         warnOfFailure(context, error);
         failures++;
@@ -105,7 +107,8 @@ async function stacksWithData(context: VerbContext): Promise<string[]> {
   throw new FleetError("not-found", "no running stack has volumes or folders");
 }
 
-async function report(context: VerbContext, stack: string, id: string): Promise<void> {
+/** @returns the names of the data in the backup */
+async function report(context: VerbContext, stack: string, id: string): Promise<readonly string[]> {
   const done = await followJob(context, stackJob(context, stack, id, "backup"));
   const { Backup, StackVersion, Names = [], Uncovered, Note } = done;
   const LeftOut = Uncovered?.flatMap(({ Name, Reason }) => Reason === "excluded" ? Name : []) ??
@@ -121,4 +124,5 @@ async function report(context: VerbContext, stack: string, id: string): Promise<
   if (LeftOut.length > 0) context.print(`Left out: ${LeftOut.join(", ")}`);
   for (const text of gapWarnings(done)) context.warn(text);
   if (Note !== undefined) context.warn(`warning: ${Note}`);
+  return Names;
 }

@@ -7,6 +7,7 @@ import { defineVerb } from "../verb.ts";
 import { showPlan, stackPath } from "./follow_data.ts";
 import { followJob } from "../jobs/follow.ts";
 import { movedText, moveJob } from "../jobs/data_jobs.ts";
+import { tasksBefore, untilRunningAgain } from "../jobs/running_again.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -19,7 +20,7 @@ export const verb = defineVerb({
         "after",
         "\nCopies all volumes and folders while tasks use them. Then the tasks stop, the last changes follow, and the\n" +
           "tasks start on the other node. If a part cannot move, nothing moves. Only data that belongs to several nodes\n" +
-          "stays: that of a global service, or of replicas.",
+          "stays: that of a global service, or of replicas. The command returns when the services run again.",
       )
       .examples("fleet stack move shop h2", "fleet stack move --dry-run shop h2"),
   async run(context, [stack = "", node], { dryRun, detach, cancel, yes }) {
@@ -41,6 +42,7 @@ export const verb = defineVerb({
     }
     if (dryRun) return;
     if (stays) await confirm(env, `Move the other data of ${stack}?`, yes);
+    const before = detach ? [] : await tasksBefore(context);
     const { Moves } = await ask(false);
     if (detach) return;
     let code = 0;
@@ -52,6 +54,8 @@ export const verb = defineVerb({
         code = 1;
       }
     }
+    const names = Moves.flatMap(({ Names }) => Names);
+    if (!code) await untilRunningAgain(context, before, names, "the data has moved");
     return code;
   },
 });

@@ -4,6 +4,7 @@ import { bytesText } from "../render/text.ts";
 import { forEachReference, warnOfFailure } from "../several.ts";
 import { gapWarnings } from "./backup_gaps.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
+import { tasksBefore, untilRunningAfterBackup } from "../jobs/running_again.ts";
 import { followJob } from "../jobs/follow.ts";
 import { volumeJob } from "../jobs/data_jobs.ts";
 
@@ -43,14 +44,19 @@ export const verb = defineVerb({
     for (const name of args) {
       if (included.has(name)) continue;
       try {
+        const before = detach ? [] : await tasksBefore(context);
         const { ID, Names = [] } = await client.post<Started>(`${path(name)}/backup`, { body });
         // The job has a volume with `o=bind` under its folder's name.
         const names = Names.length > 0 && !Names.includes(name)
           ? Names
           : [...new Set([name, ...Names])];
         for (const each of names) included.add(each);
-        if (detach) print(names.join("\n"));
-        else await report(context, ID, names);
+        if (detach) {
+          print(names.join("\n"));
+          continue;
+        }
+        await report(context, ID, names);
+        await untilRunningAfterBackup(context, before, names);
       } catch (error) {
         warnOfFailure(context, error);
         failures++;

@@ -1,11 +1,13 @@
 import { FleetError } from "../../src/base/errors.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
 import { dataTitle } from "../../src/model/task_data.ts";
+import type { Volume } from "../../src/model/volume.ts";
 import { segment } from "../../src/client/query.ts";
 import { nodeReference } from "../../src/client/nodes.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { followJob } from "../jobs/follow.ts";
 import { movedText, moveJob } from "../jobs/data_jobs.ts";
+import { tasksBefore, untilRunningAgain } from "../jobs/running_again.ts";
 
 interface Begun {
   readonly ID: string;
@@ -28,8 +30,8 @@ export const verb = defineVerb({
       .addHelpText(
         "after",
         "\nCopies the data while tasks use it. Then the tasks stop, the last changes follow, and the tasks start on\n" +
-          "the other node. If this command is interrupted, the move continues; the same command shows it again.\n" +
-          "Nodes send each other the data over TCP port 7946.",
+          "the other node. The command returns when they run again. If it is interrupted, the move continues; the same\n" +
+          "command shows it again. Nodes send each other the data over TCP port 7946.",
       )
       .examples(
         "fleet volume move db_data h2",
@@ -44,11 +46,20 @@ export const verb = defineVerb({
       return;
     }
     if (node === undefined) throw new FleetError("invalid", `name the node that ${name} goes to`);
-    await moveTo(context, { name, to: node, from, detach });
+    const before = detach ? [] : await tasksBefore(context);
+    const others = await moveTo(context, { name, to: node, from, detach });
+    if (detach) return;
+    // The person may have given another name of the data, such as a link.
+    const { ID } = await context.client.get<Volume>(path).catch(() => ({ ID: name }));
+    await untilRunningAgain(context, before, [ID, ...others], "the data has moved");
   },
 });
 
-/** Moves a volume, and waits for the move to finish unless `detach` is set. @throws FleetError */
+/**
+ * Moves a volume, and waits for the move to finish unless `detach` is set.
+ * @returns the names of the data that moves with it
+ * @throws FleetError
+ */
 export async function moveTo(
   context: VerbContext,
   { name, to, from, detach }: {
@@ -58,7 +69,7 @@ export async function moveTo(
     readonly from?: string | undefined;
     readonly detach?: boolean | undefined;
   },
-): Promise<void> {
+): Promise<readonly string[]> {
   const { client } = context;
   const { ID, To, With = [], Kept } = await client.post<Begun>(
     `/fleet/volumes/${segment(name)}/move`,
@@ -72,12 +83,16 @@ export async function moveTo(
   if (With.length > 0) {
     context.warn(`${name} moves together with ${With.map(dataTitle).join(", ")}`);
   }
-  if (detach) return context.print(name);
+  if (detach) {
+    context.print(name);
+    return With;
+  }
   const result = await followJob(context, moveJob(context, [name], ID));
   context.print(movedText([name], to ?? To ?? "another node", result));
-  if (!Kept) return;
+  if (!Kept) return With;
   context.warn(
     `${Kept.Node} keeps the old data aside for ${Kept.ForMs / DAY_MS} days; ` +
       `delete it sooner: fleet volume prune ${[name, ...With].map(shellWord).join(" ")}`,
   );
+  return With;
 }

@@ -9,6 +9,7 @@ import { defineVerb, type VerbContext } from "../verb.ts";
 import { followRestores } from "../jobs/follow.ts";
 import type { Restores } from "../jobs/follow.ts";
 import { volumeJob, volumePath } from "../jobs/data_jobs.ts";
+import { tasksBefore, untilRunningAgain } from "../jobs/running_again.ts";
 import { OVERWRITE, overwriteConsent } from "./overwrite.ts";
 
 const MAX_NAMED_SLOTS = 4;
@@ -47,7 +48,8 @@ export const verb = defineVerb({
         "after",
         "\nAll volumes and folders of a snapshot come back together. If replicas wait for lost data, only theirs does.\n" +
           "The data arrives while tasks run. Then they stop, and start again with the restored data. Data that was there\n" +
-          "before is set aside: fleet volume ls shows it, fleet volume prune removes it. Ctrl-C cancels the restore.",
+          "before is set aside: fleet volume ls shows it, fleet volume prune removes it. Ctrl-C cancels the restore.\n" +
+          "The command returns when the services run again.",
       )
       .examples(
         "fleet volume restore db_data",
@@ -81,10 +83,12 @@ export const verb = defineVerb({
     if (flags.dryRun) return Problems.length > 0 ? 1 : 0;
     const names = [...new Set(Restores.flatMap(namesOf))];
     await confirmOnTerminal(env, `Replace the data of ${names.join(", ")}?`, flags.yes);
+    const before = await tasksBefore(context);
     const failures = await followRestores(
       context,
       (jobs) => restoreAll(context, jobs, allowed, wish),
     );
+    if (failures === 0) await untilRunningAgain(context, before, names, "the data is restored");
     return failures + Problems.length > 0 ? 1 : 0;
   },
 });

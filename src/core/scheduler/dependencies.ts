@@ -114,9 +114,9 @@ function hasRun(view: View, service: Service): boolean {
 
 /**
  * True if the service is unchanged since it last ran. Its new tasks are then only restarts or
- * moves. They must start without waiting, even if a dependency is being rerun or has failed.
+ * moves. They must start even if a dependency is being rerun or has failed; see `data_order.ts`.
  */
-function hasRunAsIs(view: View, service: Service): boolean {
+export function hasRunAsIs(view: View, service: Service): boolean {
   const versionOf = (task: Task) => task.SpecVersion?.Index ?? 0;
   let newest: Task | undefined;
   for (const task of tasksOf(view, service)) {
@@ -127,7 +127,11 @@ function hasRunAsIs(view: View, service: Service): boolean {
 }
 
 /** Describes how far the service is from meeting the condition; undefined if it is met. */
-function lackOf(service: Service, all: readonly Task[], condition: Condition): string | undefined {
+export function lackOf(
+  service: Service,
+  all: readonly Task[],
+  condition: Condition,
+): string | undefined {
   const tasks = all.filter((task) => isCurrent(service, task));
   if (condition === "service_completed_successfully") {
     const done = tasks.filter((task) =>

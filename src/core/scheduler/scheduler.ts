@@ -9,6 +9,7 @@ import { Claims } from "./claims.ts";
 import { isSharing, Together } from "./together.ts";
 import { hasSharedSteps, SharedSteps } from "./shared_steps.ts";
 import { waitsFor } from "./dependencies.ts";
+import { waitsInOrder } from "./data_order.ts";
 import { placeWithData } from "./data.ts";
 import { PlacementGroup } from "./group.ts";
 import type { Placed } from "./group.ts";
@@ -198,8 +199,12 @@ export class Scheduler {
         }
         const keeper = keeperOf?.(task);
         const wish = keeper ? nearKeeper(task, keeper) : task;
-        const result = unready ?? steps?.waitOf(task) ??
+        const place = unready ?? steps?.waitOf(task) ??
           (shares ? together.place(wish, pass) : placeWithData(wish, pass));
+        // The order comes last, so that it hides no reason about the task's own data.
+        const inOrder = "info" in place ? waitsInOrder(view, task) : undefined;
+        this.#dependent ||= inOrder !== undefined;
+        const result = inOrder ?? place;
         if ("untilMs" in result) {
           wakeAtMs = Math.min(wakeAtMs, result.untilMs);
         } else if (!("Kind" in result)) {
@@ -225,7 +230,7 @@ export class Scheduler {
         } else if (!task.Wait && mayStoreWait()) {
           changes.push(waiting(task, result, now, true));
         } else if (task.Status.Err !== sentenceOf(result)) {
-          const due = refreshAtMs(task);
+          const due = refreshAtMs(task, result);
           if (due <= nowMs) changes.push(waiting(task, result, now, mayStoreWait()));
           else wakeAtMs = Math.min(wakeAtMs, due);
         }
@@ -265,10 +270,12 @@ function oldest(tasks: readonly Task[]): string {
 
 /**
  * Returns the earliest time at which a pending task's `Status.Err` may be updated. That field tells
- * users why the task is still pending.
+ * users why the task is still pending. The start and the end of work on its data show at once,
+ * because other tasks and commands wait by them.
  */
-function refreshAtMs(task: Task): number {
+function refreshAtMs(task: Task, next: Wait): number {
   if (task.Status.Err === undefined) return 0;
+  if (task.Wait && (task.Wait.Kind === "data-busy") !== (next.Kind === "data-busy")) return 0;
   return Date.parse(task.Status.Timestamp ?? "") + REASON_REFRESH_MS;
 }
 

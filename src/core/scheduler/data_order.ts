@@ -1,0 +1,58 @@
+/** Tasks that a move, a restore, a backup or a failover has stopped start in the order of `depends_on`. */
+import { dependenciesOf } from "../../model/dependencies.ts";
+import { waitOf } from "../../model/task.ts";
+import type { Task } from "../../model/task.ts";
+import { dataNames } from "../../model/task_data.ts";
+import { poorHealth } from "../../model/task_health.ts";
+import { isUp } from "../../model/task_restarts.ts";
+import { isTerminal } from "../../model/task_state.ts";
+import type { View } from "../../model/view.ts";
+import type { Wait } from "../../model/wait.ts";
+import { hasRunAsIs, lackOf, tasksOf, waitsForServices } from "./dependencies.ts";
+
+/**
+ * Why a task with data must let its dependencies start first. Its service has run, so it waits only
+ * for those that are on their way, and never for a broken or stopped one. The restart after a crash
+ * does not wait, nor does the successor of a task that still runs.
+ */
+export function waitsInOrder(view: View, task: Task): Wait | undefined {
+  const service = view.get("service", task.ServiceID ?? "");
+  if (!service || task.DesiredState !== "running" || task.NotBefore !== undefined) return undefined;
+  const dependencies = dependenciesOf(service.Spec)
+    .filter(({ condition }) => condition !== "service_completed_successfully");
+  if (dependencies.length === 0 || dataNames(task).length === 0) return undefined;
+  const known = new Map<string, readonly Task[]>([[service.Spec.Name!, []]]);
+  const unmet = dependencies.flatMap(({ name, condition }) => {
+    const tasks = soundTasks(view, name, known);
+    const why = tasks.length > 0 && lackOf(view.byName("service", name)!, tasks, condition);
+    return why ? [{ name, why }] : [];
+  });
+  return unmet.length > 0 && hasRunAsIs(view, service) ? waitsForServices(unmet) : undefined;
+}
+
+/**
+ * The tasks of a service that run well, or start without a failure or a hindrance.
+ * @param known the answers so far. A service has no tasks while it is examined, which ends a circle.
+ */
+function soundTasks(
+  view: View,
+  name: string,
+  known: Map<string, readonly Task[]>,
+): readonly Task[] {
+  if (known.has(name)) return known.get(name)!;
+  known.set(name, []);
+  const isSound = (task: Task): boolean => {
+    const { DesiredState, NodeID = "", NotBefore, Status } = task;
+    if (!["ready", "running"].includes(DesiredState) || isTerminal(Status.State)) return false;
+    if (view.get("node", NodeID)?.Status.State === "down") return false;
+    const health = poorHealth(Status);
+    if (isUp(Status) && !health) return true;
+    if (NotBefore || Status.Restarts?.Count || health && health !== "starting") return false;
+    const { Kind, Services = [] } = waitOf(task) ?? {};
+    return Kind === undefined || Kind === "data-busy" ||
+      Kind === "dependency" && Services.every((other) => soundTasks(view, other, known).length > 0);
+  };
+  const service = view.byName("service", name);
+  known.set(name, service ? tasksOf(view, service).filter(isSound) : []);
+  return known.get(name)!;
+}
