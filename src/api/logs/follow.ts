@@ -84,7 +84,7 @@ export async function* followed(gathering: Gathering): AsyncGenerator<Uint8Array
       const source = followedWithoutGaps(
         (own, signal) => {
           failures.delete(task.ID);
-          return linesOf(gathering, task, { ...query, ...own, tail: undefined }, signal);
+          return linesOf(gathering, task, { ...query, tail: undefined, ...own }, signal);
         },
         last ? after(last) : query.since,
         inner,

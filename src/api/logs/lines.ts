@@ -143,10 +143,13 @@ function piece(
  * Returns `time` plus one nanosecond, in the engine's format `seconds.nanoseconds`. Resuming from
  * this time avoids repeating the last line.
  */
-export function after(time: string): string {
+export const after = (time: string): string => engineTime(time, 1);
+
+/** Returns `time` plus some nanoseconds in the engine's format. */
+export function engineTime(time: string, plusNanos = 0): string {
   const ms = Date.parse(time);
   if (Number.isNaN(ms)) return "0";
-  const nanos = Number(/\.(\d{9})Z$/.exec(time)?.[1] ?? "0") + 1;
+  const nanos = Number(/\.(\d{9})Z$/.exec(time)?.[1] ?? "0") + plusNanos;
   const seconds = Math.floor(ms / 1000) + Math.floor(nanos / 1e9);
   return `${seconds}.${String(nanos % 1e9).padStart(9, "0")}`;
 }
