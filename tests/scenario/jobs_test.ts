@@ -232,3 +232,17 @@ Deno.test("a deployment stalls while a node prepares its task without news", asy
   world.write((tx) => tx.update("task", { ...tx.get("task", "t")!, Status }));
   assert.equal(stalls(world), "");
 });
+
+Deno.test("a move right after fleet up waits for the end of the deployment's watch", async () => {
+  using world = await stackDataWorld();
+  const change = (fields: object) =>
+    world.write((tx) => tx.update("deployment", { ...[...tx.all("deployment")][0]!, ...fields }));
+  const plan = () => world.ask(`${SHOP}/move`, { Node: "h1", DryRun: true });
+  change({ Step: "judge" });
+  assert.match((await plan()).Problems.join(), /shop is being deployed/);
+  change({ ReachedAt: "2026-01-01T00:00:00Z" });
+  const planned = plan();
+  await world.clock.settle();
+  change({ Step: "watch" });
+  assert.deepEqual((await planned).Problems, []);
+});

@@ -1,43 +1,11 @@
 /** Answers a client's request as soon as the thing that it follows has changed. */
 import type { Backend } from "../../../api/backend.ts";
+import { next } from "../../../api/routes/next.ts";
 import { FleetError } from "../../../base/errors.ts";
 import { fnv32 } from "../../../base/fnv.ts";
 import { STACK_LABEL } from "../../../core/stack/naming.ts";
-import type { Applied, View } from "../../../model/view.ts";
 import { withOneOffs } from "../core/data_list.ts";
 import type { Deployment } from "../model/stack.ts";
-
-/** A client asks again after this time, so that it notices a lost connection. */
-const MAX_WAIT_MS = 10_000;
-
-interface Followed<T> {
-  readonly read: (view: View) => T;
-  readonly isNew: (value: T) => boolean;
-  readonly matters: (change: Applied) => boolean;
-}
-
-async function next<T>(
-  backend: Backend,
-  { read, isNew, matters }: Followed<T>,
-  signal: AbortSignal,
-): Promise<T> {
-  const { promise: changed, resolve } = Promise.withResolvers<unknown>();
-  const timer = setTimeout(resolve, MAX_WAIT_MS);
-  const unwatch = backend.watch((changes) => {
-    if (changes.some(matters)) resolve(0);
-  });
-  signal.addEventListener("abort", resolve);
-  try {
-    const { value } = await backend.read(read, signal);
-    if (isNew(value)) return value;
-    await changed;
-    return (await backend.read(read, signal)).value;
-  } finally {
-    clearTimeout(timer);
-    unwatch();
-    signal.removeEventListener("abort", resolve);
-  }
-}
 
 /**
  * Returns a deployment's record as soon as its index is above `after`.

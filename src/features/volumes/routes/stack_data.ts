@@ -3,6 +3,7 @@ import type { Context } from "hono";
 import { checkStack } from "../../../api/access/changes.ts";
 import type { Backend } from "../../../api/backend.ts";
 import { lookUp } from "../../../api/routes/lookup.ts";
+import { next } from "../../../api/routes/next.ts";
 import { read } from "../../../api/routes/read.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
@@ -10,6 +11,7 @@ import { FleetError } from "../../../base/errors.ts";
 import { checkStackName } from "../../../core/stack/naming.ts";
 import { bool, list, obj, opt, str } from "../../../model/json.ts";
 import type { Person } from "../../../model/person.ts";
+import { currentDeployment } from "../../stacks/model/revival.ts";
 import { checkManagersKnowStacks } from "../core/control/stack_jobs.ts";
 import { tryStackMove } from "../core/control/stack_moves.ts";
 import { checkStackExists } from "../core/stack_data.ts";
@@ -212,6 +214,7 @@ export const stackDataRoutes: readonly Route[] = [
     body: [MoveBody, "move"],
     async serve(c, { backend, body: { Node, DryRun } }) {
       const name = stackIn(c);
+      await untilStable(backend, name, c.req.raw.signal);
       const { value: { to, plan, data } } = await backend.read((view) => {
         checkStackExists(view, name);
         const to = lookUp(view, "node", Node).ID;
@@ -243,3 +246,18 @@ export const stackDataRoutes: readonly Route[] = [
     },
   }),
 ];
+
+/** `fleet up` returns a few seconds before its deployment ends, and a move must not fail at that. */
+async function untilStable(backend: Backend, stack: string, signal: AbortSignal): Promise<void> {
+  let id: string | undefined;
+  await next(backend, {
+    read(view) {
+      const open = currentDeployment(view, stack);
+      id = open?.ID;
+      return open?.Step === "judge" && open.ReachedAt !== undefined;
+    },
+    isNew: (isWatched) => !isWatched,
+    matters: ({ table, object }) =>
+      table === "deployment" && object.ID === id && object.Step !== "judge",
+  }, signal);
+}
