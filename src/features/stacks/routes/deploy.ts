@@ -8,6 +8,7 @@ import { giveTurn } from "../../../base/abortable.ts";
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
 import type { SubnetOnNode } from "../../../core/allocator/subnets.ts";
 import type { ControlArgs } from "../../../core/control/methods.ts";
+import { networkPatterns } from "../../../core/stack/engine_networks.ts";
 import { imageLines } from "../../../core/stack/image_lines.ts";
 import { withoutSecretValues } from "../../../core/stack/pasted.ts";
 import { readProject } from "../../../core/stack/pasted_project.ts";
@@ -204,10 +205,8 @@ async function planner(
     ...(Overrides?.length && { Overrides }),
     ...(place && { Folder: place }),
   };
-  const [read, localNetworks] = await Promise.all([
-    reader.readProject(stack, source, needsOf(request)),
-    engineNetworks(parts, signal),
-  ]);
+  const read = await reader.readProject(stack, source, needsOf(request));
+  const localNetworks = await engineNetworks(parts, networkPatterns(stack, read.file), signal);
   const from = From === undefined ? undefined : base;
   const { nodeId } = own.localState();
   let wish: Wish = { stack, request, person, read, base, from, nodeId, localNetworks };
@@ -391,10 +390,15 @@ function checkNewest({ After }: DeployRequest, newest: Wish["base"]): void {
 }
 
 /** Without an answer of the engine, there are none: other nodes can still run the stack. */
-async function engineNetworks({ ownEngine }: RouteParts, given: AbortSignal): Promise<string[]> {
+async function engineNetworks(
+  { ownEngine }: RouteParts,
+  name: readonly string[],
+  given: AbortSignal,
+): Promise<string[]> {
   const signal = AbortSignal.any([given, AbortSignal.timeout(ASK_TIMEOUT_MS)]);
   try {
-    const response = await ownEngine("/networks", { method: "GET", negotiated: true, signal });
+    const path = `/networks?filters=${encodeURIComponent(JSON.stringify({ name }))}`;
+    const response = await ownEngine(path, { method: "GET", negotiated: true, signal });
     const all = await response.json() as { Name: string; Labels?: Record<string, string> }[];
     return all.filter(({ Labels }) => !Labels?.[NETWORK_LABEL]).map(({ Name }) => Name);
   } catch {
