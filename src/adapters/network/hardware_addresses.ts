@@ -52,7 +52,7 @@ export class HardwareAddressHost {
     this.#names = new Set(all.map(({ name }) => name));
     const networks = all.filter(({ name }) => only?.has(name) ?? true);
     if (networks.length === 0) return problems;
-    const strange = await strangeNeighbours(signal);
+    const strange = only ? new Set() : await strangeNeighbours(signal);
     const filters = only ? `?${filtersQuery({ network: networks.map(({ name }) => name) })}` : "";
     const path = `/containers/json${filters}`;
     const containers = await engineGet<ListedContainer[]>(this.#engine, path, signal);

@@ -54,6 +54,8 @@ export interface IpvsHostOptions {
 export class IpvsHost {
   readonly #options: IpvsHostOptions;
   #told: string | undefined;
+  /** What the kernel has, as far as is known. Undefined during a change, and after a failed one. */
+  #known: readonly IpvsService[] | undefined;
 
   constructor(options: IpvsHostOptions) {
     this.#options = options;
@@ -71,7 +73,10 @@ export class IpvsHost {
       return this.#use("nftables", "set by --mesh-backend");
     }
     try {
+      const known = this.#known;
       const services = await this.#list(signal);
+      // A change that ran meanwhile is newer than the listing.
+      if (known && known === this.#known) this.#known = services;
       await prepare(this.#options.settings ?? SETTINGS_FOLDER);
       await keepIdleConnections(signal);
       this.#use("ipvs", "the kernel has IPVS");
@@ -85,24 +90,25 @@ export class IpvsHost {
 
   /**
    * Updates the kernel's IPVS services to match `desired`, without touching the services of other
-   * programs. Returns the kernel's services after the change. After a partial failure, it reads the
-   * services again and makes the remaining changes.
+   * programs. Only after a failure, it reads the services and makes the remaining changes.
    * @throws FleetError internal, with the error from `ipvsadm`, when differences remain
    */
-  async apply(desired: readonly IpvsService[], signal: AbortSignal): Promise<IpvsService[]> {
+  async apply(desired: readonly IpvsService[], signal: AbortSignal): Promise<void> {
+    let observed = this.#known;
+    this.#known = undefined;
     let reason = "";
-    for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
-      const observed = await this.#list(signal);
-      const lines = planIpvs(desired, observed).map(ipvsLine);
-      if (lines.length === 0) return observed;
-      const script = lines.join("\n") + "\n";
-      const { stderr } = await runTool(["ipvsadm", "-R"], signal, script);
+    for (let attempt = 0;; attempt++) {
+      const lines = planIpvs(desired, observed ?? await this.#list(signal)).map(ipvsLine);
+      if (lines.length === 0) break;
+      if (attempt === MAX_ATTEMPTS) throw new FleetError("internal", `ipvsadm -R: ${reason}`);
+      const { success, stderr } = await runTool(["ipvsadm", "-R"], signal, lines.join("\n") + "\n");
+      // Its exit code is only about the last line.
+      if (success && stderr === "") break;
+      observed = undefined;
       reason = stderr.trim().split("\n")[0] ||
         `${lines.length} differences remain, such as ${lines[0]}`;
     }
-    const left = planIpvs(desired, await this.#list(signal));
-    if (left.length === 0) return await this.#list(signal);
-    throw new FleetError("internal", `ipvsadm -R: ${reason}`);
+    this.#known = [...desired];
   }
 
   /** Removes any IPVS services that an earlier run of the agent left behind. */

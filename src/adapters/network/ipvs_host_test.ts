@@ -81,6 +81,22 @@ Deno.test("ipvsadm: after a partial failure the rest is applied, and services of
   });
 });
 
+Deno.test("ipvsadm: a change lists no services, and the next audit finds what others have changed", async () => {
+  await withFake(async (folder, host) => {
+    const state = `${folder}/state`;
+    const tasks = async () => (await Deno.readTextFile(state)).match(/10\.0\.0\.\d/g);
+    await Deno.writeTextFile(state, "");
+    const ipvs = host("ipvs");
+    await ipvs.apply(service("10.0.0.2"), signal);
+    await Deno.writeTextFile(state, `-A -f ${MARK} -s rr\n`);
+    await ipvs.apply(service("10.0.0.2", "10.0.0.3"), signal);
+    assert.deepEqual(await tasks(), ["10.0.0.3"]);
+    await ipvs.observe(signal);
+    await ipvs.apply(service("10.0.0.2", "10.0.0.3"), signal);
+    assert.deepEqual(await tasks(), ["10.0.0.3", "10.0.0.2"]);
+  });
+});
+
 Deno.test("ipvsadm: the kernel's default timeout of idle connections becomes five days, and other timeouts stay", async () => {
   for (const [before, after] of [["900", "432000"], ["600", "600"], ["999999", "999999"]]) {
     await withFake(async (folder, host) => {

@@ -9,7 +9,7 @@ import { type Flow, staleFlows } from "../../core/network/balancing/stale_flows.
 import { nftBridgeRules } from "../../core/network/nftables/bridge.ts";
 import { nftMemoryRules } from "../../core/network/nftables/memory.ts";
 import { nftPatch, nftScript } from "../../core/network/nftables/patch.ts";
-import { type Table, tableOf } from "../../core/network/nftables/table.ts";
+import type { Table } from "../../core/network/nftables/table.ts";
 import { nftRuleset } from "../../core/network/nftables/ruleset.ts";
 import type { MeshPorts } from "../../core/network/nftables/senders.ts";
 import { routedBridges } from "../../core/network/observed.ts";
@@ -48,7 +48,8 @@ export class MeshRules {
   #kind: MeshKind | undefined;
   readonly #table: KernelTable;
   readonly #bridgeTable: KernelTable;
-  #ipv6Table = tableOf("ip6", []);
+  readonly #ipv6Table: KernelTable;
+  #usesIpv6 = false;
   /** The rules for bridges that were last written or refused. */
   #bridgeRules: Table | undefined;
   #bridgeProblem: string | undefined;
@@ -69,6 +70,7 @@ export class MeshRules {
     this.#host = host;
     this.#logger = logger;
     this.#table = new KernelTable({ host, logger });
+    this.#ipv6Table = new KernelTable({ host, logger });
     this.#bridgeTable = new KernelTable({ host, logger });
   }
 
@@ -98,12 +100,12 @@ export class MeshRules {
 
   /**
    * Applies the desired state. Writes all rules if the kernel's rules are unknown (`fresh`) or have
-   * been changed (`renew`), otherwise only the differences. Returns the IPVS services.
+   * been changed, otherwise only the differences. Returns the IPVS services.
    */
   async apply(
     desired: DesiredState,
     observed: ObservedState,
-    how: { readonly fresh: boolean; readonly renew: boolean; readonly audit?: boolean },
+    how: { readonly fresh: boolean; readonly audit?: boolean },
     signal: AbortSignal,
   ): Promise<Pick<ObservedState, "ipvs">> {
     this.observe(observed);
@@ -122,7 +124,7 @@ export class MeshRules {
       await this.#applyRules(desired, observed, signal);
     });
     await this.#applyIpv6(nftIpv6Rules(desired), observed, how, signal);
-    await this.#shortenMemory(nftMemoryRules(desired), how.fresh || how.renew, signal);
+    await this.#shortenMemory(nftMemoryRules(desired), signal);
     return ipvs ? { ipvs } : {};
   }
 
@@ -171,22 +173,16 @@ export class MeshRules {
   async #applyIpv6(
     table: Table,
     { hasIpv6Rules }: ObservedState,
-    how: { readonly fresh: boolean; readonly renew: boolean; readonly audit?: boolean },
+    how: { readonly fresh: boolean; readonly audit?: boolean },
     signal: AbortSignal,
   ): Promise<void> {
     const isWanted = table.chains.size > 0;
-    const isRead = how.fresh || how.audit;
-    const isInDoubt = isRead && (isWanted ? how.fresh || how.renew || !hasIpv6Rules : hasIpv6Rules);
-    if (isInDoubt || !await this.#patch(this.#ipv6Table, table, signal)) {
-      await this.#host.patchRuleset(nftScript(table), signal);
-    }
-    this.#ipv6Table = table;
-  }
-
-  /** Writes only the differences. Returns false if the caller must write the whole table. */
-  async #patch(before: Table | undefined, table: Table, signal: AbortSignal): Promise<boolean> {
-    const options = { host: this.#host, logger: this.#logger };
-    return before !== undefined && await tryPatch(options, nftPatch(before, table), signal);
+    // A kernel without IPv6 refuses even the removal.
+    if (!isWanted && !this.#usesIpv6 && !(hasIpv6Rules && (how.fresh || how.audit))) return;
+    if (how.fresh || !isWanted) this.#ipv6Table.forget();
+    if (how.audit) await this.#ipv6Table.isIntact(signal);
+    await this.#ipv6Table.write(table, signal);
+    this.#usesIpv6 = isWanted;
   }
 
   /**
@@ -196,11 +192,14 @@ export class MeshRules {
    * another task, the engine deletes the new entry and breaks that connection. See
    * `nftables/memory.ts`.
    */
-  async #shortenMemory(table: Table, again: boolean, signal: AbortSignal): Promise<void> {
+  async #shortenMemory(table: Table, signal: AbortSignal): Promise<void> {
     if (!this.#canShorten) return;
-    const before = again || !this.#memoryTable?.chains.size ? undefined : this.#memoryTable;
-    const isSame = !again && this.#memoryTable && nftPatch(this.#memoryTable, table) === "";
-    if (!isSame && !await this.#patch(before, table, signal)) {
+    const before = this.#memoryTable;
+    const patch = before && nftPatch(before, table);
+    const options = { host: this.#host, logger: this.#logger };
+    if (
+      patch !== "" && !(patch && before.chains.size > 0 && await tryPatch(options, patch, signal))
+    ) {
       this.#canShorten = await this.#host.shortenMemory(nftScript(table), signal);
     }
     this.#memoryTable = table;
@@ -216,7 +215,10 @@ export class MeshRules {
     signal: AbortSignal,
   ): Promise<void> {
     const table = nftRuleset(desired, this.#kind, routedBridges(observed));
-    if (await this.#table.write(table, signal)) this.#isRewritten = true;
+    if (!await this.#table.write(table, signal)) return;
+    this.#isRewritten = true;
+    // What has removed these rules may have removed that table too.
+    this.#memoryTable = undefined;
   }
 
   /** Deletes the conntrack entries that keep clients from the present tasks (`stale_flows.ts`). */

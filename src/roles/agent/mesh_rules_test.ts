@@ -60,7 +60,7 @@ Deno.test("each table gets a patch, and the whole script if the kernel refuses t
   const { signal } = new AbortController();
   const pass = async (n: number): Promise<string[]> => {
     const desired = stateOf([{ n, network: { subnet6: `fd00:${n}::/64` } }]);
-    await rules.apply(desired, NOTHING_OBSERVED, { fresh: false, renew: false }, signal);
+    await rules.apply(desired, NOTHING_OBSERVED, { fresh: false }, signal);
     await rules.after(desired, false, signal);
     return written.splice(0);
   };
@@ -70,4 +70,25 @@ Deno.test("each table gets a patch, and the whole script if the kernel refuses t
   assert.deepEqual(await pass(2), all("patch"));
   refuses = true;
   assert.deepEqual(await pass(3), all("whole"));
+});
+
+Deno.test("all tables come back after a flush, also if an app changes before the audit", async () => {
+  const kernel = new FakeNft();
+  const shortenMemory = (script: string) => kernel.patchRuleset(script).then(() => true);
+  const host = { ...kernel, shortenMemory } as NftHost as RulesHost;
+  const rules = new MeshRules({ host, logger: silentLogger });
+  const { signal } = new AbortController();
+  const pass = async (task: number, audit: boolean) => {
+    const desired = stateOf([{ n: 1, tasks: [task], network: { subnet6: "fd00:1::/64" } }]);
+    await rules.apply(desired, NOTHING_OBSERVED, { fresh: false, audit }, signal);
+    await rules.after(desired, audit, signal);
+  };
+  await pass(10, false);
+  kernel.tables.clear();
+  await pass(11, false);
+  await pass(11, true);
+  assert.deepEqual(
+    [...kernel.tables.keys()].sort().join(),
+    "bridge fleet,inet fleet,ip fleet,ip6 fleet",
+  );
 });

@@ -269,9 +269,9 @@ export class NetworkPasses {
     if (observed === known && plan.problems.keys().some((id) => !this.#problems.has(id))) {
       return await this.run(true, signal);
     }
-    const renew = audit && !fresh && !await this.#rules.isIntact(observed, signal);
+    const rulesetLost = audit && !fresh && !await this.#rules.isIntact(observed, signal);
     if (audit && known !== undefined && !this.#rules.isReweighed) {
-      this.#countDrift(repairsOf(plan, renew, desired, known, observed));
+      this.#countDrift(repairsOf(plan, rulesetLost, desired, known, observed));
     }
     if (audit) this.#audits++;
     const problems = new Map([...plan.problems, ...refused]);
@@ -295,7 +295,7 @@ export class NetworkPasses {
     // A peer may have fallen silent since this pass began.
     const newest = this.#loop.wanted();
     const weighed = newest.avoided === picture.avoided ? desired : reweighed(desired, newest);
-    const inForce = await this.#rules.apply(weighed, observed, { fresh, renew, audit }, signal);
+    const inForce = await this.#rules.apply(weighed, observed, { fresh, audit }, signal);
     this.#relayProblems = relayAll(this.#options.relays, taken);
     await this.#rules.letGo(desired, audit, signal);
     this.#balancing = countBalancing(desired);

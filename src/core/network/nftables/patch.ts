@@ -88,7 +88,7 @@ export function nftListings({ family, sets }: Table): string[][] {
   if (!sets.values().some(isLearned)) return [whole];
   return [
     ["--terse", ...whole],
-    ...sets.values().filter((set) => !isLearned(set) && set.elements!.size > 0)
+    ...sets.values().filter((set) => !isLearned(set))
       .map(({ kind, name }) => ["list", kind, family, TABLE, name]),
   ];
 }

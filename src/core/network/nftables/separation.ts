@@ -45,8 +45,11 @@ function companionMap(companions: ReadonlyMap<string, readonly string[]>): Named
     "companions-of",
     { type: "ether_addr", textOf: macOf },
     [...companions].flatMap(([networkId, addresses]) => {
-      const group = namedSet(`companions-${networkId}`, "ether_addr", addresses.map(macOf));
-      return addresses.map((address) => [address, rule`ether daddr ${group} accept`] as const);
+      // A named set would cost each audit a call of `nft` (see `nftListings`).
+      const group = chain(`companions-${networkId}`, [
+        `ether daddr ${setOf(addresses.map(macOf))} accept`,
+      ]);
+      return addresses.map((address) => [address, rule`jump ${group}`] as const);
     }),
   );
 }
