@@ -1,12 +1,15 @@
 import assert from "node:assert/strict";
 import { FleetError } from "../../src/base/errors.ts";
+import { homeOf } from "../../src/core/data/home.ts";
+import { dueTakeOvers } from "../../src/core/data/take_overs.ts";
 import { orchestrate } from "../../src/core/orchestrator/orchestrate.ts";
 import { waitsFor } from "../../src/core/scheduler/dependencies.ts";
 import { dropStackJobs } from "../../src/features/volumes/core/control/stack_jobs.ts";
-import { planAsideRestore } from "../../src/features/volumes/core/restore_plan.ts";
+import { planAsideRestore, planRestores } from "../../src/features/volumes/core/restore_plan.ts";
 import { urgencyOf } from "../../src/features/volumes/core/state_changes.ts";
 import type { PlannedRestore } from "../../src/features/volumes/model/snapshot.ts";
 import { timeText } from "../../src/model/meta.ts";
+import { nodeRemoval } from "../../src/model/node_removal.ts";
 import { withStop } from "../../src/model/stopped.ts";
 import { isTerminal } from "../../src/model/task_state.ts";
 import { SHOP, shopFile, stackDataWorld } from "./stack_data_world.ts";
@@ -371,4 +374,82 @@ Deno.test("the end of an import is saved for a recovery soon, unlike a server's"
       urgency,
     );
   }
+});
+
+/** The database was backed up on h3, and has moved to h2. */
+async function movedShop(db: object = {}) {
+  const world = await stackDataWorld();
+  await world.deploy(shopFile("app:1", { db: { image: "db:1", volumes: ["db:/db"], ...db } }));
+  await world.ask(`${SHOP}/backup`, {});
+  await world.deploy();
+  await world.ask(`${SHOP}/move`, { Node: "h2" });
+  await world.clock.advance(30_000);
+  assert.deepEqual(world.homes("shop_db"), ["shop_db.1 node2"]);
+  return world;
+}
+
+Deno.test("a restore goes to the node that the data has moved to, also after fleet down", async () => {
+  for (const isDown of [false, true]) {
+    using world = await movedShop();
+    if (isDown) await world.ask(`${SHOP}/down`, {});
+    const saved = { ID: "a", Volume: "shop_db", Node: "h3", Slots: ["shop_db.1"], Time: "" };
+    for (const wish of [{}, { names: ["shop_db"] }]) {
+      const { restores } = planRestores(world.store, [saved], wish);
+      assert.deepEqual(restores.map(({ Node }) => Node), ["h2"]);
+    }
+    world.seen.length = 0;
+    const { Lines } = await world.ask(`${SHOP}/restore`, {});
+    assert(Lines.includes("volume shop_db: restored on h2"), Lines.join());
+    assert.deepEqual(world.seen.filter((what) => /replace/.test(what)), ["h2 replace"]);
+    assert.deepEqual(world.homes("shop_db"), ["shop_db.1 node2"]);
+  }
+});
+
+Deno.test("a restore's plan says if a copy has taken over on another node", async () => {
+  using world = await movedShop();
+  const { store, backend } = world;
+  await backend.call("volume.update", { name: "shop_db", plan: { Count: 2 } });
+  const copy = { NodeID: "node1", From: "node2", At: timeText(world.clock.now()), Bytes: 1 };
+  await backend.call("volume.copied", { name: "shop_db", copy });
+  await world.ask(`${SHOP}/down`, {});
+  await backend.call("volume.report", { nodeId: "node2", volumes: ["shop_files", "shop_media"] });
+  const lines = async () => (await world.ask(`${SHOP}/restore`, { DryRun: true })).Lines.join("\n");
+  assert.match(await lines(), /^volume shop_db: restored on h2$/m);
+  assert.deepEqual(dueTakeOvers(store, world.clock.now()).map(({ nodeId }) => nodeId), ["node1"]);
+  await backend.call("volume.take-over", { name: "shop_db", nodeId: "node1", isDue: true });
+  await backend.call("volume.taken-over", { names: ["shop_db"], nodeId: "node1" });
+  assert.match(await lines(), /^volume shop_db: restored on h1, where its copy has taken over$/m);
+});
+
+Deno.test("a restore's plan says if constraints of then lead away from the present data", async () => {
+  using world = await movedShop({ deploy: { placement: { constraints: ["node.hostname==h3"] } } });
+  const { Warnings } = await world.ask(`${SHOP}/restore`, {});
+  assert.deepEqual(Warnings, [
+    "the present data of volume shop_db stays unused on h2, because in the backup shop_db.1 needs a node with node.hostname==h3",
+  ]);
+  assert.equal(homeOf(world.store.get("volume", "shop_db"), "shop_db.1")?.NodeID, "node3");
+});
+
+Deno.test("a restore knows the name of a node that was removed", async () => {
+  using world = await stackDataWorld();
+  await world.ask(`${SHOP}/backup`, {});
+  world.fail("h3 replace", "it is gone");
+  await world.ask(`${SHOP}/restore`, {});
+  world.write((tx) => {
+    for (const change of nodeRemoval(tx, [tx.get("node", "node3")!], 0)) tx.perform(change);
+  });
+  // The fake node would still answer, and a node without a record gets the older calls.
+  world.fail("h3 volume-adopt", "node node3 not found");
+  await world.clock.advance(60_000);
+  assert.equal(world.state().Job?.Problem, "h3 was removed from the cluster");
+  const { Lines } = await world.ask(`${SHOP}/restore`, {});
+  assert(Lines.includes("volume shop_db: restored on h1, because h3 is lost"), Lines.join());
+});
+
+Deno.test("the verdict on a deployment is saved for a recovery soon, unlike its progress", async () => {
+  using world = await stackDataWorld();
+  const previous = world.store.get("deployment", "shop.1")!;
+  const urgency = (Result: typeof previous.Result) =>
+    urgencyOf({ op: "update", table: "deployment", object: { ...previous, Result }, previous });
+  assert.deepEqual([urgency("deploying"), urgency("converged")], ["later", "soon"]);
 });

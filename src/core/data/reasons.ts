@@ -132,7 +132,8 @@ function withWaysOut(wait: Wait, view: View, task: Task, blocked: Blocked, nowMs
   const Ways = ways.map((way) => worded(view, way, nowMs)).flatMap((way): Way[] => {
     if (way.Stack === undefined || way.Needs) return [way];
     // This comes second, because it also takes back the stack's data that is not lost.
-    return [way, { Text: `restore the whole stack: fleet stack restore ${shellWord(way.Stack)}` }];
+    const Text = `restore the whole stack: fleet stack restore ${shellWord(way.Stack)}`;
+    return [way, { Text, Stack: way.Stack }];
   });
   return { ...wait, Problem, Ways };
 }

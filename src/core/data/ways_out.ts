@@ -93,8 +93,9 @@ function fromCopy({ view, name, nodeId }: Loss): Of<"copy"> {
   return copy && { kind: "copy", names: withFirst(name, set.names), ...copy };
 }
 
-function fromBackup({ view, task, nodeId, lost }: Loss): Of<"backup"> {
-  const saved = lost.find((volume) => goodBackupOf(volume, slotName(task)));
+function fromBackup({ view, task, name, nodeId, lost }: Loss): Of<"backup"> {
+  const all = lost.filter((volume) => goodBackupOf(volume, slotName(task)));
+  const saved = all.find(({ ID }) => ID === name) ?? all[0];
   if (!saved || !clusterOf(view)?.BackupRepository) return undefined;
   const { At: at, Names = [], Stack: stack } = goodBackupOf(saved, slotName(task))!;
   const hasNode = [...view.all("node")].some((node) =>

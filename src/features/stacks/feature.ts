@@ -2,6 +2,7 @@ import { portUsers } from "../../adapters/host/port_users.ts";
 import { serveCalls } from "../../roles/exchange/node_calls.ts";
 import type { Feature } from "../feature.ts";
 import { noteEdit } from "./core/edits.ts";
+import { endJudging } from "./core/job.ts";
 import { methods } from "./core/methods.ts";
 import { deploymentNews } from "./core/news.ts";
 import { stackOf } from "./core/old_versions.ts";
@@ -27,6 +28,7 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   jobs: deploymentJobs,
   audited: { stack: "name" },
   afterEdit: noteEdit,
+  afterRestore: endJudging,
   stackRestorer,
   afterConfigRemoval: forgetHistory,
   // A rollback restores configs and the project's files, but no old password.

@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { listVolumes } from "../../../src/features/volumes/core/listing.ts";
 import { dataNews } from "../../../src/features/volumes/core/news.ts";
 import { sentenceOf } from "../../../src/features/history/core/sentence.ts";
+import type { LostData } from "../../../src/features/stacks/model/lost_data.ts";
 import { generationOf } from "../../../src/model/data_records.ts";
 import { timeText } from "../../../src/model/meta.ts";
 import type { PlainUser } from "../../../src/model/plain_user.ts";
@@ -50,6 +51,39 @@ for (const before of ["down", "stop shop_db", "ps"]) {
     assert.deepEqual([Lost[0].Name, Lost[0].Node, Missing], ["shop_rows", "h1", []]);
   });
 }
+
+Deno.test("the refusal advises only a backup that has the missing data", async () => {
+  for (const wasSavedEarlier of [false, true]) {
+    await using world = await shop("rows:/rows, ./films:/films");
+    const folder = `${world.root}/shop/films`;
+    world.change((tx) => {
+      const BackupRepository = {
+        URL: "/nas",
+        Password: "secret",
+        Env: {},
+        CreatedAt: timeText(tx.nowMs),
+      };
+      tx.update("cluster", { ...clusterOf(tx)!, BackupRepository } as never);
+      const result = { ID: "b", At: timeText(tx.nowMs) };
+      const GoodBackup = { ...result, Names: ["shop_rows"], LeftOut: [folder] };
+      tx.create("backup", { ID: "shop", GoodBackup });
+      for (const name of ["shop_rows", ...wasSavedEarlier ? [folder] : []]) {
+        const LastBackup = { ...result, NodeID: "node1", Stack: "shop" };
+        tx.update("volume", { ...tx.get("volume", name)!, LastBackup });
+      }
+    });
+    world.disk.clear();
+    const { Lost } = await world.ask("POST", `${STACK}/plan`, await world.editor());
+    const commands = (name: string): string[] =>
+      (Lost as LostData[]).find(({ Name }) => Name === name)!.Ways
+        .flatMap((way) => /fleet .*/.exec(way) ?? []);
+    assert.deepEqual(commands(folder), wasSavedEarlier ? [`fleet volume restore ${folder}`] : []);
+    assert.deepEqual(commands("shop_rows"), [
+      "fleet volume restore shop_rows",
+      "fleet stack restore shop",
+    ]);
+  }
+});
 
 Deno.test("the refusal names set-aside data, although no task waits for it", async () => {
   await using world = await shop();

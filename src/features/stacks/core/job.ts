@@ -25,6 +25,19 @@ export function advance(tx: Transaction, id: string): number | undefined {
   return next.Step === "done" || wakeAtMs === Infinity ? undefined : wakeAtMs;
 }
 
+/**
+ * Ends the judging in a cluster that has come from a backup. Its time limits are long over, and its
+ * tasks wait for their data or their nodes, so they tell nothing about a version.
+ */
+export function endJudging(tx: Transaction): void {
+  const Reason = "the cluster was restored from a backup that has no result of this deployment";
+  for (const job of [...tx.all("deployment")]) {
+    if (job.Step !== "judge" && job.Step !== "watch") continue;
+    const verdict = job.Result === "deploying" && { Result: "cancelled", Reason } as const;
+    tx.update("deployment", { ...job, ...verdict, Step: "done" });
+  }
+}
+
 export function withConstraints(spec: ServiceSpec, Constraints: readonly string[]): ServiceSpec {
   const task = spec.TaskTemplate;
   return { ...spec, TaskTemplate: { ...task, Placement: { ...task?.Placement, Constraints } } };

@@ -5,6 +5,8 @@ import { withSpec } from "../../../core/stack/plan.ts";
 import type { ObservedStack, ServicePlan } from "../../../core/stack/plan.ts";
 import { dataTitle, isFolder, isScratch } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
+import type { Way } from "../../../model/wait.ts";
+import { lastBackupLacks } from "../../volumes/model/stack_backup.ts";
 import type { LostData } from "../model/lost_data.ts";
 import { withMounts } from "./mounts.ts";
 import type { Need } from "./needed_data.ts";
@@ -45,11 +47,17 @@ export function lostData(view: View, needs: readonly Need[], nowMs: number): Los
         Problem: `${dataTitle(name)} of ${services.join(", ")} on ${Node} ${state}`,
         Ways: [
           mount,
-          ...Ways.filter(({ Risky }) => !Risky).map(({ Text }) => Text),
+          ...Ways.filter((way) => bringsBack(view, way, name)).map(({ Text }) => Text),
         ],
       };
     },
   );
+}
+
+/** A task's ways are for all its lost data, and a backup may have only a part of that. */
+function bringsBack(view: View, { Risky, Kind, Names = [], Stack }: Way, name: string): boolean {
+  if (Kind === "backup") return Names.includes(name);
+  return Stack === undefined ? !Risky : !lastBackupLacks(view, Stack, name);
 }
 
 /** Lets the nodes create the missing folders, and replaces the tasks that still run on lost data. */

@@ -2,7 +2,7 @@
 import { timeMs } from "../../../model/meta.ts";
 import type { PastTask } from "../../../model/past_task.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
-import type { View } from "../../../model/view.ts";
+import type { Applied, View } from "../../../model/view.ts";
 import { recordId } from "./stack.ts";
 import type { Deployment, Source, Stack, Version } from "./stack.ts";
 
@@ -29,6 +29,9 @@ export const storedVersion = (view: View, stack: string, number: number): Versio
 
 export const deploymentOf = (view: View, stack: string, number: number): Deployment | undefined =>
   view.get("deployment", recordId(stack, number));
+
+export const changesVerdict = ({ table, object, previous }: Applied): boolean =>
+  table === "deployment" && object.Result !== previous?.Result;
 
 /** When the stack's last `fleet down` began, or 0. */
 export function takenDownMs(view: View, stack: string): number {

@@ -4,7 +4,7 @@ import { shellWord } from "../../../base/shell_words.ts";
 import { homeOf } from "../../../core/data/home.ts";
 import { obstacle } from "../../../core/data/obstacles.ts";
 import { nextTaskOf } from "../../../core/data/task_data.ts";
-import { nameOfNode } from "../../../core/data/reasons.ts";
+import { nameOfNode, nameOfPlace } from "../../../core/data/reasons.ts";
 import { PACKED_LABEL } from "../../../model/packed_files.ts";
 import { hadEnded } from "../../../model/past_task.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
@@ -41,10 +41,9 @@ export function planStackRestore(now: View, after: View, record: StackRecord): S
     const titles = group.map(({ holding }) => dataTitle(holding.name)).join(", ");
     const { holding } = group[0]!;
     if (!(NodeID instanceof FleetError)) {
-      const old = holding.place && !isReady(now, holding.place.NodeID)
-        ? `, because ${nameOfNode(now, holding.place.NodeID)} is lost`
-        : "";
-      Lines.push(`${titles}: restored on ${nameOfNode(now, NodeID)}${old}`);
+      Lines.push(
+        `${titles}: restored on ${nameOfNode(now, NodeID)}${whyThere(now, group, NodeID)}`,
+      );
       for (const { holding: { name: Name, slots: Slots }, snapshot } of group) {
         Parts.push({ Name, NodeID, Slots, Snapshot: snapshot.ID });
       }
@@ -64,6 +63,7 @@ export function planStackRestore(now: View, after: View, record: StackRecord): S
     ...{ Parts, Problems, Lines: [...Lines, ...changes.Lines] },
     Warnings: [
       ...Warnings,
+      ...leftBehind(after, Parts),
       ...untouched(now, after, record),
       ...innerDataWarnings(now, Parts, record.Stack),
       ...apart(after, record.Stack, Parts),
@@ -72,11 +72,37 @@ export function planStackRestore(now: View, after: View, record: StackRecord): S
   };
 }
 
-/** Whether the constraints of then keep the slots off a node that has their data now. */
-const isBarred = (view: View, slots: readonly string[], nodeId: string): boolean =>
-  isReady(view, nodeId) &&
-  slots.flatMap((slot) => nextTaskOf(view, slot) ?? [])
-    .some((task) => obstacle(view, task, view.get("node", nodeId)!) !== undefined);
+/** Explains a node that the person has not chosen for the data. */
+function whyThere(view: View, group: Group, nodeId: string): string {
+  const places = group.flatMap(({ holding }) => holding.place ?? []);
+  const lost = places.find(({ NodeID }) => !isReady(view, NodeID));
+  if (lost) return `, because ${nameOfPlace(view, lost)} is lost`;
+  return places.some(({ NodeID, FromCopy }) => NodeID === nodeId && FromCopy)
+    ? ", where its copy has taken over"
+    : "";
+}
+
+/** Why the constraints of then keep the slots off a node that has their data now, if they do. */
+function whyBarred(view: View, slots: readonly string[], nodeId: string): string | undefined {
+  if (!isReady(view, nodeId)) return undefined;
+  return slots.flatMap((slot) => nextTaskOf(view, slot) ?? [])
+    .map((task) => obstacle(view, task, view.get("node", nodeId)!)).find(Boolean);
+}
+
+/** Warnings about present data that the restore does not replace, because its tasks must leave it. */
+function leftBehind(view: View, parts: readonly StackPart[]): string[] {
+  return parts.flatMap(({ Name, NodeID, Slots }) =>
+    holdingsOf(view, Name).flatMap(({ slots, host, place }) => {
+      const isLeft = place!.NodeID !== NodeID && !place!.GoneAt &&
+        slots.every((slot) => Slots.includes(slot));
+      const why = isLeft && whyBarred(view, slots, place!.NodeID);
+      const title = dataTitle(Name);
+      return why
+        ? `the present data of ${title} stays unused on ${host}, because in the backup ${why}`
+        : [];
+    })
+  );
+}
 
 /** Warnings about data that stays on another node than the restored data of its tasks. */
 function apart(view: View, stack: string, parts: readonly StackPart[]): string[] {
@@ -112,7 +138,8 @@ function groupsOf(view: View, { Parts }: StackRecord): Group[] {
           one && !one.Shared
         );
       const isSplit = place !== undefined &&
-        (taken.has(`${name} ${place.NodeID}`) || isBarred(view, slots, place.NodeID));
+        (taken.has(`${name} ${place.NodeID}`) ||
+          whyBarred(view, slots, place.NodeID) !== undefined);
       if (place) taken.add(`${name} ${place.NodeID}`);
       return {
         holding: { name, slots, host, isGlobal, isSplit, ...(place && !isSplit && { place }) },

@@ -6,9 +6,10 @@ import { workingSchedule } from "../../../model/schedule.ts";
 import { mayFinish } from "../../../model/task_endings.ts";
 import type { Applied, View } from "../../../model/view.ts";
 import type { Volume } from "../../../model/volume.ts";
+import { changesVerdict } from "../../stacks/model/revival.ts";
 import { stopsServices } from "./control/stack_jobs.ts";
 
-/** `soon` if a recovery without the change would bring back other apps or other data. */
+/** `soon` if a recovery without the change would bring back other apps, data or verdicts. */
 export function urgencyOf(change: Applied): "soon" | "later" | "never" {
   if (change.table === "task") {
     // A recovery would run a finished import again. A schedule repeats its service anyway.
@@ -20,7 +21,7 @@ export function urgencyOf(change: Applied): "soon" | "later" | "never" {
       : Status.State === "failed" && restartPolicyOf(spec).Condition === "none";
     return isFinal && !workingSchedule(spec) ? "soon" : "never";
   }
-  return change.op !== "update" || isEssential(change) ? "soon" : "later";
+  return change.op !== "update" || isEssential(change) || changesVerdict(change) ? "soon" : "later";
 }
 
 /**

@@ -105,10 +105,18 @@ export async function whenStackStopped(
   }
 }
 
+/** Only the records of its data still have the name of a removed node. */
+const removedName = (view: View, nodeId: string): string | undefined =>
+  [...view.all("volume")].flatMap(({ Places }) => Places)
+    .find(({ NodeID, NodeName }) => NodeID === nodeId && NodeName)?.NodeName;
+
 export function errorOn({ store, stack }: JobLink, nodeId: string, error: unknown): unknown {
-  if (stack === undefined) return error;
   const [node, facts] = [store.get("node", nodeId), factsOf(error)];
-  const message = `${node ? nodeName(node) : nodeId}: ${messageOf(error)}`;
+  const removed = node ? undefined : removedName(store, nodeId);
+  if (stack === undefined && removed === undefined) return error;
+  const message = removed === undefined
+    ? `${node ? nodeName(node) : nodeId}: ${messageOf(error)}`
+    : `${removed} was removed from the cluster`;
   return new FleetError(kindOf(error), message, facts && { facts });
 }
 

@@ -10,6 +10,7 @@ import { PastTask } from "../../../model/past_task.ts";
 import { SecretSpec } from "../../../model/secret.ts";
 import { ServiceSpec } from "../../../model/service_spec.ts";
 import type { Uncovered } from "../../../model/uncovered.ts";
+import type { View } from "../../../model/view.ts";
 import { BackupGaps, BackupPlan } from "../../../model/volume_backup.ts";
 import type { BackupRepository } from "../../../model/volume_backup.ts";
 import { Stack, Version } from "../../stacks/model/stack.ts";
@@ -108,6 +109,10 @@ declare module "../../../model/objects.ts" {
     backup: StackBackups;
   }
 }
+
+/** Whether the stack's newest backup is known to lack a volume or folder. */
+export const lastBackupLacks = (view: View, stack: string, name: string): boolean =>
+  view.get("backup", stack)?.GoodBackup?.Names?.includes(name) === false;
 
 /** What a stack runs. Services name their networks, because ids do not outlast `fleet down`. */
 export const StackState = obj({
