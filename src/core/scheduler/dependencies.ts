@@ -12,6 +12,7 @@ import type { View } from "../../model/view.ts";
 import { keepsUnhealthy, poorHealth } from "../../model/task_health.ts";
 import type { Wait } from "../../model/wait.ts";
 import { isDown } from "../../model/task_restarts.ts";
+import { isOnlyRestarted } from "./revival.ts";
 import { isOnlyCreated, isPutAway } from "../../model/kept_containers.ts";
 
 /**
@@ -21,7 +22,7 @@ import { isOnlyCreated, isPutAway } from "../../model/kept_containers.ts";
  * once. Under Compose's rules and in a safe update, a changed service also waits for a dependency
  * that is just starting, but not for a broken or stopped one. `service_completed_successfully` is
  * enforced again on each update: the new tasks wait for that dependency (a setup job), unless the
- * job was removed or scaled to 0.
+ * job was removed or scaled to 0. A mere restart does not wait for one that has failed.
  */
 export function waitsFor(view: View, serviceId: string | undefined): Wait | undefined {
   const service = serviceId === undefined ? undefined : view.get("service", serviceId);
@@ -30,12 +31,16 @@ export function waitsFor(view: View, serviceId: string | undefined): Wait | unde
   if (dependencies.length === 0 || hasRunAsIs(view, service)) return undefined;
   const ranBefore = hasRun(view, service);
   const keepsOrder = followsCompose(service.Spec.Labels) || service.Hold !== undefined;
+  const last = lastRun(view, service);
+  const isRestart = last !== undefined && isOnlyRestarted(service, last);
   const unmet: Unmet[] = [];
   for (const { name, condition } of dependencies) {
     const other = view.byName("service", name);
     // The service has run before, so don't wait for a setup job that was removed or scaled to 0.
     if (ranBefore && (!other || hasNoReplicas(other))) continue;
-    if (isOptional(service.Spec, name) && isGivenUp(view, other, condition)) continue;
+    const mayFail = isOptional(service.Spec, name) ||
+      isRestart && condition === "service_completed_successfully";
+    if (mayFail && isGivenUp(view, other, condition)) continue;
     const why = !other
       ? "there is no such service"
       : condition === "service_completed_successfully"
@@ -117,13 +122,19 @@ function hasRun(view: View, service: Service): boolean {
  * moves. They must start even if a dependency is being rerun or has failed; see `data_order.ts`.
  */
 export function hasRunAsIs(view: View, service: Service): boolean {
+  const last = lastRun(view, service);
+  return last !== undefined && hasSpecOf(service, last);
+}
+
+/** A task of the newest spec that has run. */
+function lastRun(view: View, service: Service): Task | undefined {
   const versionOf = (task: Task) => task.SpecVersion?.Index ?? 0;
   let newest: Task | undefined;
   for (const task of tasksOf(view, service)) {
     if (task.RunningAt === undefined || !isCurrent(service, task)) continue;
     if (!newest || versionOf(task) > versionOf(newest)) newest = task;
   }
-  return newest !== undefined && hasSpecOf(service, newest);
+  return newest;
 }
 
 /** Describes how far the service is from meeting the condition; undefined if it is met. */

@@ -99,9 +99,19 @@ function isSameContainer({ RestartsFrom = Infinity }: Service, old: Task, task: 
     containerText(old) === containerText(task);
 }
 
+/** Whether the service has only been restarted since this task, perhaps with edited files. */
+export function isOnlyRestarted({ RestartsFrom = Infinity, Spec }: Service, task: Task): boolean {
+  const text = (spec: TaskSpec): string => JSON.stringify(containerOf(spec));
+  return (task.Spec.ForceUpdate ?? 0) >= RestartsFrom &&
+    text(task.Spec) === text(Spec.TaskTemplate ?? {});
+}
+
+const containerOf = (spec: TaskSpec): unknown =>
+  significant({ ...withoutContents(spec), ForceUpdate: 0 }, true);
+
 const containerText = ({ Spec, EndpointSpec, NetworksAttachments = [] }: Task): string =>
   JSON.stringify([
-    significant({ ...withoutContents(Spec), ForceUpdate: 0 }, true),
+    containerOf(Spec),
     endpointText(EndpointSpec),
     NetworksAttachments.map(({ NetworkID }) => NetworkID),
   ]);

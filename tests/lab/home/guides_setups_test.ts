@@ -27,6 +27,8 @@ testGuide(
   (host) => Promise.resolve({ "a second takeover": () => host.sh("cd status; fleet up --yes") }),
 );
 
+testGuide("own-code", () => Promise.resolve({}));
+
 testGuide("own-proxy", () => Promise.resolve({}));
 
 testGuide("domains", async (host) => {

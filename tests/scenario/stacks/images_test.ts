@@ -221,3 +221,17 @@ Deno.test("without a registry, a build runs although the engine has dropped the 
   await world.fleet("up");
   assert.equal(world.container("web").Image, `${TAG}@${second}`);
 });
+
+Deno.test("without a registry, a build runs after down, which has let the engine drop the last one", async () => {
+  await using world = new World();
+  world.write(FILES);
+  world.change((tx) => tx.create("node", { ...tx.get("node", "node1")!, ID: "node2" }));
+  Object.assign(world.images, { usesContainerd: true, failure: () => "dial tcp" });
+  const first = world.images.build(TAG);
+  await world.fleet("up");
+  await world.fleet("down");
+  world.images.remove(first);
+  const second = world.images.build(TAG);
+  await world.fleet("up");
+  assert.equal(world.container("web").Image, `${TAG}@${second}`);
+});

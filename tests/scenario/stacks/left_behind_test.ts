@@ -135,20 +135,6 @@ Deno.test("the image of a direct change outlasts its service", async () => {
   }
 });
 
-Deno.test("the older image may start once down has removed all data", async () => {
-  for (const more of ["", ', "./rows:/rows"']) {
-    await using world = new World({ hasDisk: true });
-    world.write({ "compose.yaml": FILE.replace('"data:/data"', `"data:/data"${more}`) });
-    await world.fleet("up");
-    await world.fleet("service update -d --image app:1.1 shop_web");
-    await world.fleet("down");
-    assert.match(await world.refused("up"), /still name the older/);
-    await world.fleet("down -v");
-    if (more) assert.match(await world.refused("up"), /still name the older/);
-    else assert.doesNotMatch(await world.fleet("up"), /older|goes back|another image/);
-  }
-});
-
 Deno.test("a deployment of other services leaves that record, and a restore of the same images makes none", async () => {
   await using world = new World();
   world.write({ "compose.yaml": FILE.replace("services:\n", "services:\n  db: {image: db:1}\n") });

@@ -1,8 +1,10 @@
 /** `up` repeats a finished service, and `restart` brings edited files and restarts dependents. */
 import assert from "node:assert/strict";
 import { newTask } from "../../../src/core/orchestrator/new_task.ts";
+import { waitsFor } from "../../../src/core/scheduler/dependencies.ts";
 import { PACKED_LABEL } from "../../../src/model/packed_files.ts";
 import { timeText } from "../../../src/model/meta.ts";
+import type { ServiceSpec } from "../../../src/model/service_spec.ts";
 import type { Task } from "../../../src/model/task.ts";
 import { shopFile, withShop } from "../update_world.ts";
 import { World } from "./world.ts";
@@ -58,6 +60,34 @@ Deno.test("up repeats a finished service if it is named, or its folder has chang
   assert.deepEqual(Plan.Services.map(({ Step }) => Step), ["update", "none"]);
   report(world, "migrate", "running");
   assert.deepEqual(await after("up migrate"), [3, 1]);
+});
+
+Deno.test("a failed migration holds up an update of the app, but not its restart", async () => {
+  await using world = new World();
+  world.write({
+    "compose.yaml": `services:
+  migrate: {image: app:1}
+  app: {image: app:1, depends_on: {migrate: {condition: service_completed_successfully}}}`,
+  });
+  await world.fleet("up");
+  report(world, "migrate", "failed");
+  report(world, "app", "running");
+  const { ID } = world.store.byName("service", "shop_app")!;
+  world.change((tx) => {
+    for (const task of [...tx.tasksOfService(ID)]) {
+      tx.update("task", { ...task, RunningAt: task.CreatedAt });
+    }
+  });
+  const waitAfter = async (change: object, query: string) => {
+    const edit = (spec: ServiceSpec) => ({
+      ...spec,
+      TaskTemplate: { ...spec.TaskTemplate, ...change },
+    });
+    await world.update("app", edit, "root", query);
+    return waitsFor(world.store, ID)?.Services;
+  };
+  assert.equal(await waitAfter({ ForceUpdate: 1 }, "&order=stop-first"), undefined);
+  assert.deepEqual(await waitAfter({ ForceUpdate: 2 }, ""), ["shop_migrate"]);
 });
 
 Deno.test("a repeat stores no version, and its deployment waits for the new run", async () => {

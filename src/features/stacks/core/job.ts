@@ -35,6 +35,7 @@ export function endJudging(tx: Transaction): void {
     if (job.Step !== "judge" && job.Step !== "watch") continue;
     const verdict = job.Result === "deploying" && { Result: "cancelled", Reason } as const;
     tx.update("deployment", { ...job, ...verdict, Step: "done" });
+    release(tx, job);
   }
 }
 

@@ -1,11 +1,10 @@
 /** Deployments that go back to something in the history without saying so. */
 import type { ServiceSpec } from "../../../model/service_spec.ts";
-import { commonMounts, writtenSources } from "../../../model/task_data.ts";
+import { writtenSources } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
-import { declaredVolumes, servicesOf } from "./data_list.ts";
+import { servicesOf } from "./data_list.ts";
 import { hasRun, historyOf, runsTheSame } from "./history.ts";
 import { imageOf } from "./missing.ts";
-import { wasUsedBy } from "./own_data.ts";
 import { hasCheckpoint, updatedImages } from "../../updates/model/update.ts";
 import { FleetError } from "../../../base/errors.ts";
 import { IMAGE_LABEL } from "../../../core/stack/naming.ts";
@@ -75,28 +74,10 @@ interface ImageChange {
   readonly last: string;
 }
 
-/**
- * False if the services write nothing, or only to volumes that have yet to be created, as after
- * `down --volumes`. The cluster knows that only of the stack's own volumes on the nodes' disks.
- */
-function mayHaveData(view: View, stack: string, specs: readonly ServiceSpec[]): boolean {
-  const written = specs.flatMap(({ TaskTemplate }) => writtenSources(TaskTemplate));
-  if (written.length === 0) return false;
-  const own = new Map(specs.flatMap((spec) => declaredVolumes(spec, stack)));
-  const local = new Set(
-    specs.flatMap(({ TaskTemplate }) => commonMounts(TaskTemplate)).map(({ name }) => name),
-  );
-  const isNew = (name: string) =>
-    own.has(name) && local.has(name) && !view.get("volume", name)?.Places.length;
-  return !written.every(isNew) ||
-    servicesOf(view, stack).some(({ Spec }) => writtenSources(Spec.TaskTemplate).length > 0) ||
-    [...view.all("volume")].some(({ Places }) => Places.some((place) => wasUsedBy(stack, place)));
-}
-
 /** The services that get another image than they have run last, in a stack that keeps data. */
 function imageChanges(view: View, stack: string, specs: readonly ServiceSpec[]): ImageChange[] {
   const all = [...specs, ...servicesOf(view, stack).map(({ Spec }) => Spec)];
-  if (!mayHaveData(view, stack, all)) return [];
+  if (!all.some(({ TaskTemplate }) => writtenSources(TaskTemplate).length > 0)) return [];
   const ran = lastImages(view, stack);
   return specs.flatMap((spec) => {
     const [name, next, last] = [spec.Name!, imageOf(spec), ran.get(spec.Name!)];

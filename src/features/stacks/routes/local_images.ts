@@ -83,9 +83,8 @@ export async function withLocalImage(service: ServicePlan, choice: Choice): Prom
       sources.know(last, image);
       return pin(digest);
     }
-    if (!await isLater(local, await sources.inspect(last), choice, service.current?.UpdatedAt)) {
-      return pin(digest);
-    }
+    const traces = { digest, changedAt: service.current?.UpdatedAt };
+    if (!await isLater(local, await sources.inspect(last), choice, traces)) return pin(digest);
   }
   const digest = await lastingDigest(local, choice);
   if (digest) return pin(digest);
@@ -167,13 +166,13 @@ async function differsFromContainer(
 
 /**
  * Whether a pull or a build has moved the engine's tag since a service got the image `before`.
- * @param changedAt the service's last change, for an engine that no longer has that image
+ * @param traces for an engine that no longer has that image: its digest, and the service's last change
  */
 async function isLater(
   local: Local,
   before: EngineImage | undefined,
   { sources, observed, earlier }: Choice,
-  changedAt = "",
+  traces: { readonly digest?: string; readonly changedAt?: string | undefined } = {},
 ): Promise<boolean> {
   const { tag, image } = local;
   if (before?.Id === image.Id) return false;
@@ -185,7 +184,10 @@ async function isLater(
   };
   const isOwn = async () => isStored(image) || await originOf(local, sources) === "engine";
   // A build from the cache, or one that adds no file, has an old date. But it is tagged anew.
-  const isRetagged = isTaggedAfter(image, before ?? { Metadata: { LastTagTime: changedAt } });
+  const isRetagged = isTaggedAfter(
+    image,
+    before ?? { Metadata: { LastTagTime: traces.changedAt ?? "" } },
+  );
   if (before && isRetagged) {
     const wasOwn = isStored(before) || (await sources.inspect(heldName(tag)))?.Id === before.Id;
     if (wasOwn || await isOwn()) return true;
@@ -197,7 +199,9 @@ async function isLater(
   if (!digest) return true;
   const named = await sources.ofRegistry(tag).catch(() => undefined);
   if (digest === named?.Descriptor?.digest) return true;
-  return !earlier.has(`${tag}@${digest}`) && (!named && isRetagged || await isOwn());
+  // If the last image came from an engine's tag, then another image under that tag is a later one.
+  const hasMoved = isRetagged || traces.digest !== undefined && isStored({ Id: traces.digest });
+  return !earlier.has(`${tag}@${digest}`) && (!named && hasMoved || await isOwn());
 }
 
 /** The classic store has no such time for an image that it has only pulled. */

@@ -141,6 +141,12 @@ export const INTENDED: readonly (Known & { readonly reason: string })[] = [
       (!at(d, "up") || d.script.slice(0, -1).some((step) => verbOf(step) === "up")),
   },
   {
+    name: "only up asks whether replicas have one container_name",
+    reason: "Apps that a released version has deployed with both must stay in hand.",
+    example: "add db container-name replicas; add web; compose run --rm -T web echo hello",
+    explains: (d) => succeeds(d) && /can't set container_name/.test(d.said.compose) && !at(d, "up"),
+  },
+  {
     name: "replicas share a published port",
     reason: "The routing mesh has the port, and spreads its connections.",
     example: "add web port replicas; compose up -d",
