@@ -9,6 +9,7 @@ import { Claims } from "./claims.ts";
 import { isSharing, Together } from "./together.ts";
 import { hasSharedSteps, SharedSteps } from "./shared_steps.ts";
 import { waitsFor } from "./dependencies.ts";
+import { dependenciesOf } from "../../model/dependencies.ts";
 import { waitsInOrder } from "./data_order.ts";
 import { placeWithData } from "./data.ts";
 import { PlacementGroup } from "./group.ts";
@@ -184,6 +185,7 @@ export class Scheduler {
       const unready = tasks[0]!.CreateOnly ? undefined : waitsFor(view, service?.ID);
       const keeps = service && keepsContainers(service.Spec) && (mayKeep ??= managersKeep(view));
       const keeperOf = keeps ? keepersOf(view, service) : undefined;
+      const hasOrder = service !== undefined && dependenciesOf(service.Spec).length > 0;
       const shares = isSharing(view, tasks[0]!);
       const steps = service && hasSharedSteps(tasks[0]!)
         ? new SharedSteps(view, service, mayKeep ??= managersKeep(view))
@@ -202,7 +204,7 @@ export class Scheduler {
         const place = unready ?? steps?.waitOf(task) ??
           (shares ? together.place(wish, pass) : placeWithData(wish, pass));
         // The order comes last, so that it hides no reason about the task's own data.
-        const inOrder = "info" in place ? waitsInOrder(view, task) : undefined;
+        const inOrder = hasOrder && "info" in place ? waitsInOrder(view, task) : undefined;
         this.#dependent ||= inOrder !== undefined;
         const result = inOrder ?? place;
         if ("untilMs" in result) {

@@ -60,8 +60,10 @@ Deno.test("a node that leaves stays listed as down, unless it leaves because its
   const JoinTokens = { Worker: "w", Manager: "m" };
   tx.create("cluster", { ID: "c1", Spec: {}, RootCA: { CACert: "", JoinTokens } });
   const manager = {
-    runner: { leading: true },
-    confState: () => ({ voters: [], learners: [] }),
+    runner: {
+      leading: true,
+      inTurn: (change: (conf: unknown) => unknown) => change({ voters: [], learners: [] }),
+    },
     write: (run: (given: typeof context) => unknown) => Promise.resolve(run(context)),
   } as unknown as Manager;
   const handlers = new Map<string, Parameters<RouteTable["route"]>[2]>();

@@ -24,7 +24,7 @@ function partsOf(listing: string): Map<string, ListedPart> {
     .split(/^\s*((?:chain|set|map) \S+) \{/m);
   const partOf = (body: string): ListedPart => ({
     text: body.replace(ELEMENTS, "").replace(/^\s*\}$/gm, "").trim(),
-    elements: new Set(ELEMENTS.exec(body)?.[1]!.split(",").map((element) => element.trim())),
+    elements: new Set(ELEMENTS.exec(body)?.[1]?.split(",").map((element) => element.trim())),
   });
   const parts = new Map([["", partOf(flags)]]);
   for (let i = 0; i < rest.length; i += 2) parts.set(rest[i]!, partOf(rest[i + 1]!));

@@ -30,6 +30,9 @@ export const storedVersion = (view: View, stack: string, number: number): Versio
 export const deploymentOf = (view: View, stack: string, number: number): Deployment | undefined =>
   view.get("deployment", recordId(stack, number));
 
+export const endsJudging = ({ table, object }: Applied, stack: string): boolean =>
+  table === "deployment" && object.Stack === stack && object.Step !== "judge";
+
 export const changesVerdict = ({ table, object, previous }: Applied): boolean =>
   table === "deployment" && object.Result !== previous?.Result;
 

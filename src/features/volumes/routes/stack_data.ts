@@ -11,7 +11,7 @@ import { FleetError } from "../../../base/errors.ts";
 import { checkStackName } from "../../../core/stack/naming.ts";
 import { bool, list, obj, opt, str } from "../../../model/json.ts";
 import type { Person } from "../../../model/person.ts";
-import { currentDeployment } from "../../stacks/model/revival.ts";
+import { currentDeployment, endsJudging } from "../../stacks/model/revival.ts";
 import { checkManagersKnowStacks } from "../core/control/stack_jobs.ts";
 import { tryStackMove } from "../core/control/stack_moves.ts";
 import { checkStackExists } from "../core/stack_data.ts";
@@ -249,15 +249,12 @@ export const stackDataRoutes: readonly Route[] = [
 
 /** `fleet up` returns a few seconds before its deployment ends, and a move must not fail at that. */
 async function untilStable(backend: Backend, stack: string, signal: AbortSignal): Promise<void> {
-  let id: string | undefined;
   await next(backend, {
     read(view) {
       const open = currentDeployment(view, stack);
-      id = open?.ID;
       return open?.Step === "judge" && open.ReachedAt !== undefined;
     },
     isNew: (isWatched) => !isWatched,
-    matters: ({ table, object }) =>
-      table === "deployment" && object.ID === id && object.Step !== "judge",
+    matters: (change) => endsJudging(change, stack),
   }, signal);
 }
