@@ -42,10 +42,12 @@ export async function changeStack(
   const numbers = [...view.all("version")].filter(({ Stack }) => Stack === stack)
     .map(({ Number }) => Number).sort((a, b) => a - b);
   const current = view.get("deployment", view.get("stack", stack)?.Current ?? "");
+  // A removal cannot be cancelled.
+  const mayCancel = current?.Result === "deploying" && current.Step !== "stop";
   const at = numbers.length > 0 ? random.float() : 1;
   if (at < 0.25) await client.rollBack(stack, pick(random, numbers));
   else if (at < 0.45) await client.down(stack);
-  else if (at < 0.55 && current?.Result === "deploying") await client.cancel(stack);
+  else if (at < 0.55 && mayCancel) await client.cancel(stack);
   else {
     const service = (more: object) => ({ image: pick(random, IMAGES), restart: "always", ...more });
     const others = {
