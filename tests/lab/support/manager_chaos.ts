@@ -118,11 +118,12 @@ export async function managerChaos(
     await sameEverywhere(lab);
     return { rounds, operations: clients.history.length };
   } catch (error) {
-    for (const host of lab.lab.hosts) {
-      console.log(`--- ${host.name}: end of the agent's log`);
-      console.log((await host.log("agent")).split("\n").slice(-30).join("\n"));
-    }
-    throw error;
+    // The logs are part of the error, because a quiet test run shows no other output.
+    const logs = await Promise.all(lab.lab.hosts.map(async (host) => {
+      const lines = (await host.log("agent")).split("\n").slice(-30);
+      return [`--- ${host.name}: end of the agent's log`, ...lines].join("\n");
+    }));
+    throw new Error([String(error), ...logs].join("\n"), { cause: error });
   } finally {
     await lab.down();
   }
