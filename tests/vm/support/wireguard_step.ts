@@ -25,7 +25,8 @@ export function wireguardStep(step: Step, lab: VmLab): Promise<void> {
         PATIENCE_MS,
       );
       assert.match(await vm1.must(api("/fleet/self/wireguard")), /"Driver":"kernel".*"Path":"lan"/);
-      assert.match(await vm1.must("ipvsadm -Ln --stats"), /-> [\d.]+:80 +[1-9]/);
+      // The kernel adds up these counters only every two seconds.
+      await vm1.until("ipvsadm -Ln --stats | grep -E ':80 +[1-9]'", PATIENCE_MS);
       const [, received] = (await vm1.must("wg show fl-wg transfer")).split("\t");
       assert.ok(Number(received) > BYTES, `${received} bytes came through the tunnel`);
 
