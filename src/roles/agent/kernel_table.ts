@@ -76,7 +76,7 @@ export class KernelTable {
     const [checked, table] = [this.#checked, this.#table];
     if (!checked || !table) return true;
     if (table === checked.table && recent === checked.listing) return true;
-    // The listing cannot be judged for the chains that patches have written, so they are made sure.
+    // A listing cannot show whether a patched chain is right, so such chains are written once more.
     const isRepeated = await tryPatch(this.#options, nftRepeat(checked.table, table), signal);
     const now = await this.#list(table, signal);
     const isIntact = isRepeated && isOnlyPatched(checked, now);
