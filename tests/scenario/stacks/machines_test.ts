@@ -35,8 +35,9 @@ function addTask(world: World, key: string, NodeID?: string): string {
 }
 
 /** The node of the service's next task, or why it gets none. */
-function next(world: World, key = "s0"): string {
+function next(world: World, key = "s0", fields: { Replaces?: string } = {}): string {
   const id = addTask(world, key);
+  world.change((tx) => tx.update("task", { ...tx.get("task", id)!, ...fields }));
   const { changes } = schedule(world.store, Date.now());
   world.change((tx) => tx.remove("task", id));
   const change = changes.find((one) => one.table === "task" && one.op === "update");
@@ -131,4 +132,41 @@ Deno.test("its data, and the constraints of a service that shares it, come first
   );
   await world.fleet("up");
   assert.equal(world.spec("s0").Labels!["io.fleet.machine"], undefined);
+});
+
+Deno.test("an edit leaves a service on the node at which alone its port answers", async () => {
+  await using world = twoNodes();
+  const ports = [
+    "ports: [{published: 80, target: 80, mode: host}]",
+    `ports: ["53:53"], deploy: {labels: {fleet.source: node-local}}`,
+    `ports: ["8080:80"]`,
+  ];
+  world.write(file(...ports));
+  await world.fleet("up");
+  const olds = ports.map((_, i) => addTask(world, `s${i}`, "node1"));
+  world.change((tx) => {
+    for (const id of olds) {
+      const old = tx.get("task", id)!;
+      const Status = { State: "shutdown" } as const;
+      tx.update("task", { ...old, Status, DesiredState: "shutdown", RunningAt: old.CreatedAt });
+    }
+  });
+  const successors = () => olds.map((Replaces, i) => next(world, `s${i}`, { Replaces }));
+  assert.deepEqual(successors(), ["h1", "h1", "h0"]);
+  world.change((tx) =>
+    tx.update("node", { ...tx.get("node", "node1")!, Status: { State: "down" } })
+  );
+  assert.deepEqual(successors(), ["h0", "h0", "h0"]);
+});
+
+Deno.test("a service that would change its mode is refused with a way out that works", async () => {
+  await using world = twoNodes();
+  world.write(file("init: true"));
+  await world.fleet("up");
+  world.write(file("deploy: {mode: global}"));
+  const { code, text } = await world.run("up");
+  assert.notEqual(code, 0);
+  await world.fleet(/to make shop_s0 global, remove it with "fleet (.*?)"/.exec(text)![1]!);
+  await world.fleet("up");
+  assert(world.spec("s0").Mode?.Global);
 });

@@ -9,6 +9,7 @@ import { withoutSubnets } from "../../../core/control/networks.ts";
 import { perform } from "../../../core/control/perform.ts";
 import { Transaction } from "../../../core/store/transaction.ts";
 import type { Person } from "../../../model/person.ts";
+import { modeOf } from "../../../model/service.ts";
 import type { View } from "../../../model/view.ts";
 import { withCurrentIds } from "../core/writes.ts";
 import type { Write } from "../core/writes.ts";
@@ -58,6 +59,7 @@ export function rehearse(
     // What uses a refused network or secret would only repeat that refusal.
     attempt(isBroken ? [] : impossible, () => {
       const context = { tx, nowMs: tx.nowMs, newId: () => `planned${++ids}` } as ControlContext;
+      if (write.method === "service.update") checkMode(tx, write.args);
       const result = perform(context, write.method, write.args);
       const said = result as { warnings?: string[]; warning?: string } | null;
       warnings.push(...said?.warnings ?? [], ...said?.warning ? [said.warning] : []);
@@ -70,6 +72,17 @@ export function rehearse(
   });
   giveUpData({ tx: after, nowMs: after.nowMs } as ControlContext, givenUp);
   return { after, writes, forbidden, impossible, warnings, doubted };
+}
+
+/** The control call refuses this too, but in Docker's words, with no name and no way out. */
+function checkMode(view: View, { id, spec }: ControlArgs<"service.update">): void {
+  const now = view.get("service", id)?.Spec;
+  if (!now || modeOf(now) === modeOf(spec)) return;
+  throw new FleetError(
+    "unimplemented",
+    `service mode change is not allowed: to make ${now.Name} ${modeOf(spec)}, ` +
+      `remove it with "fleet service rm ${now.Name}", which keeps its data, and deploy again`,
+  );
 }
 
 /** The check of a person's rights compares each service with all others, and blocks the agent. */
