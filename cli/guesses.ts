@@ -1,4 +1,4 @@
-/** Names the right command for a word that is not a top-level command. */
+/** Names the right command for a word that is no command. */
 import { nearest } from "../src/base/nearest.ts";
 import type { Entries } from "./verb.ts";
 
@@ -24,26 +24,58 @@ const ADVICE: Readonly<Record<string, string>> = {
   health: '"fleet doctor" finds problems and suggests fixes',
   shell: '"fleet exec -it SERVICE sh" opens a shell in a container',
   login: '"fleet registry login" stores the login for a registry',
+  install: '"fleet machine add USER@HOST" installs fleet on another machine',
+  uninstall: '"fleet machine rm --uninstall NAME" removes fleet from another machine, ' +
+    'and "sh install.sh --uninstall" from this one',
 };
 
 /** The groups whose verbs people type without the group. The first match is named. */
 const GROUPS = ["compose", "stack", "service", "node"] as const;
+/** The top-level commands that people look for under `fleet service`. */
+const FOR_SERVICES: readonly string[] = ["run", "stop", "start", "restart", "diagnose"];
 
 export function unknownCommandText(word: string, commands: Entries): string {
   const error = `error: unknown command '${word}'`;
   if (Object.hasOwn(ADVICE, word)) return `${error}: ${ADVICE[word]}`;
   const whole = wholeCommand(word, commands);
   if (whole) return `${error}: use "fleet ${whole}"`;
-  const near = nearest(word, Object.keys(commands).filter((name) => !commands[name]!.hidden));
-  return near ? `${error}\n(Did you mean ${near}?)` : `${error}: see "fleet --help"`;
+  return error + nearestOrHelp(word, commands, "fleet");
+}
+
+/** @param path the group that has no such verb, such as `fleet stack` */
+export function unknownVerbText(
+  word: string,
+  path: string,
+  verbs: Entries,
+  commands: Entries,
+): string {
+  const error = `error: unknown command '${word}'`;
+  if (path === "fleet stack" && word === "status") return `${error}: ${ADVICE.status}`;
+  const meant = relatedCommand(word, path, commands);
+  return meant ? `${error}: use "fleet ${meant}"` : error + nearestOrHelp(word, verbs, path);
+}
+
+/** The command that does this to the same things, in another group. */
+function relatedCommand(word: string, path: string, commands: Entries): string | undefined {
+  const has = (group: string): boolean => hasVerb(commands, group, word);
+  if (path === "fleet stack" && has("compose")) return `compose -p APP ${word}`;
+  if (path === "fleet node" && has("machine")) return `machine ${word}`;
+  if (path === "fleet machine" && has("node")) return `node ${word}`;
+  return path === "fleet service" && FOR_SERVICES.includes(word) ? word : undefined;
+}
+
+const hasVerb = (commands: Entries, group: string, verb: string): boolean =>
+  Object.hasOwn(commands[group]?.verbs ?? {}, verb);
+
+function nearestOrHelp(word: string, entries: Entries, path: string): string {
+  const near = nearest(word, Object.keys(entries).filter((name) => !entries[name]!.hidden));
+  return near ? `\n(Did you mean ${near}?)` : `: see "${path} --help"`;
 }
 
 /** The list for a plural such as `nodes`, or the command for a verb without its group. */
 function wholeCommand(word: string, commands: Entries): string | undefined {
-  const has = (group: string, verb: string): boolean =>
-    Object.hasOwn(commands[group]?.verbs ?? {}, verb);
   const noun = word.replace(/s$/, "");
-  if (has(noun, "ls")) return `${noun} ls`;
-  const group = GROUPS.find((name) => has(name, word));
+  if (hasVerb(commands, noun, "ls")) return `${noun} ls`;
+  const group = GROUPS.find((name) => hasVerb(commands, name, word));
   return group && `${group} ${word}`;
 }

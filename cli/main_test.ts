@@ -106,7 +106,7 @@ Deno.test("a missing agent, missing permission and a refusal have different mess
   const none = await runFleet(["node", "ls"], { host: "unix:///nonexistent/fleet.sock" });
   assert.equal(none.code, 1);
   assert.match(none.err, /cannot reach a fleet agent at unix:\/\/\/nonexistent\/fleet\.sock/);
-  assert.match(none.err, /Start it with "fleet agent"; "fleet init" starts one automatically/);
+  assert.match(none.err, /start it with "systemctl start fleet"/);
   await using agent = new FakeAgent(() => refusal(503, "This node is not a swarm manager."));
   const refused = await runFleet(["-H", agent.host, "node", "ls"]);
   assert.deepEqual(
@@ -319,6 +319,14 @@ Deno.test("a guessed command names the right one", async () => {
     "rollback shop": "stack rollback",
     "inspect web": "service inspect",
     "drain h1": "node drain",
+    "stack restart shop": "compose",
+    "stack logs --help": "compose",
+    "stack status": "stack ls",
+    "service restart web": "restart",
+    "node add root@h2": "machine add",
+    "-H x machine drain h1": "node drain",
+    "volume xyzzy": "volume",
+    "uninstall": "machine rm",
   };
   for (const [typed, meant] of Object.entries(guesses)) {
     const { code, err } = await runFleet(typed.split(" "));

@@ -145,6 +145,9 @@ function addEntries(
     }
     (await entry?.group?.())?.(command);
     if (entry?.verbs) addEntries(command, entry.verbs, run, entry.group !== undefined);
+    if (entry?.verbs && !entry.group && !entry.load) {
+      await checkVerb(command, entry.verbs, parent.args[1]);
+    }
     const loaded = await entry?.load?.();
     if (!loaded) return;
     const path = commandPath(command);
@@ -152,6 +155,14 @@ function addEntries(
     command.action(() => run(loaded.verb, command));
     loaded.verb.define(command);
   });
+}
+
+/** Ends with advice if the word after a group is none of its verbs. */
+async function checkVerb(group: FleetCommand, verbs: Entries, word = "-"): Promise<void> {
+  const isKnown = group.commands.some((verb) => [verb.name(), ...verb.aliases()].includes(word));
+  if (isKnown || word.startsWith("-")) return;
+  const { unknownVerbText } = await import("./guesses.ts");
+  group.error(unknownVerbText(word, commandPath(group), verbs, COMMANDS));
 }
 
 function commandPath(command: FleetCommand): string {

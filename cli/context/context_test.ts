@@ -74,7 +74,7 @@ Deno.test("a command with an ssh:// host uses a tunnel", async () => {
 Deno.test("errors and fleet info name the machine behind a tunnel, not the tunnel's socket", async () => {
   await withCli(async (cli) => {
     const { err } = await cli("-H", "ssh://ann@far", "service", "ls");
-    assert.match(err, /^error: cannot reach a fleet agent at ssh:\/\/ann@far: /);
+    assert.match(err, /^error: cannot reach a fleet agent at ssh:\/\/ann@far: check the address/);
   }, { TUNNEL: "unix:///nowhere/tunnel.sock" });
   await using agent = new FakeAgent(({ path }) => path === "/info" ? { Name: "far" } : undefined);
   await withCli(async (cli) => {

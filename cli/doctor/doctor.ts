@@ -1,3 +1,4 @@
+import { parseHostPort } from "../../src/base/addresses.ts";
 import { jsonText } from "../../src/base/printable.ts";
 import { FleetError, messageOf } from "../../src/base/errors.ts";
 import type { ApiInfo, ApiNode } from "../../src/client/api_types.ts";
@@ -84,13 +85,15 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
   if (local || !Swarm?.ControlAvailable) {
     const { findings, health } = ask(context, here);
     found.push(...await findings);
+    const managers = (Swarm?.RemoteManagers ?? []).map(({ Addr }) => Addr);
     if (["active", "pending"].includes(state) && !Swarm?.ControlAvailable) {
-      const managers = (Swarm?.RemoteManagers ?? []).map(({ Addr }) => Addr);
       found.push(await managerContact(client, here, managers, await health));
     }
     if (Swarm?.LocalNodeState === "inactive") found.push(ok(here, "it is not in a cluster"));
     else if (!local && state === "active") {
-      found.push(ok(here, "it is a worker: run this on a manager to see all nodes"));
+      const hosts = managers.map((address) => parseHostPort(address, 0).host);
+      const at = hosts.length > 0 ? `, at ${hosts.join(" or ")}` : "";
+      found.push(ok(here, `it is a worker: to see all nodes, run this on a manager${at}`));
     }
     return found;
   }

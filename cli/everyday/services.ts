@@ -1,6 +1,7 @@
 import { FleetError } from "../../src/base/errors.ts";
 import type { ApiService } from "../../src/client/api_types.ts";
 import { globMatcher, isGlob } from "../../src/base/glob.ts";
+import { STACK_LABEL } from "../../src/core/stack/naming.ts";
 import { orDidYouMean } from "../nearest.ts";
 import { naturalCompare } from "../render/natural_sort.ts";
 import type { VerbContext } from "../verb.ts";
@@ -22,11 +23,7 @@ export async function chosenServices(
   for (const pattern of patterns) {
     const found = matching(services, await fullName(context, services, pattern));
     if (found.length === 0) {
-      const names = services.map(({ Spec }) => Spec.Name ?? "");
-      throw new FleetError(
-        "not-found",
-        `no such service: ${pattern}${orDidYouMean(pattern, names, "fleet service ls")}`,
-      );
+      throw new FleetError("not-found", `no such service: ${pattern}${hint(services, pattern)}`);
     }
     if (found.length > 1 && !all) {
       const names = found.map(({ Spec }) => Spec.Name).join(", ");
@@ -38,6 +35,14 @@ export async function chosenServices(
     for (const service of found) chosen.add(service);
   }
   return [...chosen].sort((a, b) => naturalCompare(a.Spec.Name ?? "", b.Spec.Name ?? ""));
+}
+
+function hint(services: readonly ApiService[], word: string): string {
+  const nameOf = ({ Spec }: ApiService): string => Spec.Name ?? "";
+  const own = services.filter(({ Spec }) => Spec.Labels?.[STACK_LABEL] === word).map(nameOf);
+  if (own.length === 0) return orDidYouMean(word, services.map(nameOf), "fleet service ls");
+  const names = own.sort(naturalCompare).join(", ");
+  return `; that is an app, so name its services (${names}), or use "fleet compose -p ${word}"`;
 }
 
 function matching(services: readonly ApiService[], pattern: string): readonly ApiService[] {

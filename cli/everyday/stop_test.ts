@@ -22,3 +22,13 @@ Deno.test("stop waits for the tasks to end, also if the last update is paused", 
   assert.equal(code, 0, err);
   assert(looks >= 3, `${looks} looks`);
 });
+
+Deno.test("the name of an app is refused with its services and its own commands", async () => {
+  const Labels = { "com.docker.stack.namespace": "shop" };
+  await using agent = new FakeAgent(() =>
+    ["shop_web", "shop_db"].map((Name) => ({ ID: `id-${Name}`, Spec: { Name, Labels } }))
+  );
+  const { code, err } = await runFleet(["stop", "shop"], { host: agent.host });
+  assert.equal(code, 1);
+  assert.match(err, /that is an app.*\(shop_db, shop_web\).*"fleet compose -p shop"/);
+});

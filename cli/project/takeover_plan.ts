@@ -86,7 +86,7 @@ export function checkTakeover(
       refuse(
         `${name} has ${
           dataTitle(changed.name)
-        } at ${changed.path}, and would get ${changed.next}: deploy the files in ${folder}, or apply the change with Compose first`,
+        } at ${changed.path}, and would get ${changed.next}: deploy the files in ${folder} as the user who ran Compose, or apply the change with Compose first`,
       );
     }
   }

@@ -296,12 +296,10 @@ function connectError(host: string, error: unknown, changes = false): ConnectErr
     );
   }
   if (/os error (2|111)\b|no such file|refused/i.test(cause)) {
-    return new ConnectError(
-      `cannot reach a fleet agent at ${host}: is it running? ` +
-        `Start it with "fleet agent"; "fleet init" starts one automatically. ` +
-        `To use another agent, set --host or FLEET_HOST.`,
-      { cause: error },
-    );
+    const wayOut = /^(tcp|ssh|https):/.test(host)
+      ? "check the address, and that the agent runs there"
+      : 'start it with "systemctl start fleet", or with "fleet agent" if there is no such service';
+    return new ConnectError(`cannot reach a fleet agent at ${host}: ${wayOut}`, { cause: error });
   }
   const unknown = changes
     ? '; the change may have been made: check "fleet audit" before you try again'

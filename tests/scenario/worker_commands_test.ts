@@ -4,6 +4,7 @@ import { FakeAgent } from "../../cli/testing/fake_agent.ts";
 import { runFleet } from "../../cli/testing/fake_environment.ts";
 import { errorResponse } from "../../src/api/error_status.ts";
 import { workerRefusal } from "../../src/roles/node/sentences.ts";
+import { api } from "./cluster_api.ts";
 
 const refusalOf = (...hosts: string[]): Response =>
   errorResponse(workerRefusal({
@@ -50,4 +51,14 @@ Deno.test("a worker names all of its managers, and Docker's clients get Docker's
   assert.match(err, /one of its managers, at 10\.0\.0\.1 or fd00::2\.\n$/);
   const { message } = await refusalOf("10.0.0.1").json();
   assert.match(message, /^This node is not a swarm manager\. Worker nodes .* to a manager\.$/);
+});
+
+Deno.test("a worker that is asked for the dashboard names its manager too", async () => {
+  const managerState = () => {
+    throw workerRefusal({ nodeId: "n0", managers: [{ nodeId: "n1", addr: "10.0.0.1:2377" }] });
+  };
+  const { app } = api({ worker: true, backend: { managerState } });
+  const post = { method: "POST", headers: { "content-type": "application/json" }, body: "{}" };
+  const answer = await app(new Request("http://h2/fleet/ui/links", post));
+  assert.equal(answer.headers.get("Fleet-Managers"), "10.0.0.1");
 });

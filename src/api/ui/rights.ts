@@ -7,7 +7,7 @@ import type { UiSession } from "./sessions.ts";
 import type { Access } from "../access/actions.ts";
 
 export const READ_ONLY =
-  "this session is read-only: log in as an operator, with a link from fleet ui";
+  "this session is read-only: for changes, open a link from fleet ui without --read-only";
 
 /**
  * Throws unless the dashboard may forward this request to the agent's API. Permissions on

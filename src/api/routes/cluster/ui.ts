@@ -49,8 +49,9 @@ export const uiRoutes: readonly Route[] = [
   }),
 ];
 
+/** @throws FleetError on a node that is no manager: the usual refusal, which names the managers */
 async function wayOut(backend: Backend): Promise<string> {
-  if (!backend.localState().manager) return "run fleet ui enable on a manager";
+  backend.managerState();
   const { value } = await backend.read(dashboardOf);
   return value ? "fleet ui status says why" : "turn it on with fleet ui enable";
 }

@@ -58,7 +58,7 @@ function problemOf(
   const [Kind, Title] = waits
     ? ["repo-approval", "Changes in Git wait for approval"]
     : stack
-    ? ["repo-stack", "A stack from Git is not in step"]
+    ? ["repo-stack", "An app from Git is not in step"]
     : ["repo-unread", "A Git repository is not followed"];
   const verb = waits ? "approve" : "sync";
   return {
