@@ -11,6 +11,7 @@ import {
   type Block,
   blocksOf,
   guidePages,
+  GUIDES,
   hasCommands,
   hasLine,
   linesNotIn,
@@ -90,6 +91,19 @@ Deno.test("every block of the guide is run by a test, line by line", async () =>
   }
   assert.deepEqual(wrong, []);
   assert(blocks.filter(({ byHand }) => byHand).length <= MAX_BY_HAND);
+});
+
+Deno.test("the apps of all guides can run side by side, with names and ports of their own", async () => {
+  const pages = new Map<string, string>();
+  for (const { page, language, file, script } of await allBlocks()) {
+    if (language !== "yaml" || !page.startsWith(GUIDES)) continue;
+    const ports = script.match(/(?<=")\d+(?=:\d+")/g) ?? [];
+    for (const taken of [...ports, ...file?.match(/^\w+(?=\/)/) ?? []]) {
+      assert.equal(pages.get(taken) ?? page, page, `two guides use ${taken}`);
+      pages.set(taken, page);
+    }
+  }
+  assert(pages.has("feeds") && pages.has("8080"));
 });
 
 Deno.test("a block of the guide that no test can run is found", async () => {

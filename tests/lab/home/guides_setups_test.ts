@@ -1,30 +1,32 @@
-/** The guides that need one machine. Each begins on a new one. */
+/** The guides that begin on a new machine each. */
+import { until } from "../../support/until.ts";
 import { MAKE_VPN_KEYS, vpnProvider } from "../support/home_server/app_kinds.ts";
 import { mountDisk } from "../support/home_server/disks.ts";
 import { DATA, HOME } from "../support/home_server/folders.ts";
 import { type Events, GuideReader } from "../support/home_server/guide_reader.ts";
 import type { HomeHost } from "../support/home_server/home_host.ts";
-import { withHomeServer } from "../support/home_server/home_server.ts";
+import { type HomeServer, withHomeServer } from "../support/home_server/home_server.ts";
 import { nameServer } from "../support/home_server/other_machine.ts";
 import { loadProxyImage } from "../support/proxy_image.ts";
 
 /** `prepare` gives the machine what the page takes for granted, and returns the page's events. */
 function testGuide(
   page: string,
-  prepare: (host: HomeHost, reader: GuideReader) => Promise<Events>,
+  prepare: (host: HomeHost, reader: GuideReader, server: HomeServer) => Promise<Events>,
+  hosts = 1,
 ): void {
   Deno.test(`the guide ${page} works as written`, () =>
-    withHomeServer("guides-setup", {}, async (server) => {
+    withHomeServer("guides-setup", { hosts }, async (server) => {
       const host = server.host("h1");
       if (page !== "from-compose") await host.sh("fleet init");
       const reader = await GuideReader.start(server);
-      await reader.follow(page, await prepare(host, reader));
+      await reader.follow(page, await prepare(host, reader, server));
     }));
 }
 
 testGuide(
   "from-compose",
-  (host) => Promise.resolve({ "a second takeover": () => host.sh("cd status; fleet up --yes") }),
+  (host) => Promise.resolve({ "a second takeover": () => host.sh("cd uptime; fleet up --yes") }),
 );
 
 testGuide("own-code", () => Promise.resolve({}));
@@ -37,12 +39,22 @@ testGuide("domains", async (host) => {
   return {};
 });
 
-testGuide("pi-hole", async (host, reader) => {
+testGuide("pi-hole", async (host, reader, server) => {
   await host.sh('mkdir bin; ln -s "$(command -v busybox)" bin/nslookup');
   // As systemd-resolved does on Ubuntu.
   await host.sh(`${nameServer({})} --bind-interfaces --listen-address=127.0.0.53`);
-  return { "a new release": () => reader.publish("pihole/pihole:latest") };
-});
+  const join = async () => {
+    const token = (await host.sh("fleet join-token -q worker")).trim();
+    await server.host("h2").sh(`fleet join --token ${token} ${host.address}`);
+    await until(
+      "h2 is ready",
+      async () => / h2 +Ready/.test(await host.sh("fleet node ls")),
+      180_000,
+      500,
+    );
+  };
+  return { "a new release": () => reader.publish("pihole/pihole:latest"), "h2 has joined": join };
+}, 2);
 
 testGuide("vpn", async (host) => {
   await host.sh(`${MAKE_VPN_KEYS}\n${vpnProvider("ifconfig.me", "203.0.113.77")}`);

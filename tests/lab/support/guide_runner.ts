@@ -17,7 +17,9 @@ const KEPT_HERE = ["DOCKER_HOST", "FLEET_HOST"];
 
 /** Replaces the guide's example values with this lab's actual values. */
 function asHere(script: string, lab: FleetLab): string {
-  return script.replaceAll(/10\.77\.0\.1|192\.168\.10\.5/g, lab.host("h1").address)
+  const { address } = lab.host("h1");
+  return script.replaceAll(/10\.77\.0\.1|192\.168\.10\.5/g, address)
+    .replaceAll("192.168.10.250", address.replace(/\d+$/, "250"))
     .replaceAll(/SWMTKN-1-\S*…/g, "$(fleet join-token -q worker)");
 }
 
