@@ -24,7 +24,7 @@ import { MACHINE_LABEL } from "../../model/bind_settings.ts";
 import { keepsContainers, managersKeep, nodeKeeps } from "../../model/kept_containers.ts";
 import { isTerminal } from "../../model/task_state.ts";
 import { isInPlace, keepersOf, nearKeeper, revival } from "./revival.ts";
-import { isKnownByItsNode, nearItsClients } from "./same_node.ts";
+import { isKnownByItsNode, nearLastRun } from "./same_node.ts";
 
 /** The result of one scheduling pass. */
 export interface Schedule {
@@ -187,7 +187,7 @@ export class Scheduler {
       const keeps = service && keepsContainers(service.Spec) && (mayKeep ??= managersKeep(view));
       const keeperOf = keeps ? keepersOf(view, service) : undefined;
       const hasOrder = service !== undefined && dependenciesOf(service.Spec).length > 0;
-      const stays = service !== undefined && isKnownByItsNode(service);
+      const stay = service && isKnownByItsNode(service) ? nearLastRun(view, service) : undefined;
       const shares = isSharing(view, tasks[0]!);
       const steps = service && hasSharedSteps(tasks[0]!)
         ? new SharedSteps(view, service, mayKeep ??= managersKeep(view))
@@ -202,7 +202,7 @@ export class Scheduler {
           break;
         }
         const keeper = keeperOf?.(task);
-        const wish = keeper ? nearKeeper(task, keeper) : stays ? nearItsClients(view, task) : task;
+        const wish = keeper ? nearKeeper(task, keeper) : stay?.(task) ?? task;
         const place = unready ?? steps?.waitOf(task) ??
           (shares ? together.place(wish, pass) : placeWithData(wish, pass));
         // The order comes last, so that it hides no reason about the task's own data.

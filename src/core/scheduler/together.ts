@@ -32,7 +32,6 @@ import type { Placed } from "./group.ts";
 import { bindingData, dataFilter } from "./needs.ts";
 import type { Pass } from "./new_data.ts";
 import type { NodeInfo } from "./node_info.ts";
-import { nearPredecessor } from "./same_node.ts";
 
 /** How long a new owner waits for its members, because a stack's services are created one by one. */
 const MEMBERS_ARRIVE_MS = 10_000;
@@ -200,8 +199,9 @@ function besideFilter(names: readonly string[], passes: (nodeId: string) => bool
 
 /** Managers do not know a host's own containers. The node that had one probably still has it. */
 function nearContainer(view: View, task: Task): Task {
-  const joins = sharesOf(task.Spec.ContainerSpec).some(({ kind }) => kind === "container");
-  return joins ? nearPredecessor(view, task) : task;
+  if (!sharesOf(task.Spec.ContainerSpec).some(({ kind }) => kind === "container")) return task;
+  const { NodeID, RunningAt } = view.get("task", task.Replaces ?? "") ?? {};
+  return NodeID && RunningAt ? { ...task, PreferredNodeID: NodeID } : task;
 }
 
 const joinOf = ({ ID, ServiceAnnotations, SpecVersion, Status }: Task): Join => ({

@@ -35,9 +35,8 @@ function addTask(world: World, key: string, NodeID?: string): string {
 }
 
 /** The node of the service's next task, or why it gets none. */
-function next(world: World, key = "s0", fields: { Replaces?: string } = {}): string {
+function next(world: World, key = "s0"): string {
   const id = addTask(world, key);
-  world.change((tx) => tx.update("task", { ...tx.get("task", id)!, ...fields }));
   const { changes } = schedule(world.store, Date.now());
   world.change((tx) => tx.remove("task", id));
   const change = changes.find((one) => one.table === "task" && one.op === "update");
@@ -151,7 +150,7 @@ Deno.test("an edit leaves a service on the node at which alone its port answers"
       tx.update("task", { ...old, Status, DesiredState: "shutdown", RunningAt: old.CreatedAt });
     }
   });
-  const successors = () => olds.map((Replaces, i) => next(world, `s${i}`, { Replaces }));
+  const successors = () => ports.map((_, i) => next(world, `s${i}`));
   assert.deepEqual(successors(), ["h1", "h1", "h0"]);
   world.change((tx) =>
     tx.update("node", { ...tx.get("node", "node1")!, Status: { State: "down" } })
