@@ -12,16 +12,19 @@ export const isKnownByItsNode = (service: Service): boolean =>
 
 /**
  * Returns a function that makes a pending task prefer the node on which its slot has run last,
- * unless rebalancing has asked for another one.
+ * unless the task is asked to go elsewhere, or that node has just refused its version.
  */
 export function nearLastRun(view: View, { ID }: Service): (task: Task) => Task {
-  const last = new Map<number | undefined, Task>();
-  for (const task of view.tasksOfService(ID)) {
-    const isNewer = task.CreatedAt > (last.get(task.Slot)?.CreatedAt ?? "");
-    if (isNewer && task.RunningAt) last.set(task.Slot, task);
-  }
+  const placed = [...view.tasksOfService(ID)].filter(({ NodeID }) => NodeID)
+    .sort((a, b) => a.CreatedAt < b.CreatedAt ? 1 : -1);
+  const newestFirst = Map.groupBy(placed, ({ Slot }) => Slot);
   return (task) => {
-    const { NodeID, Relocate } = last.get(task.Slot) ?? {};
-    return NodeID && !Relocate ? { ...task, PreferredNodeID: NodeID } : task;
+    const earlier = newestFirst.get(task.Slot) ?? [];
+    const { NodeID, Relocate } = earlier.find(({ RunningAt }) => RunningAt) ?? {};
+    if (!NodeID || Relocate || task.PreferredNodeID) return task;
+    const { RunningAt, Status, SpecVersion, NodeID: triedId } = earlier[0]!;
+    const isRefused = !RunningAt && ["failed", "rejected"].includes(Status.State) &&
+      triedId === NodeID && SpecVersion?.Index === task.SpecVersion?.Index;
+    return isRefused ? task : { ...task, PreferredNodeID: NodeID };
   };
 }

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { schedule } from "../../../src/core/scheduler/scheduler.ts";
 import { nodeName } from "../../../src/model/node.ts";
+import type { Task } from "../../../src/model/task.ts";
 import { World } from "./world.ts";
 
 const GATEWAY = `extra_hosts: ["host.docker.internal:host-gateway"]`;
@@ -152,6 +153,14 @@ Deno.test("an edit leaves a service on the node at which alone its port answers"
   });
   const successors = () => ports.map((_, i) => next(world, `s${i}`));
   assert.deepEqual(successors(), ["h1", "h1", "h0"]);
+  const refused = addTask(world, "s0", "node1");
+  const refuse = (fields: Partial<Task>) =>
+    world.change((tx) => tx.update("task", { ...tx.get("task", refused)!, ...fields }));
+  refuse({ DesiredState: "shutdown", Status: { State: "failed" } });
+  assert.equal(next(world), "h0");
+  // A mistake in an earlier version of the file says nothing about the node.
+  refuse({ SpecVersion: { Index: 1 } });
+  assert.equal(next(world), "h1");
   world.change((tx) =>
     tx.update("node", { ...tx.get("node", "node1")!, Status: { State: "down" } })
   );
