@@ -56,12 +56,13 @@ function eventsOf(server: HomeServer, reader: GuideReader): Events {
     "deleted rows": () =>
       h1.sh("fleet compose exec db psql -U miniflux -c 'delete from users'", { cwd }),
     "a lost volume": async () => {
+      // A copy would replace the volume by itself.
+      await h1.sh("fleet volume update --copies 1 feeds_db");
+      await until("the copy is gone", async () => !await hasCopy(), 180_000, 1000);
       await h1.sh("fleet down", { cwd });
       await h2.sh("docker volume rm feeds_db");
     },
     "h2 is lost": async () => {
-      // The restore has put the data back on h1.
-      await h1.sh("fleet stack move feeds h2");
       await untilRows(h1);
       await h1.sh("fleet volume update --copies 2 --every 1m feeds_db");
       await until("a copy of the restored data", hasCopy, 300_000, 1000);
