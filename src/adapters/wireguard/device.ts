@@ -59,11 +59,12 @@ async function create(signal: AbortSignal): Promise<void> {
 }
 
 async function ensureSettings(spec: DeviceSpec, signal: AbortSignal): Promise<void> {
+  // This comes first, because a new wireguard-go sets its own MTU at any time before it answers.
+  const [, key, port] = (await mustRun(["wg", "show", DEVICE, "dump"], signal)).split("\t");
   const isUp = (Number(textOrEmpty(`${FOLDER}/flags`)) & 1) === 1;
   if (!isUp || Number(textOrEmpty(`${FOLDER}/mtu`)) !== spec.mtu) {
     await mustRun(["ip", "link", "set", DEVICE, "mtu", `${spec.mtu}`, "up"], signal);
   }
-  const [, key, port] = (await mustRun(["wg", "show", DEVICE, "dump"], signal)).split("\t");
   if (key !== spec.publicKey) {
     await mustRun(["wg", "set", DEVICE, "private-key", "/proc/self/fd/0"], signal, spec.privateKey);
   }

@@ -75,6 +75,16 @@ Deno.test("the doctor names the cause of a broken path, and its advice cures it"
       await h2.boot();
       await on("h2", "ip addr add 10.66.0.2/24 dev eth0");
       await narrow("h2");
+      // As a slow wireguard-go does, this sets the default MTU just before the first answer.
+      await on(
+        "h2",
+        `real=$(command -v wg) own=\${PATH%%:*}/wg; [ "$real" != "$own" ]; cat >$own.new <<END
+#!/bin/sh
+[ \\$(hostname) != h2 ] || { rm $own; ip link set fl-wg mtu 1420; }
+exec $real "\\$@"
+END
+chmod +x $own.new; mv $own.new $own`,
+      );
       await h2.startEngine();
       await h2.startAgent();
       await lab.converged("web", 1);
