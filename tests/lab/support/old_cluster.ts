@@ -48,6 +48,7 @@ const SCRIPTS: Record<Release, readonly string[]> = {
   ee5c4e6: [FIRST, IMAGE, SECOND],
   a61151d: [FIRST, IMAGE, SECOND, WIKI_IN_CONFIGS, THIRD],
   b97e407: [FIRST, IMAGE, WIKI_UPDATE, SECOND, WIKI_BACKUP, THIRD],
+  "89a5b0b": [FIRST, IMAGE, WIKI_UPDATE, SECOND, WIKI_BACKUP, THIRD],
 };
 
 /** Further content for a cluster: a script that adds it, and the words of a verb that lists it. */

@@ -8,6 +8,7 @@ export const RELEASES = {
   ee5c4e6: "0.1.0",
   a61151d: "0.2.0",
   b97e407: "0.3.0",
+  "89a5b0b": "0.4.0",
 } as const;
 export type Release = keyof typeof RELEASES;
 
