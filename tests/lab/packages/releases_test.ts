@@ -9,8 +9,8 @@ import {
   contents,
   fill,
   stopUpgraded,
+  useStacks,
 } from "../support/old_cluster.ts";
-import { rollBackWiki } from "../support/old_stack.ts";
 import { OLDER_RELEASES, releasedBinary, RELEASES } from "../support/released.ts";
 import type { Release } from "../support/released.ts";
 import { upgradeOnlyManager } from "../support/single_upgrade.ts";
@@ -34,6 +34,11 @@ const UNKNOWN: Partial<Record<Release, readonly string[]>> = {
   ],
   ee5c4e6: ["policy set --viewer-env names"],
   a61151d: ["network renumber --yes back", "stack rollback --yes wiki", "stack backup wiki"],
+  b97e407: [
+    "volume restore --yes --overwrite rows",
+    "stack restore --yes --overwrite wiki",
+    "stack rollback --data --yes --overwrite wiki",
+  ],
 };
 
 for (const release of OLDER_RELEASES) {
@@ -182,9 +187,7 @@ async function walk(t: Deno.TestContext, lab: FleetLab, release: Release, folder
     assert.deepEqual(await contents(lab, release, extras), before);
   });
 
-  if (release === "a61151d") {
-    await t.step("a stack rolls back to a version that was a config", () => rollBackWiki(lab));
-  }
+  await useStacks(t, lab, release);
 
   await t.step(
     "an old node joins only as a worker, and is promoted after its upgrade",

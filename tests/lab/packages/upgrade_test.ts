@@ -10,9 +10,15 @@ import { VERSION } from "../../support/versions.ts";
 import { oldRepo } from "../repos/old_repo.ts";
 import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
-import { beginRequests, contents, fill, openLog, stopUpgraded } from "../support/old_cluster.ts";
+import {
+  beginRequests,
+  contents,
+  fill,
+  openLog,
+  stopUpgraded,
+  useStacks,
+} from "../support/old_cluster.ts";
 import type { Extra } from "../support/old_cluster.ts";
-import { restoreWiki, undoWikiUpdate } from "../support/old_stack.ts";
 import { LAST_RELEASE, releasedBinary } from "../support/released.ts";
 
 const OLD = LAST_RELEASE.version;
@@ -163,9 +169,7 @@ async function walk(t: Deno.TestContext, lab: FleetLab, folder: string): Promise
     assert.deepEqual(await read(), before);
   });
 
-  await t.step("a safe update of the old release is undone", () => undoWikiUpdate(lab));
-
-  await t.step("a stack's backup of the old release is restored", () => restoreWiki(lab));
+  await useStacks(t, lab, LAST_RELEASE.commit);
 
   await t.step("a manager names unknown data, and keeps it", async () => {
     for (const host of ["h3", "h2", "h1"]) await stopUpgraded(lab.host(host).layout.dataDir);

@@ -1,7 +1,7 @@
 /** Fills a cluster of a release through that release's own command line, and reads it back. */
 import assert from "node:assert/strict";
 import type { FleetLab } from "./fleet_lab.ts";
-import { WIKI_BACKUP, WIKI_IN_CONFIGS, WIKI_UPDATE } from "./old_stack.ts";
+import { PAD_STOPPED, STACK_USES, WIKI_BACKUP, WIKI_IN_CONFIGS, WIKI_UPDATE } from "./old_stack.ts";
 import type { Release } from "./released.ts";
 import { stateFiles } from "../../../src/adapters/host/data_directory.ts";
 import { DataKeys } from "../../../src/adapters/host/data_keys.ts";
@@ -48,7 +48,7 @@ const SCRIPTS: Record<Release, readonly string[]> = {
   ee5c4e6: [FIRST, IMAGE, SECOND],
   a61151d: [FIRST, IMAGE, SECOND, WIKI_IN_CONFIGS, THIRD],
   b97e407: [FIRST, IMAGE, WIKI_UPDATE, SECOND, WIKI_BACKUP, THIRD],
-  "89a5b0b": [FIRST, IMAGE, WIKI_UPDATE, SECOND, WIKI_BACKUP, THIRD],
+  "89a5b0b": [FIRST, IMAGE, WIKI_UPDATE, SECOND, PAD_STOPPED, WIKI_BACKUP, THIRD],
 };
 
 /** Further content for a cluster: a script that adds it, and the words of a verb that lists it. */
@@ -113,6 +113,17 @@ export async function contents(
     found[id] = (await lab.host(host).docker(["inspect", "-f", "{{.State.StartedAt}}", id])).stdout;
   }
   return found;
+}
+
+/** Uses what the release has stored about its stacks. This changes {@link contents}. */
+export async function useStacks(
+  t: Deno.TestContext,
+  lab: FleetLab,
+  release: Release,
+): Promise<void> {
+  for (const { script, name, run } of STACK_USES) {
+    if (SCRIPTS[release].includes(script)) await t.step(name, () => run(lab));
+  }
 }
 
 /** Fetches pages from every node and writes configs, until the returned function is called. */

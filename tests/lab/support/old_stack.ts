@@ -1,4 +1,4 @@
-/** The stack `wiki` in a cluster of a release: scripts that deploy it, and its use after an upgrade. */
+/** The stacks in a cluster of a release: scripts that deploy them, and their use after an upgrade. */
 import assert from "node:assert/strict";
 import type { FleetLab } from "./fleet_lab.ts";
 
@@ -38,26 +38,69 @@ note backup
 fleet stack backup wiki
 note kept`;
 
+/** Level 4: a stopped container in its second life, with a line for each start outside any volume. */
+export const PAD_STOPPED = `
+mkdir pad
+cat >pad/compose.yaml <<'END'
+services:
+  app:
+    image: busybox:latest
+    command: sleep 9999
+    init: true
+    post_start: [{ command: sh -c 'echo start >>/starts' }]
+END
+(cd pad; fleet compose up -d --pull never; fleet compose restart; fleet compose stop)`;
+
 /** The file, the data and the variable. */
 const readWiki = (lab: FleetLab): Promise<string> =>
   lab.fleet("h1", "exec", "wiki_web.1", "--", "sh", "-c", "echo $(cat /page /notes/all) $WORD");
 
 /** Rolls back to a version of {@link WIKI_IN_CONFIGS}. */
-export async function rollBackWiki(lab: FleetLab): Promise<void> {
+async function rollBackWiki(lab: FleetLab): Promise<void> {
   assert.equal(await readWiki(lab), "second kept second\n");
   await lab.fleet("h1", "stack", "rollback", "--yes", "--quiet", "wiki");
   assert.equal(await readWiki(lab), "first kept first\n");
 }
 
 /** Brings back the version and the checkpoint from before {@link WIKI_UPDATE}. */
-export async function undoWikiUpdate(lab: FleetLab): Promise<void> {
+async function undoWikiUpdate(lab: FleetLab): Promise<void> {
   assert.equal(await readWiki(lab), "second kept second\n");
   await lab.fleet("h1", "stack", "rollback", "--data", "--yes", "--quiet", "wiki");
   assert.equal(await readWiki(lab), "first checkpoint first\n");
 }
 
 /** Brings back the version and the data of {@link WIKI_BACKUP}. */
-export async function restoreWiki(lab: FleetLab): Promise<void> {
+async function restoreWiki(lab: FleetLab): Promise<void> {
   await lab.fleet("h1", "stack", "restore", "--yes", "wiki");
   assert.equal(await readWiki(lab), "second backup second\n");
 }
+
+/** Starts the container of {@link PAD_STOPPED}. */
+async function startPad(lab: FleetLab): Promise<void> {
+  await lab.fleet("h1", "compose", "-p", "pad", "start");
+  const starts = await lab.fleet("h1", "exec", "pad_app.1", "--", "cat", "/starts");
+  assert.equal(starts, "start\n".repeat(3));
+}
+
+interface StackUse {
+  /** The script whose data this step needs. */
+  readonly script: string;
+  readonly name: string;
+  readonly run: (lab: FleetLab) => Promise<void>;
+}
+
+/** The steps of a test after the upgrade, in their order. */
+export const STACK_USES: readonly StackUse[] = [
+  {
+    script: WIKI_IN_CONFIGS,
+    name: "a stack rolls back to a version that was a config",
+    run: rollBackWiki,
+  },
+  { script: WIKI_UPDATE, name: "a safe update of the old release is undone", run: undoWikiUpdate },
+  {
+    script: WIKI_BACKUP,
+    name: "a stack's backup of the old release is restored",
+    run: restoreWiki,
+  },
+  { script: PAD_STOPPED, name: "a container that the old release has kept starts", run: startPad },
+];
