@@ -25,9 +25,10 @@ const CALLS: Readonly<Record<string, NodeCall>> = {
   ...{ ...PROXY_CALLS, ...FLOATING_CALLS, ...IMAGE_CALLS, ...UPDATE_CALLS },
   ...{ ...DATA_CALLS, ...BACKUP_CALLS, ...STATE_CALLS },
 };
-/** Each line has a request of 0.3.0, the form of its answer, and perhaps a result. */
-const RELEASED = Deno.readTextFileSync(new URL("testdata/node_calls_b97e407.txt", import.meta.url))
-  .trim().split("\n").map((line) => {
+/** Each line has a request that a release added, the form of its answer, and perhaps a result. */
+const RELEASED = ["b97e407", "89a5b0b"]
+  .map((commit) => new URL(`testdata/node_calls_${commit}.txt`, import.meta.url))
+  .flatMap((file) => Deno.readTextFileSync(file).trim().split("\n")).map((line) => {
     const [path = "", form, result] = line.split(" ");
     return { path, form, result, call: CALLS[path.split("?")[0]!]! };
   });
@@ -45,10 +46,10 @@ const parameters = (path: string) =>
     ) => [key, /^[[{]/.test(text) ? JSON.parse(text) : text]),
   );
 
-Deno.test("every call of 0.3.0 keeps its name, its parameters and the form of its answer", async () => {
+Deno.test("every released call keeps its name, its parameters and the form of its answer", async () => {
   assert.deepEqual(
-    Object.values(CALLS).filter(({ level }) => level <= 3).map(({ name }) => name).sort(),
-    RELEASED.map(({ call }) => call.name).sort(),
+    Object.values(CALLS).filter(({ level }) => level <= 4).map(({ name }) => name).sort(),
+    [...new Set(RELEASED.map(({ call }) => call.name))].sort(),
   );
   for (const { path, form, result = "null", call } of RELEASED) {
     let args: unknown;

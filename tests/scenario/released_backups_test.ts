@@ -8,6 +8,7 @@ import { must } from "../../src/adapters/lab_hosts/process.ts";
 import { ClusterSnapshots } from "../../src/features/volumes/adapters/cluster_snapshots.ts";
 import { NodeBackups } from "../../src/features/volumes/adapters/node_backups.ts";
 import { recordSeal } from "../../src/features/volumes/adapters/record_seal.ts";
+import { snapshotSource } from "../../src/features/volumes/adapters/replace/snapshot_source.ts";
 import { recordFrom } from "../../src/features/volumes/model/stack_backup.ts";
 import { readBackup } from "../../src/roles/node/backup.ts";
 import { FEATURES } from "../../src/wiring/features.ts";
@@ -18,7 +19,7 @@ const { signal } = new AbortController();
 const tablesOf = async (sealed: Uint8Array) =>
   readBackup(await openBackup(sealed, PASSWORD), FEATURES).tables;
 
-for (const { commit, version } of SAMPLES) {
+for (const { commit, version, level } of SAMPLES) {
   Deno.test(`a cluster's backup of ${version} has its stack, with the way back`, async () => {
     await using node = await releasedNode(commit);
     const tables = await tablesOf(await Deno.readFile(`${node.folder}/cluster.backup`));
@@ -82,6 +83,25 @@ for (const { commit, version } of SAMPLES) {
       const [newest] = await snapshots.states(signal);
       const { cluster } = await tablesOf(await snapshots.readState(newest!.ID, signal));
       assert.deepEqual(cluster.map(({ ID }) => ID), [newest!.Cluster]);
+    });
+
+    if (level < 4) return;
+    const [good, emptied] = ofVolumes.filter(({ Volume }) => Volume === "blog_inbox")
+      .toSorted((a, b) => Date.parse(a.Time) - Date.parse(b.Time));
+
+    await t.step("the last good backup, and a loss that a backup by hand has accepted", () => {
+      assert.deepEqual(good?.LastGoodOf, ["blog_inbox"]);
+      assert.partialDeepStrictEqual(emptied?.Lost, [{
+        Kind: "emptied",
+        Good: good!.ID,
+        IsTold: true,
+      }]);
+    });
+
+    await t.step("the owner and the mode of the folder above the data", async () => {
+      const wanted = new Map([["blog_inbox", good!.ID]]);
+      const { origins } = await snapshotSource(backups.restic(access), wanted, signal);
+      assert.deepEqual(origins.get("blog_inbox")?.parents?.[0], { uid: 12, gid: 34, mode: 0o750 });
     });
   });
 }

@@ -15,18 +15,24 @@ import { silentLogger } from "../../src/base/log.ts";
 import { decodeChanges } from "../../src/core/store/codec.ts";
 import { listAside } from "../../src/features/volumes/adapters/aside.ts";
 import { Checkpoints } from "../../src/features/volumes/adapters/checkpoints.ts";
+import { leftoverSource } from "../../src/features/volumes/adapters/leftovers.ts";
+import { readJournal, recordsIn } from "../../src/features/volumes/adapters/replace/journal.ts";
+import { isStillUntouched } from "../../src/features/volumes/adapters/replace/untouched.ts";
 import { openDataGuard } from "../../src/features/volumes/wiring/data_guard.ts";
+import type { AgentOptions } from "../../src/model/agent_options.ts";
 import { DAY_STEP_MS } from "../../src/model/day_steps.ts";
 import { loadIdentity } from "../../src/roles/node/identity.ts";
 import { loadTunnel } from "../../src/roles/node/tunnel/stored.ts";
 import { FEATURES } from "../../src/wiring/features.ts";
+import { nodeFiles } from "../../src/wiring/node_files.ts";
+import { needing } from "../support/needs.ts";
 import { releasedNode, SAMPLES } from "./released_node.ts";
 
 const { signal } = new AbortController();
 const ALL_DATA = ["files", "shop_cache", "shop_db", "state"];
 const lastWords = (names: readonly string[]) => names.map((name) => name.split("/").at(-1)).sort();
 
-for (const { commit, version } of SAMPLES) {
+for (const { commit, version, level } of SAMPLES) {
   Deno.test(`a node of ${version} keeps its files`, async (t) => {
     await using node = await releasedNode(commit);
     const { dataDir, engine, volumes } = node;
@@ -58,7 +64,9 @@ for (const { commit, version } of SAMPLES) {
 
     await t.step("the ledger of its data", async () => {
       const records = await openDataGuard(engine, volumes, silentLogger).recall(nodeId, signal);
-      const known = records.filter(({ Own }) => Own.Filled && Own.Users.length > 0);
+      const known = records.filter(({ Name, Own }) =>
+        Own.Filled && Own.Users.length > 0 && !Name.startsWith("blog_")
+      );
       assert.deepEqual(lastWords(known.map(({ Name }) => Name)), ALL_DATA);
     });
 
@@ -86,6 +94,52 @@ for (const { commit, version } of SAMPLES) {
       const request = { stack: "shop", names, at: kept[0]!.id.split("@")[1]!, until: "" };
       await new Checkpoints(volumes).restore(request, signal);
       assert.deepEqual(names.map(node.wordOf), ["checkpoint\n", "checkpoint\n"]);
+    });
+  });
+
+  if (level < 4) continue;
+
+  Deno.test(`the spare copies of ${version} mend its identity and keys`, async () => {
+    await using node = await releasedNode(commit);
+    const { dataDir } = node;
+    const names = ["node.json", "node.crt", "node.key", "ca.crt", "data.key"];
+    const whole = names.map((name) => Deno.readTextFileSync(`${dataDir}/${name}`));
+    for (const name of names) Deno.truncateSync(`${dataDir}/${name}`, 10);
+    const files = nodeFiles({ dataDir } as AgentOptions, silentLogger);
+    assert.deepEqual(names.map((name) => files.read(name)), whole);
+  });
+
+  // The journal names root as the owner of its folder.
+  needing("root").test(`a node of ${version} keeps the work of its restores`, async (t) => {
+    await using node = await releasedNode(commit);
+    const { own, volumes: { received } } = node;
+    const asideOf = (volume: string) => listAside(own).find(({ name }) => name === volume)!;
+
+    await t.step("an interrupted swap finishes, and sets the old files aside", async () => {
+      const job = readJournal(recordsIn(own)[0]!);
+      assert.ok(isStillUntouched(own, job), "the job has its note, and no outcome yet");
+      await received.recover(signal);
+      assert.equal(node.wordOf("blog_drafts"), "saved\n");
+      assert.equal(Deno.readTextFileSync(`${asideOf("blog_drafts").path}/word`), "replaced\n");
+      assert.deepEqual(recordsIn(own), []);
+    });
+
+    const { id } = asideOf("blog_posts");
+    const names = ["blog_posts"];
+
+    await t.step("a finished restore is not repeated", async () => {
+      const job = { at: id.split("@")[1]!, names, source: () => assert.fail("it fetches again") };
+      const results = await received.restore("replace", job, signal);
+      assert.partialDeepStrictEqual(results, [{ name: "blog_posts", kept: "whole" }]);
+    });
+
+    await t.step("data that was set aside from two disks comes back", async () => {
+      const source = () => leftoverSource(own, new Map([["blog_posts", id]]));
+      await received.restore("replace", { at: new Date().toISOString(), names, source }, signal);
+      for (const file of ["word", "disk/word"]) {
+        const path = `${node.engine.folder}/volumes/blog_posts/_data/${file}`;
+        assert.equal(Deno.readTextFileSync(path), "replaced\n", file);
+      }
     });
   });
 }

@@ -6,7 +6,11 @@ import { NodeVolumes } from "../../src/features/volumes/adapters/node_volumes.ts
 import { OneContainer } from "../support/backup_node.ts";
 
 /** The releases that have a sample. */
-export const SAMPLES = [{ commit: "b97e407", version: "0.3.0" }] as const;
+export const SAMPLES = [{ commit: "b97e407", version: "0.3.0", level: 3 }, {
+  commit: "89a5b0b",
+  version: "0.4.0",
+  level: 4,
+}] as const;
 /** It opens the cluster's backup and the repository. */
 export const PASSWORD = "a long passphrase";
 
@@ -27,14 +31,13 @@ export async function releasedNode(commit: string): Promise<ReleasedNode> {
   const sample = fromRoot(`tests/scenario/testdata/release_${commit}.tar.gz`);
   await must(["tar", "-C", folder, "--no-same-owner", "-xzf", sample]);
   const [dataDir, own] = [`${folder}/node`, `${folder}/engine/fleet-volumes`];
-  // A checkpoint's note has the path that the engine's folder had then.
-  for (const { name } of Deno.readDirSync(`${own}/aside`)) {
-    const note = `${own}/aside/${name}/note.json`;
+  // Notes and journals have the path that the engine's folder had then.
+  for (const note of (await must(["grep", "-rl", "/docker/", own])).trim().split("\n")) {
     const text = Deno.readTextFileSync(note);
-    Deno.writeTextFileSync(note, text.replace(/[^"]*\/fleet-volumes(?=\/)/g, own));
+    Deno.writeTextFileSync(note, text.replace(/[^"]*\/docker(?=\/)/g, `${folder}/engine`));
   }
   const dataOf = (volume: string) => `${folder}/engine/volumes/${volume}/_data`;
-  for (const volume of ["shop_db", "shop_cache"]) {
+  for (const volume of ["shop_db", "shop_cache", "blog_posts", "blog_drafts"]) {
     await Deno.mkdir(dataOf(volume), { recursive: true });
   }
   const engine = new OneContainer(`${folder}/engine`);
