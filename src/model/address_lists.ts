@@ -8,6 +8,12 @@ const PRIVATE_SUBNETS = [
   ...["fc00::/7", "fe80::/10", "::1"],
 ];
 
+/** Stands for {@link ALWAYS_LOCAL} and the subnets that the nodes are on. */
+export const LOCAL = "local";
+/** Tailscale's IPv6 addresses are private ones. */
+export const ALWAYS_LOCAL: readonly string[] = [PRIVATE, "100.64.0.0/10"];
+export const EVERYBODY = "everybody";
+
 export const subnetsOf = (list: readonly string[]): string[] =>
   list.flatMap((entry) => entry === PRIVATE ? PRIVATE_SUBNETS : entry);
 

@@ -2,7 +2,7 @@ import { bad } from "../base/errors.ts";
 import { bool, int, list, obj, oneOf, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
 import { checkLogins } from "./domain_logins.ts";
-import { isAddressOrSubnet, PRIVATE } from "./address_lists.ts";
+import { EVERYBODY, isAddressOrSubnet, LOCAL, PRIVATE } from "./address_lists.ts";
 
 export const DEFAULT_PORT = 80;
 const MAX_HOST = 253;
@@ -11,9 +11,11 @@ const HOST = /^(\*\.)?(?!-)[a-z0-9-]{1,63}(\.(?!-)[a-z0-9-]{1,63})*$/;
 const PATH = /^\/[\w.~!$&'()*+;=@%/-]*$/;
 const MAX_PATH = 1_024;
 export const MAX_DOMAINS = 100;
-const MAX_ALLOWED = 100;
+export const MAX_ALLOWED = 100;
 /** The level of the kernel at which managers store `Allow`, and nodes obey it. */
 export const ALLOW_LEVEL = 3;
+/** The level of the kernel that closes local names, and knows `local` and `everybody`. */
+export const LOCAL_LEVEL = 5;
 
 export { checkLogin } from "./domain_logins.ts";
 
@@ -39,7 +41,7 @@ export const Domain = obj({
   To: opt(str),
   /** Logins that may open the site, as `name:hash`; absent if everybody may open it. */
   Logins: opt(list(str)),
-  /** The addresses and subnets that may open the site, or `private`; absent for all. */
+  /** Addresses, subnets, `private`, `local` or `everybody`. Read it with `accessOf`. */
   Allow: opt(list(str)),
 });
 export type Domain = Infer<typeof Domain>;
@@ -148,9 +150,14 @@ export function placeProblem({ Path = "/", Port, Allow = [] }: Domain): string |
   if (Allow.length > MAX_ALLOWED) {
     return `it allows more than ${MAX_ALLOWED} addresses: name subnets`;
   }
-  const odd = Allow.find((entry) => entry !== PRIVATE && !isAddressOrSubnet(entry));
+  if (Allow.includes(EVERYBODY) && Allow.length > 1) {
+    return `allow=${EVERYBODY} contradicts its other allow=: remove one`;
+  }
+  const odd = Allow.find((entry) =>
+    ![PRIVATE, LOCAL, EVERYBODY].includes(entry) && !isAddressOrSubnet(entry)
+  );
   if (odd !== undefined) {
-    return `"${odd}" is not an address: write ${PRIVATE}, 203.0.113.7 or 192.168.1.0/24`;
+    return `"${odd}" is not an address: write ${PRIVATE}, ${LOCAL}, ${EVERYBODY}, 203.0.113.7 or 192.168.1.0/24`;
   }
   if (!Number.isInteger(Port) || Port < 1 || Port > 65535) {
     return `${Port} is not a port: use a whole number from 1 to 65535`;

@@ -44,6 +44,8 @@ export const OverlaySupport = obj({
   EncryptionProblem: opt(str),
   /** Networks that the machine itself is on, as CIDR; container networks must not overlap them. */
   Subnets: opt(list(str)),
+  /** The global IPv6 networks that the machine is on. Level 5. */
+  Subnets6: opt(list(str)),
   /**
    * Networks that the machine reaches through a router, in CIDR notation. The default route is left
    * out.

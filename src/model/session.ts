@@ -269,9 +269,15 @@ export interface WebAssignment {
   readonly trusted?: readonly string[];
   /** The subnets of the routing mesh, if a site allows only some addresses. */
   readonly mesh?: readonly string[];
+  /** The public subnets that the nodes are on, if a site allows the local networks. */
+  readonly prefixes?: readonly string[];
 }
 
 export interface WebSite extends Domain {
+  /** The local networks may open it. `Allow` lists some of them, so older nodes close it too. */
+  readonly admitsLocal?: true;
+  /** So may a visitor whose address a local proxy or the mesh hides. */
+  readonly admitsHidden?: true;
   readonly serviceId: string;
   readonly service: string;
   /** Set during a safe update. `serviceId` then names no service, so older nodes close it too. */

@@ -1,4 +1,4 @@
-import { int, list, map, obj, opt, str } from "./json.ts";
+import { bool, int, list, map, obj, opt, str } from "./json.ts";
 import type { Infer } from "./json.ts";
 
 /** A manager's certificate for the dashboard, signed with `RootKey`. */
@@ -24,11 +24,13 @@ export const WebSettings = obj({
   Config: opt(str),
   /** Addresses and subnets of proxies in front of the cluster, whose `X-Forwarded-…` headers count. */
   TrustedProxies: opt(list(str)),
+  /** Internal: the local names from before level 5, which stay open, as keys `DOMAIN APP`. */
+  LeftOpen: opt(map(bool)),
   /** Present while all managers serve the dashboard. */
   Dashboard: opt(obj({
     Port: int,
     Domain: opt(str),
-    /** The addresses that may open `Domain`; absent for all. Needs level 3. */
+    /** The addresses that may open `Domain`, as for any domain. Needs level 3. */
     Allow: opt(list(str)),
     /** Internal: by the manager's id. */
     Certificates: opt(map(DashboardCertificate)),

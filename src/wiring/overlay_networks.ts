@@ -25,6 +25,7 @@ import { PeerWatch } from "../roles/agent/peer_watch.ts";
 import { OffloadProbe } from "../roles/agent/offload_probe.ts";
 import type { OverlaySupport } from "../model/node.ts";
 import { engineNetworkNames } from "../adapters/docker/node_networks.ts";
+import { ipv6Subnets } from "../adapters/network/ipv6_subnets.ts";
 
 /**
  * Creates the adapters that implement overlay networks on this machine, and wires them together.
@@ -109,6 +110,7 @@ export function overlayNetworks(
      */
     recentSupport: async (signal: AbortSignal): Promise<OverlaySupport> => ({
       ...withProblems(await check.recent(host.dataPathAddr, signal)),
+      Subnets6: ipv6Subnets(),
       EngineNetworks: await engineNetworkNames(engine, signal),
     }),
     remembered: (addresses: readonly string[], signal: AbortSignal) =>

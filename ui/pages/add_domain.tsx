@@ -67,7 +67,8 @@ export function AddDomain(
       />
       <Check label="Only for private addresses, such as your own network" {...field("isPrivate")} />
       <p class="plan">
-        Let the name point to a machine, with ports 80 and 443 open. fleet gets the certificate.
+        Let the name point to a machine, with ports 80 and 443 open. fleet gets the certificate. A
+        new name such as photos.lan is only for your local networks.
         {service?.stack &&
           ` If you also deploy ${service.stack} from a file elsewhere, add the label ${DOMAIN_LABEL} there too.`}
       </p>

@@ -6,6 +6,7 @@ import type { Transaction } from "../store/transaction.ts";
 import type { Asker, ControlContext } from "./context.ts";
 import type { ControlArgs, ControlMethod, ControlResult } from "./methods.ts";
 import type { Config } from "../../model/config.ts";
+import type { Levels } from "../../model/levels.ts";
 
 export type Handlers<Names extends ControlMethod = ControlMethod> = {
   readonly [M in Names]: (
@@ -55,6 +56,8 @@ export interface ControlFeature extends StoredFeature {
   afterConfigRemoval?(tx: Transaction, config: Config): void;
   /** Lets tasks start without data that its node has lost. */
   giveUpData?(context: ControlContext, data: DataOnNode, asker?: Asker): void;
+  /** Runs in the transaction that raises the cluster's levels. `before` is the state without it. */
+  beforeLevels?(tx: Transaction, levels: Levels, before: View): void;
   /** Corrects what may have changed since the backup from which the cluster was restored. */
   afterRestore?(tx: Transaction): void;
   /** The images of services that no other registry has, so that backups must keep them. */

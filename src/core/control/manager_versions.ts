@@ -14,6 +14,7 @@ import type { Node } from "../../model/node.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { Change, View } from "../../model/view.ts";
 import type { Transaction } from "../store/transaction.ts";
+import { controlFeatures } from "./feature.ts";
 
 /**
  * Refuses `what` while a manager lacks the feature's level. That manager would halt at an unknown
@@ -66,5 +67,7 @@ export function recordLevels(tx: Transaction, before: View): void {
     return;
   }
   const Levels = levelsInUse(tx);
-  if (lacking(Levels, recorded)) tx.update("cluster", { ...cluster, Levels });
+  if (!lacking(Levels, recorded)) return;
+  for (const feature of controlFeatures(tx)) feature.beforeLevels?.(tx, Levels, before);
+  tx.update("cluster", { ...clusterOf(tx)!, Levels });
 }

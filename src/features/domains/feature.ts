@@ -2,7 +2,7 @@ import type { Feature } from "../feature.ts";
 import { Certificate } from "./model/certificate.ts";
 import { methods } from "./core/methods.ts";
 import { makeRoom, settleDomains } from "./core/domains.ts";
-import { addWeb, certificateReach } from "./core/web_assignments.ts";
+import { addWeb, webReach } from "./core/web_assignments.ts";
 import { OwnProxy } from "./wiring/proxy.ts";
 import { domainTools } from "./wiring/tools.ts";
 import { startDomains } from "./leader/leader_domains.ts";
@@ -11,6 +11,7 @@ import { problems } from "./core/problems.ts";
 import { domainRoutes } from "./routes/domains.ts";
 import { checkDomains, checkTakeOver } from "./routes/rights.ts";
 import { dashboardRoutes } from "./routes/dashboard.ts";
+import { beforeLevels, recordLeftOpen } from "./core/left_open.ts";
 
 export const domains: Feature<OwnProxy> = {
   name: "domains",
@@ -22,8 +23,11 @@ export const domains: Feature<OwnProxy> = {
   audited: { certificate: "name", web: "cluster", dashboard: "cluster" },
   makeRoom,
   settle: settleDomains,
+  beforeLevels,
+  // A recovery removes the services of stacks before it restores them.
+  afterRestore: recordLeftOpen,
   assign: addWeb,
-  reach: certificateReach,
+  reach: webReach,
   open: (host) => new OwnProxy(host),
   ports: (own) => ({ beginProxy: (taskFolder) => own.begin(taskFolder) }),
   nodeCalls: (own) => own.calls(),

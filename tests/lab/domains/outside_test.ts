@@ -6,6 +6,7 @@ import { withFleetLab } from "../support/fleet_lab.ts";
 import { ownClient } from "../support/own_client.ts";
 import { loadProxyImage } from "../support/proxy_image.ts";
 import { LabRegistry, PASSWORD, REGISTRY_SETTINGS, USER } from "../support/registry.ts";
+import { checkLocalNames, FIRST_HOME } from "../support/local_names.ts";
 
 const engineSettings = { ...REGISTRY_SETTINGS, features: { "containerd-snapshotter": true } };
 const DOCKERFILE = `FROM busybox:latest
@@ -17,6 +18,7 @@ CMD httpd -p 127.0.0.1:9000; exec httpd -f -p 3000 -h /www
 Deno.test("an image from a registry is served under its domains", async (t) => {
   await withFleetLab("outside", 2, async (lab) => {
     const [h1, h2] = [lab.host("h1"), lab.host("h2")];
+    await h2.exec(["ip", "addr", "add", FIRST_HOME, "dev", "eth0", "nodad"]);
     const [registry, authority] = await Promise.all([
       LabRegistry.start(h1),
       LabAuthority.start(h1),
@@ -108,5 +110,7 @@ Deno.test("an image from a registry is served under its domains", async (t) => {
       await says(/^hello$/, () => curl("-H", "Host: b.lan", h1.address));
       assert.equal((await lab.tasks("app")).length, 1, "no task was replaced");
     });
+
+    await t.step("a local name refuses visitors from outside", () => checkLocalNames(lab));
   }, { engineSettings });
 });

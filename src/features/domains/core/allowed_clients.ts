@@ -1,16 +1,34 @@
 /** HAProxy's rules for domains that only some addresses may open. */
-import { PRIVATE, subnetsOf } from "../../../model/address_lists.ts";
+import { ALWAYS_LOCAL, LOCAL, PRIVATE, subnetsOf } from "../../../model/address_lists.ts";
 import { domainName } from "../../../model/domain.ts";
 import type { Domain } from "../../../model/domain.ts";
-import type { WebSite } from "../../../model/session.ts";
+import type { WebAssignment, WebSite } from "../../../model/session.ts";
 import { PARENT, quoted } from "./haproxy_words.ts";
+import type { Access } from "../model/local_names.ts";
 
 const CLIENT = "var(txn.fleet_client)";
-const IS_UNKNOWN = "{ var(txn.fleet_unknown) -m found }";
+const isMarked = (name: string): string => `{ var(txn.${name}) -m found }`;
 const REFUSE = "  http-request return status 403 content-type text/plain lf-string";
 const NOT_ALLOWED = `"Your address %[${CLIENT}] may not open this page."`;
 const UNKNOWN =
   `"This page is for some addresses only, and %[${CLIENT}] hides yours. If that is your proxy: fleet domain set --trusted-proxies %[${CLIENT}]"`;
+const OUTSIDE =
+  `"This name is for local networks only, and your address %[${CLIENT}] is outside. Its owner can add allow=everybody to the domain, or allow=local,allow=%[${CLIENT}]"`;
+const FORGED = `"X-Forwarded-For has a quote: send only addresses in it."`;
+const LOCAL_MARK = "var(txn.fleet_local) -m found";
+/** A visitor's open quote makes one entry of its own text and the address that a proxy appends. */
+const HAS_QUOTE = `{ req.fhdr(x-forwarded-for) -m sub '"' }`;
+
+/** Frontend rules that mark the requests from the local networks. */
+export function localClientRules({ prefixes, mesh = [] }: WebAssignment): string[] {
+  if (!prefixes) return [];
+  return [
+    ...subnetsOf([...ALWAYS_LOCAL, ...mesh, ...prefixes])
+      .map((subnet) => `  acl fleet-local ${CLIENT} -m ip ${subnet}`),
+    "  http-request set-var(txn.fleet_local) bool(true) if fleet-local",
+    `  http-request set-var(txn.fleet_forged) bool(true) if ${HAS_QUOTE}`,
+  ];
+}
 
 /**
  * Frontend rules that find requests whose visitor is not known. Without them, a tunnel or a proxy in
@@ -18,29 +36,39 @@ const UNKNOWN =
  */
 export function unknownClientRules(sites: readonly WebSite[], mesh: readonly string[]): string[] {
   if (!sites.some(({ Allow }) => Allow)) return [];
-  const mark = "  http-request set-var(txn.fleet_unknown) bool(true) if";
-  const isPrivate = `{ ${CLIENT} -m ip ${subnetsOf([PRIVATE]).join(" ")} }`;
+  const mark = (name: string): string => `  http-request set-var(txn.${name}) bool(true) if`;
   const isDirect = "{ var(txn.fleet_hops) -m int eq 0 }";
-  return [
-    `${mark} ${isPrivate} { req.hdr_cnt(x-forwarded-for),sub(txn.fleet_hops) gt 0 }`,
+  const isPrivate = `{ ${CLIENT} -m ip ${subnetsOf([PRIVATE]).join(" ")} }`;
+  const marks = (name: string, isNear: string): string[] => [
+    `${mark(name)} ${isNear} { req.hdr_cnt(x-forwarded-for),sub(txn.fleet_hops) gt 0 }`,
     ...["forwarded", "x-real-ip", "cf-connecting-ip"]
-      .map((name) => `${mark} ${isPrivate} ${isDirect} { req.hdr_cnt(${name}) gt 0 }`),
-    ...mesh.map((subnet) => `${mark} { ${CLIENT} -m ip ${subnet} }`),
+      .map((header) => `${mark(name)} ${isNear} ${isDirect} { req.hdr_cnt(${header}) gt 0 }`),
+    ...mesh.map((subnet) => `${mark(name)} { ${CLIENT} -m ip ${subnet} }`),
+  ];
+  return [
+    ...marks("fleet_unknown", isPrivate),
+    ...sites.some(({ admitsLocal, admitsHidden }) => admitsLocal && !admitsHidden)
+      ? marks("fleet_unknown_local", `{ ${LOCAL_MARK} }`)
+      : [],
   ];
 }
 
 /** Refuses all other clients of a site, in the requests that meet one of the `conditions`. */
 export function allowRules(
-  { Allow }: WebSite,
+  { Allow, admitsLocal, admitsHidden }: WebSite,
   acl = "fleet-allowed",
   conditions: readonly string[] = [""],
 ): string[] {
   if (!Allow) return [];
   const refuse = (text: string, why: string) =>
     conditions.map((condition) => `${REFUSE} ${text} if ${`${condition} ${why}`.trim()}`);
+  if (admitsHidden) {
+    return [...refuse(OUTSIDE, `!{ ${LOCAL_MARK} }`), ...refuse(FORGED, isMarked("fleet_forged"))];
+  }
   return [
+    ...admitsLocal ? [`  acl ${acl} ${LOCAL_MARK}`] : [],
     ...subnetsOf(Allow).map((subnet) => `  acl ${acl} ${CLIENT} -m ip ${subnet}`),
-    ...refuse(UNKNOWN, IS_UNKNOWN),
+    ...refuse(UNKNOWN, isMarked(admitsLocal ? "fleet_unknown_local" : "fleet_unknown")),
     ...refuse(NOT_ALLOWED, `!${acl}`),
   ];
 }
@@ -94,17 +122,20 @@ const decoded = (path: string): string =>
   ).replace(/[/\\]+/g, "/");
 
 /** Warns of each restricted domain of a service whose pages an open one serves too. */
-export function waysAround(domains: readonly Domain[]): string[] {
+export function waysAround(domains: readonly (Domain & Access)[]): string[] {
   const served = domains.filter(({ To }) => To === undefined);
   return served.flatMap((closed) => {
-    const open = closed.Allow && served.find((one) => !one.Allow && undercuts(one, closed));
+    // A public name beside a plain local one is meant to be open.
+    if (!closed.Allow || closed.admitsHidden) return [];
+    const isForLan = closed.Allow.some((entry) => entry === PRIVATE || entry === LOCAL);
+    const open = served.find((one) =>
+      (!one.Allow || one.admitsHidden && !isForLan) && undercuts(one, closed)
+    );
     return !open
       ? []
-      : `${
-        domainName(closed)
-      } allows only some addresses, but everybody can open its pages through ${
-        domainName(open)
-      }: restrict that domain too`;
+      : `${domainName(closed)} allows only some addresses, but ${
+        open.Allow ? "the local networks" : "everybody"
+      } can open its pages through ${domainName(open)}: restrict that domain too`;
   });
 }
 

@@ -7,12 +7,12 @@ import { checkManagersKnow } from "../../../core/control/manager_versions.ts";
 import type { ControlArgs } from "../../../core/control/methods.ts";
 import { hasPort } from "../../../model/port_ranges.ts";
 import { DASHBOARD_PORT, dashboardOf, managerHost } from "../../../model/dashboard.ts";
-import { ALLOW_LEVEL, parseDomain } from "../../../model/domain.ts";
+import { parseDomain } from "../../../model/domain.ts";
 import { FREE_PORTS } from "../../../model/free_ports.ts";
 import { timeMs } from "../../../model/meta.ts";
 import { WEB_PORTS } from "../../../model/service_domains.ts";
 import type { View } from "../../../model/view.ts";
-import { ensureProxy } from "./domains.ts";
+import { checkManagersAllow, ensureProxy } from "./domains.ts";
 
 /**
  * Makes all managers serve the dashboard. Omitted settings stay; an empty domain removes it.
@@ -60,7 +60,7 @@ function freeDomain(view: View, domain: string): { Domain: string; Allow?: reado
     );
   }
   const { Host: host, Allow } = parseDomain(domain);
-  if (Allow) checkManagersKnow(view, "kernel", "the allowed addresses of domains", ALLOW_LEVEL);
+  checkManagersAllow(view, Allow);
   if (host.startsWith("*.")) {
     throw new FleetError("invalid", `the dashboard needs one name, such as fleet${host.slice(1)}`);
   }

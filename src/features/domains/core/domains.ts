@@ -20,7 +20,11 @@ import { managerBelow } from "../../../model/levels.ts";
 import { ownLabel } from "../../../model/own_labels.ts";
 import type { Settled } from "../../../core/control/feature.ts";
 import { PROXY_NAME } from "../../../model/proxy_folder.ts";
-import { ALLOW_LEVEL } from "../../../model/domain.ts";
+import { ALLOW_LEVEL, LOCAL_LEVEL } from "../../../model/domain.ts";
+import { EVERYBODY, LOCAL } from "../../../model/address_lists.ts";
+import type { View } from "../../../model/view.ts";
+import { withAccess } from "../model/local_names.ts";
+import { openedByOlderManager } from "./left_open.ts";
 
 type Context = Pick<ControlContext, "tx" | "newId">;
 
@@ -41,7 +45,8 @@ export function settleDomains(
   if (isOwn && taken.length > 0) {
     throw new FleetError("conflict", `${taken[0]}: remove it there first`);
   }
-  const warnings = [...remarks, ...taken, ...waysAround(domains)];
+  const around = waysAround(domains.map((domain) => withAccess(tx, domain, spec)));
+  const warnings = [...remarks, ...taken, ...around];
   if (domains.length === 0) return { stored: {}, warnings };
   const dropsSticky = domains.some(({ Sticky }) => Sticky) && managerBelow(tx, "domains", 2);
   if (dropsSticky) {
@@ -51,9 +56,7 @@ export function settleDomains(
   const hadProxy = proxyOf(tx) !== undefined;
   try {
     checkManagersKnow(tx, "domains");
-    if (domains.some(({ Allow }) => Allow)) {
-      checkManagersKnow(tx, "kernel", "the allowed addresses of domains", ALLOW_LEVEL);
-    }
+    checkManagersAllow(tx, domains.flatMap(({ Allow = [] }) => Allow));
     if (isOnHost(tx, spec)) {
       throw new FleetError(
         "invalid",
@@ -74,8 +77,17 @@ export function settleDomains(
   if (!isOwn && !hadProxy) {
     warnings.push(`the labels for Traefik of ${spec.Name} start fleet's proxy, which ${OPENS_WEB}`);
   }
+  warnings.push(...openedByOlderManager(tx, domains, id));
   const Domains = dropsSticky ? domains.map(({ Sticky: _, ...domain }) => domain) : domains;
   return { stored: { Domains }, warnings };
+}
+
+/** @throws FleetError unavailable if a manager would drop or misread these values of `allow=` */
+export function checkManagersAllow(view: View, allowed: readonly string[] = []): void {
+  if (allowed.length === 0) return;
+  checkManagersKnow(view, "kernel", "the allowed addresses of domains", ALLOW_LEVEL);
+  const word = allowed.find((entry) => entry === LOCAL || entry === EVERYBODY);
+  if (word) checkManagersKnow(view, "kernel", `allow=${word}`, LOCAL_LEVEL);
 }
 
 /**

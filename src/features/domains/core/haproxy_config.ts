@@ -7,7 +7,12 @@ import { withAdditions } from "./additions.ts";
 import type { WebServer } from "./state.ts";
 import { backendNames, loginListNames } from "./section_names.ts";
 import { CLAIMS_HTTPS, forwardingRules } from "./trusted_proxies.ts";
-import { allowRules, disguisedPathRules, unknownClientRules } from "./allowed_clients.ts";
+import {
+  allowRules,
+  disguisedPathRules,
+  localClientRules,
+  unknownClientRules,
+} from "./allowed_clients.ts";
 import { PARENT, quoted } from "./haproxy_words.ts";
 
 export interface WebCertificate {
@@ -142,9 +147,10 @@ function globals(folder: string): string[] {
 }
 
 function frontends(
-  { web: { thumbprint, trusted = [], mesh = [] }, certificates, folder, hasIPv6 }: ProxyState,
+  { web, certificates, folder, hasIPv6 }: ProxyState,
   names: ReadonlyMap<WebSite, string>,
 ): string[] {
+  const { thumbprint, trusted = [], mesh = [] } = web;
   const bind = (port: number, options = "") => [
     `  bind :${port}${options}`,
     ...(hasIPv6 ? [`  bind :::${port} v6only${options}`] : []),
@@ -154,7 +160,11 @@ function frontends(
   // Strip the port from the host name, and the trailing dot that DNS allows.
   const host = "  http-request set-var(txn.host) req.hdr(host),field(1,:),rtrim(.),lower";
   const sites = [...names.keys()];
-  const judge = [...unknownClientRules(sites, mesh), ...disguisedPathRules(sites)];
+  const judge = [
+    ...localClientRules(web),
+    ...unknownClientRules(sites, mesh),
+    ...disguisedPathRules(sites),
+  ];
   return [
     "frontend http",
     ...bind(80),

@@ -13,6 +13,8 @@ import type { View } from "../../../model/view.ts";
 import { action, fine, START_MS } from "../../../model/problem.ts";
 import type { Check, Problem } from "../../../model/problem.ts";
 import { ALLOW_LEVEL } from "../../../model/domain.ts";
+import { accessOf, allDomains } from "../model/local_names.ts";
+import { leftOpenProblems } from "./left_open.ts";
 
 /** At most this many working domains are listed. */
 const MAX_NAMED = 50;
@@ -33,6 +35,7 @@ export function* problems(view: View, nowMs: number): Iterable<Check> {
   }
   yield* unsentEmail(view);
   yield* olderProxies(view);
+  yield* leftOpenProblems(view);
   const told = new Set(failed.map((certificate) => certificate.Problem));
   let named = 0;
   for (
@@ -113,7 +116,7 @@ function* olderProxies(view: View): Iterable<Problem> {
     TrustedProxies && "trusted proxies",
     domains.some(({ Sticky }) => Sticky) && "sticky sessions",
   ].filter(Boolean);
-  const isRestricted = domains.some(({ Allow }) => Allow);
+  const isRestricted = allDomains(view).some((one) => one.spec && accessOf(view, one).Allow);
   for (const { NodeID = "", Status } of view.tasksOfService(ServiceID)) {
     const node = view.get("node", NodeID);
     if (!node || Status.State !== "running") continue;

@@ -10,10 +10,14 @@ import { servable } from "../model/servable_domains.ts";
 import type { Service } from "../../../model/service.ts";
 import { DATA_LEVEL } from "../../../model/volume.ts";
 import { DASHBOARD_ID, dashboardOf } from "../../../model/dashboard.ts";
-import { ALLOW_LEVEL } from "../../../model/domain.ts";
+import { ALLOW_LEVEL, MAX_ALLOWED } from "../../../model/domain.ts";
 import { nodeLevel } from "../../../model/levels.ts";
 import { subnetOf } from "../../../model/network.ts";
 import { isClosed } from "../../../model/service.ts";
+import { isSameJson } from "../../../base/same_json.ts";
+import { ALWAYS_LOCAL, LOCAL } from "../../../model/address_lists.ts";
+import { withAccess } from "../model/local_names.ts";
+import { mergedPrefixes, prefixesOf } from "./local_networks.ts";
 
 /** The assignments computed from the store at the Raft index `index`. All sessions share them. */
 interface Shared {
@@ -54,19 +58,39 @@ export function addWeb(
   }
 }
 
-/** The nodes with the proxy, if a certificate has changed. */
-export function certificateReach(view: View, { table }: Applied): string[] {
-  const proxy = table === "certificate" && clusterOf(view)?.Web?.ServiceID;
+/** The nodes with the proxy, if a certificate, the levels or a node's prefixes have changed. */
+export function webReach(view: View, change: Applied): string[] {
+  const proxy = changesWeb(change) && clusterOf(view)?.Web?.ServiceID;
   return proxy ? [...view.tasksOfService(proxy)].flatMap(({ NodeID }) => NodeID ?? []) : [];
+}
+
+function changesWeb({ table, object, previous }: Applied): boolean {
+  if (table === "node") return !isSameJson(prefixesOf(object), prefixesOf(previous));
+  if (table === "cluster") return !isSameJson(object.Levels, previous?.Levels);
+  return table === "certificate";
+}
+
+/** Each local site lists this many of the nodes' prefixes, for nodes before 0.5.0. */
+const MAX_LISTED_PREFIXES = 8;
+
+/** Replaces `local` by addresses, which older nodes understand too. */
+function spelledOut(site: WebSite, prefixes: readonly string[]): WebSite {
+  if (!site.Allow?.includes(LOCAL)) return site;
+  const Allow = site.Allow.filter((entry) => entry !== LOCAL)
+    .concat(ALWAYS_LOCAL, prefixes.slice(0, MAX_LISTED_PREFIXES)).slice(0, MAX_ALLOWED);
+  return { ...site, Allow, admitsLocal: true };
 }
 
 function webAssignments(view: View, proxy: string, hasDashboard: boolean): Assignment[] {
   const { Web = {} } = clusterOf(view) ?? {};
   const account = Web.Accounts?.find(({ Authority }) => Authority === authorityOf(Web));
   const sites = [...sitesOf(view), ...(hasDashboard ? dashboardSites(view) : [])];
+  const prefixes = sites.some(({ Allow }) => Allow?.includes(LOCAL)) &&
+    mergedPrefixes([...view.all("node")].map(prefixesOf));
   const web: WebAssignment = {
     proxy,
-    sites,
+    sites: sites.map((site) => spelledOut(site, prefixes || [])),
+    ...(prefixes && { prefixes }),
     ...(sites.some(({ Allow }) => Allow) && {
       mesh: [...view.all("network")].filter(({ Spec }) => Spec.Ingress).map(subnetOf).filter(
         Boolean,
@@ -131,7 +155,7 @@ function sitesOf(view: View): WebSite[] {
     domainsOf(service).filter(({ Host, Plain }) => Plain || hasCertificate(view, Host)).map((
       domain,
     ) => ({
-      ...domain,
+      ...withAccess(view, domain, service.Spec),
       serviceId: service.ID,
       service: service.Spec.Name ?? service.ID,
       ...(isClosed(service) && { serviceId: "none", isClosed: true as const }),
@@ -143,5 +167,5 @@ function dashboardSites(view: View): WebSite[] {
   const { Domain: Host, Port, Allow } = dashboardOf(view) ?? {};
   if (!Host || !Port || !hasCertificate(view, Host)) return [];
   const site = { Host, Port, Scheme: "https", ...(Allow && { Allow }) } as const;
-  return [{ ...site, serviceId: DASHBOARD_ID, service: "dashboard" }];
+  return [{ ...withAccess(view, site), serviceId: DASHBOARD_ID, service: "dashboard" }];
 }

@@ -7,6 +7,7 @@ import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
 import { hostProblems } from "./servable_domains.ts";
 import { dashboardOf } from "../../../model/dashboard.ts";
+import { accessOf } from "./local_names.ts";
 
 /** A domain as the API shows it. */
 export interface ListedDomain {
@@ -17,7 +18,7 @@ export interface ListedDomain {
   readonly Port: number;
   /** The host that browsers are redirected to. */
   readonly To?: string;
-  /** The addresses that may open it; absent if all may. */
+  /** The addresses that may open it, also `private` and `local`; absent if all may. */
   readonly Allow?: readonly string[];
   /** The proxy or the dashboard asks for a login. */
   readonly HasLogin?: true;
@@ -50,13 +51,14 @@ export function listDomains(view: View, nowMs: number): ListedDomain[] {
         (domain.To === undefined ? portProblem(view, service, domain.Port) : undefined) ??
         certificateProblem(view, domain.Host, { certificate, isPlain: domain.Plain, nowMs }) ??
         (domain.To === undefined ? taskProblem(view, service) : undefined);
+      const { Allow } = accessOf(view, { domain, spec: service.Spec });
       return {
         Name: domainName(domain),
         ServiceID: service.ID,
         Service: service.Spec.Name ?? service.ID,
         Port: domain.Port,
         ...(domain.To === undefined ? {} : { To: domain.To }),
-        ...(domain.Allow && { Allow: domain.Allow }),
+        ...(Allow && { Allow }),
         ...(domain.Logins && { HasLogin: true }),
         ...(certificate?.Signer ? { Signer: certificate.Signer } : {}),
         ...(certificate?.Until ? { Until: certificate.Until } : {}),
@@ -70,7 +72,8 @@ export function listDomains(view: View, nowMs: number): ListedDomain[] {
 export function dashboardDomain(view: View, nowMs: number): ListedDomain | undefined {
   const { Dashboard, ServiceID: proxy = "" } = clusterOf(view)?.Web ?? {};
   if (!Dashboard?.Domain) return undefined;
-  const { Domain: Name, Port, Allow } = Dashboard;
+  const { Domain: Name, Port } = Dashboard;
+  const { Allow } = accessOf(view, { domain: { ...Dashboard, Host: Name } });
   const certificate = certificateFor(view, Name);
   const problem = view.get("service", proxy)
     ? proxyProblem(view, proxy) ??

@@ -1,8 +1,13 @@
-import { PRIVATE } from "../../../model/address_lists.ts";
+import { EVERYBODY, LOCAL, PRIVATE } from "../../../model/address_lists.ts";
 import type { ListedDomain } from "./listed_domain.ts";
 
+const WORDS: Readonly<Record<string, string>> = {
+  [PRIVATE]: "private addresses",
+  [LOCAL]: "local networks",
+};
+
 /** Who can open a domain, as the items of a list. */
-export const openTo = ({ Allow = ["everybody"], HasLogin }: ListedDomain): string[] => [
-  ...Allow.map((entry) => entry === PRIVATE ? "private addresses" : entry),
+export const openTo = ({ Allow = [EVERYBODY], HasLogin }: ListedDomain): string[] => [
+  ...Allow.map((entry) => WORDS[entry] ?? entry),
   ...HasLogin ? ["with a login"] : [],
 ];

@@ -13,6 +13,7 @@ import type { Task } from "../../../model/task.ts";
 import type { LocalTask } from "../../../roles/agent/worker.ts";
 import { DASHBOARD_ID } from "../../../model/dashboard.ts";
 import type { Runtime } from "../../../roles/runtime.ts";
+import { mergedPrefixes, publicPrefixes } from "../core/local_networks.ts";
 
 /** Configures the proxies; `../adapters/haproxy.ts` implements it. */
 export interface ProxyHost {
@@ -29,6 +30,8 @@ export interface ProxyHost {
 export interface WebProxyOptions extends Runtime {
   readonly host: ProxyHost;
   readonly tasks: () => readonly LocalTask[];
+  /** The subnets that can change while no manager is there to tell of it. */
+  readonly ownSubnets?: () => readonly string[];
   /** The programs that listen at the proxy's ports, by keys such as `tcp/80`. */
   readonly portUsers?: () => Promise<ReadonlyMap<string, string>>;
 }
@@ -253,6 +256,9 @@ export class WebProxy {
       of.push({ name, address, drains: !serving });
       servers.set(serviceId, of);
     }
-    return { web: this.#web, certificates: this.#certificates, servers };
+    const prefixes = this.#web.prefixes &&
+      mergedPrefixes([this.#web.prefixes, publicPrefixes(this.#options.ownSubnets?.() ?? [])]);
+    const web = { ...this.#web, ...(prefixes && { prefixes }) };
+    return { web, certificates: this.#certificates, servers };
   }
 }

@@ -13,6 +13,7 @@ import { FleetError } from "../../../base/errors.ts";
 import { portUsers } from "../../../adapters/host/port_users.ts";
 import { WEB_PORTS } from "../../../model/service_domains.ts";
 import { textOrEmpty } from "../../../adapters/host/maybe_file.ts";
+import { ipv6Subnets } from "../../../adapters/network/ipv6_subnets.ts";
 
 /** How long an answer about a task's ports waits for the node's rules. The call ends after 5 s. */
 const RULES_MS = 3_000;
@@ -52,6 +53,7 @@ export class OwnProxy {
       host: proxyHost(engine, taskFolder),
       tasks: () => tasks()?.worker.localTasks() ?? [],
       portUsers: () => portUsers(WEB_PORTS.map((port) => ({ protocol: "tcp", port }))),
+      ownSubnets: ipv6Subnets,
       clock: realClock,
       logger,
     });

@@ -1,0 +1,80 @@
+/** The local names that a cluster had before 0.5.0. They stay open to everybody. */
+import type { Transaction } from "../../../core/store/transaction.ts";
+import { domainName, LOCAL_LEVEL } from "../../../model/domain.ts";
+import { managerBelow } from "../../../model/levels.ts";
+import type { Levels } from "../../../model/levels.ts";
+import { ownLabel } from "../../../model/own_labels.ts";
+import type { Problem } from "../../../model/problem.ts";
+import { DOMAIN_LABEL } from "../../../model/service_domains.ts";
+import { clusterOf } from "../../../model/view.ts";
+import type { View } from "../../../model/view.ts";
+import {
+  allDomains,
+  closesLocalNames,
+  isLeftOpen,
+  isLocalName,
+  leftOpenKey,
+} from "../model/local_names.ts";
+import type { OwnedDomain } from "../model/local_names.ts";
+import type { Domain } from "../../../model/domain.ts";
+import { nodeName } from "../../../model/node.ts";
+
+/** The cluster must fit into an entry of the log. This is room for about 5,000 domains. */
+const MAX_CHARS = 128 * 1024;
+
+export function beforeLevels(tx: Transaction, levels: Levels, before: View): void {
+  // A new cluster gets its first levels a moment after it can get domains.
+  const isUpgrade = clusterOf(tx)?.Levels || managerBelow(before, "kernel", LOCAL_LEVEL);
+  if (isUpgrade && (levels["kernel"] ?? 0) >= LOCAL_LEVEL) recordLeftOpen(tx);
+}
+
+/** Records the open local names of a cluster that does not close them yet. */
+export function recordLeftOpen(tx: Transaction): void {
+  const cluster = clusterOf(tx);
+  if (!cluster || closesLocalNames(tx)) return;
+  let chars = 0;
+  const keys = allDomains(tx).filter((one) => isLeftOpen(tx, one)).map(leftOpenKey).sort()
+    .filter((key) => (chars += key.length) <= MAX_CHARS);
+  if (keys.length === 0) return;
+  const found = Object.fromEntries(keys.map((key) => [key, true]));
+  const LeftOpen = { ...cluster.Web?.LeftOpen, ...found };
+  tx.update("cluster", { ...cluster, Web: { ...cluster.Web, LeftOpen } });
+}
+
+/** Warns of each local name that the service `id` gets while the cluster cannot close it. */
+export function openedByOlderManager(view: View, domains: readonly Domain[], id: string): string[] {
+  const older = !closesLocalNames(view) && managerBelow(view, "kernel", LOCAL_LEVEL);
+  if (!older) return [];
+  const had = view.get("service", id)?.Domains?.map(domainName) ?? [];
+  return domains.filter((domain) => isLeftOpen(view, { domain })).map(domainName)
+    .filter((name) => !had.includes(name)).map((name) =>
+      `${name} is open to everybody, because manager ${nodeName(older)} is older: add allow=private`
+    );
+}
+
+/** A public name is the sign that the internet reaches the proxy. */
+export function* leftOpenProblems(view: View): Iterable<Problem> {
+  const all = allDomains(view);
+  const [sign] = all.map(({ domain }) => domain.Host).filter((host) => !isLocalName(host)).sort();
+  if (sign === undefined) return;
+  const first = closesLocalNames(view) ? "" : "after fleet upgrade --all, ";
+  for (const owned of all.filter((one) => isLeftOpen(view, one))) {
+    yield {
+      Kind: "domain-open",
+      Severity: "warning",
+      Subject: `domain ${domainName(owned.domain)}`,
+      Title: "A local name is open to everybody",
+      Sentence: `everybody who reaches the proxy of ${sign} can open this local name too`,
+      WayOut: first + wayOut(owned),
+      Page: "#/domains",
+    };
+  }
+}
+
+function wayOut({ domain, spec }: OwnedDomain): string {
+  const confirm = "or confirm it with allow=everybody";
+  if (!spec) return `close it with fleet ui enable --domain ${domain.Host},allow=local ${confirm}`;
+  return ownLabel(spec.Labels, DOMAIN_LABEL) === undefined
+    ? `close it with an ipallowlist of your subnets in the labels for Traefik of ${spec.Name}, or confirm it with one of 0.0.0.0/0,::/0`
+    : `close it by adding ",allow=local" to this domain of ${spec.Name}, ${confirm}`;
+}

@@ -1,0 +1,145 @@
+import assert from "node:assert/strict";
+import { TestCluster } from "../../../../tests/support/test_cluster.ts";
+import { controlFeatures } from "../../../core/control/feature.ts";
+import { recordLevels } from "../../../core/control/manager_versions.ts";
+import type { ServiceSpec } from "../../../model/service_spec.ts";
+import type { Assignment, WebAssignment } from "../../../model/session.ts";
+import { listDomains } from "../model/listed_domain.ts";
+import { isLocalName } from "../model/local_names.ts";
+import { leftOpenProblems } from "./left_open.ts";
+import { addWeb, webReach } from "./web_assignments.ts";
+
+const TaskTemplate = { ContainerSpec: { Image: "app:1" } };
+const spec = (Name: string, domains: string): ServiceSpec => ({
+  Name,
+  Labels: { "fleet.domain": domains, "com.docker.stack.namespace": Name.split("_")[0]! },
+  TaskTemplate,
+});
+const TRAEFIK = {
+  Name: "t",
+  Labels: { "traefik.http.routers.a.rule": "Host(`t.lan`)" },
+  TaskTemplate,
+};
+
+function runLevel(cluster: TestCluster, kernel: number): void {
+  cluster.write((tx) => {
+    const Description = { Levels: { kernel, domains: 2 }, Volumes: {} };
+    tx.update("node", { ...tx.get("node", "m")!, Role: "manager", Description });
+    recordLevels(tx, cluster.store);
+  });
+}
+
+function world(level?: number): TestCluster {
+  const cluster = new TestCluster();
+  cluster.addNode("m");
+  const RootCA = { CACert: "", JoinTokens: { Worker: "", Manager: "" } };
+  cluster.write((tx) => tx.create("cluster", { ID: "c", Spec: {}, RootCA }));
+  if (level) runLevel(cluster, level);
+  return cluster;
+}
+
+const create = (cluster: TestCluster, spec: ServiceSpec) =>
+  cluster.perform("service.create", { spec });
+const open = ({ store }: TestCluster): string[] =>
+  listDomains(store, 0).filter(({ Allow }) => !Allow).map(({ Name }) => Name);
+
+Deno.test("a name is local by its ending, or without a dot", () => {
+  const local = "nas a.lan *.lan a.local a.b.internal *.home.arpa a.localdomain a.fritz.box".split(
+    " ",
+  );
+  const others = ["lan.example.com", "a.milan", "*.example.com", "a.box", "a.salt"];
+  assert.deepEqual([...local, ...others].filter(isLocalName), local);
+});
+
+Deno.test("a new local name is closed however it is made, also in a cluster's first moment", () => {
+  const cluster = world();
+  create(cluster, spec("a", "a.lan *.a.lan b.lan/x c.lan,to=a.lan o.lan,allow=everybody a.org"));
+  runLevel(cluster, 5);
+  create(cluster, TRAEFIK);
+  cluster.perform("dashboard.enable", { domain: "fleet.lan" });
+  assert.equal(listDomains(cluster.store, 0).length, 8);
+  assert.deepEqual(open(cluster), ["a.org", "o.lan"]);
+  assert.deepEqual([...leftOpenProblems(cluster.store)], []);
+  assert.throws(() => create(cluster, spec("b", "x,allow=everybody,allow=local")), /contradicts/);
+});
+
+Deno.test("a name from before the upgrade stays open for its app, and for no other", () => {
+  const cluster = world(4);
+  const { id, warnings } = create(cluster, spec("a_web", "old.lan"));
+  assert.match(warnings.join(), /old.lan is open to everybody, because manager m is older/);
+  assert.deepEqual(open(cluster), ["old.lan"]);
+  assert.throws(() => create(cluster, spec("b", "b.lan,allow=local")), /not know allow=local/);
+  runLevel(cluster, 5);
+  cluster.updateService(id, () => spec("a_web", "old.lan:81 old.lan/new new.lan"));
+  assert.deepEqual(open(cluster), ["old.lan"]);
+  cluster.updateService(id, () => spec("a_web", "new.lan"));
+  cluster.rollBack(id);
+  cluster.write((tx) => controlFeatures(tx).forEach((one) => one.afterRestore?.(tx)));
+  assert.deepEqual(open(cluster), ["old.lan"]);
+  cluster.perform("service.remove", { id });
+  const again = create(cluster, spec("a_renamed", "old.lan new.lan"));
+  assert.deepEqual(open(cluster), ["old.lan"]);
+  cluster.perform("service.remove", again);
+  create(cluster, spec("b_web", "old.lan"));
+  assert.deepEqual(open(cluster), []);
+});
+
+Deno.test("a recovery from an older backup keeps the names of the services that it removes", () => {
+  const cluster = world(4);
+  const { id } = create(cluster, spec("a", "old.lan"));
+  cluster.write((tx) => controlFeatures(tx).forEach((one) => one.afterRestore?.(tx)));
+  cluster.perform("service.remove", { id });
+  runLevel(cluster, 5);
+  create(cluster, spec("a", "old.lan"));
+  assert.deepEqual(open(cluster), ["old.lan"]);
+});
+
+Deno.test("open local names are a problem beside a public one, until they are closed or confirmed", () => {
+  const cluster = world(4);
+  const { id } = create(cluster, spec("a", "a.lan"));
+  create(cluster, TRAEFIK);
+  cluster.perform("dashboard.enable", { domain: "fleet.lan" });
+  runLevel(cluster, 5);
+  const ways = () => [...leftOpenProblems(cluster.store)].map(({ WayOut }) => WayOut);
+  assert.deepEqual(ways(), []);
+  create(cluster, spec("b", "b.org"));
+  assert.match(ways().join(), /--domain fleet.lan,allow=local.*domain of a.*Traefik of t/);
+  cluster.updateService(id, () => spec("a", "a.lan,allow=everybody"));
+  cluster.perform("dashboard.enable", { domain: "fleet.lan,allow=local" });
+  assert.deepEqual([ways().length, open(cluster)], [1, ["a.lan", "b.org", "t.lan"]]);
+});
+
+Deno.test("a warning of a way around a restriction names who can take it", () => {
+  const warned = (domains: string) => create(world(5), spec("a", domains)).warnings.join();
+  assert.equal(warned("a.lan a.org"), "");
+  assert.equal(warned("a.lan a.org,allow=private"), "");
+  assert.match(warned("a.lan a.org,allow=10.0.0.1"), /but the local networks can/);
+  assert.match(warned("a.lan,allow=everybody a.org,allow=local"), /but everybody can/);
+});
+
+Deno.test("proxies follow the sound prefixes of live nodes, in a form that older ones obey", () => {
+  const cluster = world(5);
+  create(cluster, spec("a", "a.lan,http-only"));
+  cluster.settle();
+  const reached: string[] = [];
+  cluster.store.onApply((all) =>
+    reached.push(...all.flatMap((one) => webReach(cluster.store, one)))
+  );
+  const web = (): WebAssignment => {
+    const set = new Map<string, Assignment>();
+    addWeb(set, cluster.store, [...cluster.store.tasksOfNode("m")]);
+    return [...set.values()].find((item) => item.kind === "web")!.web;
+  };
+  const Overlay = {
+    Subnets: ["192.0.2.0/24", "172.18.0.0/16", "0.0.0.0/1", "198.51.100.7/32"],
+    Addr: "203.0.113.5",
+    Subnets6: ["2001:db8::/64", "2000::/3", "2001:db8::/64/\n  bind :1"],
+  };
+  cluster.addNode("w", { Description: { Overlay } });
+  const prefixes = ["192.0.2.0/24", "2001:db8::/64", "203.0.113.5/32"];
+  assert.deepEqual(web().prefixes, prefixes);
+  assert.deepEqual(web().sites[0]!.Allow, ["private", "100.64.0.0/10", ...prefixes]);
+  cluster.setNodeState("w", "unknown");
+  cluster.setNodeState("w", "down");
+  assert.deepEqual([web().prefixes, reached], [[], ["m", "m"]]);
+});

@@ -1,0 +1,43 @@
+/** The subnets that `allow=local` adds to the private ones. */
+import { parseRange } from "../../../base/address_range.ts";
+import { isAddressOrSubnet } from "../../../model/address_lists.ts";
+import { isPrivateAddress } from "../../../model/machine_address.ts";
+import type { Node } from "../../../model/node.ts";
+import { isIPv4 } from "../../../base/addresses.ts";
+
+const MAX_OF_NODE = 16;
+const MAX_PREFIXES = 2_000;
+/** By the address's width. A wider prefix is a VPN's route or a false report, and no LAN. */
+const MIN_LENGTH: Readonly<Record<number, number>> = { 32: 16, 128: 48 };
+
+/**
+ * The public ones of a node's subnets. Private ones come and go with the engine's networks, and
+ * each change would reload the proxies. Nodes are not trusted with the proxy's configuration.
+ */
+export function publicPrefixes(subnets: readonly string[]): string[] {
+  return subnets.filter((text) => {
+    const range = isAddressOrSubnet(text) && parseRange(text);
+    return range && range.length >= MIN_LENGTH[range.width]! &&
+      !isPrivateAddress(text.split("/")[0]!);
+  }).slice(0, MAX_OF_NODE);
+}
+
+/** One entry for each node object that is still in use. */
+const known = new WeakMap<Node, readonly string[]>();
+
+/** A node that is down has none, because its provider may have given them to somebody else. */
+export function prefixesOf(node: Node | undefined): readonly string[] {
+  if (!node || node.Status.State === "down") return [];
+  if (!known.has(node)) {
+    const { Subnets = [], Subnets6 = [], Addr = "", PublicAddr = "" } = node.Description?.Overlay ??
+      {};
+    const own = [Addr, PublicAddr].filter(isIPv4).map((address) => `${address}/32`);
+    // The single addresses in `Subnets` include far hosts with a route, such as a VPN's server.
+    const onLink = Subnets.filter((text) => !text.endsWith("/32"));
+    known.set(node, [[...own, ...onLink], Subnets6].flatMap(publicPrefixes));
+  }
+  return known.get(node)!;
+}
+
+export const mergedPrefixes = (lists: readonly (readonly string[])[]): string[] =>
+  [...new Set(lists.flat())].sort().slice(0, MAX_PREFIXES);

@@ -1,0 +1,63 @@
+/** Who may open a domain. A local name without `allow=` is for the local networks. */
+import { EVERYBODY, LOCAL } from "../../../model/address_lists.ts";
+import { dashboardOf } from "../../../model/dashboard.ts";
+import { domainName, LOCAL_LEVEL } from "../../../model/domain.ts";
+import type { Domain } from "../../../model/domain.ts";
+import type { ServiceSpec } from "../../../model/service_spec.ts";
+import type { WebSite } from "../../../model/session.ts";
+import { clusterOf } from "../../../model/view.ts";
+import type { View } from "../../../model/view.ts";
+import { isPublicHost } from "./certificate.ts";
+
+/** Not in `isPublicHost`, because a private ACME authority may be signing such names. */
+const MORE_ENDINGS = /(^|\.)(alt|localdomain|homelab|fritz\.box)$/;
+
+/** Whether no public name server can point this host to the cluster. */
+export const isLocalName = (host: string): boolean =>
+  !isPublicHost(host) || MORE_ENDINGS.test(host);
+
+/** A domain with the spec of its service. The dashboard's domain has none. */
+export interface OwnedDomain {
+  readonly domain: Pick<Domain, "Host" | "Path" | "Allow">;
+  readonly spec?: ServiceSpec;
+}
+
+export type Access = Pick<WebSite, "Allow" | "admitsHidden">;
+
+export function allDomains(view: View): OwnedDomain[] {
+  const { Domain: Host, Allow } = dashboardOf(view) ?? {};
+  return [
+    ...Host ? [{ domain: { Host, ...(Allow && { Allow }) } }] : [],
+    ...[...view.all("service")]
+      .flatMap(({ Spec: spec, Domains = [] }) => Domains.map((domain) => ({ domain, spec }))),
+  ];
+}
+
+/** The entry in `Web.LeftOpen`. It names the app, so the domain is new for any other app. */
+export const leftOpenKey = ({ domain, spec }: OwnedDomain): string =>
+  `${domainName(domain)} ${spec?.Labels?.["com.docker.stack.namespace"] ?? spec?.Name ?? ""}`;
+
+/** False until all managers have the level, because an older leader would open the names again. */
+export const closesLocalNames = (view: View): boolean =>
+  (clusterOf(view)?.Levels?.["kernel"] ?? 0) >= LOCAL_LEVEL;
+
+/** Whether a local name is open to everybody although nobody has asked for that. */
+export function isLeftOpen(view: View, owned: OwnedDomain): boolean {
+  if (owned.domain.Allow || !isLocalName(owned.domain.Host)) return false;
+  const { LeftOpen = {} } = clusterOf(view)?.Web ?? {};
+  return !closesLocalNames(view) || LeftOpen[leftOpenKey(owned)] === true;
+}
+
+/** The one answer for proxies, lists and warnings. Without `Allow`, everybody may open the domain. */
+export function accessOf(view: View, owned: OwnedDomain): Access {
+  const { Host, Allow } = owned.domain;
+  if (Allow) return Allow.includes(EVERYBODY) ? {} : { Allow };
+  const isClosed = isLocalName(Host) && !isLeftOpen(view, owned);
+  return isClosed ? { Allow: [LOCAL], admitsHidden: true } : {};
+}
+
+/** The domain with its access in place of its own `Allow`. */
+export function withAccess(view: View, domain: Domain, spec?: ServiceSpec): Domain & Access {
+  const { Allow: _, ...rest } = domain;
+  return { ...rest, ...accessOf(view, { domain, ...(spec && { spec }) }) };
+}
