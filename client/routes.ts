@@ -79,6 +79,8 @@ export interface FleetRoutes {
   "GET /fleet/tokens": { input: { query?: { filters?: string } }; answer: ReadonlyArray<{ CreatedAt: string; ExpiresAt?: string; ID: string; NodeLabels?: Record<string, string>; Role: "manager" | "worker"; UsesLeft?: number }> };
   /** Create a join token. */
   "POST /fleet/tokens/create": { input: { body: { NodeLabels?: Record<string, string>; Role?: string; TTL?: number; Uses?: number } }; answer: { ID: string; Token: string } };
+  /** Name the ports that a join of this node would make public. */
+  "POST /fleet/tokens/preview": { input: { body: { AdvertiseAddr?: string; Availability?: string; DataPathAddr?: string; JoinToken?: string; ListenAddr?: string; PublicPorts?: "close" | "keep"; RemoteAddrs?: ReadonlyArray<string> } }; answer: { Offers: ReadonlyArray<string>; Refusal?: string } };
   /** Revoke a join token. */
   "DELETE /fleet/tokens/{id}": { input: { params: { id: string } }; answer: undefined };
   /** Create a link to the dashboard. */

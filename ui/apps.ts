@@ -13,6 +13,7 @@ import type { StackRow } from "./stack_rows.ts";
 import { isAbout, serviceState, state } from "./states.ts";
 import type { State } from "./states.ts";
 import type { Store } from "./store.ts";
+import { meshOf } from "../src/model/node_mesh.ts";
 
 export interface App extends StackRow {
   /** `stack/NAME` or `service/ID`, as in the links to its page and its logs. */
@@ -150,6 +151,7 @@ export function appAddresses(
   pageHost: string,
 ): string[] {
   const self = store.cluster?.self ?? "";
+  const isMeshed = meshOf(store.tables.node.get(self)?.labels) !== "local";
   const hostOf = (node: string) =>
     node === self && !isLocal(pageHost)
       ? pageHost.replace(/^\[|\]$/g, "")
@@ -158,7 +160,9 @@ export function appAddresses(
     published.flatMap((port) => {
       const at = (node: string, real = port) =>
         (port.hosts ?? [hostOf(node)]).map((host) => portUrl(host, real));
-      if (port.PublishMode !== "host" && !port.local) return port.PublishedPort ? at(self) : [];
+      if (port.PublishMode !== "host" && !port.local && isMeshed) {
+        return port.PublishedPort ? at(self) : [];
+      }
       return (store.tasksByService.get(id) ?? [])
         .filter(({ state, desired }) => state === "running" && desired === "running")
         .flatMap(({ node, ports = [] }) =>

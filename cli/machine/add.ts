@@ -10,6 +10,9 @@ import { defineVerb, type VerbContext } from "../verb.ts";
 import { checkDestination, SSH_LABEL } from "../../src/client/ssh_destination.ts";
 import { onMachine, SUDO } from "./ssh.ts";
 import { withOwnLabel } from "../../src/model/own_labels.ts";
+import type { PublicPorts } from "../../src/model/node_mesh.ts";
+import { mayAsk } from "../confirm.ts";
+import { askPublicPorts, PUBLIC_PORTS_FLAG } from "../swarm/public_ports.ts";
 
 /** How long to wait for a new node to appear in the node list and report its name. */
 const KNOWN_TIMEOUT_MS = 30_000;
@@ -28,6 +31,7 @@ export const verb = defineVerb({
       )
       .flag("--unsigned", "Accept a release without a signature")
       .flag("--no-install", "Only join: fleet is already installed")
+      .value(...PUBLIC_PORTS_FLAG)
       .addHelpText(
         "after",
         "\nInstalls fleet on the machine as a service, and Docker if it is missing. Then the machine joins. Needs\n" +
@@ -38,7 +42,7 @@ export const verb = defineVerb({
         "fleet machine add --role manager ann@node4:2222",
       ),
   async run(context, [machine = ""], flags) {
-    const { client, env, print, warn } = context;
+    const { client, print, warn } = context;
     checkDestination(machine);
     const role = flags.role ?? "worker";
     const { JoinTokens } = await client.get<ApiSwarm>("/swarm");
@@ -48,13 +52,10 @@ export const verb = defineVerb({
     warn(`Joining the cluster as a ${role} …`);
     const token = role === "manager" ? JoinTokens.Manager : JoinTokens.Worker;
     const advertise = flags.advertiseAddr ? `--advertise-addr ${quoted(flags.advertiseAddr)} ` : "";
-    // Pass the token on standard input: every user of the machine can read a command's arguments.
-    const said = await onMachine(
-      env,
-      machine,
-      `${SUDO}$sudo "$fleet" join --token-file - ${advertise}${quoted(address)} && ` +
-        `$sudo "$fleet" info --format 'node={{.Swarm.NodeID}}'`,
-      new TextEncoder().encode(`${token}\n`),
+    const said = await join(
+      context,
+      { machine, token, args: advertise + quoted(address) },
+      flags.publicPorts,
     );
     const id = /^node=(\w+)$/m.exec(said)?.[1];
     print(said.replace(/^node=.*$/m, "").trim());
@@ -69,6 +70,37 @@ export const verb = defineVerb({
     if (id) print(`${await remember(context, id, machine)} is ${machine}`);
   },
 });
+
+/**
+ * Runs the join on the machine, and returns its output. SSH may ask for a password at each
+ * connection, so only a question about public ports takes a second one.
+ */
+async function join(
+  context: VerbContext,
+  target: { readonly machine: string; readonly token: string; readonly args: string },
+  ports: PublicPorts | undefined,
+): Promise<string> {
+  const { machine, token, args } = target;
+  // Pass the token on standard input: every user of the machine can read a command's arguments.
+  const command = `echo "$token" | $sudo "$fleet" join --token-file - ${args}`;
+  const asks = !ports && mayAsk(context.env, {});
+  const preview = `if "$fleet" join --help | grep -q -e --dry-run; then
+  offers=$(${command} --dry-run) || exit
+  [ -z "$offers" ] || { echo "$offers" | sed 's/^/offer=/'; exit; }
+fi
+`;
+  const said = await onMachine(
+    context.env,
+    machine,
+    `${SUDO}read -r token\n${asks ? preview : ""}${command}${
+      ports ? ` --public-ports ${ports}` : ""
+    } && ` +
+      `$sudo "$fleet" info --format 'node={{.Swarm.NodeID}}'`,
+    new TextEncoder().encode(`${token}\n`),
+  );
+  const answer = asks && await askPublicPorts(context, said.match(/(?<=^offer=).*/gm) ?? []);
+  return answer ? await join(context, target, answer) : said;
+}
 
 async function install(
   { env, warn }: VerbContext,

@@ -357,3 +357,16 @@ Deno.test("ssh uses the agent's machine as the jump host", async () => {
   });
   assert.deepEqual(await login("self"), { host: "office", user: "root", port: 22, command: [] });
 });
+
+Deno.test("machine add asks about public ports, and joins with the answer", async () => {
+  await using agent = new FakeAgent(cluster);
+  const { env, err } = await runFleet(["machine", "add", "--no-install", "ann@far"], {
+    ...{ host: agent.host, isTTY: true, stdin: "y\n" },
+    ssh: "offer=the new node would offer 8080/tcp\n",
+  });
+  assert.match(err, /Warning: the new node would offer 8080/);
+  assert.deepEqual(
+    env.sshCalls.map(({ script }) => /--dry-run|--public-ports \w+/.exec(script)?.[0]),
+    ["--dry-run", "--public-ports close"],
+  );
+});

@@ -14,6 +14,7 @@ import { portKey } from "../../src/model/free_ports.ts";
 import { hostname } from "../../src/client/nodes.ts";
 import type { Served, Sighting } from "../../src/features/domains/model/served.ts";
 import type { VerbContext } from "../verb.ts";
+import { hasLocalMesh } from "../../src/model/node_mesh.ts";
 
 /** A range of ports would fill the screen. */
 const MAX_PER_SERVICE = 8;
@@ -162,10 +163,11 @@ export function portPlaces(
   const nodesOf = (tasks: readonly ApiTask[]) =>
     nodes.filter(({ ID }) => tasks.some(({ NodeID }) => NodeID === ID));
   const withTask = nodesOf(running);
+  const meshed = nodes.filter((node) => !hasLocalMesh(node) || withTask.includes(node));
   return [
     ...servedPorts(service).filter(({ PublishMode }) => PublishMode !== "host").flatMap((
       port,
-    ) => isLocalPort(Spec, port) ? at(port, withTask, Infinity) : at(port, nodes, 1)),
+    ) => isLocalPort(Spec, port) ? at(port, withTask, Infinity) : at(port, meshed, 1)),
     ...running.flatMap((task) =>
       inRanges(task.Status.PortStatus?.Ports).flatMap((port) => at(port, nodesOf([task]), 1))
     ),

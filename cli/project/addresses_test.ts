@@ -7,10 +7,15 @@ const PORT: PortConfig = { PublishedPort: 25, TargetPort: 25, Protocol: "tcp" };
 const LOCAL = { "fleet.source": "node-local" };
 
 /** The command talks to node 1, and the task runs on node 2. */
-function places(Labels: Record<string, string>, bound?: string, closedOn = 0): string {
+function places(
+  Labels: Record<string, string>,
+  bound?: string,
+  closedOn = 0,
+  mesh = "all",
+): string {
   const nodes = [1, 2].map((n) => ({
     ID: `${n}`,
-    Spec: { Name: `h${n}` },
+    Spec: { Name: `h${n}`, Labels: { "fleet.mesh": mesh } },
     Status: { Addr: `192.0.2.${n}` },
     ClosedPorts: n === closedOn ? ["25/tcp"] : [],
   }));
@@ -29,6 +34,8 @@ function places(Labels: Record<string, string>, bound?: string, closedOn = 0): s
 Deno.test("up prints a port only where it answers", () => {
   assert.equal(places({}), "192.0.2.1:25");
   assert.equal(places({}, undefined, 1), "192.0.2.2:25");
+  assert.equal(places({}, undefined, 0, "local"), "192.0.2.2:25");
+  assert.equal(places({}, "192.0.2.1", 0, "local"), "");
   assert.equal(places(LOCAL), "192.0.2.2:25");
   assert.equal(places({}, "127.0.0.1"), "127.0.0.1:25");
   assert.equal(places(LOCAL, "127.0.0.1"), "127.0.0.1:25 on h2");

@@ -4,6 +4,10 @@ import type { ApiInfo } from "../../src/client/api_types.ts";
 import { ensureAgent } from "../ensure_agent.ts";
 import { choice } from "../spec/values.ts";
 import { defineVerb } from "../verb.ts";
+import { type ApiClient, ApiError } from "../../src/client/client.ts";
+import type { JoinPreview } from "../../src/model/node_mesh.ts";
+import { mayAsk } from "../confirm.ts";
+import { askPublicPorts, PUBLIC_PORTS_FLAG } from "./public_ports.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -18,6 +22,8 @@ export const verb = defineVerb({
         "active, pause or drain (default active)",
         choice("active", "pause", "drain"),
       )
+      .value(...PUBLIC_PORTS_FLAG)
+      .flag("--dry-run", "Only name the ports that public nodes would offer after the join")
       .examples("fleet join --token SWMTKN-1-… 192.168.10.5:2377"),
   async run(context, [remote = ""], flags) {
     const { client, env } = context;
@@ -38,15 +44,23 @@ export const verb = defineVerb({
       );
     }
     await ensureAgent(context);
+    const body = {
+      ListenAddr: flags.listenAddr ?? "",
+      AdvertiseAddr: flags.advertiseAddr ?? "",
+      DataPathAddr: flags.dataPathAddr ?? "",
+      RemoteAddrs: [remote],
+      JoinToken: token,
+      Availability: flags.availability ?? "active",
+    };
+    const asks = !flags.publicPorts && flags.tokenFile !== "-" && mayAsk(env, flags);
+    const { Offers = [], Refusal } = asks || flags.dryRun || flags.publicPorts === "close"
+      ? await preview(client, body)
+      : {};
+    if (flags.dryRun) return Offers.forEach((sentence) => context.print(sentence));
+    const PublicPorts = flags.publicPorts ?? await askPublicPorts(context, Offers);
+    if (PublicPorts === "close" && Refusal) throw new FleetError("invalid", Refusal);
     const joined = await client.post<{ Warnings?: string[] } | undefined>("/swarm/join", {
-      body: {
-        ListenAddr: flags.listenAddr ?? "",
-        AdvertiseAddr: flags.advertiseAddr ?? "",
-        DataPathAddr: flags.dataPathAddr ?? "",
-        RemoteAddrs: [remote],
-        JoinToken: token,
-        Availability: flags.availability ?? "active",
-      },
+      body: { ...body, PublicPorts },
     });
     const info = await client.get<ApiInfo>("/info");
     const role = info.Swarm?.ControlAvailable ? "manager" : "worker";
@@ -54,3 +68,13 @@ export const verb = defineVerb({
     for (const warning of joined?.Warnings ?? []) context.warn(`Warning: ${warning}`);
   },
 });
+
+async function preview(client: ApiClient, body: object): Promise<JoinPreview> {
+  try {
+    return await client.post<JoinPreview>("/fleet/tokens/preview", { body });
+  } catch (error) {
+    if (!(error instanceof ApiError) || error.status !== 404) throw error;
+    const Refusal = "this node's agent is too old to close ports: upgrade it first (fleet upgrade)";
+    return { Offers: [], Refusal };
+  }
+}

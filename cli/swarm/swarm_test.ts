@@ -193,3 +193,23 @@ Deno.test("ca --rotate names the nodes that it waits for, and those that are dow
     "waiting for: h2, h3 (down)",
   ]);
 });
+
+Deno.test("join asks about public ports before it joins, and only on a terminal", async () => {
+  let preview: unknown = { Offers: ["node h1 would offer 8080/tcp"] };
+  await using agent = new FakeAgent(({ path }) => path.endsWith("/preview") ? preview : {});
+  const join = async (stdin: string, isTTY: boolean, ...flags: string[]): Promise<unknown> => {
+    await runFleet(["join", "--token", "t", ...flags, "h1"], { host: agent.host, stdin, isTTY });
+    const { path, body } = agent.writes.at(-1)!;
+    return path === "/swarm/join" ? (body as { PublicPorts?: string }).PublicPorts : "outside";
+  };
+  assert.equal(await join("y\n", true), "close");
+  assert.equal(await join("n\n", true), "keep");
+  assert.equal(await join("what\n", true), "outside");
+  assert.equal(await join("y\n", false), undefined);
+  assert.equal(await join("", false, "--dry-run"), "outside");
+  preview = { Offers: [] };
+  assert.equal(await join("y\n", true), undefined);
+  // An agent of 0.4.0 would ignore the choice.
+  preview = Response.json({ message: "page not found" }, { status: 404 });
+  assert.equal(await join("", false, "--public-ports", "close"), "outside");
+});

@@ -6,10 +6,11 @@ import type { ControlContext } from "../core/control/context.ts";
 import type { BackupFacts } from "../model/backup.ts";
 import { ClusterSpec } from "../model/cluster.ts";
 import type { ExchangeRequest } from "../model/exchange.ts";
-import { bool, list, obj, opt, str, uint } from "../model/json.ts";
+import { bool, list, obj, oneOf, opt, str, uint } from "../model/json.ts";
 import type { Infer } from "../model/json.ts";
 import type { Applied, View } from "../model/view.ts";
 import type { FoundPerson, Proof } from "../model/person.ts";
+import { type JoinPreview, PUBLIC_PORTS } from "../model/node_mesh.ts";
 
 /** This node's state, for Docker's `Swarm` section in `GET /info`. */
 export interface LocalState {
@@ -69,6 +70,8 @@ export const JoinRequest = obj({
   RemoteAddrs: opt(list(str)),
   JoinToken: opt(str),
   Availability: opt(str),
+  /** A fleet extension; see `node_mesh.ts`. */
+  PublicPorts: opt(oneOf(PUBLIC_PORTS)),
 });
 export type JoinRequest = Infer<typeof JoinRequest>;
 
@@ -121,6 +124,7 @@ export interface Backend {
   managersHeard(signal: AbortSignal): Promise<ManagerState>;
   init(request: InitRequest): Promise<string>;
   join(request: JoinRequest): Promise<readonly string[]>;
+  previewJoin(request: JoinRequest): Promise<JoinPreview>;
   /** May return warnings. */
   leave(force: boolean): Promise<readonly string[] | void>;
   /** @throws FleetError conflict (not locked), unauthorized (wrong key), invalid (malformed) */

@@ -43,7 +43,7 @@ export const KNOWN_LABELS: readonly KnownLabel[] = [
   ...set(["service"], "fleet.resume"),
   ...set(["container"], "fleet.unhealthy"),
   ...set(["container"], "fleet.ports", "fleet.links"),
-  ...set(["node"], "fleet.ssh"),
+  ...set(["node"], "fleet.ssh", "fleet.mesh"),
   ...set(["container"], "fleet.socket"),
   ...written(["service"], "io.fleet.folders", "io.fleet.machine", "io.fleet.avoid"),
   ...written(["container"], "io.fleet.relabel", "io.fleet.container-name", "io.fleet.pushed"),

@@ -32,6 +32,8 @@ export const OverlaySupport = obj({
   Addr: opt(str),
   /** The address that 1:1 NAT translates to `Addr`; see `data_path.ts`. */
   PublicAddr: opt(str),
+  /** Where the internet reaches the machine; see `internet_addresses.ts`. Level 5. */
+  InternetAddrs: opt(list(str)),
   /** Why the node cannot have overlay networks; absent when it can. */
   Problem: opt(str),
   /** The load balancer for published ports on the node. */

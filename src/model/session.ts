@@ -116,6 +116,8 @@ export type Assignment =
     readonly proxy?: string;
     /** The ids of the services whose ports answer only where their tasks run. */
     readonly follows?: readonly string[];
+    /** The number of further services that other members follow, and that this node forwards to. */
+    readonly forwards?: number;
   }
   | { readonly kind: "web"; readonly id: string; readonly web: WebAssignment }
   | { readonly kind: "certificate"; readonly id: string; readonly pem: string };
@@ -231,6 +233,11 @@ export interface ServiceAssignment {
   readonly ports?: readonly PublishedPort[];
   /** Ports with `addresses`. An older node ignores this list, and would open those in `ports`. */
   readonly boundPorts?: readonly PublishedPort[];
+  /**
+   * Replaces both lists on a node with `fleet.mesh=local`. These ports lead only to the node's own
+   * tasks. An older node ignores this list too.
+   */
+  readonly localPorts?: readonly PublishedPort[];
   /**
    * When the service was created. If two services publish the same port, or have the same short
    * name, the older service gets it. Managers of 0.2.0 set it only with `ports`.

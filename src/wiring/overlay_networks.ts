@@ -91,6 +91,7 @@ export function overlayNetworks(
     return {
       ...support,
       ...(host.publicDataAddr ? { PublicAddr: host.publicDataAddr } : {}),
+      InternetAddrs: host.internetAddrs(),
       ...(mesh ? { Mesh: mesh } : {}),
       ...sync.described(support.Problem),
     };

@@ -139,6 +139,7 @@ export function api(
     findPerson: (proof: Proof) => Promise.resolve(findPerson(store, proof, leaderNow())),
     init: MEMBER,
     join: MEMBER,
+    previewJoin: MEMBER,
     leave: MEMBER,
     unlock: MEMBER,
     unlockKey: () => Promise.resolve(""),

@@ -11,6 +11,7 @@ import type { ControlArgs } from "./methods.ts";
 import { forgetNode } from "./volume_places.ts";
 import { checkPromotion } from "./manager_versions.ts";
 import { nameOfNode } from "../data/reasons.ts";
+import { checkMeshLabel } from "./node_mesh.ts";
 
 /**
  * Changes a node's name, labels, availability and desired role. The node's actual role is changed
@@ -20,6 +21,7 @@ export function updateNode(context: ControlContext, args: ControlArgs<"node.upda
   const { tx } = context;
   checkNodeName(args.spec.Name);
   const node = findVersion(tx, "node", args.id, args.version);
+  checkMeshLabel(tx, args.spec.Labels, node);
   // A user accepts a node's newly reported host name by renaming the node to that name. From then
   // on, constraints match the new host name.
   const accepted = args.spec.Name !== undefined && args.spec.Name === node.ReportedHostname;

@@ -6,6 +6,7 @@ import { SECRET_LENGTH } from "../pki/join_token.ts";
 import type { ControlContext } from "./context.ts";
 import { findCluster } from "./lookup.ts";
 import type { ControlArgs, ControlResult } from "./methods.ts";
+import { checkMeshLabel } from "./node_mesh.ts";
 
 /** The maximum number of issued tokens, not counting expired or used-up ones. */
 const MAX_TOKENS = 1_000;
@@ -26,6 +27,7 @@ export function createToken(
   if (uses !== undefined && !(Number.isInteger(uses) && uses >= 1 && uses <= MAX_USES)) {
     throw new FleetError("invalid", `--uses: a whole number from 1 to ${MAX_USES}`);
   }
+  checkMeshLabel(tx, labels);
   const cluster = findCluster(tx);
   const live = (cluster.IssuedTokens ?? []).filter((token) => isLive(token, nowMs));
   if (live.length >= MAX_TOKENS) {

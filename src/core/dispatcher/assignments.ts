@@ -99,7 +99,8 @@ export function refreshParts(
   }
   for (const id of [...changed.service ?? []].sort()) {
     const service = view.get("service", id);
-    refresh("service", id, service && serviceOf(view, service, isKnown));
+    const node = view.get("node", changed.nodeId);
+    refresh("service", id, service && serviceOf(view, service, isKnown, node));
   }
   for (const id of [...changed.task ?? []].sort()) {
     const task = view.get("task", id);

@@ -45,6 +45,8 @@ import { isOnNode } from "../../model/task_transitions.ts";
 import { takesTraffic } from "../../model/task_restarts.ts";
 import { servedPorts } from "../../model/served_ports.ts";
 import { isOneOff } from "../../model/one_off.ts";
+import type { Node } from "../../model/node.ts";
+import { hasLocalMesh } from "../../model/node_mesh.ts";
 
 /**
  * The endpoints of each network that a node has needed. Computed once per state of the store and
@@ -91,16 +93,22 @@ export function addNetworks(
     set.set(`network/${network.ID}`, networkOf(view, network, nodeId));
     for (const [key, endpoint] of endpointsOn(view, network.ID)) set.set(key, endpoint);
   }
-  addServices(set, view, networks);
+  addServices(set, view, nodeId, networks);
 }
 
-function addServices(set: Map<string, Assignment>, view: View, networks: readonly Network[]): void {
+function addServices(
+  set: Map<string, Assignment>,
+  view: View,
+  nodeId: string,
+  networks: readonly Network[],
+): void {
   const ids = new Set(networks.map(({ ID }) => ID));
+  const node = view.get("node", nodeId);
   const hasMesh = networks.some(({ Spec }) => Spec.Ingress);
   const services = new Set(hasMesh ? meshedServices(view) : []);
   for (const id of ids) for (const service of servicesOnNetwork(view, id)) services.add(service);
   for (const service of services) {
-    const item = serviceOf(view, service, (id) => ids.has(id));
+    const item = serviceOf(view, service, (id) => ids.has(id), node);
     if (item) set.set(`service/${service.ID}`, item);
   }
 }
@@ -110,6 +118,7 @@ export function serviceOf(
   view: View,
   service: Service,
   isKnown: (networkId: string) => boolean,
+  node?: Node,
 ): Assignment | undefined {
   const on = (service.Spec.TaskTemplate?.Networks ?? []).filter(({ Target = "" }) =>
     isKnown(Target)
@@ -117,7 +126,8 @@ export function serviceOf(
   const published = publishedPorts(service);
   const ports = published.length > 0 && isKnown(ingressNetwork(view)?.ID ?? "") ? published : [];
   if (on.length === 0 && ports.length === 0) return undefined;
-  const boundPorts = ports.filter(({ addresses }) => addresses);
+  const [meshed, localPorts] = hasLocalMesh(node) ? [[], ports] : [ports, []];
+  const boundPorts = meshed.filter(({ addresses }) => addresses);
   const stack = service.Spec.Labels?.[STACK_LABEL];
   const assignment: ServiceAssignment = {
     name: service.Spec.Name ?? service.ID,
@@ -131,10 +141,11 @@ export function serviceOf(
         ...(vip?.Addr ? { vip: withoutLength(vip.Addr) } : {}),
       };
     }),
-    ...(ports.length > 0 ? { ports: ports.filter(({ addresses }) => !addresses) } : {}),
+    ...(meshed.length > 0 ? { ports: meshed.filter(({ addresses }) => !addresses) } : {}),
     ...(stack && { stack }),
     ...(ports.length > 0 || stack ? { since: service.CreatedAt } : {}),
     ...(boundPorts.length > 0 ? { boundPorts } : {}),
+    ...(localPorts.length > 0 ? { localPorts } : {}),
   };
   return { kind: "service", id: service.ID, service: assignment };
 }

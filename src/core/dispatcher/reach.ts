@@ -22,6 +22,7 @@ import {
 } from "./assignments.ts";
 import type { Part } from "./assignments.ts";
 import { hasFixedAddress } from "../../model/endpoint_options.ts";
+import { hasLocalMesh } from "../../model/node_mesh.ts";
 
 /** Learns that one part of a node's assignments may be out of date, or without `part`, any. */
 type Reached = (nodeId: string, part?: Part) => void;
@@ -128,6 +129,7 @@ class Reach {
   #addNode({ object, previous }: Applied<"node">): void {
     // Only the proxies of managers serve the dashboard's domain.
     if (previous && previous.Role !== object.Role) this.#reached(object.ID);
+    if (hasLocalMesh(previous) !== hasLocalMesh(object)) this.#reached(object.ID);
     if (!previous || !hasSameAddress(previous, object)) {
       for (const { ID: id } of networksWithGateway(this.#view, object.ID)) {
         this.#addPart([id], { kind: "network", id });

@@ -53,6 +53,7 @@ export function applyToPicture(before: Picture, assignments: Assignments): Pictu
 }
 
 function withAllPorts(told: ServiceAssignment): ServiceAssignment {
+  if (told.localPorts) return { ...told, ports: asRanges(told.localPorts) };
   const { boundPorts, ...service } = told;
   if (!service.ports && !boundPorts) return told;
   return { ...service, ports: asRanges([...service.ports ?? [], ...boundPorts ?? []]) };

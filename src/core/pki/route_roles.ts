@@ -3,7 +3,7 @@ type Caller = "anonymous" | "worker" | "manager";
 
 /**
  * All callers, including peers without a certificate. Such peers may fetch the root certificate,
- * join with a token, or prove that they hold a node's key.
+ * join or preview a join with a token, or prove that they hold a node's key.
  */
 const ANYONE: readonly Caller[] = ["anonymous", "worker", "manager"];
 const NODES: readonly Caller[] = ["worker", "manager"];
@@ -27,6 +27,7 @@ export const ROUTE_ROLES = {
   "backup.state": NODES,
   "ca.root": ANYONE,
   "ca.issue": ANYONE,
+  "ca.preview": ANYONE,
   "ca.renew": ANYONE,
   "ca.issueFor": MANAGERS,
   "ca.retire": MANAGERS,

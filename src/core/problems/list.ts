@@ -8,6 +8,7 @@ import type { Figure } from "../../model/figure.ts";
 import type { Check, Notice, Problem, ProblemList } from "../../model/problem.ts";
 import type { Managers } from "../../model/tolerance.ts";
 import { addressChecks } from "./addresses.ts";
+import { publicPortChecks } from "./public_ports.ts";
 
 /** What a feature tells about its own state. */
 export interface WatchedFeature extends StoredFeature {
@@ -24,7 +25,7 @@ export function listProblems(view: View, nowMs: number, managers: Managers): Pro
   const features: readonly WatchedFeature[] = view.features;
   const checks = [
     [quorumCheck(managerCounts(managers))],
-    [...nodeChecks(view, managers, nowMs), ...addressChecks(view)],
+    [...nodeChecks(view, managers, nowMs), ...addressChecks(view), ...publicPortChecks(view)],
     ...features.map((feature) => feature.problems?.(view, nowMs) ?? []),
     // The result of a one-off container is its client's business.
     [...view.all("service")].filter(({ OneOff }) => !OneOff).flatMap((

@@ -17,8 +17,11 @@ import { trustFor } from "./external_ca.ts";
 import type { ExternalCa } from "./external_ca.ts";
 import { checkJoiningManager } from "../../core/control/manager_versions.ts";
 import type { Levels } from "../../model/levels.ts";
-import { decode, int, map } from "../../model/json.ts";
+import { decode, int, list, map, oneOf, str } from "../../model/json.ts";
 import { checkJoiningTunnel } from "../../core/control/tunnel.ts";
+import { previewJoin, settleJoin } from "../../core/control/node_mesh.ts";
+import { MAX_INTERNET_ADDRESSES } from "../../model/internet_addresses.ts";
+import { type JoinPreview, PUBLIC_PORTS, type PublicPorts } from "../../model/node_mesh.ts";
 
 /**
  * A node's request for a certificate. A joining node adds its join token; a renewing node is
@@ -29,6 +32,8 @@ export interface IssueRequest {
   readonly token?: string;
   readonly availability?: string;
   readonly levels?: Levels;
+  readonly internetAddrs?: readonly string[];
+  readonly publicPorts?: PublicPorts;
 }
 
 export interface IssueReply {
@@ -44,19 +49,25 @@ export interface IssueReply {
   readonly seenAddr?: string;
   /** For a node that joins: the subnets of overlay networks by name, to compare with its routes. */
   readonly subnets?: Readonly<Record<string, string>>;
+  /** For a node that joins: sentences about ports at public addresses. Absent before 0.5.0. */
+  readonly warnings?: readonly string[];
 }
 
 /** Longest accepted CSR, in characters; one with a P-256 key has about 500. */
 const MAX_CSR_LENGTH = 8_192;
+const MAX_TOKEN_LENGTH = 256;
 const AVAILABILITIES = ["active", "pause", "drain"] as const;
 
 /** Checks the shape of an issue request. @throws FleetError invalid */
 export function decodeIssueRequest(body: unknown): IssueRequest {
-  const { csr, token, availability, levels } = (body ?? {}) as Record<string, unknown>;
+  const { csr, token, availability, levels, internetAddrs, publicPorts } = (body ?? {}) as Record<
+    string,
+    unknown
+  >;
   if (typeof csr !== "string" || csr.length === 0 || csr.length > MAX_CSR_LENGTH) {
     throw new FleetError("invalid", "csr: expected a PEM certificate request");
   }
-  if (token !== undefined && (typeof token !== "string" || token.length > 256)) {
+  if (token !== undefined && (typeof token !== "string" || token.length > MAX_TOKEN_LENGTH)) {
     throw new FleetError("invalid", "token: expected a join token");
   }
   if (availability !== undefined && !AVAILABILITIES.includes(availability as "active")) {
@@ -67,7 +78,29 @@ export function decodeIssueRequest(body: unknown): IssueRequest {
     ...(token === undefined ? {} : { token }),
     ...(availability === undefined ? {} : { availability: availability as string }),
     ...(levels === undefined ? {} : { levels: decode(map(int), levels, "levels") }),
+    ...(internetAddrs === undefined ? {} : { internetAddrs: decodeAddresses(internetAddrs) }),
+    ...(publicPorts === undefined
+      ? {}
+      : { publicPorts: decode(oneOf(PUBLIC_PORTS), publicPorts, "publicPorts") }),
   };
+}
+
+const decodeAddresses = (given: unknown): readonly string[] =>
+  decode(list(str), given, "internetAddrs").slice(0, MAX_INTERNET_ADDRESSES);
+
+/**
+ * Tells the holder of a join token what its join would open, without using up the token.
+ * @throws FleetError unauthorized, invalid
+ */
+export function answerPreview(view: View, trust: Trust, body: unknown, nowMs: number): JoinPreview {
+  const { token, internetAddrs } = (body ?? {}) as Record<string, unknown>;
+  const tx = new Transaction(view, nowMs);
+  const { labels } = redeemToken(
+    { tx, nowMs },
+    decode(str, token, "token").slice(0, MAX_TOKEN_LENGTH),
+    trust.equal,
+  );
+  return previewJoin(view, { id: "", labels, internetAddrs: decodeAddresses(internetAddrs) });
 }
 
 /** The subset of the leader's interface that is needed to issue certificates. */
@@ -221,9 +254,11 @@ function admit(
   nodeId: string,
   sign: Sign,
 ): IssueReply {
-  const { role, labels } = redeemToken(context, request.token ?? "", trust.equal);
+  const { role, labels: granted } = redeemToken(context, request.token ?? "", trust.equal);
   if (role === "manager") checkJoiningManager(context.tx, request.levels);
   checkJoiningTunnel(context.tx, request.levels);
+  const joiner = { id: nodeId, labels: granted, internetAddrs: request.internetAddrs ?? [] };
+  const { labels, warnings } = settleJoin(context.tx, joiner, request.publicPorts);
   const signed = sign(context, { nodeId, role });
   admitNode(context, {
     id: nodeId,
@@ -232,7 +267,9 @@ function admit(
     availability: (request.availability ?? "active") as "active",
     certificate: signed.facts,
   });
-  return reply(context, { nodeId, role }, signed);
+  const issued = reply(context, { nodeId, role }, signed);
+  // An older manager drops the addresses from a request that it forwards.
+  return request.internetAddrs ? { ...issued, warnings } : issued;
 }
 
 /** Issues a new certificate to a known node, with the node's current role. */

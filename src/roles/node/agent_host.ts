@@ -9,6 +9,8 @@ import { managerAddresses } from "./running.ts";
 import type { Running } from "./running.ts";
 import { cachedTlsInfo } from "./trust_root.ts";
 import { hostOf } from "./addresses.ts";
+import { internetAddresses } from "../../model/internet_addresses.ts";
+import { isOwnable } from "./address_choice.ts";
 
 const RETRY_MS = 30_000;
 
@@ -53,6 +55,11 @@ export function agentHost(options: FleetNodeOptions, running: Running): AgentHos
       const { identity: { nat, advertiseAddr }, tunnel } = running;
       return nat === "all" && !tunnel.dataPathAddr ? hostOf(advertiseAddr) : undefined;
     },
+    internetAddrs: () =>
+      internetAddresses(
+        options.interfaces.list().filter(isOwnable),
+        hostOf(running.identity.advertiseAddr),
+      ),
     apiPort: parseHostPort(running.identity.advertiseAddr, 0).port,
     dialer: running.dialer,
     bulk: running.bulk,

@@ -31,6 +31,7 @@ import type { FoundPerson, Proof } from "../../model/person.ts";
 import { changeAddress } from "./address_change.ts";
 import type { AddressChange } from "./address_change.ts";
 import type { TunnelState } from "../../model/tunnel.ts";
+import type { JoinPreview } from "../../model/node_mesh.ts";
 
 /** The API's backend: represents this machine, whether or not it has joined a cluster. */
 export class FleetNode implements Backend {
@@ -101,6 +102,10 @@ export class FleetNode implements Backend {
 
   join(request: JoinRequest): Promise<readonly string[]> {
     return membership.join(this.#options, this.#life, request);
+  }
+
+  previewJoin(request: JoinRequest): Promise<JoinPreview> {
+    return membership.previewJoin(this.#options, this.#life, request);
   }
 
   changeAddress(change: AddressChange): Promise<string> {

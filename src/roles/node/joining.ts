@@ -8,6 +8,8 @@ import { DEFAULT_PORT } from "./addresses.ts";
 import type { NodeNetwork, Trust } from "./ports.ts";
 import type { Levels } from "../../model/levels.ts";
 import { skewSentence } from "../../core/pki/clock_skew.ts";
+import type { JoinPreview, PublicPorts } from "../../model/node_mesh.ts";
+import { offerText } from "../../model/public_ports.ts";
 
 export interface Joined {
   readonly reply: IssueReply;
@@ -17,6 +19,29 @@ export interface Joined {
   readonly managerId?: string;
 }
 
+export interface Applicant {
+  readonly remoteAddrs: readonly string[];
+  readonly token: string;
+  readonly internetAddrs?: readonly string[];
+  readonly network: NodeNetwork;
+  readonly trust: Trust;
+  readonly nowMs: number;
+}
+
+interface JoinOptions extends Applicant {
+  readonly availability: string;
+  readonly levels?: Levels;
+  readonly publicPorts?: PublicPorts | undefined;
+}
+
+/** A connection to a manager whose root certificate matches the token. */
+interface Verified {
+  readonly address: string;
+  readonly caPem: string;
+  readonly caller: Awaited<ReturnType<NodeNetwork["dialAnonymously"]>>;
+  readonly token: string;
+}
+
 /**
  * Asks the managers one after the other to admit this node. Each attempt fetches the root
  * certificate, compares its digest with the digest in the join token, sends a CSR together with the
@@ -24,15 +49,19 @@ export interface Joined {
  * @throws FleetError invalid if the token, the addresses or the clock are wrong; unauthorized if a
  * manager refuses the node; unavailable if no manager answers (the message names each address)
  */
-export async function joinCluster(options: {
-  readonly remoteAddrs: readonly string[];
-  readonly token: string;
-  readonly availability: string;
-  readonly levels?: Levels;
-  readonly network: NodeNetwork;
-  readonly trust: Trust;
-  readonly nowMs: number;
-}): Promise<Joined> {
+export function joinCluster(options: JoinOptions): Promise<Joined> {
+  return askManagers(options, (manager) => joinThrough(manager, options));
+}
+
+/** Asks what a join would open, and changes nothing. @throws FleetError as {@link joinCluster} */
+export function previewCluster(options: Applicant): Promise<JoinPreview> {
+  return askManagers(options, (manager) => previewThrough(manager, options));
+}
+
+async function askManagers<T>(
+  options: Applicant,
+  ask: (manager: Verified) => Promise<T>,
+): Promise<T> {
   // Trim the token. `parseJoinToken` ignores surrounding white space, but the managers would refuse
   // a token that contains it.
   const token = options.token.trim();
@@ -47,7 +76,9 @@ export async function joinCluster(options: {
   for (const remote of options.remoteAddrs) {
     const address = formatHostPort(parseHostPort(remote, DEFAULT_PORT));
     try {
-      return await joinThrough(address, digest, { ...options, token });
+      const caPem = await verifiedRoot(address, digest, options);
+      const caller = await options.network.dialAnonymously(address, caPem);
+      return await ask({ address, caPem, caller, token }).finally(() => caller.close());
     } catch (error) {
       if (error instanceof FleetError && !isTemporary(error)) {
         throw error;
@@ -58,11 +89,11 @@ export async function joinCluster(options: {
   throw new FleetError("unavailable", failures.join("; "));
 }
 
-async function joinThrough(
+async function verifiedRoot(
   address: string,
   digest: string,
-  { token, availability, levels, network, trust, nowMs }: Parameters<typeof joinCluster>[0],
-): Promise<Joined> {
+  { network, trust, nowMs }: Applicant,
+): Promise<string> {
   const caPem = await fetchRoot(address, network, nowMs);
   if (!trust.equal(trust.caDigest(caPem), digest)) {
     throw new FleetError(
@@ -70,24 +101,44 @@ async function joinThrough(
       `remote CA does not match fingerprint: the cluster at ${address} is not the one that this token was made for, or its root was rotated; ask it for a new token`,
     );
   }
+  return caPem;
+}
+
+async function previewThrough(
+  { address, caller, token }: Verified,
+  { internetAddrs = [] }: Applicant,
+): Promise<JoinPreview> {
+  // A manager refuses an unknown route just like a wrong token.
+  const { hasPreview } = await caller.call("ca.root", {}) as { hasPreview?: true };
+  if (hasPreview) return await caller.call("ca.preview", { token, internetAddrs }) as JoinPreview;
+  return {
+    Offers: internetAddrs.slice(0, 1).map((own) =>
+      `the new node would offer ${offerText(own, [])}`
+    ),
+    Refusal:
+      `the manager at ${address} has a version of fleet that cannot close ports: upgrade it first (fleet upgrade --all)`,
+  };
+}
+
+async function joinThrough(manager: Verified, options: JoinOptions): Promise<Joined> {
+  const { address, caPem, caller, token } = manager;
+  const { availability, levels, internetAddrs, publicPorts, trust, nowMs } = options;
+  // An older manager would ignore the choice, and admit the node with open ports.
+  const refusal = publicPorts === "close" && (await previewThrough(manager, options)).Refusal;
+  if (refusal) throw new FleetError("invalid", refusal);
   const { keyPem, csrPem } = trust.createKeyAndCsr();
-  const caller = await network.dialAnonymously(address, caPem);
-  try {
-    const request = { csr: csrPem, token, availability, levels };
-    const reply = await caller.call("ca.issue", request) as IssueReply;
-    trust.verify(reply.certPem, caPem, nowMs);
-    return {
-      reply,
-      // During a root rotation, `reply.caPem` contains other root certificates besides the root
-      // that the token identifies. These extra roots can be trusted, because the manager that sent
-      // them was authenticated against the token's root.
-      credentials: { caPem: reply.caPem, certPem: reply.certPem, keyPem },
-      managerAddr: address,
-      ...(caller.peer.role === "manager" ? { managerId: caller.peer.nodeId } : {}),
-    };
-  } finally {
-    caller.close();
-  }
+  const request = { csr: csrPem, token, availability, levels, internetAddrs, publicPorts };
+  const reply = await caller.call("ca.issue", request) as IssueReply;
+  trust.verify(reply.certPem, caPem, nowMs);
+  return {
+    reply,
+    // During a root rotation, `reply.caPem` contains other root certificates besides the root
+    // that the token identifies. These extra roots can be trusted, because the manager that sent
+    // them was authenticated against the token's root.
+    credentials: { caPem: reply.caPem, certPem: reply.certPem, keyPem },
+    managerAddr: address,
+    ...(caller.peer.role === "manager" ? { managerId: caller.peer.nodeId } : {}),
+  };
 }
 
 async function fetchRoot(address: string, network: NodeNetwork, nowMs: number): Promise<string> {

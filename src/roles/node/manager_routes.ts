@@ -9,7 +9,11 @@ import type { Node } from "../../model/node.ts";
 import { nodeRemoval } from "../../model/node_removal.ts";
 import type { RouteTable, RpcContext } from "../../model/rpc.ts";
 import { clusterOf } from "../../model/view.ts";
-import { decodeIssueRequest, issueCertificate } from "../manager/certificate_authority.ts";
+import {
+  answerPreview,
+  decodeIssueRequest,
+  issueCertificate,
+} from "../manager/certificate_authority.ts";
 import type { IssueRequest } from "../manager/certificate_authority.ts";
 import type { Caller } from "../manager/control_calls.ts";
 import { decodeExpiredRequest, nodeOfExpired } from "../manager/expired_renewal.ts";
@@ -48,7 +52,7 @@ export function registerManagerRoutes(table: RouteTable, options: ManagerRoutesO
   table.route("ca.root", rolesOf("ca.root"), () => {
     const cluster = clusterOf(manager().store);
     if (!cluster) throw new FleetError("unavailable", "this manager is still starting; try again");
-    return Promise.resolve({ caPem: cluster.RootCA.CACert, nowMs: clock.now() });
+    return Promise.resolve({ caPem: cluster.RootCA.CACert, nowMs: clock.now(), hasPreview: true });
   });
 
   table.route("ca.issue", rolesOf("ca.issue"), async (body, context) => {
@@ -66,6 +70,11 @@ export function registerManagerRoutes(table: RouteTable, options: ManagerRoutesO
       seenAddr: callersAddress(context),
       subnets: overlaySubnets(manager().store),
     };
+  });
+
+  table.route("ca.preview", rolesOf("ca.preview"), (body, { remoteAddress }) => {
+    const ask = () => Promise.resolve(answerPreview(manager().store, trust, body, clock.now()));
+    return door.pass(remoteAddress, ask, "a join was previewed");
   });
 
   table.route("ca.renew", rolesOf("ca.renew"), async (body, context) => {

@@ -30,9 +30,9 @@ Deno.test("a manager registers exactly the routes in the table", () => {
   assert.deepEqual(registered, ROUTE_ROLES);
 });
 
-Deno.test("without a certificate only the root, a join and a renewal by key can be requested", () => {
+Deno.test("without a certificate only the root, a join, its preview and a renewal by key can be requested", () => {
   const open = Object.entries(ROUTE_ROLES).filter(([, roles]) => roles.includes("anonymous"));
-  assert.deepEqual(open.map(([name]) => name), ["ca.root", "ca.issue", "ca.renew"]);
+  assert.deepEqual(open.map(([name]) => name), ["ca.root", "ca.issue", "ca.preview", "ca.renew"]);
   const workers = Object.entries(ROUTE_ROLES).filter(([, roles]) => roles.includes("worker"));
   assert.deepEqual(workers.map(([name]) => name), [
     "accounts.find",
@@ -42,6 +42,7 @@ Deno.test("without a certificate only the root, a join and a renewal by key can 
       "backup.state",
       "ca.root",
       "ca.issue",
+      "ca.preview",
       "ca.renew",
       "cluster.leader",
       "dispatcher.session",

@@ -8,6 +8,7 @@ import { Manager } from "../manager/manager.ts";
 import type { RaftLog } from "../manager/raft_runner.ts";
 import {
   foundersAddresses,
+  hostOf,
   joinersAddress,
   ownAddresses,
   recoveredAddresses,
@@ -19,7 +20,7 @@ import * as backups from "./backup.ts";
 import { foundCluster } from "./founding.ts";
 import { HeldCredentials, saveIdentity } from "./identity.ts";
 import type { Identity } from "./identity.ts";
-import { joinCluster } from "./joining.ts";
+import { type Applicant, joinCluster, previewCluster } from "./joining.ts";
 import {
   checkLeave,
   containersThatLose,
@@ -40,6 +41,10 @@ import { levelsOf } from "../../model/levels.ts";
 import { hiddenManagerWarnings, natWarnings } from "./tunnel/nat_warning.ts";
 import { hidingRefusals } from "../../model/hidden_routes.ts";
 import type { IssueReply } from "../manager/certificate_authority.ts";
+import { isOwnable } from "./address_choice.ts";
+import { internetAddresses } from "../../model/internet_addresses.ts";
+import type { JoinPreview } from "../../model/node_mesh.ts";
+import { offerText } from "../../model/public_ports.ts";
 
 /**
  * How long `init` and `join` wait for this node's agent to open its first session with a manager.
@@ -225,13 +230,37 @@ async function rewriteLog(options: FleetNodeOptions, alone: Identity): Promise<I
   return alone;
 }
 
+function applicantOf(
+  { interfaces, network, trust, clock, listenAddr }: FleetNodeOptions,
+  request: JoinRequest,
+): Required<Applicant> {
+  const { RemoteAddrs: remoteAddrs = [], JoinToken: token = "", AdvertiseAddr: given } = request;
+  const listen = resolveListenAddress(request.ListenAddr || listenAddr, interfaces);
+  const own = interfaces.list().filter(isOwnable);
+  // A machine with both families takes the family of its cluster.
+  const advertised = given
+    ? hostOf(resolveAdvertiseAddress({ given, listen, interfaces }))
+    : remoteAddrs[0]?.startsWith("[") && own.find(({ address }) => address.includes(":"))?.address;
+  const internetAddrs = internetAddresses(own, advertised || "");
+  return { remoteAddrs, token, internetAddrs, network, trust, nowMs: clock.now() };
+}
+
+export async function previewJoin(
+  options: FleetNodeOptions,
+  life: MemberLife,
+  request: JoinRequest,
+): Promise<JoinPreview> {
+  life.assertOutside();
+  return await previewCluster(applicantOf(options, request));
+}
+
 export async function join(
   options: FleetNodeOptions,
   life: MemberLife,
   request: JoinRequest,
 ): Promise<string[]> {
   life.assertOutside();
-  const { interfaces, network, trust, clock } = options;
+  const { interfaces, network } = options;
   const listenAddr = resolveListenAddress(
     request.ListenAddr || options.listenAddr,
     interfaces,
@@ -243,18 +272,23 @@ export async function join(
   addressesFor(request.AdvertiseAddr ? resolveAdvertiseAddress(advertised) : listenAddr);
   await options.checkEngine();
   let subnets: IssueReply["subnets"];
+  let offers: readonly string[] = [];
   const warnings = await life.fromOutside(async () => {
+    const applicant = applicantOf(options, request);
     const joined = await joinCluster({
-      remoteAddrs: request.RemoteAddrs ?? [],
-      token: request.JoinToken ?? "",
+      ...applicant,
       availability,
       levels: levelsOf(options.features),
-      network,
-      trust,
-      nowMs: clock.now(),
+      publicPorts: request.PublicPorts,
     });
     const { reply, credentials, managerAddr } = joined;
     subnets = reply.subnets;
+    offers = reply.warnings ??
+      applicant.internetAddrs.slice(0, 1).map((own) =>
+        `the new node offers ${
+          offerText(own, [])
+        }; after fleet upgrade --all, fleet doctor says how to close them`
+      );
     try {
       const advertiseAddr = await joinersAddress(advertised, { role: reply.role, managerAddr });
       const identity: Identity = {
@@ -283,7 +317,7 @@ export async function join(
   if (warnings.length === 0 && !request.DataPathAddr && running && !running.tunnel.state()) {
     warnings.push(...await hiddenManagerWarnings(running.identity, interfaces));
   }
-  warnings.push(...hidingRefusals(subnets ?? {}, await interfaces.routes?.() ?? {}));
+  warnings.push(...hidingRefusals(subnets ?? {}, await interfaces.routes?.() ?? {}), ...offers);
   for (const warning of warnings) options.logger.log("warn", warning);
   return warnings;
 }

@@ -21,6 +21,8 @@ export interface AgentHost {
   readonly dataPathAddr: string;
   /** The address that 1:1 NAT translates to `dataPathAddr`. */
   readonly publicDataAddr: string | undefined;
+  /** The addresses at which the internet reaches this machine. */
+  internetAddrs(): string[];
   /** TCP port on which nodes talk to each other. */
   readonly apiPort: number;
   readonly dialer: RpcDialer;

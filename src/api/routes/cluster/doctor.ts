@@ -17,6 +17,7 @@ import { portAddresses } from "../../../model/port_addresses.ts";
 import { tunnelAddressOf } from "../../../model/tunnel_plan.ts";
 import { servedPorts } from "../../../model/served_ports.ts";
 import { takesTraffic } from "../../../model/task_restarts.ts";
+import { hasLocalMesh, MESH_LABEL } from "../../../model/node_mesh.ts";
 
 /** Maximum number of concurrent connection attempts. */
 const PARALLEL = 32;
@@ -173,6 +174,12 @@ async function look(
     return verdict(
       "idle",
       `no task of ${service} runs on this node, and its source is node-local`,
+    );
+  }
+  if (hasLocalMesh(node) && !port.servedBy.has(node.ID)) {
+    return verdict(
+      "idle",
+      `no task of ${service} runs on this node, which has ${MESH_LABEL}=local`,
     );
   }
   const told = ofPort ?? ofNode;

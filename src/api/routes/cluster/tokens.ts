@@ -6,6 +6,8 @@ import { filtersOf, labelMatches, passes } from "../query.ts";
 import { read } from "../read.ts";
 import { route } from "../route.ts";
 import type { Route } from "../route.ts";
+import { checkMeshLabel } from "../../../core/control/node_mesh.ts";
+import { JoinRequest } from "../../backend.ts";
 
 const CreateBody = obj({
   Role: opt(str),
@@ -42,6 +44,8 @@ export const tokenRoutes: readonly Route[] = [
       if (Role !== "worker" && Role !== "manager") {
         throw new FleetError("invalid", `role "${Role}" is neither worker nor manager`);
       }
+      // An older leader would store the label unchecked.
+      await backend.read((view) => checkMeshLabel(view, NodeLabels), c.req.raw.signal);
       const { id, token } = await backend.call("token.create", {
         role: Role,
         labels: NodeLabels,
@@ -50,6 +54,10 @@ export const tokenRoutes: readonly Route[] = [
       }, c.req.raw.signal);
       return c.json({ ID: id, Token: token }, 201);
     },
+  }),
+  route("POST /fleet/tokens/preview", "Name the ports that a join of this node would make public", {
+    body: [JoinRequest, "join request"],
+    serve: async (c, { backend, body }) => c.json(await backend.previewJoin(body)),
   }),
   route("DELETE /fleet/tokens/:id", "Revoke a join token", {
     async serve(c, { backend }) {

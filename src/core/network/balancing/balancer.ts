@@ -186,14 +186,14 @@ export function desiredPublished(
   }
   const found: PublishedServer[] = [];
   const { owners } = portOwners(picture);
-  for (const [serviceId, { name, ports = [] }] of picture.services) {
+  for (const [serviceId, { name, ports = [], localPorts }] of picture.services) {
     for (const port of ports) {
       if (owners.get(serverKey(port)) !== serviceId) continue;
       // The managers' API port is never published, even if a service in the store asks for it.
       const hasApi = port.protocol === "tcp" && inSpan(apiPort, port.published, port.count);
       if (hasApi && !port.count) continue;
       const behind = (reals.get(serviceId) ?? []).filter(({ nodeId }) =>
-        port.source !== "node-local" || nodeId === here
+        (port.source !== "node-local" && !localPorts) || nodeId === here
       ).filter(({ address }) =>
         // IPVS and the relay keep a UDP client with a draining task.
         port.protocol !== "udp" || !picture.avoided?.has(address)

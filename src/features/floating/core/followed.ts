@@ -8,6 +8,8 @@ import type { PortConfig } from "../../../model/service_spec.ts";
 import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
 import { MAX_FOLLOWED } from "./election.ts";
+import type { Node } from "../../../model/node.ts";
+import { hasLocalMesh } from "../../../model/node_mesh.ts";
 
 export const localPorts = (service: Service): PortConfig[] =>
   servedPorts(service).filter((port) => port.PublishedPort && isLocalPort(service.Spec, port));
@@ -15,8 +17,9 @@ export const localPorts = (service: Service): PortConfig[] =>
 /**
  * If services publish such ports at this very address, it follows only them. Two addresses can so
  * follow two services to different nodes.
+ * @param holder with `fleet.mesh=local`, the services of the mesh count too, after the others
  */
-export function followedBy(view: View, address: string): Service[] {
+export function followedBy(view: View, address: string, holder?: Node): Service[] {
   const proxy = clusterOf(view)?.Web?.ServiceID;
   const named: Service[] = [];
   const others: Service[] = [];
@@ -27,6 +30,11 @@ export function followedBy(view: View, address: string): Service[] {
     if (bound.some((addresses) => addresses?.includes(address))) named.push(service);
     else if (bound.includes(undefined)) others.push(service);
   }
-  return (named.length > 0 ? named : others).sort((a, b) => compareText(a.ID, b.ID))
-    .slice(0, MAX_FOLLOWED);
+  const meshed = [...hasLocalMesh(holder) ? view.all("service") : []].filter((service) =>
+    servedPorts(service).filter((port) => !isLocalPort(service.Spec, port))
+      .map(portAddresses(service.Spec)).some((addresses) => addresses?.includes(address) ?? true)
+  );
+  const all = [named.length > 0 ? named : others, meshed]
+    .flatMap((some) => some.sort((a, b) => compareText(a.ID, b.ID)));
+  return [...new Set(all)].slice(0, MAX_FOLLOWED);
 }

@@ -8,6 +8,8 @@ import type { Applied, View } from "../../../model/view.ts";
 import { MAX_MEMBERS } from "../model/floating.ts";
 import type { Floating } from "../model/floating.ts";
 import { followedBy, localPorts } from "./followed.ts";
+import { hasLocalMesh } from "../../../model/node_mesh.ts";
+import { servedPorts } from "../../../model/served_ports.ts";
 
 /** Whether a machine in the subnet can have the address. */
 export function isHostIn(address: string, subnet: string): boolean {
@@ -43,17 +45,23 @@ export function chooseMembers(
 const idsOf = (floating: Floating | undefined) =>
   floating?.Members.map(({ NodeID }) => NodeID) ?? [];
 
+const closedMember = (view: View, floating: Floating): Node | undefined =>
+  idsOf(floating).map((id) => view.get("node", id)).find(hasLocalMesh);
+
 export function addFloating(set: Map<string, Assignment>, view: View, nodeId: string): void {
   for (const floating of view.all("floating")) {
     if (!idsOf(floating).includes(nodeId)) continue;
     const proxy = clusterOf(view)?.Web?.ServiceID;
-    const follows = followedBy(view, floating.ID).map(({ ID }) => ID);
+    const follows = followedBy(view, floating.ID, view.get("node", nodeId)).map(({ ID }) => ID);
+    const closed = closedMember(view, floating);
+    const forwards = closed ? followedBy(view, floating.ID, closed).length - follows.length : 0;
     set.set(`floating/${floating.ID}`, {
       kind: "floating",
       id: floating.ID,
       isDrained: isDrained(view.get("node", nodeId)),
       ...(proxy !== undefined && view.get("service", proxy) ? { proxy } : {}),
       ...(follows.length > 0 ? { follows } : {}),
+      ...(forwards > 0 ? { forwards } : {}),
     });
   }
 }
@@ -62,8 +70,15 @@ export function addFloating(set: Map<string, Assignment>, view: View, nodeId: st
 export function floatingReach(view: View, { table, object, previous }: Applied): string[] {
   if (table === "floating") return [...idsOf(object), ...idsOf(previous)];
   if (view.count("floating") === 0) return [];
+  const all = [...view.all("floating")];
+  if (table === "node" && hasLocalMesh(object) !== hasLocalMesh(previous)) {
+    return all.flatMap(idsOf);
+  }
   if (table === "node") return isDrained(object) === isDrained(previous) ? [] : [object.ID];
+  const portsOf = table === "service" && all.some((one) => closedMember(view, one))
+    ? servedPorts
+    : localPorts;
   const isFollowed = table === "service" && (object.ID === clusterOf(view)?.Web?.ServiceID ||
-    [object, previous].some((service) => service && localPorts(service).length > 0));
-  return table === "cluster" || isFollowed ? [...view.all("floating")].flatMap(idsOf) : [];
+    [object, previous].some((service) => service && portsOf(service).length > 0));
+  return table === "cluster" || isFollowed ? all.flatMap(idsOf) : [];
 }

@@ -6,6 +6,7 @@ import { followedBy } from "./followed.ts";
 import { cloudIn } from "./lan.ts";
 import { checkSights, methods } from "./methods.ts";
 import { problems } from "./problems.ts";
+import { addFloating, floatingReach } from "./members.ts";
 
 const name = "192.168.1.250";
 
@@ -90,4 +91,30 @@ Deno.test("an address follows the ports that need their task's node, and its own
   const followed = (address: string) => followedBy(tx, address).map(({ ID }) => ID).join();
   assert.equal(followed(name), "game,mail");
   assert.equal(followed("192.168.1.251"), "dns");
+});
+
+Deno.test("a member with fleet.mesh=local must run the services that the others forward to", () => {
+  const { context: { tx }, add } = cluster(2);
+  const Ports = [{ PublishedPort: 80, TargetPort: 80 }];
+  tx.create("service", { ID: "web", Spec: { Name: "web" }, Endpoint: { Ports } });
+  add(name);
+  const told = (id: string): unknown => {
+    const set = new Map();
+    addFloating(set, tx, id);
+    const { follows, forwards } = set.get(`floating/${name}`);
+    return follows ?? forwards;
+  };
+  assert.deepEqual(["n1", "n2"].map(told), [undefined, undefined]);
+  const previous = tx.get("node", "n1")!;
+  const object = { ...previous, Spec: { Labels: { "fleet.mesh": "local" } } };
+  tx.update("node", object);
+  assert.deepEqual(["n1", "n2"].map(told), [["web"], 1]);
+  for (
+    const change of [{ table: "node", object, previous }, {
+      table: "service",
+      object: tx.get("service", "web"),
+    }]
+  ) {
+    assert.deepEqual(floatingReach(tx, change as never), ["n1", "n2"]);
+  }
 });

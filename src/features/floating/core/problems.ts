@@ -34,7 +34,7 @@ function stateOf(view: View, { Members }: Floating) {
 
 /** The names of the followed services that have run for a while, but only on other nodes. */
 function missedBy(view: View, address: string, holderId: string, nowMs: number): string[] {
-  return followedBy(view, address).filter(({ ID }) => {
+  return followedBy(view, address, view.get("node", holderId)).filter(({ ID }) => {
     const running = [...view.tasksOfService(ID)].filter(({ Status, DesiredState }) =>
       takesTraffic(Status) && DesiredState === "running"
     );

@@ -107,10 +107,10 @@ export class NodeAddresses {
     }
   }
 
-  #fitness({ isDrained, proxy, follows = [] }: Told): number {
+  #fitness({ isDrained, proxy, follows = [], forwards = 0 }: Told): number {
     const { runs, serves, contact } = this.#parts;
     if (!this.#hasEngine || (proxy !== undefined && !runs(proxy))) return FITNESS.broken;
     if (isDrained) return FITNESS.drained;
-    return fitnessOf(follows.filter(serves).length, contact() === "session");
+    return fitnessOf(follows.filter(serves).length + forwards, contact() === "session");
   }
 }

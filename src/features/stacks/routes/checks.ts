@@ -61,6 +61,7 @@ import type { PlannedFile } from "../core/writes.ts";
 import { proxyOf } from "../../../model/service_domains.ts";
 import { oneOffPlan } from "../core/one_off_spec.ts";
 import { repeatReason } from "../core/repeats.ts";
+import { publicPortWarnings } from "../../../model/public_ports.ts";
 
 export interface CheckedPlan extends Pick<Rehearsal, "writes" | "warnings" | "doubted"> {
   readonly plan: StackPlan;
@@ -255,6 +256,10 @@ function checkWrites(
     ...givenUp.map((one) => `${one.Problem}: its services ${startWithout([one])}`),
     ...rehearsal.warnings.filter((warning) => !deadPorts.includes(warning)),
     ...unplaced,
+    ...publicPortWarnings(
+      after,
+      services.flatMap(({ name }) => after.byName("service", name) ?? []),
+    ),
     ...tried.flatMap((one) => first.portWarning(one, wish.takenPorts ?? new Map()) ?? []),
   ];
   const data = { needs, written, lost, givenUp: resets, unconsented };
