@@ -200,6 +200,13 @@ function silence(pair: Pair, isEncrypted: boolean, route?: OverlayPath["Route"])
     const text = `${from.name} has no route to ${route.To}`;
     return broken(pair, text, `restore that route, or run ${WIREGUARD}`);
   }
+  if (pair.relay) {
+    return broken(
+      pair,
+      `no packet comes back through their relay ${pair.relay}`,
+      `iptables -I DOCKER-USER -i fl-wg -o fl-wg -j RETURN on ${pair.relay}, and keep it in its firewall's settings; if that does not help, let the firewalls of all three nodes accept packets from fl-wg`,
+    );
+  }
   const told = from.DataPath?.Outer ?? from.DataPath?.Addr ?? from.seenAt;
   const source = isIP(told) ? shellWord(told) : "ADDRESS";
   const [what, match] = isEncrypted

@@ -22,6 +22,8 @@ export interface DeviceSpec extends TunnelKeys {
   readonly subnet: string;
   readonly port: number;
   readonly mtu: number;
+  /** Ports that other nodes must reach through the tunnel, also while nothing listens there. */
+  readonly tcpPorts: readonly number[];
 }
 
 export interface ProbeSocket {

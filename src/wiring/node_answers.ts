@@ -152,7 +152,7 @@ export function kernelCalls(parts: Parts): NodeCalls {
     }),
     wireguard: () => parts.tunnel() ?? {},
     reach: ({ address }) => reachAsDialled(address, localState()),
-    echo: (args) => ({ Port: echo(local(args.local), args.port).port }),
+    echo: async (args) => ({ Port: (await echo(local(args.local), args.port)).port }),
     probe: async (args) => {
       const { host, port } = parseHostPort(args.address, 4789);
       const from = local(args.local);

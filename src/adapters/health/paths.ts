@@ -1,5 +1,6 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
 import type { Reached } from "../../model/overlay_path.ts";
+import { openInTunnel } from "../wireguard/firewall.ts";
 
 /** Machines of the same cluster answer much faster than this. */
 const REACH_TIMEOUT_MS = 3_000;
@@ -36,7 +37,12 @@ export async function reach(address: string, port: number): Promise<Reached> {
 /** The running UDP echo servers, by local address. */
 const echoes = new Map<
   string,
-  { readonly port: number; readonly keepOpen: () => void; readonly close: () => void }
+  {
+    readonly port: number;
+    readonly ready: Promise<void>;
+    readonly keepOpen: () => void;
+    readonly close: () => void;
+  }
 >();
 
 /** Frees `port` for a network, which matters more than a test of the paths. */
@@ -52,10 +58,11 @@ export function closeEchoes(port: number): void {
  * server holds that port, the kernel cannot use it for VXLAN. The server therefore closes after
  * {@link ECHO_IDLE_MS} without datagrams, or by {@link closeEchoes}.
  */
-export function echo(address: string, wanted: number): { readonly port: number } {
+export async function echo(address: string, wanted: number): Promise<{ readonly port: number }> {
   const known = echoes.get(address);
   if (known) {
     known.keepOpen();
+    await known.ready;
     return { port: known.port };
   }
   const listen = (port: number) =>
@@ -67,9 +74,11 @@ export function echo(address: string, wanted: number): { readonly port: number }
     socket = listen(0);
   }
   const { port } = socket.addr as Deno.NetAddr;
+  const opening = openInTunnel("udp", port);
   const close = () => {
     clearTimeout(timer);
     echoes.delete(address);
+    opening.close();
     socket.close();
   };
   let timer = setTimeout(close, ECHO_IDLE_MS);
@@ -77,7 +86,7 @@ export function echo(address: string, wanted: number): { readonly port: number }
     clearTimeout(timer);
     timer = setTimeout(close, ECHO_IDLE_MS);
   };
-  echoes.set(address, { port, keepOpen, close });
+  echoes.set(address, { port, ready: opening.ready, keepOpen, close });
   void (async () => {
     try {
       for (let i = 0; i < MAX_ECHOES; i++) {
@@ -91,6 +100,7 @@ export function echo(address: string, wanted: number): { readonly port: number }
       // The socket was closed.
     }
   })();
+  await opening.ready;
   return { port };
 }
 

@@ -25,7 +25,7 @@ Deno.test("an echo continues after an answer that could not be sent", async () =
   try {
     Deno.listenDatagram = () => socket as unknown as Deno.DatagramConn;
     globalThis.setTimeout = ((run: () => void) => idle = run) as unknown as typeof setTimeout;
-    assert.equal(echo("127.0.0.1", 1).port, 1);
+    assert.equal((await echo("127.0.0.1", 1)).port, 1);
     await waits.promise;
     assert.deepEqual(answered, [2, 3]);
     idle();
@@ -47,7 +47,7 @@ Deno.test("a probe tells a damaged datagram from an intact one", async () => {
 });
 
 Deno.test("an echo gives its port up for a network, and keeps another one", async () => {
-  const { port } = echo("127.0.0.1", 0);
+  const { port } = await echo("127.0.0.1", 0);
   const answers = async () => (await probe("127.0.0.1", "127.0.0.1", port, 200))[0]!.ok;
   closeEchoes(port + 1);
   assert.ok(await answers());

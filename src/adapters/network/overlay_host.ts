@@ -9,6 +9,7 @@ import { engineCall, EngineError, engineGet } from "../docker/engine.ts";
 import type { EngineApi } from "../docker/engine.ts";
 import { taskPorts } from "../docker/host_ports.ts";
 import { closeEchoes } from "../health/paths.ts";
+import { refreshOpenings } from "../wireguard/firewall.ts";
 import { portUsers } from "../host/port_users.ts";
 import type { UsedPort } from "../host/port_users.ts";
 import type { Flow } from "../../core/network/balancing/stale_flows.ts";
@@ -337,6 +338,7 @@ export class OverlayHost {
         failures.push({ operation: line.operation, reason: explain(line.operation, said) });
       }
     }
+    if (operations.some(({ op }) => op === "add-vxlan")) await refreshOpenings();
     for (const one of operations) {
       if (one.op === "add-vxlan") maybeMergePackets(one.spec.vxlan, one.spec.local);
     }

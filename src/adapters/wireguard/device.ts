@@ -2,14 +2,14 @@ import { FleetError } from "../../base/errors.ts";
 import { requireProgram } from "../../base/installed.ts";
 import type { DeviceSpec, TunnelDevice } from "../../model/tunnel_device.ts";
 import { linkAddress, parsePeers } from "../../core/network/tunnel/peers.ts";
-import { TUNNEL_OPENINGS, TUNNEL_TABLE, tunnelRules } from "../../core/network/tunnel/rules.ts";
+import { TUNNEL_TABLE, tunnelRules } from "../../core/network/tunnel/rules.ts";
 import { TUNNEL_DEVICE as DEVICE } from "../../model/tunnel.ts";
 import { exists, textOrEmpty } from "../host/maybe_file.ts";
 import { mustRun, runTool } from "../network/run_tool.ts";
+import { ensureOpenings, removeOpenings } from "./firewall.ts";
 import { knock, listen, machine } from "./sockets.ts";
 
 const FOLDER = `/sys/class/net/${DEVICE}`;
-const IPTABLES = ["iptables", "-w", "5"];
 const REMOVE_MS = 30_000;
 
 /** WireGuard on this machine: the kernel's, or else `wireguard-go`. `wg` configures both. */
@@ -20,6 +20,7 @@ export const wireguard: TunnelDevice = {
   },
   async ensure(spec, signal) {
     await ensureRules(spec.subnet, signal);
+    await ensureOpenings(spec.tcpPorts, signal);
     if (!await exists(FOLDER)) await create(signal);
     await ensureSettings(spec, signal);
     return await exists(`${FOLDER}/tun_flags`) ? "wireguard-go" : "kernel";
@@ -29,9 +30,7 @@ export const wireguard: TunnelDevice = {
     // wireguard-go ends with its device.
     await runTool(["ip", "link", "del", DEVICE], signal);
     await runTool(["nft", "delete", "table", "ip", TUNNEL_TABLE], signal);
-    for (const rule of TUNNEL_OPENINGS) {
-      await runTool([...IPTABLES, "-D", ...rule.split(" ")], signal);
-    }
+    await removeOpenings(signal);
   },
   peers: async (signal) => parsePeers(await mustRun(["wg", "show", DEVICE, "dump"], signal)),
   setPeers: async (args, signal) => void await mustRun(["wg", "set", DEVICE, ...args], signal),
@@ -95,11 +94,5 @@ async function ensureRules(subnet: string, signal: AbortSignal): Promise<void> {
   const listed = await runTool(["nft", "list", "table", "ip", TUNNEL_TABLE], signal);
   if (!listed.stdout.includes(subnet)) {
     await mustRun(["nft", "-f", "-"], signal, tunnelRules(subnet));
-  }
-  const rules = (await mustRun([...IPTABLES, "-S"], signal)).split("\n");
-  for (const rule of TUNNEL_OPENINGS) {
-    if (!rules.includes(`-A ${rule}`)) {
-      await mustRun([...IPTABLES, "-I", ...rule.split(" ")], signal);
-    }
   }
 }

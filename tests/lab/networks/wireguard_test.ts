@@ -6,6 +6,7 @@ import { BINARY, withFleetLab } from "../support/fleet_lab.ts";
 import type { FleetLab } from "../support/fleet_lab.ts";
 import { doctorSays, followAdvice } from "../support/doctor_advice.ts";
 import { loadProxyImage } from "../support/proxy_image.ts";
+import { ownersRulesDecide } from "../support/tunnel_firewall.ts";
 
 const BYTES = 300_000;
 const STACK = `services:
@@ -143,6 +144,8 @@ Deno.test("workers behind separate NATs serve a stack, move a volume and change 
       await doctorSays(lab, "h1", 0, /h2 -> h3: relayed by h1: names and full-size packets pass/);
     });
 
+    await step("only the cluster's traffic passes the owner's rules", () => ownersRulesDecide(lab));
+
     await step("a volume and an image move through the relay", async () => {
       await lab.fleet("h1", "volume", "move", "shop_data", "h3");
       await lab.converged("shop_web", 1);
@@ -159,7 +162,7 @@ Deno.test("workers behind separate NATs serve a stack, move a volume and change 
       }
       await lab.fleet("h2", "leave", "--force");
       const left = `ip link; nft list tables; iptables -S; ls ${h2.layout.dataDir}`;
-      assert.doesNotMatch((await h2.exec(["sh", "-c", left])).stdout, /fl-wg|tunnel|wireguard/);
+      assert.doesNotMatch((await h2.exec(["sh", "-c", left])).stdout, /fl-wg|tunnel|wireguard/i);
     });
 
     await step("doctor names a closed port, and its advice opens it", async () => {

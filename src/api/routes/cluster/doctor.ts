@@ -14,6 +14,7 @@ import { route } from "../route.ts";
 import type { Route } from "../route.ts";
 import type { ProbePort } from "../parts.ts";
 import { portAddresses } from "../../../model/port_addresses.ts";
+import { TUNNEL_DEVICE } from "../../../model/tunnel.ts";
 import { tunnelAddressOf } from "../../../model/tunnel_plan.ts";
 import { servedPorts } from "../../../model/served_ports.ts";
 import { takesTraffic } from "../../../model/task_restarts.ts";
@@ -23,6 +24,8 @@ import { hasLocalMesh, MESH_LABEL } from "../../../model/node_mesh.ts";
 const PARALLEL = 32;
 /** Maximum number of node/port pairs to test. The response says how many were skipped. */
 const MAX_CELLS = 5_000;
+const REFUSED =
+  "refused: the tasks do not listen at their port, or the node has not heard of them yet";
 
 interface PublishedPort {
   readonly service: string;
@@ -199,16 +202,18 @@ async function look(
       Routine: true,
     };
   }
-  const result = await probe(
-    !port.addresses && tunnelAddressOf(node) || address,
-    published,
-    signal,
-  );
+  const inner = port.addresses ? undefined : tunnelAddressOf(node);
+  const result = await probe(inner ?? address, published, signal);
   if (result === "open") {
     // This test uses IPv4, so a problem that only affects IPv6 does not make it fail.
     return ofPort === undefined || isIpv6Only ? verdict("open", ofPort) : verdict("failed", ofPort);
   }
   if (told) return verdict("failed", told);
+  if (inner) {
+    const firewall = `the node's firewall may block TCP ${published} from ${TUNNEL_DEVICE}`;
+    const cause = result === "refused" ? `${REFUSED}, or ${firewall}` : `no answer: ${firewall}`;
+    return verdict("failed", `${cause} (tried only through WireGuard, at ${inner})`);
+  }
   if (result === "silent") {
     return verdict(
       "failed",
@@ -216,10 +221,7 @@ async function look(
     );
   }
   if (result === "unreachable") return verdict("failed", `${address} cannot be reached from here`);
-  return verdict(
-    "failed",
-    "refused: the tasks do not listen at their port, or the node has not heard of them yet",
-  );
+  return verdict("failed", REFUSED);
 }
 
 /**

@@ -15,15 +15,17 @@ type Row = { Service: string; State: string; OK: boolean; Reason: string; Routin
 async function ask(
   problems: string[],
   services: readonly { name: string; port: object; replicas?: number; tasksOn?: string[] }[],
-  probed: "open" | "refused" = "refused",
+  probed: "open" | "refused" | "silent" = "refused",
   Scopes?: readonly ProblemScope[],
+  tunnelAddr?: string,
 ): Promise<Record<string, Row>> {
   const tables: Record<string, readonly object[]> = {
     node: [{
       ID: "n1",
       Spec: {},
       Status: { State: "ready", Addr: "10.0.0.1" },
-      Description: { Hostname: "h1", Overlay: { Problems: problems, Scopes } },
+      Description: { Hostname: "h1", Overlay: { Problems: problems, Scopes, Addr: tunnelAddr } },
+      Tunnel: tunnelAddr && { Addr: tunnelAddr },
     }],
     network: [{ ID: "mesh", Spec: { Name: "my-mesh", Ingress: true } }],
     service: services.map(({ name, port, replicas = 1 }) => ({
@@ -71,6 +73,13 @@ Deno.test("doctor ingress: a problem of the mesh's network explains a failing po
   const own = "port 8080/tcp of service web is in use by nginx";
   assert.equal(await reason("the kernel has no IPVS", own), own);
   assert.match(await reason(), /^refused: /);
+});
+
+Deno.test("doctor ingress: a failure in the tunnel names the tried address and the firewall", async () => {
+  for (const probed of ["silent", "refused"] as const) {
+    const { Reason } = (await ask([], [web], probed, [], "198.19.0.2")).web!;
+    assert.match(Reason, /firewall may block TCP 8080 from fl-wg .* at 198\.19\.0\.2/);
+  }
 });
 
 Deno.test("doctor ingress: an open port only fails if the node reports a problem of this port", async () => {

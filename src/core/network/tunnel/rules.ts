@@ -2,12 +2,6 @@ import { TUNNEL_DEVICE as DEVICE } from "../../../model/tunnel.ts";
 
 export const TUNNEL_TABLE = "fleet-tunnel";
 
-/** Rules of iptables that pass the tunnel through the engine's and the machine's firewall. */
-export const TUNNEL_OPENINGS = [
-  `INPUT -i ${DEVICE} -j ACCEPT`,
-  `FORWARD -i ${DEVICE} -o ${DEVICE} -j ACCEPT`,
-];
-
 /**
  * A script for `nft -f` that keeps the tunnel for the nodes themselves. Containers and neighbours
  * can neither enter it nor claim its addresses, and it leads to no network behind a node. Without

@@ -3,6 +3,8 @@ import type { Duplex } from "../../../base/duplex.ts";
 import { FleetError, messageOf } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log.ts";
 import { createWebCertificate } from "../../../adapters/crypto/web_certificate.ts";
+import { openInTunnel } from "../../../adapters/wireguard/firewall.ts";
+import type { Opening } from "../../../adapters/wireguard/firewall.ts";
 
 /**
  * The preferred port for transfers of volume data. Swarm also uses this port between nodes, so a
@@ -44,7 +46,7 @@ export interface Ticket {
 export class VolumeDoor {
   readonly #logger: Logger;
   readonly #tickets = new Map<string, (connection: Duplex) => Promise<void>>();
-  #open: { listener: Deno.TlsListener; certificate: string } | undefined;
+  #open: { listener: Deno.TlsListener; certificate: string; opening: Opening } | undefined;
   #witness: ((connection: Duplex) => Promise<void>) | undefined;
   #strangers = 0;
 
@@ -53,8 +55,8 @@ export class VolumeDoor {
   }
 
   /** Creates a ticket, and calls `serve` with the connection that sends this ticket. */
-  admit(serve: (connection: Duplex) => Promise<void>): Ticket {
-    const { listener, certificate } = this.#open ??= this.#listen();
+  async admit(serve: (connection: Duplex) => Promise<void>): Promise<Ticket> {
+    const { listener, certificate, opening } = this.#open ??= this.#listen();
     const ticket = crypto.getRandomValues(new Uint8Array(TICKET_BYTES)).toHex();
     this.#tickets.set(ticket, async (connection) => {
       try {
@@ -67,6 +69,7 @@ export class VolumeDoor {
       if (this.#tickets.delete(ticket)) this.#closeUnused();
     }, TICKET_MS);
     Deno.unrefTimer(timer);
+    await opening.ready;
     return { port: (listener.addr as Deno.NetAddr).port, ticket, certificate };
   }
 
@@ -93,6 +96,7 @@ export class VolumeDoor {
   #closeUnused(): void {
     if (this.#tickets.size > 0 || this.#witness) return;
     this.#open?.listener.close();
+    this.#open?.opening.close();
     this.#open = undefined;
   }
 
@@ -119,7 +123,8 @@ export class VolumeDoor {
       listener = on(0);
     }
     void this.#accept(listener);
-    return { listener, certificate: certPem };
+    const opening = openInTunnel("tcp", (listener.addr as Deno.NetAddr).port);
+    return { listener, certificate: certPem, opening };
   }
 
   async #accept(listener: Deno.TlsListener): Promise<void> {

@@ -134,7 +134,7 @@ export class NodeVolumes {
     const [bytes, holes] = quiet === "use"
       ? await Promise.all([sizeOf(volume.folder, signal), hasHoles(volume.folder, signal)])
       : [0, true];
-    const ticket = this.door.admit((connection) =>
+    const ticket = await this.door.admit((connection) =>
       this.read(name, quiet, (folder, limit) => sendFolder(connection, folder, limit), never())
     );
     const strangers = users.filter(({ isTask }) => !isTask).map(({ name }) => name);
@@ -156,7 +156,7 @@ export class NodeVolumes {
     const isLive = quiet === "use";
     const sizes = [];
     for (const { folder } of isLive ? data : []) sizes.push(await sizeOf(folder, signal) ?? 0);
-    const ticket = this.door.admit((connection) =>
+    const ticket = await this.door.admit((connection) =>
       sendData(connection, {
         ...{ door: this.door, listings: this.#listings, data, isLive },
         quietly: (work, open) => this.readAll(names, quiet, (_, limit) => work(limit), open),

@@ -23,7 +23,7 @@ withRsync.test("a folder is copied unchanged, a link to the outside stays a link
   const door = new VolumeDoor(quiet);
   const [from, to] = [`${root}/from`, `${root}/to`];
   const copy = async (more: { compare?: boolean; like?: string[] } = {}) => {
-    const ticket = door.admit((connection) => sendFolder(connection, from, signal));
+    const ticket = await door.admit((connection) => sendFolder(connection, from, signal));
     const connection = await connectWithTicket("127.0.0.1", ticket);
     let bytes = 0;
     const onBytes = (count: number) => bytes += count;
@@ -57,7 +57,7 @@ withRsync.test("a receiver gets no file outside the sender's folder, by a link o
   const door = new VolumeDoor(quiet);
   /** Requests one file, following symlinks. Returns its text, or undefined if no file arrives. */
   const ask = async (path: string): Promise<string | undefined> => {
-    const ticket = door.admit((connection) => sendFolder(connection, `${root}/from`, signal));
+    const ticket = await door.admit((connection) => sendFolder(connection, `${root}/from`, signal));
     const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
     const { port } = listener.addr;
     const child = new Deno.Command("rsync", {
@@ -122,12 +122,12 @@ withRsync.test("a receiver reports a failed connection as a failed copy", async 
 Deno.test("data is only sent for a valid ticket, which works once", async () => {
   const door = new VolumeDoor(quiet);
   const served: string[] = [];
-  const ticket = door.admit(async (connection) => {
+  const ticket = await door.admit(async (connection) => {
     served.push("once");
     await connection.closeWrite();
     connection.close();
   });
-  const other = door.admit(() => Promise.resolve());
+  const other = await door.admit(() => Promise.resolve());
   const answer = async (text: string) => {
     const connection = await connectWithTicket("127.0.0.1", { ...ticket, ticket: text });
     const read = await connection.read(new Uint8Array(1)).catch(() => null);

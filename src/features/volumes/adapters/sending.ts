@@ -104,7 +104,7 @@ async function sendPart(
   }
   let wish = channel.receive(signal);
   while (decode(Want, await wish, "want").want === "rsync") {
-    const ticket = door.admit((connection) =>
+    const ticket = await door.admit((connection) =>
       measured(() => sendFolder(connection, folder, signal), tell).catch(async (error: unknown) => {
         close(connection);
         // A target that has all data can hang up before this rsync ends. It continues only then.

@@ -32,7 +32,7 @@ function transferIn(root: string) {
   let bases = ["", ""];
   const pass = async (kind: "live" | "copy" | "move", onBytes = () => {}) => {
     const isLive = kind === "live";
-    const ticket = door.admit((connection) =>
+    const ticket = await door.admit((connection) =>
       sendData(connection, { door, listings, data, isLive, quietly: (work, open) => work(open) })
     );
     const channel = new Channel(await connectWithTicket(address, ticket));

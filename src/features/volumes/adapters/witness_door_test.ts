@@ -20,7 +20,7 @@ Deno.test("a witness answers only its holder, and only the witness is believed",
     await assert.rejects(ask("stranger", "secret"), /closed without an answer/);
     assert.equal(await ask("holder", "secret"), true);
     // A transfer shares the port, and its end leaves the port open.
-    const ticket = door.admit(async (connection) => {
+    const ticket = await door.admit(async (connection) => {
       await writeAll(connection, new TextEncoder().encode("data"));
       connection.close();
     });

@@ -1,3 +1,4 @@
+import { parseHostPort } from "../../../base/addresses.ts";
 import { sleep, Sleeper, untilBeat } from "../../../base/clock.ts";
 import { FleetError, messageOf } from "../../../base/errors.ts";
 import { Group } from "../../../base/group.ts";
@@ -9,7 +10,7 @@ import type { StateFiles } from "../ports.ts";
 import { TunnelLinks } from "./links.ts";
 import { meetManagers } from "./meeting.ts";
 import { forgetTunnel, loadTunnel, saveTunnel } from "./stored.ts";
-import { hostOf } from "../addresses.ts";
+import { DEFAULT_PORT, hostOf } from "../addresses.ts";
 import type { Identity } from "../identity.ts";
 import type { Runtime } from "../../runtime.ts";
 
@@ -187,7 +188,11 @@ export class NodeTunnel {
       this.#saved = plan;
     } finally {
       // A full disk must not keep a removed node in the tunnel.
-      if (own) await this.#links.sync(plan, { ...plan, ...keys, addr: own.addr }, signal);
+      if (own) {
+        // The leader probes a machine without an agent at the default port.
+        const tcpPorts = [DEFAULT_PORT, parseHostPort(identity().listenAddr, DEFAULT_PORT).port];
+        await this.#links.sync(plan, { ...plan, ...keys, addr: own.addr, tcpPorts }, signal);
+      }
     }
   }
 
