@@ -3,6 +3,7 @@ import { ApiError } from "../../src/client/client.ts";
 import type { ApiClient } from "../../src/client/client.ts";
 import type { Finding } from "./findings.ts";
 import { ok, trouble, warning } from "./findings.ts";
+import type { FirewallFindings } from "../../src/model/guarded_port.ts";
 import type { Check, ProblemList } from "../../src/model/problem.ts";
 
 export function findingOf(check: Check): Finding {
@@ -21,11 +22,29 @@ export async function listedFindings(client: ApiClient): Promise<Finding[]> {
     const asked = ["node-network", "disk-low", "disk-full", "engine-half-frozen"];
     return [...Problems.filter(({ Kind }) => !asked.includes(Kind)), ...Fine].map(findingOf);
   } catch (error) {
-    // An older manager refuses an unknown route to people with limited rights.
-    if (!(error instanceof ApiError) || ![403, 404].includes(error.status)) throw error;
+    if (!isUnknownRoute(error)) throw error;
     const text = "the state of nodes, services and data is not checked: " +
       `this manager gives no list of problems (${messageOf(error)})`;
     return [trouble("cluster", text, "use the manager's own program, or fleet upgrade --all")];
+  }
+}
+
+/** An older manager refuses an unknown route to people with limited rights. */
+const isUnknownRoute = (error: unknown): boolean =>
+  error instanceof ApiError && [403, 404].includes(error.status);
+
+/** The ports that the nodes' own firewall rules miss. Managers before 0.5.0 cannot tell. */
+export async function firewallFindings(client: ApiClient): Promise<Finding[]> {
+  const unchecked = (subject: string, reason: string): Finding =>
+    warning(subject, `the firewall rules are not checked: ${reason}`, "run fleet doctor again");
+  try {
+    const { Problems, Unchecked } = await client.get<FirewallFindings>("/fleet/doctor/firewalls");
+    return [
+      ...Problems.map(findingOf),
+      ...Unchecked.map(({ Node, Reason }) => unchecked(Node, Reason)),
+    ];
+  } catch (error) {
+    return isUnknownRoute(error) ? [] : [unchecked("cluster", messageOf(error))];
   }
 }
 

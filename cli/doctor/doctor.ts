@@ -10,7 +10,7 @@ import { EXIT } from "../exit_codes.ts";
 import { settledNodes } from "../node/settled.ts";
 import { choice } from "../spec/values.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
-import { findingOf, listedFindings, versions } from "./cluster.ts";
+import { findingOf, firewallFindings, listedFindings, versions } from "./cluster.ts";
 import { isFilling } from "./disks.ts";
 import { findingsText, ok, trouble, warning } from "./findings.ts";
 import type { Finding } from "./findings.ts";
@@ -133,7 +133,7 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
     if (said) reports.set(node.ID, said);
   }
   const thawed = nodes.filter(({ ID }) => !reports.get(ID)?.Engine?.Frozen);
-  found.push(...versions(seen));
+  found.push(...versions(seen), ...await firewallFindings(client));
   const dataPort = Swarm.Cluster?.DataPathPort || DATA_PORT;
   found.push(...await paths(client, thawed, { dataPort, reports }));
   return found;

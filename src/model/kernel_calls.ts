@@ -1,6 +1,7 @@
 /** The requests to a node about its machine. Features have their own tables. */
 import { DayFigures } from "./day_figures.ts";
 import type { UsedDisk } from "./disk_use.ts";
+import { GuardedPort, PortRules } from "./guarded_port.ts";
 import { bool, int, list, num, obj, oneOf, opt, str } from "./json.ts";
 import { callTable, maybe, noArgs, reportOf, UNLIMITED } from "./node_call.ts";
 import type { Health } from "./node_health.ts";
@@ -108,6 +109,13 @@ export const KERNEL_CALLS = callTable("kernel", {
     answer: list(SavedLog),
   },
   "saved-log": { level: 3, timeoutMs: 10_000, args: obj({ task: str }), answer: "bytes" },
+  /** `subnets` are those of the mesh, which the node may not have yet. */
+  "firewall": {
+    level: 5,
+    timeoutMs: 8_000,
+    args: obj({ ports: list(GuardedPort), subnets: list(str) }),
+    answer: list(PortRules),
+  },
 });
 
 /** About the dashboard that the cluster's settings ask for. */

@@ -30,6 +30,7 @@ import type { DayRecorder } from "../adapters/health/day_recorder.ts";
 import { UsageMeter } from "../adapters/health/usage_meter.ts";
 import { realClock } from "../adapters/host/real_clock.ts";
 import { areEngineRulesGone } from "../adapters/network/engine_firewall.ts";
+import { rulesOfPorts } from "../adapters/network/machine_firewall.ts";
 import { areNamesBlocked } from "../adapters/health/names.ts";
 import { isSetIdForbidden } from "../adapters/host/set_id_bits.ts";
 import { testOverlayPath } from "../adapters/health/overlay_path.ts";
@@ -177,6 +178,8 @@ export function kernelCalls(parts: Parts): NodeCalls {
       // The engine also takes the name for the start of an id.
       return found?.Name === `/${name}` && !isPlaceholder(found.Config.Labels);
     },
+    "firewall": (asked, { signal }) =>
+      rulesOfPorts(engine, { ...asked, mesh: networks()?.mesh ?? "nftables" }, signal),
     "saved-logs": ({ name }) => parts.savedLogs.list(name),
     "saved-log": async ({ task }) => ReadableStream.from([await parts.savedLogs.read(task)]),
   });

@@ -28,7 +28,7 @@ const OF_ITS_KIND = new Set(
  * Programs that need not be installed, because the code that runs them first checks that they
  * exist.
  */
-const LOOKED_FOR = new Set(["wget", "node", "npm", "npx", "pristine.sh"]);
+const LOOKED_FOR = new Set(["wget", "node", "npm", "npx", "pristine.sh", "ip6tables"]);
 /**
  * This name looks like a program, but is a shell function. Both install.sh and the shell header of
  * the self-extracting executable use it.

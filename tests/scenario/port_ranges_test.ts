@@ -66,7 +66,7 @@ Deno.test("20,000 ports are one entry in the store, on the wire and in the kerne
   }
   for (const mesh of ["ipvs", "nftables"] as const) {
     assert.match(rulesOf(assignments, mesh), /udp dport 10000-29999 .* goto port-udp-10000/);
-    assert(rulesOf(assignments, mesh).length < 4_000);
+    assert(rulesOf(assignments, mesh).length < 5_000);
   }
   const { Spec, Endpoint } = serviceJson(service) as Required<Service>;
   for (const shown of [Spec.EndpointSpec, Endpoint.Spec, Endpoint]) {

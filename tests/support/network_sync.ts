@@ -1,3 +1,4 @@
+import type { NodePorts } from "../../src/core/network/firewall/guard_plan.ts";
 import type { Logger } from "../../src/base/log.ts";
 import { silentLogger } from "../../src/base/log.ts";
 import type { IpvsService } from "../../src/core/network/balancing/ipvs.ts";
@@ -96,6 +97,7 @@ export function setUp(options: { failures?: number; foreign?: boolean; watch?: C
       return Promise.resolve();
     },
     dataPathMtu: () => Promise.resolve(1500),
+    guardPorts: (_: NodePorts): Promise<string[]> => Promise.resolve([]),
     openMesh: () => Promise.resolve(),
   };
   let table: () => NameTable = () => ({ networks: [] });
@@ -145,5 +147,43 @@ export function setUp(options: { failures?: number; foreign?: boolean; watch?: C
       stop.abort();
       await running;
     },
+  };
+}
+
+/**
+ * Builds assignments that contain the ingress network and the given services. Each service
+ * publishes one port and has one task.
+ */
+export function publishing(...services: { name: string; published: number; since: string }[]) {
+  const [item] = ASSIGNED.update;
+  if (item?.kind !== "network") throw new Error("the assignment is a network");
+  return {
+    ...ASSIGNED,
+    update: [
+      { ...item, network: { ...item.network, ingress: true as const } },
+      ...services.flatMap(({ name, published, since }, i) => [{
+        kind: "service" as const,
+        id: `s${i}`,
+        service: {
+          name,
+          networks: [],
+          ports: [
+            { protocol: "tcp" as const, published, target: 80 },
+            { protocol: "udp" as const, published, target: 80 },
+          ],
+          since,
+        },
+      }, {
+        kind: "endpoint" as const,
+        id: `t${i}`,
+        endpoint: {
+          nodeId: "n2",
+          serviceId: `s${i}`,
+          names: [],
+          addresses: [{ networkId: "net", address: `10.0.0.${20 + i}` }],
+          serving: true,
+        },
+      }]),
+    ],
   };
 }

@@ -28,6 +28,11 @@ import type { VmLab } from "./support/vm_lab.ts";
 import { VM_PREFIX } from "./support/vm_network.ts";
 import { deletions, parseFlows } from "../../src/adapters/network/conntrack.ts";
 import { staleFlows } from "../../src/core/network/balancing/stale_flows.ts";
+import { nodePorts, planGuards } from "../../src/core/network/firewall/guard_plan.ts";
+import { ownerRules } from "../../src/core/network/firewall/port_guard.ts";
+import { EMPTY_PICTURE } from "../../src/core/network/picture.ts";
+import { firewallSteps } from "./support/firewall_steps.ts";
+import { dependentSteps } from "./support/vm_cluster.ts";
 
 const TASKS = ["10.0.0.2", "10.0.0.3", "10.0.0.4"];
 const INGRESS: NetworkAssignment = {
@@ -236,6 +241,27 @@ async function steadyClient(t: Deno.TestContext, lab: VmLab): Promise<void> {
   });
 }
 
+async function ownersFirewall(t: Deno.TestContext, lab: VmLab): Promise<void> {
+  const machine = lab.machines[0]!;
+  const all = state(() => "serving");
+  const ports = { ...nodePorts(all, EMPTY_PICTURE, "ipvs"), addresses: [machine.address] };
+  const plan = async (commands: readonly string[] = []) => {
+    const script = commands.map((line) => `iptables ${line} && `).join("");
+    const listed = await machine.must(`${script}iptables -S && { nft list table inet own || :; }`);
+    const filter = listed.split("\n");
+    return planGuards(ports, ownerRules(4, filter, [listed]), filter);
+  };
+  await machine.must("iptables -N DOCKER-USER; iptables -A FORWARD -j DOCKER-USER");
+  await firewallSteps(dependentSteps(t), lab, {
+    ports: [8080, 8082],
+    async audit() {
+      const { commands, forwarded } = await plan((await plan()).commands);
+      assert.deepEqual(commands, [], "iptables prints the rules as fleet writes them");
+      await enforce(machine, "ipvs", { ...all, forwarded: new Set(forwarded) });
+    },
+  });
+}
+
 /** Measures IPVS with the same thousand services that `tests/bench/mesh.ts` uses for nftables. */
 async function thousand(t: Deno.TestContext, machine: VirtualMachine): Promise<void> {
   await t.step(
@@ -366,6 +392,7 @@ Deno.test("the kernel applies the settings of the mesh and of encrypted networks
       await vm1.must(TASKS_SCRIPT);
       await contract(t, lab, "ipvs");
       await steadyClient(t, lab);
+      await ownersFirewall(t, lab);
       await thousand(t, vm1);
       await contract(t, lab, "nftables");
       await encryption(t, lab);

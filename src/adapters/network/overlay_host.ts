@@ -20,7 +20,9 @@ import type { IpvsHost } from "./ipvs_host.ts";
 import { parseAddresses, parseForwarding, parseLinks, parseNeighbours } from "./parse.ts";
 import { batchFailures, batchLines, explain, isDoneAlready } from "./render.ts";
 import { answers } from "./answers.ts";
-import { ensureNamesPass } from "./name_firewall.ts";
+import { ensureGuards, ensureMeshOpen } from "./machine_firewall.ts";
+import type { NodePorts } from "../../core/network/firewall/guard_plan.ts";
+import { followEvents } from "../docker/event_stream.ts";
 import { mtuAt } from "./overlay_support.ts";
 import { maybeMergePackets } from "./merged_packets.ts";
 import { mustRun, runTool } from "./run_tool.ts";
@@ -38,18 +40,6 @@ const GATEWAY_MODE = "com.docker.network.bridge.gateway_mode_ipv4";
  * engine's firewall uses nftables.
  */
 const OPEN_MODE = "nat-unprotected";
-/** The engine's iptables chain for user-defined rules. The engine never changes these rules. */
-const USER_CHAIN = "DOCKER-USER";
-/**
- * Rules for published ports, in the format of `iptables -S`. Packets with a translated destination
- * (DNAT) may enter the bridge of the ingress network. Their replies may leave that bridge, even if
- * they are bound for another bridge.
- */
-const meshRules = (bridge: string) => [
-  `-A ${USER_CHAIN} -o ${bridge} -m conntrack --ctstate DNAT -j ACCEPT`,
-  `-A ${USER_CHAIN} -i ${bridge} -m conntrack --ctstate RELATED,ESTABLISHED --ctdir REPLY -j ACCEPT`,
-];
-const BRIDGE_OF_RULE = new RegExp(`^-A ${USER_CHAIN} -[io] (fl-\\d+) -m conntrack `);
 
 export interface Failure {
   readonly operation: Operation;
@@ -235,56 +225,31 @@ export class OverlayHost {
   }
 
   /**
-   * Adds rules to DOCKER-USER that let packets from outside and from other bridges reach `bridge`,
-   * the bridge of the ingress network. Without these rules, the engine drops the packets. Removes
-   * the same rules for any other bridge.
-   *
-   * An engine that filters with nftables has no such chain; it accepts packets to networks with the
-   * gateway mode {@link OPEN_MODE} instead.
+   * Lets packets from outside and from other bridges reach `bridge`, the bridge of the ingress
+   * network, which the engine would drop. Also lets containers reach the name server.
    * @throws FleetError when iptables rejects a rule, or would drop packets that the engine accepts
    */
-  async openMesh(bridge: string | undefined, signal: AbortSignal): Promise<void> {
-    const listed = await runTool(["iptables", "-w", "5", "-S", USER_CHAIN], signal);
+  async openMesh(
+    bridge: string | undefined,
+    patterns: readonly string[],
+    signal: AbortSignal,
+  ): Promise<void> {
     if (bridge !== undefined) {
       // Let the node reach its published ports at 127.0.0.1. Without this setting, the kernel does
       // not send packets from 127.0.0.1 to the bridge.
       await Deno.writeTextFile(`/proc/sys/net/ipv4/conf/${bridge}/route_localnet`, "1");
     }
-    if (this.#engineFilters && bridge !== undefined) await this.#checkForwarding(signal);
-    if (!listed.success) return;
-    const wanted = bridge === undefined ? [] : meshRules(bridge);
-    const rules = listed.stdout.split("\n").filter((line) => {
-      const of = BRIDGE_OF_RULE.exec(line)?.[1];
-      return of !== undefined && meshRules(of).includes(line);
-    });
-    for (const rule of rules) {
-      if (wanted.includes(rule)) continue;
-      const stale = rule.split(" ").slice(1);
-      await runTool(["iptables", "-w", "5", "-D", ...stale], signal);
-    }
-    for (const rule of wanted) {
-      if (rules.includes(rule)) continue;
-      await mustRun(["iptables", "-w", "5", "-I", ...rule.split(" ").slice(1)], signal);
-    }
+    await ensureMeshOpen({ bridge, patterns, engineFilters: this.#engineFilters }, signal);
   }
 
-  /** Lets the queries of containers pass the machine's firewall, or stops doing so. */
-  openNames(isWanted: boolean, signal: AbortSignal): Promise<void> {
-    return ensureNamesPass(isWanted, signal);
+  guardPorts(ports: NodePorts, signal: AbortSignal): Promise<readonly string[]> {
+    return ensureGuards(ports, signal);
   }
 
-  /**
-   * Checks that iptables does not drop all forwarded packets. An engine that previously used
-   * iptables may have left the policy of the FORWARD chain set to DROP.
-   * @throws FleetError unavailable, with a message that gives the command to fix the policy
-   */
-  async #checkForwarding(signal: AbortSignal): Promise<void> {
-    const { stdout } = await runTool(["iptables", "-w", "5", "-S", "FORWARD"], signal);
-    if (!/^-P FORWARD DROP$/m.test(stdout) || stdout.includes(`-j ${USER_CHAIN}`)) return;
-    throw new FleetError(
-      "unavailable",
-      "the Docker Engine filters by nftables, but iptables still drops all forwarded packets: run iptables -P FORWARD ACCEPT",
-    );
+  /** The engine inserts its rules above fleet's when it starts, and for each new network. */
+  watchEngineRules(changed: () => void, signal: AbortSignal): Promise<void> {
+    const listener = { onEvent: changed, onOpen: changed, onGap: () => {} };
+    return followEvents(this.#engine, { type: ["network"], event: ["create"] }, listener, signal);
   }
 
   ownRoutes(signal: AbortSignal): Promise<OwnRoutes> {

@@ -30,6 +30,10 @@ export function applyToDeclared(
   return next ?? start;
 }
 
+/** Whether the node's proxy serves a domain. */
+export const hasProxy = (declared: DeclaredPorts | undefined): boolean =>
+  declared?.keys().some((key) => key.startsWith("web/")) ?? false;
+
 function portsOf(item: Assignment): DeclaredPort[] {
   if (item.kind === "web") {
     return item.web.sites.filter(({ To }) => To === undefined)

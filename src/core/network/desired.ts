@@ -35,6 +35,8 @@ export interface DesiredState {
   readonly networks: readonly DesiredNetwork[];
   readonly balancers: readonly VirtualServer[];
   readonly published: readonly PublishedServer[];
+  /** The `serverKey` of each port that must pass `FORWARD` also with IPVS; see `firewall/`. */
+  readonly forwarded?: ReadonlySet<string>;
   /** Absent while the node is not on the mesh's network. */
   readonly openings?: readonly Opening[];
   /** Groups of tasks that may talk to each other on the mesh's network, by their common network. */

@@ -1,4 +1,5 @@
 import type { DesiredNetwork } from "../../core/network/desired_network.ts";
+import type { NodePorts } from "../../core/network/firewall/guard_plan.ts";
 import type { NameTable } from "../../core/network/names/names.ts";
 import type { ObservedState } from "../../core/network/observed.ts";
 import type { Operation } from "../../core/network/operations.ts";
@@ -33,11 +34,21 @@ export interface NetworkHost extends RulesHost {
   dataPathMtu(address: string, signal: AbortSignal): Promise<number>;
   /**
    * Allows connections from outside to reach `bridge`, the bridge of the ingress network. Outside
-   * connections to fleet's other bridges stay blocked.
+   * connections to fleet's other bridges stay blocked. It also lets the containers on the
+   * bridges of `patterns` reach the name server through the machine's firewall.
    */
-  openMesh(bridge: string | undefined, signal: AbortSignal): Promise<void>;
-  /** Lets containers reach the node's name server through the machine's firewall, if wanted. */
-  openNames?(isWanted: boolean, signal: AbortSignal): Promise<void>;
+  openMesh(
+    bridge: string | undefined,
+    patterns: readonly string[],
+    signal: AbortSignal,
+  ): Promise<void>;
+  /**
+   * Applies the owner's firewall rules to the ports. Returns the `serverKey` of each port that
+   * nftables must translate for this.
+   */
+  guardPorts(ports: NodePorts, signal: AbortSignal): Promise<readonly string[]>;
+  /** Calls `changed` when `openMesh` must run again. Runs until the signal aborts. */
+  watchEngineRules?(changed: () => void, signal: AbortSignal): Promise<void>;
 }
 
 /** The node's name server; `src/adapters/dns` implements it. */

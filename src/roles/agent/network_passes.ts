@@ -18,6 +18,9 @@ import type { Picture } from "../../core/network/picture.ts";
 import { ENGINE_RULES } from "../../model/network_problem.ts";
 import type { NetworkProblem } from "../../model/network_problem.ts";
 import { Encryption } from "./encryption.ts";
+import { nodePorts } from "../../core/network/firewall/guard_plan.ts";
+import { bridgePatterns } from "../../core/network/firewall/own_rules.ts";
+import { PortGuards } from "./port_guards.ts";
 import { MeshRules } from "./mesh_rules.ts";
 import type { BridgePorts } from "./bridge_ports.ts";
 import type { HardwareAddresses } from "./hardware_addresses.ts";
@@ -79,6 +82,7 @@ export class NetworkPasses {
   readonly #options: PassOptions;
   readonly #loop: Loop;
   readonly #rules: MeshRules;
+  readonly #guards: PortGuards;
   readonly #taken = new TakenPorts(
     (ports) => this.#options.host.portUsers(ports),
     async () =>
@@ -121,7 +125,7 @@ export class NetworkPasses {
   #portClashes: ReadonlyMap<string, NetworkProblem> = new Map();
   #mtuKnown: number | undefined;
   #areEngineRulesGone = false;
-  /** The ingress network's bridge, as last passed to `openMesh` to allow outside connections. */
+  /** The arguments of the last `openMesh`; undefined if it must run again. */
   #mesh: string | undefined;
   /** The program for lack of which the last pass could not open the mesh. */
   #meshLacks: MissingProgram | undefined;
@@ -132,6 +136,7 @@ export class NetworkPasses {
     this.#options = options;
     this.#loop = loop;
     this.#rules = new MeshRules(options);
+    this.#guards = new PortGuards(options.host);
     this.#encryption = new Encryption(options);
   }
 
@@ -147,6 +152,11 @@ export class NetworkPasses {
 
   forgetObserved(): void {
     this.#observed = undefined;
+  }
+
+  /** Makes the next pass check the rules that admit published ports. */
+  doubtMesh(): void {
+    this.#mesh = undefined;
   }
 
   /** The results of the last pass. */
@@ -188,6 +198,7 @@ export class NetworkPasses {
     for (
       const [subject, sentence] of [
         ...this.#rules.problems,
+        ...this.#guards.problems,
         ...this.#options.hardware?.problems ?? [],
       ]
     ) {
@@ -242,6 +253,7 @@ export class NetworkPasses {
         !ownIpvs(found)
       ) {
         this.#rules.observe(found);
+        await this.#guard({ published: [], networks: [] }, found, true, signal);
         this.#observed = found;
         this.#loop.onInForce(picture);
         this.#balancing = NOTHING_BALANCED;
@@ -262,7 +274,13 @@ export class NetworkPasses {
       apiPort: this.#options.apiPort,
     });
     const taken = await this.#taken.look(whole.published, audit);
-    const desired = { ...whole, published: taken.free.filter(isKernels) };
+    const forwarded = await this.#guard(
+      { ...whole, published: taken.free },
+      observed,
+      audit,
+      signal,
+    );
+    const desired = { ...whole, published: taken.free.filter(isKernels), forwarded };
     if (observed !== known) this.#areEngineRulesGone = observed.engineRulesGone === true;
     const plan = planOperations(desired, observed);
     // What was in the way at the last audit may be gone, as after `docker compose down`.
@@ -305,11 +323,9 @@ export class NetworkPasses {
       ...desired,
       networks: desired.networks.filter(({ id }) => !queued.has(id)),
     };
-    // These rules only change with the mesh's bridge, and with the node's first or last network.
     const mesh = made.networks.find(({ ingress }) => ingress)?.id;
     const isMeshNew = operations.flatMap(bridgeMadeBy).some((id) => id === mesh);
-    const isEdge = (this.#usable.length === 0) !== (made.networks.length === 0);
-    await this.#openMesh(made, audit || isMeshNew || isEdge, problems, signal);
+    await this.#openMesh(made, audit || isMeshNew, problems, signal);
     await this.#listen(made, next, problems);
     this.#lasting = new Set([...plan.problems.keys(), ...refused.keys()]);
     const failed = this.#failed;
@@ -364,6 +380,16 @@ export class NetworkPasses {
     this.#looking = paths.look(probed, signal).finally(() => this.#looking = undefined);
   }
 
+  #guard(
+    state: Pick<DesiredState, "published" | "networks">,
+    { ipvs }: ObservedState,
+    audit: boolean,
+    signal: AbortSignal,
+  ): Promise<ReadonlySet<string>> {
+    const ports = nodePorts(state, this.#loop.wanted(), ipvs ? "ipvs" : "nftables");
+    return this.#guards.ensure(ports, audit, signal);
+  }
+
   async #openMesh(
     { networks }: DesiredState,
     look: boolean,
@@ -372,12 +398,14 @@ export class NetworkPasses {
   ): Promise<void> {
     const ingress = networks.find((network) => network.ingress && !problems.has(network.id));
     this.#meshLacks = undefined;
-    if (!look && ingress?.bridge === this.#mesh) return;
+    const patterns = bridgePatterns(networks.map(({ bridge }) => bridge));
+    const wanted = `${ingress?.bridge} ${patterns}`;
+    if (!look && wanted === this.#mesh) return;
+    this.#mesh = wanted;
     try {
-      await this.#options.host.openMesh(ingress?.bridge, signal);
-      await this.#options.host.openNames?.(networks.length > 0, signal);
-      this.#mesh = ingress?.bridge;
+      await this.#options.host.openMesh(ingress?.bridge, patterns, signal);
     } catch (error) {
+      this.#mesh = undefined;
       signal.throwIfAborted();
       if (!ingress) return;
       problems.set(ingress.id, `network ${ingress.name}: ${messageOf(error)}`);

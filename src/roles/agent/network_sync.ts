@@ -3,6 +3,7 @@ import { messageOf } from "../../base/errors.ts";
 import { MissingProgram } from "../../base/installed.ts";
 import type { MeshKind } from "../../core/network/balancing/balancer.ts";
 import type { Balancing } from "../../core/network/balancing/balancing.ts";
+import { hasProxy } from "../../core/network/declared_ports.ts";
 import { nameTable } from "../../core/network/names/name_table.ts";
 import { avoiding, watchedPeers, watchedTasks } from "../../core/network/peers/avoidance.ts";
 import { NO_SILENT_PEERS } from "../../core/network/peers/detector.ts";
@@ -305,7 +306,7 @@ export class NetworkSync {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    const { hardware, bridgePorts, peers, tasks } = this.#options;
+    const { host, hardware, bridgePorts, peers, tasks } = this.#options;
     this.#reweigh = () => this.#passes.reweigh(signal);
     await Promise.all([
       this.#run(signal).finally(() => {
@@ -314,6 +315,11 @@ export class NetworkSync {
         tasks?.stop();
       }),
       hardware?.run(signal),
+      host.watchEngineRules?.(() => {
+        this.#passes.doubtMesh();
+        this.#changed ||= this.#isUsed();
+        this.#rest.wake();
+      }, signal),
       bridgePorts?.run(signal, () => {
         this.#changed = true;
         this.#rest.wake();
@@ -420,7 +426,7 @@ export class NetworkSync {
   }
 
   #isUsed(): boolean {
-    return this.#picture.networks.size > 0 ||
+    return this.#picture.networks.size > 0 || hasProxy(this.#picture.declared) ||
       (this.#passes.observed?.engineNetworks.length ?? 0) > 0;
   }
 }

@@ -7,7 +7,7 @@ import { applyToPicture, EMPTY_PICTURE } from "../../core/network/picture.ts";
 import type { Assignments } from "../../model/session.ts";
 import { AUDITS_AFTER_WORK } from "./audit_need.ts";
 import { NOTHING_OBSERVED } from "../../../tests/support/observed_state.ts";
-import { ASSIGNED, FACTS, setUp } from "../../../tests/support/network_sync.ts";
+import { ASSIGNED, FACTS, publishing, setUp } from "../../../tests/support/network_sync.ts";
 
 Deno.test("network sync: a removed name disappears at once, even while the engine or the kernel is busy", async () => {
   const { sync, clock, host, names, end } = setUp();
@@ -314,44 +314,6 @@ Deno.test("network sync: clients of tasks that were removed while no agent ran a
   deepStrictEqual(forgotten.length, 13);
   await end();
 });
-
-/**
- * Builds assignments that contain the ingress network and the given services. Each service
- * publishes one port and has one task.
- */
-function publishing(...services: { name: string; published: number; since: string }[]) {
-  const [item] = ASSIGNED.update;
-  if (item?.kind !== "network") throw new Error("the assignment is a network");
-  return {
-    ...ASSIGNED,
-    update: [
-      { ...item, network: { ...item.network, ingress: true as const } },
-      ...services.flatMap(({ name, published, since }, i) => [{
-        kind: "service" as const,
-        id: `s${i}`,
-        service: {
-          name,
-          networks: [],
-          ports: [
-            { protocol: "tcp" as const, published, target: 80 },
-            { protocol: "udp" as const, published, target: 80 },
-          ],
-          since,
-        },
-      }, {
-        kind: "endpoint" as const,
-        id: `t${i}`,
-        endpoint: {
-          nodeId: "n2",
-          serviceId: `s${i}`,
-          names: [],
-          addresses: [{ networkId: "net", address: `10.0.0.${20 + i}` }],
-          serving: true,
-        },
-      }]),
-    ],
-  };
-}
 
 Deno.test("network sync: the name server keeps the port of its sockets, and the part that is not served is reported", async () => {
   const { sync, clock, relayed, end } = setUp();

@@ -516,7 +516,7 @@ networks:
       const left = (name: string) =>
         lab.host(name).exec([
           ...["sh", "-c"],
-          "nft list tables | grep fleet; ip -o link | grep ' fl'; iptables -S DOCKER-USER | grep fl-",
+          "nft list tables | grep fleet; ip -o link | grep ' fl'; iptables -S | grep fl-",
         ]);
       await lab.docker(
         "h1",
@@ -527,7 +527,7 @@ networks:
       for (const { name } of lab.lab.hosts) {
         await until(
           `the mesh is on ${name}`,
-          async () => /inet fleet[^]*DOCKER-USER -i fl-/.test((await left(name)).stdout),
+          async () => /inet fleet[^]*FORWARD -o fl-\d+ .*DNAT/.test((await left(name)).stdout),
         );
       }
       for (const { name } of [...lab.lab.hosts].reverse()) {

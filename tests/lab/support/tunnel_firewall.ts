@@ -24,7 +24,7 @@ export async function ownersRulesDecide(lab: FleetLab): Promise<void> {
   await sh("h2", "busybox httpd -p 7946 -h /var/tmp >/dev/null 2>&1");
   assert.match(await connect(7946), /open/);
   for (const { name } of lab.lab.hosts) await sh(name, FIREWALL);
-  for (const port of [22, 7946]) assert.match(await connect(port), /No route/, `${port}`);
+  for (const port of [22, 53, 7946]) assert.match(await connect(port), /No route/, `${port}`);
 
   // The signs of life of a machine without an agent.
   for (const port of [2377, 23_770]) assert.match(await connect(port), /refused/, `${port}`);

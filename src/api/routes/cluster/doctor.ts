@@ -10,6 +10,8 @@ import { compareStates } from "../../../model/task_state.ts";
 import type { View } from "../../../model/view.ts";
 import type { Backend } from "../../backend.ts";
 import { listProblems } from "../../../core/problems/list.ts";
+import { reachablePorts } from "../../../core/problems/firewalls.ts";
+import { askFirewalls } from "../../node_firewalls.ts";
 import { route } from "../route.ts";
 import type { Route } from "../route.ts";
 import type { ProbePort } from "../parts.ts";
@@ -54,6 +56,18 @@ export const doctorRoutes: readonly Route[] = [
     dashboard: "read-only",
     serve: (c, { backend }) => problems(c, backend),
   }),
+  route(
+    "GET /fleet/doctor/firewalls",
+    "Check the nodes' firewall rules against the published ports",
+    {
+      right: "see",
+      async serve(c, parts) {
+        const ports = (view: View) =>
+          [...view.all("service")].flatMap((one) => reachablePorts(view, one));
+        return c.json(await askFirewalls(parts, ports, c.req.raw.signal));
+      },
+    },
+  ),
   route("GET /fleet/doctor/ingress", "Test the published ports of all nodes", {
     async serve(c, { backend, probe }) {
       const { value } = await backend.read(gather, c.req.raw.signal);

@@ -44,6 +44,8 @@ const VIP_MARKS = 0x7100_0000;
 const LOW_BITS = 0x00ff_ffff;
 /** nftables rules recognise a firewall mark as fleet's if `(mark & mask) == value`. */
 export const OWN_MARKS = { mask: 0xfe00_0000, value: PORT_MARKS } as const;
+/** The same for the marks of published ports alone. */
+export const ALL_PORT_MARKS = { mask: 0xff00_0000, value: PORT_MARKS } as const;
 
 const PROTOCOLS = { tcp: 0, udp: 1, sctp: 2 } as const;
 

@@ -175,18 +175,22 @@ function markChains({ networks, balancers, published }: DesiredState): Chain[] {
 }
 
 /**
- * Rules for the two kinds of connections that nftables must translate even in IPVS mode:
+ * Rules for the connections that nftables must translate even in IPVS mode:
  * - Clients on 127.0.0.1, because IPVS forwards nothing from there.
  * - SCTP from this machine and its containers, whose packets have no CRC yet. IPVS computes the CRC
  *   but leaves the packet flagged as needing one. The kernel then writes a CRC over the VXLAN
  *   frame's checksum, and no node accepts the frame (seen with Linux 6.1).
+ * - Ports that the owner's firewall can judge only in `FORWARD`. They keep their mark and their
+ *   service in IPVS, so that open connections outlast a change of the way.
  */
-function besideIpvs({ networks, published }: DesiredState): Chain[] {
+function besideIpvs({ networks, published, forwarded }: DesiredState): Chain[] {
+  const guarded = published.filter((server) => forwarded?.has(serverKey(server)));
   const here = atNode(networks, LOCALHOST);
   return [
     baseChain("prerouting", "nat hook prerouting priority -110", [
       ...boundRules(networks, published, "prerouting"),
       ...portRules(rule`${FROM_CONTAINERS} ${here}`, published, WITH_CRC),
+      ...portRules(here, guarded, PROTOCOLS, "forwarded"),
     ]),
     baseChain("output", "nat hook output priority -110", [
       ...boundRules(networks, published, "output"),
@@ -250,33 +254,37 @@ function portRules(
   match: Rule,
   published: readonly PublishedServer[],
   protocols: readonly Protocol[],
+  name = "ports",
 ): Rule[] {
   return protocols.flatMap((protocol) => {
     const ports = plainPorts(served(published), protocol)
       .map((server) => [server.published, publishedChain(server)] as const);
     return lookUp(
       rule`${match} ${protocol} dport vmap`,
-      verdictMap(`ports-${protocol}`, "inet_service", "goto", ports),
+      verdictMap(`${name}-${protocol}`, "inet_service", "goto", ports),
     );
   });
 }
 
 /**
  * Applies source NAT to packets sent to tasks, so that replies come back through this node. A
- * client would reject replies from any other address.
+ * client would reject replies from any other address. The engine translates its own ports to the
+ * same tasks, and those connections keep their source.
  */
 function postroutingChain(
   { networks, published }: DesiredState,
   mesh: MeshKind,
   routed: ReadonlySet<string>,
 ): Chain {
-  const balanced = ["ct status dnat", ...mesh === "ipvs" ? [HAS_OWN_MARK] : []];
-  const toTasks = chainsByBridge(
-    "into",
-    networks,
-    ({ subnet, gateway }) =>
-      balanced.map((match) => `${match} ip daddr ${subnet} snat to ${gateway}`),
-  );
+  const toTasks = chainsByBridge("into", networks, ({ subnet, gateway, ingress }) => {
+    const hide = `ip daddr ${subnet} snat to ${gateway}`;
+    return [
+      ...mesh === "ipvs" ? [`${HAS_OWN_MARK} ${hide}`] : [],
+      // A virtual address lies in its network's subnet.
+      `ct status dnat ct original ip daddr ${subnet} ${hide}`,
+      ...ingress ? ofMeshPorts(published, hide) : [],
+    ];
+  });
   // Masquerade the packets that the engine does not masquerade itself: those from internal
   // networks, and those from networks for which the engine's `default-network-opts` turn
   // masquerading off.
@@ -292,6 +300,22 @@ function postroutingChain(
     rule`oifname vmap ${toTasks}`,
     ...lookUp("ip saddr vmap", chainsBySpan("leaving", ADDRESS, outbound)),
   ]);
+}
+
+/** Rules that apply `action` to the translated connections whose client asked a port of the mesh. */
+function ofMeshPorts(published: readonly PublishedServer[], action: string): Rule[] {
+  return PROTOCOLS.flatMap((protocol) => {
+    const asked = `ct status dnat meta l4proto ${protocol} ct original proto-dst`;
+    const own = published.filter((one) => one.protocol === protocol);
+    const singles = own.filter(({ count }) => !count).map((one) => one.published);
+    const ranges = own.flatMap(({ published: first, count }) =>
+      count ? [{ first, count, rules: [action] }] : []
+    );
+    return [
+      ...lookUp(asked, namedSet(`meshed-${protocol}`, "inet_service", singles), action),
+      ...lookUp(`${asked} vmap`, chainsBySpan(`meshed-ranges-${protocol}`, PORT, ranges)),
+    ];
+  });
 }
 
 /**

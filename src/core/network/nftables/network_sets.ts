@@ -26,7 +26,7 @@ export function subnetSet(networks: Networks): NamedSet {
 export function chainsByBridge(
   name: string,
   networks: Networks,
-  rulesOf: (network: DesiredNetwork) => readonly string[],
+  rulesOf: (network: DesiredNetwork) => readonly (string | Rule)[],
 ): NamedSet {
   const entries = networks.map((network) =>
     [quoted(network.bridge), chain(`${name}-${network.bridge}`, rulesOf(network))] as const

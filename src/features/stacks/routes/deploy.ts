@@ -40,6 +40,8 @@ import { draftPlan } from "./draft.ts";
 import type { Draft, Wish } from "./draft.ts";
 import { refreshEquipment } from "./equipment.ts";
 import { missingVolumes } from "./external_volumes.ts";
+import { askFirewalls } from "../../../api/node_firewalls.ts";
+import { newPorts, plannedPorts } from "../../../core/problems/firewalls.ts";
 import { takenPorts } from "./taken_ports.ts";
 import { Images } from "./images.ts";
 import { clientOf, KEEP_MS } from "../core/one_offs.ts";
@@ -300,11 +302,16 @@ async function planner(
       const starting = request.Run ? services.map(({ spec }) => spec) : specs;
       return [safe, undone, olderImages(view, stack, starting), hasData ? offered : []] as const;
     });
+    // An everyday deployment waits for no node, because it opens no port.
+    const portsOf = request.DryRun ? plannedPorts : newPorts;
+    const planned = isQuick ? [] : plan.services.map(({ spec }) => spec);
+    const firewalls = await askFirewalls(parts, (view) => portsOf(view, planned), signal);
     const Warnings = [
       ...new Set([
         ...notes,
         ...images.warnings,
         ...checked.warnings,
+        ...firewalls.Problems.map((one) => `node ${one.Subject}: ${one.Sentence}; ${one.WayOut}`),
         ...changedVolumes(plan.services.map(({ spec }) => spec), [...volumes.values()].flat()),
         ...undone,
         ...older.map(({ warning }) => warning),

@@ -81,6 +81,7 @@ const ANSWERS: Readonly<Record<string, (request: Request) => unknown>> = {
   "backup-after": nothing,
   "backup-tidy": nothing,
   "backup-unlock": nothing,
+  "firewall": () => [],
 };
 
 export function answer(machine: Host, address: string, signal: AbortSignal): HttpAnswer {

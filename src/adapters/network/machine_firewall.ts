@@ -1,0 +1,133 @@
+/** Reads the firewall of this machine, and keeps fleet's rules in its chains. */
+import { FleetError } from "../../base/errors.ts";
+import { isOnPath } from "../../base/installed.ts";
+import { type NodePorts, planGuards } from "../../core/network/firewall/guard_plan.ts";
+import { dropsAllForwarded, planMesh, planNames } from "../../core/network/firewall/own_rules.ts";
+import { ownerRules, rulesOfPort } from "../../core/network/firewall/port_guard.ts";
+import type { PortRules } from "../../model/guarded_port.ts";
+import { NETWORK_LABEL, type ShownNetwork } from "../../model/network.ts";
+import { type EngineApi, engineGet } from "../docker/engine.ts";
+import { mustRun, runTool, type ToolOutput } from "./run_tool.ts";
+
+/** Others change the same chains, so a plan can miss its place. It is then made again. */
+const MAX_ATTEMPTS = 3;
+const ENGINE_MS = 2_000;
+const MAX_NFT_TABLES = 16;
+/** The tables for IPv4 that belong to neither iptables, the engine nor fleet. */
+const OWNERS_TABLE =
+  /^table (?:inet|ip(?! (?:filter|nat|mangle|raw|security)$)) (?!fleet|docker-bridges$)\S+$/gm;
+
+function iptables(family: 4 | 6, line: string, signal: AbortSignal): Promise<ToolOutput> {
+  const args = ["-w", "5", ...line.split(" ")];
+  return family === 4
+    ? runTool(["iptables", ...args], signal)
+    : runTool(["ip6tables", ...args], signal);
+}
+
+/** Empty if the kernel lacks the table, as it does without IPv6. */
+async function listFilter(family: 4 | 6, signal: AbortSignal): Promise<string[]> {
+  if (family === 6 && !isOnPath("ip6tables")) return [];
+  const { success, stdout } = await iptables(family, "-S", signal);
+  return success ? stdout.split("\n") : [];
+}
+
+/** Runs the commands of `plan` until it has no more, and returns the last plan. */
+async function ensureRules<Plan extends { readonly commands: readonly string[] }>(
+  family: 4 | 6,
+  plan: (filter: readonly string[]) => Plan,
+  signal: AbortSignal,
+): Promise<Plan> {
+  let refusal: string | undefined;
+  for (let attempt = 0;; attempt++) {
+    const planned = plan(await listFilter(family, signal));
+    if (planned.commands.length === 0) return planned;
+    if (attempt === MAX_ATTEMPTS) {
+      if (refusal) throw new FleetError("internal", refusal);
+      return planned;
+    }
+    refusal = undefined;
+    for (const line of planned.commands) {
+      const { success, stderr } = await iptables(family, line, signal);
+      if (!success) refusal ??= `iptables ${line}: ${stderr.trim()}`;
+    }
+  }
+}
+
+/**
+ * Admits published ports to `bridge`, and the containers' queries to the name server.
+ * @param engineFilters whether the engine filters by nftables, where the network's mode admits them
+ * @throws FleetError when iptables rejects a rule, or would drop packets that the engine accepts
+ */
+export async function ensureMeshOpen(
+  { bridge, patterns, engineFilters }: {
+    readonly bridge: string | undefined;
+    readonly patterns: readonly string[];
+    readonly engineFilters: boolean;
+  },
+  signal: AbortSignal,
+): Promise<void> {
+  const { dropsAll } = await ensureRules(4, (filter) => ({
+    commands: [...planMesh(filter, bridge), ...planNames(filter, patterns)],
+    dropsAll: dropsAllForwarded(filter),
+  }), signal);
+  if (!engineFilters || bridge === undefined || !dropsAll) return;
+  throw new FleetError(
+    "unavailable",
+    "the Docker Engine filters by nftables, but iptables still drops all forwarded packets: run iptables -P FORWARD ACCEPT",
+  );
+}
+
+async function listOwnersTables(signal: AbortSignal): Promise<string[]> {
+  const tables = (await mustRun(["nft", "list", "tables"], signal)).match(OWNERS_TABLE) ?? [];
+  const listings: string[] = [];
+  for (const table of tables.slice(0, MAX_NFT_TABLES)) {
+    listings.push(await mustRun(["nft", "--terse", "list", ...table.split(" ")], signal));
+  }
+  return listings;
+}
+
+/** The addresses that other machines can ask. */
+const outerAddresses = (): string[] =>
+  Deno.networkInterfaces().filter(({ name }) => !/^(lo$|docker|br-[\da-f]{12}|fl-\d)/.test(name))
+    .map(({ address }) => address);
+
+/**
+ * Makes the owner's rules for Docker's ports apply to the ports that do not pass `FORWARD`. Returns
+ * the ports that nftables must translate for this. @throws FleetError when iptables rejects a rule
+ */
+export async function ensureGuards(wanted: NodePorts, signal: AbortSignal): Promise<string[]> {
+  const all = { ...wanted, addresses: outerAddresses() };
+  const tables = wanted.ports.length > 0 ? await listOwnersTables(signal) : [];
+  const { forwarded } = await ensureRules(
+    4,
+    (filter) => planGuards(all, ownerRules(4, filter, tables), filter),
+    signal,
+  );
+  await ensureRules(6, (filter) => planGuards(all, ownerRules(6, filter), filter), signal);
+  return [...forwarded];
+}
+
+/** What the owner's present rules mean for each of the ports. The node need not have them yet. */
+export async function rulesOfPorts(
+  engine: EngineApi,
+  { ports, subnets, mesh }: NodePorts,
+  signal: AbortSignal,
+): Promise<PortRules[]> {
+  const [four, six, tables, networks] = await Promise.all([
+    listFilter(4, signal),
+    listFilter(6, signal),
+    listOwnersTables(signal),
+    // A silent engine has a finding of its own.
+    engineGet<ShownNetwork[]>(engine, "/networks", AbortSignal.timeout(ENGINE_MS)).catch(() => []),
+  ]);
+  const families = [ownerRules(4, four, tables), ownerRules(6, six)];
+  const subnetsOf = (some: readonly ShownNetwork[]): string[] =>
+    some.flatMap(({ IPAM }) => IPAM?.Config ?? []).flatMap(({ Subnet }) => Subnet ?? []);
+  const overlays = subnetsOf(networks.filter(({ Labels }) => Labels?.[NETWORK_LABEL]));
+  const addresses = outerAddresses();
+  return ports.map((port) => {
+    // The engine publishes a port on any one of the task's networks.
+    const own = port.kind === "engine" ? [...subnets, ...overlays] : subnets;
+    return rulesOfPort(port, families, { mesh, subnets: own, addresses }, subnetsOf(networks));
+  });
+}

@@ -1,0 +1,56 @@
+import { messageOf } from "../base/errors.ts";
+import { runPool } from "../base/worker_pool.ts";
+import { firewallProblems, type NodeRules, type ServicePort } from "../core/problems/firewalls.ts";
+import { callNode } from "../model/call_node.ts";
+import type { FirewallFindings, PortRules } from "../model/guarded_port.ts";
+import { KERNEL_CALLS } from "../model/kernel_calls.ts";
+import { subnetOf } from "../model/network.ts";
+import { nodeName } from "../model/node.ts";
+import { knowsCall } from "../model/node_call.ts";
+import { ingressNetwork } from "../model/relations.ts";
+import type { View } from "../model/view.ts";
+import { nodeLink } from "./node_answer.ts";
+import type { RouteParts } from "./routes/parts.ts";
+
+const CALL = KERNEL_CALLS.firewall;
+const PORTS_PER_CALL = 50;
+const MAX_PORTS = 1_000;
+const NODES_AT_ONCE = 32;
+
+/** Asks the ready nodes what the firewall rules of their owners mean for some ports. */
+export async function askFirewalls(
+  { own, person }: Pick<RouteParts, "own" | "person">,
+  portsOf: (view: View) => readonly ServicePort[],
+  signal: AbortSignal,
+): Promise<FirewallFindings> {
+  const { value: { ports, nodes, ingress } } = await own.read((view) => ({
+    ports: portsOf(view).slice(0, MAX_PORTS),
+    nodes: [...view.all("node")].filter((one) =>
+      one.Status.State === "ready" && knowsCall(one, CALL)
+    ),
+    ingress: ingressNetwork(view),
+  }), signal);
+  const subnets = ingress ? [subnetOf(ingress)] : [];
+  const Unchecked: FirewallFindings["Unchecked"][number][] = [];
+  const answers = await runPool(
+    nodes,
+    { limit: NODES_AT_ONCE },
+    async (node): Promise<NodeRules> => {
+      const rules: PortRules[] = [];
+      try {
+        for (let first = 0; first < ports.length; first += PORTS_PER_CALL) {
+          const some = ports.slice(first, first + PORTS_PER_CALL).map(({ port }) => port);
+          rules.push(
+            ...await callNode(nodeLink(own), node.ID, CALL, { ports: some, subnets }, { signal }),
+          );
+        }
+      } catch (error) {
+        signal.throwIfAborted();
+        Unchecked.push({ Node: nodeName(node), Reason: messageOf(error) });
+      }
+      return { node, rules };
+    },
+  );
+  const showsRules = !person || person.role === "administrator";
+  return { Problems: firewallProblems(ports, answers, showsRules), Unchecked };
+}

@@ -1,0 +1,54 @@
+/** Applies `port_guard.ts` to all ports of a node. */
+import { type GuardedPort, guardedPort, PROXY_PORTS } from "../../../model/guarded_port.ts";
+import type { MeshKind } from "../balancing/balancer.ts";
+import { hasProxy } from "../declared_ports.ts";
+import type { DesiredState } from "../desired.ts";
+import type { Picture } from "../picture.ts";
+import { serverKey } from "../port_spans.ts";
+import { planCalls } from "./own_rules.ts";
+import { guardOf, type Hook, type OwnerRules, type Surroundings, wayOf } from "./port_guard.ts";
+
+/** The ports of a node that other machines can reach. */
+export interface NodePorts extends Omit<Surroundings, "addresses"> {
+  readonly ports: readonly GuardedPort[];
+}
+
+export function nodePorts(
+  { published, networks }: Pick<DesiredState, "published" | "networks">,
+  { declared }: Picture,
+  mesh: MeshKind,
+): NodePorts {
+  return {
+    mesh,
+    subnets: networks.filter(({ ingress }) => ingress).map(({ subnet }) => subnet),
+    ports: [
+      ...published.flatMap((server) => guardedPort(server) ?? []),
+      ...hasProxy(declared) ? PROXY_PORTS : [],
+    ],
+  };
+}
+
+export interface GuardPlan {
+  /** The arguments of each call of `iptables` or `ip6tables`. */
+  readonly commands: readonly string[];
+  /** The `serverKey` of each port that nftables must translate in place of IPVS. */
+  readonly forwarded: readonly string[];
+}
+
+/** @param filter the lines of `iptables -S` from which `rules` was read */
+export function planGuards(
+  { ports, ...around }: NodePorts & Surroundings,
+  rules: OwnerRules,
+  filter: readonly string[],
+): GuardPlan {
+  const guards = ports.map((port) => ({ port, ...guardOf(port, rules, around) }));
+  const calledFrom = (hook: Hook): GuardedPort[] =>
+    guards.filter(({ calls }) => calls.includes(hook)).map(({ port }) => port);
+  const output = calledFrom("OUTPUT");
+  const balanced = ports.filter((port) => wayOf(port, rules.family, around.mesh) === "ipvs");
+  const isAll = output.length > 0 && output.length === balanced.length;
+  return {
+    commands: planCalls(filter, calledFrom("INPUT"), isAll ? "all" : output),
+    forwarded: guards.filter(({ isForwarded }) => isForwarded).map(({ port }) => serverKey(port)),
+  };
+}

@@ -1,0 +1,110 @@
+/** The rules of a machine's firewall, read from the listings of iptables and nft. */
+
+/** The chain that the engine keeps for the rules of the machine's owner. */
+export const USER_CHAIN = "DOCKER-USER";
+
+export interface Match {
+  /** As iptables prints it, such as `-i` or `--dport`. */
+  readonly option: string;
+  readonly isNegated: boolean;
+  readonly value: string;
+}
+
+export interface FirewallRule {
+  readonly text: string;
+  readonly matches: readonly Match[];
+  /** A verdict or a chain; empty if the rule only counts. */
+  readonly target: string;
+  readonly isGoto: boolean;
+}
+
+/** The chains of one table, by name. */
+export type Chains = ReadonlyMap<string, readonly FirewallRule[]>;
+
+/** A chain that the kernel calls. */
+export interface Hooked {
+  readonly hook: string;
+  readonly rules: readonly FirewallRule[];
+  readonly chains: Chains;
+  /** The policy's text, if it drops the packets that no rule has accepted. */
+  readonly dropPolicy?: string | undefined;
+}
+
+/** Reads the lines of `iptables -S`. The first rule of a list of bans stands for the whole list. */
+export function parseIptables(lines: readonly string[]): Chains {
+  const chains = new Map<string, FirewallRule[]>();
+  let lastShape = "";
+  for (const line of lines) {
+    const [verb, name = ""] = line.split(" ", 2);
+    const shape = line.replace(/ -s \S+/, " -s");
+    if (verb === "-P" || verb === "-N") chains.set(name, []);
+    else if (verb === "-A" && shape !== lastShape) chains.get(name)?.push(iptablesRule(line));
+    lastShape = shape;
+  }
+  return chains;
+}
+
+function iptablesRule(text: string): FirewallRule {
+  const bare = text.replace(/"(?:\\.|[^"\\])*"/g, "text").replace(/^-A \S+/, "");
+  const [conditions = "", verb, target = ""] = bare.split(/ -([jg]) (\S+)/);
+  // A module counts as a condition only if it has no options.
+  const options = conditions.replace(/ -m \S+(?=( !)? --)/g, "");
+  const matches = [...options.matchAll(/( !)? (-\S+)((?: [^-!\s]\S*)*)/g)]
+    .map(([, not, option = "", value = ""]) => ({ option, isNegated: !!not, value: value.trim() }))
+    .filter(({ option }) => option !== "--comment");
+  return { text, matches, target, isGoto: verb === "g" };
+}
+
+/** The expressions of nft that decide most rules, with their options in iptables. */
+const NFT_OPTIONS: Readonly<Record<string, string>> = {
+  "iifname": "-i",
+  "iif": "-i",
+  "oifname": "-o",
+  "oif": "-o",
+  "ip daddr": "-d",
+  "ct state": "--ctstate",
+  "ct status": "--ctstate",
+  "ct original proto-dst": "--ctorigdstport",
+  "meta l4proto": "-p",
+  "dport": "--dport",
+};
+const NFT_MATCH = new RegExp(
+  `\\b(${Object.keys(NFT_OPTIONS).join("|")}) (!= )?(\\{[^}]*\\}|["\\w]\\S*)(?= |$)(?! [{@.])`,
+  "g",
+);
+
+/** Reads the output of `nft list table` for IPv4, and returns the table's filtering base chains. */
+export function parseNftTable(listing: string): Hooked[] {
+  const table = listing.split(" {", 1)[0];
+  const chains = new Map<string, FirewallRule[]>();
+  const hooked: Hooked[] = [];
+  for (const [, name = "", body = ""] of listing.matchAll(/^\tchain (\S+) \{$(.*?)^\t\}/gms)) {
+    const place = `${table}, chain ${name}: `;
+    const rules = body.split("\n").map((line) => line.trim())
+      .filter((line) => !/^(type |$)|\b(ip6|icmpv6|nfproto ipv6) /.test(line))
+      .map((line) => nftRule(place, line));
+    chains.set(name, rules);
+    const hook = /type filter hook (\w+)/.exec(body)?.[1];
+    const dropPolicy = / policy drop;/.test(body) ? `${place}policy drop` : undefined;
+    if (hook) hooked.push({ hook, rules, chains, dropPolicy });
+  }
+  return hooked;
+}
+
+function nftRule(place: string, line: string): FirewallRule {
+  const bare = line.replace(/ ?comment ".*"$|\bcounter( packets \d+ bytes \d+)? ?/g, "");
+  const [conditions = "", verb = "", chain] = bare.replace(/prefix "[^"]*"/, "")
+    .split(/(?:^| )(accept$|drop$|return$|reject\b|queue\b|vmap |jump |goto )(\S+$)?/);
+  const spelled = conditions.replace(/\b(tcp|udp|sctp) dport/, "meta l4proto $1 dport");
+  const matches = [...spelled.matchAll(NFT_MATCH)].map(([, key = "", not, value = ""]) => ({
+    option: NFT_OPTIONS[key]!,
+    isNegated: !!not,
+    value: value.replace(/["{} ]/g, "").replaceAll("*", "+"),
+  }));
+  const rest = spelled.replace(NFT_MATCH, "").trim();
+  if (rest) matches.push({ option: "nft", isNegated: false, value: rest });
+  const isJump = verb === "jump " || verb === "goto ";
+  // A verdict map can lead anywhere, so it counts as a rule that may drop.
+  const target = isJump ? chain ?? "" : verb === "vmap " ? "DROP" : verb.toUpperCase();
+  return { text: place + bare, matches, target, isGoto: verb === "goto " };
+}

@@ -1,0 +1,140 @@
+/** The ports that the firewall rules of a machine's owner do not guard as they guard Docker's. */
+import { guardedPort, PROXY_PORTS } from "../../model/guarded_port.ts";
+import type { GuardedPort, PortRules } from "../../model/guarded_port.ts";
+import { type Node, nodeName } from "../../model/node.ts";
+import { hasLocalMesh, meshCommand } from "../../model/node_mesh.ts";
+import { portAddresses } from "../../model/port_addresses.ts";
+import { spanText } from "../../model/port_ranges.ts";
+import { isLocalPort, sourceOf } from "../../model/port_source.ts";
+import type { Problem } from "../../model/problem.ts";
+import { PROXY_NAME } from "../../model/proxy_folder.ts";
+import { servedPorts } from "../../model/served_ports.ts";
+import type { Service } from "../../model/service.ts";
+import { domainsIfValid, domainsIn, isOnHost } from "../../model/service_domains.ts";
+import type { ServiceSpec } from "../../model/service_spec.ts";
+import type { View } from "../../model/view.ts";
+
+const MAX_NAMED_PORTS = 20;
+
+export interface ServicePort {
+  readonly service: string;
+  readonly port: GuardedPort;
+  /** Whether nodes without a task answer too. */
+  readonly isEverywhere: boolean;
+}
+
+/** A node's answer, with one entry for each port. */
+export interface NodeRules {
+  readonly node: Node;
+  readonly rules: readonly PortRules[];
+}
+
+const OF_PROXY: readonly ServicePort[] = PROXY_PORTS.map((port) => (
+  { service: PROXY_NAME, port, isEverywhere: false }
+));
+
+/** The service's ports that other machines can reach. */
+export function reachablePorts(
+  view: View,
+  service: Pick<Service, "Spec" | "Endpoint">,
+): readonly ServicePort[] {
+  const { Spec } = service;
+  if (Spec.Name === PROXY_NAME) return OF_PROXY;
+  if (isOnHost(view, Spec)) return [];
+  const addressesOf = portAddresses(Spec);
+  return servedPorts(service).flatMap((config): ServicePort[] => {
+    const { PublishedPort: published, TargetPort: target, Count: count } = config;
+    if (!published || !target) return [];
+    const protocol = (config.Protocol || "tcp") as GuardedPort["protocol"];
+    const [addresses, source] = [addressesOf(config), sourceOf(Spec, published)];
+    const port = guardedPort({ protocol, published, target, count, addresses, source });
+    return !port ? [] : [{
+      service: Spec.Name ?? "",
+      port: config.PublishMode === "host" ? { ...port, kind: "engine" } : port,
+      isEverywhere: !addresses && !isLocalPort(Spec, config),
+    }];
+  });
+}
+
+/** The ports of services that are about to be deployed, with the proxy's if they have domains. */
+export function plannedPorts(view: View, specs: readonly ServiceSpec[]): ServicePort[] {
+  const hasDomains = specs.some((spec) =>
+    domainsIfValid(() => domainsIn(spec, { traefik: true })).length > 0
+  );
+  return [
+    ...specs.flatMap((Spec) =>
+      reachablePorts(view, { Spec, Endpoint: { Ports: Spec.EndpointSpec?.Ports ?? [] } })
+    ),
+    ...hasDomains ? OF_PROXY : [],
+  ];
+}
+
+/** Those of the {@link plannedPorts} that the services do not have yet. */
+export function newPorts(view: View, specs: readonly ServiceSpec[]): ServicePort[] {
+  const present = specs.flatMap(({ Name = "" }) => view.byName("service", Name)?.Spec ?? []);
+  const had = new Set(plannedPorts(view, present).map((one) => JSON.stringify(one)));
+  return plannedPorts(view, specs).filter((one) => !had.has(JSON.stringify(one)));
+}
+
+const CAUSES: Readonly<Record<PortRules["Gaps"][number]["Cause"], readonly [string, string]>> = {
+  ipvs: [
+    "IPVS takes their packets through the chain INPUT",
+    "write the rule for INPUT too, or start the agent with --mesh-backend nftables, after which INPUT and ufw close no published port",
+  ],
+  socket: [
+    "a program of the machine answers for domains, IPv6 and source=proxy",
+    "write the rule for the chain INPUT too, with the published port and without -d or -o",
+  ],
+  network: [
+    "it names another network than theirs",
+    "if it is meant for them, repeat it with -o fl-+ in place of its -d or -o",
+  ],
+};
+
+function portsText(ports: readonly ServicePort[]): string {
+  const named = ports.slice(0, MAX_NAMED_PORTS).map(({ service, port }) =>
+    `${spanText(port.published, port.count)}/${port.protocol} (${service})`
+  );
+  const more = ports.length - named.length;
+  return named.join(", ") + (more > 0 ? ` and ${more} more` : "");
+}
+
+const problem = (node: Node, Sentence: string, WayOut: string): Problem => (
+  { Kind: "firewall-rule", Severity: "warning", Subject: nodeName(node), Sentence, WayOut }
+);
+
+/** @param showsRules whether the person may read the machines' rules */
+export function firewallProblems(
+  ports: readonly ServicePort[],
+  answers: readonly NodeRules[],
+  showsRules: boolean,
+): Problem[] {
+  const ruleText = (rule = ""): string =>
+    showsRules ? `the firewall rule "${rule}"` : "a firewall rule";
+  return answers.flatMap(({ node, rules }) => {
+    const gaps = ports.flatMap((port, i) => rules[i]?.Gaps.map((gap) => ({ ...gap, port })) ?? []);
+    const missed = [...Map.groupBy(gaps, ({ Cause, Rule }) => Cause + ruleText(Rule)).values()]
+      .map((same) => {
+        const [why, wayOut] = CAUSES[same[0]!.Cause];
+        const sentence = `${ruleText(same[0]!.Rule)} does not guard these ports as it guards ` +
+          `Docker's, because ${why}: ${portsText([...new Set(same.map(({ port }) => port))])}`;
+        return problem(node, sentence, wayOut);
+      });
+    const bare = hasLocalMesh(node) ? [] : ports.flatMap((port, i) => {
+      const other = answers.find((one) => one.rules[i]?.Blocker);
+      return other && port.isEverywhere && rules[i]?.IsFiltered === false
+        ? [{ port, by: `${ruleText(other.rules[i]!.Blocker)} on ${nodeName(other.node)}` }]
+        : [];
+    });
+    const around = [...Map.groupBy(bare, ({ by }) => by)].map(([by, same]) =>
+      problem(
+        node,
+        `it lets everybody reach ports that ${by} guards: ${
+          portsText(same.map(({ port }) => port))
+        }`,
+        `add the rule on ${nodeName(node)} too, or run ${meshCommand(nodeName(node), "local")}`,
+      )
+    );
+    return [...missed, ...around];
+  });
+}
