@@ -25,7 +25,7 @@ Deno.test("a port is guarded before it opens, and a refused guard is a problem",
   };
   sync.apply(publishing({ name: "web", published: 8080, since: "1" }));
   await clock.settle();
-  deepStrictEqual(seen, ["1 ports, rules: false"]);
+  deepStrictEqual(seen, ["2 ports, rules: false"]);
   await clock.advance(10_000);
   match(sync.state().problems["firewall"]!, /DOCKER-USER may not apply .*no such match/);
   await clock.advance(10_000);
