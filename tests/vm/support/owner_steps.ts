@@ -8,7 +8,7 @@ import type { VmLab } from "./vm_lab.ts";
 
 const [MESH, HOST, PLAIN] = [8091, 8092, 8099];
 const SERVER =
-  `--mount type=bind,src=/srv,dst=/srv --stop-signal KILL ${IMAGE} /busybox httpd -f -h /srv`;
+  `--mount type=bind,src=/srv,dst=/srv,ro --stop-signal KILL ${IMAGE} /busybox httpd -f -h /srv`;
 const patient = { timeoutMs: PATIENCE_MS };
 
 export async function ownerSteps(step: Step, lab: VmLab): Promise<void> {
