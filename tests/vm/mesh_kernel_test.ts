@@ -260,6 +260,17 @@ async function ownersFirewall(t: Deno.TestContext, lab: VmLab): Promise<void> {
       await enforce(machine, "ipvs", { ...all, forwarded: new Set(forwarded) });
     },
   });
+  await t.step(
+    "ipvs: a firewall that denies by default leaves virtual addresses open",
+    async () => {
+      const deny = (verb: string) =>
+        `for chain in INPUT OUTPUT; do iptables ${verb} $chain -m conntrack --ctstate NEW -j DROP; done`;
+      await machine.must(deny("-A"));
+      const { stdout } = await machine.run("ip netns exec t20 curl -s -m 20 http://10.0.0.5/");
+      await machine.must(deny("-D"));
+      assert.match(stdout, /^t\d/);
+    },
+  );
 }
 
 /** Measures IPVS with the same thousand services that `tests/bench/mesh.ts` uses for nftables. */

@@ -3,7 +3,7 @@ import { FleetError } from "../../base/errors.ts";
 import { isOnPath } from "../../base/installed.ts";
 import { type NodePorts, planGuards } from "../../core/network/firewall/guard_plan.ts";
 import { dropsAllForwarded, planMesh, planNames } from "../../core/network/firewall/own_rules.ts";
-import { ownerRules, rulesOfPort } from "../../core/network/firewall/port_guard.ts";
+import { ownerRules, ownersTables, rulesOfPort } from "../../core/network/firewall/port_guard.ts";
 import type { PortRules } from "../../model/guarded_port.ts";
 import { NETWORK_LABEL, type ShownNetwork } from "../../model/network.ts";
 import { type EngineApi, engineGet } from "../docker/engine.ts";
@@ -13,9 +13,6 @@ import { mustRun, runTool, type ToolOutput } from "./run_tool.ts";
 const MAX_ATTEMPTS = 3;
 const ENGINE_MS = 2_000;
 const MAX_NFT_TABLES = 16;
-/** The tables for IPv4 that belong to neither iptables, the engine nor fleet. */
-const OWNERS_TABLE =
-  /^table (?:inet|ip(?! (?:filter|nat|mangle|raw|security)$)) (?!fleet|docker-bridges$)\S+$/gm;
 
 function iptables(family: 4 | 6, line: string, signal: AbortSignal): Promise<ToolOutput> {
   const args = ["-w", "5", ...line.split(" ")];
@@ -34,12 +31,12 @@ async function listFilter(family: 4 | 6, signal: AbortSignal): Promise<string[]>
 /** Runs the commands of `plan` until it has no more, and returns the last plan. */
 async function ensureRules<Plan extends { readonly commands: readonly string[] }>(
   family: 4 | 6,
-  plan: (filter: readonly string[]) => Plan,
+  plan: (filter: readonly string[]) => Plan | Promise<Plan>,
   signal: AbortSignal,
 ): Promise<Plan> {
   let refusal: string | undefined;
   for (let attempt = 0;; attempt++) {
-    const planned = plan(await listFilter(family, signal));
+    const planned = await plan(await listFilter(family, signal));
     if (planned.commands.length === 0) return planned;
     if (attempt === MAX_ATTEMPTS) {
       if (refusal) throw new FleetError("internal", refusal);
@@ -77,8 +74,8 @@ export async function ensureMeshOpen(
   );
 }
 
-async function listOwnersTables(signal: AbortSignal): Promise<string[]> {
-  const tables = (await mustRun(["nft", "list", "tables"], signal)).match(OWNERS_TABLE) ?? [];
+async function listOwnersTables(filter: readonly string[], signal: AbortSignal): Promise<string[]> {
+  const tables = ownersTables(await mustRun(["nft", "list", "tables"], signal), filter);
   const listings: string[] = [];
   for (const table of tables.slice(0, MAX_NFT_TABLES)) {
     listings.push(await mustRun(["nft", "--terse", "list", ...table.split(" ")], signal));
@@ -97,12 +94,11 @@ const outerAddresses = (): string[] =>
  */
 export async function ensureGuards(wanted: NodePorts, signal: AbortSignal): Promise<string[]> {
   const all = { ...wanted, addresses: outerAddresses() };
-  const tables = wanted.ports.length > 0 ? await listOwnersTables(signal) : [];
-  const { forwarded } = await ensureRules(
-    4,
-    (filter) => planGuards(all, ownerRules(4, filter, tables), filter),
-    signal,
-  );
+  let tables: string[] | undefined;
+  const { forwarded } = await ensureRules(4, async (filter) => {
+    tables ??= wanted.ports.length > 0 ? await listOwnersTables(filter, signal) : [];
+    return planGuards(all, ownerRules(4, filter, tables), filter);
+  }, signal);
   await ensureRules(6, (filter) => planGuards(all, ownerRules(6, filter), filter), signal);
   return [...forwarded];
 }
@@ -113,14 +109,13 @@ export async function rulesOfPorts(
   { ports, subnets, mesh }: NodePorts,
   signal: AbortSignal,
 ): Promise<PortRules[]> {
-  const [four, six, tables, networks] = await Promise.all([
+  const [four, six, networks] = await Promise.all([
     listFilter(4, signal),
     listFilter(6, signal),
-    listOwnersTables(signal),
     // A silent engine has a finding of its own.
     engineGet<ShownNetwork[]>(engine, "/networks", AbortSignal.timeout(ENGINE_MS)).catch(() => []),
   ]);
-  const families = [ownerRules(4, four, tables), ownerRules(6, six)];
+  const families = [ownerRules(4, four, await listOwnersTables(four, signal)), ownerRules(6, six)];
   const subnetsOf = (some: readonly ShownNetwork[]): string[] =>
     some.flatMap(({ IPAM }) => IPAM?.Config ?? []).flatMap(({ Subnet }) => Subnet ?? []);
   const overlays = subnetsOf(networks.filter(({ Labels }) => Labels?.[NETWORK_LABEL]));

@@ -79,7 +79,7 @@ export function newPorts(view: View, specs: readonly ServiceSpec[]): ServicePort
 const CAUSES: Readonly<Record<PortRules["Gaps"][number]["Cause"], readonly [string, string]>> = {
   ipvs: [
     "IPVS takes their packets through the chain INPUT",
-    "write the rule for INPUT too, or start the agent with --mesh-backend nftables, after which INPUT and ufw close no published port",
+    "write the rule for INPUT too, with the published port and without -d or -o, or start the agent with --mesh-backend nftables, after which INPUT and ufw close no published port",
   ],
   socket: [
     "a program of the machine answers for domains, IPv6 and source=proxy",

@@ -46,6 +46,7 @@ const LOW_BITS = 0x00ff_ffff;
 export const OWN_MARKS = { mask: 0xfe00_0000, value: PORT_MARKS } as const;
 /** The same for the marks of published ports alone. */
 export const ALL_PORT_MARKS = { mask: 0xff00_0000, value: PORT_MARKS } as const;
+export const ALL_VIP_MARKS = { ...ALL_PORT_MARKS, value: VIP_MARKS } as const;
 
 const PROTOCOLS = { tcp: 0, udp: 1, sctp: 2 } as const;
 

@@ -11,6 +11,8 @@ import { guardOf, type Hook, type OwnerRules, type Surroundings, wayOf } from ".
 /** The ports of a node that other machines can reach. */
 export interface NodePorts extends Omit<Surroundings, "addresses"> {
   readonly ports: readonly GuardedPort[];
+  /** Set if IPVS takes the packets between containers through `INPUT` and `OUTPUT`. */
+  readonly passesVips?: boolean;
 }
 
 export function nodePorts(
@@ -20,6 +22,7 @@ export function nodePorts(
 ): NodePorts {
   return {
     mesh,
+    passesVips: mesh === "ipvs" && networks.length > 0,
     subnets: networks.filter(({ ingress }) => ingress).map(({ subnet }) => subnet),
     ports: [
       ...published.flatMap((server) => guardedPort(server) ?? []),
@@ -37,7 +40,7 @@ export interface GuardPlan {
 
 /** @param filter the lines of `iptables -S` from which `rules` was read */
 export function planGuards(
-  { ports, ...around }: NodePorts & Surroundings,
+  { ports, passesVips = false, ...around }: NodePorts & Surroundings,
   rules: OwnerRules,
   filter: readonly string[],
 ): GuardPlan {
@@ -48,7 +51,7 @@ export function planGuards(
   const balanced = ports.filter((port) => wayOf(port, rules.family, around.mesh) === "ipvs");
   const isAll = output.length > 0 && output.length === balanced.length;
   return {
-    commands: planCalls(filter, calledFrom("INPUT"), isAll ? "all" : output),
+    commands: planCalls(filter, calledFrom("INPUT"), isAll ? "all" : output, passesVips),
     forwarded: guards.filter(({ isForwarded }) => isForwarded).map(({ port }) => serverKey(port)),
   };
 }

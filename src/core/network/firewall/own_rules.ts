@@ -1,6 +1,6 @@
 /** fleet's rules in the chains of others, in the format of `iptables -S`, and their places. */
 import type { GuardedPort } from "../../../model/guarded_port.ts";
-import { ALL_PORT_MARKS, portMark } from "../balancing/ipvs.ts";
+import { ALL_PORT_MARKS, ALL_VIP_MARKS, portMark } from "../balancing/ipvs.ts";
 import { USER_CHAIN } from "./rules.ts";
 
 const ISOLATION_CHAIN = "DOCKER-ISOLATION-STAGE-1";
@@ -36,10 +36,16 @@ export const bridgePatterns = (
   bridges: readonly string[],
 ): string[] => [...new Set(bridges.map((name) => name.replace(/(\d)\d*$/, "$1+")))];
 
-const isCall = (line: string): boolean => line.endsWith(CALL);
+const hex = (value: number): string => `0x${value.toString(16)}`;
+
+/** Only packets from a network to its own virtual addresses have these marks. IPVS takes them. */
+const VIP_PASS = `-m mark --mark ${hex(ALL_VIP_MARKS.value)}/${hex(ALL_VIP_MARKS.mask)} ` +
+  `${FROM_OTHERS} -m comment --comment fleet -j ACCEPT`;
+
+const isTopRule = (line: string): boolean => line.endsWith(CALL) || line.endsWith(VIP_PASS);
 
 export const isOwnRule = (line: string): boolean =>
-  isMeshRule(line) || isCall(line) || isNameRule(line);
+  isMeshRule(line) || isTopRule(line) || isNameRule(line);
 
 /** The index of the last rule of `FORWARD` at which the engine admits a published port. */
 export function engineJump(forward: readonly string[]): number | undefined {
@@ -90,13 +96,16 @@ export function planNames(filter: readonly string[], patterns: readonly string[]
   ];
 }
 
-/** The calls that make `INPUT` and `OUTPUT` show the packets of these ports to `DOCKER-USER`. */
+/**
+ * The calls that make `INPUT` and `OUTPUT` show the packets of these ports to `DOCKER-USER`.
+ * @param passesVips whether both chains must admit the containers to virtual addresses
+ */
 export function planCalls(
   filter: readonly string[],
   input: readonly GuardedPort[],
   output: readonly GuardedPort[] | "all",
+  passesVips: boolean,
 ): string[] {
-  const hex = (value: number): string => `0x${value.toString(16)}`;
   const marks = output === "all"
     ? [`${hex(ALL_PORT_MARKS.value)}/${hex(ALL_PORT_MARKS.mask)}`]
     : output.map(portMark).map(hex);
@@ -108,9 +117,13 @@ export function planCalls(
     `--dport ${published}${count > 1 ? `:${published + count - 1}` : ""} ` +
     `-m conntrack --ctdir ORIGINAL ${FROM_OTHERS} ${CALL}`
   );
+  if (passesVips) {
+    arriving.push(`-A INPUT -i fl-+ ${VIP_PASS}`);
+    leaving.push(`-A OUTPUT -o fl-+ ${VIP_PASS}`);
+  }
   return [
-    ...planChain(chainOf(filter, "INPUT"), isCall, [...new Set(arriving)]),
-    ...planChain(chainOf(filter, "OUTPUT"), isCall, leaving),
+    ...planChain(chainOf(filter, "INPUT"), isTopRule, [...new Set(arriving)]),
+    ...planChain(chainOf(filter, "OUTPUT"), isTopRule, leaving),
   ];
 }
 

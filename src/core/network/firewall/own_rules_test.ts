@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { bridgePatterns, planMesh, planNames } from "./own_rules.ts";
+import { bridgePatterns, planCalls, planMesh, planNames } from "./own_rules.ts";
 
 const IN = "-o fl-9 -m conntrack --ctstate DNAT -j";
 const BACK = "-i fl-9 -m conntrack --ctstate RELATED,ESTABLISHED --ctdir REPLY -j";
@@ -51,4 +51,12 @@ Deno.test("queries for names get rules only while INPUT filters, and not from th
   ]);
   assert.deepEqual(planNames([...added, ...inChain("INPUT", BAN)], patterns), []);
   assert.deepEqual(planNames(added, patterns), added.map((line) => line.replace("-A", "-D")));
+});
+
+Deno.test("virtual addresses of IPVS pass INPUT and OUTPUT while the node has networks", () => {
+  const added = planCalls([], [], [], true).map((line) => line.replace(/-I (\S+) 1/, "-A $1"));
+  assert.match(`${added}`, /^-A INPUT .*0x71000000.*ACCEPT,-A OUTPUT .*0x71000000.*ACCEPT$/);
+  assert.deepEqual(planCalls(added, [], [], true), []);
+  assert.deepEqual(planNames(added, ["fl-4+"]), [], "they are no filter of the owner");
+  assert.deepEqual(planCalls(added, [], [], false), added.map((line) => line.replace("-A", "-D")));
 });

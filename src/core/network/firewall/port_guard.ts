@@ -4,7 +4,7 @@ import type { MeshKind } from "../balancing/balancer.ts";
 import { blocking, decisionsOf, difference, lacking } from "./decisions.ts";
 import type { Decision, Sight } from "./decisions.ts";
 import { engineJump, isOwnRule } from "./own_rules.ts";
-import { parseIptables, parseNftTable, USER_CHAIN } from "./rules.ts";
+import { IPTABLES_TABLE, parseIptables, parseNftTable, USER_CHAIN } from "./rules.ts";
 import type { Chains, Hooked } from "./rules.ts";
 
 /** The owner's rules for one family of addresses. */
@@ -46,7 +46,20 @@ const UNFIT: Readonly<Record<Hook, RegExp>> = {
 /** The engine's default pool, in which a project's network was before its takeover. */
 const ENGINE_POOL = "172.16.0.0/12";
 
-/** @param nftTables the listings of the nftables tables that are not those of iptables or fleet */
+/** The tables for IPv4 that belong to neither iptables, the engine nor fleet. */
+const OWNERS_TABLE =
+  /^table (?:inet|ip(?! (?:filter|nat|mangle|raw|security)$)) (?!fleet|docker-bridges$)\S+$/gm;
+/** The rules of libvirt for its guests, and of Tailscale against forged addresses. */
+const STOCK_RULE =
+  /^-A LIBVIRT_FW|^table ip libvirt_network,|^(?=.* 100\.64\.0\.0\/10 ).*(! -i |!= ")tailscale0/;
+
+/** Chooses the lines of `nft list tables` whose rules the lines of `iptables -S` do not show. */
+export function ownersTables(tables: string, iptables: readonly string[]): string[] {
+  const isShared = iptables.some((line) => /^#.* incompatible base-chains/.test(line));
+  return [...isShared ? [IPTABLES_TABLE] : [], ...tables.match(OWNERS_TABLE) ?? []];
+}
+
+/** @param nftTables the listings of the {@link ownersTables} */
 export function ownerRules(
   family: 4 | 6,
   iptables: readonly string[],
@@ -105,7 +118,7 @@ function sightsOf(
 }
 
 const decide = (hooked: readonly Hooked[], sight: Sight): Decision[] =>
-  hooked.flatMap((one) => decisionsOf(one, sight));
+  hooked.flatMap((one) => decisionsOf(one, sight)).filter(({ rule }) => !STOCK_RULE.test(rule));
 
 export function guardOf(port: GuardedPort, rules: OwnerRules, around: Surroundings): PortGuard {
   const way = wayOf(port, rules.family, around.mesh);
@@ -116,8 +129,13 @@ export function guardOf(port: GuardedPort, rules: OwnerRules, around: Surroundin
   const input = decide(rules.input, sights.INPUT);
   const isFiltered = blocking(input).length > 0;
   // fleet cannot call these rules. Tools for bans write the same ones for the machine's own ports.
-  const others = [...rules.forward, ...way === "ipvs" ? rules.nftForward : []];
-  const [unreached] = lacking(blocking(decide(others, sights.FORWARD)), input);
+  const others = [
+    ...decide(rules.forward, sights.FORWARD),
+    // A final drop says only that the machine is no router.
+    ...decide(rules.nftForward, sights.FORWARD)
+      .filter(({ conditions }) => way === "ipvs" || conditions.length > 0),
+  ];
+  const [unreached] = lacking(blocking(others), input);
 
   // An ACCEPT in the called chain would skip the rest of INPUT.
   const skipsInput = isFiltered && seenAt("INPUT").some(acceptsAnybody);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { OWNER_RULES } from "../../../../tests/support/owner_rules.ts";
 import type { GuardedPort } from "../../../model/guarded_port.ts";
-import { guardOf, ownerRules, rulesOfPort } from "./port_guard.ts";
+import { guardOf, ownerRules, ownersTables, rulesOfPort } from "./port_guard.ts";
 
 const ENGINE = [
   ...["-P INPUT ACCEPT", "-P FORWARD DROP", "-N DOCKER-USER"],
@@ -84,7 +84,7 @@ Deno.test("the owner's nftables count like iptables", () => {
   assert.equal(beside("input", "accept", ban), "OUTPUT");
   assert.equal(beside("input", "drop", "udp dport 8080 accept"), "OUTPUT");
   for (
-    const rule of ['iifname "lan" accept', "tcp dport @open accept", "ct state vmap { new : drop }"]
+    const rule of ['iifname "lan" accept', "tcp dport @open accept", "ct state vmap @states"]
   ) {
     assert.match(
       beside("input", "drop", rule, "ip saddr 192.0.2.1 accept"),
@@ -119,4 +119,50 @@ Deno.test("a rule that names the engine's networks is reported until one names f
     assert.deepEqual(missed([Rule, mended]), []);
   }
   for (const rules of Object.values(OWNER_RULES)) assert.deepEqual(missed(rules), []);
+});
+
+Deno.test("the stock rules of libvirt and Tailscale guard no port", () => {
+  const stock = [
+    ...["-N LIBVIRT_FWO", "-A FORWARD -j LIBVIRT_FWO", "-A LIBVIRT_FWO -i virbr0 -j REJECT"],
+    ...["-N ts-input", "-A INPUT -j ts-input"],
+    "-A ts-input -s 100.64.0.0/10 ! -i tailscale0 -j DROP",
+  ];
+  const tables = [
+    table("forward", "accept", 'iif "virbr0" reject').replace("inet own", "ip libvirt_network"),
+    table("input", "accept", 'iifname != "tailscale0*" ip saddr 100.64.0.0/10 counter drop'),
+  ];
+  const rules = ownerRules(4, ENGINE.toSpliced(3, 0, ...stock), tables);
+  for (const port of [WEB, PROXY]) {
+    assert.deepEqual(rulesOfPort(port, [rules], AROUND, []), { IsFiltered: false, Gaps: [] });
+  }
+  assert.equal(way([...stock, ...OWNER_RULES.interfaceAndTarget]), "FORWARD");
+  assert.equal(way(user("-i virbr0 -j DROP")), "FORWARD", "the owner's rule for guests counts");
+});
+
+Deno.test("a verdict map counts as one rule for each entry", () => {
+  const wayWith = (rule: string) => way([], WEB, [table("forward", "accept", rule)]);
+  assert.equal(wayWith("ct state vmap { invalid : drop, established : accept }"), "OUTPUT");
+  assert.equal(wayWith("tcp dport vmap { 22 : accept, 80 : drop }"), "FORWARD");
+  assert.equal(wayWith("tcp dport vmap @ports"), "FORWARD");
+  assert.equal(wayWith("ip saddr . tcp dport vmap { 192.0.2.1 . 80 : drop }"), "FORWARD");
+});
+
+Deno.test("a ban in a forward chain of nftables is reported for the proxy", () => {
+  const [forward = "", input = ""] = ["forward", "input"].map((hook) =>
+    table(hook, "accept", "ip saddr @banned reject")
+  );
+  assert.match(way([], PROXY, [forward]), /^misses .*@banned/);
+  assert.equal(way([], PROXY, [forward, input]), "");
+  assert.equal(way([], PROXY, [table("forward", "drop", 'oifname "docker0" accept')]), "");
+});
+
+Deno.test("chains that nft has added to the table of iptables count, and the others only once", () => {
+  const shared = table("input", "drop").replace("inet own", "ip filter");
+  const { outerInterface } = OWNER_RULES;
+  assert.equal(way(outerInterface, WEB, [shared]), "INPUT");
+  assert.equal(way(outerInterface, WEB, [shared.replace("chain c", "chain INPUT")]), "FORWARD");
+  const listed = ["ip filter", "ip nat", "ip fleet", "inet filter"].map((one) => `table ${one}`);
+  const hint = "# Table `filter' contains incompatible base-chains, use 'nft' tool to list them.";
+  assert.deepEqual(ownersTables(listed.join("\n"), ENGINE), [listed[3]]);
+  assert.deepEqual(ownersTables(listed.join("\n"), [hint, ...ENGINE]), [listed[0], listed[3]]);
 });

@@ -2,6 +2,8 @@
 
 /** The chain that the engine keeps for the rules of the machine's owner. */
 export const USER_CHAIN = "DOCKER-USER";
+/** The table in which iptables keeps its filter. Owners can add chains to it with nft. */
+export const IPTABLES_TABLE = "table ip filter";
 
 export interface Match {
   /** As iptables prints it, such as `-i` or `--dport`. */
@@ -82,13 +84,21 @@ export function parseNftTable(listing: string): Hooked[] {
     const place = `${table}, chain ${name}: `;
     const rules = body.split("\n").map((line) => line.trim())
       .filter((line) => !/^(type |$)|\b(ip6|icmpv6|nfproto ipv6) /.test(line))
-      .map((line) => nftRule(place, line));
+      .flatMap(mapEntries).map((line) => nftRule(place, line));
     chains.set(name, rules);
     const hook = /type filter hook (\w+)/.exec(body)?.[1];
     const dropPolicy = / policy drop;/.test(body) ? `${place}policy drop` : undefined;
-    if (hook) hooked.push({ hook, rules, chains, dropPolicy });
+    const isOfIptables = table === IPTABLES_TABLE && name === hook?.toUpperCase();
+    if (hook && !isOfIptables) hooked.push({ hook, rules, chains, dropPolicy });
   }
   return hooked;
+}
+
+/** Writes a rule for each entry of a verdict map that has a single key and stands in the line. */
+function mapEntries(line: string): string[] {
+  const [, key, entries] = /^(.*) vmap \{ ([^{}]*) \}/.exec(line) ?? [];
+  if (!entries || / \. |\* :/.test(entries)) return [line];
+  return entries.split(", ").map((entry) => `${key} ${entry.replace(" : ", " ")}`);
 }
 
 function nftRule(place: string, line: string): FirewallRule {
@@ -104,7 +114,7 @@ function nftRule(place: string, line: string): FirewallRule {
   const rest = spelled.replace(NFT_MATCH, "").trim();
   if (rest) matches.push({ option: "nft", isNegated: false, value: rest });
   const isJump = verb === "jump " || verb === "goto ";
-  // A verdict map can lead anywhere, so it counts as a rule that may drop.
+  // Any other verdict map can lead anywhere, so it counts as a rule that may drop.
   const target = isJump ? chain ?? "" : verb === "vmap " ? "DROP" : verb.toUpperCase();
   return { text: place + bare, matches, target, isGoto: verb === "goto " };
 }
