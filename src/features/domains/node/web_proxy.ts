@@ -259,6 +259,7 @@ export class WebProxy {
     const prefixes = this.#web.prefixes &&
       mergedPrefixes([this.#web.prefixes, publicPrefixes(this.#options.ownSubnets?.() ?? [])]);
     const web = { ...this.#web, ...(prefixes && { prefixes }) };
-    return { web, certificates: this.#certificates, servers };
+    // A copy, or a configuration could name a certificate that came after the files were written.
+    return { web, certificates: new Map(this.#certificates), servers };
   }
 }

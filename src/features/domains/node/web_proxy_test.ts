@@ -71,3 +71,22 @@ Deno.test("changes of tasks reach a proxy that is busy with a new configuration"
   applied.resolve();
   await run;
 });
+
+Deno.test("a certificate that arrives during a change waits for the next one", async () => {
+  const applied = Promise.withResolvers<void>();
+  const counts: number[] = [];
+  const { clock, proxy } = world(async (_, { certificates }) => {
+    await applied.promise;
+    counts.push(certificates.size);
+  });
+  const stop = new AbortController();
+  const run = proxy.run(stop.signal);
+  proxy.apply(changes({ kind: "complete", update: [web] }));
+  await clock.settle();
+  proxy.apply(changes({ update: [{ kind: "certificate", id: "a.lan", pem: "" }] }));
+  applied.resolve();
+  await clock.settle();
+  stop.abort();
+  await run;
+  assert.deepEqual(counts, [0, 1]);
+});
