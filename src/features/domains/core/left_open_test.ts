@@ -7,6 +7,7 @@ import type { Assignment, WebAssignment } from "../../../model/session.ts";
 import { listDomains } from "../model/listed_domain.ts";
 import { isLocalName } from "../model/local_names.ts";
 import { leftOpenProblems } from "./left_open.ts";
+import { prefixesOf } from "./local_networks.ts";
 import { addWeb, webReach } from "./web_assignments.ts";
 
 const TaskTemplate = { ContainerSpec: { Image: "app:1" } };
@@ -142,4 +143,19 @@ Deno.test("proxies follow the sound prefixes of live nodes, in a form that older
   cluster.setNodeState("w", "unknown");
   cluster.setNodeState("w", "down");
   assert.deepEqual([web().prefixes, reached], [[], ["m", "m"]]);
+});
+
+Deno.test("a list of all addresses opens a name as allow=everybody does", () => {
+  const cluster = world(5);
+  const domains = "a.lan,allow=0.0.0.0/0,allow=::/0 a.org";
+  assert.deepEqual(create(cluster, spec("a", domains)).warnings, []);
+  create(cluster, spec("b", "b.lan,allow=0.0.0.0/0"));
+  assert.deepEqual(open(cluster), ["a.lan", "a.org"]);
+});
+
+Deno.test("a node's public address is local also if its traffic takes a tunnel", () => {
+  const cluster = world(5);
+  const Overlay = { Addr: "10.8.0.2", InternetAddrs: ["203.0.113.5", "10.0.0.5"] };
+  cluster.addNode("w", { Description: { Overlay } });
+  assert.deepEqual(prefixesOf(cluster.store.get("node", "w")), ["203.0.113.5/32"]);
 });

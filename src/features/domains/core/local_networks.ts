@@ -1,6 +1,7 @@
 /** The subnets that `allow=local` adds to the private ones. */
 import { parseRange } from "../../../base/address_range.ts";
 import { isAddressOrSubnet } from "../../../model/address_lists.ts";
+import { internetAddressesOf } from "../../../model/internet_addresses.ts";
 import { isPrivateAddress } from "../../../model/machine_address.ts";
 import type { Node } from "../../../model/node.ts";
 import { isIPv4 } from "../../../base/addresses.ts";
@@ -31,7 +32,8 @@ export function prefixesOf(node: Node | undefined): readonly string[] {
   if (!known.has(node)) {
     const { Subnets = [], Subnets6 = [], Addr = "", PublicAddr = "" } = node.Description?.Overlay ??
       {};
-    const own = [Addr, PublicAddr].filter(isIPv4).map((address) => `${address}/32`);
+    const own = [...new Set([Addr, PublicAddr, internetAddressesOf(node)[0] ?? ""])].filter(isIPv4)
+      .map((address) => `${address}/32`);
     // The single addresses in `Subnets` include far hosts with a route, such as a VPN's server.
     const onLink = Subnets.filter((text) => !text.endsWith("/32"));
     known.set(node, [[...own, ...onLink], Subnets6].flatMap(publicPrefixes));

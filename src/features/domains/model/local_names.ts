@@ -48,10 +48,14 @@ export function isLeftOpen(view: View, owned: OwnedDomain): boolean {
   return !closesLocalNames(view) || LeftOpen[leftOpenKey(owned)] === true;
 }
 
+/** Labels for Traefik say `everybody` with the two subnets. */
+const allowsAll = (allowed: readonly string[]): boolean =>
+  allowed.includes(EVERYBODY) || ["0.0.0.0/0", "::/0"].every((all) => allowed.includes(all));
+
 /** The one answer for proxies, lists and warnings. Without `Allow`, everybody may open the domain. */
 export function accessOf(view: View, owned: OwnedDomain): Access {
   const { Host, Allow } = owned.domain;
-  if (Allow) return Allow.includes(EVERYBODY) ? {} : { Allow };
+  if (Allow) return allowsAll(Allow) ? {} : { Allow };
   const isClosed = isLocalName(Host) && !isLeftOpen(view, owned);
   return isClosed ? { Allow: [LOCAL], admitsHidden: true } : {};
 }
