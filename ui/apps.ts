@@ -1,5 +1,5 @@
 /** What the overview says about an app, which is a stack or a service outside all stacks. */
-import type { ServiceRow } from "../src/api/ui/rows.ts";
+import type { NodeRow, ServiceRow, TaskRow } from "../src/api/ui/rows.ts";
 import type { DeploymentResult } from "../src/features/stacks/model/stack.ts";
 import { withResult } from "../src/features/stacks/model/finding.ts";
 import type { Finding } from "../src/features/stacks/model/finding.ts";
@@ -141,6 +141,22 @@ export const withoutScheme = (url: string): string => url.replace(/^https?:\/\//
 /** Whether a host, with or without a port, means the visitor's own machine. */
 export const isLocal = (host: string): boolean => /^(127\.|\[::1\]|localhost(:|$))/.test(host);
 
+type Machine = Pick<NodeRow, "id" | "name" | "state" | "labels" | "addr" | "lanAddr">;
+
+const addressOf = (node?: Machine): string => node?.lanAddr ?? node?.addr ?? "";
+
+/** The machines that answer a port of the service with `tasks`, as `NAME (ADDRESS)`. */
+export function answeringNodes(
+  nodes: readonly Machine[],
+  tasks: readonly Pick<TaskRow, "node" | "state">[],
+  needsTask: boolean,
+): string[] {
+  return nodes.filter(({ id, state, labels }) =>
+    state === "ready" && (!needsTask && meshOf(labels) !== "local" ||
+      tasks.some((task) => task.node === id && task.state === "running"))
+  ).map((node) => `${node.name} (${addressOf(node)})`);
+}
+
 /**
  * The domains of services, then their ports. On this manager, ports get the page's own host,
  * because a node's address may be private.
@@ -155,7 +171,7 @@ export function appAddresses(
   const hostOf = (node: string) =>
     node === self && !isLocal(pageHost)
       ? pageHost.replace(/^\[|\]$/g, "")
-      : store.tables.node.get(node)?.addr ?? "";
+      : addressOf(store.tables.node.get(node));
   const ports = services.flatMap(({ id, published }) =>
     published.flatMap((port) => {
       const at = (node: string, real = port) =>

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { appState, backupState, findingsState, rests } from "./apps.ts";
+import { answeringNodes, appState, backupState, findingsState, rests } from "./apps.ts";
 import { state } from "./states.ts";
 
 const volume = { Name: "v", Node: "h1", NodeID: "n", Available: true, Tasks: [], Copies: [] };
@@ -46,4 +46,16 @@ Deno.test("a card says that a deployment works only if all its services do", () 
   assert.equal(label("works", "not-checked"), "1 of 2 services not checked");
   assert.equal(label("not-checked"), "not checked");
   assert.equal(label("not-checked", "failed"), "1 of 2 services failed");
+});
+
+Deno.test("a closed machine answers only for its own tasks, and one at home in its LAN", () => {
+  const nodes = ["rented", "home", "spare"].map((id) => ({
+    ...{ id, name: id, state: "ready", addr: "outer", ...id === "home" && { lanAddr: "inner" } },
+    labels: id === "rented" ? { "fleet.mesh": "local" } : {},
+  }));
+  const on = (node: string, isLocal: boolean): string =>
+    answeringNodes(nodes, [{ node, state: "running" }], isLocal).join();
+  assert.equal(on("home", false), "home (inner),spare (outer)");
+  assert.equal(on("rented", false), "rented (outer),home (inner),spare (outer)");
+  assert.equal(on("home", true), "home (inner)");
 });

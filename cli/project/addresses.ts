@@ -122,6 +122,8 @@ function told(url: string, { State, Why, On }: Sighting & { On?: readonly string
   return [On ? `${url} only on ${On.join(", ")}` : url, Why].filter(Boolean).join(": ");
 }
 
+const addressOf = ({ LanAddr, Status }: ApiNode): string | undefined => LanAddr ?? Status.Addr;
+
 /**
  * Where the ports of a service answer. A port of all nodes is shown at one, if possible at `own`.
  * `isKnown` is false at an address that the file names, and that may be no node's.
@@ -139,19 +141,19 @@ export function portPlaces(
     const shown = open.toSorted((a, b) => Number(b.ID === own) - Number(a.ID === own));
     const bound = boundTo(port);
     if (!bound) {
-      return shown.slice(0, limit).map(({ Status }) => portUrl(Status.Addr || "localhost", port));
+      return shown.slice(0, limit).map((node) => portUrl(addressOf(node) || "localhost", port));
     }
     return bound.flatMap((address) => {
       const url = portUrl(address, port);
       if (!shown[0]) return [];
       if (isLoopback(address)) return shown[0].ID === own ? url : `${url} on ${hostname(shown[0])}`;
-      const owner = nodes.find(({ Status }) => Status.Addr === address);
+      const owner = nodes.find((node) => addressOf(node) === address);
       return owner && !open.includes(owner) ? [] : url;
     });
   };
   const strange = (port: PortConfig): string[] =>
     (boundTo(port) ?? []).filter((address) =>
-      !isLoopback(address) && !nodes.some(({ Status }) => Status.Addr === address)
+      !isLoopback(address) && !nodes.some((node) => addressOf(node) === address)
     )
       .map((address) => portUrl(address, port));
   const at = (port: PortConfig, serving: readonly ApiNode[], limit: number) =>

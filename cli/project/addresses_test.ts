@@ -43,3 +43,9 @@ Deno.test("up prints a port only where it answers", () => {
   assert.equal(places(LOCAL, "192.0.2.250"), "192.0.2.250:25?");
   assert.equal(places({}, "192.0.2.2"), "192.0.2.2:25");
 });
+
+Deno.test("up prints the own address of a node at home, and not that of its router", () => {
+  const nodes = [{ ID: "1", Spec: {}, Status: { Addr: "198.51.100.9" }, LanAddr: "192.168.1.5" }];
+  const service = { Spec: { EndpointSpec: { Ports: [PORT] } }, Endpoint: { Ports: [PORT] } };
+  assert.equal(portPlaces(service, [], nodes as ApiNode[], "1")[0]?.place, "192.168.1.5:25");
+});

@@ -37,6 +37,8 @@ export type ApiNode = Omit<Node, "Role"> & {
   readonly CertificateDaysLeft?: number;
   /** Published ports with a problem on this node, as `53/udp`. */
   readonly ClosedPorts?: readonly string[];
+  /** The node's own address, if `Status.Addr` is that of its router. */
+  readonly LanAddr?: string;
 };
 
 /**

@@ -45,3 +45,9 @@ export const internetAddressesOf: (node: Node) => readonly string[] = perObject(
         .filter((address) => address !== Tunnel?.Addr && isPublicAddress(address));
   },
 );
+
+/** Where the ports of a node behind a router answer. Its `Status.Addr` is the router's address. */
+export function lanAddressOf({ Status, Tunnel }: Node): string | undefined {
+  const own = Tunnel?.Addrs[0] ?? "";
+  return isPrivateAddress(own) && !Tunnel?.Addrs.includes(Status.Addr ?? "") ? own : undefined;
+}

@@ -6,7 +6,11 @@ import { findReach } from "../../src/core/dispatcher/reach.ts";
 import { desiredState } from "../../src/core/network/desired.ts";
 import { applyToPicture, EMPTY_PICTURE } from "../../src/core/network/picture.ts";
 import { publicPortChecks } from "../../src/core/problems/public_ports.ts";
-import { internetAddresses, internetAddressesOf } from "../../src/model/internet_addresses.ts";
+import {
+  internetAddresses,
+  internetAddressesOf,
+  lanAddressOf,
+} from "../../src/model/internet_addresses.ts";
 import type { Node } from "../../src/model/node.ts";
 import { meshOf, type PublicPorts } from "../../src/model/node_mesh.ts";
 import { publicOffers, publicPortWarnings } from "../../src/model/public_ports.ts";
@@ -107,6 +111,15 @@ Deno.test("a machine is public by its own or its advertised address", () => {
   assert.deepEqual([PUBLIC, "192.168.1.5"].map(older).map(internetAddressesOf), [[PUBLIC], []]);
 });
 
+Deno.test("a node has an address in its LAN only if the managers see its router", () => {
+  const found = (Addr: string, ...Addrs: readonly string[]): string | undefined =>
+    lanAddressOf({ Status: { Addr }, Tunnel: { Addrs } } as Node);
+  assert.equal(found(PUBLIC, "192.168.1.5"), "192.168.1.5");
+  assert.equal(found(PUBLIC, "10.0.0.1", PUBLIC), undefined);
+  assert.equal(found("203.0.113.2", PUBLIC, "10.0.0.1"), undefined);
+  assert.equal(found(PUBLIC), undefined);
+});
+
 Deno.test("only the ports that lead from the internet to another node are named", () => {
   const { store } = withEachKindOfPort();
   assert.deepEqual(publicOffers(store, store.all("service")).map(({ ports }) => ports.join()), [
@@ -186,7 +199,7 @@ Deno.test("a join names the ports or closes them, in both directions", () => {
   const rented = new World({ rented: [PUBLIC] });
   rented.publish("rented", 10);
   assert.match(rented.join([], "keep"), /^,,node rented offers .*fleet.mesh=local rented/);
-  assert.match(rented.join([], "close"), /^,local/);
+  assert.match(rented.join([], "close"), /^,local,the join has closed .* node rented;/);
 });
 
 Deno.test("a join closes no port that is in use, and opens none", () => {

@@ -1,4 +1,5 @@
 import { getJson, mayDeploy, mayMaintain } from "../api.ts";
+import { answeringNodes } from "../apps.ts";
 import { ago, bytes, cpus, shortId } from "../format.ts";
 import { backTo, showPage, useLoaded, useStore } from "../hooks.ts";
 import { Bar, Empty, Facts, Labels, Title, WhenLoaded } from "../parts/basics.tsx";
@@ -54,7 +55,8 @@ export function Service({ id, asked }: { id: string; asked: string }) {
   }
   const { running, wanted } = live.count(id);
   const state = serviceState(service, live.count(id), problems);
-  const ready = live.list("node").filter(({ state }) => state === "ready");
+  const needsTask = (i: number): boolean =>
+    Boolean(service.published[i]?.local || service.hostPorts?.includes(service.ports[i]!));
   return (
     <>
       <div class="page-head">
@@ -128,22 +130,15 @@ export function Service({ id, asked }: { id: string; asked: string }) {
           <h2>Published ports</h2>
           {service.ports.length === 0
             ? <p class="soft">none</p>
-            : service.ports.map((port) => (
+            : service.ports.map((port, i) => (
               <div key={port}>
                 <p>
                   <code>{port}</code>
                 </p>
                 <p class="soft">
-                  {service.hostPorts?.includes(port)
-                    ? "answered where a task runs: "
-                    : "answered by: "}
-                  {(service.hostPorts?.includes(port)
-                    ? ready.filter((node) =>
-                      tasks.some((task) => task.node === node.id && task.state === "running")
-                    )
-                    : ready).map((node) =>
-                      `${node.name} (${node.addr})`
-                    ).join(", ") || "no machine"}
+                  {needsTask(i) ? "answered where a task runs: " : "answered by: "}
+                  {answeringNodes(live.list("node"), tasks, needsTask(i)).join(", ") ||
+                    "no machine"}
                 </p>
               </div>
             ))}
@@ -172,7 +167,9 @@ export function Service({ id, asked }: { id: string; asked: string }) {
         <section class="card replicas">
           <h2>Replicas</h2>
           <Chart
-            times={points.map(([time]) => time)}
+            times={points.map(([time]) =>
+              time
+            )}
             lines={[points.map(([, has]) => has), points.map(([, , wants]) => wants)]}
             counting="whole"
             loading={history === undefined}

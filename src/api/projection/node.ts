@@ -1,4 +1,5 @@
 import { daysLeft } from "../../core/pki/renewal_schedule.ts";
+import { lanAddressOf } from "../../model/internet_addresses.ts";
 import { metaOf, timeMs } from "../../model/meta.ts";
 import type { Node } from "../../model/node.ts";
 import type { ManagerState } from "../backend.ts";
@@ -6,7 +7,7 @@ import { withoutEmpty } from "./task_spec.ts";
 
 /**
  * A node as Docker's API shows it. For a manager, the result includes its raft status. The
- * certificate's expiry and the closed ports are fleet extensions.
+ * certificate's expiry, the closed ports and the address in a LAN are fleet extensions.
  */
 export function nodeJson(
   node: Node,
@@ -18,6 +19,7 @@ export function nodeJson(
   const member = managers.managers.find(({ nodeId }) => nodeId === node.ID);
   const ClosedPorts = (node.Description?.Overlay?.Scopes ?? [])
     .flatMap(({ Kind, Port }) => Kind === "port" && Port ? [Port] : []);
+  const LanAddr = lanAddressOf(node);
   return {
     ...metaOf(node),
     Spec: {
@@ -48,6 +50,7 @@ export function nodeJson(
       }
       : {}),
     ...(ClosedPorts.length > 0 ? { ClosedPorts } : {}),
+    ...(LanAddr ? { LanAddr } : {}),
     ...(node.ReportedHostname ? { ReportedHostname: node.ReportedHostname } : {}),
     ...(node.CertificateExpiry === undefined ? {} : {
       CertificateExpiry: node.CertificateExpiry,

@@ -12,6 +12,7 @@ import type { Task } from "../../model/task.ts";
 import { startFirstWarnings } from "../../model/data_warnings.ts";
 import { withoutLogins } from "../../model/hidden_values.ts";
 import { isLocalPort } from "../../model/port_source.ts";
+import { lanAddressOf } from "../../model/internet_addresses.ts";
 import { portAddresses, portHosts } from "../../model/port_addresses.ts";
 import type { PortConfig } from "../../model/service_spec.ts";
 import type { ReplicaCount } from "../../model/service_status.ts";
@@ -111,11 +112,14 @@ export const ROW_TABLES = Object.keys(ROW) as readonly RowTable[];
 
 function nodeRow(node: Node) {
   const { Description: description } = node;
+  const lanAddr = lanAddressOf(node);
   return {
     id: node.ID,
     v: node.Version.Index,
     name: nodeName(node),
     addr: node.Status.Addr ?? "",
+    /** Set if `addr` is that of the node's router. */
+    ...(lanAddr ? { lanAddr } : {}),
     role: node.Role,
     availability: node.Spec.Availability ?? "active",
     state: node.Status.State as string,

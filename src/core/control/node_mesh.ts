@@ -134,10 +134,12 @@ export function settleJoin(
     return { labels: labelled(joining, closes ? "local" : "all"), warnings };
   }
   if (closes) {
+    const closed = chosen.map((offer) => subjectOf(offer, joining)).join(", ");
     warnings.push(
-      `the new node shows no public address, so its own ports stay open; if the internet reaches it, run "${
-        meshCommand(joiner.id, "local")
-      }" on a manager`,
+      (closed && `the join has closed the ports of other nodes' tasks on ${closed}; `) +
+        `the new node shows no public address, so its own ports stay open; if the internet reaches it, run "${
+          meshCommand(joiner.id, "local")
+        }" on a manager`,
     );
   }
   return { labels: joiner.labels, warnings };
