@@ -41,8 +41,8 @@ export const PortRules = obj({
   Blocker: opt(str),
   /** Whether any rule on the port's way can block it. */
   IsFiltered: bool,
-  /** Rules that act otherwise than on a port of Docker. */
-  Gaps: list(obj({ Rule: str, Cause: oneOf(["ipvs", "socket", "network"]) })),
+  /** Rules that miss the port, because of its way or because they name another network. */
+  Gaps: list(obj({ Rule: str, Cause: oneOf(["forward", "ipvs", "socket", "network"]) })),
 });
 export type PortRules = Infer<typeof PortRules>;
 

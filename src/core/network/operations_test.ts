@@ -302,6 +302,9 @@ Deno.test("network rules: only containers that have another network leave throug
   strictEqual(rules([["t", { ...both, nodeId: "n2" }]]), closed);
   const open = rules([["t", both]]);
   ok(open.includes('no-exit-fl-4096 {\n    oifname != "fl-4096" ip saddr != { 10.0.0.20 } drop'));
-  match(open, /no-entry-fl-4096 {\n.*\n {4}iifname != "fl-4096" ct state new drop/);
+  match(
+    open,
+    /no-entry-fl-4096 {\n.*\n {4}iifname != "fl-4096" ct state new ct status & dnat == 0 drop/,
+  );
   ok(open.includes('oifname != "fl-4096" ip saddr { 10.0.0.20 } masquerade'));
 });

@@ -9,7 +9,7 @@ import { isLocalPort, sourceOf } from "../../model/port_source.ts";
 import type { Problem } from "../../model/problem.ts";
 import { PROXY_NAME } from "../../model/proxy_folder.ts";
 import { servedPorts } from "../../model/served_ports.ts";
-import type { Service } from "../../model/service.ts";
+import { ingressPorts, type Service } from "../../model/service.ts";
 import { domainsIfValid, domainsIn, isOnHost } from "../../model/service_domains.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import type { View } from "../../model/view.ts";
@@ -33,6 +33,9 @@ const OF_PROXY: readonly ServicePort[] = PROXY_PORTS.map((port) => (
   { service: PROXY_NAME, port, isEverywhere: false }
 ));
 
+const hasDomains = (spec: ServiceSpec): boolean =>
+  domainsIfValid(() => domainsIn(spec, { traefik: true })).length > 0;
+
 /** The service's ports that other machines can reach. */
 export function reachablePorts(
   view: View,
@@ -40,7 +43,10 @@ export function reachablePorts(
 ): readonly ServicePort[] {
   const { Spec } = service;
   if (Spec.Name === PROXY_NAME) return OF_PROXY;
-  if (isOnHost(view, Spec)) return [];
+  // Without a network, a task is on the engine's own bridge, where all rules for Docker apply.
+  const hasNetwork = Spec.TaskTemplate?.Networks?.length || Spec.Networks?.length ||
+    ingressPorts(Spec).length || hasDomains(Spec);
+  if (!hasNetwork || isOnHost(view, Spec)) return [];
   const addressesOf = portAddresses(Spec);
   return servedPorts(service).flatMap((config): ServicePort[] => {
     const { PublishedPort: published, TargetPort: target, Count: count } = config;
@@ -58,14 +64,11 @@ export function reachablePorts(
 
 /** The ports of services that are about to be deployed, with the proxy's if they have domains. */
 export function plannedPorts(view: View, specs: readonly ServiceSpec[]): ServicePort[] {
-  const hasDomains = specs.some((spec) =>
-    domainsIfValid(() => domainsIn(spec, { traefik: true })).length > 0
-  );
   return [
     ...specs.flatMap((Spec) =>
       reachablePorts(view, { Spec, Endpoint: { Ports: Spec.EndpointSpec?.Ports ?? [] } })
     ),
-    ...hasDomains ? OF_PROXY : [],
+    ...specs.some(hasDomains) ? OF_PROXY : [],
   ];
 }
 
@@ -77,13 +80,17 @@ export function newPorts(view: View, specs: readonly ServiceSpec[]): ServicePort
 }
 
 const CAUSES: Readonly<Record<PortRules["Gaps"][number]["Cause"], readonly [string, string]>> = {
+  forward: [
+    "their other rules need the chain FORWARD in place of INPUT",
+    "write the ban for DOCKER-USER too",
+  ],
   ipvs: [
     "IPVS takes their packets through the chain INPUT",
     "write the rule for INPUT too, with the published port and without -d or -o, or start the agent with --mesh-backend nftables, after which INPUT and ufw close no published port",
   ],
   socket: [
     "a program of the machine answers for domains, IPv6 and source=proxy",
-    "write the rule for the chain INPUT too, with the published port and without -d or -o",
+    "write the rule for the chain INPUT too, with the published port and without -d or -o; if they are for everybody, allow them before that rule, as ufw route allow does",
   ],
   network: [
     "it names another network than theirs",
@@ -116,8 +123,10 @@ export function firewallProblems(
     const missed = [...Map.groupBy(gaps, ({ Cause, Rule }) => Cause + ruleText(Rule)).values()]
       .map((same) => {
         const [why, wayOut] = CAUSES[same[0]!.Cause];
-        const sentence = `${ruleText(same[0]!.Rule)} does not guard these ports as it guards ` +
-          `Docker's, because ${why}: ${portsText([...new Set(same.map(({ port }) => port))])}`;
+        const named = portsText([...new Set(same.map(({ port }) => port))]);
+        const sentence = `${
+          ruleText(same[0]!.Rule)
+        } does not act as written on these ports, because ${why}: ${named}`;
         return problem(node, sentence, wayOut);
       });
     const bare = hasLocalMesh(node) ? [] : ports.flatMap((port, i) => {

@@ -15,7 +15,7 @@ import { releasedBinary } from "../support/released.ts";
 const SERVE = "mkdir -p /cgi-bin; printf '#!/bin/sh\\necho; echo $REMOTE_ADDR' >/cgi-bin/who; " +
   "chmod +x /cgi-bin/who; exec httpd -f -p 80 -h /";
 const [PLAIN, MESH, PRESERVE, RANGE] = [8099, 8080, 8083, 7080];
-/** The tasks have no, one and two networks of their own. The fourth is not on the mesh. */
+/** Tasks with no, one and two networks of their own, and one with an internal network. */
 const HOST_PORTS = [8081, 8085, 8088, 8090];
 const NODE_LOCAL = [8082, 8086, 8089];
 const MASQUERADED = [MESH, 8084, 8087];
@@ -30,7 +30,7 @@ const SERVICES = {
   none: [...kinds(0), ...publish(PRESERVE, ",source=preserve"), "-p", "7070-7090:70-90"],
   one: [...kinds(1), "--network", "back", "--domain", "shop.lan:80,http-only"],
   two: [...kinds(2), "--network", "back", "--network", "web"],
-  off: [...publish(HOST_PORTS[3]!, ",mode=host"), "--network", "web"],
+  off: [...publish(HOST_PORTS[3]!, ",mode=host"), "--network", "web", "--network", "closed"],
 };
 
 Deno.test("the owner's firewall decides first, and host ports show their clients", async (t) => {
@@ -93,6 +93,7 @@ async function walk(t: Deno.TestContext, lab: FleetLab): Promise<void> {
   for (const name of ["back", "web"]) {
     await lab.docker("h1", "network", "create", "-d", "overlay", name);
   }
+  await lab.docker("h1", "network", "create", "-d", "overlay", "--internal", "closed");
   for (const [name, flags] of Object.entries(SERVICES)) {
     await lab.fleet(
       ...[

@@ -37,7 +37,7 @@ export async function ownerSteps(step: Step, lab: VmLab): Promise<void> {
   });
 
   await step("ipvs: the doctor names a rule that neither INPUT nor OUTPUT can apply", async () => {
-    const rule = "INPUT -s 192.0.2.1 -j DROP";
+    const rule = "INPUT -i eth9 -j DROP";
     await vm1.must(`iptables -A ${rule}; ${loading(OWNER_RULES.interfaceAndTarget)}`);
     const { stdout } = await vm1.run("fleet doctor", patient);
     assert.match(stdout, /vm1: the firewall rule .*--dport 80 .*IPVS.*: 8091\/tcp \(guarded\)\n/);

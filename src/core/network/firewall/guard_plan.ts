@@ -51,7 +51,12 @@ export function planGuards(
   const balanced = ports.filter((port) => wayOf(port, rules.family, around.mesh) === "ipvs");
   const isAll = output.length > 0 && output.length === balanced.length;
   return {
-    commands: planCalls(filter, calledFrom("INPUT"), isAll ? "all" : output, passesVips),
+    commands: planCalls(
+      filter,
+      calledFrom("INPUT"),
+      isAll ? "all" : output,
+      passesVips && rules.family === 4,
+    ),
     forwarded: guards.filter(({ isForwarded }) => isForwarded).map(({ port }) => serverKey(port)),
   };
 }

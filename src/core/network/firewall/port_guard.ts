@@ -34,7 +34,7 @@ export interface PortGuard {
   readonly calls: readonly Hook[];
   /** Set if nftables must translate the port in place of IPVS, so that it passes `FORWARD`. */
   readonly isForwarded?: true;
-  /** A rule that still acts otherwise than on a port of Docker. */
+  /** A rule that still acts otherwise than on a port of Docker, or a ban that the port passes. */
   readonly gap?: string | undefined;
 }
 
@@ -156,8 +156,15 @@ export function guardOf(port: GuardedPort, rules: OwnerRules, around: Surroundin
     ? difference(wanted, seenAt(calls[0]))
     : lacking(blocking(wanted), input)[0];
   const isShut = rules.input.some((one) => blocksAll(decisionsOf(one, sights.INPUT)));
-  return { calls, gap: isShut ? undefined : (differs ?? unreached)?.rule };
+  const gap = isShut ? undefined : (differs ?? unreached)?.rule;
+  if (!gap || way !== "ipvs" || !blocking(input).every(isBan)) return { calls, gap };
+  // Docker's ports pass the bans in INPUT too, so a ban must not cost the port its other rules.
+  const [passed] = lacking(blocking(input), [...wanted, ...others]);
+  return { calls: [], isForwarded: true, gap: passed?.rule };
 }
+
+const isBan = ({ conditions }: Decision): boolean =>
+  conditions.some((one) => /^(-s |--match-set \S+ src$|nft ip saddr (?!!=))/.test(one));
 
 const acceptsAnybody = ({ verdict, conditions }: Decision): boolean =>
   verdict === "accept" && !conditions.some((one) => one.startsWith("-s "));
@@ -198,9 +205,9 @@ export function rulesOfPort(
     !blocks.some((one) => one.rule === rule || one.conditions.length === 0)
   );
   const gaps = families.flatMap((rules) => {
-    const Rule = guardOf(port, rules, around).gap;
-    const isIpvs = wayOf(port, rules.family, around.mesh) === "ipvs";
-    return Rule ? [{ Rule, Cause: isIpvs ? "ipvs" : "socket" } as const] : [];
+    const { gap: Rule, isForwarded } = guardOf(port, rules, around);
+    const way = wayOf(port, rules.family, around.mesh);
+    return Rule ? [{ Rule, Cause: isForwarded ? "forward" : way } as const] : [];
   });
   const input = wayOf(port, 4, around.mesh) === "forward" ? [] : four.flatMap((one) => one.input);
   return {

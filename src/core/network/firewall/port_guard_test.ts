@@ -10,7 +10,7 @@ const ENGINE = [
 const WEB: GuardedPort = { protocol: "tcp", published: 8080, target: 80, kind: "balanced" };
 const PROXY: GuardedPort = { ...WEB, published: 80, kind: "socket" };
 const AROUND = { mesh: "ipvs", subnets: ["10.232.0.0/19"], addresses: ["203.0.113.1"] } as const;
-const FILTER = "-A INPUT -s 192.0.2.1/32 -j DROP";
+const FILTER = "-A INPUT ! -s 192.0.2.0/24 -j DROP";
 const user = (...rules: string[]) => rules.map((rule) => `-A DOCKER-USER ${rule}`);
 
 /** The way by which the rules reach the port, and the rule that misses it. */
@@ -46,6 +46,18 @@ Deno.test("a port passes FORWARD for other rules, but never in place of a filter
   assert.equal(way([...both, "-P INPUT DROP"]), "", "nobody gets in anyway");
   const repeated = both[0]!.replace("DOCKER-USER", "INPUT").replace("80", "8080");
   assert.equal(way([...both, repeated]), "", "the advice ends the warning");
+});
+
+Deno.test("a ban in INPUT does not open a port that only FORWARD can guard", () => {
+  for (const banned of ["-s 192.0.2.1/32", "-m set --match-set bans src"]) {
+    const ban = `-A INPUT ${banned} -j DROP`;
+    assert.equal(way([...OWNER_RULES.interfaceAndTarget, ban]), `FORWARD misses ${ban}`);
+    assert.equal(
+      way([...OWNER_RULES.interfaceAndTarget, ban, ...user(`${banned} -j DROP`)]),
+      "FORWARD",
+    );
+    assert.equal(way([...OWNER_RULES.outerInterface, ban]), "INPUT");
+  }
 });
 
 Deno.test("a filter in INPUT is found behind jumps, returns and options that fleet does not know", () => {

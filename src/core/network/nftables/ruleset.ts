@@ -109,8 +109,10 @@ function filterChains({ networks, balancers, peers: all, facts }: DesiredState):
       ...forInternal("oifname", "no-entry", (network) => [
         `iifname != "${network.bridge}" ${unless("daddr", network)}drop`,
         // The containers in `leaving` reach the outside through this internal network. Let them
-        // receive replies, but drop new connections from outside the network.
-        ...(network.leaving.length > 0 ? [`iifname != "${network.bridge}" ct state new drop`] : []),
+        // receive replies, and the clients of the ports that the engine publishes on this network.
+        ...(network.leaving.length > 0
+          ? [`iifname != "${network.bridge}" ct state new ct status & dnat == 0 drop`]
+          : []),
       ]),
     ]),
     // Traffic on an encrypted network must never leave in plaintext, even if the kernel's IPsec
