@@ -45,10 +45,10 @@ const open = ({ store }: TestCluster): string[] =>
   listDomains(store, 0).filter(({ Allow }) => !Allow).map(({ Name }) => Name);
 
 Deno.test("a name is local by its ending, or without a dot", () => {
-  const local = "nas a.lan *.lan a.local a.b.internal *.home.arpa a.localdomain a.fritz.box".split(
+  const local = "nas a.lan *.lan a.local a.b.internal *.home.arpa a.lab a.docker a.fritz.box".split(
     " ",
   );
-  const others = ["lan.example.com", "a.milan", "*.example.com", "a.box", "a.salt"];
+  const others = ["lan.example.com", "a.house", "*.example.com", "a.box", "a.xn--p1ai"];
   assert.deepEqual([...local, ...others].filter(isLocalName), local);
 });
 

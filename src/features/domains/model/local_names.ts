@@ -1,4 +1,5 @@
 /** Who may open a domain. A local name without `allow=` is for the local networks. */
+import TOP_LEVEL_DOMAINS from "tlds" with { type: "json" };
 import { EVERYBODY, LOCAL } from "../../../model/address_lists.ts";
 import { dashboardOf } from "../../../model/dashboard.ts";
 import { domainName, LOCAL_LEVEL } from "../../../model/domain.ts";
@@ -9,12 +10,19 @@ import { clusterOf } from "../../../model/view.ts";
 import type { View } from "../../../model/view.ts";
 import { isPublicHost } from "./certificate.ts";
 
-/** Not in `isPublicHost`, because a private ACME authority may be signing such names. */
-const MORE_ENDINGS = /(^|\.)(alt|localdomain|homelab|fritz\.box)$/;
+/** A FRITZ!Box answers for these names itself. */
+const ROUTERS_NAMES = /(^|\.)fritz\.box$/;
 
-/** Whether no public name server can point this host to the cluster. */
-export const isLocalName = (host: string): boolean =>
-  !isPublicHost(host) || MORE_ENDINGS.test(host);
+/**
+ * Whether no public name server can point this host to the cluster. `isPublicHost` accepts more
+ * names, because a private ACME authority may be signing them.
+ */
+export function isLocalName(host: string): boolean {
+  const ending = host.slice(host.lastIndexOf(".") + 1);
+  // The list spells international endings in Unicode.
+  const exists = ending.startsWith("xn--") || TOP_LEVEL_DOMAINS.includes(ending);
+  return !exists || !isPublicHost(host) || ROUTERS_NAMES.test(host);
+}
 
 /** A domain with the spec of its service. The dashboard's domain has none. */
 export interface OwnedDomain {
