@@ -5,6 +5,8 @@ type Labels = Readonly<Record<string, string>>;
 export const RULES_LABEL = "io.fleet.rules";
 /** Service label: the number of services in the stack, after the deployment that created this one. */
 export const STACK_SIZE_LABEL = "io.fleet.stack-size";
+/** Service label: the file says `endpoint_mode: vip`, which Docker's spec cannot tell from the default. */
+export const BALANCED_LABEL = "io.fleet.balanced";
 /** Volume label: the compose file gives the volume no name, so fleet has chosen it. */
 export const UNNAMED_LABEL = "io.fleet.unnamed";
 /** Volume label: from Engine 23 on, `docker volume prune` removes only the volumes that have it. */

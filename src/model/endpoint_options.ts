@@ -86,6 +86,9 @@ export function checkEndpointOptions(spec: ServiceSpec): void {
   );
 }
 
+/** Whether the service's settings never let two of its tasks run at the same time. */
+export const runsOneTask = (spec: ServiceSpec): boolean => adviceForOneTask(spec) === undefined;
+
 function adviceForOneTask({ Mode = {}, Labels, ...spec }: ServiceSpec): string | undefined {
   const most = Math.max(
     Mode.Replicated?.Replicas ?? Mode.ReplicatedJob?.MaxConcurrent ?? 1,

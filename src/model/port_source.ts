@@ -42,6 +42,12 @@ function mailPorts({ Labels, EndpointSpec }: ServiceSpec): number[] {
   );
 }
 
+const isSourceLabel = (label: string): boolean =>
+  `${label.replace(/^io\./, "")}.`.startsWith(`${SOURCE_LABEL}.`);
+
+export const hasSourceLabel = ({ Labels = {} }: ServiceSpec): boolean =>
+  Object.keys(Labels).some(isSourceLabel);
+
 const askedSource = ({ Labels }: ServiceSpec, published: number): string | undefined =>
   ownLabel(Labels, `${SOURCE_LABEL}.${published}`) ?? ownLabel(Labels, SOURCE_LABEL);
 
@@ -83,7 +89,7 @@ export function checkSources(spec: ServiceSpec): void {
   const others = [...TaskTemplate?.Networks ?? [], ...Networks];
   const names = Object.keys(Labels);
   for (const label of names) {
-    if (!`${label.replace(/^io\./, "")}.`.startsWith(`${SOURCE_LABEL}.`)) continue;
+    if (!isSourceLabel(label)) continue;
     const word = Labels[label]!;
     checkSource(label, word);
     // A container uses a single network for all its replies to outside clients. `preserve` only

@@ -191,6 +191,8 @@ export const Task = obj({
   SkipsSteps: opt(bool),
   /** The task ends once its container is created. Needs level 4, like the three before. */
   CreateOnly: opt(bool),
+  /** Internal: the container is the one that Compose would make; see `plain.ts`. Needs level 5. */
+  Plain: opt(bool),
 });
 export type Task = Infer<typeof Task>;
 

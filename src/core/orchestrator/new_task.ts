@@ -1,4 +1,5 @@
 import { timeMs, timeText } from "../../model/meta.ts";
+import { getsPlainTasks } from "../../model/plain.ts";
 import { ingressNetwork } from "../../model/relations.ts";
 import type { Network } from "../../model/network.ts";
 import { isMeshed } from "../../model/service.ts";
@@ -77,6 +78,7 @@ export function newTask(
     ...(service.JobStatus ? { JobIteration: service.JobStatus.JobIteration } : {}),
     ...(logDriver ? { LogDriver: logDriver } : {}),
     ...(attachments.length > 0 ? { NetworksAttachments: attachments } : {}),
+    ...(getsPlainTasks(view, service.Spec) ? { Plain: true } : {}),
     ...(isTraced(situation, service, more) ? { Trace: service.Trace } : {}),
     ...more,
   };
