@@ -63,6 +63,7 @@ export function containerRequest(
     WorkingDir: spec.Dir,
     User: spec.User,
     Tty: spec.TTY,
+    ...(task.Plain && { AttachStdout: true, AttachStderr: true }),
     OpenStdin: spec.OpenStdin,
     StdinOnce: isAttached(spec) ? spec.OpenStdin : undefined,
     StopSignal: spec.StopSignal,
@@ -96,6 +97,8 @@ function hostConfig(
   const log = isAttached(spec)
     ? { Name: "none", Options: {} }
     : task.Spec.LogDriver ?? task.LogDriver;
+  // Compose's key `tmpfs` makes no entry of `Mounts`, which backup tools and `volumes_from` read.
+  const tmpfs = task.Plain ? spec.Mounts?.filter(isBareTmpfs) ?? [] : [];
   const labelled = files.filter(({ relabel }) => relabel);
   return compact({
     NetworkMode: networks.mode,
@@ -103,7 +106,7 @@ function hostConfig(
     Mounts: [
       ...(spec.Mounts ?? []).filter(({ Target }) =>
         !files.some((file) => file.isSocket && file.target === Target)
-      ).map((mount) => mountRequest(mount, text)),
+      ).filter((mount) => !tmpfs.includes(mount)).map((mount) => mountRequest(mount, text)),
       ...files.filter(({ relabel }) => !relabel).map((
         { source, target, isWritable, isSocket },
       ) => ({
@@ -150,13 +153,16 @@ function hostConfig(
     MemorySwappiness: task.Spec.Resources?.MemorySwappiness,
     // In a service's spec, 0 means "no limit". That is the engine's default, so omit the field.
     PidsLimit: limits?.Pids || undefined,
-    ...compact(hostSettings(task)),
+    ...compact(hostSettings(task, tmpfs.map(({ Target = "" }) => text(Target)))),
     // Without a driver name, the options go to the engine's default driver.
     LogConfig: log && { Type: log.Name ?? "", Config: log.Options ?? {} },
     // The cluster replaces ended tasks with new ones; the engine must not restart them as well.
     RestartPolicy: { Name: "no" },
   });
 }
+
+const isBareTmpfs = ({ Type, ReadOnly, TmpfsOptions }: Mount): boolean =>
+  Type === "tmpfs" && !ReadOnly && !TmpfsOptions;
 
 function mountRequest(mount: Mount, text: (value: string) => string): Json {
   return compact({

@@ -230,3 +230,17 @@ Deno.test("the output of an attached one-off container reaches no log", () => {
   });
   assert.deepEqual(HostConfig["LogConfig"], { Type: "none", Config: {} });
 });
+
+Deno.test("a plain container has Compose's streams, number and form of a tmpfs", () => {
+  const sized = { Type: "tmpfs", Target: "/b", TmpfsOptions: { SizeBytes: 9 } };
+  const readOnly = { Type: "tmpfs", Target: "/c", ReadOnly: true };
+  const Mounts = [{ Type: "tmpfs", Target: "/a" }, sized, readOnly];
+  const Labels = { "io.fleet.setting.tmpfs": '["/d:exec"]' };
+  const fields = (Plain: boolean): unknown[] => {
+    const { HostConfig, ...body } = request({ Plain, Slot: 1, container: { Mounts, Labels } });
+    const number = (body["Labels"] as Body)["com.docker.compose.container-number"];
+    return [body["AttachStdout"], number, HostConfig["Tmpfs"], HostConfig["Mounts"]];
+  };
+  assert.deepEqual(fields(true), [true, "1", { "/a": "", "/d": "exec" }, [sized, readOnly]]);
+  assert.deepEqual(fields(false), [undefined, undefined, { "/d": "exec" }, Mounts]);
+});

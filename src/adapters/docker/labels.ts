@@ -38,6 +38,7 @@ export const NO_UPDATES = {
 export function containerLabels(task: Task): Record<string, string> {
   return {
     ...projectLabels(task.ServiceAnnotations?.Name ?? "", task.ServiceAnnotations?.Labels),
+    ...(task.Plain && { "com.docker.compose.container-number": String(task.Slot) }),
     ...task.Spec.ContainerSpec?.Labels,
     ...NO_UPDATES,
     ...(isOneOff(task.ServiceAnnotations) &&

@@ -37,10 +37,14 @@ export function exposedPorts({ expose = [] }: ContainerSettings): string[] {
   );
 }
 
-/** Fields of `HostConfig`; those that the task does not set are undefined. */
-export function hostSettings(task: Task): Json {
+/**
+ * Fields of `HostConfig`; those that the task does not set are undefined.
+ * @param tmpfsPaths more entries for `Tmpfs`, without options
+ */
+export function hostSettings(task: Task, tmpfsPaths: readonly string[]): Json {
   const settings = grantedSettings(task);
-  const { security_opt: options = [], tmpfs } = settings;
+  const { security_opt: options = [] } = settings;
+  const tmpfs = [...tmpfsPaths.map((path) => [path, ""]), ...settings.tmpfs?.map(tmpfsParts) ?? []];
   return {
     SecurityOpt: [
       ...securityOptions(task.Spec.ContainerSpec?.Privileges),
@@ -71,7 +75,7 @@ export function hostSettings(task: Task): Json {
     Runtime: settings.runtime,
     ShmSize: settings.shm_size,
     StorageOpt: settings.storage_opt,
-    Tmpfs: tmpfs && Object.fromEntries(tmpfs.map(tmpfsParts)),
+    Tmpfs: tmpfs.length > 0 ? Object.fromEntries(tmpfs) : undefined,
     UsernsMode: settings.userns_mode,
     UTSMode: settings.uts,
     ...diskLimits(settings),
