@@ -25,6 +25,7 @@ import { isSameStack } from "../../src/model/sharing_group.ts";
 import { STACK_LABEL } from "../../src/core/stack/naming.ts";
 import { withFiles } from "../../src/features/stacks/model/request.ts";
 import { keepsContainers } from "../../src/model/kept_containers.ts";
+import { isPlain } from "../../src/model/plain.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -38,7 +39,8 @@ export const verb = defineVerb({
         "\nEach new task runs before the old one stops, whatever the service's update order. With ports in\n" +
           "host mode the old task stops first, because only one task on a node can have the port. With a writable\n" +
           "volume or bind mount it stops first too, unless the service's update order is start-first.\n" +
-          "A service of a Compose project that stops first keeps its containers.\n" +
+          "In a Compose project, a single container without update_config stops first, and a service that stops\n" +
+          "first keeps its containers.\n" +
           "In a project's folder, its services get their edited files.\n" +
           "--node moves no data: fleet volume move does, and the service follows.",
       )
@@ -164,9 +166,9 @@ async function restart(
  * writable data, only the service's own settings choose start-first. An older leader obeys this
  * order without looking at the data.
  */
-export function restartOrder(
-  { EndpointSpec, TaskTemplate, UpdateConfig }: ServiceSpec,
-): "start-first" | "stop-first" {
+export function restartOrder(spec: ServiceSpec): "start-first" | "stop-first" {
+  if (isPlain(spec)) return "stop-first";
+  const { EndpointSpec, TaskTemplate, UpdateConfig } = spec;
   const hostPorts = EndpointSpec?.Ports?.some(({ PublishMode }) => PublishMode === "host");
   const isUnsafe = writtenSources(TaskTemplate).length > 0 && UpdateConfig?.Order !== "start-first";
   return hostPorts || isUnsafe || hasFixedAddress(TaskTemplate) ? "stop-first" : "start-first";

@@ -53,7 +53,7 @@ export const KNOWN_LABELS: readonly KnownLabel[] = [
   ...written(["container"], "io.fleet.secret-env"),
   ...written(["service"], "fleet.stopped.replicas", "io.fleet.depends-on", "io.fleet.repo"),
   ...written(["service"], "io.fleet.plain-volumes", "io.fleet.restarts-with", "io.fleet.optional"),
-  ...written(["service"], "io.fleet.rules", "io.fleet.stack-size"),
+  ...written(["service"], "io.fleet.rules", "io.fleet.balanced", "io.fleet.stack-size"),
   ...written(["service"], "io.fleet.one-off"),
   ...written(["container"], "io.fleet.attached"),
   ...written(["volume"], "io.fleet.unnamed", "io.fleet.holds"),

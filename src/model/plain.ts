@@ -4,12 +4,15 @@
  * and the routing mesh. `src/core/orchestrator/DESIGN.md` says when a task changes its form.
  */
 import { BALANCED_LABEL, followsCompose } from "./compose_labels.ts";
-import { runsOneTask } from "./endpoint_options.ts";
+import { hasFixedAddress, runsOneTask } from "./endpoint_options.ts";
 import { managerBelow } from "./levels.ts";
+import { withoutLength } from "./network.ts";
 import { hasSourceLabel } from "./port_source.ts";
-import { modeOf } from "./service.ts";
+import { ingressPorts, modeOf } from "./service.ts";
+import type { Service } from "./service.ts";
 import type { ServiceSpec } from "./service_spec.ts";
 import { resumedSpec } from "./stopped.ts";
+import type { Task } from "./task.ts";
 import type { View } from "./view.ts";
 
 const PLAIN_LEVEL = 5;
@@ -24,3 +27,27 @@ export function isPlain(spec: ServiceSpec): boolean {
 /** Whether the service's next container is plain. An older manager would forget a task's form. */
 export const getsPlainTasks = (view: View, spec: ServiceSpec): boolean =>
   isPlain(spec) && managerBelow(view, "kernel", PLAIN_LEVEL) === undefined;
+
+/** The form of a service's containers. Undefined if it has none, or the cluster has only one form. */
+export function formOf(view: View, serviceId: string): "plain" | "balanced" | undefined {
+  const kept = [...view.tasksOfService(serviceId)].filter(({ Kept }) => Kept);
+  if (kept.length === 0 || managerBelow(view, "kernel", PLAIN_LEVEL)) return undefined;
+  return kept.some(({ Plain }) => Plain) ? "plain" : "balanced";
+}
+
+/** False for the services whose tasks need no look, which can be thousands. */
+export const mayHavePlainTasks = ({ Spec, PreviousSpec }: Service): boolean =>
+  followsCompose(Spec.Labels) || followsCompose(PreviousSpec?.Labels);
+
+/** Whether a plain container must make way for this spec: it cannot hand its ports to the mesh. */
+export const outgrowsPlain = (spec: ServiceSpec): boolean =>
+  !isPlain(spec) && (ingressPorts(spec).length > 0 || !followsCompose(spec.Labels));
+
+/** Whether the task's successor has the same address. */
+export const passesAddressOn = (task: Task): boolean => !!task.Plain || hasFixedAddress(task.Spec);
+
+export function addressOn({ NetworksAttachments }: Task, networkId: string): string | undefined {
+  const cidr = NetworksAttachments?.find(({ NetworkID }) => NetworkID === networkId)?.Addresses
+    ?.[0];
+  return cidr && withoutLength(cidr);
+}

@@ -25,6 +25,8 @@ import { FEATURES } from "./features.ts";
 import { callLeader } from "../roles/node/leader_dial.ts";
 import type { Awaited } from "../core/task/start_order.ts";
 import { WebPorts } from "../adapters/docker/web_ports.ts";
+import { Aliases } from "../adapters/docker/aliases.ts";
+import type { Task } from "../model/task.ts";
 
 const ASK_TIMEOUT_MS = 10_000;
 
@@ -79,6 +81,10 @@ export async function startAgent(
   local.support = networks.support;
   let toldHostname: string | undefined;
   const webPorts = new WebPorts(engine);
+  const tasks = (): Task[] =>
+    agent.worker.tasks().map(({ task, status }) => ({ ...task, Status: status }));
+  const aliases = new Aliases({ engine, logger, overlays: networks.sync, tasks });
+  networks.sync.onNames(() => aliases.look());
   const executor: DockerExecutor = new DockerExecutor({
     engine,
     logger,
@@ -87,6 +93,7 @@ export async function startAgent(
     toldHostname: () => toldHostname,
     files,
     overlays: networks.sync,
+    aliases,
     overlaySupport: networks.recentSupport,
     webPortUser: (signal) => webPorts.user(signal),
     levels: levelsOf(FEATURES),
@@ -99,7 +106,7 @@ export async function startAgent(
   const attached = new AttachedContainers({
     look,
     places: host.attachments,
-    tasks: () => agent.worker.tasks().map(({ task, status }) => ({ ...task, Status: status })),
+    tasks,
     clock: realClock,
     logger,
   });
@@ -128,6 +135,7 @@ export async function startAgent(
     attached: async (signal) => {
       const watching = webPorts.watch(() => agent.describeAgain(), signal);
       await Promise.all([
+        aliases.run(signal),
         look.run(signal),
         attached.run(signal),
         watching,

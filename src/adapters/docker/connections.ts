@@ -1,4 +1,4 @@
-/** Connects a container that does not run to the networks of its task. */
+/** Connects a container to the networks of its task. */
 import { withoutLength } from "../../model/network.ts";
 import { sharesOf } from "../../model/sharing.ts";
 import type { Task } from "../../model/task.ts";
@@ -24,6 +24,15 @@ export async function connect(
     const body = { Container, EndpointConfig: endpointSettings(endpoint) };
     await engineCall(engine, "POST", `${pathOf(endpoint)}/connect`, { body });
   }
+}
+
+export async function disconnect(
+  engine: EngineApi,
+  Container: string,
+  endpoint: ContainerEndpoint,
+): Promise<void> {
+  const body = { Container, Force: true };
+  await engineCall(engine, "POST", `${pathOf(endpoint)}/disconnect`, { body });
 }
 
 /**
@@ -68,8 +77,7 @@ export async function reconnect(
     if (known) {
       const { Id } = await engineGet<{ Id: string }>(engine, pathOf(endpoint), signal);
       if (!known.NetworkID || known.NetworkID === Id) continue;
-      const body = { Container, Force: true };
-      await engineCall(engine, "POST", `${pathOf(endpoint)}/disconnect`, { body });
+      await disconnect(engine, Container, endpoint);
     }
     await connect(engine, Container, [endpoint]);
   }

@@ -91,7 +91,10 @@ export class ContainerController implements Controller {
   }
 
   async #launch(signal: AbortSignal): Promise<void> {
-    const { engine, starting } = this.#parts;
+    const { engine, starting, aliases } = this.#parts;
+    await aliases?.beforeStart(this.#task, this.#container.id!).catch((error: unknown) => {
+      throw new TemporaryError(messageOf(error));
+    });
     await this.#container.talk(() =>
       starting.run(async () => {
         signal.throwIfAborted();

@@ -7,6 +7,8 @@ import { isLocalPort } from "../../model/port_source.ts";
 import { ingressPorts } from "../../model/service.ts";
 import { linksOf } from "../../model/links.ts";
 import { ENDPOINT_IFNAME } from "../../model/engine_features.ts";
+import { CONTAINER_NAME_LABEL, replicaName } from "../../model/compose_labels.ts";
+import type { EngineNames } from "../../core/network/names/engine_names.ts";
 
 export interface ContainerNetworks {
   /** The engine's network mode; absent for the engine's default. */
@@ -23,6 +25,8 @@ export interface ContainerEndpoint {
   /** Absent on networks where the engine assigns the addresses. */
   readonly address?: string;
   readonly mac?: string;
+  /** The names for which the engine answers on an overlay network. */
+  readonly aliases?: readonly string[];
   /** More fields of the engine's `IPAMConfig`. */
   readonly ipam?: Readonly<Record<string, unknown>>;
   /** More fields of the engine's endpoint settings. */
@@ -42,6 +46,7 @@ export interface OverlayNetworks {
    * taken by another program on this node
    */
   ready(networkId: string, name: string, signal: AbortSignal, serviceId?: string): Promise<string>;
+  readonly engineMayAnswer?: EngineNames;
 }
 
 const ENGINE_NETWORKS: ReadonlySet<string> = new Set(["host", "bridge", "none"]);
@@ -73,9 +78,12 @@ export async function containerNetworks(
     }
     if (!overlays) throw new Error(`network ${Name}: this node has no overlay networks`);
     dns.push(await overlays.ready(NetworkID, Name, signal, task.ServiceID));
+    const aliases = (task.Plain ? aliasesOf(task, attachment) : [])
+      .filter((name) => overlays.engineMayAnswer?.(task.ID, NetworkID, name));
     endpoints.push({
       network: Name,
       address,
+      ...(aliases.length > 0 ? { aliases } : {}),
       ...(MAC ? { mac: MAC } : {}),
       ...meshRoute(task, attachment),
       ...options,
@@ -104,6 +112,14 @@ function meshRoute(
     port.Protocol === "udp" && isLocalPort(service, port)
   );
   return seesClients ? { settings: { GwPriority: 1 } } : {};
+}
+
+/** The aliases that Compose gives a container on one of the file's networks. */
+export function aliasesOf(task: Task, { Aliases }: NetworkAttachment): string[] {
+  const { Name = "", Labels } = task.ServiceAnnotations ?? {};
+  const own = task.Spec.ContainerSpec?.Labels?.[CONTAINER_NAME_LABEL] === undefined &&
+    replicaName(Name, Labels, task.Slot);
+  return Aliases ? [...new Set([...own ? [own] : [], ...Aliases])] : [];
 }
 
 function chosenSettings(attachment: NetworkAttachment): Omit<ContainerEndpoint, "network"> {
@@ -147,10 +163,11 @@ function nodeEndpoint(
 
 /** An endpoint's settings in the format of the engine's API. */
 export function endpointSettings(
-  { address, mac, driverOptions, ipam, settings }: ContainerEndpoint,
+  { address, mac, aliases, driverOptions, ipam, settings }: ContainerEndpoint,
 ): Record<string, unknown> {
   return {
     ...settings,
+    ...(aliases ? { Aliases: aliases } : {}),
     ...(address || ipam ? { IPAMConfig: { IPv4Address: address, ...ipam } } : {}),
     ...(mac === undefined ? {} : { MacAddress: mac }),
     ...(driverOptions === undefined ? {} : { DriverOpts: driverOptions }),

@@ -13,6 +13,7 @@ import type { Strays } from "./strays.ts";
 import type { ContainerNetworks } from "./container_networks.ts";
 import type { Inspection } from "./inspection.ts";
 import type { Task } from "../../model/task.ts";
+import type { Aliases } from "./aliases.ts";
 
 export interface ContainerParts {
   readonly engine: EngineApi;
@@ -39,6 +40,7 @@ export interface ContainerParts {
    * @throws Error saying why a network cannot be used
    */
   readonly networks: (task: Task, signal: AbortSignal) => Promise<ContainerNetworks>;
+  readonly aliases?: Aliases | undefined;
   readonly nodeNetworks?: NodeNetworks;
   readonly logLimit?: LogLimit;
   readonly savedLogs?: SavedLogs | undefined;

@@ -12,6 +12,7 @@ import type {
 import type { TemplateNode } from "../../model/task_template.ts";
 import type { Task } from "../../model/task.ts";
 import { UNFIT_ENGINES, unfitEngine } from "../../model/unfit_engines.ts";
+import type { Aliases } from "./aliases.ts";
 import { AttachmentController } from "./attachment_controller.ts";
 import { containerNetworks } from "./container_networks.ts";
 import type { OverlayNetworks } from "./container_networks.ts";
@@ -64,6 +65,7 @@ export interface DockerExecutorOptions {
   readonly files: TaskFiles;
   /** The node's overlay networks; without them, tasks that need one are rejected. */
   readonly overlays?: OverlayNetworks;
+  readonly aliases?: Aliases;
   /** Reports how well this node supports overlay networks, for the node's description. */
   readonly overlaySupport?: (signal: AbortSignal) => Promise<OverlaySupport>;
   /** Reports how well this node supports cluster images, for the node's description. */
@@ -137,6 +139,7 @@ export class DockerExecutor implements Executor {
         ),
       removeFiles: (taskId) => files.remove(taskId),
       networks: (task, signal) => containerNetworks(task, options.overlays, signal),
+      aliases: options.aliases,
       logLimit: new LogLimit(engine, nodeId, () => this.#events.breaks),
       savedLogs: options.savedLogs,
       nodeNetworks: new NodeNetworks(engine),

@@ -40,6 +40,7 @@ export interface Inspection {
 
 interface InspectedEndpoint {
   readonly NetworkID?: string;
+  readonly Aliases?: readonly string[] | null;
   readonly IPAddress?: string;
   readonly IPPrefixLen?: number;
   readonly MacAddress?: string;

@@ -32,6 +32,7 @@ import type { IPAMConfig, ShownNetwork } from "../../model/network.ts";
 import { LAN_DRIVERS } from "../../model/node_networks.ts";
 import type { OwnRoutes } from "../../model/hidden_routes.ts";
 import { ownRoutes } from "./own_routes.ts";
+import { announceAddresses } from "./announce.ts";
 
 const BRIDGE_NAME = "com.docker.network.bridge.name";
 const GATEWAY_MODE = "com.docker.network.bridge.gateway_mode_ipv4";
@@ -303,6 +304,7 @@ export class OverlayHost {
         failures.push({ operation: line.operation, reason: explain(line.operation, said) });
       }
     }
+    await announceAddresses(operations, signal);
     if (operations.some(({ op }) => op === "add-vxlan")) await refreshOpenings();
     for (const one of operations) {
       if (one.op === "add-vxlan") maybeMergePackets(one.spec.vxlan, one.spec.local);

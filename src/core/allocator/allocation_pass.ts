@@ -16,18 +16,19 @@ import type { NetworkAttachment, Task } from "../../model/task.ts";
 import type { Change, View } from "../../model/view.ts";
 import { WARN_AT } from "./address_pool.ts";
 import type { AddressPool } from "./address_pool.ts";
-import { gatewayOwner, sortedById, taskOwner, TASKS, vipOwner } from "./claims.ts";
+import { gatewayOwner, holdsAddresses, sortedById, taskOwner, TASKS, vipOwner } from "./claims.ts";
 import { Room } from "./room.ts";
 import type { Gateways } from "./room.ts";
-import { optionsOf } from "../../model/endpoint_options.ts";
+import { hasFixedAddress, optionsOf } from "../../model/endpoint_options.ts";
 import { isLan } from "../../model/node_networks.ts";
-import { addressesIn } from "../../base/cidr.ts";
+import { addressesIn, inCidr } from "../../base/cidr.ts";
 import { ipv6For, subnet6Of } from "../../model/ipv6_addresses.ts";
 import type { Network } from "../../model/network.ts";
 import { takenMessage } from "./fixed_addresses.ts";
 import { managerBelow } from "../../model/levels.ts";
 import { isOldAddress, renumberCommand } from "../../model/renumbering.ts";
 import { followsCompose } from "../../model/compose_labels.ts";
+import { addressOn, mayHavePlainTasks } from "../../model/plain.ts";
 
 /** What the allocator remembers between passes. */
 interface Memory {
@@ -58,6 +59,8 @@ export class AllocationPass {
    * that has run out of addresses.
    */
   readonly #waiting = new Map<string, string>();
+  /** The services whose addresses this pass changes. Their plain tasks wait until that is stored. */
+  readonly #changing = new Set<string>();
   /**
    * The nodes' addresses by network id, including the changes that {@link gateways} has made in
    * this pass.
@@ -89,7 +92,8 @@ export class AllocationPass {
       const wanted = this.#vipNetworks(service);
       const had = service.Endpoint?.VirtualIPs ?? [];
       const kept = had.filter(({ NetworkID = "", Addr = "" }) =>
-        wanted.includes(NetworkID) && !isOldAddress(this.#view.get("network", NetworkID), Addr)
+        wanted.includes(NetworkID) && !isOldAddress(this.#view.get("network", NetworkID), Addr) &&
+        !this.#isKeptByReplica(service, NetworkID, withoutLength(Addr))
       );
       const vips = [...kept];
       for (const networkId of wanted) {
@@ -105,6 +109,7 @@ export class AllocationPass {
       }
       if (vips.length === had.length && kept.length === had.length) continue;
       for (const id of networksOfService(service)) this.unsettled.add(id);
+      this.#changing.add(service.ID);
       // An address of a new subnet takes the place of the old one.
       const order = [...had, ...vips].map(({ NetworkID }) => NetworkID);
       vips.sort((a, b) => order.indexOf(a.NetworkID) - order.indexOf(b.NetworkID));
@@ -112,6 +117,14 @@ export class AllocationPass {
       const Endpoint = vips.length > 0 ? { ...endpoint, VirtualIPs: vips } : endpoint;
       yield { op: "update", table: "service", object: { ...service, Endpoint } };
     }
+  }
+
+  /** Whether a container that was plain has the service's address, and is now one of its replicas. */
+  #isKeptByReplica(service: Service, networkId: string, address: string): boolean {
+    return mayHavePlainTasks(service) &&
+      [...this.#view.tasksOfService(service.ID)].some((task) =>
+        !task.Plain && holdsAddresses(task) && addressOn(task, networkId) === address
+      );
   }
 
   *tasks(): Iterable<Change> {
@@ -127,6 +140,7 @@ export class AllocationPass {
       a.CreatedAt === b.CreatedAt ? (a.ID < b.ID ? -1 : 1) : a.CreatedAt < b.CreatedAt ? -1 : 1
     );
     for (const task of waiting) {
+      if (task.Plain && this.#changing.has(task.ServiceID!)) continue;
       const outcome = this.#attach(task);
       const now = timeText(this.#nowMs);
       if (typeof outcome === "string") {
@@ -302,8 +316,23 @@ export class AllocationPass {
     const old = this.#free(NetworkID) > 0 ? undefined : this.#stoppedIn(task) ??
       (inherits ? this.#view.get("task", task.Replaces ?? "") : undefined);
     const asked = Addresses?.[0] ?? optionsOf(attachment).ipv4_address ??
+      this.#stableAddress(task, attachment) ??
       (old && TASKS.claims(old).find(({ networkId }) => networkId === NetworkID)?.address);
     return asked && withoutLength(asked);
+  }
+
+  /** A plain task has its service's address. With `dnsrr` there is none, so it has its predecessor's. */
+  #stableAddress(task: Task, { NetworkID, OnNode }: NetworkAttachment): string | undefined {
+    if (!task.Plain || OnNode || NetworkID === this.#mesh) return undefined;
+    const { VirtualIPs = [] } = this.#view.get("service", task.ServiceID!)?.Endpoint ?? {};
+    const subnet = subnetOf(this.#view.get("network", NetworkID)!);
+    return VirtualIPs.find((one) => one.NetworkID === NetworkID)?.Addr ??
+      sortedById(this.#view.tasksOfService(task.ServiceID!))
+        .filter((old) =>
+          old.Slot === task.Slot && holdsAddresses(old) && !hasFixedAddress(old.Spec)
+        )
+        .map((old) => addressOn(old, NetworkID))
+        .find((address) => address && inCidr(address, subnet));
   }
 
   #stoppedIn({ ServiceID = "", Slot, NodeID, ServiceAnnotations }: Task): Task | undefined {

@@ -28,10 +28,13 @@ export const taskOwner = ({ ID }: Task) => `task ${ID}`;
 export const vipOwner = ({ ID }: Service) => `service ${ID}`;
 export const gatewayOwner = (nodeId: string) => `node ${nodeId}`;
 
+/** Only a kept container can use the addresses of an ended task again. */
+export const holdsAddresses = ({ Status, Kept }: Task): boolean =>
+  !isTerminal(Status.State) || !!Kept;
+
 export const TASKS: Holders<Task> = {
   claims: (task) => {
-    // Only a kept container can use the addresses of an ended task again.
-    if (isTerminal(task.Status.State) && !task.Kept) return [];
+    if (!holdsAddresses(task)) return [];
     return (task.NetworksAttachments ?? []).flatMap(({ NetworkID, Addresses }) =>
       (Addresses ?? []).map((address) => ({
         networkId: NetworkID,

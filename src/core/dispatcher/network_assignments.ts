@@ -35,7 +35,7 @@ import { expandHostname } from "../../model/task_template.ts";
 import type { Task } from "../../model/task.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
-import { hasFixedAddress, optionsOf } from "../../model/endpoint_options.ts";
+import { optionsOf } from "../../model/endpoint_options.ts";
 import { portAddresses } from "../../model/port_addresses.ts";
 import { linksOf } from "../../model/links.ts";
 import { subnet6Of } from "../../model/ipv6_addresses.ts";
@@ -47,6 +47,8 @@ import { servedPorts } from "../../model/served_ports.ts";
 import { isOneOff } from "../../model/one_off.ts";
 import type { Node } from "../../model/node.ts";
 import { hasLocalMesh } from "../../model/node_mesh.ts";
+import { passesAddressOn } from "../../model/plain.ts";
+import { isContainersAddress } from "./service_address.ts";
 
 /**
  * The endpoints of each network that a node has needed. Computed once per state of the store and
@@ -132,13 +134,15 @@ export function serviceOf(
   const assignment: ServiceAssignment = {
     name: service.Spec.Name ?? service.ID,
     networks: on.map(({ Target = "", Aliases = [], ...use }) => {
-      const fixed = optionsOf(use).ipv4_address;
-      const vip = service.Endpoint?.VirtualIPs?.find(({ NetworkID }) => NetworkID === Target);
+      const given = service.Endpoint?.VirtualIPs?.find(({ NetworkID }) => NetworkID === Target);
+      const stable = withoutLength(given?.Addr ?? "");
+      const isOwn = stable && isContainersAddress(view, service, Target, stable);
+      const fixed = optionsOf(use).ipv4_address ?? (isOwn && stable);
       return {
         networkId: Target,
         aliases: Aliases,
         ...(fixed ? { fixed } : {}),
-        ...(vip?.Addr ? { vip: withoutLength(vip.Addr) } : {}),
+        ...(stable && !isOwn ? { vip: stable } : {}),
       };
     }),
     ...(meshed.length > 0 ? { ports: meshed.filter(({ addresses }) => !addresses) } : {}),
@@ -181,7 +185,7 @@ export function taskEndpoint(
   if (!isOnNode(task.Status.State) || standalone?.Idle) return undefined;
   // A task on a dead node must not keep its successor's address.
   if (
-    hasFixedAddress(task.Spec) && compareStates(task.DesiredState, "shutdown") >= 0 &&
+    passesAddressOn(task) && compareStates(task.DesiredState, "shutdown") >= 0 &&
     phaseOf(view, task) === "idle"
   ) return undefined;
   const isReached = task.NetworksAttachments?.some(({ NetworkID, Addresses }) =>

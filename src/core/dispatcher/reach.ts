@@ -21,7 +21,7 @@ import {
   standsAlone,
 } from "./assignments.ts";
 import type { Part } from "./assignments.ts";
-import { hasFixedAddress } from "../../model/endpoint_options.ts";
+import { mayHavePlainTasks, passesAddressOn } from "../../model/plain.ts";
 import { hasLocalMesh } from "../../model/node_mesh.ts";
 
 /** Learns that one part of a node's assignments may be out of date, or without `part`, any. */
@@ -101,8 +101,16 @@ class Reach {
     for (const task of isProgress ? [object] : [object, previous]) {
       if (!task?.NodeID) continue;
       this.#reached(task.NodeID, isProgress || standsAlone(this.#view, task) ? part : undefined);
-      if (!(isProgress && isStarting(task))) this.#addPart(networksOfTask(task), part);
+      if (!(isProgress && isStarting(task))) this.#addEndpoint(task);
     }
+  }
+
+  /** A task also decides whether its service's address is a virtual one. */
+  #addEndpoint(task: Task): void {
+    this.#addPart(networksOfTask(task), { kind: "task", id: task.ID });
+    const service = this.#view.get("service", task.ServiceID ?? "");
+    if (!service || !mayHavePlainTasks(service)) return;
+    this.#addPart(networksOfService(service), { kind: "service", id: service.ID });
   }
 
   #addService({ object, previous }: Applied<"service">): void {
@@ -136,9 +144,7 @@ class Reach {
       }
     }
     if (previous && (previous.Status.State === "down") === (object.Status.State === "down")) return;
-    for (const task of this.#view.tasksOfNode(object.ID)) {
-      this.#addPart(networksOfTask(task), { kind: "task", id: task.ID });
-    }
+    for (const task of this.#view.tasksOfNode(object.ID)) this.#addEndpoint(task);
   }
 
   #addCluster({ object, previous }: Applied<"cluster">): void {
@@ -154,13 +160,19 @@ class Reach {
 }
 
 /** The endpoint of a service's task stays the same from its assignment until it runs. */
-function isStarting({ ServiceID, Status, Spec }: Task): boolean {
-  return ServiceID !== undefined && Status.State !== "running" && !hasFixedAddress(Spec);
+function isStarting(task: Task): boolean {
+  return task.ServiceID !== undefined && task.Status.State !== "running" && !passesAddressOn(task);
 }
 
 /** Nodes do not learn how far a service's update, job or schedule is. */
 function seenByNodes(service: Service): unknown {
-  return [service.Spec, service.Endpoint, service.Domains, isClosed(service)];
+  return [
+    service.Spec,
+    service.Endpoint,
+    service.Domains,
+    isClosed(service),
+    mayHavePlainTasks(service),
+  ];
 }
 
 function hasSameAddress(before: Node, after: Node): boolean {

@@ -9,6 +9,7 @@ import { compareStates, isTerminal } from "../../model/task_state.ts";
 import { isOfVersion } from "./restart.ts";
 import { keepsSpecOfRun } from "../../model/task_endings.ts";
 import { takesTraffic } from "../../model/task_restarts.ts";
+import { outgrowsPlain } from "../../model/plain.ts";
 
 /**
  * Whether a task must be replaced to match its service's spec (SwarmKit's IsTaskDirty). Service
@@ -17,6 +18,7 @@ import { takesTraffic } from "../../model/task_restarts.ts";
  * the task has pulled its image. An omitted field equals its default value.
  */
 export function isDirty(service: Service, task: Task, node: Node | undefined): boolean {
+  if (hasOldForm(service, task)) return true;
   if (keepsItsSpec(service, task)) return false;
   const pulled = ["ready", "starting", "running"].includes(task.Status.State);
   if (differs(service, task, pulled)) return true;
@@ -35,8 +37,12 @@ export function isDirty(service: Service, task: Task, node: Node | undefined): b
  * those have changed, and its end must not start an update then.
  */
 export function hasOldSpec(service: Service, task: Task): boolean {
-  return !keepsItsSpec(service, task) && differs(service, task, true);
+  return hasOldForm(service, task) ||
+    (!keepsItsSpec(service, task) && differs(service, task, true));
 }
+
+/** A change of the replicas during an update keeps the spec's version, so that cannot tell. */
+const hasOldForm = ({ Spec }: Service, { Plain }: Task): boolean => !!Plain && outgrowsPlain(Spec);
 
 function keepsItsSpec(service: Service, task: Task): boolean {
   return (task.SpecVersion?.Index ?? 0) === (service.SpecVersion?.Index ?? 0) ||

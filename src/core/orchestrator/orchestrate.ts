@@ -1,5 +1,6 @@
 import { unreachable } from "../../base/assert.ts";
 import { modeOf } from "../../model/service.ts";
+import { balancePlainTasks } from "./balanced.ts";
 import { Draft } from "./draft.ts";
 import { reconcileGlobal } from "./global.ts";
 import { reconcileGlobalJob, reconcileReplicatedJob } from "./jobs.ts";
@@ -52,6 +53,7 @@ export function orchestrate(situation: Situation, serviceId: string): Outcome {
   }
   for (const feature of features) feature.afterTasks?.(draft);
   markKept(draft);
+  balancePlainTasks(draft);
   return draft.outcome();
 }
 

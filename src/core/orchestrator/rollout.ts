@@ -11,6 +11,7 @@ import { createWaiting, workingState } from "./supervise.ts";
 import type { SlotState } from "./supervise.ts";
 import { hasFixedAddress } from "../../model/endpoint_options.ts";
 import { isUp, takesTraffic } from "../../model/task_restarts.ts";
+import { getsPlainTasks } from "../../model/plain.ts";
 
 /** The state of one slot's rollout, which determines the slot's next step. */
 export interface Stage {
@@ -268,6 +269,11 @@ function begin(draft: Draft, stage: Stage, pace: Pace, place: Place): boolean {
  */
 function startsFirst(draft: Draft, { stale, outdated }: Stage, pace: Pace): boolean {
   if (hasFixedAddress(draft.service.Spec.TaskTemplate)) return false;
+  if (
+    stale.some(({ Plain }) => Plain) || getsPlainTasks(draft.situation.view, draft.service.Spec)
+  ) {
+    return false;
+  }
   const isWished = pace.startFirst ||
     (!outdated && stale.some((task) => isRelocating(draft, task)));
   if (!isWished || pace.isSetByPerson) return isWished;

@@ -62,14 +62,16 @@ const placeText = ({ NodeID, Joins = [], GenericResources = [] }: Task): string 
   JSON.stringify([NodeID, Joins.map(({ ContainerID }) => ContainerID), GenericResources]);
 
 /**
- * The ended task `old` takes the place of `placed`, because the container's name, labels and
+ * The ended task `old` takes the place of `placed`, because the container's name, labels, form and
  * addresses are those of `old`. If `old` had failed, `placed` becomes the record of that failure.
  */
 export function revival(old: Task, placed: Task, nowMs: number): Change[] {
   const { ID, Version, NetworksAttachments, Status: { ContainerStatus, ...end } } = old;
   const hasFailed = ["failed", "rejected"].includes(end.State) && !isEvicted(old);
+  const { Plain: _form, ...successor } = placed;
   const revived: Task = {
-    ...placed,
+    ...successor,
+    ...(old.Plain && { Plain: true }),
     ...{ ID, Version, ...(NetworksAttachments && { NetworksAttachments }) },
     ...(hasFailed && placed.Replaces === ID && { Replaces: placed.ID }),
     Status: {
@@ -94,6 +96,7 @@ export function revival(old: Task, placed: Task, nowMs: number): Change[] {
 }
 
 function isSameContainer({ RestartsFrom = Infinity }: Service, old: Task, task: Task): boolean {
+  if (old.Plain && !task.Plain) return false;
   const counts = [old, task].map(({ Spec }) => Spec.ForceUpdate ?? 0);
   return (counts[0] === counts[1] || Math.min(...counts) >= RestartsFrom) &&
     containerText(old) === containerText(task);

@@ -1,4 +1,4 @@
-import { RULES_LABEL, stackService } from "../../model/compose_labels.ts";
+import { BALANCED_LABEL, RULES_LABEL, stackService } from "../../model/compose_labels.ts";
 import { withBridgeLinks } from "./bridge_links.ts";
 import { rulesOf } from "./rules.ts";
 import { withVolumeNames } from "./unnamed_volumes.ts";
@@ -124,7 +124,11 @@ function keptAddresses(key: string, file: StackFile, subnet = ""): Record<string
 }
 
 function underCompose(spec: ServiceSpec): ServiceSpec {
-  return withVolumeNames({ ...spec, Labels: { ...spec.Labels, [RULES_LABEL]: "compose" } });
+  const balanced = spec.EndpointSpec?.Mode === "vip" && { [BALANCED_LABEL]: "true" };
+  return withVolumeNames({
+    ...spec,
+    Labels: { ...spec.Labels, ...balanced, [RULES_LABEL]: "compose" },
+  });
 }
 
 /** Service names in dependency order. Validation has already rejected cycles. */

@@ -27,7 +27,7 @@ import type {
   VolumeUse,
 } from "./stack_file.ts";
 import { PLAIN_VOLUMES_LABEL } from "../../model/plain_volumes.ts";
-import { RULES_LABEL, STACK_SIZE_LABEL } from "../../model/compose_labels.ts";
+import { BALANCED_LABEL, RULES_LABEL, STACK_SIZE_LABEL } from "../../model/compose_labels.ts";
 import { rulesEntry, rulesOfServices } from "./rules.ts";
 import { REPO_LABEL } from "../../model/repo_names.ts";
 import { exportOptions, exportPorts } from "./export_networks.ts";
@@ -319,6 +319,7 @@ function deploy(stack: string, spec: ServiceSpec, task: TaskSpec): Deploy {
       AVOID_LABEL,
       REPO_LABEL,
       RULES_LABEL,
+      BALANCED_LABEL,
       STACK_SIZE_LABEL,
       PLAIN_VOLUMES_LABEL,
       ...(spec.Labels?.[STACK_LABEL] === stack ? [STACK_LABEL] : []),
@@ -328,7 +329,9 @@ function deploy(stack: string, spec: ServiceSpec, task: TaskSpec): Deploy {
     mode: mode === "replicated" ? undefined : mode,
     replicas: spec.Mode?.Replicated?.Replicas ?? spec.Mode?.ReplicatedJob?.TotalCompletions,
     labels,
-    endpoint_mode: spec.EndpointSpec?.Mode === "vip" ? undefined : spec.EndpointSpec?.Mode,
+    endpoint_mode: spec.EndpointSpec?.Mode === "vip" && !spec.Labels?.[BALANCED_LABEL]
+      ? undefined
+      : spec.EndpointSpec?.Mode,
     update_config: rollout(spec.UpdateConfig),
     rollback_config: rollout(spec.RollbackConfig),
     resources: dropEmpty({

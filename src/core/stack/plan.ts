@@ -16,6 +16,7 @@ import { settingsOf } from "../../model/container_settings.ts";
 import { clusterImage } from "../../model/cluster_image.ts";
 import { withLastPush } from "./pushed_images.ts";
 import type { PushedDigest } from "./pushed_images.ts";
+import { outgrowsPlain } from "../../model/plain.ts";
 
 /** When to ask the registry for the digest of an image. */
 export type ResolveImage = "always" | "changed" | "never" | "as-compose";
@@ -27,6 +28,8 @@ export interface ObservedService {
   readonly UpdatedAt?: string;
   /** Number of tasks that should run now. */
   readonly tasks: number;
+  /** The form of its containers. Absent without any, and while the cluster has only one form. */
+  readonly form?: "plain" | "balanced" | undefined;
   /** Whether a task has failed, and the restart policy does not replace it. */
   readonly hasFailed?: boolean;
   /** Whether nothing runs, because a node has refused the last start. */
@@ -198,6 +201,13 @@ export function withSpec(
   return compared({ ...plan, spec }, observed);
 }
 
+const TO_THE_MESH: FieldChange = {
+  field: "its form",
+  before: "a plain container",
+  after: "behind the routing mesh",
+  replaces: true,
+};
+
 function compared(plan: ServicePlan, observed: ObservedStack): ServicePlan {
   const { current } = plan;
   if (!current) return plan;
@@ -205,6 +215,7 @@ function compared(plan: ServicePlan, observed: ObservedStack): ServicePlan {
   const changes = [
     ...specDifferences(byName(betweenRuns(current.Spec, spec), observed), byName(spec, observed)),
     ...rotated(spec, observed),
+    ...current.form === "plain" && outgrowsPlain(spec) ? [TO_THE_MESH] : [],
     ...packedChanges(current.Spec, spec),
   ];
   const replaced = changes.some((change) => change.replaces);

@@ -4,6 +4,7 @@ import { newKeyLines } from "./new_keys.ts";
 import { portTexts } from "../../model/port_addresses.ts";
 import { PROXY_NAME } from "../../model/proxy_folder.ts";
 import { OPENS_WEB } from "../../model/service_domains.ts";
+import { isPlain } from "../../model/plain.ts";
 
 /**
  * Describes a deployment plan, with one line per service, per other changed object, and per changed
@@ -18,7 +19,11 @@ export function planLines(plan: StackPlan, prune: boolean): string[] {
     if (step === "labels") lines.push(`${kind} ${name}: gets other labels`);
   }
   for (const service of plan.services) {
-    lines.push(...serviceLines(service), ...service.newData ? [`    ${service.newData}`] : []);
+    lines.push(
+      ...serviceLines(service),
+      ...formLines(service),
+      ...service.newData ? [`    ${service.newData}`] : [],
+    );
   }
   if (plan.startsProxy) lines.push(`service ${PROXY_NAME}: is created`, `    ${OPENS_WEB}`);
   for (const { Spec } of plan.gone) {
@@ -43,6 +48,15 @@ function serviceLines({ name, step, spec, changes, replaces }: ServicePlan): str
     ? `service ${name}: replaces ${tasks} because of ${why.join(", ")}`
     : `service ${name}: changes in place`;
   return [head, ...changes.map(changeLine), ...newKeyLines(changes)];
+}
+
+/** No container is replaced only to make it plain. */
+function formLines({ current, spec, changes, isRestart }: ServicePlan): string[] {
+  if (current?.form !== "balanced" || !isPlain(spec)) return [];
+  const when = changes.some(({ replaces }) => replaces) && !isRestart
+    ? ""
+    : ", when it is next replaced";
+  return [`    gets a plain container, with its own address and ports as under Compose${when}`];
 }
 
 function changeLine({ field, before, after }: FieldChange): string {

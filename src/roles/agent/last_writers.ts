@@ -2,6 +2,7 @@ import { sleep } from "../../base/clock.ts";
 import type { Task } from "../../model/task.ts";
 import { dataMounts, overlaps, writtenSources } from "../../model/task_data.ts";
 import type { Runtime } from "../runtime.ts";
+import { passesAddressOn } from "../../model/plain.ts";
 
 const LOOK_EVERY_MS = 100;
 /**
@@ -18,7 +19,7 @@ export interface LastWriters extends Runtime {
 }
 
 /**
- * Resolves when no stopping task can write to this task's data any more. Only the node knows that:
+ * Resolves when no stopping task can write to this task's data, or has its address. Only the node knows that:
  * the managers count a task as stopped when its node was lost, its service was removed, or a move
  * has evicted it.
  */
@@ -28,12 +29,14 @@ export async function untilLastWritersEnd(
   signal: AbortSignal,
 ): Promise<void> {
   const own = writtenData(task);
-  if (own.length === 0) return;
+  if (own.length === 0 && !passesAddressOn(task)) return;
   const orphansUntilMs = clock.monotonic() + MAX_ORPHAN_WAIT_MS;
   let isLogged = false;
   for (;;) {
-    const isOrphaned = clock.monotonic() < orphansUntilMs && await hasOrphans(signal);
+    const isOrphaned = own.length > 0 && clock.monotonic() < orphansUntilMs &&
+      await hasOrphans(signal);
     const writer = stopping().find((other) =>
+      (passesAddressOn(task) && other.ServiceID === task.ServiceID && other.ID !== task.ID) ||
       writtenData(other).some((name) => own.some((each) => overlaps(name, each)))
     );
     if (!writer && !isOrphaned) return;

@@ -22,6 +22,8 @@ import { NetworkPasses } from "./network_passes.ts";
 import type { PassOptions } from "./network_passes.ts";
 import { NetworkWaiters } from "./network_waiters.ts";
 import type { PeerWatch } from "./peer_watch.ts";
+import { engineNames } from "../../core/network/names/engine_names.ts";
+import type { EngineNames } from "../../core/network/names/engine_names.ts";
 
 export interface NetworkSyncOptions extends PassOptions {
   /**
@@ -116,6 +118,8 @@ export class NetworkSync {
   #passingLooks = 0;
   readonly #rest = new Rest();
   #reweigh: () => void = () => {};
+  #engineNames: EngineNames | undefined;
+  #onNames: () => void = () => {};
 
   constructor(options: NetworkSyncOptions) {
     this.#options = options;
@@ -206,7 +210,17 @@ export class NetworkSync {
   #tellNames(): void {
     const picture = this.#picture;
     this.#options.names.setTable(() => nameTable(picture));
+    this.#engineNames = undefined;
+    this.#onNames();
   }
+
+  /** Sets the listener for a change of the names. */
+  onNames(listener: () => void): void {
+    this.#onNames = listener;
+  }
+
+  readonly engineMayAnswer: EngineNames = (...question) =>
+    (this.#engineNames ??= engineNames(this.#assigned, this.#options.nodeId))(...question);
 
   #watchPeers(): void {
     const { ready } = this.#passes.results();

@@ -50,7 +50,8 @@ export class StartOrder {
 
   /** Holds back new tasks, such as those with which the managers have replaced an absent node's. */
   guard(task: Task, inner: Controller): Controller {
-    if (forerunners(task).length === 0) return inner;
+    // A plain task's address may still lead to its predecessor.
+    if (forerunners(task).length === 0 && !task.Plain) return inner;
     return {
       prepare: (signal, report) => inner.prepare(signal, report),
       start: async (signal, runs) => {

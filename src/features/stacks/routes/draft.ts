@@ -36,6 +36,7 @@ import { inRanges } from "../../../model/port_ranges.ts";
 import { usedFiles } from "../../../core/stack/references.ts";
 import { isRefused } from "../core/hopeless.ts";
 import { finishedOf } from "../core/repeats.ts";
+import { formOf } from "../../../model/plain.ts";
 
 /** A request, with what was found out about it before the plan. */
 export interface Wish {
@@ -159,6 +160,7 @@ function observe(view: View, wish: Wish, files: readonly PlannedFile[]): Observe
       Spec: serviceSpecJson(Spec, inRanges) as ServiceSpec,
       tasks: [...view.tasksOfService(ID)]
         .filter(({ DesiredState }) => DesiredState === "running").length,
+      form: formOf(view, ID),
       hasFailed: failedForGood(Spec, view.tasksOfService(ID)) !== undefined,
       isRefused: isRefused([...view.tasksOfService(ID)]),
       ...finishedOf(view, view.get("service", ID)!),
