@@ -7,7 +7,6 @@ import { parseNameservers } from "./resolv_conf.ts";
 
 /** The files are read at most once in this time. */
 const RECHECK_MS = 2_000;
-const RESOLVED_STUB = "127.0.0.53";
 
 /** The name servers that the engine gives a container without `dns`. */
 export class DefaultResolvers {
@@ -34,7 +33,8 @@ export class DefaultResolvers {
 
   #read(): void {
     // DHCP and VPNs change the host's servers at any time.
-    this.#host = hostServers();
+    // The engine looks behind systemd-resolved's stub only for its default bridge.
+    this.#host = parseNameservers(textOrEmpty("/etc/resolv.conf"));
     // The engine reads `dns` only when it starts.
     const pid = textOrEmpty(ENGINE_PID_FILE);
     if (pid !== "" && pid === this.#enginePid) return;
@@ -43,12 +43,4 @@ export class DefaultResolvers {
     this.#engine = dnsOf(argv, settings);
     this.#enginePid = running ? pid : "";
   }
-}
-
-/** Like the engine, this looks behind the stub of systemd-resolved. */
-function hostServers(): string[] {
-  const listed = parseNameservers(textOrEmpty("/etc/resolv.conf"));
-  if (listed.join() !== RESOLVED_STUB) return listed;
-  const behind = parseNameservers(textOrEmpty("/run/systemd/resolve/resolv.conf"));
-  return behind.length > 0 ? behind : listed;
 }

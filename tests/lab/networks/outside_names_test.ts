@@ -122,6 +122,14 @@ Deno.test("names work as under Docker", async (t) => {
       await host.sh("fleet down", { cwd: app.folder });
     });
 
+    await t.step("systemd-resolved's stub is asked, and not the servers behind it", async () => {
+      await host.sh(`${startHosts} --bind-interfaces --listen-address=127.0.0.53
+        mkdir -p /run/systemd/resolve; echo nameserver 127.0.0.99 >/run/systemd/resolve/resolv.conf
+        echo nameserver 127.0.0.53 >/etc/resolv.conf`);
+      await hasNames(OUTSIDE);
+      await stopHosts();
+    });
+
     await t.step("the host's servers are asked by the way that this engine takes", async () => {
       await host.atEveryStart("neighbours", `${plugIn(ROUTER)}\nthere ${knows(OUTSIDE)}`);
       await host.sh(`echo nameserver ${ROUTER.address} >/etc/resolv.conf`);
