@@ -48,6 +48,8 @@ const RELEASE_TESTS: readonly string[] = [
   // CI has these rules in tests/scenario/hopeless_test.ts.
   "home/mistakes",
   "home/parts",
+  // CI has kept subnets in tests/scenario, and takeovers and ejects in stacks/up and stacks/eject.
+  "home/real_apps",
   // CI has these rules in tests/scenario/notifications_test.ts, and in the tests of problems.
   "home/alarms",
   // CI has these rules in the simulator.
