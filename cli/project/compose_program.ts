@@ -1,13 +1,14 @@
 /** Starts a project with the real Docker Compose, on the connected node's engine. */
-import { FleetError } from "../../src/base/errors.ts";
+import { FleetError, messageOf } from "../../src/base/errors.ts";
 import { shellWord } from "../../src/base/shell_words.ts";
 import { ignoreMissing } from "../../src/client/client.ts";
 import { segment } from "../../src/client/query.ts";
 import type { StackInput } from "../../src/features/stacks/client/stack_input.ts";
 import type { EjectPlan } from "../../src/features/stacks/model/eject.ts";
+import { nameOf } from "../../src/core/stack/naming.ts";
 import { PROJECT_LABEL, SERVICE_LABEL, stackService } from "../../src/model/compose_labels.ts";
 import type { VerbContext } from "../verb.ts";
-import { oldContainers } from "./compose_project.ts";
+import { oldContainers, oldNetworks } from "./compose_project.ts";
 import type { OldNetwork } from "./compose_project.ts";
 import type { ProjectFlags } from "./project_flags.ts";
 
@@ -123,19 +124,55 @@ export async function placePlaceholders(
   }
 }
 
+/** Compose would take the engine's first free subnet, but uses a network that has its labels. */
+async function createNetworks(
+  { client, warn }: VerbContext,
+  { desired: { name: stack, networks }, file }: StackInput,
+  subnets: EjectPlan["Subnets"] = {},
+): Promise<void> {
+  const present = await oldNetworks(client, stack);
+  for (const [Name, { Subnet, Gateway }] of Object.entries(subnets)) {
+    const isIt = (one: { readonly Name: string }): boolean => one.Name === Name;
+    if (!networks.some(isIt) || present.some(isIt)) continue;
+    const [key = "default", entry] = Object.entries(file.networks)
+      .find(([key, entry]) => nameOf(stack, key, entry) === Name) ?? [];
+    if (entry?.ipam?.config?.length || (entry?.driver ?? "bridge") !== "bridge") continue;
+    const body = {
+      ...{ Name, Driver: "bridge", Options: entry?.driver_opts, CheckDuplicate: true },
+      ...{
+        Internal: entry?.internal,
+        Attachable: entry?.attachable,
+        EnableIPv6: entry?.enable_ipv6,
+      },
+      IPAM: { Config: [{ Subnet, Gateway }] },
+      Labels: { ...entry?.labels, [PROJECT_LABEL]: stack, "com.docker.compose.network": key },
+    };
+    await client.post("/networks/create", { body }).catch((error) =>
+      warn(
+        `network ${Name} cannot keep the subnet ${Subnet}, so Compose chooses one: ${
+          messageOf(error)
+        }`,
+      )
+    );
+  }
+}
+
 /** Waits until the node has released the stack's networks, and runs `up`. Returns false if it fails. */
 export async function startProject(
-  { client, env }: VerbContext,
+  context: VerbContext,
   { attempt }: Compose,
-  { desired }: StackInput,
+  input: StackInput,
+  subnets: EjectPlan["Subnets"],
 ): Promise<boolean> {
+  const { client, env } = context;
   const untilMs = env.now() + RELEASE_MS;
-  for (const { Name } of desired.networks) {
+  for (const { Name } of input.desired.networks) {
     for (; env.now() < untilMs; await env.sleep(RETRY_MS)) {
       const found = await client.get<OldNetwork>(`/networks/${segment(Name)}`).catch(ignoreMissing);
       if (found?.Name !== Name || found.Labels?.[PROJECT_LABEL]) break;
     }
   }
+  await createNetworks(context, input, subnets);
   if (!attempt) return true;
   for (;; await env.sleep(RETRY_MS)) {
     const said = await attempt(["up", "-d"]);

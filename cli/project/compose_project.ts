@@ -40,7 +40,7 @@ export const OldNetwork = obj({
   EnableIPv6: opt(bool),
   Internal: opt(bool),
   Attachable: opt(bool),
-  IPAM: opt(openObj({ Config: opt(list(openObj({ Subnet: opt(str) }))) })),
+  IPAM: opt(openObj({ Config: opt(list(openObj({ Subnet: opt(str), Gateway: opt(str) }))) })),
   Options: opt(labels),
   Labels: opt(labels),
   Containers: opt(map(obj({ Name: str }))),

@@ -102,7 +102,7 @@ export const verb = defineVerb({
       context.warn(state);
       throw error;
     }
-    if (!await startProject(context, compose, input)) {
+    if (!await startProject(context, compose, input, plan.Subnets)) {
       throw new FleetError(
         "unavailable",
         `the data of ${stack} is here, but Docker Compose has failed: mend that and run "${compose.up}", or go back with "fleet up"`,

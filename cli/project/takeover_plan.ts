@@ -3,6 +3,7 @@ import { FleetError } from "../../src/base/errors.ts";
 import { volumeName } from "../../src/core/stack/unnamed_volumes.ts";
 import { cleanPath, dataTitle, isDataName } from "../../src/model/task_data.ts";
 import { isAnonymous } from "../../src/model/volume.ts";
+import { intToIPv4, parseCidr } from "../../src/base/cidr.ts";
 import type { OldContainer, OldNetwork } from "./compose_project.ts";
 import type { Takeover } from "./takeover_record.ts";
 import type { DeployRequest, ShownPlan } from "../../src/features/stacks/model/request.ts";
@@ -44,6 +45,15 @@ export function takeoverRequest(
     Networks: networks.map(({ Name }) => Name),
     Subnets: networks.flatMap(({ IPAM }) => IPAM?.Config ?? []).flatMap(({ Subnet }) =>
       Subnet ?? []
+    ),
+    Addresses: Object.fromEntries(
+      networks.flatMap(({ Name, IPAM }) =>
+        (IPAM?.Config ?? []).flatMap(({ Subnet = "", Gateway }) => {
+          const range = parseCidr(Subnet);
+          // Older engines show no gateway for a subnet from the file.
+          return range ? [[Name, { Subnet, Gateway: Gateway || intToIPv4(range.first + 1) }]] : [];
+        })
+      ),
     ),
     Volumes: volumes,
   };

@@ -228,6 +228,12 @@ export const FAULT_KINDS = {
     sentence: "it refused a node that claimed the container of another task",
     wayOut: "if that node is no longer yours, remove it: fleet node rm --force",
   },
+  "subnet-changed": {
+    ...EVENT,
+    sentence:
+      "as the leader, it gave a network another subnet, because a task's node uses the old one",
+    wayOut: "if an app trusts the old subnet, give it the new one from fleet network inspect NAME",
+  },
   "addresses-low": {
     afterMs: 0,
     forMs: 5 * MINUTE_MS,

@@ -7,6 +7,9 @@ import type { Foundation } from "../../src/core/control/bootstrap.ts";
 import { switchSubnet } from "../../src/core/orchestrator/next_subnet.ts";
 import { addressChecks } from "../../src/core/problems/addresses.ts";
 import { subnetOf, withoutLength } from "../../src/model/network.ts";
+import { yieldSubnets } from "../../src/core/control/yield_subnet.ts";
+import { overlaySubnets } from "../../src/core/control/networks.ts";
+import { withKeptSubnet } from "../../src/model/kept_subnets.ts";
 import type { Network, NetworkSpec } from "../../src/model/network.ts";
 import type { OverlaySupport } from "../../src/model/node.ts";
 import type { ServiceSpec, TaskSpec } from "../../src/model/service_spec.ts";
@@ -43,7 +46,7 @@ class World extends TestCluster {
       switchSubnet(store, ID, nowMs).changes
     );
     this.commit(switched);
-    const changes = this.#allocator.allocate(store, nowMs);
+    const { changes } = yieldSubnets(store, this.#allocator.allocate(store, nowMs), nowMs);
     this.commit(changes);
     assert.deepEqual(this.#allocator.audit(store), []);
     return super.look() || changes.length + switched.length > 0;
@@ -275,4 +278,43 @@ networks: {default: {ipam: {config: [subnet: 10.9.0.0/24]}}}`,
   );
   await world.fleet("stack rollback -y shop");
   assert.equal(subnetOf(network()), "10.8.0.0/20");
+});
+
+const KEPT = { Subnet: "172.18.0.0/16", Gateway: "172.18.0.1", Node: "n2" };
+
+Deno.test("the project's node has the kept gateway, also if its report is late", async () => {
+  const world = new World("new");
+  world.create("back", undefined, withKeptSubnet({}, KEPT));
+  world.describe("n2", { Subnets: [KEPT.Subnet] });
+  world.onBack("web", {}, { Mode: { Replicated: { Replicas: 2 } } });
+  await world.settleWithAgents();
+  assert.equal(world.network("back").Gateways!["n2"], KEPT.Gateway);
+  world.assertInside("back");
+});
+
+Deno.test("a kept subnet gives way only when a task must run on a node that uses it", async () => {
+  const world = new World("new");
+  world.describe("n1", { Subnets: [KEPT.Subnet] });
+  world.create("back", undefined, withKeptSubnet({}, KEPT));
+  world.onBack("web", {}, { Mode: { Replicated: { Replicas: 2 } } });
+  await world.settleWithAgents();
+  assert.deepEqual(world.network("back").Gateways, { n2: KEPT.Gateway });
+  assert.deepEqual(overlaySubnets(world.store), {}, "a node that joins has no cause to warn");
+  world.onBack("far", { Placement: { Constraints: ["node.id==n1"] } });
+  await world.settleWithAgents();
+  assert.match(subnetOf(world.network("back")), /^10\..*\/22$/);
+  assert.equal(world.running().length, 3);
+  world.assertInside("back");
+});
+
+Deno.test("a restore without the project's node keeps the subnet unless a node uses it", async () => {
+  const spec = withKeptSubnet({ Name: "back" }, { ...KEPT, Node: "lost" });
+  const [free, taken] = [new World("new"), new World("new")];
+  free.perform("network.create", { spec });
+  free.onBack("web");
+  await free.settleWithAgents();
+  assert.deepEqual(Object.values(free.network("back").Gateways!), [KEPT.Gateway]);
+  taken.describe("n1", { Subnets: [KEPT.Subnet] });
+  assert.match(taken.perform("network.create", { spec }).warning, /because node n1 uses/);
+  assert.deepEqual(taken.network("back").Spec.Labels, {});
 });

@@ -7,6 +7,7 @@ import type { View } from "../../model/view.ts";
 import { deployersReachHosts } from "./host_access.ts";
 import { checkName, checkNotKept, checkReaders } from "./own_files.ts";
 import { checkEdit, checkFallback, checkRollback, withMarkedVolumes } from "./service_change.ts";
+import { keptSubnetObstacle } from "../../core/allocator/kept_subnets.ts";
 import { isUpkeep } from "./upkeep.ts";
 import { checkNotRepos, stackOf } from "./uses.ts";
 import { coversStack } from "../../model/person.ts";
@@ -38,6 +39,8 @@ const CHECKS: { readonly [M in ControlMethod]?: Check<M> } = {
     checkName(person, spec, "network", view);
     if (spec.Ingress) throw refusal(person, "replace the routing mesh's network");
     for (const { Subnet = "" } of spec.IPAMOptions?.Config ?? []) checkSubnet(view, person, Subnet);
+    const obstacle = keptSubnetObstacle(view, spec, "all nodes");
+    if (obstacle) throw refusal(person, `let a network keep this subnet, because ${obstacle}`);
     const driver = spec.Driver?.Name || "overlay";
     if (driver !== "overlay" && !deployersReachHosts(view)) {
       throw refusal(

@@ -17,6 +17,7 @@ import type { Change, View } from "../../model/view.ts";
 import { WARN_AT } from "./address_pool.ts";
 import type { AddressPool } from "./address_pool.ts";
 import { gatewayOwner, holdsAddresses, sortedById, taskOwner, TASKS, vipOwner } from "./claims.ts";
+import { keptGateway } from "../../model/kept_subnets.ts";
 import { Room } from "./room.ts";
 import type { Gateways } from "./room.ts";
 import { hasFixedAddress, optionsOf } from "../../model/endpoint_options.ts";
@@ -195,8 +196,11 @@ export class AllocationPass {
         else changed = true;
       }
       for (const nodeId of [...nodes].sort()) {
-        if (next[nodeId] !== undefined) continue;
-        const address = this.#take(network.ID, gatewayOwner(nodeId));
+        if (next[nodeId] !== undefined || network.Next) continue;
+        const kept = keptGateway(this.#view, network, nodeId);
+        const address = kept && !Object.values(next).includes(kept)
+          ? kept
+          : this.#take(network.ID, gatewayOwner(nodeId));
         if (address === undefined) continue;
         next[nodeId] = address;
         changed = true;

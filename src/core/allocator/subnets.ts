@@ -77,6 +77,8 @@ export interface SubnetChange {
   readonly networkId?: string;
   /** The prefix length of a subnet from the pools. */
   readonly length: number;
+  /** Set if the caller has compared the given subnet with those of the nodes. */
+  readonly ignoresNodes?: boolean;
 }
 
 /**
@@ -99,7 +101,7 @@ export function chooseSubnet(view: View, spec: NetworkSpec, change?: SubnetChang
     return withGateway({ ...config, Subnet: cidrText(fromPools(view, spec, length)) });
   }
   const range = checkSubnet(spec, config.Subnet);
-  const taken = takenBy(view, !isLan(spec)).find((other) =>
+  const taken = takenBy(view, !isLan(spec) && !change?.ignoresNodes).find((other) =>
     overlap(range, other.range) && (!other.networkId || other.networkId !== change?.networkId)
   );
   if (taken) {
@@ -210,7 +212,7 @@ function withGateway(config: IPAMConfig): IPAMConfig {
 const subnets = new WeakMap<Network, readonly Taken[]>();
 
 /** Ranges that no new network may use: subnets of other networks, and subnets that nodes are on. */
-function takenBy(view: View, byNodes = true): Taken[] {
+export function takenBy(view: View, byNodes = true): Taken[] {
   const taken: Taken[] = [];
   for (const network of view.all("network")) {
     if (!subnets.has(network)) {

@@ -17,6 +17,7 @@ import type { Task } from "../../model/task.ts";
 import { clusterOf } from "../../model/view.ts";
 import type { View } from "../../model/view.ts";
 import { AddressPool } from "../allocator/address_pool.ts";
+import { canYield } from "../../model/kept_subnets.ts";
 import { chooseSubnet, chooseVni, hiddenBy } from "../allocator/subnets.ts";
 import { idlePlaces } from "./container_places.ts";
 import type { ControlContext } from "./context.ts";
@@ -25,7 +26,7 @@ import { find, findCluster } from "./lookup.ts";
 import type { ControlArgs, ControlResult } from "./methods.ts";
 import { isNodeNetwork } from "../../model/node_networks.ts";
 import { holderOf } from "../allocator/fixed_addresses.ts";
-import { chooseSubnets } from "../allocator/ipv6_subnets.ts";
+import { keepOrChooseSubnets } from "../allocator/kept_subnets.ts";
 import { nodeNetworkSubnets, withNode } from "./node_networks.ts";
 import { checkManagersKnow } from "./manager_versions.ts";
 import { renumberCommand } from "../../model/renumbering.ts";
@@ -85,11 +86,14 @@ export function createNetwork(
     });
     return { id, warning: "" };
   }
-  const [config, ...ipv6] = chooseSubnets(tx, spec);
+  const { spec: { Labels = {} }, configs: [config, ...ipv6], warning } = keepOrChooseSubnets(
+    tx,
+    spec,
+  );
   const vni = chooseVni(tx, spec);
   tx.create("network", {
     ID: id,
-    Spec: { ...spec, Labels: spec.Labels ?? {}, Driver: { ...spec.Driver, Name: "overlay" } },
+    Spec: { ...spec, Labels, Driver: { ...spec.Driver, Name: "overlay" } },
     DriverState: {
       Name: "overlay",
       Options: { ...spec.Driver?.Options, [OPTION.vni]: String(vni) },
@@ -97,7 +101,8 @@ export function createNetwork(
     IPAMOptions: { Driver: "default", Config: [config, ...ipv6] },
     VNI: vni,
   });
-  return { id, warning: hiddenBy(tx, spec.Name ?? "", config.Subnet ?? "") ?? "" };
+  const hidden = canYield(spec) ? warning : hiddenBy(tx, spec.Name ?? "", config.Subnet ?? "");
+  return { id, warning: hidden ?? "" };
 }
 
 /** Takes subnets that a node no longer has out of its last report. */
@@ -447,9 +452,9 @@ export function predefinedNetwork(view: View, reference: string): Network | unde
   );
 }
 
-/** The subnets of overlay networks by name, beginning with `ingress`, for a node that joins. */
+/** The lasting subnets of overlay networks by name, beginning with `ingress`, for a node that joins. */
 export function overlaySubnets(view: View): Record<string, string> {
-  const networks = [...view.all("network")].filter(isOverlay)
+  const networks = [...view.all("network")].filter((one) => isOverlay(one) && !canYield(one.Spec))
     .sort((a, b) => Number(b.Spec.Ingress ?? false) - Number(a.Spec.Ingress ?? false));
   return Object.fromEntries(
     networks.slice(0, MAX_TOLD).map((one) => [one.Spec.Name, subnetOf(one)]),

@@ -14,6 +14,7 @@ import type { Service } from "../../model/service.ts";
 import { taskName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import { runsAtMostOnce } from "../../model/task_endings.ts";
+import { canYield, withoutKeptSubnet } from "../../model/kept_subnets.ts";
 import { isTerminal } from "../../model/task_state.ts";
 import type { View } from "../../model/view.ts";
 import { AddressPool } from "../allocator/address_pool.ts";
@@ -35,7 +36,7 @@ const MAX_NAMED = 5;
 
 /** @throws FleetError invalid, conflict, unavailable */
 export function renumberNetwork(
-  { tx, nowMs }: ControlContext,
+  { tx, nowMs }: Pick<ControlContext, "tx" | "nowMs">,
   { id, subnet }: ControlArgs<"network.renumber">,
 ): Renumbering {
   const network = find(tx, "network", id);
@@ -84,11 +85,16 @@ function chooseAddresses(
   const needed = services.length + tasks + nodes;
   const old = parseCidr(subnetOf(network))!;
   const roomy = 32 - Math.ceil(Math.log2(needed * GROWTH || 1));
-  const length = Math.min(old.length, usualLength(view, network.Spec), roomy);
+  // Compose's /16 says nothing about the size that the network needs.
+  const length = Math.min(
+    canYield(network.Spec) ? 32 : old.length,
+    usualLength(view, network.Spec),
+    roomy,
+  );
   // Fixed addresses stay valid only if the subnet grows around them.
   const grows = length < old.length && uses.some(({ options }) => options.ipv4_address);
   const around = cidrText(parseCidr(`${withoutLength(subnetOf(network))}/${length}`)!);
-  const Spec = withSubnet(network.Spec, given ?? (grows ? around : undefined));
+  const Spec = withSubnet(withoutKeptSubnet(network.Spec), given ?? (grows ? around : undefined));
   const Config = chooseSubnets(view, Spec, { networkId: ID, length });
   const Subnet = Config[0].Subnet!;
   const { capacity, length: chosen } = new AddressPool(Config[0]);

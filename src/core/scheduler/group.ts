@@ -6,6 +6,8 @@ import type { View } from "../../model/view.ts";
 import type { Wait } from "../../model/wait.ts";
 import { explain, filtersFor } from "./filters.ts";
 import type { Filter, Refusal } from "./filters.ts";
+import type { Network } from "../../model/network.ts";
+import { mustYield, yieldingNetworks } from "../../model/kept_subnets.ts";
 import { isBetter } from "./node_heap.ts";
 import type { Candidate } from "./node_heap.ts";
 import { versionKey } from "./node_info.ts";
@@ -44,6 +46,7 @@ export class PlacementGroup {
   readonly #first: Task;
   readonly #nowMs: number;
   readonly #version: string;
+  readonly #yielding: readonly Network[];
   #tree: SpreadTree | undefined;
   /** Has the nodes that are not ranked yet; undefined once all are. */
   #queue: NodeQueue | undefined;
@@ -70,6 +73,7 @@ export class PlacementGroup {
     this.#first = first;
     this.#nowMs = nowMs;
     this.#version = versionKey(first);
+    this.#yielding = yieldingNetworks(view, [first.Spec]);
     // Preferences need the number of tasks in each branch, and so all nodes.
     this.#queue = first.Spec.Placement?.Preferences?.length ? undefined : queue;
     const filters = filtersFor(view, first, nowMs);
@@ -164,10 +168,12 @@ export class PlacementGroup {
     const known = this.#candidates[order];
     if (known !== undefined) return known;
     const info = this.#infos[order]!;
+    // Another subnet would restart the whole app, so such a node is the last choice.
+    const renumbers = this.#yielding.some((one) => mustYield(this.#view, one, info.node));
     const candidate: Candidate = {
       info,
       order,
-      failures: info.failuresOf(this.#version, this.#nowMs),
+      failures: renumbers ? Infinity : info.failuresOf(this.#version, this.#nowMs),
       ofService: info.countOf(this.#first.ServiceID ?? ""),
       total: info.active,
       position: -1,

@@ -82,6 +82,8 @@ export interface ServicePlan {
 }
 
 export interface StackPlan {
+  /** The subnets from Docker Compose that new networks keep, by name. */
+  readonly keptSubnets?: ReadonlyMap<string, string | undefined>;
   readonly createNetworks: readonly NetworkRequest[];
   readonly files: readonly { kind: "secret" | "config"; name: string; step: FileStep }[];
   readonly services: readonly ServicePlan[];

@@ -12,7 +12,10 @@ import { isPlain } from "../../model/plain.ts";
  */
 export function planLines(plan: StackPlan, prune: boolean): string[] {
   const lines: string[] = [];
-  for (const { Name } of plan.createNetworks) lines.push(`network ${Name}: is created`);
+  for (const { Name } of plan.createNetworks) {
+    const kept = plan.keptSubnets?.get(Name);
+    lines.push(`network ${Name}: is created${kept ? `, and keeps the subnet ${kept}` : ""}`);
+  }
   for (const { kind, name, step } of plan.files) {
     if (step === "create") lines.push(`${kind} ${name}: is created`);
     if (step === "rotate") lines.push(`${kind} ${name}: gets a new version`);

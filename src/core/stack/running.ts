@@ -5,6 +5,7 @@ import { isKeptConfig } from "../../model/stack_version.ts";
 import { exportStack } from "./export.ts";
 import { STACK_LABEL } from "./naming.ts";
 import type { NetworkEntry, StackFile } from "./stack_file.ts";
+import { withoutKeptSubnet } from "../../model/kept_subnets.ts";
 import { EXTERNAL_DRIVER, KEPT_FOR, LAN_DRIVERS } from "../../model/node_networks.ts";
 import { hasFixedAddress } from "../../model/endpoint_options.ts";
 import type { ShownNetwork } from "../../model/network.ts";
@@ -60,7 +61,8 @@ function withNames(spec: ServiceSpec, names: ReadonlyMap<string, string>): Servi
 }
 
 function networkEntry(stack: string, network: ShownNetwork, hasFixed: boolean): NetworkEntry {
-  const { [STACK_LABEL]: owner, ...labels } = network.Labels ?? {};
+  const { [STACK_LABEL]: owner, ...labels } = withoutKeptSubnet({ Labels: network.Labels ?? {} })
+    .Labels!;
   if (owner !== stack) return { external: true };
   const options = Object.entries(network.Options ?? {})
     .filter(([key]) => key !== "com.docker.network.driver.overlay.vxlanid_list");

@@ -22,7 +22,7 @@ import { deploymentJobs } from "./core/running_jobs.ts";
 
 export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   name: "stacks",
-  level: 4,
+  level: 5,
   tables: { stack: Stack, version: Version, deployment: Deployment, edit: Edit },
   methods,
   jobs: deploymentJobs,

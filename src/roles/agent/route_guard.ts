@@ -19,7 +19,9 @@ export async function guardRoutes(
   signal: AbortSignal,
 ): Promise<Guarded> {
   const present = new Map(engineNetworks.map(({ id, subnet }) => [id, subnet]));
-  const coming = [...picture.networks].filter(([id, { subnet }]) => present.get(id) !== subnet);
+  const coming = [...picture.networks].filter(([id, { subnet, gateway }]) =>
+    gateway !== undefined && present.get(id) !== subnet
+  );
   const refused = new Map<string, string>();
   const routes = coming.length > 0 && await host.ownRoutes?.(signal);
   if (!routes) return { allowed: picture, refused };

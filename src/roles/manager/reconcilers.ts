@@ -13,6 +13,7 @@ import { rotateRoot } from "../../core/pki/root_rotation.ts";
 import { memberNames } from "../../model/sharing.ts";
 import type { RotationTools } from "../../core/pki/root_rotation.ts";
 import type { Config } from "../../model/config.ts";
+import { yieldSubnets } from "../../core/control/yield_subnet.ts";
 import { fileIds, isSuperseded } from "../../model/file_versions.ts";
 import type { FileKind } from "../../model/file_versions.ts";
 import { MAX_AUDIT_ENTRIES } from "../../model/audit.ts";
@@ -213,7 +214,9 @@ export function allocatorReconciler(logger: Logger): Reconciler {
         if (network) logger.faults?.note("addresses-low", network.Spec.Name);
         else calm(id);
       }
-      return { changes: allocator.allocate(view, nowMs) };
+      const { changes, names } = yieldSubnets(view, allocator.allocate(view, nowMs), nowMs);
+      if (names.length > 0) logger.faults?.note("subnet-changed", names.join(", "));
+      return { changes };
     },
   };
 }

@@ -6,6 +6,7 @@ import type { VolumesByPath } from "../../../core/stack/unnamed_volumes.ts";
 import type { Transaction } from "../../../core/store/transaction.ts";
 import { FLAG_VOLUME_LABEL } from "../../../model/one_off.ts";
 import type { Service } from "../../../model/service.ts";
+import { keptSubnets } from "./kept_subnets.ts";
 import type { ServiceSpec } from "../../../model/service_spec.ts";
 import { commonMounts, isFolder } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
@@ -89,7 +90,9 @@ export function storeStack(
     const Earlier = newest.Path === undefined ? [] : [...all].slice(1, MAX_EARLIER + 1);
     return Earlier.length > 0 ? { ...newest, Earlier } : newest;
   });
-  const fields = { Rules: rulesOfStack(tx, name), Data, ...change };
+  const Subnets = keptSubnets(tx, name);
+  const kept = (before?.Subnets || Object.keys(Subnets).length > 0) && { Subnets };
+  const fields = { Rules: rulesOfStack(tx, name), Data, ...kept, ...change };
   const ofRuns = before?.OneOffVolumes && { OneOffVolumes: unmounted(before, specs) };
   if (before) tx.update("stack", { ...before, ...fields, ...ofRuns });
   else tx.create("stack", { ID: name, ...fields });

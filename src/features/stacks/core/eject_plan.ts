@@ -15,6 +15,7 @@ import {
   isFolder,
   overlaps,
 } from "../../../model/task_data.ts";
+import { keptSubnets } from "./kept_subnets.ts";
 import type { View } from "../../../model/view.ts";
 import { isVolumeName } from "../../../model/volume.ts";
 import type { EjectPlan, EjectRequest, Homecoming } from "../model/eject.ts";
@@ -77,7 +78,16 @@ export function planEject(view: View, leaving: Leaving): EjectPlan {
   }
   const Repo = services.map(({ Spec }) => Spec.Labels?.[REPO_LABEL]).find(Boolean);
   const Images = Object.fromEntries(lastImages(view, stack));
-  return { Node: nameOfNode(view, nodeId), Data, Anonymous, Images, Left, ...(Repo && { Repo }) };
+  const Subnets = keptSubnets(view, stack);
+  return {
+    Node: nameOfNode(view, nodeId),
+    Data,
+    Anonymous,
+    Images,
+    Left,
+    Subnets,
+    ...(Repo && { Repo }),
+  };
 }
 
 function usesOf({ mounts, request }: Leaving): Use[] {

@@ -1,6 +1,7 @@
 /** What `fleet eject` sends to hand a stack back to Docker Compose, and what it gets back. */
 import { list, map, obj, opt, str, uint } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
+import type { KeptSubnet } from "../../../model/kept_subnets.ts";
 import { DeployRequest } from "./request.ts";
 
 /** A volume or folder that the compose file spells out, as Compose mounts it. */
@@ -50,6 +51,8 @@ export interface EjectPlan {
   readonly Images: Readonly<Record<string, string>>;
   /** The stack's data that Compose would not mount. */
   readonly Left: readonly { readonly Name: string; readonly Node: string }[];
+  /** The subnets that the takeover has kept, by network name. */
+  readonly Subnets?: Readonly<Record<string, KeptSubnet>>;
   /** The Git repository that has deployed the stack. */
   readonly Repo?: string;
 }

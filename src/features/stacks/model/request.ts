@@ -75,6 +75,8 @@ const Takeover = obj({
   /** The networks that the client removes before it deploys, and their subnets. */
   Networks: list(str),
   Subnets: list(str),
+  /** The IPv4 addresses of these networks, by name. */
+  Addresses: opt(map(obj({ Subnet: str, Gateway: str }))),
   /** For each service, the names of its anonymous volumes by their paths. */
   Volumes: map(map(str)),
 });

@@ -1,8 +1,9 @@
 /** The stored objects of a stack. DESIGN.md says which of them changes when. */
-import { bool, int, list, obj, oneOf, opt, str } from "../../../model/json.ts";
+import { bool, int, list, map, obj, oneOf, opt, str } from "../../../model/json.ts";
 import type { Infer } from "../../../model/json.ts";
 import { metaFields } from "../../../model/meta.ts";
 import { ServiceSpec } from "../../../model/service_spec.ts";
+import { KeptSubnet } from "../../../model/kept_subnets.ts";
 import { StackProject } from "../../../model/stack_project.ts";
 import { Finding } from "./finding.ts";
 
@@ -30,6 +31,8 @@ export const Stack = obj({
   Data: list(StackData),
   /** The stack's named volumes that one-off containers have mounted, and no service since. */
   OneOffVolumes: opt(list(obj({ Name: str, IsBound: bool }))),
+  /** The subnets that a takeover has kept, by network name. Level 5. */
+  Subnets: opt(map(KeptSubnet)),
   /** The id of the newest deployment, the only one that the leader works on. */
   Current: opt(str),
 });

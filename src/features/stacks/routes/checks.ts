@@ -34,6 +34,8 @@ import { FirstNodes } from "../core/first_nodes.ts";
 import { withConstraints } from "../core/job.ts";
 import { currentDeployment } from "../model/revival.ts";
 import type { FreedSubnet } from "../core/methods.ts";
+import { keptSubnetOf } from "../../../model/kept_subnets.ts";
+import { keepingSubnet } from "../core/kept_subnets.ts";
 import { lostData, startingEmpty } from "../core/lost_data.ts";
 import type { Loss } from "../core/lost_data.ts";
 import { dataOf } from "../core/migration.ts";
@@ -63,7 +65,9 @@ import { oneOffPlan } from "../core/one_off_spec.ts";
 import { repeatReason } from "../core/repeats.ts";
 import { publicPortWarnings } from "../../../model/public_ports.ts";
 
-export interface CheckedPlan extends Pick<Rehearsal, "writes" | "warnings" | "doubted"> {
+export interface CheckedPlan extends Pick<Rehearsal, "writes" | "warnings"> {
+  /** The subnets of nodes that are in the way, unless the nodes' reports are outdated. */
+  readonly doubted: readonly FreedSubnet[];
   readonly plan: StackPlan;
   /** The constraint that keeps each service of a takeover on this node. */
   readonly held: ReadonlyMap<string, string>;
@@ -146,21 +150,29 @@ function checkWrites(
   const applied = { ...plan, gone: Prune ? plan.gone : [] };
   const resets = givenUp.map(({ Name: name, nodeId }) => ({ name, nodeId }));
   const held = heldServices(plan, wish);
+  const created = plan.createNetworks.map((network) => {
+    const isHere = network.Driver === EXTERNAL_DRIVER &&
+      wish.localNetworks.includes(network.Options?.["name"] ?? "");
+    const Options = { node: wish.nodeId, ...network.Options };
+    const spec = specOf(
+      (isHere ? { ...network, Options } : network) as Parameters<typeof specOf>[0],
+    );
+    return keepingSubnet(view, spec, {
+      ...{ stack, nodeId: wish.nodeId, takeover: Takeover, freed: found.freed },
+      isAdministrator: !person || person.role === "administrator",
+    });
+  });
   const rehearsed = (chosen: readonly ServicePlan[]) => {
     const sent = chosen.map((one) => asSent(one, wish, held.get(one.name)));
-    const networks = plan.createNetworks.map((network) => {
-      const isHere = network.Driver === EXTERNAL_DRIVER &&
-        wish.localNetworks.includes(network.Options?.["name"] ?? "");
-      const Options = { node: wish.nodeId, ...network.Options };
-      return specOf((isHere ? { ...network, Options } : network) as Parameters<typeof specOf>[0]);
-    });
+    const networks = created.map(({ spec }) => spec);
     // Services that the person has not named keep their versions of secrets and configs.
     const except = !request.Selection?.Services.length ? [] : observed.services
       .filter(({ ID }) => !chosen.some(({ current }) => current?.ID === ID)).map(({ ID }) => ID);
     const writes = writesOf(stack, { ...applied, services: sent }, { networks, files, except });
     return rehearse(view, writes, person, { freed: found.freed, givenUp: resets });
   };
-  const { after, writes, impossible, doubted, ...rehearsal } = rehearsed(plan.services);
+  const { after, writes, impossible, ...rehearsal } = rehearsed(plan.services);
+  const doubted = [...rehearsal.doubted, ...created.flatMap((one) => one.doubted ?? [])];
   // The version keeps the whole file, and somebody with more rights may deploy it later.
   const others = draft.whole.services.filter(({ name }) =>
     !found.services.some((one) => one.name === name)
@@ -249,6 +261,7 @@ function checkWrites(
     ...draft.notes,
     ...skipped,
     ...changedNetworks(view, desired),
+    ...created.flatMap(({ warning }) => warning ?? []),
     ...stackWarnings(desired, plan, policy),
     ...from ? notRestored(view, files, from) : [],
     ...undoneChanges(view, { plan: applied, files, current, fromFiles }),
@@ -268,7 +281,12 @@ function checkWrites(
     tried.includes(one) ? { ...one, newData: first.newData(one) } : one
   );
   const lacksNode = unplaced.length > 0;
-  const shown = { ...plan, services: placed, startsProxy };
+  const keptSubnets = new Map(
+    plan.createNetworks.map((
+      { Name },
+    ) => [Name, keptSubnetOf(after.byName("network", Name)?.Spec ?? {})?.Subnet]),
+  );
+  const shown = { ...plan, keptSubnets, services: placed, startsProxy };
   return { plan: shown, held, writes, refusals, failures, warnings, doubted, lacksNode, ...data };
 }
 

@@ -6,7 +6,6 @@ import { nodeLink } from "../../../api/node_answer.ts";
 import type { RouteParts } from "../../../api/routes/parts.ts";
 import { giveTurn } from "../../../base/abortable.ts";
 import { FleetError, kindOf, messageOf } from "../../../base/errors.ts";
-import type { SubnetOnNode } from "../../../core/allocator/subnets.ts";
 import type { ControlArgs } from "../../../core/control/methods.ts";
 import { networkPatterns } from "../../../core/stack/engine_networks.ts";
 import { imageLines } from "../../../core/stack/image_lines.ts";
@@ -245,12 +244,15 @@ async function planner(
       return await look((view) => checkPlan(view, wish, draft, { ...found, users }));
     };
     let checked = await check();
-    while (checked.doubted[0] && freed.length < MAX_FREED) {
-      const [{ nodeId, subnet }] = checked.doubted;
+    for (const asked = new Set<string>(); asked.size < MAX_FREED;) {
+      const doubt = checked.doubted.find((one) => !asked.has(`${one.nodeId} ${one.subnet}`));
+      if (!doubt) break;
+      const { nodeId, subnet } = doubt;
+      asked.add(`${nodeId} ${subnet}`);
       // The dry run of a takeover comes before the removal of Compose's networks.
       const isGoing = request.DryRun && nodeId === wish.nodeId &&
         Takeover?.Subnets.includes(subnet);
-      if (!isGoing && await isStillOn(own, checked.doubted[0], signal)) break;
+      if (!isGoing && await isStillOn(own, doubt, signal)) continue;
       freed.push({ nodeId, subnet });
       checked = await check();
     }
@@ -414,7 +416,7 @@ async function engineNetworks(
 }
 
 /** A node's report is up to 20 seconds old, and `docker compose down` may have come since. */
-async function isStillOn(backend: Backend, { nodeId, subnet }: SubnetOnNode, given: AbortSignal) {
+async function isStillOn(backend: Backend, { nodeId, subnet }: FreedSubnet, given: AbortSignal) {
   const signal = AbortSignal.any([given, AbortSignal.timeout(ASK_TIMEOUT_MS)]);
   try {
     const { Subnets } = await callNode(nodeLink(backend), nodeId, MACHINE_CALLS.health, {}, {

@@ -9,6 +9,7 @@ import { serviceOfSlot } from "../../../../core/data/task_data.ts";
 import { Transaction } from "../../../../core/store/transaction.ts";
 import { nodeName } from "../../../../model/node.ts";
 import { dataTitle } from "../../../../model/task_data.ts";
+import { lossSentence, mustYield, yieldingNetworks } from "../../../../model/kept_subnets.ts";
 import { isReplica } from "../../../../model/volume_backup.ts";
 import type { StackMoveAnswer } from "../../model/stack_backup.ts";
 import { slotsOn } from "../holdings.ts";
@@ -110,5 +111,10 @@ export function tryStackMove(
     Lines.push(`service ${name}: stops for the last changes, and starts on ${there}`);
   }
   if (Moves.length > 0) Lines.push(...free.map((name) => `service ${name}: has no data to follow`));
+  const templates = servicesOf(tx, stack).flatMap(({ Spec }) => Spec.TaskTemplate ?? []);
+  for (const network of yieldingNetworks(tx, templates)) {
+    if (!mustYield(tx, network, target)) continue;
+    Lines.push(lossSentence(network.Spec, `node ${there} uses addresses of it`));
+  }
   return { Moves, Lines, Warnings: [...Warnings], Problems: [...Problems] };
 }
