@@ -5,7 +5,8 @@ import { STACK_LABEL } from "../../src/core/stack/naming.ts";
 import { stackPath } from "../../src/features/stacks/client/deployments.ts";
 import { stackFilter } from "../../src/features/stacks/client/stack_filter.ts";
 import type { DownAnswer, DownRequest } from "../../src/features/stacks/model/request.ts";
-import { PLACEHOLDER_LABEL } from "../../src/model/compose_labels.ts";
+import { PLACEHOLDER_LABEL, PROJECT_LABEL } from "../../src/model/compose_labels.ts";
+import { labelledName } from "../../src/model/container_name.ts";
 import type { VerbContext } from "../verb.ts";
 import { labelled } from "./compose_project.ts";
 import { followJob, leavable } from "../jobs/follow.ts";
@@ -64,11 +65,21 @@ export async function removeServices(
   const pauseMs = () =>
     Math.min(MAX_PAUSE_MS, FIRST_PAUSE_MS + Math.floor((env.now() - beganMs) / 20));
   for (; env.now() < beganMs + STOP_MS; await env.sleep(pauseMs())) {
-    type Listed = { Labels: Record<string, string> };
-    const running = await labelled<Listed>(client, "/containers/json", `${STACK_LABEL}=${stack}`);
-    const left = running.flatMap(({ Labels }) => Labels["com.docker.swarm.service.id"] ?? []);
+    type Listed = { Labels: Record<string, string>; Names?: string[]; State?: string };
+    const found = await labelled<Listed>(
+      client,
+      "/containers/json",
+      `${STACK_LABEL}=${stack}`,
+      true,
+    );
+    // Compose also needs its containers' names, which pass on to any task's container that is left.
+    const left = found.filter(({ State = "", Names, Labels }) =>
+      !["created", "exited", "dead"].includes(State) ||
+      (PROJECT_LABEL in Labels &&
+        [labelledName(Labels), Labels["com.docker.swarm.task.name"]].includes(Names?.[0]?.slice(1)))
+    ).flatMap(({ Labels }) => Labels["com.docker.swarm.service.id"] ?? []);
     if (left.some((id) => names.length === 0 || ids.includes(id))) continue;
-    // Compose also needs its containers' names, which the node frees last.
+    // A node with release 0.4.0 frees them last.
     const held = `${PLACEHOLDER_LABEL}=${stack}`;
     if (names.length === 0 && (await labelled(client, "/containers/json", held, true))[0]) continue;
     return { ...begun, services: all.filter(({ ID }) => ids.includes(ID)) };

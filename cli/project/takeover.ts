@@ -4,9 +4,11 @@ import { ApiError } from "../../src/client/client.ts";
 import { segment } from "../../src/client/query.ts";
 import type { DesiredStack } from "../../src/core/stack/desired.ts";
 import type { StackDetails } from "../../src/features/stacks/model/request.ts";
+import { PROJECT_LABEL } from "../../src/model/compose_labels.ts";
+import { labelledName } from "../../src/model/container_name.ts";
 import { EXIT } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
-import { oldContainers, oldNetworks } from "./compose_project.ts";
+import { labelled, oldContainers, oldNetworks } from "./compose_project.ts";
 import { removeServices } from "./remove_services.ts";
 import { spareVolumes } from "./spare_volumes.ts";
 import { habitLines, takeoverOf } from "./takeover_plan.ts";
@@ -18,6 +20,8 @@ import type { followJob } from "../jobs/follow.ts";
 /** The node releases a removed stack's ports and networks within this time. */
 const RELEASE_MS = 30_000;
 const RETRY_MS = 250;
+/** The node renames at once, but a container can have to keep the name of its task. */
+const RENAME_MS = 5_000;
 
 /** Returns undefined unless containers or networks of Docker Compose must make way. */
 export async function findTakeover(
@@ -84,7 +88,31 @@ export async function takeOver(
     stopListening();
   }
   await spareVolumes(context, stack, takeover);
+  await awaitNames(context, stack, takeover);
   for (const line of habitLines(stack)) context.print(line);
+}
+
+/** Waits until the new containers have the names of the old ones, because a script may use them next. */
+async function awaitNames(
+  { client, env, warn }: VerbContext,
+  stack: string,
+  { containers }: Takeover,
+): Promise<void> {
+  type Listed = { Labels: Record<string, string>; Names?: string[] };
+  for (const untilMs = env.now() + RENAME_MS;; await env.sleep(RETRY_MS)) {
+    const running = await labelled<Listed>(client, "/containers/json", `${PROJECT_LABEL}=${stack}`);
+    const lacking = containers.filter(({ name }) =>
+      running.some(({ Labels }) => labelledName(Labels) === name) &&
+      !running.some(({ Names }) => Names?.includes(`/${name}`))
+    ).map(({ name }) => name);
+    if (lacking.length === 0) return;
+    if (env.now() < untilMs) continue;
+    return warn(
+      `no container has the name ${
+        lacking.join(" or ")
+      } yet: in scripts, use "fleet compose exec SERVICE"`,
+    );
+  }
 }
 
 /** Rethrows all errors but the answer with this status. */

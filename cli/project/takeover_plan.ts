@@ -1,6 +1,9 @@
 /** Decides what a takeover keeps, and whether it is safe. No effects. */
 import { FleetError } from "../../src/base/errors.ts";
 import { volumeName } from "../../src/core/stack/unnamed_volumes.ts";
+import type { DesiredStack } from "../../src/core/stack/desired.ts";
+import { composeName } from "../../src/model/container_name.ts";
+import type { ServiceSpec } from "../../src/model/service_spec.ts";
 import { cleanPath, dataTitle, isDataName } from "../../src/model/task_data.ts";
 import { isAnonymous } from "../../src/model/volume.ts";
 import { intToIPv4, parseCidr } from "../../src/base/cidr.ts";
@@ -112,11 +115,24 @@ export function checkTakeover(
   }
 }
 
+/** False under Swarm's rules, and for the names of Compose 1. */
+function keepsName(
+  { name, service }: OldContainer,
+  { Labels = {}, TaskTemplate = {} }: ServiceSpec,
+): boolean {
+  const Slot = Number(name.split("-").at(-1));
+  return name ===
+    composeName({ Spec: TaskTemplate, Slot, ServiceAnnotations: { Name: service, Labels } });
+}
+
 export function takeoverLines(
-  stack: string,
+  { name: stack, services }: DesiredStack,
   { containers, networks, volumes }: Takeover,
   plan: ShownPlan,
 ): string[] {
+  const lost = containers.filter((old) =>
+    !old.isOneOff && services.some((spec) => spec.Name === old.service && !keepsName(old, spec))
+  ).map(({ name }) => name);
   return [
     `Docker Compose has the project ${stack} on this node. fleet takes it over:`,
     ...containers.flatMap((container) => [
@@ -132,13 +148,19 @@ export function takeoverLines(
       ? ["A service with anonymous volumes may restart once more, so that no prune removes them."]
       : [],
     "Files that a container has outside its volumes and folders are removed with it.",
-    'The new containers have other names: in scripts, such as backups, use "fleet compose exec SERVICE".',
+    ...lost.length > 0
+      ? [
+        `No new container is named ${
+          lost.join(" or ")
+        }: in scripts, such as backups, use "fleet compose exec SERVICE".`,
+      ]
+      : [],
   ];
 }
 
 /** What a person must do differently after a takeover. */
 export const habitLines = (stack: string): string[] => [
-  `fleet runs ${stack} now, and "docker compose" no longer sees it or may start it.`,
+  `fleet runs ${stack} now, and "docker compose" no longer sees it: its "stop" and "down" do nothing.`,
   'From now on, type "fleet compose" in its place, also in scripts and cron jobs: "fleet compose up -d", "fleet compose ps".',
   '"fleet eject" hands the project back to Docker Compose.',
 ];

@@ -169,7 +169,9 @@ export async function deployFiles(
   if (dryRun || takeover) {
     const { Plan } = await send(true);
     if (takeover) checkTakeover(takeover, Plan, prune);
-    for (const line of takeover ? takeoverLines(stack, takeover, Plan) : []) context.print(line);
+    for (const line of takeover ? takeoverLines(input.desired, takeover, Plan) : []) {
+      context.print(line);
+    }
     if (dryRun) return show ? show(Plan) : Plan.Lines.forEach((line) => context.print(line));
   }
   const start = async (takeover?: AbortSignal) => {

@@ -15,7 +15,7 @@ export const ANONYMOUS_LABEL = "com.docker.volume.anonymous";
 export const TAKEOVER_LABEL = "io.fleet.takeover";
 /** Container label: the `container_name` of the service. */
 export const CONTAINER_NAME_LABEL = "io.fleet.container-name";
-/** Container label: the stack for which this stopped container holds a name of Docker Compose. */
+/** Container label of release 0.4.0: the stack for which an empty container holds a name. */
 export const PLACEHOLDER_LABEL = "io.fleet.placeholder";
 
 export const PROJECT_LABEL = "com.docker.compose.project";
@@ -23,9 +23,6 @@ export const SERVICE_LABEL = "com.docker.compose.service";
 
 export const followsCompose = (labels: Labels | undefined): boolean =>
   labels?.[RULES_LABEL] === "compose";
-
-export const isPlaceholder = (labels: Labels | null | undefined): boolean =>
-  labels?.[PLACEHOLDER_LABEL] !== undefined;
 
 /**
  * The labels by which programs such as Mailcow find a project's containers. Compose itself needs

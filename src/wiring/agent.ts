@@ -154,6 +154,7 @@ export async function runAgent(options: AgentOptions, env: CliEnvironment): Prom
       dialRegistry: features.ports.dialRegistry,
       logger,
       isRemote,
+      renamed: () => local.renamed?.() ?? [],
       openRemote: (head) => remoteExchange(node, askEngine, head),
       clock: realClock,
     });

@@ -5,7 +5,7 @@ import type { AgentHost } from "../roles/node/node_options.ts";
 import type { RunningAgent } from "../roles/node/running.ts";
 import { tracedExecutor } from "./tracing.ts";
 import { DockerExecutor } from "../adapters/docker/executor.ts";
-import { Placeholders } from "../adapters/docker/placeholders.ts";
+import { ContainerNames } from "../adapters/docker/container_names.ts";
 import { SeenContainers } from "../adapters/docker/seen_containers.ts";
 import { TaskFiles } from "../adapters/docker/task_files.ts";
 import { inboundConnections } from "../adapters/host/connections.ts";
@@ -84,7 +84,12 @@ export async function startAgent(
   const tasks = (): Task[] =>
     agent.worker.tasks().map(({ task, status }) => ({ ...task, Status: status }));
   const aliases = new Aliases({ engine, logger, overlays: networks.sync, tasks });
-  networks.sync.onNames(() => aliases.look());
+  const names = new ContainerNames(engine, logger, host.nodeId, () => networks.sync.hides());
+  networks.sync.onNames(() => {
+    aliases.look();
+    names.wake();
+  });
+  local.renamed = () => names.renamed();
   const executor: DockerExecutor = new DockerExecutor({
     engine,
     logger,
@@ -92,6 +97,7 @@ export async function startAgent(
     hostname: options.hostname,
     toldHostname: () => toldHostname,
     files,
+    names,
     overlays: networks.sync,
     aliases,
     overlaySupport: networks.recentSupport,
@@ -101,7 +107,6 @@ export async function startAgent(
     ...ports,
   });
   if (local.tracer) tracedExecutor(executor, host.nodeId, local.tracer);
-  const placeholders = new Placeholders(engine, logger, host.nodeId);
   const look = new SeenContainers(engine);
   const attached = new AttachedContainers({
     look,
@@ -139,7 +144,7 @@ export async function startAgent(
         look.run(signal),
         attached.run(signal),
         watching,
-        placeholders.run(signal),
+        names.run(signal),
       ]);
     },
     dialEngine: () => engine.dial(),
@@ -204,7 +209,7 @@ export async function startAgent(
       const signal = AbortSignal.timeout(30_000);
       try {
         try {
-          await executor.removeAll(signal).finally(() => placeholders.removeAll(signal));
+          await executor.removeAll(signal);
         } finally {
           await networks.sync.removeAll(signal);
         }

@@ -10,7 +10,7 @@ import { installCommand, programsOfNode } from "../base/programs.ts";
 import type { Program } from "../base/programs.ts";
 import type { Engine } from "../adapters/docker/engine.ts";
 import type { Inspection } from "../adapters/docker/inspection.ts";
-import { isPlaceholder } from "../model/compose_labels.ts";
+import { LABEL } from "../adapters/docker/labels.ts";
 import { inspect } from "../adapters/crypto/certificates.ts";
 import { engineFind, engineGet } from "../adapters/docker/engine.ts";
 import {
@@ -176,7 +176,7 @@ export function kernelCalls(parts: Parts): NodeCalls {
       const path = `/containers/${encodeURIComponent(name)}/json`;
       const found = await engineFind<Inspection & { Name?: string }>(engine, path, signal);
       // The engine also takes the name for the start of an id.
-      return found?.Name === `/${name}` && !isPlaceholder(found.Config.Labels);
+      return found?.Name === `/${name}` && found.Config.Labels?.[LABEL.owner] === undefined;
     },
     "firewall": (asked, { signal }) =>
       rulesOfPorts(engine, { ...asked, mesh: networks()?.mesh ?? "nftables" }, signal),

@@ -1,3 +1,4 @@
+import type { Renamed } from "../api/front/task_names.ts";
 import type { SavedLogs } from "../adapters/docker/saved_logs.ts";
 import type { AgentOptions } from "../model/agent_options.ts";
 import type { BuildInfo } from "../../cli/environment.ts";
@@ -22,6 +23,7 @@ export interface Local {
   tasks?: RunningTasks;
   /** Serves a task that mounts `docker.sock`. Set before the node starts. */
   serveTask?: (connection: Duplex, client: SocketClient) => Promise<void>;
+  renamed?: Renamed;
   readonly tracer: Tracer | undefined;
   readonly figures: Figures;
   networks?: NetworkSync;

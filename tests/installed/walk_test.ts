@@ -20,12 +20,12 @@ const DEPLOY: readonly ((manager: Machine, outside: Outside) => Promise<unknown>
 const INSTALL = `curl -fsSL ${RELEASES}/channels/install.sh | sh -s --`;
 const UNIT = "/etc/systemd/system/fleet.service";
 const NODES = "fleet node ls --format '{{.Hostname}} {{.Status}}' | sort";
-const DB = "docker ps -q -f name=shop_db";
+const DB = "docker ps -q -f name=shop.db";
 /** Asks `db` by its name, from inside `web`. */
-const ASK_DB = "docker exec $(docker ps -q -f name=shop_web) curl -fsSm 5 db:8000/shared/table";
+const ASK_DB = "docker exec $(docker ps -q -f name=shop.web) curl -fsSm 5 db:8000/shared/table";
 /** Asks the probe of a machine from the local probe, at its virtual address and at its own. */
 const askProbe = (name: string) =>
-  "docker exec $(docker ps -q -f name=shop_at-) " +
+  "docker exec $(docker ps -q -f name=shop.at-) " +
   `curl -fsSm 5 at-${name}:8000/hostname tasks.at-${name}:8000/hostname`;
 const JOURNAL =
   "journalctl -u fleet -n 40 --no-pager; fleet service ps --no-trunc shop_web shop_db || true";
@@ -93,7 +93,7 @@ Deno.test("fleet works as it is installed: under systemd, with cgroup v2 and fir
 
     await step("a stack is built, and runs without root", async () => {
       await DEPLOY[0]!(m1, outside);
-      await m2.until("docker exec $(docker ps -q -f name=shop_web) cat /site/pages/hello", /hello/);
+      await m2.until("docker exec $(docker ps -q -f name=shop.web) cat /site/pages/hello", /hello/);
       await until("db", async () => (await onBoth((each) => each.must(DB))).join("") !== "");
       if (await m2.must(DB) !== "") [holder, other] = [m2, m1];
       await holder.must(FILL);

@@ -147,7 +147,11 @@ export class FakeEngine implements EngineApi {
       return new Response(null, { status: 204 });
     }],
     [/^POST \/containers\/([^/]+)\/rename$/, ([key], query) => {
-      this.#find(key!).name = query.get("name")!;
+      const [container, name] = [this.#find(key!), query.get("name")!];
+      if (this.byName(name)) throw new EngineError(409, `The name "/${name}" is already in use`);
+      const oldName = `/${container.name}`;
+      container.name = name;
+      this.#emit(container, "rename", { oldName });
       return new Response(null, { status: 204 });
     }],
     [/^DELETE \/containers\/([^/]+)$/, ([key], query) => {
@@ -232,7 +236,7 @@ export class FakeEngine implements EngineApi {
     const { label = [] } = filtersOf(query);
     const all = query.get("all") === "true";
     return Response.json(
-      [...this.containers.values()]
+      [...this.containers.values()].reverse()
         .filter((container) => (all || container.running) && hasLabels(container, label))
         .map((container) => ({
           Id: container.id,
@@ -288,11 +292,14 @@ export class FakeEngine implements EngineApi {
   #began = new Date();
   readonly #filters = new WeakMap<object, Record<string, string[]>>();
 
-  #emit(container: FakeContainer, action: string): void {
+  #emit(container: FakeContainer, action: string, more: object = {}): void {
     const line = JSON.stringify({
       Type: "container",
       Action: action,
-      Actor: { ID: container.id, Attributes: { ...container.body.Labels, name: container.name } },
+      Actor: {
+        ID: container.id,
+        Attributes: { ...container.body.Labels, name: container.name, ...more },
+      },
     });
     this.#history.push({ id: container.id, action, line });
     for (const stream of this.#streams) {

@@ -53,6 +53,7 @@ export class ContainerController implements Controller {
     if (!before) await createContainer(this.#container, signal, report);
     else if (this.#isKept(before)) await prepareAgain(this.#container, before, signal);
     else await finishCreating(this.#container, before, signal);
+    if (this.#task.CreateOnly) await this.#parts.names?.settle();
   }
 
   /** Whether the container is from an earlier life of the task, and has yet to start in this one. */
@@ -91,10 +92,16 @@ export class ContainerController implements Controller {
   }
 
   async #launch(signal: AbortSignal): Promise<void> {
-    const { engine, starting, aliases } = this.#parts;
+    const { aliases, names } = this.#parts;
     await aliases?.beforeStart(this.#task, this.#container.id!).catch((error: unknown) => {
       throw new TemporaryError(messageOf(error));
     });
+    const start = (): Promise<void> => this.#startContainer(signal);
+    await (names?.starting(this.#task, start) ?? start());
+  }
+
+  async #startContainer(signal: AbortSignal): Promise<void> {
+    const { engine, starting } = this.#parts;
     await this.#container.talk(() =>
       starting.run(async () => {
         signal.throwIfAborted();

@@ -1,5 +1,6 @@
 /** What the controllers of a node's containers share. */
 import type { MountedFile } from "./container_request.ts";
+import type { ContainerNames } from "./container_names.ts";
 import type { EngineApi } from "./engine.ts";
 import type { ContainerEvents } from "./events.ts";
 import type { Logger } from "../../base/log.ts";
@@ -20,6 +21,7 @@ export interface ContainerParts {
   readonly logger?: Logger;
   readonly events: ContainerEvents;
   readonly strays: Strays;
+  readonly names?: ContainerNames | undefined;
   readonly images: Images;
   readonly node: () => TemplateNode;
   /** Writes the task's secrets and configs to the host's tmpfs, where `container` has them. */

@@ -1,13 +1,15 @@
 /** Creates a task's container, or makes an existing one ready to start. */
+import { TemporaryError } from "../../core/task/controller.ts";
 import { settingsOf } from "../../model/container_settings.ts";
 import type { Mount } from "../../model/container_spec.ts";
+import { composeImages } from "../../model/container_name.ts";
 import { taskName } from "../../model/task.ts";
 import { anonymousVolumes } from "./anonymous_volumes.ts";
 import { checkBindSource, withBindTexts } from "./bind_texts.ts";
 import { checkComposeWriters } from "./compose_check.ts";
 import { connect, connectMissing, joinsNetwork, reconnect } from "./connections.ts";
 import { containerRequest } from "./container_request.ts";
-import { EngineError, engineJson, takesAllNetworks } from "./engine.ts";
+import { engineCall, EngineError, engineJson, takesAllNetworks } from "./engine.ts";
 import type { Inspection } from "./inspection.ts";
 import { withShares } from "./joined_containers.ts";
 import { inPlace } from "./relabel.ts";
@@ -50,9 +52,14 @@ export async function createContainer(
       try {
         const platform = settings.platform ? `&platform=${settings.platform}` : "";
         const path = `/containers/create?name=${name}${platform}`;
-        const Image = await images.familiarName(wanted, image, signal);
+        const Image = await images.familiarName(wanted, image, signal, composeImages(task));
         const request = { body: { ...await withBindTexts(body, task, !several), Image } };
-        container.own((await engineJson<{ Id: string }>(engine, "POST", path, request)).Id);
+        const { Id } = await engineJson<{ Id: string }>(engine, "POST", path, request);
+        if (!await images.areSame(Image, image)) {
+          await engineCall(engine, "DELETE", `/containers/${Id}?v=true`);
+          throw new TemporaryError(`the tag ${Image} moved while the container was created`);
+        }
+        container.own(Id);
         container.isFresh = true;
       } catch (error) {
         if (!(error instanceof EngineError && error.status === 409)) throw error;

@@ -75,6 +75,7 @@ export async function removeContainer(
     );
   }
   parts.strays.release(task.ID);
+  parts.names?.release(task.ID);
   await container.spareVolumes().catch(() => {});
   await parts.removeFiles(task.ID);
   if (!task.NetworksAttachments?.some(({ OnNode }) => OnNode)) return;

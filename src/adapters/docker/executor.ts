@@ -17,6 +17,7 @@ import { AttachmentController } from "./attachment_controller.ts";
 import { containerNetworks } from "./container_networks.ts";
 import type { OverlayNetworks } from "./container_networks.ts";
 import { ContainerController } from "./container_controller.ts";
+import type { ContainerNames } from "./container_names.ts";
 import type { ContainerParts } from "./container_parts.ts";
 import { containerRoot, describeEngine, labelsFiles } from "./description.ts";
 import type { EngineInfo } from "./description.ts";
@@ -74,6 +75,8 @@ export interface DockerExecutorOptions {
   readonly volumeSupport?: () => VolumeSupport;
   /** Names the user of port 80 or 443 outside the cluster, for the node's description. */
   readonly webPortUser?: (signal: AbortSignal) => Promise<string | undefined>;
+  /** Without it, all containers keep the names of their tasks. */
+  readonly names?: ContainerNames;
   readonly levels?: Levels;
   readonly savedLogs?: SavedLogs;
   /** Gives access to the cluster's images and its registry logins. */
@@ -113,6 +116,7 @@ export class DockerExecutor implements Executor {
       logger,
       events: this.#events,
       strays: new Strays(engine, logger, nodeId),
+      names: options.names,
       images: new Images(
         engine,
         undefined,

@@ -315,13 +315,38 @@ export class Images {
    * Returns the image name to use when creating a container. `found` is the image's local name, as
    * returned by `ensure`.
    *
-   * If `found` differs from `image`, the result is the `name:tag` part of `image`, and the tag is
-   * created if it is missing. If that tag already belongs to a different image, the result is
-   * `found`.
+   * The first of `written` that names this very image wins. No tag is moved for that, because
+   * other stacks and people's own containers may use it.
+   *
+   * Otherwise, if `found` differs from `image`, the result is the `name:tag` part of `image`, and
+   * the tag is created if it is missing. If that tag already belongs to a different image, the
+   * result is `found`.
    *
    * Call this just before creating the container, because tags can move at any time.
    */
-  async familiarName(image: string, found: string, signal: AbortSignal): Promise<string> {
+  async familiarName(
+    image: string,
+    found: string,
+    signal: AbortSignal,
+    written: readonly string[] = [],
+  ): Promise<string> {
+    const usual = await this.#usualName(image, found, signal);
+    for (const name of written) if (await this.areSame(name, usual, signal)) return name;
+    return usual;
+  }
+
+  /** Whether two names lead to one image now. */
+  async areSame(
+    one: string,
+    other: string,
+    signal: AbortSignal = new AbortController().signal,
+  ): Promise<boolean> {
+    if (one === other) return true;
+    const first = await this.#find(one, signal);
+    return first !== undefined && first.Id === (await this.#find(other, signal))?.Id;
+  }
+
+  async #usualName(image: string, found: string, signal: AbortSignal): Promise<string> {
     // A pushed image gets no local tag, which would hide the next push and the public image.
     if (found === image || !image.includes("@")) return found;
     const [usual = ""] = image.split("@", 1);

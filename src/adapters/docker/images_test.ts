@@ -98,6 +98,16 @@ Deno.test("an image with a digest comes from the cluster, and gets its usual tag
   assert.deepEqual([shared.length, engine.pulls.length], [1, 1], "the node already has the image");
 });
 
+Deno.test("the file's name is used only for the pinned image, and no tag moves for it", async () => {
+  const [engine, image] = [new FakeEngine(), `app:2@${DIGEST}`];
+  engine.images.add(image).add("app:2");
+  const images = new Images(engine);
+  assert.equal(await images.familiarName(image, image, never, ["app:2"]), image);
+  assert.equal(await images.areSame("app:2", image), false);
+  await engine.request("POST", `/images/sha256:${image}/tag?repo=app&tag=2`);
+  assert.equal(await images.familiarName(image, image, never, ["other", "app:2"]), "app:2");
+});
+
 Deno.test("an image that the cluster cannot get is pulled from its registry", async () => {
   const engine = new FakeEngine();
   const image = `app:2@${DIGEST}`;

@@ -27,7 +27,12 @@ const RETRY_MS = 5_000;
 /** Time limit for the engine to answer a stop, after which the stop is tried again. */
 const STOP_TIMEOUT_MS = 2 * 60_000;
 
-const nameOf = ({ Names, Id }: ListedContainer): string => (Names?.[0] ?? Id).replace(/^\//, "");
+const MAX_IMAGES = 1_000;
+/** The task id in each image's labels, by the image's id. An image never changes. */
+const imageTasks = new Map<string, string | undefined>();
+
+export const nameOf = ({ Names, Id }: ListedContainer): string =>
+  (Names?.[0] ?? Id).replace(/^\//, "");
 const taskIdOf = ({ Labels }: ListedContainer): string => Labels?.[LABEL.taskId] ?? "";
 
 /**
@@ -43,9 +48,13 @@ export async function hasInheritedLabels(
   if (!ImageID || !taskIdOf(container) || nameOf(container) === Labels?.[LABEL.taskName]) {
     return false;
   }
+  if (imageTasks.has(ImageID)) return imageTasks.get(ImageID) === taskIdOf(container);
   type Image = { readonly Config?: Pick<ListedContainer, "Labels"> | null };
   const image = await engineFind<Image>(engine, `/images/${ImageID}/json`, signal);
-  return image?.Config?.Labels?.[LABEL.taskId] === taskIdOf(container);
+  const inherited = image?.Config?.Labels?.[LABEL.taskId];
+  if (imageTasks.size >= MAX_IMAGES) imageTasks.clear();
+  if (image) imageTasks.set(ImageID, inherited);
+  return inherited === taskIdOf(container);
 }
 
 /** The containers that were created with these labels (`key=value`), newest first. */

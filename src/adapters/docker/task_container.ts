@@ -1,5 +1,6 @@
 import { FleetError, messageOf } from "../../base/errors.ts";
 import { TemporaryError } from "../../core/task/controller.ts";
+import { composeName } from "../../model/container_name.ts";
 import { taskName } from "../../model/task.ts";
 import type { Task } from "../../model/task.ts";
 import { anonymousVolumes, spareFromPrune } from "./anonymous_volumes.ts";
@@ -8,7 +9,7 @@ import { engineSentence } from "./container_text.ts";
 import { EngineError, engineGet } from "./engine.ts";
 import type { Inspection } from "./inspection.ts";
 import { LABEL } from "./labels.ts";
-import { labelledContainers } from "./strays.ts";
+import { labelledContainers, nameOf } from "./strays.ts";
 
 /** Knows which container is a task's own, and inspects it. All steps of the task share it. */
 export class TaskContainer {
@@ -40,6 +41,7 @@ export class TaskContainer {
   own(id: string | undefined): void {
     this.#id = id;
     this.parts.strays.claim(this.task.ID, id);
+    this.parts.names?.claim(this.task, id);
   }
 
   /** Makes the next {@link inspect} ask the engine. */
@@ -125,16 +127,18 @@ export class TaskContainer {
       return found;
     } catch (error) {
       if (!(error instanceof EngineError && error.status === 404)) throw error;
-      return this.#id === undefined && !making ? await this.#findRenamed(signal) : undefined;
+      return this.#id === undefined ? await this.#findRenamed(signal, making) : undefined;
     }
   }
 
-  /** Finds the container by its label, in case a user has renamed it. */
-  async #findRenamed(signal: AbortSignal): Promise<Inspection | undefined> {
+  /** Finds the container by its label, if it has Compose's name or a user has renamed it. */
+  async #findRenamed(signal: AbortSignal, making: boolean): Promise<Inspection | undefined> {
+    const name = composeName(this.task);
+    if (making && name === undefined) return undefined;
     const wish = { label: [`${LABEL.taskId}=${this.task.ID}`], all: true };
     const all = await this.talk(() => labelledContainers(this.parts.engine, wish, signal));
     // Copies are newer than the task's container.
-    const found = all.at(-1);
+    const found = all.findLast((one) => !making || nameOf(one) === name);
     if (!found) return undefined;
     this.own(found.Id);
     return await this.inspect(signal);

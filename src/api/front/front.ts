@@ -18,6 +18,8 @@ import {
 } from "./route_choice.ts";
 import { STREAM_HEADER, writeResponse, writeWhole } from "./write_response.ts";
 import { MAX_BODY_BYTES, MAX_THROWN_BYTES, maxBodyBytes } from "../body_limits.ts";
+import { engineBody, engineTarget } from "./task_names.ts";
+import type { Renamed } from "./task_names.ts";
 import { serverOf } from "./upgrade.ts";
 
 export { STREAM_HEADER };
@@ -40,6 +42,8 @@ export interface FrontOptions {
   readonly logger: Logger;
   /** The clock for request timeouts. Without a clock, requests never time out. */
   readonly clock?: Pick<Clock, "after">;
+  /** This node's containers that lack the names of their tasks. */
+  readonly renamed?: Renamed;
   /** Whether the container belongs to a task on another node. */
   readonly isRemote?: (container: string) => Promise<boolean>;
   /**
@@ -72,6 +76,7 @@ const TLS_HANDSHAKE = 0x16;
  * after the head is relayed unparsed, so every feature of the engine works (attach, exec, build).
  */
 export async function serveConnection(client: Duplex, options: FrontOptions): Promise<void> {
+  const { renamed = () => [] } = options;
   let rest: Uint8Array = new Uint8Array(0);
   const buffer = new Uint8Array(READ_BYTES);
   let patience: (() => void) | undefined;
@@ -88,12 +93,13 @@ export async function serveConnection(client: Duplex, options: FrontOptions): Pr
     for (;;) {
       const read = await readHead(client, rest, buffer, hurry);
       if (!read) return;
-      const { head, after } = read;
+      const { head: asked, after } = read;
       const app = options.admit
-        ? await options.admit(head).catch((error: unknown) => {
+        ? await options.admit(asked).catch((error: unknown) => {
           throw new RefusedError(error);
         })
         : options.app;
+      const head = { ...asked, target: engineTarget(asked.target, renamed) };
       const path = apiPath(head.target);
       if (!isClusterPath(path) && await passOn(client, head, after, options, relax)) return;
       const maxBytes = maxBodyBytes(path);
@@ -103,7 +109,7 @@ export async function serveConnection(client: Duplex, options: FrontOptions): Pr
       if (maxBytes > MAX_BODY_BYTES) relax();
       else hurry();
       if (expectsContinue(head)) await writeAll(client, CONTINUE);
-      const bytes = await body.readAll();
+      const bytes = engineBody(path, await body.readAll(), renamed);
       relax();
       const keepAlive = await answer(client, head, bytes, app, options.logger);
       if (!keepAlive) return;

@@ -4,6 +4,8 @@ import { MissingProgram } from "../../base/installed.ts";
 import type { MeshKind } from "../../core/network/balancing/balancer.ts";
 import type { Balancing } from "../../core/network/balancing/balancing.ts";
 import { hasProxy } from "../../core/network/declared_ports.ts";
+import { hidingNames } from "../../core/network/names/hiding_names.ts";
+import type { Hides } from "../../core/network/names/hiding_names.ts";
 import { nameTable } from "../../core/network/names/name_table.ts";
 import { avoiding, watchedPeers, watchedTasks } from "../../core/network/peers/avoidance.ts";
 import { NO_SILENT_PEERS } from "../../core/network/peers/detector.ts";
@@ -89,6 +91,7 @@ export class NetworkSync {
   #silentTasks = NO_SILENT_PEERS;
   #onSilence: (silent: SilentPeers) => void = () => {};
   #onTakenPorts: () => void = () => {};
+  #hides: Hides | undefined;
   #takenPorts = "";
   #isAlone = false;
   /** The assigned picture, changed to avoid the silent peers. */
@@ -211,7 +214,13 @@ export class NetworkSync {
     const picture = this.#picture;
     this.#options.names.setTable(() => nameTable(picture));
     this.#engineNames = undefined;
+    this.#hides = undefined;
     this.#onNames();
+  }
+
+  /** Undefined until the node knows the names on its networks. */
+  hides(): Hides | undefined {
+    return this.#told ? this.#hides ??= hidingNames(this.#assigned) : undefined;
   }
 
   /** Sets the listener for a change of the names. */

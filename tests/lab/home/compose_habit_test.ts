@@ -42,9 +42,9 @@ const SHOP = {
 
 const words = (text: string): string[] => text.split(/\s+/).filter(Boolean).sort();
 const held = async (host: HomeHost) =>
-  words(await host.sh("docker ps -a -f label=io.fleet.placeholder --format {{.Names}}"));
+  words(await host.sh("docker ps -a -f label=io.fleet.node --format {{.Names}}"));
 const holds = (host: HomeHost, name: string) =>
-  until(`a placeholder has ${name}`, async () => (await held(host)).includes(name), SLOW_MS);
+  until(`a task has ${name}`, async () => (await held(host)).includes(name), SLOW_MS);
 
 /** A database of fleet, with the number of rows that it has confirmed. */
 class Rows {
@@ -81,7 +81,7 @@ class Rows {
     assert.equal(Number((await this.#ask("SELECT count(*) FROM t")).stdout), this.#confirmed);
   }
 
-  /** Types a command that gets past the placeholders, and waits until its copy is gone. */
+  /** Types a command that gets past the names, and waits until its copy is gone. */
   async outlive(command: string, project: string): Promise<void> {
     await until("the database takes a row", () => this.add(), SLOW_MS);
     const before = await this.startedAt();
@@ -126,32 +126,49 @@ Deno.test("docker compose starts no second database beside fleet's", async (t) =
 
     await t.step("after a takeover, up and run fail before anything starts", async () => {
       assert.match(await sh("fleet up --yes"), /type "fleet compose" in its place/);
-      for (const name of ["shop-db-1", "shop_db_1", "my-files"]) await holds(h1, name);
+      assert.deepEqual((await held(h1)).slice(0, 2), ["my-files", "shop-db-1"]);
+      assert.equal(
+        await sh("docker inspect -f {{.Config.Image}} shop-db-1"),
+        `${POSTGRES_IMAGE}\n`,
+      );
       for (const verb of ["up -d", "up -d", "up db", "up -d files", "run -T web true"]) {
         await isRefused(h1, `docker compose ${verb}`);
       }
-      await isRefused(h1, "docker compose --compatibility up -d db");
       await isRefused(h1, "docker compose down --remove-orphans; docker compose up -d");
       await sh("docker compose down");
-      assert.match((await h1.try("docker start shop-db-1")).stderr, /type fleet compose/);
     });
 
-    await t.step("container_name still finds the task through fleet's socket", async () => {
+    await t.step("both names find the container through fleet's socket", async () => {
       assert.equal(await server.lab.docker("h1", "exec", "my-files", "echo", "here"), "here\n");
+      const task = `shop_files.1.${(await server.lab.tasks("shop_files"))[0]!.ID}`;
+      assert.equal(await server.lab.docker("h1", "exec", task, "echo", "here"), "here\n");
+      assert.equal(
+        await server.lab.docker("h1", "ps", "-f", "name=shop_files", "--format", "{{.Names}}"),
+        "my-files\n",
+      );
     });
 
-    await t.step("the names are held again after a removal and a prune", async () => {
-      for (const removal of ["docker rm shop-db-1", "docker system prune -f"]) {
-        await sh(removal);
-        await holds(h1, "shop-db-1");
-        await isRefused(h1, "docker compose up -d db");
-      }
-    });
+    await t.step(
+      "the names are held again after a rename, a new container and a prune",
+      async () => {
+        for (
+          const removal of [
+            "docker rename shop-db-1 mine",
+            "fleet compose up -d --force-recreate db",
+            "docker system prune -f",
+          ]
+        ) {
+          await sh(removal);
+          await holds(h1, "shop-db-1");
+          await isRefused(h1, "docker compose up -d db");
+        }
+      },
+    );
 
     await t.step("a copy that gets past the names is removed, and people hear why", async () => {
       await rows.outlive("docker compose run -d db", "shop");
       await rows.outlive("docker compose -p other up -d db", "other");
-      await rows.outlive("docker container prune -f; docker compose up -d db", "shop");
+      await rows.outlive("docker compose --compatibility up -d db", "shop");
       await until("doctor and the card name it", async () => {
         const { Problems } = await server.lab.get<ProblemList>("h1", "/fleet/problems");
         return Problems.some(({ Kind, Subject }) =>
@@ -194,7 +211,7 @@ Deno.test("docker compose starts no second database beside fleet's", async (t) =
         await rows.add();
         const before = await rows.startedAt();
         await h1.labHost.stop("agent");
-        await sh("docker rm shop-db-1; docker compose up -d db");
+        await sh("docker rename shop-db-1 aside; docker compose up -d db");
         const isReady = async () => /ready to accept/.test(await sh("docker logs shop-db-1 2>&1"));
         await until("the copy serves", isReady, SLOW_MS);
         // This row overwrites the checkpoint that the control file now names.
@@ -248,7 +265,6 @@ Deno.test("docker compose starts no second database beside fleet's", async (t) =
       await sh("docker compose up -d db");
       await h2.sh("fleet leave --force");
       assert.deepEqual(await held(h2), []);
-      assert.equal(await h2.sh("docker images -q use-fleet-compose"), "");
     });
   });
 });

@@ -41,7 +41,7 @@ Deno.test("stop, service rm and down work on a full disk", async (t) => {
       until(`no container of ${app} runs`, async () => {
         // An engine that cannot store a container's state still lists it as running.
         const states =
-          `docker ps -qf name=${app}_ | xargs -r docker inspect -f '{{.State.Running}}'`;
+          `docker ps -qf label=com.docker.stack.namespace=${app} | xargs -r docker inspect -f '{{.State.Running}}'`;
         const found = await Promise.all(hosts.map((host) => host.try(states)));
         return found.every(({ code, stdout }) => code === 0 && !stdout.includes("true"));
       });

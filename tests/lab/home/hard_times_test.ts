@@ -46,10 +46,8 @@ interface Box {
 }
 
 async function containers({ host }: Box): Promise<string[]> {
-  const lines = await host.sh(`docker ps -a --format '{{.Names}} {{.ID}} {{.Image}}'`);
-  // The placeholders of Compose's names come anew after each prune.
-  return lines.trim().split("\n").filter((line) => !/ use-fleet-compose/.test(line))
-    .map((line) => line.replace(/ \S+$/, "")).sort();
+  const lines = await host.sh(`docker ps -a --format '{{.Names}} {{.ID}}'`);
+  return lines.trim().split("\n").sort();
 }
 
 /** The folders of the apps that are down. One slow answer on a busy machine does not count. */

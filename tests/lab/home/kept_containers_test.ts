@@ -126,7 +126,7 @@ Deno.test("kept containers", async (t) => {
         const client = { ...idleService(), network_mode: "service:vpn" };
         await h1.writeProject(cwd, { services: { vpn: idleService(), client } });
         const network = (name: string) =>
-          `docker exec $(docker ps -qf name=downloads_${name}) readlink /proc/self/ns/net`;
+          `docker exec $(docker ps -qf name=downloads-${name}) readlink /proc/self/ns/net`;
         await h1.sh("fleet compose up -d", { cwd });
         for (const line of ["restart", "up -d --force-recreate", "stop vpn; fleet compose start"]) {
           const script = `fleet compose ${line} vpn; ${network("client")}; ${network("vpn")}`;

@@ -22,7 +22,7 @@ Deno.test("a project begins where it can run", async (t) => {
         const warning = /starts on another node, because on h1, .*httpd.* has port 8080\/tcp/;
         assert.match(plan, warning);
         assert.match(await h1.sh("fleet up 2>&1", { cwd }), warning);
-        assert.match(await h2.sh("docker ps --format '{{.Names}}'"), /^site_web/m);
+        assert.match(await h2.sh("docker ps --format '{{.Names}}'"), /^site-web-1/m);
       },
     );
 
@@ -31,10 +31,10 @@ Deno.test("a project begins where it can run", async (t) => {
       const client = { ...idleService("./client:/config"), network_mode: "service:vpn" };
       await h1.writeProject(cwd, { services: { vpn: idleService("./vpn:/config"), client } });
       await h1.sh("mkdir vpn client; fleet up", { cwd });
-      const names = await Promise.all([h1, h2].map((one) => one.sh("docker ps -qf name=vpn_")));
+      const names = await Promise.all([h1, h2].map((one) => one.sh("docker ps -qf name=vpn-")));
       assert.deepEqual(names.map((ids) => ids.match(/\n/g)?.length ?? 0).sort(), [0, 2]);
       await h1.sh("fleet compose stop; fleet compose start; fleet compose restart client", { cwd });
-      const again = await Promise.all([h1, h2].map((one) => one.sh("docker ps -qf name=vpn_")));
+      const again = await Promise.all([h1, h2].map((one) => one.sh("docker ps -qf name=vpn-")));
       assert.deepEqual(again, names);
     });
   });

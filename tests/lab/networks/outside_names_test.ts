@@ -29,7 +29,7 @@ Deno.test("names work as under Docker", async (t) => {
     const host = server.host("h1");
     const { folder } = host.labHost.layout;
     const pidOf = (name: string): string =>
-      `$(docker inspect -f '{{.State.Pid}}' $(docker ps -qf name=${name}))`;
+      `$(docker inspect -f '{{.State.Pid}}' $(docker ps -qf name=${name.replace("_", ".")}))`;
     const inside = (name: string): string => `nsenter -t ${pidOf(name)} -n`;
     const gets = (container: string, name: string, address: RegExp | string, transport = "udp") =>
       until(

@@ -182,7 +182,7 @@ Deno.test("fleet up takes a project over from Docker Compose and keeps its data"
       const said = await fleet("up");
       assert.ok(said.endsWith(`db  http://${h1.address}:8341\n`), said);
       assert.match(said, /type "fleet compose" in its place/);
-      await until("a placeholder has the name", async () => (await old()).startsWith("created"));
+      assert.equal(await old(), "running no", "the task's container has the name");
       await assert.rejects(compose("up", "-d"));
       await hasItsData();
       assert.equal(await read("word"), "two words\n");
@@ -231,10 +231,6 @@ Deno.test("fleet up takes a project over from Docker Compose and keeps its data"
         );
         assert.match(await read("image/starts"), /^(\w+\n){3}$/);
         assert.equal((await lab.tasks("resting_db")).length, 2);
-        await until(
-          "a placeholder has the name",
-          async () => (await h1.docker(["inspect", "resting-db-1"])).code === 0,
-        );
         await fleet("down", "-p", "resting");
       },
     );

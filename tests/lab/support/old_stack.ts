@@ -78,6 +78,9 @@ async function restoreWiki(lab: FleetLab): Promise<void> {
 /** Starts the container of {@link PAD_STOPPED}. */
 async function startPad(lab: FleetLab): Promise<void> {
   await lab.fleet("h1", "compose", "-p", "pad", "start");
+  const [task] = await lab.tasks("pad_app");
+  const { ContainerID } = task!.Status.ContainerStatus!;
+  assert.equal(await lab.docker("h1", "inspect", "-f", "{{.Name}}", ContainerID!), "/pad-app-1\n");
   const starts = await lab.fleet("h1", "exec", "pad_app.1", "--", "cat", "/starts");
   assert.equal(starts, "start\n".repeat(3));
 }

@@ -72,7 +72,7 @@ ADDRESS=${host.address} DOMAIN='${isFirst ? "" : "--domain web.lan:80"}'\n`;
   await run("old backup old.backup");
 
   await t.step("the old command line upgrades and unlocks it, and containers stay", async () => {
-    // The new agent adds placeholders, which never start.
+    // The placeholders of 0.4.0 go.
     const list = ["ps", "-aq", "-f", "label=com.docker.swarm.task.id"];
     const before = await host.docker(list);
     await run(`old upgrade --yes ${force} ${isFirst ? "" : "--unsigned"} --from "${BINARY}"`);

@@ -6,7 +6,8 @@ import { parseJson } from "../../../base/parse_json.ts";
 import { runPool } from "../../../base/worker_pool.ts";
 import { controlFeatures } from "../../../core/control/feature.ts";
 import { callNode } from "../../../model/call_node.ts";
-import { CONTAINER_NAME_LABEL, isPlaceholder } from "../../../model/compose_labels.ts";
+import { CONTAINER_NAME_LABEL } from "../../../model/compose_labels.ts";
+import { composeName } from "../../../model/container_name.ts";
 import { KERNEL_CALLS } from "../../../model/kernel_calls.ts";
 import { nodeName } from "../../../model/node.ts";
 import { taskName } from "../../../model/task.ts";
@@ -33,8 +34,8 @@ const EXEC_ID = /^[0-9a-f]{64}$/;
 
 /**
  * Finds the task of a container on another node, by the container's id or name. Returns undefined
- * for a local container, and always on a worker, which only knows its own containers. No task's
- * container has the `container_name` of its compose file, so that finds a task on any node.
+ * for a local container, and always on a worker, which only knows its own containers. Compose's
+ * name finds a running task on any node, also if its container lacks that name.
  *
  * The local engine is asked first, for two reasons. Each node reports its own container ids, so
  * another node could falsely claim a local container. And requests for local containers then do not
@@ -48,13 +49,19 @@ export async function findRemoteTask(
 ): Promise<Task | undefined> {
   const { state, manager, nodeId } = backend.localState();
   if (state !== "active" || !manager) return undefined;
-  if (!await isUnknownHere(engine, reference)) return undefined;
+  const here = await lookHere(engine, reference);
+  if (here === "certain") return undefined;
   let tasks: Task[];
   try {
     tasks = (await backend.read((view) => remoteTasks(view, reference, nodeId))).value;
   } catch {
     // The cluster's state is unavailable, so leave the request to this node's engine, which can
     // still answer for its own containers.
+    return undefined;
+  }
+  if (here === "named") {
+    const own = tasks.find(({ NodeID }) => NodeID === nodeId);
+    if (own) await checkNoNamesake(backend, own, reference);
     return undefined;
   }
   if (tasks.length === 1 && hasContainerName(tasks[0]!, reference)) {
@@ -99,9 +106,9 @@ async function checkNoNamesake(backend: Backend, task: Task, name: string): Prom
   });
 }
 
-const hasContainerName = ({ Spec, Status, DesiredState }: Task, name: string): boolean =>
-  Spec.ContainerSpec?.Labels?.[CONTAINER_NAME_LABEL] === name && Status.State === "running" &&
-  DesiredState === "running";
+const hasContainerName = (task: Task, name: string): boolean =>
+  task.Status.State === "running" && task.DesiredState === "running" &&
+  (task.Spec.ContainerSpec?.Labels?.[CONTAINER_NAME_LABEL] ?? composeName(task)) === name;
 
 function remoteTasks(view: View, reference: string, nodeId: string): Task[] {
   const byId = SHORTEST_ID.test(reference);
@@ -120,19 +127,34 @@ function remoteTasks(view: View, reference: string, nodeId: string): Task[] {
   return found.length > 0 ? found : named;
 }
 
-/** Whether this node's engine answers that it has no such container, or only a placeholder. */
-async function isUnknownHere(engine: EngineFetch, reference: string): Promise<boolean> {
+interface Found {
+  readonly Name?: string;
+  readonly State?: { readonly Running?: boolean };
+  readonly Config?: { readonly Labels?: Record<string, string> | null };
+}
+
+/**
+ * Asks this node's engine. `named` is a running task with this `container_name`. A task's stopped
+ * container with Compose's name counts as `absent`, because its service may have moved.
+ */
+async function lookHere(
+  engine: EngineFetch,
+  reference: string,
+): Promise<"certain" | "named" | "absent"> {
   try {
     const response = await engine(`/containers/${encodeURIComponent(reference)}/json`, {
       method: "GET",
       signal: AbortSignal.timeout(ENGINE_TIMEOUT_MS),
     });
     const text = await response.text();
-    if (!response.ok) return response.status === 404;
-    type Found = { readonly Config?: { readonly Labels?: Record<string, string> | null } };
-    return isPlaceholder((parseJson(text) as Found).Config?.Labels);
+    if (!response.ok) return response.status === 404 ? "absent" : "certain";
+    const { Name, State, Config } = parseJson(text) as Found;
+    const task = Config?.Labels?.["com.docker.swarm.task.name"];
+    if (!task || task === reference || Name !== `/${reference}`) return "certain";
+    if (!State?.Running) return "absent";
+    return Config?.Labels?.[CONTAINER_NAME_LABEL] === reference ? "named" : "certain";
   } catch {
-    return false;
+    return "certain";
   }
 }
 

@@ -79,6 +79,22 @@ Deno.test("a container_name does not stand in for a plain container of another n
   await assert.rejects(find(true), /vault is a container on \S+, and also .* fleet exec service-0/);
 });
 
+Deno.test("the stopped container that a moved service has left does not stand for it", async () => {
+  const { backend, tasks: [task], fake } = cluster(FAR);
+  const Labels = { [CONTAINER_NAME_LABEL]: "vault", "com.docker.swarm.task.name": "a.1.old" };
+  const object = { ...fake.store.get("task", task!.ID)!, Spec: { ContainerSpec: { Labels } } };
+  fake.apply({ op: "update", table: "task", object });
+  const find = (Running: boolean) =>
+    findRemoteTask(
+      backend,
+      () =>
+        Promise.resolve(Response.json({ Name: "/vault", State: { Running }, Config: { Labels } })),
+      "vault",
+    );
+  assert.equal((await find(false))?.ID, task!.ID);
+  assert.equal(await find(true), undefined);
+});
+
 Deno.test("containers of other nodes are found by short id, full id and name", async () => {
   const { backend, engine, tasks } = cluster(FAR);
   const [task] = tasks;

@@ -14,10 +14,14 @@ export type EngineNames = (taskId: string, networkId: string, name: string) => b
 const addressesOn = ({ addresses }: EndpointAssignment, id: string): string[] =>
   addresses.filter(({ networkId }) => networkId === id).map(({ address }) => address);
 
-export function engineNames(picture: Picture, nodeId: string): EngineNames {
-  // A task must count before its node has an address on all of its networks.
+/** A task must count before its node has an address on all of its networks. */
+export function earlyIndex(picture: Picture): NameIndex {
   const networks = new Map([...picture.networks].map(([id, one]) => [id, { gateway: "", ...one }]));
-  const index = new NameIndex(nameTable({ ...picture, networks }));
+  return new NameIndex(nameTable({ ...picture, networks }));
+}
+
+export function engineNames(picture: Picture, nodeId: string): EngineNames {
+  const index = earlyIndex(picture);
   const ofService = Map.groupBy(picture.endpoints.values(), ({ serviceId }) => serviceId);
   const askers = [...picture.endpoints.values()].filter((one) => one.nodeId === nodeId);
   const askersOn = Map.groupBy(askers.flatMap(({ addresses }) => addresses), (on) => on.networkId);
