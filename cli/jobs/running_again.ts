@@ -16,6 +16,8 @@ import type { Container } from "../compose/containers.ts";
 import { InterruptedError } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
 import { awaitJob, leavable } from "./follow.ts";
+import type { StackMoveAnswer } from "../../src/features/volumes/model/stack_backup.ts";
+import { projectOf } from "../../src/model/project_home.ts";
 
 const MAX_WAIT_MS = 600_000;
 /** As in `fleet up`: long enough to notice a program that refuses its data. */
@@ -38,9 +40,10 @@ export const tasksBefore = ({ client }: VerbContext): Promise<Before> =>
 
 /**
  * Waits until the services with this data, and those that depend on them, are as well as before. It
- * names those that are not, and does not fail: the command's exit code is about the data, because a
- * script must not repeat or abandon work that is done.
+ * names those that are not, and does not fail, because a script must not repeat or abandon work on
+ * data that is done. Services that follow the data's project to another node count too.
  * @param done what has happened, such as `the data has moved`
+ * @returns false unless the followers of `project` were seen to run on its node
  * @throws InterruptedError
  */
 export async function untilRunningAgain(
@@ -48,16 +51,31 @@ export async function untilRunningAgain(
   before: Before,
   names: readonly string[],
   done: string,
-): Promise<void> {
+  project?: StackMoveAnswer["Project"],
+): Promise<boolean> {
   const { client, env, warn } = context;
   const users = before.filter((task) => dataNames(task).some((name) => names.includes(name)));
-  if (!users.some(isAwaited)) return;
-  const comeback = new Comeback(before.filter(isAwaited), env.now());
+  const followers = project?.Followers ?? [];
+  if (!users.some(isAwaited) && followers.length === 0) return true;
+  const comeback = new Comeback(before.filter(isAwaited), env.now(), project);
   const poll = async (signal: AbortSignal) => {
-    const services = withDependents(users, await client.get("/services", { signal }))
+    const all = await client.get<ApiService[]>("/services", { signal });
+    const own = withDependents(users, all);
+    const projects = own.flatMap(({ Spec }) => projectOf(Spec) ?? []);
+    const isNamed = (one: ApiService): boolean =>
+      own.includes(one) || followers.includes(one.Spec.Name!);
+    const watched = all.filter((one) =>
+      isNamed(one) || projects.includes(projectOf(one.Spec) ?? "")
+    )
       .filter(({ Spec, Schedule }) => !Schedule && !isOneOff(Spec) && !isStopped(Spec))
       .map((service) => ({ key: service.Spec.Name!, service }));
-    const containers = containersOf({ name: "", services }, await tasksOf(client, services));
+    const tasks = await tasksOf(client, watched);
+    const left = before.filter((old) => tasks.some((task) => succeedsElsewhere(task, old)));
+    const services = watched.filter(({ service }) =>
+      isNamed(service) || left.some(({ ServiceID }) => ServiceID === service.ID)
+    );
+    const present = tasks.filter(({ ID }) => !left.some((old) => old.ID === ID));
+    const containers = containersOf({ name: "", services }, present);
     const result = comeback.look(containers, env.now());
     return result ? { result } : "runs" as const;
   };
@@ -71,11 +89,17 @@ export async function untilRunningAgain(
     for (const [name, why] of troubles) {
       warn(`warning: ${done}, but ${name} ${why}; see fleet diagnose ${shellWord(name)}`);
     }
+    return !followers.some((name) => troubles.has(name));
   } catch (error) {
     if (error instanceof InterruptedError) throw error;
     warn(`warning: ${done}, but it is not known whether its services run: ${messageOf(error)}`);
+    return followers.length === 0;
   }
 }
+
+const succeedsElsewhere = (task: ApiTask, old: ApiTask): boolean =>
+  task.NodeID !== old.NodeID && task.CreatedAt > old.CreatedAt && slotOf(task) === slotOf(old) &&
+  ["ready", "running"].includes(task.DesiredState);
 
 /** Most backups only freeze containers. This waits for the tasks that a backup has stopped. */
 export async function untilRunningAfterBackup(
@@ -121,9 +145,11 @@ class Comeback {
   readonly #ailing = new Set<string>();
   /** For each slot that is well: its present run, and when that was first seen. */
   readonly #runs = new Map<string, { readonly run: string; readonly sinceMs: number }>();
+  readonly #project: StackMoveAnswer["Project"];
   #progressMs: number;
 
-  constructor(before: Before, nowMs: number) {
+  constructor(before: Before, nowMs: number, project: StackMoveAnswer["Project"]) {
+    this.#project = project;
     this.#before = new Map(before.map((task) => [slotOf(task), task]));
     this.#untilMs = nowMs + MAX_WAIT_MS;
     this.#progressMs = nowMs;
@@ -135,6 +161,12 @@ class Comeback {
     for (const { key, state, task } of containers) {
       if (!task || !this.#before.has(slotOf(task))) continue;
       if (task.Status.State === "complete" && task.DesiredState === "shutdown") continue;
+      const isAway = this.#project?.Followers.includes(key) && task.NodeID !== this.#project.NodeID;
+      if (isAway && isUp(task.Status)) {
+        patienceMs = Math.max(patienceMs, PATIENCE_MS.ailing);
+        troubles.set(key, "runs on another node");
+        continue;
+      }
       if (this.#isBack(task, nowMs)) {
         running.add(key);
         continue;

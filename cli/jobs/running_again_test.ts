@@ -42,6 +42,7 @@ async function run(
   line: string,
   before: States,
   after: (seconds: number, env: FakeEnvironment) => States,
+  more: object = {},
 ) {
   let asked = 0;
   const seconds = () => (env.now() - NOW) / 1000;
@@ -58,7 +59,7 @@ async function run(
     }
     if (path.endsWith("/services")) return SERVICES;
     if (/\/(nodes|jobs)$/.test(path)) return [];
-    return method === "GET" ? { ...JOB, ID: "rows" } : JOB;
+    return method === "GET" ? { ...JOB, ID: "rows" } : { ...JOB, ...more };
   });
   const env: FakeEnvironment = new FakeEnvironment({
     variables: { HOME: "/home/ann", FLEET_HOST: agent.host },
@@ -93,6 +94,21 @@ Deno.test("a service that does not come up is named, and the exit code stays", a
       said: `warning: the data has moved, but db ${why}; see fleet diagnose db\n`,
     });
   }
+});
+
+Deno.test("a project's move fails unless its services without data run on the new node", async () => {
+  const move = (after: (seconds: number) => object) =>
+    run(COMMANDS[0]!, { other: WELL }, (s) => ({ other: after(s) }), {
+      Moves: [],
+      Project: { NodeID: "n2", Followers: ["other"] },
+    });
+  assert.deepEqual(await move((s) => ({ ...WELL, NodeID: s < 9 ? "n1" : "n2" })), {
+    ...{ code: 0, seconds: 9 },
+    said: "Running again: other\n",
+  });
+  const left = await move(() => ({ ...WELL, NodeID: "n1" }));
+  assert.match(left.said, /other runs on another node/);
+  assert.deepEqual([left.code, (await move(() => ({ ...CRASHES, NodeID: "n2" }))).code], [1, 1]);
 });
 
 Deno.test("the wait asks for no more than there was before", async () => {

@@ -11,16 +11,17 @@ import { tasksBefore, untilRunningAgain } from "../jobs/running_again.ts";
 
 export const verb = defineVerb({
   define: (command) =>
-    command.argument("<stack>", "Name").argument("[node]", "Where the data goes")
+    command.argument("<stack>", "Name").argument("[node]", "Where the stack goes")
       .flag("--dry-run", "Only say what would move, and what cannot")
       .flag("-d, --detach", "Return at once; the move continues")
       .flag("--cancel", "Cancel the move; the data stays where it is")
-      .flag("-y, --yes", "Do not ask if some of the data must stay")
+      .flag("-y, --yes", "Do not ask if a part must stay")
       .addHelpText(
         "after",
         "\nCopies all volumes and folders while tasks use them. Then the tasks stop, the last changes follow, and the\n" +
           "tasks start on the other node. If a part cannot move, nothing moves. Only data that belongs to several nodes\n" +
-          "stays: that of a global service, or of replicas. The command returns when the services run again.",
+          "stays: that of a global service, or of replicas. Under Compose's rules, the services without data move too.\n" +
+          "The command returns when the services run again.",
       )
       .examples("fleet stack move shop h2", "fleet stack move --dry-run shop h2"),
   async run(context, [stack = "", node], { dryRun, detach, cancel, yes }) {
@@ -36,14 +37,18 @@ export const verb = defineVerb({
     const plan = await ask(true);
     showPlan(context, plan);
     const stays = plan.Warnings.length > 0;
-    if (plan.Moves.length === 0) {
-      if (stays) throw new FleetError("conflict", `none of the data of ${stack} can move`);
+    if (plan.Moves.length === 0 && !plan.Project?.Followers.length) {
+      if (stays) throw new FleetError("conflict", `no part of ${stack} can move`);
+      if (plan.Project) {
+        if (!dryRun) await ask(false);
+        return print(`${stack} ${dryRun ? "would start" : "starts"} on ${node} from now on`);
+      }
       return print(`${stack} has no data on other nodes than ${node}`);
     }
     if (dryRun) return;
-    if (stays) await confirm(env, `Move the other data of ${stack}?`, yes);
+    if (stays) await confirm(env, `Move the rest of ${stack}?`, yes);
     const before = detach ? [] : await tasksBefore(context);
-    const { Moves } = await ask(false);
+    const { Moves, Project } = await ask(false);
     if (detach) return;
     let code = 0;
     for (const { ID, Names } of Moves) {
@@ -55,7 +60,8 @@ export const verb = defineVerb({
       }
     }
     const names = Moves.flatMap(({ Names }) => Names);
-    if (!code) await untilRunningAgain(context, before, names, "the data has moved");
-    return code;
+    if (code) return code;
+    const done = Moves.length > 0 ? "the data has moved" : `${stack} is moving to ${node}`;
+    return await untilRunningAgain(context, before, names, done, Project) ? 0 : 1;
   },
 });

@@ -13,6 +13,8 @@ interface Begun {
   readonly ID: string;
   readonly To?: string;
   readonly With?: readonly string[];
+  /** The project whose other data stays behind. */
+  readonly Splits?: string;
   readonly Kept?: { readonly Node: string; readonly ForMs: number };
 }
 
@@ -71,7 +73,7 @@ export async function moveTo(
   },
 ): Promise<readonly string[]> {
   const { client } = context;
-  const { ID, To, With = [], Kept } = await client.post<Begun>(
+  const { ID, To, With = [], Kept, Splits } = await client.post<Begun>(
     `/fleet/volumes/${segment(name)}/move`,
     {
       body: {
@@ -82,6 +84,10 @@ export async function moveTo(
   );
   if (With.length > 0) {
     context.warn(`${name} moves together with ${With.map(dataTitle).join(", ")}`);
+  }
+  if (Splits && to !== undefined) {
+    const command = `fleet stack move ${shellWord(Splits)} ${shellWord(to)}`;
+    context.warn(`The rest of ${Splits} stays where it is; to move all of it: ${command}`);
   }
   if (detach) {
     context.print(name);

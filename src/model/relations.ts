@@ -11,12 +11,14 @@ import type { Task } from "./task.ts";
 import { commonMounts } from "./task_data.ts";
 import type { View } from "./view.ts";
 import { perObject } from "../base/per_object.ts";
+import { projectOf } from "./project_home.ts";
 
 // No id contains a space, so these keys cannot be mistaken for one.
 const MESHED = "is meshed";
 const GLOBAL = "is global";
 const INGRESS = "is ingress";
 const MOUNTS = "mounts";
+const PROJECT = "stays with";
 const NONE: readonly string[] = [];
 /** The lists of addresses in a node's description. Nodes in one place report the same values. */
 const ADDRESS_LISTS = ["Subnets", "Resolvers", "Routes"] as const;
@@ -36,6 +38,8 @@ const serviceKeys = perObject((service: Service): readonly string[] => {
   for (const { name } of commonMounts(service.Spec.TaskTemplate)) keys.push(`${MOUNTS} ${name}`);
   if (isMeshed(service)) keys.push(MESHED);
   if (modeOf(service.Spec).startsWith("global")) keys.push(GLOBAL);
+  const project = service.OneOff ? undefined : projectOf(service.Spec);
+  if (project !== undefined) keys.push(`${PROJECT} ${project}`);
   return keys;
 });
 
@@ -108,6 +112,12 @@ export function meshedServices(view: View): Iterable<Service> {
 /** The global services and global jobs. */
 export function globalServices(view: View): Iterable<Service> {
   return view.withKey("service", GLOBAL);
+}
+
+/** The services that stay with a project, without its one-off containers. Sorted by name. */
+export function servicesOfProject(view: View, project: string): Service[] {
+  return [...view.withKey("service", `${PROJECT} ${project}`)]
+    .sort((a, b) => a.Spec.Name! < b.Spec.Name! ? -1 : 1);
 }
 
 /** The services that mount a volume or folder, unless a template gives its name. Sorted by id. */

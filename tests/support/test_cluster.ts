@@ -21,6 +21,7 @@ import type { Task, TaskStatus } from "../../src/model/task.ts";
 import type { Change } from "../../src/model/view.ts";
 import { decodeChanges, encodeChanges } from "./codec.ts";
 import { FEATURES } from "../../src/wiring/features.ts";
+import { homeReconciler } from "../../src/features/stacks/leader/homes.ts";
 
 export const EPOCH_MS = Date.UTC(2026, 0, 1);
 /**
@@ -191,6 +192,10 @@ export class TestCluster {
     for (const id of [...this.#enforce].sort()) {
       this.#enforce.delete(id);
       take(enforce(situation, id));
+    }
+    for (const name of homeReconciler.allKeys(this.store)) {
+      const { changes } = homeReconciler.reconcile(this.store, name, this.nowMs);
+      take({ changes: [...changes] });
     }
     const services = new Set([...this.store.all("service")].map(({ ID }) => ID));
     for (const task of this.store.all("task")) if (task.ServiceID) services.add(task.ServiceID);

@@ -36,14 +36,19 @@ const pathOf = (stack: string): string => `/api/fleet/stacks/${stack}`;
 export function StackData({ name, asked }: { name: string; asked: string }) {
   const load = (signal: AbortSignal) => getJson<StackDataStatus>(`${pathOf(name)}/data`, signal);
   const loaded = useLoaded(`${name} ${asked}`, load, STATUS_EVERY_MS);
+  const hasOthers = useStore().list("node").length > 1;
   if (loaded.kind !== "there") return null;
   const status = loaded.value;
   const props = { status, onClose: () => backTo(`#/stack/${name}`) };
   return (
     <>
-      {(status.Data.length > 0 || status.Uncovered?.[0] || status.GoodBackup || status.Job) && (
-        <Card status={status} />
-      )}
+      {(status.Data.length > 0 || status.Uncovered?.[0] || status.GoodBackup || status.Job)
+        ? <Card status={status} />
+        : status.Home && hasOthers && isOperator() && (
+          <p>
+            <a class="button" href={`#/stack/${name}/move`}>Move…</a>
+          </p>
+        )}
       {asked === "backup" && mayDeploy(name) && <BackUp {...props} />}
       {asked === "restore" && mayDeploy(name) && <Restore {...props} />}
       {asked === "move" && isOperator() && <Move {...props} />}
@@ -227,9 +232,10 @@ function Restore({ status: { Name: name }, onClose }: Props) {
   );
 }
 
-function Move({ status: { Name: name, Data }, onClose }: Props) {
+function Move({ status: { Name: name, Data, Home }, onClose }: Props) {
   const nodes = useStore().list("node").filter(({ state }) => state === "ready");
-  const other = nodes.find((node) => Data.some(({ Node }) => Node !== node.name)) ?? nodes[0];
+  const other = nodes.find((node) => Data.some(({ Node }) => Node !== node.name)) ??
+    nodes.find((node) => node.name !== Home) ?? nodes[0];
   const [Node, setNode] = useState(other?.id ?? "");
   const [plan, shown] = usePlan<StackMoveAnswer>(`${pathOf(name)}/move`, { Node });
   return (
@@ -237,7 +243,7 @@ function Move({ status: { Name: name, Data }, onClose }: Props) {
       title={`Move ${name}`}
       confirm="Move"
       wide
-      missing={plan?.Moves.length ? "" : "Nothing can move to this machine."}
+      missing={plan?.Moves.length || plan?.Project ? "" : "Nothing can move to this machine."}
       onClose={onClose}
       onConfirm={() => send("POST", `${pathOf(name)}/move`, { Node })}
     >

@@ -6,22 +6,28 @@ import type { Task } from "../../model/task.ts";
 import type { View } from "../../model/view.ts";
 import { folderTies } from "./project_folders.ts";
 import { dataOf, isLabelledAnywhere, staysWithData } from "./task_data.ts";
+import { homeNode, projectOf } from "../../model/project_home.ts";
+import { sharesOf } from "../../model/sharing.ts";
 
 /**
- * The only node for the task. Constraints and data override the tie, so that a move, a failover and
- * a restore on a new machine still work.
+ * The only node for the task: its project's home, or else the node on which it began. Constraints
+ * and data override the tie, so that a move, a failover and a restore on a new machine still work.
  */
 export function machineOf(view: View, task: Task): Node | undefined {
-  const { Labels, TaskTemplate } = view.get("service", task.ServiceID ?? "")?.Spec ?? {};
-  const name = Labels?.[MACHINE_LABEL];
+  const spec = view.get("service", task.ServiceID ?? "")?.Spec;
+  const name = spec?.Labels?.[MACHINE_LABEL];
   if (!name || task.Slot === undefined || isLabelledAnywhere(view, task)) return undefined;
-  const [node] = view.nodesNamed(name);
+  const constraints = parseConstraints(spec.TaskTemplate?.Placement?.Constraints ?? []);
+  // A container outside fleet does not move with the project.
+  const joinsPlain = sharesOf(task.Spec.ContainerSpec).some(({ kind }) => kind === "container");
+  const [first] = view.nodesNamed(name);
+  const node = [joinsPlain ? undefined : homeNode(view, projectOf(spec)), first]
+    .find((node) => node && constraints.every((one) => matches(one, node)));
   if (!node || folderTies(view, task).length > 0) return undefined;
   const decides = dataOf(view, task).some(({ name }) => {
     const used = view.get("volume", name)?.Places.filter((one) => !one.Shared && one.Users?.length);
     return used?.length &&
       (staysWithData(view, task) || used.some(({ NodeID }) => NodeID !== node.ID));
   });
-  const constraints = parseConstraints(TaskTemplate?.Placement?.Constraints ?? []);
-  return !decides && constraints.every((one) => matches(one, node)) ? node : undefined;
+  return decides ? undefined : node;
 }

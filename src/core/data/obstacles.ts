@@ -9,6 +9,7 @@ import { dataNames } from "../../model/task_data.ts";
 import type { View } from "../../model/view.ts";
 import { companions, matesTasks, tasksOn } from "./companions.ts";
 import { placeOn, slotsAtHome } from "./home.ts";
+import { projectData, projectOfData } from "./project_data.ts";
 
 /**
  * Checks whether all tasks that use the volume on node `from` could run on node `to`. Returns the
@@ -75,9 +76,14 @@ export function moveTargets(view: View, name: string, from: string): Node[] {
   );
 }
 
-/** The one of {@link moveTargets} that has the fewest volumes. */
+/** The one of {@link moveTargets} that has other data of the project, or else the fewest volumes. */
 export function moveTarget(view: View, name: string, from: string): Node | undefined {
   const load = (id: string) => [...view.all("volume")].filter((each) => placeOn(each, id)).length;
+  const near = projectData(view, projectOfData(view, name, from))
+    .map(({ name, nodeId }) => view.get("volume", name)!.Move?.To ?? nodeId);
+  const isFar = ({ ID }: Node): number => Number(!near.includes(ID));
   return moveTargets(view, name, from)
-    .sort((a, b) => load(a.ID) - load(b.ID) || (nodeName(a) < nodeName(b) ? -1 : 1))[0];
+    .sort((a, b) =>
+      isFar(a) - isFar(b) || load(a.ID) - load(b.ID) || (nodeName(a) < nodeName(b) ? -1 : 1)
+    )[0];
 }

@@ -15,6 +15,8 @@ import { firstNode, flawsOf } from "./first_node.ts";
 import { bindingData, isOn, needOf, refusalOn } from "./needs.ts";
 import type { Pass } from "./new_data.ts";
 import type { NodeInfo } from "./node_info.ts";
+import { relocatesUntilMs } from "../../model/task.ts";
+import { projectOf } from "../../model/project_home.ts";
 
 export interface CommonNode {
   /** If no node suits all services, the node on which some of them run. */
@@ -28,7 +30,7 @@ export interface CommonNode {
 export const isLive = ({ DesiredState, Status }: Task): boolean =>
   compareStates(DesiredState, "complete") <= 0 && !isTerminal(Status.State);
 
-/** The group stays on its node for as long as that node suits all of it. */
+/** The group stays on its node for as long as that node suits all of it, or until its project moves. */
 export function commonNode(
   services: readonly Service[],
   nodes: ReadonlyMap<string, NodeInfo>,
@@ -45,10 +47,14 @@ export function commonNode(
     .map((task) => needOf(task, pass));
   const ids = new Set(tasks.map(({ ID }) => ID));
   const refusalOf = (info: NodeInfo) => refusalOn(info, needs, ({ ID }) => ids.has(ID), pass);
-  const stays = used.find((info) => !refusalOf(info));
-  if (stays) return { nodeId: stays.node.ID };
-  const refusals: Refusal[] = [];
   const first = needs[0] && firstNode(needs[0].task, pass.group.nodes, pass);
+  const stays = used.find((info) => !refusalOf(info));
+  const isFree = tasks.every((task) =>
+    !task.NodeID || !isLive(task) || relocatesUntilMs(task, pass.nowMs)
+  );
+  const followsProject = first && isFree && projectOf(services[0]!.Spec);
+  if (stays && !followsProject) return { nodeId: stays.node.ID };
+  const refusals: Refusal[] = [];
   const flaws = flawsOf(needs, pass);
   const ranked = [...nodes.values()].sort((a, b) =>
     Number(b === first) - Number(a === first) || flaws(a) - flaws(b) || a.active - b.active ||

@@ -136,7 +136,7 @@ function nodes(count: number): string {
 }
 
 /** Whether the node takes any new task at all. */
-export function isAvailable({ node }: NodeInfo): boolean {
+export function isAvailable({ node }: Pick<NodeInfo, "node">): boolean {
   return node.Status.State === "ready" && (node.Spec.Availability ?? "active") === "active";
 }
 

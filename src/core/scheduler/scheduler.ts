@@ -24,7 +24,8 @@ import { MACHINE_LABEL } from "../../model/bind_settings.ts";
 import { keepsContainers, managersKeep, nodeKeeps } from "../../model/kept_containers.ts";
 import { isTerminal } from "../../model/task_state.ts";
 import { isInPlace, keepersOf, nearKeeper, revival } from "./revival.ts";
-import { isKnownByItsNode, nearLastRun } from "./same_node.ts";
+import { preferenceOf } from "./same_node.ts";
+import { homeNode, projectOf } from "../../model/project_home.ts";
 
 /** The result of one scheduling pass. */
 export interface Schedule {
@@ -95,7 +96,7 @@ export class Scheduler {
         const wasTied = change.previous?.Spec.Labels?.[MACHINE_LABEL] !== undefined;
         look ||= this.#dependent ||
           (this.#pending.size > 0 && (wasTied || concernsOthers(change.object)));
-      } else if (change.table === "volume" || change.table === "cluster") {
+      } else if (["volume", "cluster", "stack"].includes(change.table)) {
         look ||= this.#pending.size > 0;
       }
     }
@@ -183,11 +184,13 @@ export class Scheduler {
     for (const { tasks } of queue) {
       tasks.sort((a, b) => (a.Slot ?? 0) - (b.Slot ?? 0) || (a.ID < b.ID ? -1 : 1));
       const service = view.get("service", tasks[0]!.ServiceID ?? "");
+      const home = homeNode(view, projectOf(service?.Spec));
+      // A node that has yet to report to a new leader keeps its projects.
+      if (home && isAwaited(home)) continue;
       const unready = tasks[0]!.CreateOnly ? undefined : waitsFor(view, service?.ID);
       const keeps = service && keepsContainers(service.Spec) && (mayKeep ??= managersKeep(view));
       const keeperOf = keeps ? keepersOf(view, service) : undefined;
       const hasOrder = service !== undefined && dependenciesOf(service.Spec).length > 0;
-      const stay = service && isKnownByItsNode(service) ? nearLastRun(view, service) : undefined;
       const shares = isSharing(view, tasks[0]!);
       const steps = service && hasSharedSteps(tasks[0]!)
         ? new SharedSteps(view, service, mayKeep ??= managersKeep(view))
@@ -196,13 +199,15 @@ export class Scheduler {
       const group = new PlacementGroup(view, nodes.infos, this.#nodes, tasks[0]!, nowMs, nodes);
       wakeAtMs = Math.min(wakeAtMs, nextPathTryMs(nodes.infos, tasks[0]!, nowMs));
       const pass = { view, group, claims, nowMs };
+      const prefer = service && !unready ? preferenceOf(service, pass) : undefined;
       for (const task of tasks) {
         if (changes.length >= MAX_CHANGES) {
           wakeAtMs = nowMs;
           break;
         }
         const keeper = keeperOf?.(task);
-        const wish = keeper ? nearKeeper(task, keeper) : stay?.(task) ?? task;
+        const near = prefer?.(task) ?? task;
+        const wish = keeper ? nearKeeper(near, keeper) : near;
         const place = unready ?? steps?.waitOf(task) ??
           (shares ? together.place(wish, pass) : placeWithData(wish, pass));
         // The order comes last, so that it hides no reason about the task's own data.

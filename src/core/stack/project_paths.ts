@@ -40,6 +40,8 @@ export interface Surroundings {
   readonly nodes: readonly Node[];
   /** The node that has the project, if there is one. */
   readonly here: Node | undefined;
+  /** The node on which the project runs. */
+  readonly home?: Node | undefined;
   /** Whether a node has the devices, the room and the ports for the whole project. */
   readonly isAble?: (node: Node) => boolean;
   /** The services of all stacks. */
@@ -288,7 +290,7 @@ function firstNode(group: Bind[], all: Bind[], isHere: boolean, around: Surround
   const before = group.map((bind) => nodeBefore(bind, around))
     .find((name) => around.nodes.some((node) => nodeName(node) === name));
   if (before !== undefined) return before;
-  if (isHere) return nodeName(around.here!);
+  if (isHere) return nodeName(beginsAtHome(group, all, around) ? around.home! : around.here!);
   const { service, path } = group[0]!;
   const listed = around.folders?.find(({ Path, Source }) =>
     path.relative ? Path === path.relative : Source === path.source
@@ -297,7 +299,12 @@ function firstNode(group: Bind[], all: Bind[], isHere: boolean, around: Surround
   if (!path.relative || group.every((bind) => bind.service === service)) return undefined;
   const suited = (node: Node) => all.filter((bind) => canRun(bind, node)).length;
   // Services that use their machine go to the only manager, and may have to run beside a folder.
-  const rank = (node: Node) => around.isAble?.(node) ? 1 + Number(node.Role === "manager") : 0;
+  const rank = (node: Node) =>
+    node.ID === around.home?.ID
+      ? 3
+      : around.isAble?.(node)
+      ? 1 + Number(node.Role === "manager")
+      : 0;
   const [best] = around.nodes.filter((node) =>
     node.Status.State === "ready" && (node.Spec.Availability ?? "active") === "active" &&
     group.every((bind) => canRun(bind, node))
@@ -305,6 +312,19 @@ function firstNode(group: Bind[], all: Bind[], isHere: boolean, around: Surround
     rank(b) - rank(a) || suited(b) - suited(a) || (nodeName(a) < nodeName(b) ? -1 : 1)
   );
   return best && nodeName(best);
+}
+
+/** A new folder of a project that has moved begins there, unless another folder is still here. */
+function beginsAtHome(group: Bind[], all: Bind[], { home, used }: Surroundings): boolean {
+  if (home?.Status.State !== "ready" || (home.Spec.Availability ?? "active") !== "active") {
+    return false;
+  }
+  const isNew = ({ path, ...bind }: Bind): boolean =>
+    path.relative !== undefined && path.state === "missing" && canRun({ path, ...bind }, home) &&
+    all.some((other) => other.path === path && !other.use.read_only);
+  const hasMoved = ({ path }: Bind): boolean =>
+    used.some(({ Name, Node }) => overlaps(Name, path.source) && Node === nodeName(home));
+  return group.every(isNew) && all.every((bind) => isNew(bind) || hasMoved(bind));
 }
 
 function checkMissing(bind: Bind, group: Bind[]): void {

@@ -30,6 +30,7 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   afterEdit: noteEdit,
   afterRestore: endJudging,
   stackRestorer,
+  projectHome: (view, name) => view.get("stack", name)?.Home,
   afterConfigRemoval: forgetHistory,
   // A rollback restores configs and the project's files, but no old password.
   keeps: (view, kind, object) =>

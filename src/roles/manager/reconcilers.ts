@@ -151,7 +151,7 @@ export function schedulerReconciler(): Reconciler {
   const scheduler = new Scheduler();
   return {
     name: "scheduler",
-    tables: ["node", "task", "service", "volume", "cluster"],
+    tables: ["node", "task", "service", "volume", "cluster", "stack"],
     allKeys: (view) => {
       scheduler.resync(view);
       return [EVERYTHING];

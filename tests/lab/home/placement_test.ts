@@ -1,4 +1,4 @@
-/** Where a new project begins on two machines, and what its plan says. */
+/** Where a project begins on two machines, what its plan says, and how it moves. */
 import assert from "node:assert/strict";
 import { until } from "../../support/until.ts";
 import { PROJECTS, withHomeServer } from "../support/home_server/home_server.ts";
@@ -36,6 +36,31 @@ Deno.test("a project begins where it can run", async (t) => {
       await h1.sh("fleet compose stop; fleet compose start; fleet compose restart client", { cwd });
       const again = await Promise.all([h1, h2].map((one) => one.sh("docker ps -qf name=vpn-")));
       assert.deepEqual(again, names);
+    });
+
+    await t.step("a monitor moves with the exporter that it reaches on localhost", async () => {
+      const cwd = `${PROJECTS}/watch`;
+      const command = ["httpd", "-f", "-p", "127.0.0.1:9100", "-h", "/etc"];
+      const services = {
+        monitor: { ...idleService("series:/data"), network_mode: "host" },
+        exporter: { ...idleService(), network_mode: "host", command },
+        page: idleService(),
+      };
+      const assertWhole = async (host: typeof h1): Promise<void> => {
+        const ids = await host.sh("docker ps -qf label=com.docker.compose.project=watch");
+        assert.equal(ids.match(/\n/g)?.length, 3);
+        await h1.sh("fleet compose exec -T monitor wget -qO- 127.0.0.1:9100/passwd", { cwd });
+      };
+      await h1.writeProject(cwd, { services, volumes: { series: {} } });
+      await h1.sh("fleet up", { cwd });
+      await assertWhole(h1);
+      const all = /Running again: watch_exporter, watch_monitor, watch_page/;
+      assert.match(await h1.sh("fleet stack move watch h2 2>&1"), all);
+      await assertWhole(h2);
+      await h1.sh("fleet down; fleet up", { cwd });
+      await assertWhole(h2);
+      assert.match(await h1.sh("fleet volume move watch_series h1 2>&1"), all);
+      await assertWhole(h1);
     });
   });
 });

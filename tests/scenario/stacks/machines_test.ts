@@ -68,13 +68,46 @@ const CASES: Readonly<Record<string, string>> = {
   [`${GATEWAY}, deploy: {labels: {fleet.volumes: anywhere}}`]: "h0",
 };
 
-Deno.test("a service that uses its machine starts on the project's node", async (t) => {
+Deno.test("a project starts on the node with its folder, also after a removal", async () => {
+  await using world = twoNodes();
+  world.write(file("init: true", `volumes: ["data:/d"]`, "deploy: {replicas: 2}"));
+  assert.match(await world.fleet("up --dry-run"), /gets new data on h1/);
+  world.write(file("init: true", "deploy: {replicas: 2}"));
+  await world.fleet("up");
+  assert.deepEqual([next(world), next(world, "s1")], ["h1", "h0"]);
+  assert.match(await world.fleet("stack move shop h0"), /shop starts on h0 from now on/);
+  await world.fleet("down");
+  await world.fleet("up");
+  assert.equal(next(world), "h0");
+  await world.fleet("stack rm shop");
+  await world.fleet("up");
+  assert.equal(next(world), "h1");
+});
+
+Deno.test("new folders and services of a project that has moved begin on its new node", async () => {
+  await using world = twoNodes();
+  world.write(file("init: true"));
+  await world.fleet("up");
+  await world.fleet("stack move shop h0");
+  world.write(file(GATEWAY, `volumes: ["./new:/d"]`));
+  assert.match(await world.fleet("up --dry-run"), /gets new data on h0/);
+  assert.match(await world.fleet("up"), /uses host-gateway, but its project runs on h0/);
+  assert.equal(next(world), "h0");
+});
+
+Deno.test("only a service that uses its machine waits for the project's node", async (t) => {
   await using world = twoNodes("manager");
   await world.fleet("policy set --devices --privileged");
   world.write(file(...Object.keys(CASES)));
   await world.fleet("up");
+  world.change((tx) =>
+    tx.update("node", { ...tx.get("node", "node1")!, Status: { State: "down" } })
+  );
   for (const [i, [keys, node]] of Object.entries(CASES).entries()) {
-    await t.step(keys, () => assert.equal(next(world, `s${i}`), node));
+    await t.step(
+      keys,
+      () => assert.match(next(world, `s${i}`), node === "h1" ? /not h1, whose machine/ : /^h0$/),
+    );
   }
 });
 
@@ -134,12 +167,12 @@ Deno.test("its data, and the constraints of a service that shares it, come first
   assert.equal(world.spec("s0").Labels!["io.fleet.machine"], undefined);
 });
 
-Deno.test("an edit leaves a service on the node at which alone its port answers", async () => {
+Deno.test("an edit leaves a replica on the node at which alone its port answers", async () => {
   await using world = twoNodes();
   const ports = [
-    "ports: [{published: 80, target: 80, mode: host}]",
-    `ports: ["53:53"], deploy: {labels: {fleet.source: node-local}}`,
-    `ports: ["8080:80"]`,
+    "ports: [{published: 80, target: 80, mode: host}], deploy: {replicas: 2}",
+    `ports: ["53:53"], deploy: {replicas: 2, labels: {fleet.source: node-local}}`,
+    `ports: ["8080:80"], deploy: {replicas: 2}`,
   ];
   world.write(file(...ports));
   await world.fleet("up");

@@ -75,7 +75,7 @@ export function rulesOfStack(view: View, stack: string): Stack["Rules"] {
 export function storeStack(
   tx: Transaction,
   name: string,
-  { Data: added = [], ...change }: Partial<Pick<Stack, "Data" | "Current">> = {},
+  { Data: added = [], ...change }: Partial<Pick<Stack, "Data" | "Current" | "Home">> = {},
 ): void {
   const before = tx.get("stack", name);
   const specs = servicesOf(tx, name).map(({ Spec }) => Spec);

@@ -16,6 +16,7 @@ import { dataTitle } from "../../../model/task_data.ts";
 import type { View } from "../../../model/view.ts";
 import { neededPorts, portKey, refusingNodes } from "./taken_ports.ts";
 import type { TakenPorts } from "./taken_ports.ts";
+import { homeNode, projectOf } from "../../../model/project_home.ts";
 
 const MAX_NAMED_NODES = 3;
 /** Further tasks of a project count as fitting. */
@@ -82,13 +83,17 @@ export class FirstNodes {
     const needs = bundleNeeds(task, this.#trial)
       .map(({ task }) => needOf({ ...task, EndpointSpec: {} }, this.#trial));
     const able = fitting(this.#infos, needs, this.#trial);
-    const clashes = able.flatMap((info) =>
+    const clashOn = (info: NodeInfo): string[] =>
       ports.flatMap((port) => {
         const user = taken.get(info.node.ID)?.[portKey(port)] ?? this.#serviceAt(info, port);
         const text = `${port.PublishedPort}/${port.Protocol || "tcp"}`;
         return user ? `on ${nodeName(info.node)}, ${user} has port ${text}` : [];
-      }).slice(0, 1)
-    );
+      }).slice(0, 1);
+    const homeId = homeNode(this.#trial.view, projectOf(spec))?.ID;
+    if (able.some((info) => info.node.ID === homeId && clashOn(info).length === 0)) {
+      return undefined;
+    }
+    const clashes = able.flatMap(clashOn);
     if (clashes.length === 0 || clashes.length === able.length) return undefined;
     const named = clashes.sort().slice(0, MAX_NAMED_NODES).join("; ");
     return `service ${name} starts on another node, because ${named}`;

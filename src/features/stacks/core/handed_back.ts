@@ -5,6 +5,7 @@ import type { Transaction } from "../../../core/store/transaction.ts";
 import type { Volume } from "../../../model/volume.ts";
 import type { StackData } from "../model/stack.ts";
 import { storeStack } from "./data_list.ts";
+import { keepsHomes } from "../model/home.ts";
 
 export interface HandedBack {
   readonly name: string;
@@ -20,7 +21,7 @@ export interface HandedBack {
  */
 export function handBack(tx: Transaction, folders: HandedBack): void {
   const { name, nodeId, data: Data, renamed } = folders;
-  storeStack(tx, name, { Data });
+  storeStack(tx, name, { Data, ...(keepsHomes(tx) && { Home: { NodeID: nodeId } }) });
   for (const { from, to } of renamed) {
     const old = tx.get("volume", from);
     const place = placeOn(old, nodeId);

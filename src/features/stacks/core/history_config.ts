@@ -31,7 +31,9 @@ export function forgetHistory(tx: Transaction, config: Config): void {
     for (const { ID, Stack } of [...tx.all(table)]) if (Stack === name) tx.remove(table, ID);
   }
   const stack = tx.get("stack", name);
-  if (stack?.Data.length === 0) tx.remove("stack", name);
-  // A new stack of this name chooses its own rules.
-  else if (stack) tx.update("stack", { ...stack, Rules: "swarm" });
+  if (!stack) return;
+  // A new stack of this name chooses its own rules, and its node.
+  const { Home: _, ...rest } = stack;
+  if (stack.Data.length === 0) tx.remove("stack", name);
+  else tx.update("stack", { ...rest, Rules: "swarm" });
 }

@@ -15,6 +15,7 @@ import { cleanPath, isDataName, writtenSources } from "../../../model/task_data.
 import type { View } from "../../../model/view.ts";
 import { VOLUMES_LABEL } from "../../../model/volume.ts";
 import { servicesOf } from "./data_list.ts";
+import { homeNode, isSpread } from "../../../model/project_home.ts";
 
 /** Paths and devices that serve the same purpose on every machine. */
 const ALIKE = new RegExp(
@@ -45,13 +46,6 @@ function machineUse(view: View, spec: ServiceSpec): string | undefined {
       !ALIKE.test(one)
     ),
   ][0];
-}
-
-/** Whether the file asks for several nodes, or for any node. */
-function isSpread({ Mode, Labels, TaskTemplate }: ServiceSpec): boolean {
-  const { Preferences, MaxReplicas } = TaskTemplate?.Placement ?? {};
-  return Boolean(Mode?.Global || Mode?.GlobalJob || Preferences?.length || MaxReplicas) ||
-    ownLabel(Labels, VOLUMES_LABEL) === "anywhere";
 }
 
 const constraintsOf = ({ TaskTemplate }: ServiceSpec) =>
@@ -92,14 +86,16 @@ export function withMachines(
   const machineOf = (service: Service | undefined) => named(service?.Spec.Labels?.[MACHINE_LABEL]);
   const managers = [...view.all("node")].filter(({ Role }) => Role === "manager");
   const isOutdone = (node: Node) => !isAble(node) && [...view.all("node")].some(isAble);
+  const running = servicesOf(view, stack).length > 0 ? homeNode(view, stack) : undefined;
   const usual = () =>
     view.get("node", hereId ?? "") ??
       servicesOf(view, stack).map(machineOf).find(Boolean) ??
       view.get("stack", stack)?.Data.map(({ Node }) => named(Node)).find(Boolean) ??
-      (managers.length === 1 && !isOutdone(managers[0]!) ? managers[0] : undefined);
+      (managers.length === 1 && !isOutdone(managers[0]!) ? managers[0] : running);
   const notes: string[] = [];
   const services = specs.map((spec) => {
-    const use = followsCompose(spec.Labels) && !isSpread(spec) && machineUse(view, spec);
+    const isFree = isSpread(spec) || ownLabel(spec.Labels, VOLUMES_LABEL) === "anywhere";
+    const use = followsCompose(spec.Labels) && !isFree && machineUse(view, spec);
     if (!use) return spec;
     const now = view.byName("service", spec.Name!);
     const home = machineOf(now) ?? usual();
@@ -118,6 +114,9 @@ export function withMachines(
       (machineUse(view, now.Spec) || writtenSources(now.Spec.TaskTemplate).length > 0) &&
       otherNode(view, now, home);
     if (other) return note(`runs on ${nodeName(other)}`);
+    if (!machineOf(now) && running && running.ID !== home.ID) {
+      note(`its project runs on ${nodeName(running)}`);
+    }
     return { ...spec, Labels: { ...spec.Labels, [MACHINE_LABEL]: nodeName(home) } };
   });
   return { services, notes };

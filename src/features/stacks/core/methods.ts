@@ -43,12 +43,14 @@ export interface FreedSubnet {
   readonly subnet: string;
 }
 
-type Writes = Pick<DeploymentOrder, "name" | "writes" | "freed" | "basedOn">;
+/** `home` is the id of the node on which a project without services begins. */
+type Order = DeploymentOrder & { readonly home?: string };
+type Writes = Pick<Order, "name" | "writes" | "freed" | "basedOn" | "home">;
 
 interface Methods {
   /** Makes the writes, stores the version and starts its deployment: all of that, or nothing. */
   "stack.deploy": {
-    args: DeploymentOrder;
+    args: Order;
     result: { number: number; deployment: Deployment };
   };
   /** Begins a safe update, which makes this deployment once its checkpoint exists. */
@@ -209,14 +211,14 @@ function withRestarted(services: readonly Judged[], restarted?: readonly string[
 /** Notes the data of the services first, because the writes may remove them. */
 function write(context: ControlContext, args: Writes, asker?: Asker): null {
   const { tx } = context;
-  const { name, writes = [], freed = [], basedOn } = args;
+  const { name, writes = [], freed = [], basedOn, home } = args;
   checkManagersDeploy(tx);
   withOneOffs(tx, name).forEach(checkNotHeld);
   if (basedOn !== undefined && basedOn !== (currentVersion(tx, name)?.Number ?? 0)) {
     throw new FleetError("out-of-sequence", `${name} was deployed meanwhile: deploy it again`);
   }
   for (const { nodeId, subnet } of freed) withoutSubnets(tx, nodeId, [subnet]);
-  if (writes.length > 0) storeStack(tx, name);
+  if (writes.length > 0) storeStack(tx, name, home ? { Home: { NodeID: home } } : {});
   for (const one of writes) {
     const { method, args } = withCurrentIds(tx, one);
     performNoted(context, method, args, asker);

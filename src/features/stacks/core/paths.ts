@@ -22,6 +22,7 @@ import { PACKED_LABEL } from "../../../model/packed_files.ts";
 import { STACKS_FOLDER } from "../../../model/bind_settings.ts";
 import { nodeName } from "../../../model/node.ts";
 import { mountsOf } from "../../../core/stack/unnamed_volumes.ts";
+import { homeNode } from "../../../model/project_home.ts";
 
 type KeptPaths = NonNullable<NonNullable<Source["Folder"]>["Paths"]>;
 
@@ -167,5 +168,15 @@ function surroundings(view: View, stack: string, folder: DeployRequest["Folder"]
     used.some(({ Name }) => Name === Source) ||
     running.flatMap(mountsOf).some((mount) => mount.Source === Source);
   const folders = view.get("stack", stack)?.Data.filter(isFolderEntry).filter(counts) ?? [];
-  return { stack, used, here, running, folders, gone: folder?.Gone, nodes: [...view.all("node")] };
+  const home = homeNode(view, stack);
+  return {
+    stack,
+    used,
+    here,
+    home,
+    running,
+    folders,
+    gone: folder?.Gone,
+    nodes: [...view.all("node")],
+  };
 }

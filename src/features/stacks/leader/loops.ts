@@ -8,6 +8,7 @@ import { isOldVersion, stackOf } from "../core/old_versions.ts";
 import { isKeptConfig } from "../../../model/stack_version.ts";
 import { isOneOff } from "../../../model/one_off.ts";
 import { expire } from "../core/one_offs.ts";
+import { homeReconciler } from "./homes.ts";
 
 const openJobs = (view: View): string[] =>
   [...view.all("deployment")].filter(({ Step }) => Step !== "done").map(({ ID }) => ID).sort();
@@ -69,4 +70,4 @@ export const stackReconcilers = (): Reconciler[] => [{
     migrate(tx, stack);
     return { changes: tx.changes() };
   },
-}];
+}, homeReconciler];

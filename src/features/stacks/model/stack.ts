@@ -6,6 +6,7 @@ import { ServiceSpec } from "../../../model/service_spec.ts";
 import { KeptSubnet } from "../../../model/kept_subnets.ts";
 import { StackProject } from "../../../model/stack_project.ts";
 import { Finding } from "./finding.ts";
+import { ProjectHome } from "../../../model/project_home.ts";
 
 /** The volume or folder behind a mount whose source the compose file does not spell out. */
 const StackData = obj({
@@ -35,6 +36,8 @@ export const Stack = obj({
   Subnets: opt(map(KeptSubnet)),
   /** The id of the newest deployment, the only one that the leader works on. */
   Current: opt(str),
+  /** Under Compose's rules, the node on which its services run together. Needs level 5. */
+  Home: opt(ProjectHome),
 });
 export type Stack = Infer<typeof Stack>;
 

@@ -27,7 +27,7 @@ import {
   unknownDependencies,
   withoutEndlessWaits,
 } from "../core/compose_mistakes.ts";
-import { volumeEntries } from "../core/data_list.ts";
+import { storeStack, volumeEntries } from "../core/data_list.ts";
 import { doubles } from "../core/doubles.ts";
 import { undoneChanges } from "../core/edits.ts";
 import { FirstNodes } from "../core/first_nodes.ts";
@@ -64,6 +64,8 @@ import { proxyOf } from "../../../model/service_domains.ts";
 import { oneOffPlan } from "../core/one_off_spec.ts";
 import { repeatReason } from "../core/repeats.ts";
 import { publicPortWarnings } from "../../../model/public_ports.ts";
+import { firstHome } from "../../../core/scheduler/project_home.ts";
+import { keepsHomes } from "../model/home.ts";
 
 export interface CheckedPlan extends Pick<Rehearsal, "writes" | "warnings"> {
   /** The subnets of nodes that are in the way, unless the nodes' reports are outdated. */
@@ -71,6 +73,8 @@ export interface CheckedPlan extends Pick<Rehearsal, "writes" | "warnings"> {
   readonly plan: StackPlan;
   /** The constraint that keeps each service of a takeover on this node. */
   readonly held: ReadonlyMap<string, string>;
+  /** The id of the node on which the project begins. */
+  readonly home: string | undefined;
   /** Why the deployment cannot be made. Missing rights come first. */
   readonly refusals: readonly FleetError[];
   /** Why the command fails, although the deployment is made. */
@@ -173,6 +177,8 @@ function checkWrites(
   };
   const { after, writes, impossible, ...rehearsal } = rehearsed(plan.services);
   const doubted = [...rehearsal.doubted, ...created.flatMap((one) => one.doubted ?? [])];
+  const home = observed.services.length === 0 ? plannedHome(after, wish) : undefined;
+  if (home) storeStack(after, stack, { Home: { NodeID: home } });
   // The version keeps the whole file, and somebody with more rights may deploy it later.
   const others = draft.whole.services.filter(({ name }) =>
     !found.services.some((one) => one.name === name)
@@ -275,7 +281,7 @@ function checkWrites(
     ),
     ...tried.flatMap((one) => first.portWarning(one, wish.takenPorts ?? new Map()) ?? []),
   ];
-  const data = { needs, written, lost, givenUp: resets, unconsented };
+  const data = { needs, written, lost, givenUp: resets, unconsented, home };
   const startsProxy = !proxyOf(view) && proxyOf(after) !== undefined;
   const placed = plan.services.map((one) =>
     tried.includes(one) ? { ...one, newData: first.newData(one) } : one
@@ -314,6 +320,13 @@ function untrustedFiles(
       ? []
       : `service ${name} has ${access}, and its ${Kind} ${Name} was replaced after version ${base.Number}: check it, and deploy the stack from its files`;
   });
+}
+
+function plannedHome(after: View, { stack, request, read, nodeId }: Wish): string | undefined {
+  if (rulesOf(read.file) !== "compose" || !keepsHomes(after)) return undefined;
+  if (request.Takeover?.Containers.length) return nodeId;
+  const earlierId = after.get("stack", stack)?.Home?.NodeID;
+  return firstHome(after, stack, { earlierId, folderId: request.Folder?.Node });
 }
 
 /** Sending a service as it is continues the update that a cancelled deployment has paused. */

@@ -342,6 +342,7 @@ async function planner(
     const args: Planned["args"] = {
       ...{ name: stack, author, version, writes, freed, data: paths.data },
       givenUp: checked.givenUp,
+      ...(checked.home && { home: checked.home }),
       basedOn: current?.Number ?? 0,
       services: plan.services.map(({ name: Name, step }) => (
         { Name, Changed: step !== "none", ...(held.has(Name) && { Held: held.get(Name)! }) }
@@ -431,7 +432,7 @@ async function isStillOn(backend: Backend, { nodeId, subnet }: FreedSubnet, give
 /** Secrets and configs go ahead, because together they may not fit in one entry of the log. */
 async function commitOneOff(
   { own: backend, person, actor }: RouteParts,
-  { name, writes: all = [], freed = [], services, givenUp = [] }: Planned["args"],
+  { name, writes: all = [], freed = [], services, givenUp = [], home }: Planned["args"],
   { Detach, Keep, replicas: Replicas }: RunRequest & { readonly replicas: number },
   signal: AbortSignal,
 ): Promise<DeployAnswer["Services"][number]> {
@@ -442,7 +443,7 @@ async function commitOneOff(
   const [service, writes] = [services[0]!.Name, all.filter((one) => !isOfFile(one))];
   const Creator = clientOf({ person, actor });
   const oneOff = { Creator, IsHeld: !Detach, KeepMs: Keep ? KEEP_MS : 0, Replicas };
-  const args = { name, writes, freed, service, oneOff, givenUp };
+  const args = { name, writes, freed, service, oneOff, givenUp, ...(home && { home }) };
   return { ID: (await backend.call("stack.run", args)).id, Name: service, Changed: true };
 }
 
@@ -455,7 +456,7 @@ const sizeOf = (write: Write): number =>
 /** The job keeps the deployment in one record, so large secrets and configs go ahead. */
 async function beginUpdate(
   backend: Backend,
-  args: Planned["args"],
+  { home: _, ...args }: Planned["args"],
   signal: AbortSignal,
 ): Promise<string> {
   const { name, writes: all = [], basedOn = 0 } = args;
@@ -477,7 +478,7 @@ export async function commit(backend: Backend, args: Planned["args"], signal: Ab
   let excess = writes.reduce((sum, one) => sum + sizeOf(one), bytesOf(args.version) - ROOM_BYTES);
   signal.throwIfAborted();
   if (excess <= 0) return await backend.call("stack.deploy", args);
-  const { name, author, version, freed = [], basedOn = 0 } = args;
+  const { name, author, version, freed = [], basedOn = 0, home } = args;
   try {
     const order = [...writes.filter(isOfFile), ...writes.filter((one) => !isOfFile(one))];
     let at = 0;
@@ -486,7 +487,13 @@ export async function commit(backend: Backend, args: Planned["args"], signal: Ab
       do excess -= sizeOf(order[at++]!); while (
         excess > 0 && at < order.length && before - excess + sizeOf(order[at]!) <= EARLY_BYTES
       );
-      await backend.call("stack.write", { name, writes: order.slice(from, at), freed, basedOn });
+      await backend.call("stack.write", {
+        name,
+        writes: order.slice(from, at),
+        freed,
+        basedOn,
+        ...(home && { home }),
+      });
     }
     const done = new Set(order.slice(0, at));
     return await backend.call("stack.deploy", {

@@ -16,7 +16,7 @@ import type { Write } from "../core/writes.ts";
 
 export interface Rehearsal {
   /** The cluster as it would be afterwards. */
-  readonly after: View;
+  readonly after: Transaction;
   /** The writes, with the marks that the person's rights add to them. */
   readonly writes: readonly Write[];
   /** What the person may not do. */

@@ -8,6 +8,7 @@ import type { CopiedSet } from "../../../core/data/copied_sets.ts";
 import { placeOn } from "../../../core/data/home.ts";
 import { obstacle, usersOn } from "../../../core/data/obstacles.ts";
 import { reservationOf } from "../../../core/data/reservation.ts";
+import { projectData, projectOfData } from "../../../core/data/project_data.ts";
 
 /** A copy to make now, of all these volumes and folders at one moment. */
 export interface DueCopy {
@@ -36,7 +37,9 @@ export function dueCopies(view: View, nowMs: number): DueCopy[] {
   const due: DueCopy[] = [];
   for (const set of sets.filter((set) => isReadable(view, set))) {
     const { names, from, plan } = set;
-    const targets = targetsOf(view, set, load)
+    const project = projectData(view, projectOfData(view, names[0]!, from));
+    const isNear = (to: string): boolean => project.some(({ name }) => held.has(`${to} ${name}`));
+    const targets = targetsOf(view, set, load, isNear)
       .filter((to) => names.every((name) => (held.get(`${to} ${name}`) ?? from) === from));
     for (const to of targets.slice(0, plan.Count - 1)) {
       const at = momentOf(copiesOn(view, set, to));
@@ -63,9 +66,15 @@ function isReadable(view: View, { names, from }: CopiedSet): boolean {
  * 1. nodes that can run the set's tasks
  * 2. nodes without the data of another replica
  * 3. nodes that already have a copy
- * 4. nodes that hold the fewest copies overall
+ * 4. nodes with copies of the project's other data, so that it fails over as a whole
+ * 5. nodes that hold the fewest copies overall
  */
-function targetsOf(view: View, set: CopiedSet, load: ReadonlyMap<string, number>): string[] {
+function targetsOf(
+  view: View,
+  set: CopiedSet,
+  load: ReadonlyMap<string, number>,
+  isNear: (nodeId: string) => boolean,
+): string[] {
   const users = usersOn(view, set.names, set.from);
   return [...view.all("node")].filter((node) => node.ID !== set.from && takesCopies(node)).map((
     node,
@@ -74,9 +83,11 @@ function targetsOf(view: View, set: CopiedSet, load: ReadonlyMap<string, number>
     mayRun: Number(users.every((task) => obstacle(view, task, node) === undefined)),
     isFree: Number(!hasOtherData(view, set, node.ID)),
     copies: copiesOn(view, set, node.ID).filter((copy) => copy).length,
+    near: Number(isNear(node.ID)),
     load: load.get(node.ID) ?? 0,
   })).sort((a, b) =>
-    b.mayRun - a.mayRun || b.isFree - a.isFree || b.copies - a.copies || a.load - b.load ||
+    b.mayRun - a.mayRun || b.isFree - a.isFree || b.copies - a.copies || b.near - a.near ||
+    a.load - b.load ||
     (nodeName(a.node) < nodeName(b.node) ? -1 : 1)
   ).map(({ node }) => node.ID);
 }

@@ -17,6 +17,7 @@ import { ownerText } from "./restore_sources.ts";
 import type { Source } from "./restore_sources.ts";
 import { dataOf, nextTaskOf } from "../../../core/data/task_data.ts";
 import { reservationOf } from "../../../core/data/reservation.ts";
+import { projectData, projectOfSlots } from "../../../core/data/project_data.ts";
 
 /** Sources that one job restores. Never empty. */
 export type Group = readonly Source[];
@@ -82,7 +83,8 @@ function presentNode(view: View, group: Group): string | undefined {
 
 /**
  * The nodes that can run the group's tasks and have no other slot's data under its names. Prefers
- * upgraded nodes, then nodes on which nothing must be set aside, then nodes with little other data.
+ * upgraded nodes, then nodes with the project's other data, then nodes on which nothing must be set
+ * aside, then nodes with little other data.
  */
 function freeNodes(view: View, group: Group, chosen: ReadonlyMap<Group, unknown>): Node[] {
   if (group.some(({ holding }) => holding.isGlobal)) return [];
@@ -97,8 +99,15 @@ function freeNodes(view: View, group: Group, chosen: ReadonlyMap<Group, unknown>
   for (const { Places } of view.all("volume")) {
     for (const { NodeID } of Places) load.set(NodeID, (load.get(NodeID) ?? 0) + 1);
   }
+  const project = projectOfSlots(view, slots);
+  const others = projectData(view, project).filter(({ name }) => !names.includes(name))
+    .map(({ name, nodeId }) => reservationOf(view.get("volume", name))?.NodeID ?? nodeId);
+  const isNear = ({ ID }: Node): boolean =>
+    others.includes(ID) ||
+    planned(ID).some((other) => project && projectOfSlots(view, slotsOf(other)) === project);
   const costsOf = (node: Node) => [
     Number(!hasDataLevel(node)),
+    Number(!isNear(node)),
     planned(node.ID).filter((other) => kinship(slotsOf(other), slots) === "sibling").length,
     volumes.filter((volume) =>
       placeOn(volume, node.ID) || volume?.Copies?.some(({ NodeID }) => NodeID === node.ID)

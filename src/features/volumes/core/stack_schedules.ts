@@ -15,6 +15,7 @@ import { backupCover } from "./cover.ts";
 import { RETRY_MS } from "./backups.ts";
 import { servicesOf, stackHoldings, stackOf } from "./stack_data.ts";
 import { jobInTheWay } from "../../../core/control/jobs.ts";
+import { homeNode } from "../../../model/project_home.ts";
 
 /** Limit for the number of stacks with their own time series. */
 const MAX_SERIES = 2_000;
@@ -143,6 +144,7 @@ export function stackStatus(view: View, stack: string, nowMs: number): StackData
   const [Plan, Problem] = [planOf(view, stack), stackTrouble(view, stack, nowMs)];
   const move = [...view.all("volume")].find(({ Move }) => Move?.Stack === stack)?.Move;
   const { ID = "", Kind = "backup", Phase = "wait", Replacing, Problem: stuck } = Job ?? {};
+  const home = homeNode(view, stack);
   return {
     Name: stack,
     Data: stackHoldings(view, stack)
@@ -154,6 +156,7 @@ export function stackStatus(view: View, stack: string, nowMs: number): StackData
     ...(Job && {
       Job: { ID, Kind, Phase, ...(Replacing && { Replacing }), ...(stuck && { Problem: stuck }) },
     }),
+    ...(home && { Home: nameOfNode(view, home.ID) }),
     ...(move && { MovingTo: nameOfNode(view, move.To) }),
     ...(LastBackup && { LastBackup }),
     ...(GoodBackup && { GoodBackup }),

@@ -173,6 +173,8 @@ export interface StackDataStatus {
   readonly Plan?: BackupPlan;
   readonly IsCommon: boolean;
   readonly Job?: Pick<StackJob, "ID" | "Kind" | "Phase" | "Replacing" | "Problem">;
+  /** Under Compose's rules, the node on which the stack's services run together. */
+  readonly Home?: string;
   /** The node to which the stack's data is being moved. */
   readonly MovingTo?: string;
   readonly LastBackup?: StackResult;
@@ -209,6 +211,8 @@ export interface StackRestoreAnswer extends StackDataPlan {
 export interface StackMoveAnswer extends StackDataPlan {
   /** One move for each node that has data. Their ids mean nothing after a dry run. */
   readonly Moves: readonly { readonly ID: string; readonly Names: readonly string[] }[];
+  /** Set if a project changes its node, with its running services that go there without data. */
+  readonly Project?: { readonly NodeID: string; readonly Followers: readonly string[] };
 }
 
 /** A piece of a record, at `offset`. The last piece names the record's snapshots and version. */

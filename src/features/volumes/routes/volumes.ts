@@ -31,6 +31,7 @@ import { checkRoomForCopies } from "./room.ts";
 import { route } from "../../../api/routes/route.ts";
 import type { Route } from "../../../api/routes/route.ts";
 import { inLevel3Form } from "../../../core/data/reservation.ts";
+import { projectData, projectOfData } from "../../../core/data/project_data.ts";
 
 /** How long a request to list volumes waits for the nodes to measure the volumes' sizes. */
 const SIZES_TIMEOUT_MS = 15_000;
@@ -143,7 +144,12 @@ export const volumeRoutes: readonly Route[] = [
         const With = moving.map(({ ID }) => ID).filter((name) => name !== args.name).sort();
         const kept = source && hasDataLevel(source) &&
           { Kept: { Node: nameOfNode(view, source.ID), ForMs: MOVED_KEPT_MS } };
-        return { ID: id, To: nameOfNode(view, to), ...(With.length > 0 ? { With } : {}), ...kept };
+        const project = projectOfData(view, name, source?.ID ?? "");
+        const isSplit = projectData(view, project).some(({ name, nodeId }) =>
+          nodeId !== to && !moving.some(({ ID }) => ID === name)
+        );
+        const more = { ...kept, ...(isSplit && project !== undefined && { Splits: project }) };
+        return { ID: id, To: nameOfNode(view, to), ...(With.length > 0 ? { With } : {}), ...more };
       });
       return c.json(answer, 201);
     },

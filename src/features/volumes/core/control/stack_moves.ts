@@ -1,4 +1,4 @@
-/** Moves all of a stack's data to one node. */
+/** Moves all of a stack's data to one node, and under Compose's rules its other services too. */
 import { FleetError, messageOf } from "../../../../base/errors.ts";
 import type { ControlContext } from "../../../../core/control/context.ts";
 import { find } from "../../../../core/control/lookup.ts";
@@ -15,9 +15,16 @@ import type { StackMoveAnswer } from "../../model/stack_backup.ts";
 import { slotsOn } from "../holdings.ts";
 import { checkStackExists, servicesOf, stackHoldings } from "../stack_data.ts";
 import { checkManagersKnowStacks } from "./stack_jobs.ts";
-import { moveVolume } from "./volume_moves.ts";
+import { endMove, moveVolume } from "./volume_moves.ts";
 import { jobInTheWay } from "../../../../core/control/jobs.ts";
 import { busyWith } from "../../../../model/job.ts";
+import { maybeMoveHome } from "./project_moves.ts";
+import { straysOf } from "../../../../core/scheduler/gathering.ts";
+import { isAllowedOn } from "../../../../core/scheduler/project_home.ts";
+import { MACHINE_LABEL } from "../../../../model/bind_settings.ts";
+import type { Node } from "../../../../model/node.ts";
+import { homeNode, projectOf } from "../../../../model/project_home.ts";
+import { servicesOfProject } from "../../../../model/relations.ts";
 
 /**
  * Starts one move for each node that has data, unless any of them is refused. Data that belongs to
@@ -77,8 +84,12 @@ export function tryStackMove(
       if ([...busy].some((other) => tx.get("volume", other)!.Move!.Stack === stack)) {
         throw new FleetError("conflict", `other data of ${stack} is being moved: wait for that`);
       }
-      moveVolume({ ...context, tx: attempt }, { name, to });
-      tx.absorb(attempt);
+      // A service that uses its machine is no obstacle if it moves too.
+      maybeMoveHome(attempt, stack, to);
+      const { id } = moveVolume({ ...context, tx: attempt }, { name, to });
+      for (const { ID, Move } of [...attempt.all("volume")]) {
+        if (Move?.ID === id) tx.update("volume", { ...tx.get("volume", ID)!, Move });
+      }
     } catch (error) {
       if (!(error instanceof FleetError)) throw error;
       const reason = messageOf(error);
@@ -104,17 +115,65 @@ export function tryStackMove(
     return { ID: first.ID, Names };
   });
   const users = holdings.flatMap(({ slots }) => slots.map(serviceOfSlot));
-  const free = servicesOf(tx, stack).map(({ Spec }) => Spec.Name!).filter((name) =>
-    !users.includes(name)
-  );
+  const free = servicesOf(tx, stack).filter(({ Spec }) => !projectOf(Spec))
+    .map(({ Spec }) => Spec.Name!).filter((name) => !users.includes(name));
   for (const name of [...followers].filter((name) => tx.byName("service", name)).sort()) {
     Lines.push(`service ${name}: stops for the last changes, and starts on ${there}`);
   }
-  if (Moves.length > 0) Lines.push(...free.map((name) => `service ${name}: has no data to follow`));
+  const rest = restOfProject(context, { stack, target, Moves, users });
+  if (Moves.length === 0 && rest.Project) maybeMoveHome(tx, stack, to);
+  Lines.push(...rest.Lines);
+  if (Lines.length > 0) Lines.push(...free.map((name) => `service ${name}: has no data to follow`));
   const templates = servicesOf(tx, stack).flatMap(({ Spec }) => Spec.TaskTemplate ?? []);
   for (const network of yieldingNetworks(tx, templates)) {
     if (!mustYield(tx, network, target)) continue;
     Lines.push(lossSentence(network.Spec, `node ${there} uses addresses of it`));
   }
-  return { Moves, Lines, Warnings: [...Warnings], Problems: [...Problems] };
+  return {
+    ...rest,
+    Moves,
+    Lines,
+    Warnings: [...Warnings, ...rest.Warnings],
+    Problems: [...Problems],
+  };
+}
+
+interface Begun extends Pick<StackMoveAnswer, "Moves"> {
+  readonly stack: string;
+  readonly target: Node;
+  /** The names of the services with data. */
+  readonly users: readonly string[];
+}
+
+/** Says what the project's services without data do once the moves have ended. */
+function restOfProject(
+  context: ControlContext,
+  { stack, target, Moves, users }: Begun,
+): Pick<StackMoveAnswer, "Lines" | "Warnings" | "Project"> {
+  const [Lines, Warnings, Followers] = [[] as string[], [] as string[], [] as string[]];
+  if (servicesOfProject(context.tx, stack).length === 0) return { Lines, Warnings };
+  const after = new Transaction(context.tx, context.tx.nowMs);
+  for (const { ID: id } of Moves) endMove({ ...context, tx: after }, { id, result: {} });
+  const hasHome = maybeMoveHome(after, stack, target.ID);
+  for (const { service, reason } of straysOf(after, stack, target, after.nowMs)) {
+    const { Name = "", Labels } = service.Spec;
+    if (users.includes(Name)) continue;
+    const usesMachine = Labels?.[MACHINE_LABEL] !== undefined;
+    const why = hasHome ? reason : 'a manager is too old to move it: run "fleet upgrade --all"';
+    if (why === undefined) {
+      Followers.push(Name);
+      const use = usesMachine ? ", and then uses that machine" : "";
+      Lines.push(`service ${Name}: starts on ${nodeName(target)}${use}`);
+    } else if (usesMachine && isAllowedOn(service, target)) {
+      // The other services may reach it only on their own machine.
+      Warnings.push(`service ${Name} stays behind, because ${why}`);
+    } else Lines.push(`service ${Name}: stays behind, because ${why}`);
+  }
+  const isIdle = Lines.length + Warnings.length === 0;
+  const moves = Followers.length > 0 || isIdle && homeNode(context.tx, stack)?.ID !== target.ID;
+  return {
+    Lines,
+    Warnings,
+    ...(hasHome && moves && { Project: { NodeID: target.ID, Followers } }),
+  };
 }

@@ -35,6 +35,7 @@ import { isOutsideReader, readsEverywhere } from "../../../../core/data/readers.
 import { linkedOut } from "../../../../core/data/real_paths.ts";
 import { isOneOff } from "../../../../model/one_off.ts";
 import { checkIdle } from "../../../../core/data/reservation.ts";
+import { maybeMoveHome } from "./project_moves.ts";
 
 /**
  * Starts moving a volume's data to another node, together with the other volumes that the same
@@ -323,6 +324,13 @@ export function endMove(
     const other = [...tx.all("volume")]
       .find(({ Move }) => Move?.Stack === Stack && Move.Phase === "copy");
     if (other) endMove(context, { id: other.Move!.ID, result: { Problem } });
+  } else if (Stack !== undefined) {
+    const { To, StartedAt } = volumes[0]!.Move!;
+    const isIncomplete = [...tx.all("volume")].some(({ Move, LastMove, Places }) =>
+      Move?.Stack === Stack || LastMove?.Problem && LastMove.At >= StartedAt &&
+        Places.some(({ Users }) => Users?.some((user) => user.Stack === Stack))
+    );
+    if (!isIncomplete) maybeMoveHome(tx, Stack, To);
   }
   return volumes.length > 0;
 }
