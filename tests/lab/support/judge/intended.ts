@@ -96,23 +96,6 @@ export const INTENDED: readonly (Known & { readonly reason: string })[] = [
     },
   },
   {
-    name: "a service moves to the node on which a new member of its network has a folder",
-    reason: "Both must run on one node, and a container cannot move.",
-    hosts: 2,
-    example: `add side folder; compose up -d # so db goes to the other node
-      add db; compose up -d; add web network-of-db folder; compose up -d`,
-    explains: (d) =>
-      d.hosts === 2 && d.service === "db" && isReplaced(d) && at(d, "up") &&
-      anyHad(d, "network-of-db") && anyHad(d, "folder", "shared-folder"),
-  },
-  {
-    name: "up refuses services that come to need one node while their data is on two",
-    reason: "A move stops an app for a time that its data decides, and no rollback takes it back.",
-    hosts: 2,
-    example: "add db volume; add web volume; compose up -d; add web network-of-db; compose up -d",
-    explains: (d) => fails(d) && /needs one node, .* run "fleet volume move /.test(d.said.fleet),
-  },
-  {
     name: "a further replica does not write to the data of the first",
     reason: "A second copy of a service on the same files can destroy them.",
     example: "add web volume; compose up -d; compose up -d --scale web=2",
