@@ -26,7 +26,7 @@ export interface HomeFeature extends StoredFeature {
 export function homeNode(view: View, project: string | undefined): Node | undefined {
   if (project === undefined) return undefined;
   const feature = (view.features as readonly HomeFeature[]).find((one) => one.projectHome);
-  return view.get("node", feature?.projectHome!(view, project)?.NodeID ?? "");
+  return view.get("node", feature?.projectHome?.(view, project)?.NodeID ?? "");
 }
 
 /** Whether the file asks to spread the service over the nodes. */

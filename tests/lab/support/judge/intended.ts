@@ -1,6 +1,5 @@
 /** Differences that stay. Each needs a reason from the cluster, people's data or a released promise. */
 import {
-  anyHad,
   at,
   fails,
   had,
