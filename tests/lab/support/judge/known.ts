@@ -40,9 +40,6 @@ export function had(
   });
 }
 
-export const anyHad = ({ script }: Difference, ...traits: Trait[]): boolean =>
-  had({ script }, ...traits);
-
 /** The steps since the last earlier `up` that applied all edits. */
 function notYetApplied({ script }: Difference): Script {
   const last = script.slice(0, -1).findLastIndex((step) =>
