@@ -1,6 +1,11 @@
 import { messageOf } from "../base/errors.ts";
 import { runPool } from "../base/worker_pool.ts";
-import { firewallProblems, type NodeRules, type ServicePort } from "../core/problems/firewalls.ts";
+import {
+  firewallProblems,
+  type NodeRules,
+  portByNode,
+  type ServicePort,
+} from "../core/problems/firewalls.ts";
 import { callNode } from "../model/call_node.ts";
 import type { FirewallFindings, PortRules } from "../model/guarded_port.ts";
 import { KERNEL_CALLS } from "../model/kernel_calls.ts";
@@ -23,13 +28,14 @@ export async function askFirewalls(
   portsOf: (view: View) => readonly ServicePort[],
   signal: AbortSignal,
 ): Promise<FirewallFindings> {
-  const { value: { ports, nodes, ingress } } = await own.read((view) => ({
-    ports: portsOf(view).slice(0, MAX_PORTS),
-    nodes: [...view.all("node")].filter((one) =>
+  const { value: { ports, ways, nodes, ingress } } = await own.read((view) => {
+    const ports = portsOf(view).slice(0, MAX_PORTS);
+    const ways = ports.map((port) => portByNode(view, port));
+    const nodes = [...view.all("node")].filter((one) =>
       one.Status.State === "ready" && knowsCall(one, CALL)
-    ),
-    ingress: ingressNetwork(view),
-  }), signal);
+    );
+    return { ports, ways, nodes, ingress: ingressNetwork(view) };
+  }, signal);
   const subnets = ingress ? [subnetOf(ingress)] : [];
   const Unchecked: FirewallFindings["Unchecked"][number][] = [];
   const answers = await runPool(
@@ -39,7 +45,7 @@ export async function askFirewalls(
       const rules: PortRules[] = [];
       try {
         for (let first = 0; first < ports.length; first += PORTS_PER_CALL) {
-          const some = ports.slice(first, first + PORTS_PER_CALL).map(({ port }) => port);
+          const some = ways.slice(first, first + PORTS_PER_CALL).map((on) => on(node));
           rules.push(
             ...await callNode(nodeLink(own), node.ID, CALL, { ports: some, subnets }, { signal }),
           );

@@ -128,3 +128,6 @@ export interface ShownNetwork {
   readonly Labels?: Readonly<Record<string, string>> | null;
   readonly Containers?: Readonly<Record<string, unknown>> | null;
 }
+
+/** The port of the name server's sockets. IANA assigns it to nobody, and only root can take it. */
+export const NAME_SOCKET_PORT = 253;

@@ -35,13 +35,16 @@ export const ENGINE_RULES = {
 export const isResolved = (program: string): boolean => program.startsWith("systemd-resolve");
 
 /** What helps if a program listens at a port that a service publishes. */
-export function takenPortAdvice(program: string): string {
+function takenPortAdvice(program: string): string {
   return isResolved(program)
     ? "in the compose file, publish at the node's or a floating address, as in 192.168.1.5:53:53/udp; " +
       "or set DNSStubListener=no in /etc/systemd/resolved.conf, and run " +
       "ln -sf /run/systemd/resolve/resolv.conf /etc/resolv.conf && systemctl restart systemd-resolved"
     : "end that, or publish another port";
 }
+
+export const inUseBy = (program: string): string =>
+  `is in use by ${program} on this node: ${takenPortAdvice(program)}`;
 
 export function portProblem(
   { protocol, published, count }: {

@@ -61,6 +61,10 @@ export const OverlaySupport = obj({
   Interfaces: opt(list(str)),
   /** Names of the engine's own networks, which stacks can use as external ones. */
   EngineNetworks: opt(list(str)),
+  /** Those of `EngineNetworks` that are no bridges, such as macvlan networks. Level 5. */
+  EngineLans: opt(list(str)),
+  /** The machine's lasting IPv4 addresses, at which its engine can publish ports. Level 5. */
+  OwnAddrs: opt(list(str)),
 });
 export type OverlaySupport = Infer<typeof OverlaySupport>;
 

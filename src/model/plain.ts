@@ -15,7 +15,7 @@ import { resumedSpec } from "./stopped.ts";
 import type { Task } from "./task.ts";
 import type { View } from "./view.ts";
 
-const PLAIN_LEVEL = 5;
+export const PLAIN_LEVEL = 5;
 
 /** Whether a service follows Compose, has one replica, and asks for nothing of the cluster. */
 export function isPlain(spec: ServiceSpec): boolean {

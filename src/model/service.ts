@@ -177,9 +177,13 @@ export function ingressPorts(spec: ServiceSpec): readonly PortConfig[] {
  * Whether the service's tasks join the routing mesh's network. They do if the service publishes
  * ports, or has a domain that is not just a redirect.
  */
-export function isMeshed({ Spec, Domains = [] }: Pick<Service, "Spec" | "Domains">): boolean {
-  return ingressPorts(Spec).length > 0 || Domains.some(({ To }) => To === undefined);
+export function isMeshed(service: Pick<Service, "Spec" | "Domains">): boolean {
+  return ingressPorts(service.Spec).length > 0 || isProxied(service);
 }
+
+/** Whether the proxy connects to the service's tasks. */
+export const isProxied = ({ Domains = [] }: Pick<Service, "Domains">): boolean =>
+  Domains.some(({ To }) => To === undefined);
 
 /**
  * Returns the part of a service's endpoint that the spec determines. Automatically assigned ports

@@ -212,6 +212,8 @@ export interface EndpointAssignment {
   readonly draining?: true;
   /** The task is also on a network of its node's engine, which leads outside. */
   readonly external?: true;
+  /** See `Task.Publishing`. Only the task's own node reads it. */
+  readonly publishing?: { readonly ports: readonly PublishedPort[]; readonly via?: string };
   readonly nameservers?: readonly string[];
 }
 
@@ -238,6 +240,8 @@ export interface ServiceAssignment {
    * tasks. An older node ignores this list too.
    */
   readonly localPorts?: readonly PublishedPort[];
+  /** Set in place of all ports during a safe update. The node closes those of its engine too. */
+  readonly isClosed?: true;
   /**
    * When the service was created. If two services publish the same port, or have the same short
    * name, the older service gets it. Managers of 0.2.0 set it only with `ports`.

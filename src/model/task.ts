@@ -103,6 +103,15 @@ export const Join = obj({
 });
 export type Join = Infer<typeof Join>;
 
+/** How a plain task's container gets the ports of the mesh; see `publishing.ts`. */
+export const Publishing = obj({
+  /** The single ports that the engine publishes, with their assigned numbers. */
+  Ports: list(PortConfig),
+  /** Set if the container is not on the mesh's network: the id of the network that leads to it. */
+  Via: opt(str),
+});
+export type Publishing = Infer<typeof Publishing>;
+
 /** One attempt to run one slot of a service on one node. */
 export const Task = obj({
   ...metaFields,
@@ -193,6 +202,8 @@ export const Task = obj({
   CreateOnly: opt(bool),
   /** Internal: the container is the one that Compose would make; see `plain.ts`. Needs level 5. */
   Plain: opt(bool),
+  /** Internal: set by the scheduler, and fixed for the container's life. Needs level 5. */
+  Publishing: opt(Publishing),
 });
 export type Task = Infer<typeof Task>;
 

@@ -16,7 +16,7 @@ import { EspHost } from "../adapters/network/esp_host.ts";
 import { DatagramRelay } from "../adapters/network/datagram_relay.ts";
 import { EngineProxy } from "../adapters/network/engine_proxy.ts";
 import { PortRelay } from "../adapters/network/port_relay.ts";
-import { NAME_SOCKET_PORT } from "../core/network/nftables/name_port.ts";
+import { NAME_SOCKET_PORT } from "../model/network.ts";
 import { NetworkSync } from "../roles/agent/network_sync.ts";
 import type { NetworkSyncOptions } from "../roles/agent/network_sync.ts";
 import { BridgePorts } from "../roles/agent/bridge_ports.ts";
@@ -26,6 +26,7 @@ import { OffloadProbe } from "../roles/agent/offload_probe.ts";
 import type { OverlaySupport } from "../model/node.ts";
 import { engineNetworkNames } from "../adapters/docker/node_networks.ts";
 import { ipv6Subnets } from "../adapters/network/ipv6_subnets.ts";
+import { ownAddresses } from "../adapters/network/local_addresses.ts";
 
 /**
  * Creates the adapters that implement overlay networks on this machine, and wires them together.
@@ -112,7 +113,8 @@ export function overlayNetworks(
     recentSupport: async (signal: AbortSignal): Promise<OverlaySupport> => ({
       ...withProblems(await check.recent(host.dataPathAddr, signal)),
       Subnets6: ipv6Subnets(),
-      EngineNetworks: await engineNetworkNames(engine, signal),
+      OwnAddrs: ownAddresses(Deno.networkInterfaces()),
+      ...await engineNetworkNames(engine, signal),
     }),
     remembered: (addresses: readonly string[], signal: AbortSignal) =>
       machine.remembers(addresses, signal),

@@ -78,6 +78,8 @@ export class ContainerController implements Controller {
       // Restore the task's files: they are on a tmpfs, so a reboot wipes them while the container
       // survives.
       if (before) await restoreFiles(this.#task, node());
+      // A reboot also wipes the rules that close the engine's ports during a safe update.
+      if (this.#task.Publishing) await this.#parts.networks(this.#task, signal);
       if (writtenSources(this.#task.Spec).length > 0) await this.#container.stopStrays(signal);
       await this.#hooks.runOnce("pre_start", signal);
       await this.#launch(signal);
@@ -141,7 +143,7 @@ export class ContainerController implements Controller {
       if (health === undefined || health === "none" || health === "healthy") return true;
       if (hasEnded(now)) throw new Error(exitSentence(exitOf(now)));
       if (health === "unhealthy") throw new Error(unhealthySentence(now));
-      if (!isKnown) runs?.(factsOf(now));
+      if (!isKnown) runs?.(factsOf(this.#task, now));
       isKnown = true;
       return false;
     }, () => stopQuietly(this.#container, this.#hooks));

@@ -7,6 +7,7 @@ import type { Inspection } from "./inspection.ts";
 import type { HookOutput, Task } from "../../model/task.ts";
 import { keepsUnhealthy } from "../../model/task_health.ts";
 import { followsCompose } from "../../model/compose_labels.ts";
+import { portKey } from "../../model/free_ports.ts";
 
 /**
  * The exit code of a killed process. fleet also reports this code for containers that were removed
@@ -14,8 +15,10 @@ import { followsCompose } from "../../model/compose_labels.ts";
  */
 export const KILLED = 137;
 
-export function factsOf(container: Inspection): TaskFacts {
-  const ports = publishedPorts(container);
+export function factsOf({ Publishing }: Task, container: Inspection): TaskFacts {
+  // Clients find the mesh's ports in the service, whoever publishes them.
+  const ofMesh = new Set(Publishing?.Ports.map(portKey));
+  const ports = publishedPorts(container).filter((port) => !ofMesh.has(portKey(port)));
   const { Id: ContainerID, State: { Pid: PID, ExitCode } } = container;
   const check = (healthOf(container) ?? "none") !== "none" && { HasCheck: true };
   return {
@@ -38,7 +41,7 @@ export function reportedFacts(
   const state = !hasEnded(container) && keepsUnhealthy(task.Spec.ContainerSpec) &&
     healthOf(container);
   return {
-    ...factsOf(container),
+    ...factsOf(task, container),
     ...(failedHook && { failedHook }),
     ...(isCompose && Object.keys(output).length > 0 && { hookOutput: output }),
     ...(state === "starting" && { health: { state } }),

@@ -9,6 +9,7 @@ import { linksOf } from "../../model/links.ts";
 import { ENDPOINT_IFNAME } from "../../model/engine_features.ts";
 import { CONTAINER_NAME_LABEL, replicaName } from "../../model/compose_labels.ts";
 import type { EngineNames } from "../../core/network/names/engine_names.ts";
+import { isOnMesh, joinedNetworks } from "../../model/publishing.ts";
 
 export interface ContainerNetworks {
   /** The engine's network mode; absent for the engine's default. */
@@ -77,7 +78,9 @@ export async function containerNetworks(
       continue;
     }
     if (!overlays) throw new Error(`network ${Name}: this node has no overlay networks`);
-    dns.push(await overlays.ready(NetworkID, Name, signal, task.ServiceID));
+    const server = await overlays.ready(NetworkID, Name, signal, task.ServiceID);
+    if (!joinedNetworks(task).includes(attachment)) continue;
+    dns.push(server);
     const aliases = (task.Plain ? aliasesOf(task, attachment) : [])
       .filter((name) => overlays.engineMayAnswer?.(task.ID, NetworkID, name));
     endpoints.push({
@@ -101,10 +104,14 @@ export async function containerNetworks(
  */
 function meshRoute(
   task: Task,
-  { NetworkID }: NetworkAttachment,
-): Pick<ContainerEndpoint, "settings"> {
-  const { Spec, EndpointSpec, ServiceAnnotations, NetworksAttachments = [] } = task;
-  const isMesh = !Spec.Networks?.some(({ Target }) => Target === NetworkID);
+  attachment: NetworkAttachment,
+): Pick<ContainerEndpoint, "settings" | "driverOptions"> {
+  const { EndpointSpec, ServiceAnnotations, NetworksAttachments = [] } = task;
+  const isMesh = isOnMesh(task, attachment);
+  // A plain container keeps the route and the interfaces that it has under Compose.
+  if (isMesh && task.Publishing) {
+    return { settings: { GwPriority: -1 }, driverOptions: { [ENDPOINT_IFNAME]: "ingress0" } };
+  }
   const isChosen = NetworksAttachments.some((one) => optionsOf(one).gw_priority || one.OnNode);
   if (!isMesh || isChosen || !EndpointSpec) return {};
   const service = { Labels: ServiceAnnotations?.Labels ?? {}, EndpointSpec };

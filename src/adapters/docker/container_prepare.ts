@@ -10,6 +10,7 @@ import { checkComposeWriters } from "./compose_check.ts";
 import { connect, connectMissing, joinsNetwork, reconnect } from "./connections.ts";
 import { containerRequest } from "./container_request.ts";
 import { engineCall, EngineError, engineJson, takesAllNetworks } from "./engine.ts";
+import { checkFirstPorts } from "./host_ports.ts";
 import type { Inspection } from "./inspection.ts";
 import { withShares } from "./joined_containers.ts";
 import { inPlace } from "./relabel.ts";
@@ -35,6 +36,7 @@ export async function createContainer(
   );
   await container.talk(async () => await parts.nodeNetworks?.ensure(task, signal));
   const networks = await parts.networks(task, signal);
+  await container.talk(() => checkFirstPorts(engine, task, signal));
   const node = parts.node();
   const files = await parts.prepareFiles(task, node);
   const several = await container.talk(() => takesAllNetworks(engine));

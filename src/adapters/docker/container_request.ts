@@ -10,7 +10,7 @@ import { containerLabels } from "./labels.ts";
 import { expand, expandHostname, expandVariable } from "../../model/task_template.ts";
 import type { TemplateNode } from "../../model/task_template.ts";
 import { portAddresses } from "../../model/port_addresses.ts";
-import { eachPort } from "../../model/port_ranges.ts";
+import { enginePorts } from "../../model/publishing.ts";
 import { isAttached, terminalSize } from "../../model/one_off.ts";
 
 /** A file or folder on the host, such as a secret's file, mounted at `target`. */
@@ -194,13 +194,13 @@ function expandValues(
     Object.fromEntries(Object.entries(values).map(([key, value]) => [key, text(value)]));
 }
 
-/** Ports that the engine publishes on this host; ingress ports belong to the routing mesh. */
+/** Ports that the engine publishes on this host. */
 function hostPorts(task: Task): { key: string; published: string; addresses: string[] }[] {
   const addressesOf = portAddresses({
     TaskTemplate: task.Spec,
     EndpointSpec: task.EndpointSpec ?? {},
   });
-  return eachPort(task.EndpointSpec?.Ports?.filter((port) => port.PublishMode === "host"))
+  return enginePorts(task)
     .map((port) => ({
       key: `${port.TargetPort}/${port.Protocol ?? "tcp"}`,
       published: port.PublishedPort ? String(port.PublishedPort) : "",

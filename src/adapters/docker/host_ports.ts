@@ -1,5 +1,5 @@
 import { StartError, TemporaryError } from "../../core/task/controller.ts";
-import { isResolved, takenPortAdvice } from "../../model/network_problem.ts";
+import { inUseBy, isResolved, portProblem } from "../../model/network_problem.ts";
 import { portUsers } from "../host/port_users.ts";
 import type { UsedPort } from "../host/port_users.ts";
 import { engineGet } from "./engine.ts";
@@ -7,7 +7,8 @@ import type { EngineApi } from "./engine.ts";
 import { LABEL } from "./labels.ts";
 import type { ListedContainer } from "./inspection.ts";
 import { messageOf } from "../../base/errors.ts";
-import { eachPort } from "../../model/port_ranges.ts";
+import { enginePorts } from "../../model/publishing.ts";
+import { portAddresses } from "../../model/port_addresses.ts";
 import type { Task } from "../../model/task.ts";
 
 /**
@@ -35,7 +36,7 @@ async function holders(
   );
 }
 
-/** Ports that tasks publish on this machine in host mode, as `protocol/port`. */
+/** Ports that tasks publish through the engine, as `protocol/port`. */
 export async function taskPorts(engine: EngineApi, signal: AbortSignal): Promise<Set<string>> {
   const held = await holders(engine, signal);
   return new Set([...held].filter(([, { isTask }]) => isTask).map(([key]) => key));
@@ -68,10 +69,8 @@ async function refuseResolversPort(ports: readonly UsedPort[]): Promise<void> {
   const user = [...(await portUsers(ports)).values()].find(isResolved);
   if (user === undefined) return;
   throw new StartError(
-    `a published port is in use by ${user} on this node: ${takenPortAdvice(user)}`,
-    {
-      NodeOnly: true,
-    },
+    `a published port ${inUseBy(user)}`,
+    { NodeOnly: true },
   );
 }
 
@@ -89,13 +88,53 @@ export async function waitForPorts(
   { error, sinceMs }: { readonly error: unknown; readonly sinceMs: number },
   signal: AbortSignal,
 ): Promise<void> {
-  if (Date.now() - sinceMs > PORT_WAIT_MS) return;
-  const ports = eachPort(task.EndpointSpec?.Ports).flatMap((port) => {
-    const { PublishMode, PublishedPort = 0, Protocol = "tcp" } = port;
-    const protocol = Protocol as "tcp" | "udp" | "sctp";
-    return PublishMode === "host" && PublishedPort > 0 ? [{ protocol, port: PublishedPort }] : [];
-  });
+  const ports = numberedPorts(task);
   if (ports.length === 0) return;
-  if (await areHandedOver(engine, ports, signal)) throw new TemporaryError(messageOf(error));
+  if (Date.now() - sinceMs <= PORT_WAIT_MS && await areHandedOver(engine, ports, signal)) {
+    throw new TemporaryError(messageOf(error));
+  }
+  if (task.Publishing) await refuseTakenPort(task, ports);
   await refuseResolversPort(ports);
+}
+
+function numberedPorts(task: Task): UsedPort[] {
+  const addressesOf = portAddresses({
+    TaskTemplate: task.Spec,
+    EndpointSpec: task.EndpointSpec ?? {},
+  });
+  return enginePorts(task).flatMap((one): UsedPort[] => {
+    const [protocol, addresses] = [
+      (one.Protocol ?? "tcp") as UsedPort["protocol"],
+      addressesOf(one),
+    ];
+    return one.PublishedPort
+      ? [{ protocol, port: one.PublishedPort, ...(addresses && { addresses }) }]
+      : [];
+  });
+}
+
+/**
+ * Checks the ports of a slot's first task, before its container ties new volumes to this node.
+ * @throws StartError if another program has one
+ */
+export async function checkFirstPorts(
+  engine: EngineApi,
+  task: Task,
+  signal: AbortSignal,
+): Promise<void> {
+  if (!task.Publishing?.Ports.length || task.Replaces) return;
+  const ports = numberedPorts(task);
+  if (!await areHandedOver(engine, ports, signal)) await refuseTakenPort(task, ports);
+}
+
+/** @throws StartError in the mesh's words, which name the program that has the port */
+async function refuseTakenPort(task: Task, ports: readonly UsedPort[]): Promise<void> {
+  const users = await portUsers(ports);
+  for (const { protocol, port: published } of ports) {
+    const user = users.get(`${protocol}/${published}`);
+    if (user === undefined) continue;
+    const service = task.ServiceAnnotations?.Name ?? "";
+    const { sentence } = portProblem({ protocol, published }, service, inUseBy(user));
+    throw new StartError(sentence, { NodeOnly: true });
+  }
 }

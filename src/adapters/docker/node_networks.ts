@@ -6,6 +6,7 @@ import { isExternal, LAN_DRIVERS } from "../../model/node_networks.ts";
 import type { Task } from "../../model/task.ts";
 import { engineCall, EngineError, engineGet, filtersQuery } from "./engine.ts";
 import type { EngineApi } from "./engine.ts";
+import type { OverlaySupport } from "../../model/node.ts";
 
 /** The engine's macvlan and ipvlan networks, which exist while a task's container is on them. */
 export class NodeNetworks {
@@ -93,9 +94,16 @@ const MAX_REPORTED = 64;
 export async function engineNetworkNames(
   engine: EngineApi,
   signal: AbortSignal,
-): Promise<string[]> {
+): Promise<Pick<OverlaySupport, "EngineNetworks" | "EngineLans">> {
   const path = `/networks?${filtersQuery({ type: ["custom"] })}`;
-  return (await engineGet<ShownNetwork[]>(engine, path, signal)).filter(({ Labels }) =>
-    !Labels?.[NETWORK_LABEL]
-  ).map(({ Name }) => Name).sort().slice(0, MAX_REPORTED);
+  const all = await engineGet<ShownNetwork[]>(engine, path, signal);
+  const names = (some: readonly ShownNetwork[]): string[] =>
+    some.filter(({ Labels }) => !Labels?.[NETWORK_LABEL]).map(({ Name }) => Name).sort().slice(
+      0,
+      MAX_REPORTED,
+    );
+  return {
+    EngineNetworks: names(all),
+    EngineLans: names(all.filter(({ Driver }) => Driver !== "bridge")),
+  };
 }

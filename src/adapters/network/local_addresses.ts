@@ -1,3 +1,5 @@
+import { FLOATING_LABEL } from "../../base/floating_label.ts";
+
 /**
  * Matches the names of fleet's overlay network devices. The agent does not listen on the IPv6
  * addresses of these devices, because containers on overlay networks have no IPv6.
@@ -27,3 +29,11 @@ export function localIpv6(interfaces: readonly Interface[]): string[] {
     ),
   ].sort();
 }
+
+const MAX_OWN_ADDRESSES = 64;
+
+/** The machine's IPv4 addresses, without those that float, or come and go with networks. */
+export const ownAddresses = (interfaces: readonly Interface[]): string[] =>
+  interfaces.filter(({ name, family }) =>
+    family === "IPv4" && name !== FLOATING_LABEL && !/^(fl-|br-[\da-f]{12}$)/.test(name)
+  ).map(({ address }) => address).sort().slice(0, MAX_OWN_ADDRESSES);

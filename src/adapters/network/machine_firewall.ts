@@ -51,7 +51,7 @@ async function ensureRules<Plan extends { readonly commands: readonly string[] }
 }
 
 /**
- * Admits published ports to `bridge`, and the containers' queries to the name server.
+ * Admits the containers' queries to the name server, and published ports if the mesh has a `bridge`.
  * @param engineFilters whether the engine filters by nftables, where the network's mode admits them
  * @throws FleetError when iptables rejects a rule, or would drop packets that the engine accepts
  */
@@ -64,7 +64,7 @@ export async function ensureMeshOpen(
   signal: AbortSignal,
 ): Promise<void> {
   const { dropsAll } = await ensureRules(4, (filter) => ({
-    commands: [...planMesh(filter, bridge), ...planNames(filter, patterns)],
+    commands: [...planMesh(filter, bridge ? patterns : []), ...planNames(filter, patterns)],
     dropsAll: dropsAllForwarded(filter),
   }), signal);
   if (!engineFilters || bridge === undefined || !dropsAll) return;

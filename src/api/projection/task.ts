@@ -7,6 +7,7 @@ import type { View } from "../../model/view.ts";
 import { networkJson } from "./network.ts";
 import { taskSpecJson } from "./task_spec.ts";
 import { shownDesiredState } from "../../model/kept_containers.ts";
+import { joinedNetworks } from "../../model/publishing.ts";
 
 /** The template of the task. Docker only names the runtime when it is not the default. */
 function specJson({ Spec }: Task): Record<string, unknown> {
@@ -71,7 +72,7 @@ export function taskJson(view: View, task: Task): Record<string, unknown> {
     ...((task.Wait || task.Status.Fault) && waitOf(task) ? { Wait: waitOf(task)! } : {}),
     ...(task.NetworksAttachments
       ? {
-        NetworksAttachments: meshFirst(view, task.NetworksAttachments).map(
+        NetworksAttachments: meshFirst(view, joinedNetworks(task)).map(
           ({ NetworkID, Addresses }) => {
             const network = view.get("network", NetworkID);
             return {

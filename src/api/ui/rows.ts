@@ -22,6 +22,7 @@ import type { DeepReadonly } from "../../model/json.ts";
 import { errorWithRestarts, shownState } from "../../model/task_restarts.ts";
 import { inRanges, mappingText } from "../../model/port_ranges.ts";
 import { servedPorts } from "../../model/served_ports.ts";
+import { joinedNetworks } from "../../model/publishing.ts";
 
 /**
  * A node as the dashboard shows it. The dashboard receives one small row for each object in the
@@ -245,7 +246,7 @@ function taskRow(task: Task) {
     exit: status.ContainerStatus?.ExitCode ?? null,
     cpus: task.Spec.Resources?.Reservations?.NanoCPUs ?? 0,
     memory: task.Spec.Resources?.Reservations?.MemoryBytes ?? 0,
-    addresses: (task.NetworksAttachments ?? []).flatMap(({ NetworkID, Addresses }) =>
+    addresses: joinedNetworks(task).flatMap(({ NetworkID, Addresses }) =>
       (Addresses ?? []).map((address) => ({ network: NetworkID, address: withoutLength(address) }))
     ),
   };

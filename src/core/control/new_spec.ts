@@ -2,7 +2,14 @@ import { FleetError } from "../../base/errors.ts";
 import { timeText } from "../../model/meta.ts";
 import { keepScaled } from "../../model/scaling.ts";
 import { workingSchedule } from "../../model/schedule.ts";
-import { isJobMode, isMeshed, isPaused, isRollingOut, modeOf } from "../../model/service.ts";
+import {
+  isJobMode,
+  isMeshed,
+  isPaused,
+  isProxied,
+  isRollingOut,
+  modeOf,
+} from "../../model/service.ts";
 import type { Service, UpdateOrder } from "../../model/service.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import { isSameSpec, makesSameTasks } from "../../model/significant_spec.ts";
@@ -51,7 +58,9 @@ export function storeNewSpec(
   };
   // The proxy reaches tasks over the mesh's network. When a service gets its first domain, its
   // tasks must be replaced to join that network.
-  const joinsMesh = isRollingOut(service) && isMeshed(next) && !isMeshed(service);
+  const joinsMesh = isRollingOut(service) && (isMeshed(next) && !isMeshed(service) ||
+    isProxied(next) && !isProxied(service) &&
+      [...tx.tasksOfService(service.ID)].some(({ Publishing }) => Publishing?.Via));
   const isSame = leavesRollout(service, spec);
   if (isSame && !joinsMesh) {
     tx.update("service", { ...next, UpdateStatus: service.UpdateStatus! });

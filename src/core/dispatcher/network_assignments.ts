@@ -47,8 +47,10 @@ import { servedPorts } from "../../model/served_ports.ts";
 import { isOneOff } from "../../model/one_off.ts";
 import type { Node } from "../../model/node.ts";
 import { hasLocalMesh } from "../../model/node_mesh.ts";
-import { passesAddressOn } from "../../model/plain.ts";
+import { addressOn, passesAddressOn } from "../../model/plain.ts";
 import { isContainersAddress } from "./service_address.ts";
+import type { PortConfig, ServiceSpec } from "../../model/service_spec.ts";
+import { isOnMesh } from "../../model/publishing.ts";
 
 /**
  * The endpoints of each network that a node has needed. Computed once per state of the store and
@@ -125,9 +127,11 @@ export function serviceOf(
   const on = (service.Spec.TaskTemplate?.Networks ?? []).filter(({ Target = "" }) =>
     isKnown(Target)
   );
-  const published = publishedPorts(service);
-  const ports = published.length > 0 && isKnown(ingressNetwork(view)?.ID ?? "") ? published : [];
-  if (on.length === 0 && ports.length === 0) return undefined;
+  const hasPorts = ingressPorts(service.Spec).length > 0 && isKnown(ingressNetwork(view)?.ID ?? "");
+  const ports = hasPorts && !isClosed(service)
+    ? publishedPorts(service.Spec, servedPorts(service))
+    : [];
+  if (on.length === 0 && !hasPorts) return undefined;
   const [meshed, localPorts] = hasLocalMesh(node) ? [[], ports] : [ports, []];
   const boundPorts = meshed.filter(({ addresses }) => addresses);
   const stack = service.Spec.Labels?.[STACK_LABEL];
@@ -150,18 +154,18 @@ export function serviceOf(
     ...(ports.length > 0 || stack ? { since: service.CreatedAt } : {}),
     ...(boundPorts.length > 0 ? { boundPorts } : {}),
     ...(localPorts.length > 0 ? { localPorts } : {}),
+    ...(hasPorts && isClosed(service) ? { isClosed: true as const } : {}),
   };
   return { kind: "service", id: service.ID, service: assignment };
 }
 
-function publishedPorts(service: Service): PublishedPort[] {
-  if (isClosed(service) || ingressPorts(service.Spec).length === 0) return [];
-  const addressesOf = portAddresses(service.Spec);
-  return servedPorts(service).flatMap((port) => {
+function publishedPorts(spec: ServiceSpec, ports: readonly PortConfig[]): PublishedPort[] {
+  const addressesOf = portAddresses(spec);
+  return ports.flatMap((port) => {
     const { PublishedPort: published, TargetPort: target, Protocol, PublishMode } = port;
     if ((PublishMode ?? "ingress") !== "ingress" || !published || !target) return [];
     const addresses = addressesOf(port);
-    const source = sourceOf(service.Spec, published);
+    const source = sourceOf(spec, published);
     return [{
       protocol: (Protocol ?? "tcp") as PublishedPort["protocol"],
       published,
@@ -187,11 +191,23 @@ export function taskEndpoint(
   if (
     passesAddressOn(task) && compareStates(task.DesiredState, "shutdown") >= 0 &&
     phaseOf(view, task) === "idle"
-  ) return undefined;
+  ) return portsOnly(task, isKnown);
   const isReached = task.NetworksAttachments?.some(({ NetworkID, Addresses }) =>
     (!standalone || Addresses) && isKnown(NetworkID)
   );
   return isReached ? endpointAssignment(view, task) : undefined;
+}
+
+/** The engine publishes a task's ports until its end, so its node must go on knowing them. */
+function portsOnly(task: Task, isKnown: (networkId: string) => boolean): Assignment | undefined {
+  const { publishing } = publishingOf(task);
+  const networkId = task.NetworksAttachments?.find((one) => isOnMesh(task, one))?.NetworkID ?? "";
+  const address = addressOn(task, networkId);
+  if (!publishing || !address || !isKnown(networkId)) return undefined;
+  const { ID: id, NodeID: nodeId = "", ServiceID: serviceId = "" } = task;
+  const addresses = [{ networkId, address }];
+  const endpoint = { nodeId, serviceId, names: [], addresses, publishing, serving: false };
+  return { kind: "endpoint", id, endpoint };
 }
 
 function endpointsOn(view: View, networkId: string): readonly (readonly [string, Assignment])[] {
@@ -256,6 +272,13 @@ function phaseOf(view: View, task: Task): Phase {
   return !stays ? "draining" : takesTraffic(task.Status) ? "serving" : "idle";
 }
 
+function publishingOf(task: Task): Pick<EndpointAssignment, "publishing"> {
+  const { Spec: TaskTemplate, EndpointSpec = {}, Publishing } = task;
+  if (!Publishing?.Ports.length) return {};
+  const ports = publishedPorts({ TaskTemplate, EndpointSpec }, Publishing.Ports);
+  return { publishing: { ports, ...(Publishing.Via && { via: Publishing.Via }) } };
+}
+
 function endpointAssignment(view: View, task: Task): Assignment {
   const phase = phaseOf(view, task);
   const made = endpoints.get(task) ?? new Map<Phase, Assignment>();
@@ -282,6 +305,7 @@ function endpointAssignment(view: View, task: Task): Assignment {
     ...(task.NetworksAttachments?.some(({ OnNode }) => OnNode && isExternal(OnNode))
       ? { external: true as const }
       : {}),
+    ...publishingOf(task),
     serving: phase === "serving",
     ...(phase === "draining" ? { draining: true as const } : {}),
     ...(nameservers?.length ? { nameservers } : {}),

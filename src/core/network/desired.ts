@@ -13,6 +13,7 @@ import type { Opening } from "./openings.ts";
 import { withOneHolder } from "./one_holder.ts";
 import { isIPv4 } from "../../base/addresses.ts";
 import { isMachineAddress, isSameFamily } from "../../model/machine_address.ts";
+import { type EngineTask, engineTasks, standIns } from "./engine_ports.ts";
 
 /** Bytes that VXLAN over IPv4 adds to each frame: outer Ethernet, IP, UDP and VXLAN headers. */
 const VXLAN_OVERHEAD = 50;
@@ -37,6 +38,7 @@ export interface DesiredState {
   readonly published: readonly PublishedServer[];
   /** The `serverKey` of each port that must pass `FORWARD` also with IPVS; see `firewall/`. */
   readonly forwarded?: ReadonlySet<string>;
+  readonly engineTasks?: readonly EngineTask[];
   /** Absent while the node is not on the mesh's network. */
   readonly openings?: readonly Opening[];
   /** Groups of tasks that may talk to each other on the mesh's network, by their common network. */
@@ -61,6 +63,8 @@ export function desiredState(told: Picture, facts: NodeFacts): DesiredState {
   const peers = new Set<string>();
   const remotes = remotesByNetwork(picture, facts);
   const tasks = tasksByNetwork(picture, facts);
+  const plain = engineTasks(told, facts.nodeId);
+  const held = new Set(standIns(plain));
   const vips = vipsByNetwork(picture);
   const leaving = leavingByNetwork(picture, facts);
   for (const [id, network] of picture.networks) {
@@ -87,7 +91,7 @@ export function desiredState(told: Picture, facts: NodeFacts): DesiredState {
       ...(network.encryption ? { encryption: network.encryption } : {}),
       peers: network.peers.map(({ addr }) => addr).sort(),
       remotes: (remotes.get(id) ?? []).sort(byAddress),
-      tasks: (tasks.get(id) ?? []).sort(),
+      tasks: (tasks.get(id) ?? []).filter((address) => !held.has(address)).sort(),
       leaving: (leaving.get(id) ?? []).sort(),
       vips: [...vips.get(id) ?? []].sort(),
     });
@@ -98,6 +102,7 @@ export function desiredState(told: Picture, facts: NodeFacts): DesiredState {
     networks,
     balancers: desiredBalancers(picture, networks),
     published: desiredPublished(picture, networks, facts),
+    ...(plain.length > 0 ? { engineTasks: plain } : {}),
     ...(mesh ? { openings: openingsOn(picture, mesh.id) } : {}),
     ...(mesh ? { companions: companionsOn(picture, mesh.id, facts.nodeId) } : {}),
     peers: [...peers].sort(),

@@ -1,6 +1,6 @@
 import { matches, parseConstraints } from "../../model/constraint.ts";
 import type { Node } from "../../model/node.ts";
-import { isMeshed, isRollingOut } from "../../model/service.ts";
+import { isMeshed, isProxied, isRollingOut } from "../../model/service.ts";
 import type { Service } from "../../model/service.ts";
 import type { TaskSpec } from "../../model/service_spec.ts";
 import { endpointText, significant } from "../../model/significant_spec.ts";
@@ -75,7 +75,8 @@ export function isOutdated(service: Service, task: Task, node: Node | undefined)
  * Whether the service has a domain but the task is not yet on the routing mesh's network. The proxy
  * needs that network to reach the task.
  */
-function lacksMesh(service: Service, { NetworksAttachments = [] }: Task): boolean {
+function lacksMesh(service: Service, { NetworksAttachments = [], Publishing }: Task): boolean {
+  if (Publishing?.Via) return isProxied(service);
   const own = service.Spec.TaskTemplate?.Networks?.length ?? 0;
   return service.Domains !== undefined && isMeshed(service) && NetworksAttachments.length <= own;
 }

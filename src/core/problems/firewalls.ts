@@ -4,7 +4,7 @@ import type { GuardedPort, PortRules } from "../../model/guarded_port.ts";
 import { type Node, nodeName } from "../../model/node.ts";
 import { hasLocalMesh, meshCommand } from "../../model/node_mesh.ts";
 import { portAddresses } from "../../model/port_addresses.ts";
-import { spanText } from "../../model/port_ranges.ts";
+import { hasPort, spanText } from "../../model/port_ranges.ts";
 import { isLocalPort, sourceOf } from "../../model/port_source.ts";
 import type { Problem } from "../../model/problem.ts";
 import { PROXY_NAME } from "../../model/proxy_folder.ts";
@@ -13,6 +13,8 @@ import { ingressPorts, type Service } from "../../model/service.ts";
 import { domainsIfValid, domainsIn, isOnHost } from "../../model/service_domains.ts";
 import type { ServiceSpec } from "../../model/service_spec.ts";
 import type { View } from "../../model/view.ts";
+import { portsForEngine } from "../../model/publishing.ts";
+import { getsPlainTasks } from "../../model/plain.ts";
 
 const MAX_NAMED_PORTS = 20;
 
@@ -21,6 +23,8 @@ export interface ServicePort {
   readonly port: GuardedPort;
   /** Whether nodes without a task answer too. */
   readonly isEverywhere: boolean;
+  /** Set for a planned service that gets a plain task. */
+  readonly plain?: Pick<Service, "Spec" | "Endpoint">;
 }
 
 /** A node's answer, with one entry for each port. */
@@ -62,12 +66,33 @@ export function reachablePorts(
   });
 }
 
+/** The port as the firewall of each node meets it: the engine has the ports of a plain task. */
+export function portByNode(
+  view: View,
+  { service, port, plain }: ServicePort,
+): (node: Node) => GuardedPort {
+  const tasks = [...view.tasksOfService(view.byName("service", service)?.ID ?? "")]
+    .filter(({ NodeID, DesiredState }) => NodeID && DesiredState === "running");
+  const byNode = Map.groupBy(tasks, ({ NodeID }) => NodeID);
+  const isAlone = view.count("node") === 1;
+  return (node) => {
+    const own = byNode.get(node.ID) ?? [];
+    // A planned task stays on its node, and a first one is only certain with a single node.
+    const ports = plain && (own.length > 0 || isAlone)
+      ? portsForEngine(plain, node)
+      : own.flatMap(({ Publishing }) => Publishing?.Ports ?? []);
+    return hasPort(ports, port.protocol, port.published) ? { ...port, kind: "engine" } : port;
+  };
+}
+
 /** The ports of services that are about to be deployed, with the proxy's if they have domains. */
 export function plannedPorts(view: View, specs: readonly ServiceSpec[]): ServicePort[] {
   return [
-    ...specs.flatMap((Spec) =>
-      reachablePorts(view, { Spec, Endpoint: { Ports: Spec.EndpointSpec?.Ports ?? [] } })
-    ),
+    ...specs.flatMap((Spec) => {
+      const service = { Spec, Endpoint: { Ports: Spec.EndpointSpec?.Ports ?? [] } };
+      const form = getsPlainTasks(view, Spec) && { plain: service };
+      return reachablePorts(view, service).map((port) => ({ ...port, ...form }));
+    }),
     ...specs.some(hasDomains) ? OF_PROXY : [],
   ];
 }
@@ -75,8 +100,9 @@ export function plannedPorts(view: View, specs: readonly ServiceSpec[]): Service
 /** Those of the {@link plannedPorts} that the services do not have yet. */
 export function newPorts(view: View, specs: readonly ServiceSpec[]): ServicePort[] {
   const present = specs.flatMap(({ Name = "" }) => view.byName("service", Name)?.Spec ?? []);
-  const had = new Set(plannedPorts(view, present).map((one) => JSON.stringify(one)));
-  return plannedPorts(view, specs).filter((one) => !had.has(JSON.stringify(one)));
+  const keyOf = ({ plain: _, ...port }: ServicePort): string => JSON.stringify(port);
+  const had = new Set(plannedPorts(view, present).map(keyOf));
+  return plannedPorts(view, specs).filter((one) => !had.has(keyOf(one)));
 }
 
 const CAUSES: Readonly<Record<PortRules["Gaps"][number]["Cause"], readonly [string, string]>> = {

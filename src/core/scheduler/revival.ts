@@ -17,6 +17,7 @@ import { dataNames } from "../../model/task_data.ts";
 import { isTerminal } from "../../model/task_state.ts";
 import type { Change, View } from "../../model/view.ts";
 import { placeOn } from "../data/home.ts";
+import { canPublish } from "../../model/publishing.ts";
 
 const placeOf = ({ Slot, NodeID }: Task): number | string | undefined => Slot ?? NodeID;
 
@@ -55,8 +56,9 @@ export function nearKeeper(task: Task, old: Task): Task {
   };
 }
 
-/** Whether the container of `old` is where the placed task would create its own. */
-export const isInPlace = (old: Task, placed: Task): boolean => placeText(old) === placeText(placed);
+/** Whether the container of `old` is where the placed task would create its own, with its ports. */
+export const isInPlace = (old: Task, placed: Task): boolean =>
+  placeText(old) === placeText(placed) && canPublish(old, placed);
 
 const placeText = ({ NodeID, Joins = [], GenericResources = [] }: Task): string =>
   JSON.stringify([NodeID, Joins.map(({ ContainerID }) => ContainerID), GenericResources]);
@@ -68,10 +70,11 @@ const placeText = ({ NodeID, Joins = [], GenericResources = [] }: Task): string 
 export function revival(old: Task, placed: Task, nowMs: number): Change[] {
   const { ID, Version, NetworksAttachments, Status: { ContainerStatus, ...end } } = old;
   const hasFailed = ["failed", "rejected"].includes(end.State) && !isEvicted(old);
-  const { Plain: _form, ...successor } = placed;
+  const { Plain: _form, Publishing: _ports, ...successor } = placed;
   const revived: Task = {
     ...successor,
     ...(old.Plain && { Plain: true }),
+    ...(old.Publishing && { Publishing: old.Publishing }),
     ...{ ID, Version, ...(NetworksAttachments && { NetworksAttachments }) },
     ...(hasFailed && placed.Replaces === ID && { Replaces: placed.ID }),
     Status: {

@@ -26,6 +26,7 @@ import { isTerminal } from "../../model/task_state.ts";
 import { isInPlace, keepersOf, nearKeeper, revival } from "./revival.ts";
 import { preferenceOf } from "./same_node.ts";
 import { homeNode, projectOf } from "../../model/project_home.ts";
+import { publishingOn } from "../../model/publishing.ts";
 
 /** The result of one scheduling pass. */
 export interface Schedule {
@@ -217,7 +218,13 @@ export class Scheduler {
         if ("untilMs" in result) {
           wakeAtMs = Math.min(wakeAtMs, result.untilMs);
         } else if (!("Kind" in result)) {
-          const plain = assigned(task, result, now, keeps && nodeKeeps(view, result.info.node.ID));
+          const plain = assigned(
+            view,
+            task,
+            result,
+            now,
+            keeps && nodeKeeps(view, result.info.node.ID),
+          );
           const old = keeper && isInPlace(keeper, plain) ? keeper : undefined;
           if (old && !isTerminal(old.Status.State)) {
             if (!task.AwaitsContainer) changes.push(awaitingContainer(task, now));
@@ -292,11 +299,19 @@ function isUnwanted(task: Task): boolean {
   return task.DesiredState === "shutdown" || task.DesiredState === "remove";
 }
 
-function assigned(task: Task, { info, generic, joins }: Placed, now: string, Kept = false): Task {
+function assigned(
+  view: View,
+  task: Task,
+  { info, generic, joins }: Placed,
+  now: string,
+  Kept = false,
+): Task {
   const { Wait: _, AwaitsContainer: ___, Status: { Err: __, ...status }, ...rest } = task;
+  const Publishing = publishingOn(view, task, info.node);
   const object: Task = {
     ...rest,
     ...(Kept && { Kept }),
+    ...(Publishing && { Publishing }),
     NodeID: info.node.ID,
     ...(joins ? { Joins: joins } : {}),
     ...(generic.length > 0 ? { GenericResources: generic } : {}),

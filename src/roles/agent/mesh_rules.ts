@@ -165,7 +165,7 @@ export class MeshRules {
       const [reason] = messageOf(error).split("\n");
       this.#bridgeProblem = isEmpty
         ? undefined
-        : `tasks on the ingress network can reach each other, and source=preserve fails (${reason}): use a kernel with CONFIG_NF_TABLES_BRIDGE`;
+        : `tasks on the ingress network can reach each other, and source=preserve and the ports of plain containers fail through other nodes (${reason}): use a kernel with CONFIG_NF_TABLES_BRIDGE`;
     }
     this.#bridgeRules = table;
   }
@@ -247,12 +247,15 @@ export class MeshRules {
 }
 
 /** One text for each way from a virtual address or a published port to a task. */
-function routesOf({ balancers, published, avoided }: DesiredState): Set<string> {
+function routesOf({ balancers, published, avoided, engineTasks = [] }: DesiredState): Set<string> {
   const routes = (from: string, reals: readonly RealServer[]): string[] =>
     reals.filter(({ address }) => !avoided?.has(address))
       .map(({ address, weight }) => `${from} ${address} ${weight}`);
   return new Set([
     ...balancers.flatMap(({ address, reals }) => routes(address, reals)),
+    ...engineTasks.flatMap(({ ports, standIn, address, isClosed }) =>
+      isClosed ? [] : ports.map(({ protocol }) => `${protocol} ${standIn} ${address}`)
+    ),
     ...published.flatMap(({ protocol, published, target, count, except, addresses, reals }) =>
       routes(`${protocol} ${published} ${target} ${count} ${except} ${addresses}`, reals)
     ),

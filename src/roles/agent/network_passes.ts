@@ -32,6 +32,8 @@ import { TakenPorts } from "./taken_ports.ts";
 import type { ProbedNetwork } from "./offload_probe.ts";
 import type { Runtime } from "../runtime.ts";
 import { guardRoutes } from "./route_guard.ts";
+import { closedPorts, engineTasks } from "../../core/network/engine_ports.ts";
+import { serverKey } from "../../core/network/port_spans.ts";
 
 export interface PassOptions extends Runtime {
   readonly nodeId: string;
@@ -123,6 +125,8 @@ export class NetworkPasses {
   #portProblems: ReadonlyMap<string, NetworkProblem> = new Map();
   #relayProblems: ReadonlyMap<string, NetworkProblem> = new Map();
   #portClashes: ReadonlyMap<string, NetworkProblem> = new Map();
+  /** The `serverKey` of each port of the engine that the kernel's rules keep closed. */
+  #closed: ReadonlySet<string> = new Set();
   #mtuKnown: number | undefined;
   #areEngineRulesGone = false;
   /** The arguments of the last `openMesh`; undefined if it must run again. */
@@ -168,6 +172,12 @@ export class NetworkPasses {
       queued: this.#queued,
       movedMs: this.#movedMs,
       hasLooked: (port) => this.#taken.hasLooked(port),
+      hasClosed: (id) =>
+        closedPorts(
+          engineTasks(this.#loop.wanted(), this.#options.nodeId).filter((one) =>
+            one.serviceId === id
+          ),
+        ).every((port) => this.#closed.has(serverKey(port))),
       doubtPorts: () => this.#taken.doubt(),
       takenPorts: this.#portProblems,
       passingPorts: this.#passingPorts,
@@ -314,6 +324,7 @@ export class NetworkPasses {
     const newest = this.#loop.wanted();
     const weighed = newest.avoided === picture.avoided ? desired : reweighed(desired, newest);
     const inForce = await this.#rules.apply(weighed, observed, { fresh, audit }, signal);
+    this.#closed = new Set(closedPorts(desired.engineTasks ?? []).map(serverKey));
     this.#relayProblems = relayAll(this.#options.relays, taken);
     await this.#rules.letGo(desired, audit, signal);
     this.#balancing = countBalancing(desired);

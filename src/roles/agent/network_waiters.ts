@@ -33,6 +33,8 @@ export interface PassState {
   readonly trouble: string | undefined;
   /** True if the last network sync pass checked this port for a conflict with another program. */
   readonly hasLooked: (port: PublishedPort) => boolean;
+  /** False while the engine's ports of a service are open although a safe update has closed it. */
+  readonly hasClosed: (serviceId: string) => boolean;
   readonly doubtPorts: () => void;
   /** Messages about published ports that are in use already, by `serverKey`. */
   readonly takenPorts: ReadonlyMap<string, NetworkProblem>;
@@ -89,10 +91,10 @@ export class NetworkWaiters {
     try {
       for (;;) {
         signal.throwIfAborted();
-        const { picture, ready, problems, lasting, hasLooked } = this.#state();
+        const { picture, ready, problems, lasting, hasLooked, hasClosed } = this.#state();
         const found = ready.get(networkId);
         const told = picture.networks.get(networkId);
-        if (found && told) {
+        if (found && told && (!picture.services.get(serviceId)?.isClosed || hasClosed(serviceId))) {
           const ports = told.ingress ? picture.services.get(serviceId)?.ports ?? [] : [];
           // A new service's ports may not have been checked for conflicts yet. In that case, keep
           // waiting for the next sync pass, unless the timeout has expired.

@@ -5,7 +5,7 @@ import {
   singlePorts,
 } from "../../core/network/relay/relayed_ports.ts";
 import type { RelayedPort } from "../../core/network/relay/relayed_ports.ts";
-import { NAME_SOCKET_PORT } from "../../core/network/nftables/name_port.ts";
+import { NAME_SOCKET_PORT } from "../../model/network.ts";
 import { type NetworkProblem, portProblem } from "../../model/network_problem.ts";
 import type { TakenLook } from "./taken_ports.ts";
 import { serverKey } from "../../core/network/port_spans.ts";
@@ -56,7 +56,7 @@ export function relayAll(
       : failures.get(relayedKey(port));
   const found = new Map<string, NetworkProblem>();
   for (const { server, first, fits, ports } of wanted) {
-    if (!first || problems.has(serverKey(server))) continue;
+    if (!first || server.engine || problems.has(serverKey(server))) continue;
     const failed = ports.find(reasonOf);
     if (fits && !failed) continue;
     const [how, kind] = first.header

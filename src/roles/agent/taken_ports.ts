@@ -1,9 +1,9 @@
 import type { PublishedServer } from "../../core/network/balancing/balancer.ts";
 import { portFinder, serverKey } from "../../core/network/port_spans.ts";
 import {
+  inUseBy,
   type NetworkProblem,
   portProblem,
-  takenPortAdvice,
   THE_AGENT,
 } from "../../model/network_problem.ts";
 import type { PublishedPort } from "../../model/session.ts";
@@ -85,9 +85,11 @@ export class TakenPorts {
   }
 
   async look(
-    published: readonly PublishedServer[],
+    all: readonly PublishedServer[],
     audit: boolean,
   ): Promise<TakenLook> {
+    // The engine's proxy listens at the engine's ports, and the engine refuses a taken one itself.
+    const published = all.filter(({ engine }) => !engine);
     const asked = published.map((server) => [serverKey(server), server.count, server.addresses])
       .join();
     const again = (audit && published.length > 0) || this.#passing.size > 0;
@@ -100,7 +102,7 @@ export class TakenPorts {
       );
       this.#known = asked;
     }
-    this.#looked = new Set(published.map(serverKey));
+    this.#looked = new Set(all.map(serverKey));
     const problems = new Map<string, NetworkProblem>();
     const serverAt = portFinder(published);
     const taken = Map.groupBy(
@@ -121,6 +123,14 @@ export class TakenPorts {
       if (lost.length === 0) return [server];
       return server.count ? [{ ...server, except: [...server.except ?? [], ...lost] }] : [];
     });
+    // While a service changes its form or its node, its other tasks get the port's clients. The mesh
+    // must have had the port, or a task must hold it, because nothing else keeps a program's port.
+    free.push(
+      ...all.filter((server) =>
+        server.engine && server.reals.length > 0 &&
+        (server.engine === "bound" || this.#holder(server.protocol, server.published))
+      ),
+    );
     this.#holder = portFinder(free);
     return { free, problems, passing: this.#passing };
   }
@@ -152,8 +162,8 @@ export class TakenPorts {
     const what = held
       ? `is answered by the mesh, so ${user} on this node, which listens there, is not reached`
       : this.#passing.has(key)
-      ? "is still published by another task on this node (mode=host)"
-      : `is in use by ${user} on this node: ${takenPortAdvice(user)}`;
+      ? "is still published by another task on this node"
+      : inUseBy(user);
     const amount = more > 0 ? `${more + 1} taken ports` : "a taken port";
     const part = server.count ? `has ${amount}; ${port} ` : "";
     return portProblem(server, server.name, part + what);

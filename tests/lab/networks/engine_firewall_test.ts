@@ -22,7 +22,7 @@ const engine = {
 };
 const host = new OverlayHost(engine, { observe: () => Promise.resolve(undefined) });
 const signal = AbortSignal.timeout(60_000);
-const open = () => host.openMesh("fl-9", [], signal).then(() => "open", ({ message }) => message);
+const open = () => host.openMesh("fl-9", ["fl-9+"], signal).then(() => "open", ({ message }) => message);
 await run("ip link add fl-9 type bridge; iptables -P FORWARD DROP");
 // An engine that has changed to nftables leaves this jump behind.
 await run("iptables -N DOCKER-USER; iptables -A FORWARD -j DOCKER-USER");

@@ -100,7 +100,9 @@ Deno.test("a name server keeps its address and its port", async (t) => {
         await until(
           "fleet's rules are gone",
           async () =>
-            !/FLEET-FORWARD|masquerade/.test(await on(h2, "iptables -S; nft list table ip fleet")),
+            !/FLEET-FORWARD|ip saddr \S+ masquerade/.test(
+              await on(h2, "iptables -S; nft list table ip fleet"),
+            ),
         );
       });
     }

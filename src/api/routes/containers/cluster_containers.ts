@@ -13,6 +13,7 @@ import type { EventQuery } from "../../events/event_query.ts";
 import { mergeEvents } from "../../events/merge_events.ts";
 import { apiPath } from "../../front/route_choice.ts";
 import { isUp } from "../../../model/task_restarts.ts";
+import { joinedNetworks } from "../../../model/publishing.ts";
 
 type App = (request: Request) => Promise<Response>;
 type LabelsOf = (task: Task) => Record<string, string>;
@@ -82,7 +83,7 @@ function eventOf(task: Task, Action: string, labels: Record<string, string>): Cl
 
 function listed(view: View, task: Task, Labels: Record<string, string>) {
   const { Image = "", Command = [], Args = [] } = task.Spec.ContainerSpec ?? {};
-  const networks = (task.NetworksAttachments ?? []).map(({ NetworkID, Addresses }) => {
+  const networks = joinedNetworks(task).map(({ NetworkID, Addresses }) => {
     const [IPAddress = "", bits = 0] = Addresses?.[0]?.split("/") ?? [];
     const name = view.get("network", NetworkID)?.Spec.Name ?? NetworkID;
     return [name, { NetworkID, IPAddress, IPPrefixLen: Number(bits) }] as const;

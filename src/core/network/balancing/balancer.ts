@@ -63,6 +63,11 @@ export interface PublishedServer {
    * (`relay/relayed_ports.ts`).
    */
   readonly source?: "node-local" | "preserve" | "proxy";
+  /**
+   * Set if the engine publishes the port for a task of this node, which is not among `reals`. It is
+   * `bound` once that task runs.
+   */
+  readonly engine?: "due" | "bound";
   readonly reals: readonly RealServer[];
 }
 
@@ -171,14 +176,20 @@ export function desiredPublished(
 ): PublishedServer[] {
   const ingress = networks.find((network) => network.ingress);
   if (!ingress) return [];
-  const reals = new Map<string, (RealServer & { nodeId: string })[]>();
+  const reals = new Map<string, (RealServer & { nodeId: string; own: readonly string[] })[]>();
+  const ofEngine = new Map<string, "due" | "bound">();
   for (
-    const { serviceId = "", nodeId, addresses, serving, draining } of picture.endpoints.values()
+    const { serviceId = "", nodeId, addresses, serving, draining, publishing } of picture.endpoints
+      .values()
   ) {
-    if (!serving && !draining) continue;
+    const own = nodeId === here ? publishing?.ports.map(serverKey) ?? [] : [];
+    for (const key of own.map((one) => `${serviceId} ${one}`)) {
+      ofEngine.set(key, serving || draining ? "bound" : ofEngine.get(key) ?? "due");
+    }
+    if ((!serving && !draining) || (nodeId === here && publishing?.via)) continue;
     for (const { networkId, address } of addresses) {
       if (networkId !== ingress.id) continue;
-      const real = { address, weight: serving ? 1 : 0, nodeId };
+      const real = { address, weight: serving ? 1 : 0, nodeId, own };
       const of = reals.get(serviceId);
       if (of) of.push(real);
       else reals.set(serviceId, [real]);
@@ -192,15 +203,24 @@ export function desiredPublished(
       // The managers' API port is never published, even if a service in the store asks for it.
       const hasApi = port.protocol === "tcp" && inSpan(apiPort, port.published, port.count);
       if (hasApi && !port.count) continue;
-      const behind = (reals.get(serviceId) ?? []).filter(({ nodeId }) =>
-        (port.source !== "node-local" && !localPorts) || nodeId === here
+      const behind = (reals.get(serviceId) ?? []).filter(({ nodeId, own }) =>
+        nodeId === here
+          ? !own.includes(serverKey(port))
+          : port.source !== "node-local" && !localPorts
       ).filter(({ address }) =>
         // IPVS and the relay keep a UDP client with a draining task.
         port.protocol !== "udp" || !picture.avoided?.has(address)
       ).map(({ address, weight }) => ({ address, weight })).sort((a, b) =>
         a.address < b.address ? -1 : 1
       );
-      found.push({ name, ...port, ...(hasApi && { except: [apiPort] }), reals: behind });
+      const engine = ofEngine.get(`${serviceId} ${serverKey(port)}`);
+      found.push({
+        name,
+        ...port,
+        ...(hasApi && { except: [apiPort] }),
+        ...(engine && { engine }),
+        reals: behind,
+      });
     }
   }
   return found.sort((a, b) => a.published - b.published || compareText(serverKey(a), serverKey(b)));

@@ -40,7 +40,10 @@ export function staleFlows(
   const { networks, balancers, published, avoided } = state;
   const vips = new Map(balancers.map((server) => [server.address, server]));
   const serverAt = portFinder(published);
-  const gateway = networks.find(({ ingress }) => ingress)?.gateway;
+  const { gateway, subnet: mesh } = networks.find(({ ingress }) => ingress) ?? {};
+  const behind = new Map(
+    state.engineTasks?.filter(({ isClosed }) => !isClosed).map((one) => [one.standIn, one.address]),
+  );
   const all = [...networks, ...former];
 
   const misses = (flow: Flow, reals: readonly RealServer[], port: number, source = ""): boolean =>
@@ -53,6 +56,7 @@ export function staleFlows(
     const { protocol, asked, port, real } = flow;
     const vip = vips.get(asked);
     if (vip) return misses(flow, vip.reals, port, vip.source);
+    if (mesh && !flow.isLocal && inCidr(asked, mesh)) return real !== (behind.get(asked) ?? asked);
     const server = flow.isLocal || isLoopback(asked) ? serverAt(protocol, port, asked) : undefined;
     if (
       server && (server.addresses?.includes(asked) ?? true) &&

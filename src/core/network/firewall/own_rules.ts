@@ -16,7 +16,7 @@ const meshRules = (chain: string, bridge: string, verdict: string): string[] => 
 /** Also true for the rules that versions before 0.5.0 put into `DOCKER-USER`. */
 function isMeshRule(line: string): boolean {
   const [, chain, bridge = "", verdict = ""] =
-    /^-A (\S+) -[io] (fl-\d+) .* -j (ACCEPT|RETURN)$/.exec(line) ?? [];
+    /^-A (\S+) -[io] (fl-\d+\+?) .* -j (ACCEPT|RETURN)$/.exec(line) ?? [];
   return chain !== undefined && meshRules(chain, bridge, verdict).includes(line);
 }
 
@@ -64,14 +64,14 @@ export const dropsAllForwarded = (filter: readonly string[]): boolean =>
   filter.includes("-P FORWARD DROP") && engineJump(chainOf(filter, "FORWARD")) === undefined;
 
 /**
- * The arguments of the calls of `iptables` that admit published ports to the mesh's bridge. The
+ * The arguments of the calls of `iptables` that admit published ports to these bridges. The
  * rules stand where the engine admits its own ports, so the same rules of the owner come first.
  */
-export function planMesh(filter: readonly string[], bridge: string | undefined): string[] {
+export function planMesh(filter: readonly string[], bridges: readonly string[]): string[] {
   const forward = chainOf(filter, "FORWARD").filter((line) => !isMeshRule(line));
   const at = engineJump(forward);
   const wanted = (chain: string, verdict: string): string[] =>
-    bridge && at !== undefined ? meshRules(chain, bridge, verdict) : [];
+    at === undefined ? [] : bridges.flatMap((bridge) => meshRules(chain, bridge, verdict));
   // Engines before 28 drop packets between their bridges earlier than that.
   const isolates = forward.includes(`-A FORWARD -j ${ISOLATION_CHAIN}`);
   const exempted = isolates ? wanted(ISOLATION_CHAIN, "RETURN") : [];

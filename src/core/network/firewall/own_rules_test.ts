@@ -12,7 +12,7 @@ Deno.test("the mesh is admitted behind the owner's rules, before its rules of 0.
     ...inChain("FORWARD", BAN, "-j DOCKER-USER", "-j DOCKER-FORWARD", "-j ufw-reject-forward"),
     ...inChain("DOCKER-USER", ...OURS, "-o fl-9 -j ACCEPT", "-j RETURN"),
   ];
-  assert.deepEqual(planMesh(filter, "fl-9"), [
+  assert.deepEqual(planMesh(filter, ["fl-9"]), [
     `-I FORWARD 3 ${OURS[0]}`,
     `-I FORWARD 4 ${OURS[1]}`,
     ...OURS.map((rule) => `-D DOCKER-USER ${rule}`),
@@ -20,7 +20,7 @@ Deno.test("the mesh is admitted behind the owner's rules, before its rules of 0.
 });
 
 Deno.test("the mesh's rules stay in their place, and move back to it", () => {
-  const plan = (...rules: string[]) => planMesh(inChain("FORWARD", ...rules), "fl-9");
+  const plan = (...rules: string[]) => planMesh(inChain("FORWARD", ...rules), ["fl-9"]);
   assert.deepEqual(plan("-j DOCKER-USER", ...OURS, "-j DOCKER-FORWARD"), []);
   const moved = (...places: number[]) =>
     OURS.flatMap((rule, i) => [`-D FORWARD ${rule}`, `-I FORWARD ${places[i]} ${rule}`]);
@@ -31,7 +31,7 @@ Deno.test("the mesh's rules stay in their place, and move back to it", () => {
 
 Deno.test("on an older engine, a rule that guards only older networks guards the mesh too", () => {
   const early = ["-j DOCKER-USER", "-j DOCKER-ISOLATION-STAGE-1", "-o fl-9 -j DOCKER"];
-  assert.deepEqual(planMesh(inChain("FORWARD", ...early, BAN, "-o docker0 -j DOCKER"), "fl-9"), [
+  assert.deepEqual(planMesh(inChain("FORWARD", ...early, BAN, "-o docker0 -j DOCKER"), ["fl-9"]), [
     `-I FORWARD 5 ${OURS[0]}`,
     `-I FORWARD 6 ${OURS[1]}`,
     `-I DOCKER-ISOLATION-STAGE-1 1 ${IN} RETURN`,

@@ -106,7 +106,7 @@ function served<T extends VirtualServer | PublishedServer>(servers: readonly T[]
  * on overlay networks. The node's name server listens on the overlay addresses. Without the
  * exception, a service that publishes port 53 would receive the containers' DNS queries.
  */
-function atNode(networks: DesiredState["networks"], without?: string): Rule {
+export function atNode(networks: DesiredState["networks"], without?: string): Rule {
   const others = rule`ip daddr != ${subnetSet(networks)} fib daddr type local`;
   return without ? rule`ip daddr != ${without} ${others}` : others;
 }

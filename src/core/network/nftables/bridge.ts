@@ -5,6 +5,7 @@ import { betweenTasks } from "./separation.ts";
 import { baseChain, namedSet, rule, tableOf } from "./table.ts";
 import type { Chain, NamedSet, Table } from "./table.ts";
 import { targetElements } from "../port_spans.ts";
+import { standInChains } from "./engine_ports.ts";
 
 /**
  * Limits for the map in which the bridge's rules remember connections: the maximum number of
@@ -29,6 +30,7 @@ export function nftBridgeRules(state: DesiredState, ports?: MeshPorts): Table {
       ? [baseChain("separate", "filter hook prerouting priority -200", rules)]
       : [],
     ...preserveChain(state),
+    ...standInChains(state),
   ]);
 }
 

@@ -3,11 +3,15 @@ import { isIPv4 } from "../../../base/addresses.ts";
 import { bridgeSet, chainsByBridge } from "./network_sets.ts";
 import { baseChain, lookUp, rule, tableOf } from "./table.ts";
 import type { Chain, Rule, Table } from "./table.ts";
+import { closingChains } from "./engine_ports.ts";
 
 /** Isolates networks with IPv6 as `ruleset.ts` does for IPv4. */
 export function nftIpv6Rules(state: DesiredState): Table {
   const { networks, facts } = state;
-  const guards = networks.length === 0 || isIPv4(facts.dataPathAddr) ? [] : dataPathChains(state);
+  const guards = [
+    ...networks.length === 0 || isIPv4(facts.dataPathAddr) ? [] : dataPathChains(state),
+    ...closingChains(state, "ip6"),
+  ];
   const dual = networks.filter(({ subnet6 }) => subnet6);
   if (dual.length === 0 && guards.length === 0) return tableOf("ip6", []);
   const from = chainsByBridge("from", dual, ({ subnet6, internal }) => [

@@ -7,11 +7,10 @@
 import type { DesiredNetwork } from "../desired_network.ts";
 import { bridgeSet } from "./network_sets.ts";
 import { baseChain, type Chain, namedSet, rule } from "./table.ts";
+import { NAME_SOCKET_PORT } from "../../../model/network.ts";
 
 /** The port that containers and other nodes ask. */
 export const NAME_PORT = 53;
-/** The port of the name server's sockets. IANA assigns it to nobody, and only root can take it. */
-export const NAME_SOCKET_PORT = 253;
 
 const PROTOCOLS = ["udp", "tcp"] as const;
 

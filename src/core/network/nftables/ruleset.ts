@@ -8,6 +8,7 @@ import { bridgeSet, chainsByBridge, subnetSet } from "./network_sets.ts";
 import { declaredChain } from "./separation.ts";
 import { baseChain, lookUp, namedSet, rule, setOf, tableOf } from "./table.ts";
 import type { Chain, Rule, Table } from "./table.ts";
+import { closingChains, enginePortChains, standInAnswers } from "./engine_ports.ts";
 
 /**
  * The IPv4 rules of this node. They implement virtual addresses and published ports, and restrict
@@ -29,10 +30,13 @@ export function nftRuleset(
     ...filterChains(state),
     ...namePortChains(state.networks),
     ...declaredChain(state),
+    ...enginePortChains(state),
+    ...closingChains(state, "ip"),
   ]);
 }
 
-function filterChains({ networks, balancers, peers: all, facts }: DesiredState): Chain[] {
+function filterChains(state: DesiredState): Chain[] {
+  const { networks, balancers, peers: all, facts } = state;
   // `ipv6.ts` guards a data path over IPv6.
   const peers = all.filter(isIPv4);
   const idle = balancers.filter(({ reals }) => !reals.some(({ weight }) => weight > 0))
@@ -56,6 +60,7 @@ function filterChains({ networks, balancers, peers: all, facts }: DesiredState):
     // With this priority, the chain runs before any NAT, so the rules see the original destination
     // address.
     baseChain("isolate", "filter hook prerouting priority -160", [
+      ...standInAnswers(state),
       // A container reaches no network but its own.
       rule`ip daddr ${subnetSet(networks)} iifname vmap ${ownNetwork}`,
       ...forInternal("iifname", "inside", (network) => [

@@ -58,9 +58,11 @@ export function addWeb(
   }
 }
 
-/** The nodes with the proxy, if a certificate, the levels or a node's prefixes have changed. */
+/** The nodes with the proxy, if a certificate, the levels, prefixes or gateways have changed. */
 export function webReach(view: View, change: Applied): string[] {
-  const proxy = changesWeb(change) && clusterOf(view)?.Web?.ServiceID;
+  const isDue = changesWeb(change) ||
+    (changesGateways(change) && clusterOf(view)?.Web?.TrustedProxies);
+  const proxy = isDue && clusterOf(view)?.Web?.ServiceID;
   return proxy ? [...view.tasksOfService(proxy)].flatMap(({ NodeID }) => NodeID ?? []) : [];
 }
 
@@ -81,6 +83,18 @@ function spelledOut(site: WebSite, prefixes: readonly string[]): WebSite {
   return { ...site, Allow, admitsLocal: true };
 }
 
+/** The engine passes IPv6 clients to a plain container, such as a trusted proxy, from its gateway. */
+function engineGateways(view: View): string[] {
+  const found = [...view.all("task")].flatMap(({ Publishing, NodeID = "", Spec }) =>
+    (Publishing?.Ports.length ? Spec.Networks ?? [] : [])
+      .flatMap(({ Target = "" }) => view.get("network", Target)?.Gateways?.[NodeID] ?? [])
+  );
+  return [...new Set(found)].sort();
+}
+
+const changesGateways = ({ table, object, previous }: Applied): boolean =>
+  table === "network" || (table === "task" && !object.Publishing !== !previous?.Publishing);
+
 function webAssignments(view: View, proxy: string, hasDashboard: boolean): Assignment[] {
   const { Web = {} } = clusterOf(view) ?? {};
   const account = Web.Accounts?.find(({ Authority }) => Authority === authorityOf(Web));
@@ -94,7 +108,8 @@ function webAssignments(view: View, proxy: string, hasDashboard: boolean): Assig
     ...(sites.some(({ Allow }) => Allow) && {
       mesh: [...view.all("network")].filter(({ Spec }) => Spec.Ingress).map(subnetOf).filter(
         Boolean,
-      ),
+      )
+        .concat(Web.TrustedProxies ? engineGateways(view) : []),
     }),
     ...(account ? { thumbprint: account.Thumbprint } : {}),
     ...(Web.Config === undefined ? {} : { config: Web.Config }),

@@ -25,6 +25,7 @@ import { MACHINE_LABEL } from "../../../../model/bind_settings.ts";
 import type { Node } from "../../../../model/node.ts";
 import { homeNode, projectOf } from "../../../../model/project_home.ts";
 import { servicesOfProject } from "../../../../model/relations.ts";
+import { routerAdvice } from "../../../../model/publishing.ts";
 
 /**
  * Starts one move for each node that has data, unless any of them is refused. Data that belongs to
@@ -124,6 +125,9 @@ export function tryStackMove(
   if (Moves.length === 0 && rest.Project) maybeMoveHome(tx, stack, to);
   Lines.push(...rest.Lines);
   if (Lines.length > 0) Lines.push(...free.map((name) => `service ${name}: has no data to follow`));
+  for (const name of [...followers, ...rest.Project?.Followers ?? []].sort()) {
+    Lines.push(...routerAdvice(tx, name, target));
+  }
   const templates = servicesOf(tx, stack).flatMap(({ Spec }) => Spec.TaskTemplate ?? []);
   for (const network of yieldingNetworks(tx, templates)) {
     if (!mustYield(tx, network, target)) continue;
