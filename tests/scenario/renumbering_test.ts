@@ -318,3 +318,15 @@ Deno.test("a restore without the project's node keeps the subnet unless a node u
   assert.match(taken.perform("network.create", { spec }).warning, /because node n1 uses/);
   assert.deepEqual(taken.network("back").Spec.Labels, {});
 });
+
+Deno.test("a project that loses its node prefers one on which its subnet is kept", async () => {
+  const world = new World("new");
+  world.addNode("n3", { Description: { Hostname: "n3" } });
+  world.describe("n1", { Subnets: [KEPT.Subnet] });
+  world.updateNode("n2", (node) => ({ ...node, Spec: { ...node.Spec, Availability: "drain" } }));
+  world.create("back", undefined, withKeptSubnet({}, KEPT));
+  const Labels = { "com.docker.stack.namespace": "shop", "io.fleet.rules": "compose" };
+  world.onBack("shop_web", {}, { Labels });
+  await world.settleWithAgents();
+  assert.deepEqual(world.running().map(({ NodeID }) => NodeID), ["n3"]);
+});

@@ -13,6 +13,7 @@ import type { View } from "../../model/view.ts";
 import { bundleOf } from "../data/bundle.ts";
 import { isLeft } from "../data/home.ts";
 import { dataOf, nextTaskOf, STACK_LABEL } from "../data/task_data.ts";
+import { mustYield, yieldingNetworks } from "../../model/kept_subnets.ts";
 import { needOf, refusalOn } from "./needs.ts";
 import type { Need, Trial } from "./needs.ts";
 import { MANY_FAILURES, versionKey } from "./node_info.ts";
@@ -86,7 +87,8 @@ const rankings = perObject((_: Trial["claims"]) => new Map<string, string[]>());
 
 /**
  * The ids of all nodes, for a project without a usable home. First come those with its data, then
- * those with its tasks, then those that suit all of it, then the emptiest.
+ * those with its tasks, then those that suit all of it, then those that leave it its subnets, then
+ * the emptiest.
  */
 function nodesFor(project: string, infos: readonly NodeInfo[], trial: Trial): string[] {
   const { view, claims } = trial;
@@ -97,13 +99,18 @@ function nodesFor(project: string, infos: readonly NodeInfo[], trial: Trial): st
   const whole = new Set(unflawed(fitting(infos, needs, trial), needs, trial));
   const free = services.filter(({ Spec }) => !Spec.TaskTemplate?.Placement?.Constraints?.length);
   const anchors = free.flatMap((service) => anchorsOf(view, service));
+  const networks = yieldingNetworks(view, needs.map(({ task }) => task.Spec));
   const ranked = infos.map((info) => ({
     id: info.node.ID,
     data: anchors.filter((id) => id === info.node.ID).length,
     tasks: free.filter(({ ID }) => info.countOf(ID) > 0).length,
     suits: Number(whole.has(info)),
+    renumbers: networks.filter((one) => mustYield(view, one, info.node)).length,
     load: loadOf(info, project),
-  })).sort((a, b) => b.data - a.data || b.tasks - a.tasks || b.suits - a.suits || a.load - b.load)
+  })).sort((a, b) =>
+    b.data - a.data || b.tasks - a.tasks || b.suits - a.suits || a.renumbers - b.renumbers ||
+    a.load - b.load
+  )
     .map(({ id }) => id);
   rankings(claims).set(project, ranked);
   return ranked;
