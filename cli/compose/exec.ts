@@ -23,7 +23,7 @@ export const verb = defineVerb({
     const command = words[0] === "--" ? words.slice(1) : words;
     if (command.length === 0) throw new FleetError("invalid", "name the command to run");
     const project = await openProject(context, [key]);
-    if (command.some((word) => /\breload\b/.test(word))) warnOfCopies(context, project);
+    if (command.some((word) => /\breload\b/.test(word))) await warnOfCopies(context, project);
     // A container of `run` has no number, and comes after the replicas.
     const services = [...project.services, ...flags.index ? [] : oneOffsOf(project, [key])];
     const [{ id, name }] = await runningOf(client, { ...project, services }, key, flags);

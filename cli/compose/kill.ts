@@ -16,7 +16,7 @@ export const verb = defineVerb({
     const project = { ...found, services: [...found.services, ...orphans] };
     // A node would start a killed container again.
     if (/^((SIG)?KILL|9)$/i.test(signal)) return await stopServices(context, project, "kill");
-    if (/^((SIG)?HUP|1)$/i.test(signal)) warnOfCopies(context, project);
+    if (/^((SIG)?HUP|1)$/i.test(signal)) await warnOfCopies(context, project);
     for (const { id, name } of (await listContainers(context.client, project)).filter(isRunning)) {
       await signalContainer(context, id, signal);
       context.warn(`Sent ${signal} to ${name}`);

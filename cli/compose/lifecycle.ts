@@ -28,6 +28,7 @@ import { look, watch } from "./watch.ts";
 import { isOnlyCreated } from "../../src/model/kept_containers.ts";
 import { poorHealth } from "../../src/model/task_health.ts";
 import { settingsOf } from "../../src/model/container_settings.ts";
+import { isSameSpec } from "../../src/model/significant_spec.ts";
 
 type Chosen = Pick<Project, "name" | "services">;
 
@@ -191,7 +192,10 @@ export async function startServices(
     const spec = resumedSpec(service.Spec) ?? restartedSpec(service.Spec, undefined);
     const files = edited?.find(({ Name, Edited }) => Name === spec.Name && Edited.length > 0);
     if (files) context.warn(`${spec.Name} gets the edited ${files.Edited.join(", ")}`);
-    await putService(context, service, files ? withFiles(spec, files) : spec, {
+    // Sending the files may have given the service a new version, but no other spec.
+    const now = files && await getService(context, service.ID);
+    const latest = now && isSameSpec(now.Spec, service.Spec) ? now : service;
+    await putService(context, latest, files ? withFiles(spec, files) : spec, {
       query: { order: "stop-first" },
     });
     since ??= (await getService(context, service.ID)).UpdatedAt;

@@ -1,4 +1,4 @@
-/** Under Docker Compose, a restart shows a service its edited files. Here services have copies. */
+/** Under Docker Compose, a restart shows a service its edited files. So it renews their copies. */
 import { messageOf } from "../../src/base/errors.ts";
 import type { ApiService } from "../../src/client/api_types.ts";
 import { stackPath } from "../../src/features/stacks/client/deployments.ts";
@@ -10,7 +10,7 @@ import {
   SERVICE_LABEL,
   stackService,
 } from "../../src/model/compose_labels.ts";
-import { packedMounts } from "../../src/model/packed_files.ts";
+import { copiedPaths } from "../service/copied_paths.ts";
 import { REPO_LABEL } from "../../src/model/repo_names.ts";
 import { composeFlags } from "../project/project_flags.ts";
 import type { ProjectFlags } from "../project/project_flags.ts";
@@ -18,6 +18,7 @@ import { thisMachine } from "../stack/machine.ts";
 import { managersStack } from "../stack/stack_details.ts";
 import type { VerbContext } from "../verb.ts";
 import { findCompose } from "../../src/features/stacks/client/read_compose.ts";
+import { FOLDERS_LABEL } from "../../src/model/bind_settings.ts";
 
 /**
  * Sends the edited files of the project in this folder, and returns the services' new references.
@@ -28,9 +29,13 @@ export async function sendEditedFiles(
   services: readonly ApiService[],
   project: ProjectFlags,
 ): Promise<readonly ServiceFiles[]> {
+  // A writable file can have moved to another node.
+  const mayHaveMoved = services.some(({ Spec }) => Spec.Labels?.[FOLDERS_LABEL]) &&
+    (await context.client.get<unknown[]>("/nodes")).length > 1;
   const holders = services.filter(({ Spec: { Labels, TaskTemplate } }) => {
     const { Secrets = [], Configs = [] } = TaskTemplate?.ContainerSpec ?? {};
-    return followsCompose(Labels) && !Labels?.[REPO_LABEL] && Secrets.length + Configs.length > 0;
+    return followsCompose(Labels) && !Labels?.[REPO_LABEL] &&
+      (Secrets.length + Configs.length > 0 || mayHaveMoved && Labels?.[FOLDERS_LABEL]);
   });
   if (holders.length === 0) return [];
   let [why, answer]: [string, FilesAnswer | undefined] = ["", undefined];
@@ -39,14 +44,17 @@ export async function sendEditedFiles(
   } catch (error) {
     why = ` (${messageOf(error)})`;
   }
+  for (const warning of answer?.Warnings ?? []) context.warn(warning);
   for (const name of answer?.Unsent ?? []) {
     context.warn(
       `The ${name} differs from its file, and was replaced after the last deployment: "fleet up" sends the file.`,
     );
   }
-  for (const { Spec } of holders) {
+  for (const service of holders) {
+    const { Spec } = service;
     if (answer?.Services.some(({ Name }) => Name === Spec.Name)) continue;
-    const paths = [...packedMounts(Spec.TaskTemplate?.ContainerSpec).keys()];
+    const { all, mounts: paths } = await copiedPaths(context, service);
+    if (all.length === 0) continue;
     const what = paths.length > 0 ? paths.join(", ") : "its secrets and configs";
     context.warn(
       `${Spec.Name} keeps its copy of ${what}${why}: "fleet up" in the project's folder sends edited files.`,

@@ -80,6 +80,12 @@ export const FAULT_KINDS = {
     sentence: "a file of a project was changed on the node, so a deployment did not replace it",
     wayOut: "to get the project's file, delete the node's and restart its service",
   },
+  "file-missing": {
+    ...EVENT,
+    sentence: "a file of a project is missing, so its service has started on the deployed copy",
+    wayOut:
+      "bring the file back and restart the service, or run fleet up in the project's new folder",
+  },
   "image-uncopied": {
     afterMs: 2 * MINUTE_MS,
     forMs: 3 * MINUTE_MS,

@@ -4,6 +4,7 @@ import type { Infer } from "./json.ts";
 import { metaFields, Version } from "./meta.ts";
 import { EndpointSpec, PortConfig, ServiceSpec } from "./service_spec.ts";
 import { OneOff } from "./one_off.ts";
+import { Originals } from "./originals_schema.ts";
 
 export const Endpoint = obj({
   Spec: opt(EndpointSpec),
@@ -132,6 +133,8 @@ export const Service = obj({
    * container under Compose's rules. Needs level 4.
    */
   RestartsFrom: opt(int),
+  /** Internal: the project's files that new plain containers mount in place. Needs level 5. */
+  Originals: opt(Originals),
 });
 export type Service = Infer<typeof Service>;
 

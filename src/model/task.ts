@@ -7,6 +7,7 @@ import { TASK_STATES } from "./task_state.ts";
 import { NetworkSpec } from "./network.ts";
 import { Wait } from "./wait.ts";
 import { ONE_OFF_LABEL } from "./one_off.ts";
+import { Originals } from "./originals_schema.ts";
 
 const State = oneOf(TASK_STATES);
 
@@ -190,6 +191,8 @@ export const Task = obj({
   Joins: opt(list(Join)),
   /** Internal: the scheduler's mark on an owner whose members need another node. */
   Regroup: opt(bool),
+  /** Internal: the project's files that the container mounts in place. Needs level 5. */
+  Originals: opt(Originals),
   /** The source of a pending task's `Status.Err`. Absent while a manager lacks level 3. */
   Wait: opt(Wait),
   /** Internal: the container and the addresses outlive the task's end; see `kept_containers.ts`. */

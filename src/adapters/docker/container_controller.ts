@@ -72,6 +72,7 @@ export class ContainerController implements Controller {
     const before = this.#container.isFresh ? undefined : await this.#container.mustInspect(signal);
     if (before && this.#isKept(before)) {
       if (this.#start !== "due") await prepareAgain(this.#container, before, signal);
+      if (this.#container.isFresh) return await this.start(signal, runs);
       if (before.State.Status !== "created") return await this.#runAgain(signal, runs);
     }
     if (before === undefined || before.State.Status === "created") {

@@ -18,6 +18,8 @@ import { freeName } from "./taken_name.ts";
 import type { TaskContainer } from "./task_container.ts";
 import { checkVolumes } from "./volume_check.ts";
 import type { WantedMount } from "./volume_check.ts";
+import { hasOtherFiles } from "./original_mounts.ts";
+import { removeContainer } from "./container_stop.ts";
 
 /** Pulls the image, checks the task's data, and creates the container on all of its networks. */
 export async function createContainer(
@@ -88,7 +90,7 @@ export async function finishCreating(
   await container.talk(() => connectMissing(parts.engine, task, found, endpoints));
 }
 
-/** Gives a kept container the networks, the files and the checks of a new one. */
+/** Gives a kept container the networks, the files and the checks of a new one, or replaces it. */
 export async function prepareAgain(
   container: TaskContainer,
   found: Inspection,
@@ -100,6 +102,11 @@ export async function prepareAgain(
   await container.talk(async () => await nodeNetworks?.ensure(task, signal));
   const networks = await parts.networks(task, signal);
   const files = await parts.prepareFiles(task, node, found);
+  if (hasOtherFiles(task, found, files)) {
+    await removeContainer(container, signal);
+    container.own(undefined);
+    return await createContainer(container, signal);
+  }
   const body = containerRequest(task, node, files, networks);
   const { Mounts } = body["HostConfig"] as { Mounts: readonly Mount[] };
   await container.talk(() => checkComposeWriters(engine, task, node.hostname, signal));

@@ -12,6 +12,7 @@ import type { TemplateNode } from "../../model/task_template.ts";
 import { portAddresses } from "../../model/port_addresses.ts";
 import { enginePorts } from "../../model/publishing.ts";
 import { isAttached, terminalSize } from "../../model/one_off.ts";
+import { secretFilesLabel } from "./container_text.ts";
 
 /** A file or folder on the host, such as a secret's file, mounted at `target`. */
 export interface MountedFile {
@@ -19,6 +20,10 @@ export interface MountedFile {
   readonly target: string;
   /** Asks the engine for an SELinux label that lets the container read the file. */
   readonly relabel?: boolean;
+  /** Whether that label lets all containers read the file. */
+  readonly sharesLabel?: boolean;
+  /** Set if `source` is a project's own file: the path of the task's copy. */
+  readonly copy?: string;
   /** Whether the container may write to `target`; read-only by default. */
   readonly isWritable?: boolean;
   /** Replaces the spec's mount at `target`, and receives what the host mounts over `source`. */
@@ -51,7 +56,7 @@ export function containerRequest(
   const hasCommand = (spec.Command?.length ?? 0) > 0;
   return compact({
     Image: spec.Image,
-    Labels: containerLabels(task),
+    Labels: { ...containerLabels(task), ...secretFilesLabel(files) },
     Entrypoint: hasCommand ? spec.Command : settings.empty_entrypoint ? [] : undefined,
     Cmd: spec.Args?.length ? spec.Args : undefined,
     Hostname: spec.Hostname === undefined ? undefined : expandHostname(spec.Hostname, task, node),
@@ -119,8 +124,8 @@ function hostConfig(
     ],
     // `Binds` is the only way to request an SELinux label for a bind mount.
     Binds: labelled.length > 0
-      ? labelled.map(({ source, target, isWritable }) =>
-        `${source}:${target}:${isWritable ? "rw" : "ro"},Z`
+      ? labelled.map(({ source, target, isWritable, sharesLabel }) =>
+        `${source}:${target}:${isWritable ? "rw" : "ro"},${sharesLabel ? "z" : "Z"}`
       )
       : undefined,
     PortBindings: portBindings(task),

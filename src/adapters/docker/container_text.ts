@@ -4,6 +4,8 @@ import type { Hook } from "../../model/container_settings.ts";
 import { secretValues, shownText } from "../../model/container_text.ts";
 import type { Inspection } from "./inspection.ts";
 import { isSecretFile } from "./task_files.ts";
+import { LABEL } from "./labels.ts";
+import { labelEntries } from "../../model/bind_settings.ts";
 
 const MAX_CHARS = 200;
 /** The engine wraps the cause in several prefixes, so its errors are long. */
@@ -12,9 +14,36 @@ const MAX_ERROR_CHARS = 1_000;
 const RUNTIME_LAYERS =
   /^failed to create (?:task for container|shim task): .*?unable to start container process: (?:error during container init: )?/;
 
+/** A JSON object with the original of each secret that is mounted in place, by the path of its copy. */
+const SECRET_FILES_LABEL = "io.fleet.secret-files";
+const MAX_SECRET_BYTES = 1024 * 1024;
+
+export function secretFilesLabel(
+  files: readonly { readonly source: string; readonly copy?: string }[],
+): Record<string, string> {
+  const all = files.flatMap(({ source, copy = "" }) => isSecretFile(copy) ? [[copy, source]] : []);
+  return all.length > 0 ? { [SECRET_FILES_LABEL]: JSON.stringify(Object.fromEntries(all)) } : {};
+}
+
+/** The copies are in memory, and outlast the agent. A program may know an original's old text. */
+function secretTexts({ Config: { Labels }, Mounts }: Inspection): string[] {
+  const sources = (Mounts ?? []).map(({ Source = "" }) => Source);
+  // An image can have the label too, so it counts only for the container's own files.
+  const inPlace = [...labelEntries(Labels ?? {}, SECRET_FILES_LABEL) ?? []].filter((
+    [copy, source],
+  ) =>
+    sources.includes(source) && isSecretFile(copy) && copy.includes(`/${Labels![LABEL.taskId]}/`)
+  );
+  return [...sources.filter(isSecretFile), ...inPlace.flat()].map((path) => {
+    const { isFile, size } = Deno.statSync(path);
+    if (!isFile || size > MAX_SECRET_BYTES) throw new Error(`${path} is no secret's file`);
+    return Deno.readTextFileSync(path);
+  });
+}
+
 /** @param more further secret values */
 export function textFrom(
-  { Config: { Env, Labels }, Mounts }: Inspection,
+  container: Inspection,
   output: string,
   { keep = "end", maxChars = MAX_CHARS, more = [], hasLines = false }: {
     readonly keep?: "start" | "end";
@@ -24,10 +53,8 @@ export function textFrom(
   } = {},
 ): string {
   try {
-    // These files are in memory, and they outlast the agent and the managers.
-    const files = (Mounts ?? []).flatMap(({ Source = "" }) =>
-      isSecretFile(Source) ? Deno.readTextFileSync(Source) : []
-    );
+    const { Env, Labels } = container.Config;
+    const files = secretTexts(container);
     const secrets = [...secretValues(Env ?? [], Labels ?? undefined), ...files, ...more];
     return shownText(output.trim(), secrets, { maxChars, keep, hasLines });
   } catch {

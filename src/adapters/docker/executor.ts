@@ -35,6 +35,7 @@ import { NodeNetworks } from "./node_networks.ts";
 import type { Inspection, ListedContainer } from "./inspection.ts";
 import type { SavedLogs } from "./saved_logs.ts";
 import { labelledContainers, Strays } from "./strays.ts";
+import { withOriginals } from "./original_mounts.ts";
 
 /**
  * Maximum numbers of parallel create and start calls to the engine. More would only slow each call
@@ -107,9 +108,12 @@ export class DockerExecutor implements Executor {
           throw new TemporaryError(messageOf(error));
         });
       const mounted = await files.prepare(task, node, containerRoot(info), hasRun, container);
-      return labelsFiles(info)
+      const copies = labelsFiles(info)
         ? mounted.map((file) => ({ ...file, relabel: !file.isSocket }))
         : mounted;
+      // With `userns-remap`, only copies have owners that the container knows.
+      const keepsCopies = hasRun || containerRoot(info).uid !== 0;
+      return keepsCopies ? copies : await withOriginals(task, copies, logger);
     };
     this.#parts = {
       engine,

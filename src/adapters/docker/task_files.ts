@@ -10,6 +10,7 @@ import type { MountedFile } from "./container_request.ts";
 import type { FileAssignment } from "../../model/session.ts";
 import { cleanPath } from "../../model/task_data.ts";
 import type { Inspection } from "./inspection.ts";
+import { originalsOn } from "../../model/originals.ts";
 
 /** Secrets and configs that the managers have sent to this node, by id. Data is base64. */
 export interface FileObjects {
@@ -128,7 +129,7 @@ export class TaskFiles {
     // After a crash the files are still there, and an agent without a manager may lack the secrets.
     const kept = hasRun ? await namesIn(folder) : [];
     for (const [i, item] of wanted.entries()) {
-      const file = mountedName(container, item) ?? `${item.kind}-${item.id}-${i}`;
+      const file = mountedName(container, item) ?? newName(task, item, i);
       if (kept.includes(file)) continue;
       const found = this.#find(item);
       const source = `${folder}/${file}`;
@@ -157,7 +158,8 @@ export class TaskFiles {
     if (!this.hasAny(task) || await this.isPrepared(task.ID)) return;
     await this.ensureInMemory();
     await Deno.mkdir(`${this.#folder}/${task.ID}`, { mode: 0o700 });
-    for (const name of wantedFiles(task).flatMap((item) => mountedName(container, item) ?? [])) {
+    for (const [i, item] of wantedFiles(task).entries()) {
+      const name = mountedName(container, item) ?? newName(task, item, i);
       await Deno.writeTextFile(`${this.#folder}/${task.ID}/${name}`, "", { mode: 0o600 });
     }
     await this.prepare(task, node, ROOT, true, container);
@@ -249,6 +251,10 @@ function targetOf({ file, name, folder }: Wanted, ownName = ""): string {
   const chosen = file?.Name || name || ownName;
   return chosen.startsWith("/") ? chosen : folder + chosen;
 }
+
+/** No mount shows the name of an original's copy, so that name is the same for all versions. */
+const newName = (task: Task, { kind, id }: Wanted, index: number): string =>
+  `${kind}-${originalsOn(task.NodeID, task).length > 0 ? task.ID : id}-${index}`;
 
 function mountedName(
   container: Pick<Inspection, "Mounts"> | undefined,

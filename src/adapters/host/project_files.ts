@@ -20,7 +20,7 @@ type Listed = { readonly path: string; readonly info: Deno.FileInfo };
 const STAT_MS = 20_000;
 
 /** @throws FleetError timeout if the path is on a mount that hangs; what `Deno.stat` throws */
-async function statInTime(path: string): Promise<Deno.FileInfo> {
+export async function statInTime(path: string): Promise<Deno.FileInfo> {
   const { promise: late, reject } = Promise.withResolvers<never>();
   const text = `the mount with ${path} does not answer: check its server`;
   const timer = setTimeout(() => reject(new FleetError("timeout", text)), STAT_MS);

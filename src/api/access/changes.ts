@@ -6,8 +6,14 @@ import { fileIds } from "../../model/file_versions.ts";
 import type { View } from "../../model/view.ts";
 import { deployersReachHosts } from "./host_access.ts";
 import { checkName, checkNotKept, checkReaders } from "./own_files.ts";
-import { checkEdit, checkFallback, checkRollback, withMarkedVolumes } from "./service_change.ts";
 import { keptSubnetObstacle } from "../../core/allocator/kept_subnets.ts";
+import {
+  checkEdit,
+  checkFallback,
+  checkRollback,
+  mayMountHosts,
+  withMarkedVolumes,
+} from "./service_change.ts";
 import { isUpkeep } from "./upkeep.ts";
 import { checkNotRepos, stackOf } from "./uses.ts";
 import { coversStack } from "../../model/person.ts";
@@ -104,7 +110,11 @@ export function authorised<M extends ControlMethod>(
   checkChange(view, person, method, args);
   if (method !== "service.create" && method !== "service.update") return args;
   const { id = "", spec } = args as ControlArgs<"service.create"> & { readonly id?: string };
-  return { ...args, spec: withMarkedVolumes(view, person, spec, view.get("service", id)?.Spec) };
+  const now = view.get("service", id);
+  // A program of this person must not get the host's paths from an administrator's deployment.
+  const onCopies = now?.Originals && !mayMountHosts(view, person) && !isUpkeep(now.Spec, spec);
+  const marked = withMarkedVolumes(view, person, spec, now?.Spec);
+  return { ...args, spec: marked, ...(onCopies && { onCopies }) };
 }
 
 export function refusal({ name, role }: Person, what: string): FleetError {

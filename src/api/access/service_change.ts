@@ -22,6 +22,10 @@ export class HostAccessError extends FleetError {}
 const reachesHosts = (view: View, { role }: Person): boolean =>
   role === "deployer" && deployersReachHosts(view);
 
+/** Without a person, the request comes from the node's own socket. */
+export const mayMountHosts = (view: View, person: Person | undefined): boolean =>
+  !person || person.role === "administrator" || reachesHosts(view, person);
+
 /** The check that all kinds of change share: `spec` adds nothing that the person may not give. */
 function checkResult(view: View, person: Person, spec: ServiceSpec, before?: ServiceSpec): void {
   if (!reachesHosts(view, person)) refuseAccess(spec, addedHostAccess(view, spec, before));

@@ -8,6 +8,7 @@ import { networkJson } from "./network.ts";
 import { taskSpecJson } from "./task_spec.ts";
 import { shownDesiredState } from "../../model/kept_containers.ts";
 import { joinedNetworks } from "../../model/publishing.ts";
+import { originalsOn } from "../../model/originals.ts";
 
 /** The template of the task. Docker only names the runtime when it is not the default. */
 function specJson({ Spec }: Task): Record<string, unknown> {
@@ -37,6 +38,7 @@ export function taskJson(view: View, task: Task): Record<string, unknown> {
   const note = task.Status.Err === undefined ? dataNote(view, task) : undefined;
   const { AppliedAt: _, Fault, RevivedAt: __, HookOutput, ContainerStatus: container, ...status } =
     task.Status;
+  const InPlace = originalsOn(task.NodeID, task).map(({ Target }) => Target);
   return {
     ID: task.ID,
     Version: task.Version,
@@ -66,6 +68,7 @@ export function taskJson(view: View, task: Task): Record<string, unknown> {
     DesiredState: shownDesiredState(view, task),
     ...(task.CreateOnly ? { CreateOnly: true } : {}),
     ...(hasLostOwner(view, task) ? { Stranded: true } : {}),
+    ...(InPlace.length > 0 ? { InPlace } : {}),
     ...(Fault?.Hook ? { HookError: Fault.Hook } : {}),
     ...(HookOutput ? { HookOutput } : {}),
     ...(wait === undefined ? {} : { RestartsAt: task.NotBefore }),

@@ -25,6 +25,8 @@ export interface KernelMethods {
       rollback?: "previous";
       /** Overrides the spec's update order, for this update only. */
       order?: UpdateOrder;
+      /** New containers no longer mount the project's files in place. */
+      onCopies?: boolean;
     };
     result: { warnings: string[] };
   };

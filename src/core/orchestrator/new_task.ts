@@ -10,6 +10,7 @@ import type { View } from "../../model/view.ts";
 import type { Situation } from "./outcome.ts";
 import { isOfVersion } from "./restart.ts";
 import { isLan, isNodeNetwork } from "../../model/node_networks.ts";
+import { originalsFor } from "../../model/originals.ts";
 
 /**
  * For this long after a service was changed, its new tasks belong to the trace of the request that
@@ -76,6 +77,8 @@ export function newTask(
     ServiceAnnotations: { Name: service.Spec.Name ?? "", Labels: service.Spec.Labels ?? {} },
     ...(service.Spec.EndpointSpec ? { EndpointSpec: service.Spec.EndpointSpec } : {}),
     ...(service.JobStatus ? { JobIteration: service.JobStatus.JobIteration } : {}),
+    ...(service.Originals && getsPlainTasks(view, service.Spec) &&
+      originalsFor(service.Originals, service.Spec.TaskTemplate?.ContainerSpec)),
     ...(logDriver ? { LogDriver: logDriver } : {}),
     ...(attachments.length > 0 ? { NetworksAttachments: attachments } : {}),
     ...(getsPlainTasks(view, service.Spec) ? { Plain: true } : {}),

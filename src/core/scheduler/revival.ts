@@ -18,6 +18,7 @@ import { isTerminal } from "../../model/task_state.ts";
 import type { Change, View } from "../../model/view.ts";
 import { placeOn } from "../data/home.ts";
 import { canPublish } from "../../model/publishing.ts";
+import { includesAll, originalsFor, originalsOn, withoutFiles } from "../../model/originals.ts";
 
 const placeOf = ({ Slot, NodeID }: Task): number | string | undefined => Slot ?? NodeID;
 
@@ -37,7 +38,8 @@ export function keepersOf(view: View, service: Service): (task: Task) => Task | 
     const isBeside = task.DesiredState !== "ready" && !isTerminal(old.Status.State) &&
       old.DesiredState === "running";
     const suits = !isBeside && isSameContainer(service, old, task) && hasItsAddresses(view, old) &&
-      hasItsData(view, old);
+      hasItsData(view, old) &&
+      mayKeepOriginals(service, old, task);
     return suits ? old : undefined;
   };
 }
@@ -76,6 +78,8 @@ export function revival(old: Task, placed: Task, nowMs: number): Change[] {
     ...(old.Plain && { Plain: true }),
     ...(old.Publishing && { Publishing: old.Publishing }),
     ...{ ID, Version, ...(NetworksAttachments && { NetworksAttachments }) },
+    ...(placed.Originals && { Originals: withoutFiles(placed.Originals) }),
+    ...(old.Originals && { Originals: old.Originals }),
     ...(hasFailed && placed.Replaces === ID && { Replaces: placed.ID }),
     Status: {
       ...placed.Status,
@@ -96,6 +100,12 @@ export function revival(old: Task, placed: Task, nowMs: number): Change[] {
       ? { op: "update", table: "task", object: record, createdAt: old.CreatedAt }
       : { op: "remove", table: "task", id: placed.ID },
   ];
+}
+
+/** A container with copies always suits, because each start renews them. */
+function mayKeepOriginals({ Originals }: Service, old: Task, { Spec }: Task): boolean {
+  const allowed = originalsOn(old.NodeID, originalsFor(Originals, Spec.ContainerSpec));
+  return includesAll(allowed, originalsOn(old.NodeID, old));
 }
 
 function isSameContainer({ RestartsFrom = Infinity }: Service, old: Task, task: Task): boolean {

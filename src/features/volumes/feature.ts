@@ -34,7 +34,7 @@ import { dataJobs } from "./core/control/running_jobs.ts";
 
 export const volumes: Feature<OwnVolumes> = {
   name: "volumes",
-  level: 4,
+  level: 5,
   problems: (
     view,
     nowMs,

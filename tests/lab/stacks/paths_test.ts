@@ -28,6 +28,14 @@ const SHOP = compose({
   tool: { use_api_socket: true, read_only: true },
 }, { volumes: { html: {} } });
 
+const WIKI = compose({
+  app: {
+    ...{ init: true, restart: "always", secrets: ["key"], configs: ["page"] },
+    volumes: ["conf:ro", "one:ro", "cache", "app.yml", "state.json", "app.db"]
+      .map((use) => `./${use.split(":")[0]}:/${use}`),
+  },
+}, { secrets: { key: { file: "./key" } }, configs: { page: { file: "./page" } } });
+
 Deno.test("the paths of a project", async (t) => {
   await withHomeServer("paths", { hosts: 2 }, async ({ lab }) => {
     const sh = async (host: string, line: string) => {
@@ -74,6 +82,48 @@ Deno.test("the paths of a project", async (t) => {
       await lab.fleet("h1", "stack", "rollback", "-y", "shop");
       assert.equal(await inside("shop_web", "/static/run; cat /app.conf"), "one\nfirst");
       assert.deepEqual(await container("shop_db"), db);
+    });
+
+    const inWiki = (line: string) => sh("h1", `mkdir -p /srv/wiki/conf; cd /srv/wiki; ${line}`);
+    const texts = () => inside("wiki_app", "cat /conf/a /one /run/secrets/key /page");
+    const edit = (word: string) => `printf ${word} | tee conf/a one key >page`;
+
+    await t.step("files are mounted in place, except after a rollback or their loss", async () => {
+      await inWiki(`echo '${WIKI}' >compose.yaml; ${edit("1")}
+        printf old | tee app.yml >state.json; head -c 9 /dev/zero >app.db; fleet up -d`);
+      assert.equal(await inWiki("stat -c %a cache"), "755\n");
+      const first = await container("wiki_app");
+      await inWiki(edit("2"));
+      assert.equal(await texts(), "2222");
+      await inWiki(`fleet compose restart; ${edit("3")}; fleet up -d; ${edit("4")}`);
+      assert.deepEqual([await texts(), await container("wiki_app")], ["4444", first]);
+      assert.doesNotMatch(await inWiki("fleet compose exec -T app echo reload"), /a copy/);
+      await inWiki("fleet stack rollback -y wiki");
+      assert.equal(await texts(), "1131", "a rollback restores no secret");
+      assert.equal(await inWiki("cat conf/a one key page"), "4444");
+      await inWiki(`${edit("1")}; printf 3 >key; fleet up -d; ${edit("5")}`);
+      assert.equal(await texts(), "5555");
+      await inWiki("mv one away; docker exec $(fleet compose ps -q) killall sleep || :");
+      await until("the copy", async () => await texts().catch(() => "") === "5155", 90_000);
+      await inWiki(`mv away one; fleet compose restart; ${edit("6")}`);
+      assert.equal(await texts(), "6666");
+    });
+
+    await t.step("a move leaves text files in the project, and their edits follow", async () => {
+      const written = () => inside("wiki_app", "cat /app.yml /state.json");
+      await inWiki("fleet up -d; fleet stack move wiki h2");
+      await until("the database has left", async () => !(await inWiki("ls")).includes("app.db"));
+      assert.deepEqual([await texts(), await inWiki("cat app.yml state.json")], ["6666", "oldold"]);
+      await inside("wiki_app", "printf own >/state.json");
+      assert.doesNotMatch(await inWiki("seq 40000 >app.yml; fleet up -d"), /arrive|Updating/);
+      assert.match(await written(), /40000\nown$/);
+      assert.match(
+        await inWiki("printf two | tee app.yml >state.json; fleet compose restart"),
+        /state.json has moved to h2, and edits here do not arrive: it has changed there too/,
+      );
+      assert.equal(await written(), "twoown");
+      await inWiki(`printf end >app.yml; fleet stack move wiki h1; ${edit("7")}`);
+      assert.deepEqual([await texts(), await written()], ["7777", "endown"]);
     });
 
     await t.step("docker.sock shows the cluster, also after the agent restarts", async () => {

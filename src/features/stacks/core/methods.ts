@@ -32,6 +32,7 @@ import { currentDeployment } from "../model/revival.ts";
 import { cancelling } from "../../../core/control/jobs.ts";
 import type { CancelMethod } from "../../../core/control/jobs.ts";
 import type { DeploymentOrder } from "../model/order.ts";
+import { storeOriginals } from "./originals.ts";
 
 /** Time for the tasks to stop, in addition to their grace period. */
 const STOP_MARGIN_MS = 120_000;
@@ -45,7 +46,7 @@ export interface FreedSubnet {
 
 /** `home` is the id of the node on which a project without services begins. */
 type Order = DeploymentOrder & { readonly home?: string };
-type Writes = Pick<Order, "name" | "writes" | "freed" | "basedOn" | "home">;
+type Writes = Pick<Order, "name" | "writes" | "freed" | "basedOn" | "home" | "originals">;
 
 interface Methods {
   /** Makes the writes, stores the version and starts its deployment: all of that, or nothing. */
@@ -223,6 +224,7 @@ function write(context: ControlContext, args: Writes, asker?: Asker): null {
     const { method, args } = withCurrentIds(tx, one);
     performNoted(context, method, args, asker);
   }
+  storeOriginals(tx, name, args.originals ?? {});
   return null;
 }
 

@@ -28,6 +28,7 @@ type KeptPaths = NonNullable<NonNullable<Source["Folder"]>["Paths"]>;
 
 export interface PlacedPaths {
   readonly file: StackFile;
+  readonly binds: readonly PlannedBind[];
   /** The secrets to create for the files that have changed. */
   readonly packed: readonly PlannedFile[];
   /** What the version and the list of data keep of the paths. */
@@ -61,7 +62,9 @@ export function placePaths(
       packed && path.relative ? { ...path, packed } : path
     ) ?? earlier;
   const paths = [...examined, ...read.paths];
-  if (paths.length === 0) return { file: read.file, packed: [], kept: [], data: [], notes: [] };
+  if (paths.length === 0) {
+    return { file: read.file, binds: [], packed: [], kept: [], data: [], notes: [] };
+  }
   const around = { ...surroundings(view, stack, Folder), isAble };
   const binds = planPaths(read.file, paths, around);
   for (const bind of binds) {
@@ -71,6 +74,7 @@ export function placePaths(
   const { parts, packed } = packedSecrets(binds, around, secrets);
   return {
     file: placedFile(read.file, binds, parts),
+    binds,
     packed: packed.map((part) => ({ ...part, step: "create" })),
     kept: examined.map(({ source: Source, relative: Relative, isShort: IsShort, state: State }) => (
       { Source, IsShort, State, Parts: parts.get(Source) ?? [], ...(Relative && { Relative }) }

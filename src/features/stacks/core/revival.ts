@@ -10,6 +10,8 @@ import { versionInUse } from "../model/revival.ts";
 import type { Revival } from "../model/revival.ts";
 import { withOneOffs } from "./data_list.ts";
 import { imageOf } from "./missing.ts";
+import { copyIds, NO_ORIGINALS } from "../../../model/originals.ts";
+import { getsPlainTasks } from "../../../model/plain.ts";
 
 interface StackRestorer {
   /** Ends all tasks, and returns what they had done. One-off containers cannot start again. */
@@ -85,7 +87,12 @@ export const stackRestorer: StackRestorer = {
     const edits = Object.fromEntries(
       specs.map((spec) => [spec.Name ?? "", isDeployed(spec) ? [] : ["Image"]]),
     );
-    const order = { name, author, services, others, writes, data, edits };
+    const originals = Object.fromEntries(
+      specs.filter((spec) =>
+        getsPlainTasks(context.tx, spec) && copyIds(spec.TaskTemplate?.ContainerSpec).size > 0
+      ).map(({ Name = "" }) => [Name, NO_ORIGINALS]),
+    );
+    const order = { name, author, services, others, writes, data, edits, originals };
     const number = version
       ? perform(context, "stack.deploy", { ...order, version }).number
       : void perform(context, "stack.write", { name, writes });

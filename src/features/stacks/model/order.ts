@@ -18,6 +18,7 @@ import { SecretSpec } from "../../../model/secret.ts";
 import { ServiceSpec } from "../../../model/service_spec.ts";
 import { Goal, sourceFields, Stack } from "./stack.ts";
 import { UPDATE_ORDERS } from "../../../model/service.ts";
+import { Originals } from "../../../model/originals_schema.ts";
 
 const call = <const M extends string, A extends Parameters<typeof obj>[0]>(method: M, args: A) =>
   obj({ method: oneOf([method]), args: obj(args) });
@@ -27,7 +28,12 @@ const rotation = { ...existing, data: str, labels: opt(labels), except: list(str
 /** One change of a deployment. Services name their networks, secrets and configs, without ids. */
 const Write = variant("method", [
   call("service.create", { spec: ServiceSpec }),
-  call("service.update", { ...existing, spec: ServiceSpec, order: opt(oneOf(UPDATE_ORDERS)) }),
+  call("service.update", {
+    ...existing,
+    spec: ServiceSpec,
+    order: opt(oneOf(UPDATE_ORDERS)),
+    onCopies: opt(bool),
+  }),
   call("service.remove", { id: str }),
   call("network.create", { spec: NetworkSpec }),
   call("network.remove", { id: str }),
@@ -47,6 +53,8 @@ export const DeploymentOrder = obj({
   freed: opt(list(obj({ nodeId: str, subnet: str }))),
   /** The newest version that has run, as the plan has seen it. */
   basedOn: opt(int),
+  /** The files that each service mounts in place. Needs level 5. */
+  originals: opt(map(Originals)),
   author: str,
   version: obj({
     ...sourceFields,

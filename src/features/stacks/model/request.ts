@@ -181,6 +181,7 @@ export interface FilesAnswer {
   readonly Services: readonly ServiceFiles[];
   /** The secrets and configs that differ from their files, and may be newer than these. */
   readonly Unsent: readonly string[];
+  readonly Warnings?: readonly string[];
 }
 
 export const DownRequest = obj({

@@ -17,6 +17,9 @@ export interface Revival {
 export const storedStack = (view: View, stack: string): Stack | undefined =>
   view.get("stack", stack);
 
+export const listedData = (view: View): Stack["Data"] =>
+  [...view.all("stack")].flatMap(({ Data }) => Data);
+
 export const versionInUse = (view: View, stack: string): Version | undefined =>
   [...view.all("version")].filter(({ Stack, Aborted }) => Stack === stack && Aborted === undefined)
     .sort((a, b) => b.Number - a.Number)[0];

@@ -1,7 +1,7 @@
 /** The second half of a plan: its writes, and all that speaks against them. */
 import { isStopped } from "../../../model/stopped.ts";
 import { haveToldNetworks, portAddressWarnings } from "../../../core/control/network_settings.ts";
-import { HostAccessError } from "../../../api/access/service_change.ts";
+import { HostAccessError, mayMountHosts } from "../../../api/access/service_change.ts";
 import { specOf } from "../../../api/routes/networks/networks.ts";
 import { withAuth } from "../../../api/routes/services/services.ts";
 import { checkNoneHidden } from "../../../api/sight/restore.ts";
@@ -66,11 +66,14 @@ import { repeatReason } from "../core/repeats.ts";
 import { publicPortWarnings } from "../../../model/public_ports.ts";
 import { firstHome } from "../../../core/scheduler/project_home.ts";
 import { keepsHomes } from "../model/home.ts";
+import { backToOriginals, onCopies, plannedOriginals } from "../core/originals.ts";
+import type { StackOriginals } from "../core/originals.ts";
 
 export interface CheckedPlan extends Pick<Rehearsal, "writes" | "warnings"> {
   /** The subnets of nodes that are in the way, unless the nodes' reports are outdated. */
   readonly doubted: readonly FreedSubnet[];
   readonly plan: StackPlan;
+  readonly originals: StackOriginals;
   /** The constraint that keeps each service of a takeover on this node. */
   readonly held: ReadonlyMap<string, string>;
   /** The id of the node on which the project begins. */
@@ -147,8 +150,16 @@ function checkWrites(
     declared: draft.plan.services.map(({ spec }) => spec),
   }).map((one) => Run ? oneOffPlan(stack, one, Run, wish.read.file) : one)
     .map((one) => startingEmpty(one, givenUp, observed));
+  const NodeID = !Folder?.Checkout && mayMountHosts(view, person) ? Folder?.Node : undefined;
+  const project = { stack, file: wish.read.file, binds: draft.paths.binds };
+  const mounting = services.filter(({ current }) => !current || !request.Selection?.NoRecreate);
+  const originals = Folder && NodeID
+    ? plannedOriginals(view, { ...project, Folder, NodeID }, mounting)
+    : {};
+  const getsCopies = from !== undefined || fromFiles && !NodeID;
+  const inPlace = services.map((one) => backToOriginals(view, one, originals));
   const plan = withRestarts(
-    { ...draft.plan, services: resumed(view, stack, services) },
+    { ...draft.plan, services: resumed(view, stack, inPlace) },
     (one) => repeatReason(stack, request, one),
   );
   const applied = { ...plan, gone: Prune ? plan.gone : [] };
@@ -172,7 +183,8 @@ function checkWrites(
     // Services that the person has not named keep their versions of secrets and configs.
     const except = !request.Selection?.Services.length ? [] : observed.services
       .filter(({ ID }) => !chosen.some(({ current }) => current?.ID === ID)).map(({ ID }) => ID);
-    const writes = writesOf(stack, { ...applied, services: sent }, { networks, files, except });
+    const writes = writesOf(stack, { ...applied, services: sent }, { networks, files, except })
+      .map((one) => getsCopies ? onCopies(view, one) : one);
     return rehearse(view, writes, person, { freed: found.freed, givenUp: resets });
   };
   const { after, writes, impossible, ...rehearsal } = rehearsed(plan.services);
@@ -281,7 +293,7 @@ function checkWrites(
     ),
     ...tried.flatMap((one) => first.portWarning(one, wish.takenPorts ?? new Map()) ?? []),
   ];
-  const data = { needs, written, lost, givenUp: resets, unconsented, home };
+  const data = { needs, written, lost, givenUp: resets, unconsented, home, originals };
   const startsProxy = !proxyOf(view) && proxyOf(after) !== undefined;
   const placed = plan.services.map((one) =>
     tried.includes(one) ? { ...one, newData: first.newData(one) } : one

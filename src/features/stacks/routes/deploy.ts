@@ -57,6 +57,7 @@ import type { OlderImage } from "../core/older_images.ts";
 import { safeUpdatesOf } from "../core/safe_updates.ts";
 import { specsOf } from "../core/writes.ts";
 import { checkOwnData } from "../../../api/access/feature.ts";
+import { sendMovedFiles } from "./moved_files.ts";
 
 /** The maximum length of a compose file, in characters. Compose files are handwritten and small. */
 const MAX_FILE_CHARS = 1024 * 1024;
@@ -114,18 +115,22 @@ export async function deployStack(
       if (request.OfferSafe && NewImages && !isSafe) return answer;
       if (request.DryRun && isSafe) return await withRoom(parts, args, answer, signal);
       if (request.DryRun || answer.Pulls.length > 0) return answer;
+      const unsent = await sendMovedFiles(parts, draft, request.Folder?.Node, signal);
+      const Warnings = [...answer.Warnings, ...unsent];
       if (request.Run) {
         const replicas = replicasOf(draft.plan.services[0]!.spec);
         const one = await commitOneOff(parts, args, { ...request.Run, replicas }, signal);
-        return { ...answer, Services: [one] };
+        return { ...answer, Warnings, Services: [one] };
       }
-      if (isSafe) return { ...answer, Update: await beginUpdate(parts.own, args, signal) };
+      if (isSafe) {
+        return { ...answer, Warnings, Update: await beginUpdate(parts.own, args, signal) };
+      }
       const { number, deployment } = await commit(parts.own, args, signal);
       const Services = deployment.Services.map(({ ID, Name }) => ({
         ...{ ID, Name },
         Changed: args.services.some((one) => one.Name === Name && one.Changed),
       }));
-      return { ...answer, Version: number, Services, Deployment: deployment };
+      return { ...answer, Warnings, Version: number, Services, Deployment: deployment };
     } catch (error) {
       const isStale = kindOf(error) === "out-of-sequence" ||
         kindOf(error) === "conflict" && await networks() !== before;
@@ -343,6 +348,7 @@ async function planner(
       ...{ name: stack, author, version, writes, freed, data: paths.data },
       givenUp: checked.givenUp,
       ...(checked.home && { home: checked.home }),
+      ...(Object.keys(checked.originals).length > 0 && { originals: checked.originals }),
       basedOn: current?.Number ?? 0,
       services: plan.services.map(({ name: Name, step }) => (
         { Name, Changed: step !== "none", ...(held.has(Name) && { Held: held.get(Name)! }) }

@@ -1,4 +1,4 @@
-/** Stores a project's edited files for a restart. It changes no service, and keeps no version. */
+/** Stores a project's edited files for a restart. It changes no spec, and keeps no version. */
 import type { RouteParts } from "../../../api/routes/parts.ts";
 import { FleetError } from "../../../base/errors.ts";
 import { PACKED_LABEL } from "../../../model/packed_files.ts";
@@ -12,6 +12,9 @@ import { quickPlan, readAs, together } from "./deploy.ts";
 import { rehearse } from "./rehearsal.ts";
 import { checkChange } from "../../../api/access/changes.ts";
 import { withFiles } from "../model/request.ts";
+import { withEditedCopies } from "../core/originals.ts";
+import { mayMountHosts } from "../../../api/access/service_change.ts";
+import { sendMovedFiles } from "./moved_files.ts";
 
 /** @throws FleetError conflict if the stack comes from another folder; forbidden */
 export async function storeEditedFiles(
@@ -56,8 +59,19 @@ export async function storeEditedFiles(
   for (const one of writes) await own.call("stack.write", { name: stack, writes: [one] }, signal);
   // These are the copies of earlier restarts.
   for (const id of spare) await own.call("secret.remove", { id }, signal).catch(() => {});
-  return await readAs(parts, (view) => ({
-    Services: services.map((one) => withEditedFiles(view, one, sent)),
-    Unsent: used.filter((file) => !sent.includes(file)).map(({ kind, name }) => `${kind} ${name}`),
-  }), signal);
+  const { Services, inPlace } = await readAs(parts, (view) => {
+    const Services = services.map((one) => withEditedFiles(view, one, sent));
+    const inPlace = (mayMountHosts(view, person) ? Services : []).flatMap((files) => {
+      const service = view.byName("service", files.Name);
+      const next = service && withEditedCopies(service, files);
+      return next && next.NodeID === request.Folder?.Node ? [[files.Name, next] as const] : [];
+    });
+    return { Services, inPlace };
+  }, signal);
+  if (inPlace.length > 0) {
+    await own.call("stack.write", { name: stack, originals: Object.fromEntries(inPlace) }, signal);
+  }
+  const unsent = used.filter((file) => !sent.includes(file));
+  const Warnings = await sendMovedFiles(parts, draft, request.Folder.Node, signal);
+  return { Services, Warnings, Unsent: unsent.map(({ kind, name }) => `${kind} ${name}`) };
 }

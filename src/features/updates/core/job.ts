@@ -267,7 +267,8 @@ export function restoreServices(context: ControlContext, stack: string, job: Job
     if (taken) throw new FleetError("conflict", `${spec.Name} cannot go back, because ${taken}`);
     if (!now) perform(context, "service.create", { spec });
     else if (!isSameSpec(now.Spec, spec)) {
-      perform(context, "service.update", { id: now.ID, version: now.Version.Index, spec });
+      const update = { id: now.ID, version: now.Version.Index, spec, onCopies: true };
+      perform(context, "service.update", update);
     }
   }
   resumeServices(context, stack, past, hasData(job) && job.Before.Past !== undefined);

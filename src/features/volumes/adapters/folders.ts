@@ -5,6 +5,7 @@ import { silentMounts } from "./silent_mounts.ts";
 import { LineSplitter } from "../../../base/lines.ts";
 import { isWorkName, WORK_PATTERNS } from "./work_names.ts";
 import { MeasuredCommand } from "../../../adapters/host/progress.ts";
+import { makeOpenFolders } from "../../../adapters/host/open_folders.ts";
 
 /** Maximum length of a line that {@link hasHoles} reads. Each line holds only two numbers. */
 const MAX_LINE_CHARS = 64;
@@ -30,7 +31,7 @@ export async function ensureFolder({ path: given, isOnAnyDisk }: NewFolder): Pro
   const mounts = readMounts();
   const { path, isNetwork } = await resolvePath(given, mounts);
   if (isNetwork || !(isOnAnyDisk || isRamDisk(mountOf(mounts, path)))) return;
-  await touching(path, () => Deno.mkdir(path, { recursive: true, mode: 0o755 }).catch(() => {}));
+  await touching(path, () => makeOpenFolders(path).catch(() => {}));
 }
 
 /** The folder that `mkfs` puts at the top of a file system. It is no data. */

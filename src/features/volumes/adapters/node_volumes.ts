@@ -20,6 +20,7 @@ import type { Sent } from "./moved_away.ts";
 import { ReceivedData, SIZE_TIMEOUT_MS } from "./received_data.ts";
 import { sendFolder } from "./rsync.ts";
 import { sendData } from "./sending.ts";
+import { maybeLeave, staysInProject } from "./left_files.ts";
 
 /** How long a volume's containers may stay frozen (paused) while its last changes are copied. */
 const MAX_FROZEN_MS = 30_000;
@@ -167,10 +168,17 @@ export class NodeVolumes {
   }
 
   /** Records that a move has sent this data, which allows {@link leave}. */
-  async sent(names: readonly string[], sent: Sent, signal: AbortSignal): Promise<void> {
+  async sent(
+    names: readonly string[],
+    sent: Sent,
+    signal: AbortSignal,
+    inProject: readonly string[] = [],
+  ): Promise<void> {
     const own = await this.engine.ownFolder(signal);
     for (const name of names) {
-      noteSent(own, name, { ...sent, path: (await this.data.locate(name, signal))?.folder });
+      const path = (await this.data.locate(name, signal))?.folder;
+      maybeLeave(own, name, inProject.includes(name) ? path : undefined);
+      noteSent(own, name, { ...sent, path });
     }
   }
 
@@ -183,7 +191,7 @@ export class NodeVolumes {
     const sent = lastSent(own, name);
     if (sent?.move !== move) return;
     const data = await this.data.locate(isFolder(name) ? sent.path ?? name : name, signal);
-    const isAside = data !== undefined &&
+    const isAside = data !== undefined && !staysInProject(own, name) &&
       await setMovedAside(this.received.replacer.swaps, { ...data, name }, sent, {
         checkUnused: () => this.data.checkUnused(data, signal),
         signal,

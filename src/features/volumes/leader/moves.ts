@@ -16,6 +16,7 @@ import { refuseOtherNames } from "./other_names.ts";
 import { noteFailure } from "./work.ts";
 import type { Passed, Transferred, VolumeWork } from "./work.ts";
 import { jobOfMove } from "../model/job_progress.ts";
+import { inProjectOn, sendEdit } from "../model/left_files.ts";
 
 /**
  * Maximum number of concurrent moves in the cluster. Further moves wait in the store, without a
@@ -188,6 +189,11 @@ export class VolumeMoves {
         await refuseOtherNames(running.work, { nodeId, names }, running.signal);
       }
       await this.#fetchImages(running);
+      // The move replaces the project's file. If its edit cannot go ahead, it is set aside.
+      for (const name of inProjectOn(this.#work.options.store, to, names)) {
+        await sendEdit(this.#work.options, { name, from: to, to: from }, running.signal)
+          .catch(() => {});
+      }
       sent = await this.#copy(running);
       if (move.Stack !== undefined) await this.#whenAllCopied(running);
       if (!await perform("volume.progress", { id, move: { Phase: "switch" } })) return;
@@ -270,8 +276,9 @@ export class VolumeMoves {
     if (names.length === 0) return 0;
     const { bytes, labels } = await onSource(() => this.#pass(running, names, "unused"));
     if (this.#work.oldNode(from) === undefined) {
+      const inProject = inProjectOn(this.#work.options.store, from, names);
       await onSource(() =>
-        callNode(link, from, DATA_CALLS["data-sent"], { names, move: id, at }, link)
+        callNode(link, from, DATA_CALLS["data-sent"], { names, move: id, at, inProject }, link)
       );
     }
     const parts = names.map((name, i) => ({ name, labels: labels[i] ?? {} }));

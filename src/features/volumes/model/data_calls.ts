@@ -31,6 +31,7 @@ const source = { ...ticket, store, address: str, first: flag };
 const timeoutMs = 15 * 60_000;
 /** A node that receives data reports its progress every second. */
 const receiving = { timeoutMs: UNLIMITED, silenceMs: 90_000 };
+const editing = { level: 5, timeoutMs: 15_000 };
 
 export const DATA_CALLS = callTable("volumes", {
   "volumes": { level: 1, timeoutMs, args: noArgs, answer: list(str) },
@@ -109,7 +110,13 @@ export const DATA_CALLS = callTable("volumes", {
     }),
     answer: obj({ Bytes: int, Labels: list(labels) }),
   },
-  "data-sent": { level: 2, timeoutMs, args: obj({ names, move: str, at: str }), answer: noAnswer },
+  /** From level 5 on, the text files among `inProject` stay where they are. */
+  "data-sent": {
+    level: 2,
+    timeoutMs,
+    args: obj({ names, move: str, at: str, inProject: names }),
+    answer: noAnswer,
+  },
   "data-adopted": { level: 2, timeoutMs, args: obj({ name, at: str }), answer: flag },
   "data-leave": { level: 2, timeoutMs, args: obj({ name, move: str }), answer: noAnswer },
   /** Answers with the deleted ids. */
@@ -150,6 +157,19 @@ export const DATA_CALLS = callTable("volumes", {
     answer: noAnswer,
   },
   "data-renamed": { level: 3, timeoutMs, args: obj({ name, to: name }), answer: flag },
+  /** The steps of `sendEdit`. */
+  "edit-read": {
+    ...editing,
+    args: obj({ name }),
+    answer: obj({ isText: bool, text: opt(str), base: opt(str) }),
+    isVerbatim: true,
+  },
+  "edit-apply": {
+    ...editing,
+    args: obj({ name, text: str, base: str }),
+    answer: obj({ digest: opt(str) }),
+  },
+  "edit-sent": { ...editing, args: obj({ name, digest: str }), answer: noAnswer },
   "volume-label": { level: 3, timeoutMs, args: obj({ name, labels }), answer: noAnswer },
   /** A person waits for the answer, and the node must measure all the data. */
   "checkpoint-room": {

@@ -19,6 +19,7 @@ import type { CopyGuard } from "../node/copy_guard.ts";
 import type { AgentData } from "../../../roles/agent/agent.ts";
 import { openCopyGuard, openDataGuard } from "./data_guard.ts";
 import { Checkpoints } from "../adapters/checkpoints.ts";
+import { applyEdit, noteCommon, readEdit } from "../adapters/left_files.ts";
 
 const LIST_TIMEOUT_MS = 15_000;
 const EXPIRE_EVERY_MS = 60 * 60_000;
@@ -170,7 +171,17 @@ export class OwnVolumes {
         );
         return { Labels, Bytes };
       },
-      "data-sent": ({ names, move, at }, { signal }) => volumes.sent(names, { move, at }, signal),
+      "data-sent": ({ names, move, at, inProject }, { signal }) =>
+        volumes.sent(names, { move, at }, signal, inProject),
+      "edit-read": async ({ name }, { signal }) => {
+        const { folder } = await volumes.data.find(name, signal);
+        return readEdit(await volumes.engine.ownFolder(signal), name, folder);
+      },
+      "edit-apply": async ({ name, text, base }, { signal }) => ({
+        digest: applyEdit((await volumes.data.find(name, signal)).folder, text, base),
+      }),
+      "edit-sent": async ({ name, digest }, { signal }) =>
+        noteCommon(await volumes.engine.ownFolder(signal), name, digest),
       "data-adopted": ({ name, at }, { signal }) => volumes.received.isAdopted(name, at, signal),
       "data-leave": ({ name, move }, { signal }) => volumes.leave(name, move, signal),
       "data-room": ({ parts }, { signal }) => checkRoom(volumes, parts, signal),

@@ -48,16 +48,17 @@ export const INTENDED: readonly (Known & { readonly reason: string })[] = [
       isCount(d) && d.compose === "0" && at(d, "reboot", "restart-engine") && wasRunning(d),
   },
   {
-    name: "an edit of a mounted file arrives with the next up, start or restart",
-    reason: "Each task has a copy of the project's small files, so that it can run on any node.",
-    example: "add web config-file; compose up -d; edit app.conf",
+    name: "an edit of a mounted file reaches replicas with the next up, start or restart",
+    reason: "Each replica has a copy of the project's small files, so that it can run on any node.",
+    example: "add web config-file replicas; compose up -d; edit app.conf",
     explains: (d) =>
       d.aspect === "file" && /^holds version/.test(d.fleet) && d.fleet < d.compose &&
+      (had(d, "replicas") || d.script.some((step) => hasFlag({ step }, `${d.service}=2`))) &&
       !(at(d, "up", "restart") && isFor(d, d.service) && !hasFlag(d, "--no-recreate")),
   },
   {
     name: "up restarts a container whose mounted file was edited",
-    reason: "A container's copy of the project's files changes only while it is stopped.",
+    reason: "The manual of 0.4.0 promises that a deployment makes a program read its edited files.",
     example: "add web secret; compose up -d; edit secret.txt; compose up -d",
     explains: (d) =>
       isRestarted(d) && at(d, "up") &&
