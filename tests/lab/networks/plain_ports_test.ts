@@ -26,7 +26,8 @@ Deno.test("the engine publishes a plain container's ports, and other nodes pass 
     };
     const inspect = async (project: string, format: string): Promise<string> => {
       const [container] = await lab.containers(`${project}_app`);
-      return (await h1.docker(["inspect", "-f", format, container!.id])).stdout.trim();
+      return (await lab.host(container!.host).docker(["inspect", "-f", format, container!.id]))
+        .stdout.trim();
     };
     const networksOf = (project: string): Promise<string> =>
       inspect(project, "{{range $name, $_ := .NetworkSettings.Networks}}{{$name}} {{end}}");
@@ -35,10 +36,9 @@ Deno.test("the engine publishes a plain container's ports, and other nodes pass 
       const argv = place.endsWith("/udp")
         ? ["perl", "-e", ASK_UDP, place.slice(0, -4)]
         : ["curl", "--noproxy", "*", "-sm3", `http://${place}/`];
-      const { stdout } = /^h\d/.test(from)
-        ? await lab.host(from).exec(argv)
-        : await h1.docker(["exec", (await lab.containers(`${from}_app`))[0]!.id, ...argv]);
-      return stdout.trim();
+      if (/^h\d/.test(from)) return (await lab.host(from).exec(argv)).stdout.trim();
+      const { host, id } = (await lab.containers(`${from}_app`))[0]!;
+      return (await lab.host(host).docker(["exec", id, ...argv])).stdout.trim();
     };
     const seen = async (from: string, place: string): Promise<string> => {
       let client = "";
@@ -83,6 +83,24 @@ Deno.test("the engine publishes a plain container's ports, and other nodes pass 
       const gateway = await inspect("shop", "{{.NetworkSettings.Networks.shop_default.Gateway}}");
       assert.notEqual(await seen("h1", `${two}:8080`), gateway);
     });
+
+    await t.step(
+      "the owner's rule blocks a port, and other stacks have no way past it",
+      async () => {
+        const rule =
+          "DOCKER-USER -p tcp -m conntrack --ctorigdstport 8080 --ctdir ORIGINAL -j REJECT";
+        const address = await inspect(
+          "shop",
+          "{{.NetworkSettings.Networks.shop_default.IPAddress}}",
+        );
+        const { stdout } = await h1.exec(["nft", "list set ip fleet stand-ins"]);
+        const places = [`${one}:8080`, address, /(\d+\.){3}\d+/.exec(stdout)![0]];
+        await h1.exec(["iptables", "-I", ...rule.split(" ")]);
+        const asked = [ask("h2", `${one}:8080`), ...places.map((place) => ask("other", place))];
+        assert.deepEqual(await Promise.all(asked), ["", "", "", ""]);
+        await h1.exec(["iptables", "-D", ...rule.split(" ")]);
+      },
+    );
 
     await t.step("the mesh serves the ports that the engine cannot publish", async () => {
       assert.equal(await seen("h2", `${one}:8090`), two);
