@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, subjectOf } from "../support/judge/differences.ts";
 import { tryExamples } from "../support/judge/examples.ts";
+import { EXCEPTIONS } from "../support/judge/exceptions.ts";
 import { FAULTS } from "../support/judge/faults.ts";
 import { withJudge } from "../support/judge/judge.ts";
 import { parseScript } from "../support/judge/script.ts";
@@ -11,14 +12,16 @@ const SEEDS = [7, 28, 30];
 
 Deno.test("fleet compose differs from Docker Compose only as the lists say", async (t) => {
   await withJudge("judge", async (judge) => {
-    await t.step("the judge sees variables, files, names and ports", async () => {
-      const { findings, facts } = await judge.run(
-        parseScript(`add db back-network; add web variable volume local-port alias
+    await t.step("the judge sees fields, variables, files, names and ports", async () => {
+      const { findings, facts, excepted } = await judge.run(
+        parseScript(`add db back-network many-keys anonymous-volume folder config-file secret always
+        add web variable volume local-port alias link-to-db
         compose up -d; compose up -d`),
       );
       const ofWeb = facts.filter(({ service }) => service === "web" || service === undefined);
       const lines = ofWeb.map((fact) => `${subjectOf(fact)} ${fact.value}`);
-      assert.deepEqual(lines.filter((line) => !/PATH|HOME/.test(line)).sort(), [
+      assert.ok(lines.includes("web: field Name /PROJECT-web-1"));
+      assert.deepEqual(lines.filter((line) => !/PATH|HOME|: field /.test(line)).sort(), [
         "exit code 0",
         "port web-from-its-host answers",
         "web: container untouched",
@@ -33,6 +36,8 @@ Deno.test("fleet compose differs from Docker Compose only as the lists say", asy
         "web: variable VERSION 1",
       ]);
       assert.deepEqual(findings.map(({ difference }) => describe(difference)), []);
+      const needless = EXCEPTIONS.filter((exception) => !excepted.includes(exception));
+      assert.deepEqual(needless.map(({ name }) => name), []);
     });
 
     await t.step("each listed fault still differs", async () => {

@@ -3,6 +3,7 @@ import { readLogFrames } from "../../../../src/base/log_frames.ts";
 import { unixHttpClient } from "../../../../src/base/outgoing.ts";
 import { PROJECT_LABEL, SERVICE_LABEL } from "../../../../src/model/compose_labels.ts";
 import type { HomeHost } from "../home_server/home_host.ts";
+import type { Inspection } from "./fields.ts";
 import type { Service } from "./project.ts";
 
 const REQUEST_MS = 60_000;
@@ -16,9 +17,10 @@ export interface Container {
   readonly state: "created" | "running" | "restarting" | "removing" | "exited" | "dead" | "paused";
   /** Names the newest start of this container, and is undefined before the first one. */
   readonly start: string | undefined;
+  readonly inspection: Inspection;
 }
 
-interface Inspected {
+interface Inspected extends Inspection {
   readonly Config: { readonly Labels: Record<string, string> };
   readonly State: { readonly Status: Container["state"]; readonly StartedAt: string };
 }
@@ -57,7 +59,7 @@ export async function containersOf(
     if (!found) return [];
     const { Config: { Labels }, State: { Status, StartedAt } } = found;
     return [{
-      ...{ host, id, service: Labels[SERVICE_LABEL] as Service, state: Status },
+      ...{ host, id, service: Labels[SERVICE_LABEL] as Service, state: Status, inspection: found },
       task: Labels["com.docker.swarm.task.id"],
       start: StartedAt.startsWith("0001") ? undefined : `${id} ${StartedAt}`,
     }];

@@ -14,6 +14,8 @@ export type Aspect =
   | "runs"
   /** `untouched`, `restarted` or `new`. */
   | "container"
+  /** A field of `docker inspect`. */
+  | "field"
   | "variable"
   | "file"
   | "name"
@@ -22,7 +24,7 @@ export type Aspect =
 export interface Fact {
   readonly aspect: Aspect;
   readonly service?: Service;
-  /** The variable's name, the file's path, the host name, or where the port is asked from. */
+  /** The variable's name, the file's or field's path, the host name, or where the port is asked from. */
   readonly detail?: string;
   readonly value: string;
 }
@@ -57,6 +59,14 @@ function valuesOf(facts: readonly Fact[]): Map<string, string> {
   );
 }
 
+/** A container from a time with replicas is not plain, and can outlive that time. */
+const hadReplicas = ({ script, service }: Difference): boolean =>
+  script.some((step) =>
+    step.kind === "compose"
+      ? step.args.some((arg) => arg.startsWith(`${service}=`) && Number(arg.split("=")[1]) > 1)
+      : step.kind === "add" && step.service === service && step.traits.includes("replicas")
+  );
+
 /** Leaves out a difference that only follows from another one. */
 export function diffFacts(
   compose: readonly Fact[],
@@ -73,7 +83,7 @@ export function diffFacts(
     const found = all.filter(({ aspect }) => aspect === cause);
     if (found.length > 0) return found;
   }
-  return all;
+  return all.filter((difference) => difference.aspect !== "field" || !hadReplicas(difference));
 }
 
 export const hostsIn = (count: number): string => count === 1 ? "one host" : "two hosts";

@@ -1,7 +1,7 @@
 /** Makes a script from a seed. The weights favour what people do every day. */
 import { randomInt, SeededRandom } from "../../../../src/base/random.ts";
 import type { Random } from "../../../../src/base/random.ts";
-import { activeTraits, SERVICES, servicesOf, TRAITS } from "./project.ts";
+import { activeTraits, GENERATED_TRAITS, SERVICES, servicesOf } from "./project.ts";
 import type { Project, Service, Trait } from "./project.ts";
 import { parseScript, projectAfter, textOf, verbOf } from "./script.ts";
 import type { Script, Step } from "./script.ts";
@@ -136,7 +136,7 @@ function newService(random: Random, service: Service): Step {
 function traitFor(random: Random, service: Service): Trait {
   const traits = service === "job"
     ? JOB_TRAITS
-    : TRAITS.filter((trait) =>
+    : GENERATED_TRAITS.filter((trait) =>
       trait !== "failing" && !(service === "db" && /-(db|job)$/.test(trait))
     );
   const weights = traits.map((trait) => [trait, TRAIT_WEIGHTS[trait] ?? USUAL_TRAIT_WEIGHT]);

@@ -26,6 +26,23 @@ type Keys = Record<string, unknown>;
 const NAME = "${COMPOSE_PROJECT_NAME}";
 const published = (service: Service) => `${outerPort(service, "${PORTS}")}:${innerPort(service)}`;
 
+/** Keys that change only the container's fields, and that need no policy. */
+const MANY_KEYS: Keys = {
+  ...{ annotations: { a: "b" }, cap_add: ["NET_ADMIN", "sys_time"], cap_drop: ["MKNOD"] },
+  ...{ cgroup: "private", cpu_shares: 512, cpus: 1, pids_limit: 500, oom_score_adj: 100 },
+  ...{ mem_limit: "64m", mem_reservation: "32m", memswap_limit: "128m", shm_size: "32m" },
+  ...{ dns_opt: ["attempts:2"], domainname: "home.test", expose: [90, "91/udp"] },
+  ...{ extra_hosts: ["z:127.0.0.5", "gate:host-gateway", "a=::1"], group_add: [50, 7] },
+  ...{ entrypoint: [], user: "0:50", working_dir: "/tmp", stdin_open: true, runtime: "runc" },
+  ...{ ipc: "shareable", isolation: "default", stop_grace_period: "7s", stop_signal: "SIGUSR2" },
+  logging: { driver: "local", options: { "max-size": "1m" } },
+  security_opt: ["no-new-privileges:true", "apparmor:unconfined", "label:disable"],
+  sysctls: { "net.core.somaxconn": 200 },
+  tmpfs: ["/memory", "/programs:uid=1000,exec"],
+  ulimits: { nofile: { soft: 500, hard: 600 }, core: 0 },
+  volumes: ["/etc/passwd:/people:ro", { type: "tmpfs", target: "/small", tmpfs: { size: "1m" } }],
+};
+
 /** The keys that each trait adds to a service. Of two that conflict, the later one counts. */
 const KEYS = {
   "variable": () => ({ environment: { COLOUR: "red" } }),
@@ -75,10 +92,16 @@ const KEYS = {
   "unknown-tag": () => ({ image: "${REGISTRY}/app:typo" }),
   "own-image": () => ({ image: `${NAME}-own` }),
   "build": () => ({ image: undefined, build: "." }),
+  "many-keys": () => MANY_KEYS,
+  "link-to-db": () => ({ links: ["db:database"] }),
 } satisfies Record<string, (service: Service) => Keys>;
 
 export type Trait = keyof typeof KEYS;
 export const TRAITS = Object.keys(KEYS) as Trait[];
+/** The other traits are for the comparison of fields, and only written scripts have them. */
+export const GENERATED_TRAITS: readonly Trait[] = TRAITS.filter((trait) =>
+  trait !== "many-keys" && trait !== "link-to-db"
+);
 
 /** SIGUSR1 is a crash, and SIGUSR2 an end without an error. */
 const serve = (service: Service) =>

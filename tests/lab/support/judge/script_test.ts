@@ -3,7 +3,7 @@ import { parse } from "yaml";
 import { FAULTS } from "./faults.ts";
 import { generate } from "./generate.ts";
 import { INTENDED } from "./intended.ts";
-import { composeFile, EDITABLE, TRAITS } from "./project.ts";
+import { composeFile, EDITABLE, GENERATED_TRAITS } from "./project.ts";
 import {
   IMAGE_EVENTS,
   MACHINE_EVENTS,
@@ -27,7 +27,7 @@ Deno.test("a printed script can be run again", () => {
 
 Deno.test("the generator uses every trait, file and event", () => {
   const used = new Set(SCRIPTS.flatMap((script) => textOf(script).split(/\s/)));
-  const all = [TRAITS, EDITABLE, SERVICE_EVENTS, IMAGE_EVENTS, MACHINE_EVENTS].flat();
+  const all = [GENERATED_TRAITS, EDITABLE, SERVICE_EVENTS, IMAGE_EVENTS, MACHINE_EVENTS].flat();
   assert.deepEqual(all.filter((word) => !used.has(word)), []);
 });
 

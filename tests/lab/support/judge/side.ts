@@ -5,6 +5,7 @@ import { PROJECTS } from "../home_server/home_server.ts";
 import { containersOf, execIn } from "./containers.ts";
 import type { Container } from "./containers.ts";
 import type { Fact } from "./differences.ts";
+import { fieldFacts } from "./fields.ts";
 import { registryOf } from "./outsider.ts";
 import { factsIn, insideProbe, portProbe } from "./probes.ts";
 import { filesOf, SERVICES } from "./project.ts";
@@ -88,7 +89,7 @@ export class Side {
     return this.site.isBusy(this.#setting.name, containers);
   }
 
-  /** The containers that run, and those that have started or were replaced in this step. */
+  /** The containers that run, their fields, and which have started or were replaced in this step. */
   outerFacts(containers: readonly Container[]): Fact[] {
     const isNew = (name: string | undefined) => name !== undefined && !this.#known.has(name);
     const runs = containers.filter(({ service, start }) => service === "job" && isNew(start));
@@ -99,6 +100,12 @@ export class Side {
         ...{ aspect: "container", service },
         value: isNew(id) ? "new" : isNew(start) ? "restarted" : "untouched",
       })),
+      ...containers.filter(isRunning).flatMap(({ service, inspection, host }) =>
+        fieldFacts(service, inspection, {
+          HOST: host.labHost.layout.folder,
+          PROJECT: this.#setting.name,
+        })
+      ),
     ];
   }
 

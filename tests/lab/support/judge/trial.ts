@@ -3,6 +3,8 @@ import { until } from "../../../support/until.ts";
 import type { Container } from "./containers.ts";
 import { diffFacts } from "./differences.ts";
 import type { Context, Difference, Fact } from "./differences.ts";
+import { exceptionFor } from "./exceptions.ts";
+import type { Exception } from "./exceptions.ts";
 import type { Known } from "./known.ts";
 import { moveTag } from "./outsider.ts";
 import { projectAfter, verbOf } from "./script.ts";
@@ -29,6 +31,8 @@ export interface Outcome {
   readonly compared: number;
   /** Compose's facts after the last of these steps. */
   readonly facts: readonly Fact[];
+  /** The exceptions that the last of these steps has needed. */
+  readonly excepted: readonly Exception[];
 }
 
 export interface Trial {
@@ -49,6 +53,7 @@ export async function runTrial(trial: Trial, whole: Script): Promise<Outcome> {
   let { fleets } = trial;
   let compared = 0;
   let facts: readonly Fact[] = [];
+  let excepted: readonly Exception[] = [];
   if (traits.includes("moving-tag")) await moveTag(outsider, name, 1);
   if (traits.includes("own-image")) {
     await Promise.all([compose, ...fleets].map((side) => side.buildOwnImage()));
@@ -63,14 +68,14 @@ export async function runTrial(trial: Trial, whole: Script): Promise<Outcome> {
       await moveTag(outsider, name, moves % 2 === 1 ? 2 : 1);
     }
     const awaited = i === whole.length - 1 ? trial.awaited : undefined;
-    const { found, expected } = await takeStep({ ...trial, fleets, awaited }, script);
-    facts = expected;
+    const { found, ...last } = await takeStep({ ...trial, fleets, awaited }, script);
+    ({ facts, excepted } = last);
     compared += fleets.length;
     findings.push(...found.flat());
     fleets = fleets.filter((_, side) => !found[side]!.some(endsSide));
     if (fleets.length === 0) break;
   }
-  return { findings, compared, facts };
+  return { findings, compared, facts, excepted };
 }
 
 const READING = ["ps", "config", "logs", "exec", "cp"];
@@ -82,7 +87,7 @@ const endsSide = ({ known, difference: { aspect, step } }: Finding): boolean =>
 async function takeStep(
   { compose, fleets, lists, awaited }: Trial,
   script: Script,
-): Promise<{ expected: readonly Fact[]; found: Finding[][] }> {
+): Promise<Pick<Outcome, "facts" | "excepted"> & { found: Finding[][] }> {
   const step = script.at(-1)!;
   const explain = (difference: Difference) => lists.find(({ explains }) => explains(difference));
   const ranBefore = compose.running;
@@ -105,7 +110,7 @@ async function takeStep(
     return differences.map((difference) => ({ difference, known: explain(difference) }));
   }));
   for (const view of [reference!, ...views]) view.side.remember(view.containers);
-  return { expected: reference!.facts, found };
+  return { facts: reference!.facts, excepted: views.flatMap(({ excepted }) => excepted), found };
 }
 
 /** Polls both sides until they agree, or until their differences have had their time. */
@@ -123,7 +128,9 @@ async function finalDifferences(
   await until("the sides agree, or their differences are final", async () => {
     if (sinceMs !== undefined) await reference.look();
     await view.look(reference);
-    differences = diffFacts(reference.facts, view.facts, context);
+    const all = diffFacts(reference.facts, view.facts, context);
+    differences = all.filter((difference) => !exceptionFor(difference));
+    view.excepted = all.flatMap((difference) => exceptionFor(difference) ?? []);
     sinceMs ??= performance.now();
     if (awaited && !differences.some(awaited.explains)) {
       return performance.now() - sinceMs > FINAL_MS.unknown;
@@ -144,6 +151,7 @@ class View {
   readonly fixed: readonly Fact[];
   facts: readonly Fact[] = [];
   containers: readonly Container[] = [];
+  excepted: readonly Exception[] = [];
   readonly #step: number;
   readonly #settledByMs = performance.now() + BUSY_MS;
 
