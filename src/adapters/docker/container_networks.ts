@@ -28,6 +28,8 @@ export interface ContainerEndpoint {
   readonly mac?: string;
   /** The names for which the engine answers on an overlay network. */
   readonly aliases?: readonly string[];
+  /** Entries `NAME:ALIAS`, which the engine resolves on an overlay network. */
+  readonly links?: readonly string[];
   /** More fields of the engine's `IPAMConfig`. */
   readonly ipam?: Readonly<Record<string, unknown>>;
   /** More fields of the engine's endpoint settings. */
@@ -63,6 +65,7 @@ export async function containerNetworks(
 ): Promise<ContainerNetworks> {
   const endpoints: ContainerEndpoint[] = [];
   const dns: string[] = [];
+  const links = task.Plain ? linksOf(task.Spec) : [];
   const priority = (one: NetworkAttachment): number => Number(optionsOf(one).priority ?? 0);
   const ordered = task.NetworksAttachments?.toSorted((a, b) => priority(b) - priority(a));
   for (const attachment of ordered ?? []) {
@@ -87,6 +90,7 @@ export async function containerNetworks(
       network: Name,
       address,
       ...(aliases.length > 0 ? { aliases } : {}),
+      ...(links.length > 0 ? { links } : {}),
       ...(MAC ? { mac: MAC } : {}),
       ...meshRoute(task, attachment),
       ...options,
@@ -170,11 +174,12 @@ function nodeEndpoint(
 
 /** An endpoint's settings in the format of the engine's API. */
 export function endpointSettings(
-  { address, mac, aliases, driverOptions, ipam, settings }: ContainerEndpoint,
+  { address, mac, aliases, links, driverOptions, ipam, settings }: ContainerEndpoint,
 ): Record<string, unknown> {
   return {
     ...settings,
     ...(aliases ? { Aliases: aliases } : {}),
+    ...(links ? { Links: links } : {}),
     ...(address || ipam ? { IPAMConfig: { IPv4Address: address, ...ipam } } : {}),
     ...(mac === undefined ? {} : { MacAddress: mac }),
     ...(driverOptions === undefined ? {} : { DriverOpts: driverOptions }),
