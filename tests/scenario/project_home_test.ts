@@ -122,6 +122,14 @@ for (const [title, services] of [["with", SHOP], ["without", { ...FREE, exporter
   });
 }
 
+Deno.test("a service runs until the new node has its image, also if another one joins it", async () => {
+  const project = await new Project().up(FREE, "n2");
+  project.work = ({ NodeID }) => NodeID === "n3" ? "stays" : "runs";
+  project.perform("stack.move", { name: "s", to: "n3" });
+  await project.run();
+  for (const name of ["s_web", "s_vpn"]) assert.deepEqual(project.places(name), ["n2", "n3"]);
+});
+
 Deno.test("a move that fails takes no service along", async () => {
   const project = await new Project().up(SHOP, "n2");
   project.perform("stack.move", { name: "s", to: "n3" });
