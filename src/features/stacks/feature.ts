@@ -19,6 +19,7 @@ import type { Host } from "../node_part.ts";
 import { findProjects } from "./adapters/compose_projects.ts";
 import { findImage } from "./adapters/find_image.ts";
 import { deploymentJobs } from "./core/running_jobs.ts";
+import { maybeMoveHome } from "./core/home.ts";
 
 export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   name: "stacks",
@@ -30,6 +31,7 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   afterEdit: noteEdit,
   afterRestore: endJudging,
   stackRestorer,
+  maybeMoveHome,
   projectHome: (view, name) => view.get("stack", name)?.Home,
   afterConfigRemoval: forgetHistory,
   // A rollback restores configs and the project's files, but no old password.

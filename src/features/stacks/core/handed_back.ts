@@ -5,7 +5,7 @@ import type { Transaction } from "../../../core/store/transaction.ts";
 import type { Volume } from "../../../model/volume.ts";
 import type { StackData } from "../model/stack.ts";
 import { storeStack } from "./data_list.ts";
-import { keepsHomes } from "../model/home.ts";
+import { keepsHomes } from "./home.ts";
 
 export interface HandedBack {
   readonly name: string;

@@ -7,7 +7,7 @@ import { projectOf } from "../../../model/project_home.ts";
 import type { ProjectHome } from "../../../model/project_home.ts";
 import type { Applied, Change, View } from "../../../model/view.ts";
 import type { Reconciler } from "../../../roles/manager/control_loop.ts";
-import { keepsHomes } from "../model/home.ts";
+import { keepsHomes } from "../core/home.ts";
 
 const allProjects = (view: View): string[] =>
   [...view.all("stack")].filter(({ Rules }) => Rules === "compose").map(({ ID }) => ID).sort();

@@ -65,7 +65,7 @@ import { oneOffPlan } from "../core/one_off_spec.ts";
 import { repeatReason } from "../core/repeats.ts";
 import { publicPortWarnings } from "../../../model/public_ports.ts";
 import { firstHome } from "../../../core/scheduler/project_home.ts";
-import { keepsHomes } from "../model/home.ts";
+import { keepsHomes } from "../core/home.ts";
 import { backToOriginals, onCopies, plannedOriginals } from "../core/originals.ts";
 import type { StackOriginals } from "../core/originals.ts";
 
