@@ -82,7 +82,7 @@ export const FAULT_KINDS = {
   },
   "file-missing": {
     ...EVENT,
-    sentence: "a file of a project is missing, so its service has started on the deployed copy",
+    sentence: "a file of a project was missing at the start of its service",
     wayOut:
       "bring the file back and restart the service, or run fleet up in the project's new folder",
   },

@@ -18,8 +18,9 @@ import { freeName } from "./taken_name.ts";
 import type { TaskContainer } from "./task_container.ts";
 import { checkVolumes } from "./volume_check.ts";
 import type { WantedMount } from "./volume_check.ts";
-import { hasOtherFiles } from "./original_mounts.ts";
+import { hasOtherFiles, mayHoldLog } from "./original_mounts.ts";
 import { removeContainer } from "./container_stop.ts";
+import { originalsOn } from "../../model/originals.ts";
 
 /** Pulls the image, checks the task's data, and creates the container on all of its networks. */
 export async function createContainer(
@@ -102,7 +103,7 @@ export async function prepareAgain(
   await container.talk(async () => await nodeNetworks?.ensure(task, signal));
   const networks = await parts.networks(task, signal);
   const files = await parts.prepareFiles(task, node, found);
-  if (hasOtherFiles(task, found, files)) {
+  if (hasOtherFiles(task, found, files) && !await mayHoldLog(task)) {
     await removeContainer(container, signal);
     container.own(undefined);
     return await createContainer(container, signal);
@@ -113,7 +114,10 @@ export async function prepareAgain(
   await container.talk(() =>
     checkVolumes(engine, task, Mounts as readonly WantedMount[], node.hostname, signal)
   );
-  for (const mount of Mounts) await checkBindSource(mount);
+  const originals = originalsOn(task.NodeID, task)
+    .filter(({ Source }) => found.Mounts?.some((one) => one.Source === Source))
+    .map(({ Source }): Mount => ({ Type: "bind", Source }));
+  for (const mount of [...Mounts, ...originals]) await checkBindSource(mount);
   if (joinsNetwork(task)) return;
   await container.talk(() => reconnect(engine, found, networks.endpoints, signal));
 }

@@ -3,10 +3,11 @@ import type { Logger } from "../../base/log.ts";
 import { originalsOn } from "../../model/originals.ts";
 import { packedMounts } from "../../model/packed_files.ts";
 import type { Task } from "../../model/task.ts";
-import { cleanPath } from "../../model/task_data.ts";
+import { cleanPath, isFolder, writtenSources } from "../../model/task_data.ts";
 import { statInTime } from "../host/project_files.ts";
 import type { MountedFile } from "./container_request.ts";
 import type { Inspection } from "./inspection.ts";
+import { fileKind } from "../host/file_kind.ts";
 
 const READABLE_BY_ALL = 0o004;
 
@@ -25,7 +26,7 @@ export async function withOriginals(
     if (!copy || copy.relabel && (!Relabel || source.includes(":"))) continue;
     const mode = await modeIfLike(source, copy.source).catch(() => undefined);
     if (mode === undefined) {
-      logger.log("warn", "a project's file is missing, so its task gets a copy", { path: source });
+      logger.log("warn", "a project's file is missing", { path: source });
       logger.faults?.note("file-missing", source);
       continue;
     }
@@ -54,4 +55,13 @@ export function hasOtherFiles(
     files.some(({ source, target }) => source === Source && cleanPath(target) === Target) !==
       (Mounts ?? []).some((one) => one.Source === Source && one.Destination === Target)
   );
+}
+
+/** The write-ahead log of an SQLite file that is mounted alone would go with its container. */
+export async function mayHoldLog({ Spec }: Task): Promise<boolean> {
+  for (const path of writtenSources(Spec).filter(isFolder)) {
+    const info = await statInTime(path).catch(() => undefined);
+    if (info?.isFile && (await fileKind(path)).hasLog) return true;
+  }
+  return false;
 }

@@ -96,6 +96,10 @@ Deno.test("kept containers", async (t) => {
       assert.notEqual((await h1.try("fleet compose start app", { cwd })).code, 0);
       await sh("mv elsewhere.db app.db");
       await hasRunAgain();
+      await sh("fleet compose stop app; mv app.conf elsewhere.conf");
+      assert.notEqual((await h1.try("fleet compose start app", { cwd })).code, 0);
+      await sh("mv elsewhere.conf app.conf");
+      await hasRunAgain();
     });
 
     await t.step("failed hooks fail their commands", async () => {

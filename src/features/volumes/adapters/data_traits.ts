@@ -5,6 +5,7 @@ import type { DataTraits } from "../../../model/volume.ts";
 import { isDataEntry } from "./folders.ts";
 import { boundFrom, hasServer, isRamDisk, mountOf } from "./mounts.ts";
 import type { MountPoint } from "./mounts.ts";
+import { fileKind } from "../../../adapters/host/file_kind.ts";
 
 /** The engine, ZFS and programs such as rclone mount these by themselves, for a while. */
 const PASSING_TYPE = /^(fuse($|\.)|overlay|nsfs|squashfs|proc|sysfs|dev(pts|tmpfs)|cgroup)/;
@@ -71,19 +72,4 @@ async function firstEntries(folder: string): Promise<Deno.DirEntry[]> {
     }
   } catch { /* The entries so far count. */ }
   return entries;
-}
-
-/** The start of an SQLite file, with the offset and the value that mean a write-ahead log. */
-const SQLITE = { start: "SQLite format 3\0", offset: 18, withLog: 2 };
-const BOLT = { offset: 16, magic: 0xED0CDAED };
-
-/** Whether a file is one of SQLite or Bolt, and whether its newest writes are in a log beside it. */
-export async function fileKind(path: string): Promise<{ isDatabase: boolean; hasLog: boolean }> {
-  using file = await Deno.open(path);
-  const head = new Uint8Array(BOLT.offset + 4);
-  await file.read(head);
-  const isSqlite = String.fromCharCode(...head).startsWith(SQLITE.start);
-  const isBolt = new DataView(head.buffer).getUint32(BOLT.offset, true) === BOLT.magic;
-  const hasLog = isSqlite && head[SQLITE.offset] === SQLITE.withLog;
-  return { isDatabase: isSqlite || isBolt, hasLog };
 }

@@ -4,7 +4,7 @@ import { labelMark, MAX_LABEL_MARKS, personsLabels } from "../../../model/volume
 import type { NodeData } from "../../../model/volume.ts";
 import { checkFolder } from "./engine_volumes.ts";
 import type { EngineVolumes, LocalVolume } from "./engine_volumes.ts";
-import { fileKind, holdsDatabase, traitsOf } from "./data_traits.ts";
+import { holdsDatabase, traitsOf } from "./data_traits.ts";
 import { exists, isDataEntry } from "./folders.ts";
 import {
   hasServer,
@@ -19,6 +19,7 @@ import type { ListedContainer } from "../../../adapters/docker/inspection.ts";
 import { silentMounts } from "./silent_mounts.ts";
 import { writesBelow } from "./open_files.ts";
 import { PROJECT_LABEL } from "../../../model/compose_labels.ts";
+import { fileKind } from "../../../adapters/host/file_kind.ts";
 
 /** A container that mounts some data. */
 export interface DataUser {

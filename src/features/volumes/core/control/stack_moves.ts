@@ -26,6 +26,8 @@ import type { Node } from "../../../../model/node.ts";
 import { homeNode, projectOf } from "../../../../model/project_home.ts";
 import { servicesOfProject } from "../../../../model/relations.ts";
 import { routerAdvice } from "../../../../model/publishing.ts";
+import { originalsOn } from "../../../../model/originals.ts";
+import type { View } from "../../../../model/view.ts";
 
 /**
  * Starts one move for each node that has data, unless any of them is refused. Data that belongs to
@@ -126,7 +128,7 @@ export function tryStackMove(
   Lines.push(...rest.Lines);
   if (Lines.length > 0) Lines.push(...free.map((name) => `service ${name}: has no data to follow`));
   for (const name of [...followers, ...rest.Project?.Followers ?? []].sort()) {
-    Lines.push(...routerAdvice(tx, name, target));
+    Lines.push(...routerAdvice(tx, name, target), ...copiesAdvice(tx, name, to));
   }
   const templates = servicesOf(tx, stack).flatMap(({ Spec }) => Spec.TaskTemplate ?? []);
   for (const network of yieldingNetworks(tx, templates)) {
@@ -140,6 +142,16 @@ export function tryStackMove(
     Warnings: [...Warnings, ...rest.Warnings],
     Problems: [...Problems],
   };
+}
+
+/** A service that leaves its project's node has seen edits that its copies may lack. */
+function copiesAdvice(view: View, name: string, to: string): string[] {
+  const paths = [...view.tasksOfService(view.byName("service", name)?.ID ?? "")]
+    .filter(({ Kept, NodeID }) => Kept && NodeID !== to)
+    .flatMap((task) => originalsOn(task.NodeID, task)).map(({ Target }) => Target);
+  if (paths.length === 0) return [];
+  const list = [...new Set(paths)].join(", ");
+  return [`service ${name}: gets the deployed copy of ${list}; "fleet up" sends later edits`];
 }
 
 interface Begun extends Pick<StackMoveAnswer, "Moves"> {
