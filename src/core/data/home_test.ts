@@ -175,7 +175,7 @@ Deno.test("volumes that the same tasks use move together, and to a node that may
   world.report(home, "config", "data", "other");
   assert.throws(
     () => world.call("volume.move", { name: "data", to: wrong! }),
-    new RegExp(`db.1 needs a node with node.hostname!=${wrong}, and ${wrong} is none`),
+    new RegExp(`db.1 needs a node with node.hostname!=${wrong}, so it cannot run on ${wrong}`),
   );
   const { id: move, to } = world.call("volume.move", { name: "data" });
   assert.equal(to, right);

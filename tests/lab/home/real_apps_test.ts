@@ -38,14 +38,17 @@ function project(programs: string): object {
     `${path}:${path}:ro`
   );
   const common = { image: "busybox:latest", init: true, environment: ["RELEASE"] };
+  const deploy = { labels: { "fleet.volumes.shared": programs } };
+  const real = { ...common, restart: "unless-stopped", deploy };
   const proxy = {
-    ...common,
-    restart: "unless-stopped",
+    ...real,
     command: `${programs}/bin/traefik --entrypoints.web.address=:80 ` +
       "--providers.docker.exposedbydefault=false --global.checknewversion=false",
     ports: ["80:80"],
-    volumes: [...mounts, "/var/run/docker.sock:/var/run/docker.sock:ro", "./acme:/acme"],
+    volumes: [...mounts, "/var/run/docker.sock:/var/run/docker.sock:ro"],
   };
+  // By default, docker.sock leads to the agent.
+  const direct = { ...proxy, ports: ["81:80"], labels: ["fleet.socket=engine"] };
   // Without `restart`, a single refused start would be final.
   const web = {
     ...common,
@@ -58,15 +61,14 @@ function project(programs: string): object {
     ],
   };
   const db = {
-    ...common,
-    restart: "unless-stopped",
+    ...real,
     command: `${programs}/bin/mongod --replSet rs --bind_ip localhost,db --nounixsocket ` +
       "--dbpath /db --oplogSize 50 --wiredTigerCacheSizeGB 0.25 " +
       "--setParameter shutdownTimeoutMillisForSignaledShutdown=0",
     ports: ["27017:27017"],
     volumes: [...mounts, "db:/db"],
   };
-  return { services: { proxy, web, db }, volumes: { db: {} } };
+  return { services: { proxy, direct, web, db }, volumes: { db: {} } };
 }
 
 async function addressesOn(host: HomeHost): Promise<string[]> {
@@ -75,8 +77,8 @@ async function addressesOn(host: HomeHost): Promise<string[]> {
 }
 
 /** Traefik chooses a container's address anew at each event of the engine. */
-async function assertProxies(host: HomeHost): Promise<void> {
-  const visit = `curl -sSfm 10 --noproxy '*' -H 'Host: shop.lan' http://${host.address}/`;
+async function assertProxies(host: HomeHost, port: number): Promise<void> {
+  const visit = `curl -sSfm 10 --noproxy '*' -H 'Host: shop.lan' http://${host.address}:${port}/`;
   await until(
     "Traefik has its route",
     async () => (await host.try(visit)).code === 0,
@@ -108,10 +110,10 @@ needing("micromamba").test("Traefik and MongoDB work from the takeover to the ej
     };
     const assertWorks = async (host: HomeHost): Promise<void> => {
       await assertWrites(host);
-      await assertProxies(host);
+      for (const port of [80, 81]) await assertProxies(host, port);
       if (host === h1) assert.deepEqual(await addressesOn(h1), underCompose);
     };
-    await server.form({ managers: 1 });
+    await server.form({ managers: 2 });
     await h1.writeProject(cwd, project(programs));
     // The project does not get the first free subnet, so it cannot get its own back by chance.
     await sh(`echo RELEASE=first >.env; docker network create earlier
@@ -119,6 +121,11 @@ needing("micromamba").test("Traefik and MongoDB work from the takeover to the ej
     const underCompose = await addressesOn(h1);
     const subnet = underCompose[0]!;
     await assertWorks(h1);
+
+    await step("a takeover that is undone", async () => {
+      assert.match(await sh("! RELEASE=broken fleet up --yes"), /takeover is undone/);
+      await assertWorks(h1);
+    });
 
     await step("a takeover", async () => {
       assert.match(await sh("fleet up --dry-run"), new RegExp(`keeps the subnet ${subnet}`));
@@ -128,6 +135,12 @@ needing("micromamba").test("Traefik and MongoDB work from the takeover to the ej
 
     await step("down and up", async () => {
       await sh("fleet down; fleet up");
+      await assertWorks(h1);
+    });
+
+    await step("a restore while the stack is down", async () => {
+      await sh(`fleet volume repository ${PROJECTS}/backups; fleet stack backup shop
+        fleet down; fleet stack restore --yes shop`);
       await assertWorks(h1);
     });
 

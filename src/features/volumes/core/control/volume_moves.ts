@@ -200,7 +200,7 @@ function checkMove(
   }
   const forbidden = forbiddenOn(view, name, { from, to });
   if (forbidden !== undefined) {
-    throw new FleetError("conflict", `${forbidden}, and ${nodeName(to)} is none`);
+    throw new FleetError("conflict", `${forbidden}, so it cannot run on ${nodeName(to)}`);
   }
 }
 
